@@ -1,4 +1,5 @@
 /** What another peer holds and the thread reads there by itself: never old, and never wrong. */
+import type { Socket } from 'node:net';
 import test, { type ExecutionContext } from 'ava';
 import { waitFor } from '../support/wait-for.ts';
 import { cut, DistantWorld, garbage, more, mute, shorter, type Wire } from './distant-world.ts';
@@ -22,18 +23,19 @@ async function expectVersion(
   t.true(body.equals(expected), `version ${number}`);
 }
 
-const WARM_MAX_COUNT = 20;
-
 /** Warm: neither main thread hears of the range any more. @returns how often it was read */
 async function warm(t: ExecutionContext, world: DistantWorld, number: number): Promise<number> {
   const countOf = (): number => world.reader.askedCount + world.openedCount;
-  // What stands is told after an answer: on a busy machine the next request may be sooner.
-  for (let n = 0; n < WARM_MAX_COUNT; n++) {
+  let readCount = 0;
+  // A home refuses the first request of a thread, which then leaves the file alone for a moment.
+  const isWarm = async (): Promise<boolean> => {
     const asked = countOf();
     await expectVersion(t, world, number);
-    if (countOf() === asked) return n + 1;
-  }
-  throw new Error('a main thread was asked each time');
+    readCount++;
+    return countOf() === asked;
+  };
+  await waitFor(isWarm, { what: 'a read without a main thread', deadlineMs: 60_000 });
+  return readCount;
 }
 
 test('distant: whatever is asked again is answered alike, by threads alone', async (t) => {
@@ -132,6 +134,21 @@ for (const [what, wire] of WIRES) {
     t.is(world.connectionCount, connectionCount, 'it was asked again at once');
   });
 }
+
+test('distant: a silent home is replaced for each reader, also after another one was answered', async (t) => {
+  await using world = await DistantWorld.open({ shortMaxMs: 3000 });
+  await world.home.load('a', versionBytes('a', 1, SIZE));
+  await warm(t, world, 1);
+  const clients = new Set<Socket>();
+  world.break((_bytes, client) => void clients.add(client));
+  const reads = [expectVersion(t, world, 1), expectVersion(t, world, 1)];
+  await waitFor(() => clients.size === 2, { what: 'both readers to wait for the home' });
+  [...clients][0]?.destroy();
+  let answeredCount = 0;
+  for (const read of reads) void read.then(() => answeredCount++);
+  // Sooner than the home closes a connection that is idle.
+  await waitFor(() => answeredCount === 2, { what: 'both answers', deadlineMs: 20_000 });
+});
 
 test('distant: a client that leaves costs the answer, and nobody else anything', async (t) => {
   await using world = await DistantWorld.open();

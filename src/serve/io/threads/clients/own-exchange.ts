@@ -8,6 +8,7 @@ import type { Outlet } from '../../../../data/io/peer-read.ts';
 import type { ClientResponse } from './client-response.ts';
 import { RangeSender, type SenderParts } from '../sending/range-sender.ts';
 
+/** An exchange calls exactly one of both, once. */
 export interface OwnUses {
   /** The main thread is to answer. @param resumed present if a part was sent */
   readonly onForward: (resumed?: Resumed) => void;

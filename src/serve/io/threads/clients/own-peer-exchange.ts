@@ -29,7 +29,8 @@ export class OwnPeerExchange {
   #taken: TakenConnection | undefined;
   /** On its way to the client. */
   #sending: Buffer | undefined;
-  #isGone = false;
+  /** Answered, the client is gone, or the main thread answers. */
+  #isOver = false;
 
   constructor(response: ClientResponse, answer: DistantAnswer, parts: OwnPeerParts, uses: OwnUses) {
     this.#response = response;
@@ -42,7 +43,7 @@ export class OwnPeerExchange {
   start(): void {
     const taken = this.#parts.peers.take(this.#answer.endpoint);
     if (!taken) {
-      this.#uses.onForward();
+      this.#forward();
       return;
     }
     this.#taken = taken;
@@ -79,7 +80,7 @@ export class OwnPeerExchange {
     }
     if (!head) {
       peers.giveBack(taken);
-      this.#uses.onForward();
+      this.#forward();
       return;
     }
     const scratch = taken.connection.takeScratch();
@@ -104,13 +105,18 @@ export class OwnPeerExchange {
     if (!this.#taken) return;
     this.#letGo('it is asked for elsewhere');
     this.#answer.onFailed(why);
+    this.#forward();
+  }
+
+  #forward(): void {
+    this.#isOver = true;
     this.#uses.onForward();
   }
 
   /** Answered, or the client is gone. */
   #closed(): void {
-    if (this.#isGone) return;
-    this.#isGone = true;
+    if (this.#isOver) return;
+    this.#isOver = true;
     this.#letGo('nobody waits for it');
     // Why not given back to be used again: who knows what the system does with it.
     if (this.#sending) this.#parts.room.giveBack(this.#sending.length);
