@@ -8,7 +8,7 @@ import {
   segmentCountOf,
 } from './expect.ts';
 import { expectResident } from './held.ts';
-import { SEGMENT_BYTES, Stage } from './stage.ts';
+import { PARALLEL_FETCHES, SEGMENT_BYTES, Stage } from './stage.ts';
 
 let stage: Stage;
 test.before(async () => {
@@ -80,12 +80,11 @@ test.serial('owner: all peers restarted in the middle of a job finish it', async
 
 test.serial('owner: a peer that joins in the middle of a job gets its share', async (t) => {
   const data = stage.addFiles({ count: 24 });
-  // So slow that most of it is still to come when the peer is ready, however long that takes.
-  stage.slowReads(3_000);
+  const release = stage.holdReadsAfter(3 * PARALLEL_FETCHES);
   const load = await stage.load(data, { replicas: 2 });
   const before = await load.isUnderWay();
   const joined = await stage.cluster.addPeer();
-  stage.calm();
+  release();
   const ended = await load.succeeds();
   t.true(ended.epoch > before.epoch);
   await expectLoaded(t, load);

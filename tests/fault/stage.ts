@@ -122,6 +122,22 @@ export class Stage implements AsyncDisposable {
     this.origin.script({ operation: 'get', action: { kind: 'delay', delayMs } });
   }
 
+  /**
+   * The origin answers `passCount` requests for bytes, and holds all later ones until the returned
+   * function is called. So a load stays under way for as long as a story needs, on any host.
+   */
+  holdReadsAfter(passCount: number): () => void {
+    let release = (): void => undefined;
+    const until = new Promise<void>((resolve) => (release = resolve));
+    let count = 0;
+    this.script({
+      operation: 'get',
+      when: () => ++count > passCount,
+      action: { kind: 'hold', until },
+    });
+    return release;
+  }
+
   /** Listings come in pages of `pageKeys` keys, and each takes so much longer. */
   slowListing(delayMs: number, pageKeys: number): void {
     this.origin.pageMaxKeys = pageKeys;

@@ -78,6 +78,8 @@ const member = fc.oneof(
 );
 const body = fc.oneof(
   { weight: 4, arbitrary: bodyOf(fc.constant({ path: 's3://b/p' })) },
+  // Few drawn fields are valid, and some requests have to be accepted.
+  { weight: 2, arbitrary: fc.constant('{"path":"s3://b/p"}') },
   bodyOf(fc.constant({ files: ['s3://b/p', 's3://b/none'] })),
   bodyOf(fc.constant({})),
   fc.json({ maxDepth: 4 }),

@@ -198,18 +198,19 @@ test('metrics: two nodes in one process do not share a metric', async (t) => {
   t.is((await samples(two)).get('ringload_raft_elections_total'), 0);
 });
 
-test('metrics: a blocked event loop shows in the lag, once', async (t) => {
+test.serial('metrics: a blocked event loop shows in the lag, once', async (t) => {
   const metrics = open(t);
-  let lagSeconds = 0;
-  // Periods are measured from the second one on, and on a busy machine the second one may be late.
-  for (let count = 0; count < 10 && lagSeconds < 0.1; count++) {
-    await delay(250);
-    const untilMs = performance.now() + 400;
-    while (performance.now() < untilMs);
-    await delay(30);
-    lagSeconds = (await samples(metrics)).get('ringload_eventloop_lag_seconds')!;
-  }
-  t.true(lagSeconds >= 0.1);
+  // The measurement begins with the first call of its own timer. After a late turn of the loop one
+  // timer of this test may run before it; a second one cannot.
+  const afterNextMeasurement = async (): Promise<void> => {
+    await delay(110);
+    await delay(110);
+  };
+  await afterNextMeasurement();
+  const untilMs = performance.now() + 400;
+  while (performance.now() < untilMs);
+  await afterNextMeasurement();
+  t.true((await samples(metrics)).get('ringload_eventloop_lag_seconds')! >= 0.1);
 });
 
 test('metrics: the process is measured', async (t) => {

@@ -9,7 +9,7 @@ export interface CertificateRequest {
   readonly names: readonly string[];
   /** Default: a day ago. */
   readonly notBefore?: Date;
-  /** Default: in a day. */
+  /** Default: in a year. A peer warns of a certificate that ends soon. */
   readonly notAfter?: Date;
 }
 
@@ -50,7 +50,7 @@ export class CertificateAuthority {
     subject: string,
     notBefore: Date,
     extensions: readonly Buffer[],
-    notAfter = new Date(Date.now() + DAY_MS),
+    notAfter = new Date(Date.now() + 365 * DAY_MS),
   ): string {
     const algorithm = sequence(oid(ECDSA_WITH_SHA256));
     const body = sequence(

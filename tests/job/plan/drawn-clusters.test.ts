@@ -9,7 +9,6 @@ import { retentionOf } from '../../../src/node/rules/retention-of.ts';
 import { RuleBook } from '../../../src/cluster/rule-book.ts';
 import { sampleOf } from '../../support/depth.ts';
 import { PlanCluster } from './plan-cluster.ts';
-import { REGION_BYTES } from './plan-peer.ts';
 
 const given = process.env['PLAN_SEED'];
 const first = Number(given ?? 1);
@@ -18,8 +17,6 @@ const count = Number(process.env['PLAN_COUNT'] ?? (given === undefined ? sampleO
 const SEGMENT_BYTES = 4096;
 /** What a plan may be off by. */
 const TOLERANCE = 0.05;
-/** Caches evict whole regions, so one more or less may go. Many segments are shorter than the others. */
-const REGION_SEGMENTS = (2 * REGION_BYTES) / SEGMENT_BYTES;
 const FILE_MAX_BYTES = 10 * SEGMENT_BYTES;
 const BYTES = new Uint8Array(FILE_MAX_BYTES).fill(7);
 
@@ -142,7 +139,7 @@ async function compare(t: ExecutionContext, seed: number): Promise<number | unde
     evictedCount += (after[index]?.evictedSegments ?? 0) - (before[index]?.evictedSegments ?? 0);
   }
   const plannedCount = plan.evictions.reduce((sum, { segments }) => sum + segments, 0);
-  check('evicted segments', plannedCount, evictedCount, REGION_SEGMENTS);
+  check('evicted segments', plannedCount, evictedCount);
   return evictedCount;
 }
 

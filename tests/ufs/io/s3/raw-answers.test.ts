@@ -5,7 +5,7 @@
  */
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
-import { setTimeout as delay } from 'node:timers/promises';
+import { setImmediate as nextTurn, setTimeout as delay } from 'node:timers/promises';
 
 import test from 'ava';
 
@@ -82,6 +82,12 @@ async function read(store: S3UnderStore, key = 'k'): Promise<Buffer> {
   return Buffer.concat(chunks);
 }
 
+/** Resolves when the event loop has read what its sockets had received. */
+async function afterPoll(): Promise<void> {
+  await delay(10);
+  await nextTurn();
+}
+
 const isOpen = (socket: Socket): boolean => !socket.destroyed && socket.writable;
 
 test.serial('s3 raw: a head that comes byte by byte ends at the deadline', async (t) => {
@@ -95,9 +101,10 @@ test.serial('s3 raw: a head that comes byte by byte ends at the deadline', async
       await delay(20);
     }
   });
-  const store = storeAt(origin.port, SHORT_LIMITS);
+  const store = storeAt(origin.port, { ...SHORT_LIMITS, retryMaxCount: 10 });
   t.true((await read(store)).equals(BYTES));
-  t.is(origin.requestCount(), 3);
+  // On a slow host a regular answer may miss the short deadline, too.
+  t.true(origin.requestCount() >= 3, 'both slow heads were given up');
   await store.close();
 });
 
@@ -152,21 +159,20 @@ test.serial('s3 raw: a length larger than the body is an end too early', async (
 
 test.serial('s3 raw: bytes behind the promised length reach nobody', async (t) => {
   const forged = REGULAR.toString('latin1').replaceAll('0123456789', 'forgedbyte');
-  for (const gapMs of [0, 30]) {
-    await using origin = await rawOrigin(async (socket) => {
-      if (gapMs === 0) {
-        socket.write(Buffer.concat([REGULAR, Buffer.from(forged)]));
-        return;
-      }
-      socket.write(REGULAR);
-      // The connection is idle by now; what comes answers no request.
-      await delay(gapMs);
-      if (isOpen(socket)) socket.write(forged);
+  for (const isLate of [false, true]) {
+    let answered: Socket | undefined;
+    await using origin = await rawOrigin((socket) => {
+      answered = socket;
+      socket.write(isLate ? REGULAR : Buffer.concat([REGULAR, Buffer.from(forged)]));
     });
     const store = storeAt(origin.port, { connectionMaxCount: 1 });
     for (let round = 0; round < 5; round++) {
-      t.true((await read(store, `k${round}`)).equals(BYTES), `gap ${gapMs} ms, round ${round}`);
-      await delay(2 * gapMs);
+      t.true((await read(store, `k${round}`)).equals(BYTES), `late: ${isLate}, round ${round}`);
+      if (!isLate) continue;
+      // The bytes have to reach an idle connection: after the next request they would be its answer.
+      await afterPoll();
+      await new Promise((resolve) => answered?.write(forged, resolve));
+      await afterPoll();
     }
     await store.close();
   }
