@@ -9,15 +9,16 @@ import type { Clock } from '../../../base/clock.ts';
 const KEPT_MS = 20_000;
 
 interface Entry {
-  readonly addresses: readonly string[];
-  readonly atMs: number;
+  readonly addresses: Promise<readonly string[]>;
+  /** Infinite while the look-up runs: all requests share it. */
+  untilMs: number;
   used: number;
 }
 
 export class AddressBook {
   readonly #clock: Clock;
   readonly #lookup: LookupFunction;
-  readonly #entries = new Map<string, Promise<Entry>>();
+  readonly #entries = new Map<string, Entry>();
 
   /** @param lookup a {@link publicLookup} */
   constructor(clock: Clock, lookup: LookupFunction) {
@@ -31,28 +32,27 @@ export class AddressBook {
    */
   async lookup(name: string): Promise<string> {
     if (isIP(name) !== 0) return name;
-    const entry = await this.#entry(name);
-    return entry.addresses[entry.used++ % entry.addresses.length] ?? name;
+    const known = this.#entries.get(name);
+    const entry = known && this.#clock.nowMs() < known.untilMs ? known : this.#resolve(name);
+    const addresses = await entry.addresses;
+    return addresses[entry.used++ % addresses.length] ?? name;
   }
 
-  async #entry(name: string): Promise<Entry> {
-    const known = await this.#entries.get(name);
-    if (known && this.#clock.nowMs() - known.atMs < KEPT_MS) return known;
-    const entry = this.#resolve(name);
-    this.#entries.set(name, entry);
-    // A failed look-up is not kept, so the next request tries again.
-    entry.catch(() => this.#entries.delete(name));
-    return entry;
-  }
-
-  #resolve(name: string): Promise<Entry> {
-    return new Promise((resolve, reject) => {
+  #resolve(name: string): Entry {
+    const addresses = new Promise<readonly string[]>((resolve, reject) => {
       this.#lookup(name, { all: true }, (error, found) => {
         if (error) reject(error);
-        const addresses = (found as readonly LookupAddress[]).map(({ address }) => address);
-        resolve({ addresses, atMs: this.#clock.nowMs(), used: 0 });
+        else resolve((found as readonly LookupAddress[]).map(({ address }) => address));
       });
     });
+    const entry = { addresses, untilMs: Infinity, used: 0 };
+    this.#entries.set(name, entry);
+    addresses.then(
+      () => (entry.untilMs = this.#clock.nowMs() + KEPT_MS),
+      // A failed look-up is not kept, so the next request tries again.
+      () => this.#entries.delete(name),
+    );
+    return entry;
   }
 }
 
