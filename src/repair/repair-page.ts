@@ -31,6 +31,12 @@ export interface PageOptions {
   readonly logger: Logger;
 }
 
+/**
+ * What is done about the segments of files. `restore`: owners copy what they lack. `count`: those that
+ * no peer holds are counted, and nothing is copied. `none`: only the records are repaired.
+ */
+export type SegmentCare = 'restore' | 'count' | 'none';
+
 export interface PageOutcome {
   /** Paths that must be checked again. */
   readonly unfinished: ReadonlySet<string>;
@@ -58,7 +64,7 @@ interface PagedFile {
 /** @param signal stops the repair between two steps. */
 export async function repairPage(
   records: readonly FileRecord[],
-  options: PageOptions,
+  options: PageOptions & { readonly care: SegmentCare },
   progress: RepairProgress,
   signal: AbortSignal,
 ): Promise<PageOutcome> {
@@ -67,6 +73,7 @@ export async function repairPage(
 
 class PageRepair {
   readonly #options: PageOptions;
+  readonly #care: SegmentCare;
   readonly #progress: RepairProgress;
   readonly #signal: AbortSignal;
   readonly #ring: RepairPlacement;
@@ -76,8 +83,13 @@ class PageRepair {
   #missingCount = 0;
   #handedOverCount = 0;
 
-  constructor(options: PageOptions, progress: RepairProgress, signal: AbortSignal) {
+  constructor(
+    options: PageOptions & { readonly care: SegmentCare },
+    progress: RepairProgress,
+    signal: AbortSignal,
+  ) {
     this.#options = options;
+    this.#care = options.care;
     this.#progress = progress;
     this.#signal = signal;
     this.#ring = options.placement();
@@ -90,7 +102,8 @@ class PageRepair {
       .filter((record) => !isFreed(record))
       .map((record) => this.#place(record));
     await this.#offerRecords(files);
-    await this.#repairSegments(files.filter(({ role }) => role === 'first'));
+    if (this.#care !== 'none')
+      await this.#repairSegments(files.filter(({ role }) => role === 'first'));
     await this.#forget(files.filter(({ role }) => role === 'none'));
     return {
       unfinished: this.#unfinished,
@@ -172,6 +185,7 @@ class PageRepair {
       const indexes = Array.from({ length }, (_unused, at) => start + at);
       const plan = await planCopies(record, indexes, this.#ring, network);
       this.#missingCount += plan.missingCount;
+      if (this.#care === 'count') continue;
       isComplete &&= !plan.isWaiting;
       if (plan.isWaiting)
         logger.debug('file not repaired yet: a peer did not answer', { path: record.path });

@@ -6,13 +6,16 @@
  * finished, and files that other peers handed over, are checked one by one. If the ring changes
  * during the walk, the walk starts again. Files of running jobs are left to the job, whose next
  * pass restores and counts them.
+ *
+ * After a job only its own files are repaired. A walk would bring back the copies that the job has
+ * evicted, and these would evict others.
  */
 import { sleep, type Clock } from '../base/clock.ts';
 import { toRingloadError } from '../base/errors.ts';
 import type { Epoch } from '../base/ids.ts';
 import type { FileCatalog, FileRecord } from '../cache/file-catalog.ts';
 import { expectedCopies } from './expected-copies.ts';
-import { repairPage, type PageOptions } from './repair-page.ts';
+import { repairPage, type PageOptions, type SegmentCare } from './repair-page.ts';
 import { RepairProgress, type RepairWork } from './repair-progress.ts';
 
 export interface RepairerOptions extends PageOptions {
@@ -36,6 +39,15 @@ export interface RepairStatus extends RepairWork {
   readonly handedOverFileCount: number;
 }
 
+/** One attempt to bring placement in order, under the ring of one epoch. */
+interface Round {
+  readonly epoch: Epoch;
+  /** Paths that must be checked again. */
+  readonly unfinished: string[];
+}
+
+type Pages = AsyncIterable<readonly FileRecord[]>;
+
 const PAGE_LIMIT = 256;
 /** Number of files that are remembered one by one. More files lead to a walk. */
 const PATHS_MAX_COUNT = 10_000;
@@ -50,6 +62,8 @@ export class Repairer {
   #isWalkWanted = false;
   /** Single files that have to be checked. */
   readonly #paths = new Set<string>();
+  /** Paths of ended jobs, and whether the segments below them have to be restored. */
+  readonly #roots = new Map<string, boolean>();
   #pause: AbortController | undefined;
   #running = false;
   #requestCount = 0;
@@ -75,13 +89,27 @@ export class Repairer {
 
   /**
    * Requests another check.
-   * @param paths files that were handed over to this peer. Absent after a ring change or the end of
-   * a job: all files.
+   * @param paths files that were handed over to this peer. Absent after a ring change: all files.
    */
   request(paths?: Iterable<string>): void {
-    this.#requestCount += 1;
     if (paths === undefined) this.#isWalkWanted = true;
     else for (const path of paths) this.#remember(path);
+    this.#wake();
+  }
+
+  /**
+   * Requests a check of the files of a job that has ended. Their records are always repaired: former
+   * homes may have older ones.
+   * @param roots the paths of the job; an empty one stands for all files
+   * @param isCertified the verdict has proved that the owners hold all segments
+   */
+  requestAfterJob(roots: readonly string[], isCertified: boolean): void {
+    for (const root of roots) this.#roots.set(root, !isCertified || this.#roots.get(root) === true);
+    this.#wake();
+  }
+
+  #wake(): void {
+    this.#requestCount += 1;
     this.#pause?.abort();
     if (!this.#running && !this.#stop.signal.aborted) void this.#run();
   }
@@ -91,7 +119,7 @@ export class Repairer {
   }
 
   #isWanted(): boolean {
-    return this.#isWalkWanted || this.#paths.size > 0;
+    return this.#isWalkWanted || this.#paths.size + this.#roots.size > 0;
   }
 
   #remember(path: string): void {
@@ -150,10 +178,14 @@ export class Repairer {
     const { epoch } = placement();
     const isWalk = this.#isWalkWanted || this.#walkedEpoch !== epoch;
     const paths = [...this.#paths];
+    const roots = new Map(this.#roots);
     this.#paths.clear();
+    this.#roots.clear();
     this.#isWalkWanted = false;
     try {
-      const unfinished = isWalk ? await this.#walk(epoch) : await this.#checkFiles(paths, epoch);
+      const round: Round = { epoch, unfinished: [] };
+      await (isWalk ? this.#walk(round) : this.#checkParts(round, paths, roots));
+      const unfinished = this.#isCurrent(round) ? round.unfinished : [];
       for (const path of unfinished) this.#remember(path);
       if (unfinished.length === 0) return true;
       logger.debug('placement is not in order yet', { epoch, files: unfinished.length });
@@ -168,48 +200,56 @@ export class Repairer {
   }
 
   /** Checks the whole catalogue. */
-  async #walk(epoch: Epoch): Promise<string[]> {
+  async #walk(round: Round): Promise<void> {
     const { catalog } = this.#options;
-    const unfinished: string[] = [];
+    const { epoch } = round;
     this.#missingSegmentCount = 0;
     this.#progress.startRound(await catalog.count());
     // There is a forecast only if the ring has changed since the last walk. Otherwise nothing is
     // expected to move.
     if (this.#walkedEpoch !== undefined && this.#walkedEpoch !== epoch) this.#forecast(epoch);
-    for await (const page of pagesOf(catalog)) {
-      if (!(await this.#repair(page, epoch, unfinished))) return [];
-    }
-    this.#walkedEpoch = epoch;
-    return unfinished;
+    await this.#repair(round, pagesOf(catalog), 'restore');
+    if (this.#isCurrent(round)) this.#walkedEpoch = epoch;
   }
 
-  /** Checks a few files. */
-  async #checkFiles(paths: readonly string[], epoch: Epoch): Promise<string[]> {
+  /** Checks single files, and the files of ended jobs. */
+  async #checkParts(
+    round: Round,
+    paths: readonly string[],
+    roots: ReadonlyMap<string, boolean>,
+  ): Promise<void> {
     const { catalog } = this.#options;
-    const unfinished: string[] = [];
+    // A job may have loaded what was missing.
+    const isCountOld = roots.size > 0 && this.#missingSegmentCount > 0;
     this.#progress.startRound(paths.length);
-    for (let at = 0; at < paths.length; at += PAGE_LIMIT) {
-      const part = paths.slice(at, at + PAGE_LIMIT);
-      const found = await Promise.all(part.map((path) => catalog.get(path)));
-      const page = found.filter((record) => record !== undefined);
-      if (!(await this.#repair(page, epoch, unfinished))) return [];
+    await this.#repair(round, pagesOfFiles(catalog, paths), 'restore');
+    for (const [root, restores] of roots) {
+      await this.#repair(round, pagesOf(catalog, root), restores ? 'restore' : 'none');
     }
-    return unfinished;
+    if (!isCountOld) return;
+    this.#missingSegmentCount = 0;
+    await this.#repair(round, pagesOf(catalog), 'count');
   }
 
-  /** False when the ring has changed: then everything has to be walked again. */
-  async #repair(page: readonly FileRecord[], epoch: Epoch, unfinished: string[]): Promise<boolean> {
+  /** Ends early when the ring has changed: then everything has to be walked again. */
+  async #repair(round: Round, pages: Pages, care: SegmentCare): Promise<void> {
     const { signal } = this.#stop;
-    signal.throwIfAborted();
-    const outcome = await repairPage(page, this.#options, this.#progress, signal);
-    this.#progress.filesChecked(page.length);
-    this.#missingSegmentCount += outcome.missingCount;
-    this.#handedOverFileCount += outcome.handedOverCount;
-    // More files than this lead to a walk, so they are not collected.
-    if (unfinished.length <= PATHS_MAX_COUNT) unfinished.push(...outcome.unfinished);
-    if (this.#options.placement().epoch === epoch) return true;
-    this.#isWalkWanted = true;
-    return false;
+    const { unfinished } = round;
+    for await (const page of pages) {
+      signal.throwIfAborted();
+      if (!this.#isCurrent(round)) break;
+      const outcome = await repairPage(page, { ...this.#options, care }, this.#progress, signal);
+      this.#progress.filesChecked(page.length);
+      this.#missingSegmentCount += outcome.missingCount;
+      this.#handedOverFileCount += outcome.handedOverCount;
+      // More files than this lead to a walk, so they are not collected.
+      if (unfinished.length <= PATHS_MAX_COUNT) unfinished.push(...outcome.unfinished);
+    }
+    if (!this.#isCurrent(round)) this.#isWalkWanted = true;
+  }
+
+  #isCurrent({ epoch }: Round): boolean {
+    return this.#options.placement().epoch === epoch;
   }
 
   /** Estimates from the rings what has to be copied. The walk does not wait for it. */
@@ -233,9 +273,17 @@ export class Repairer {
   }
 }
 
-async function* pagesOf(catalog: FileCatalog): AsyncGenerator<readonly FileRecord[]> {
+async function* pagesOfFiles(catalog: FileCatalog, paths: readonly string[]): Pages {
+  for (let at = 0; at < paths.length; at += PAGE_LIMIT) {
+    const found = await catalog.getAll(paths.slice(at, at + PAGE_LIMIT));
+    yield found.filter((record) => record !== undefined);
+  }
+}
+
+/** @param root empty: the whole catalogue */
+async function* pagesOf(catalog: FileCatalog, root = ''): Pages {
   for (let after: string | undefined; ;) {
-    const request = { root: '', limit: PAGE_LIMIT, ...(after !== undefined && { after }) };
+    const request = { root, limit: PAGE_LIMIT, ...(after !== undefined && { after }) };
     const page = await catalog.scan(request);
     if (page.length > 0) yield page;
     if (page.length < PAGE_LIMIT) return;

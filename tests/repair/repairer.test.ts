@@ -47,6 +47,34 @@ test('repair: nothing is copied and nothing sent twice where all is in order', a
   world.close();
 });
 
+test('repair: after a job, evicted copies of other files stay away, and missing ones are counted anew', async (t) => {
+  const { world } = await loaded(NAMES, 3);
+  const [own, other, lost] = [recordOf('/f0'), recordOf('/f1'), recordOf('/f2')];
+  const drop = (record: typeof own, count: number): void => {
+    for (const holder of world.holdersOf(record, 0).slice(0, count))
+      world.peer(holder).segments.delete(nameOf({ ...record, index: 0 }));
+  };
+  const repairers = [...world.peers.values()].map(({ repairer }) => repairer);
+  const missingCount = (): number =>
+    repairers.reduce((sum, { status }) => sum + status.missingSegmentCount, 0);
+  drop(lost, 2);
+  for (const repairer of repairers) repairer.request();
+  await world.settle();
+  t.is(missingCount(), 1);
+
+  await world.load(recordOf('/f2', { replicaCount: 2 }));
+  drop(own, 1);
+  drop(other, 1);
+  for (const repairer of repairers) repairer.requestAfterJob(['/f0', '/f2'], false);
+  await world.settle();
+  t.deepEqual(
+    [own, other].map((record) => world.holdersOf(record, 0).length),
+    [2, 1],
+  );
+  t.is(missingCount(), 0);
+  world.close();
+});
+
 test('repair: a peer that joins gets its files and segments; who is no home forgets', async (t) => {
   const { world, records } = await loaded(NAMES, 30);
   world.add('d');

@@ -14,6 +14,7 @@ import type { Closer } from '../closer.ts';
 import type { ClusterParts } from './form-cluster.ts';
 import { copySegments, type CopyOptions } from '../links/copy-segments.ts';
 import { REPAIR_STATUS, type RepairReport } from '../../member/placement-watch.ts';
+import { RepairCauses } from '../../member/repair-causes.ts';
 import type { LocalParts } from './local-parts.ts';
 import type { ReadLink } from '../links/read-link.ts';
 
@@ -80,11 +81,9 @@ export function openRepairParts(context: Context): RepairParts {
     return Promise.resolve(null);
   });
   watchDamage(context, repairer);
-  let seen = '';
+  const causes = new RepairCauses(repairer);
   state.onChange((current) => {
-    const now = causesOf(current);
-    if (now !== seen) repairer.request();
-    seen = now;
+    causes.changed(current);
   });
   const report = (): RepairReport => ({
     ...repairer.status,
@@ -129,20 +128,6 @@ function watchDamage({ local, cluster, closer, logger }: Context, repairer: Repa
     watch.dropped(key);
   };
   closer.add('watch for damage', () => watch.close());
-}
-
-/**
- * Returns a text that changes whenever repair must check all files again. This is necessary when
- * the ring changes, a job ends, a member restarts (it may have lost data because of a new disk or a
- * power cut), or a member heard of a free so late that it may have dropped copies that other peers
- * count on.
- */
-function causesOf({ epoch, jobs, members, frees }: ClusterState): string {
-  const active = [...jobs.values()].filter((job) => isActiveState(job.state));
-  const starts = [...members.values()].map(({ id, generation }) => `${id}/${String(generation)}`);
-  const late = frees.filter(({ isOvertaken, waitsFor }) => isOvertaken && waitsFor.length === 0);
-  const newest = `free ${String(late.at(-1)?.number ?? 0)}`;
-  return [String(epoch), ...active.map(({ id }) => id), ...starts, newest].join(' ');
 }
 
 /**

@@ -1,0 +1,70 @@
+/** Tells repair what it has to check after a change of the cluster state. */
+import type { JobId } from '../base/ids.ts';
+import type { ClusterState } from '../cluster/cluster-state.ts';
+import { isActiveState, rootsOf, type JobRecord } from '../cluster/job-record.ts';
+import { isOnRing } from '../cluster/member.ts';
+import type { Repairer } from '../repair/repairer.ts';
+
+type Repair = Pick<Repairer, 'request' | 'requestAfterJob'> & {
+  readonly status: { readonly requestCount: number };
+};
+
+interface ActiveJob {
+  readonly roots: readonly string[];
+  /** Requests that repair had got before the job began. */
+  readonly requestCount: number;
+}
+
+export class RepairCauses {
+  readonly #repair: Repair;
+  readonly #active = new Map<JobId, ActiveJob>();
+  #walkCauses = '';
+
+  constructor(repair: Repair) {
+    this.#repair = repair;
+  }
+
+  changed(state: ClusterState): void {
+    const repair = this.#repair;
+    for (const { id, spec, state: jobState } of state.jobs.values()) {
+      if (!isActiveState(jobState) || this.#active.has(id)) continue;
+      // The cluster does not know what an index file lists.
+      const roots = spec.index === undefined ? rootsOf(spec) : [''];
+      this.#active.set(id, { roots, requestCount: repair.status.requestCount });
+    }
+    const walkCauses = walkCausesOf(state);
+    if (walkCauses !== this.#walkCauses) repair.request();
+    this.#walkCauses = walkCauses;
+    for (const [id, { roots, requestCount }] of this.#active) {
+      const job = state.jobs.get(id);
+      if (job && isActiveState(job.state)) continue;
+      this.#active.delete(id);
+      // Repair leaves the files of active jobs out, so a request of that time is still open for them.
+      const wasQuiet = requestCount === repair.status.requestCount;
+      repair.requestAfterJob(roots, wasQuiet && job !== undefined && isCertified(job, state));
+    }
+  }
+}
+
+/**
+ * Returns a text that changes whenever repair must check all files again. This is necessary when
+ * the ring changes, a member restarts (it may have lost data because of a new disk or a power cut),
+ * or a member heard of a free so late that it may have dropped copies that other peers count on.
+ */
+function walkCausesOf({ epoch, members, frees }: ClusterState): string {
+  const starts = [...members.values()].map(({ id, generation }) => `${id}/${String(generation)}`);
+  const late = frees.filter(({ isOvertaken, waitsFor }) => isOvertaken && waitsFor.length === 0);
+  return [String(epoch), ...starts, `free ${String(late.at(-1)?.number ?? 0)}`].join(' ');
+}
+
+/**
+ * Whether the verdict proves that the owners of this ring hold all of the job. A member that is not
+ * in the certificate may have been silent, with other peers in its place.
+ */
+function isCertified(
+  { state, run, checkpoint }: JobRecord,
+  { epoch, members }: ClusterState,
+): boolean {
+  if (state !== 'SUCCEEDED' || run > 1 || checkpoint?.epoch !== epoch) return false;
+  return [...members.values()].filter(isOnRing).every(({ id }) => id in checkpoint.expected);
+}
