@@ -18,7 +18,7 @@ const NAMES = new Set([
   'x-amz-storage-class',
   'x-amz-version-id',
 ]);
-const PREFIXES = ['x-amz-meta-', 'x-amz-checksum-'];
+const PREFIXES = /^x-amz-(?:meta|checksum)-/;
 
 /** Characters that a header value can contain. */
 const FIELD_VALUE = /^[\t\x20-\x7e\x80-\xff]*$/;
@@ -30,11 +30,21 @@ const KEPT_MAX_LENGTH = 4096;
 
 /** The attributes among header fields. */
 export function attributesAmong(fields: ObjectAttributes): ObjectAttributes {
-  return fields.filter(
-    ([name, value]) =>
-      (NAMES.has(name) || PREFIXES.some((prefix) => name.startsWith(prefix))) &&
-      FIELD_VALUE.test(value),
-  );
+  return fields.filter(([name, value]) => isAttribute(name, value));
+}
+
+/** The attributes among headers by name. */
+export function attributesIn(headers: Readonly<Record<string, string>>): ObjectAttributes {
+  const attributes: [string, string][] = [];
+  for (const name in headers) {
+    const value = headers[name] ?? '';
+    if (isAttribute(name, value)) attributes.push([name, value]);
+  }
+  return attributes;
+}
+
+function isAttribute(name: string, value: string): boolean {
+  return (NAMES.has(name) || PREFIXES.test(name)) && FIELD_VALUE.test(value);
 }
 
 /** Whether the attributes are short enough to be stored with each record of the file. */
@@ -48,6 +58,8 @@ export function withAttributes<T extends { readonly attributes?: ObjectAttribute
   thing: T,
   attributes: ObjectAttributes,
 ): T {
-  const { attributes: _, ...rest } = thing;
-  return { attributes, ...rest } as T;
+  // V8 copies an object many times faster when no field is added behind it or left out.
+  const copy = { attributes, ...thing };
+  copy.attributes = attributes;
+  return copy;
 }

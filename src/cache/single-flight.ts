@@ -30,50 +30,45 @@ export class SingleFlight<T> {
    * this caller with its reason. The signal that `work` gets aborts when the last caller has
    * stopped waiting.
    */
-  async run(
-    key: string,
-    work: (signal: StopSignal) => Promise<T>,
-    signal?: StopSignal,
-  ): Promise<T> {
-    signal?.throwIfAborted();
-    const flight = this.#flights.get(key) ?? this.#start(key, work);
-    flight.waiterCount++;
-    try {
-      return await (signal ? waitFor(flight.result, signal) : flight.result);
-    } finally {
-      flight.waiterCount--;
-      if (flight.waiterCount === 0 && this.#flights.get(key) === flight) {
-        this.#flights.delete(key);
-        flight.controller.abort(signal?.reason);
-      }
-    }
+  run(key: string, work: (signal: StopSignal) => Promise<T>, signal?: StopSignal): Promise<T> {
+    return new Promise((resolve, reject) => {
+      signal?.throwIfAborted();
+      const flight = this.#flights.get(key) ?? this.#start(key, work);
+      flight.waiterCount++;
+      const leave = (): void => {
+        reject(signal?.reason as Error);
+        if (--flight.waiterCount === 0 && this.#end(key, flight))
+          flight.controller.abort(signal?.reason);
+      };
+      const end = (): void => {
+        this.#end(key, flight);
+        signal?.removeEventListener('abort', leave);
+      };
+      signal?.addEventListener('abort', leave, { once: true });
+      flight.result.then(
+        (value) => {
+          end();
+          resolve(value);
+        },
+        (thrown: unknown) => {
+          end();
+          reject(thrown as Error);
+        },
+      );
+    });
   }
 
   #start(key: string, work: (signal: StopSignal) => Promise<T>): Flight<T> {
     const controller = new StopController();
     // `work` starts in a microtask, so that an exception from it becomes a rejection.
-    const result = Promise.resolve().then(() => work(controller));
+    const result = Promise.resolve(controller).then(work);
     const flight: Flight<T> = { result, controller, waiterCount: 0 };
     this.#flights.set(key, flight);
-    const end = (): void => {
-      if (this.#flights.get(key) === flight) this.#flights.delete(key);
-    };
-    result.then(end, end);
     return flight;
   }
-}
 
-/** The result of the promise, or the reason of the signal if that comes first. */
-function waitFor<T>(promise: Promise<T>, signal: StopSignal): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const leave = (): void => {
-      reject(signal.reason);
-    };
-    signal.addEventListener('abort', leave, { once: true });
-    const end = (): void => {
-      signal.removeEventListener('abort', leave);
-    };
-    promise.then(end, end);
-    promise.then(resolve, reject);
-  });
+  /** False when the flight has ended already. */
+  #end(key: string, flight: Flight<T>): boolean {
+    return this.#flights.get(key) === flight && this.#flights.delete(key);
+  }
 }

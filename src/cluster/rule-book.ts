@@ -30,6 +30,7 @@ export class RuleBook {
    * paths with the same answer.
    */
   groupOf(path: string): string {
+    if (this.#byPath.size === 0) return '';
     for (const candidate of pathsUpwards(path)) if (this.#byPath.has(candidate)) return candidate;
     return '';
   }
@@ -63,10 +64,11 @@ export class RuleBook {
 }
 
 /** `path` and the directories above it, up to the bucket. */
-export function* pathsUpwards(path: string): Generator<string> {
+export function pathsUpwards(path: string): string[] {
   const root = path.indexOf('://') + 3;
-  for (let at = path; at.length > root; at = at.slice(0, at.lastIndexOf('/'))) {
-    yield at;
-    if (at.lastIndexOf('/') < root) return;
+  const paths: string[] = [];
+  for (let end = path.length; end > root; end = path.lastIndexOf('/', end - 1)) {
+    paths.push(path.slice(0, end));
   }
+  return paths;
 }

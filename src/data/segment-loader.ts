@@ -63,8 +63,14 @@ export interface LoadRequest {
   readonly meter?: (from: FillSource['kind'], receivedBytes: number) => void;
 }
 
-interface WatchedRequest extends LoadRequest {
+/** A fill, with the request that began it. */
+interface Fill {
+  /** Of the segment. */
+  readonly name: string;
+  readonly request: LoadRequest;
   readonly urgency: Urgency;
+  /** Stops the fill when no request waits for it any more. */
+  readonly signal: StopSignal;
 }
 
 export interface LoadOutcome {
@@ -110,6 +116,8 @@ export class SegmentLoader {
   readonly #trails = new Map<string, FillTrail>();
   /** Attributes of objects whose fills were followed a moment ago, by segment name. */
   readonly #told = new Map<string, ObjectAttributes>();
+  /** Segments that were stored so far. */
+  #commitCount = 0;
 
   constructor(options: {
     store: SegmentStore;
@@ -130,23 +138,30 @@ export class SegmentLoader {
 
   /** @throws ufs_*, peer_unreachable, not_found, cache_full, cache_io, cancelled. */
   async load(request: LoadRequest, signal: StopSignal): Promise<LoadOutcome> {
-    const outcome = await this.#loadOnce(request, signal);
-    // The fill of another request may have copied old bytes, for example to repair placement.
-    const isOld =
-      request.reload === true && !outcome.own && outcome.segment.loadedBy !== request.job;
-    return isOld ? this.load(request, signal) : outcome;
-  }
-
-  async #loadOnce(request: LoadRequest, signal: StopSignal): Promise<LoadOutcome> {
-    const resident = await this.#usable(request);
-    if (resident) return { segment: resident, filled: false, own: false };
-    try {
-      return await this.#fly(request, signal);
-    } catch (thrown) {
-      // The shared fill may have had fewer sources than this request allows.
-      if (!(thrown instanceof SharedFailure)) throw thrown;
-      if (signal.aborted || !isMissOfPeers(thrown.failure)) throw thrown.failure;
-      return await this.#fly(request, signal, thrown.failure);
+    for (let mayRepeat = true; ;) {
+      const commitCount = this.#commitCount;
+      const resident = await this.#store.lookup(request.key);
+      if (resident && (await this.#isUsable(resident, request)))
+        return { segment: resident, filled: false, own: false };
+      signal.throwIfAborted();
+      const name = segmentName(request.key);
+      const own = !this.#flights.has(name);
+      const urgency = this.#urgencyOf(name, request);
+      const fill = (stop: StopSignal): Promise<LoadOutcome> =>
+        this.#fill({ name, request, urgency, signal: stop }, commitCount);
+      try {
+        const outcome = await this.#flights.run(name, fill, signal);
+        if (own) return outcome;
+        // The fill of another request may have copied old bytes, for example to repair placement.
+        const isOld = request.reload === true && outcome.segment.loadedBy !== request.job;
+        if (!isOld) return { ...outcome, own };
+        mayRepeat = true;
+      } catch (thrown) {
+        // The fill of another request may have had fewer sources than this one allows.
+        if (own || signal.aborted || !mayRepeat || !isMissOfPeers(toRingloadError(thrown)))
+          throw thrown;
+        mayRepeat = false;
+      }
     }
   }
 
@@ -174,123 +189,93 @@ export class SegmentLoader {
     return this.#trails.get(segmentName(key))?.follow();
   }
 
-  /** @throws SharedFailure when a fill that another request began has failed */
-  async #fly(
-    request: LoadRequest,
-    signal: StopSignal,
-    earlier?: RingloadError,
-  ): Promise<LoadOutcome> {
-    const flight = { own: false };
-    const key = segmentName(request.key);
-    signal.throwIfAborted();
-    const urgency = this.#urgencyOf(key);
-    // Repair copies are not urgent: prefetches must not pause for them, however long a peer takes.
-    if (request.job === undefined && request.isRepair !== true) urgency.raise();
-    try {
-      const outcome = await this.#flights.run(
-        key,
-        (flightSignal) => {
-          flight.own = true;
-          return this.#fillWatched(key, { urgency, ...request }, flightSignal);
-        },
-        signal,
-      );
-      return { ...outcome, own: flight.own };
-    } catch (thrown) {
-      if (flight.own || signal.aborted || earlier) throw thrown;
-      throw new SharedFailure(toRingloadError(thrown));
-    }
-  }
-
-  async #usable(request: LoadRequest): Promise<ResidentSegment | undefined> {
-    const resident = await this.#store.lookup(request.key);
-    if (!resident || resident.lengthBytes !== request.lengthBytes) return undefined;
+  async #isUsable(resident: ResidentSegment, request: LoadRequest): Promise<boolean> {
+    if (resident.lengthBytes !== request.lengthBytes) return false;
     const ours = request.job !== undefined && resident.loadedBy === request.job;
-    if (request.reload && !ours) return undefined;
-    if (!request.deepVerify) return resident;
-    return (await this.#store.check(request.key)).state === 'sound' ? resident : undefined;
+    if (request.reload && !ours) return false;
+    return !request.deepVerify || (await this.#store.check(request.key)).state === 'sound';
   }
 
   /**
    * The urgency of the running fill, or a new one for the fill that is about to start. A reader
    * that joins a fill makes it urgent.
    */
-  #urgencyOf(key: string): Urgency {
-    const running = this.#flights.has(key) ? this.#urgencies.get(key) : undefined;
-    if (running) return running;
-    const urgency = new Urgency(false);
-    this.#urgencies.set(key, urgency);
+  #urgencyOf(name: string, { job, isRepair }: LoadRequest): Urgency {
+    let urgency = this.#flights.has(name) ? this.#urgencies.get(name) : undefined;
+    if (!urgency) this.#urgencies.set(name, (urgency = new Urgency(false)));
+    // Repair copies are not urgent: prefetches must not pause for them, however long a peer takes.
+    if (job === undefined && isRepair !== true) urgency.raise();
     return urgency;
   }
 
   /**
-   * Counts the fill among those that readers wait for, from the moment when the first reader joins.
+   * Counts among the fills that readers wait for, from the moment when the first reader joins.
+   * @param commitCount at the time when the segment was not in the cache
    */
-  async #fillWatched(
-    key: string,
-    request: WatchedRequest,
-    signal: StopSignal,
-  ): Promise<LoadOutcome> {
-    const { urgency } = request;
+  async #fill(fill: Fill, commitCount: number): Promise<LoadOutcome> {
+    const { name, request, urgency } = fill;
     let demandEnds = urgency.isUrgent ? this.#demands?.begin() : undefined;
     const calm = urgency.onRaised(() => {
       demandEnds = this.#demands?.begin();
     });
     try {
-      return await this.#fill(request, signal);
+      // A fill that has ended since then may have stored this segment.
+      const resident = commitCount !== this.#commitCount && (await this.#store.lookup(request.key));
+      if (resident && (await this.#isUsable(resident, request)))
+        return { segment: resident, filled: false, own: true };
+      const copied = request.peerEndpoints.length > 0 && (await this.#copy(fill));
+      if (copied) return copied;
+      if (!request.allowUfs) throw noHolder(request.key);
+      return await this.#fillFrom(storeSourceOf(request), fill);
     } finally {
       calm();
       demandEnds?.();
-      if (this.#urgencies.get(key) === urgency) this.#urgencies.delete(key);
+      if (this.#urgencies.get(name) === urgency) this.#urgencies.delete(name);
     }
   }
 
-  async #fill(request: WatchedRequest, signal: StopSignal): Promise<LoadOutcome> {
-    // Checked again: another fill may have ended between the first check and the start of this one.
-    const resident = await this.#usable(request);
-    if (resident) return { segment: resident, filled: false, own: true };
+  /**
+   * Asks the peers in their order, except those that did not answer in time a moment ago.
+   * @returns undefined when the under store is to be read
+   */
+  async #copy(fill: Fill): Promise<LoadOutcome | undefined> {
+    const { request, signal } = fill;
+    const { key, lengthBytes, follows } = request;
     let unreached: RingloadError | undefined;
     let failure: RingloadError | undefined;
-    for (const source of sourcesOf(request)) {
-      if (source.kind === 'ufs' && request.waitForPeers && unreached) throw unreached;
+    for (const endpoint of request.peerEndpoints) {
+      let isAsked = false;
       try {
-        return await (source.kind === 'peer'
-          ? this.#copy(source, request, signal)
-          : this.#fillFrom(source, request, signal));
+        this.#mutes.checkMayAsk(endpoint);
+        isAsked = true;
+        const source = {
+          kind: 'peer',
+          endpoint,
+          key,
+          lengthBytes,
+          ...(follows && { follows }),
+        } as const;
+        const outcome = await this.#fillFrom(source, fill);
+        this.#mutes.answered(endpoint);
+        return outcome;
       } catch (thrown) {
         failure = toRingloadError(thrown);
+        if (isAsked && !signal.aborted) this.#mutes.failed(endpoint, failure);
+        if (signal.aborted || isOwnFault(failure)) throw failure;
         if (isUnreached(failure)) unreached = failure;
-        if (source.kind === 'ufs' || signal.aborted || isOwnFault(failure)) break;
         this.#logger.debug('copy failed, trying the next source', { code: failure.code });
       }
     }
-    throw failure ?? noHolder(request.key);
-  }
-
-  /** Skips a peer that did not answer in time a moment ago. */
-  async #copy(
-    source: Extract<FillSource, { kind: 'peer' }>,
-    request: WatchedRequest,
-    signal: StopSignal,
-  ): Promise<LoadOutcome> {
-    const { endpoint } = source;
-    this.#mutes.checkMayAsk(endpoint);
-    try {
-      const outcome = await this.#fillFrom(source, request, signal);
-      this.#mutes.answered(endpoint);
-      return outcome;
-    } catch (thrown) {
-      if (!signal.aborted) this.#mutes.failed(endpoint, toRingloadError(thrown));
-      throw thrown;
-    }
+    if (failure && !request.allowUfs) throw failure;
+    if (unreached && request.waitForPeers) throw unreached;
+    return undefined;
   }
 
   async #fillFrom(
     source: FillSource,
-    request: WatchedRequest,
-    signal: StopSignal,
+    { name, request, urgency, signal }: Fill,
   ): Promise<LoadOutcome> {
-    const { key, lengthBytes, job, urgency } = request;
+    const { key, lengthBytes, job } = request;
     const isPassing = job === undefined && source.kind === 'ufs' && request.isWanted !== true;
     const admission = isPassing ? 'trial' : 'wanted';
     const reservation = await this.#store.reserve(key, lengthBytes, job, admission);
@@ -306,10 +291,10 @@ export class SegmentLoader {
         {
           source,
           extent: reservation.extent,
+          urgency,
           ...(request.sum !== undefined && { sum: request.sum }),
           ...(request.bandwidthBps !== undefined && { bandwidthBps: request.bandwidthBps }),
           ...(request.bandwidthGroup !== undefined && { bandwidthGroup: request.bandwidthGroup }),
-          urgency,
           ...(trail && { trail }),
         },
         signal,
@@ -320,7 +305,8 @@ export class SegmentLoader {
       if (trail && filled.attributes) this.#note(key, filled.attributes);
       trail?.judge(filled);
       const digest = await reservation.commit(filled, urgency);
-      await trail?.keep(() => this.#store.open(key));
+      this.#commitCount++;
+      if (trail) await trail.keep(() => this.#store.open(key));
       request.meter?.(source.kind, receivedBytes);
       this.#observe({ from: source.kind, receivedBytes });
       const { crc32c, sum, isChecked, attributes } = filled;
@@ -343,7 +329,7 @@ export class SegmentLoader {
       this.#observe({ from: source.kind, receivedBytes, error });
       throw error;
     } finally {
-      this.#trails.delete(segmentName(key));
+      if (trail) this.#trails.delete(name);
     }
   }
 
@@ -360,36 +346,13 @@ function noHolder({ index, path }: SegmentKey): RingloadError {
   return new RingloadError('not_found', `no peer holds segment ${String(index)} of ${path}`);
 }
 
-function sourcesOf(request: LoadRequest): FillSource[] {
-  const { key, lengthBytes } = request;
-  const sources: FillSource[] = request.peerEndpoints.map((endpoint) => ({
-    kind: 'peer',
-    endpoint,
-    key,
-    lengthBytes,
-    ...(request.follows && { follows: true }),
-  }));
-  if (request.allowUfs) {
-    const range = {
-      path: key.path,
-      version: key.version,
-      sizeBytes: request.fileSizeBytes,
-      offset: key.index * key.segmentSizeBytes,
-      length: lengthBytes,
-    };
-    sources.push({ kind: 'ufs', range });
-  }
-  return sources;
-}
-
-/** Carries the failure of a shared fill to the requests that only joined it. */
-class SharedFailure extends Error {
-  readonly failure: RingloadError;
-
-  constructor(failure: RingloadError) {
-    super(failure.message, { cause: failure });
-    this.failure = failure;
-  }
+function storeSourceOf({ key, lengthBytes, fileSizeBytes }: LoadRequest): FillSource {
+  const { path, version, index, segmentSizeBytes } = key;
+  const offset = index * segmentSizeBytes;
+  return {
+    kind: 'ufs',
+    range: { path, version, sizeBytes: fileSizeBytes, offset, length: lengthBytes },
+  };
 }
 
 /** The peer did not say that it lacks the segment: it may hold it. */

@@ -1,14 +1,12 @@
-import { asAbortSignal, StopController, type StopSignal } from '../base/stop-signal.ts';
+import { asAbortSignal, StopController } from '../base/stop-signal.ts';
 
 /**
  * Gives each piece of work its own stop signal. A signal can be aborted by its id, because single
  * tasks may be recalled; or all signals can be aborted together.
  */
 export class TaskSignals {
-  readonly #running = new Set<{
-    readonly id: number | undefined;
-    readonly controller: StopController;
-  }>();
+  /** With the id of each piece of work. */
+  readonly #running = new Map<StopController, number | undefined>();
   #reason: Error | undefined;
 
   get isAborted(): boolean {
@@ -16,35 +14,39 @@ export class TaskSignals {
   }
 
   /**
-   * Runs `work` with its own signal. After a call of `abort`, new signals are aborted from the
-   * start.
+   * The signal of one piece of work, which has to call {@link end}. After a call of `abort`, new
+   * signals are aborted from the start.
    * @param id for {@link abortOne}.
    */
-  async run<T>(work: (signal: StopSignal) => Promise<T>, id?: number): Promise<T> {
-    const controller = new StopController();
-    if (this.#reason) controller.abort(this.#reason);
-    const running = { id, controller };
-    this.#running.add(running);
+  begin(id?: number): StopController {
+    const signal = new StopController();
+    if (this.#reason) signal.abort(this.#reason);
+    this.#running.set(signal, id);
+    return signal;
+  }
+
+  end(signal: StopController): void {
+    this.#running.delete(signal);
+  }
+
+  /** Runs work that needs an AbortSignal. */
+  async runAbortable<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    const signal = this.begin();
     try {
-      return await work(controller);
+      return await work(asAbortSignal(signal));
     } finally {
-      this.#running.delete(running);
+      this.end(signal);
     }
   }
 
-  /** The same as `run`, for work that needs an AbortSignal. */
-  runAbortable<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    return this.run((signal) => work(asAbortSignal(signal)));
-  }
-
   abortOne(id: number, reason: Error): void {
-    for (const running of this.#running) if (running.id === id) running.controller.abort(reason);
+    for (const [signal, known] of this.#running) if (known === id) signal.abort(reason);
   }
 
   /** Only the first call has an effect. */
   abort(reason: Error): void {
     if (this.#reason) return;
     this.#reason = reason;
-    for (const { controller } of this.#running) controller.abort(reason);
+    for (const signal of this.#running.keys()) signal.abort(reason);
   }
 }

@@ -22,6 +22,8 @@ export class RingView {
   readonly #links: LinkView;
   #ring: Ring | undefined;
   #formerRing: Ring | undefined;
+  /** Asked for with every file that is read or stored. */
+  #forReads: { readonly state: ClusterState; readonly placement: ReadPlacement } | undefined;
 
   constructor(self: PeerId, state: () => ClusterState, links: LinkView) {
     this.#self = self;
@@ -109,6 +111,12 @@ export class RingView {
   }
 
   readPlacement(): ReadPlacement {
+    const state = this.#state();
+    if (this.#forReads?.state !== state) this.#forReads = { state, placement: this.#newForReads() };
+    return this.#forReads.placement;
+  }
+
+  #newForReads(): ReadPlacement {
     const ring = this.ring();
     return {
       self: this.#self,

@@ -81,10 +81,11 @@ export class ServedRecords {
 
   #served(records: readonly FileRecord[]): DescribedFile[] {
     const { isServed, hasAttributes } = this.#options;
-    return records.flatMap((record) => {
-      if (!isServed(record)) return [];
-      const attributes = record.attributes ?? (hasAttributes(record.path) ? undefined : []);
-      return attributes ? [{ ...record, attributes }] : [];
-    });
+    return records
+      .filter(
+        (record) =>
+          isServed(record) && (record.attributes !== undefined || !hasAttributes(record.path)),
+      )
+      .map((record) => ({ attributes: [], ...record }));
   }
 }

@@ -57,18 +57,8 @@ export function isSameKey(left: SegmentKey, right: SegmentKey): boolean {
 
 /** @throws invalid_argument when the key can never be stored. */
 export function checkKey(key: SegmentKey): void {
-  for (const [name, text] of [
-    ['path', key.path],
-    ['version', key.version],
-  ] as const) {
-    const bytes = Buffer.byteLength(text);
-    if (bytes > KEY_TEXT_MAX_BYTES) {
-      throw new RingloadError(
-        'invalid_argument',
-        `the ${name} of a segment has ${bytes} bytes: at most ${KEY_TEXT_MAX_BYTES} are allowed`,
-      );
-    }
-  }
+  checkText('path', key.path);
+  checkText('version', key.version);
   if (!Number.isSafeInteger(key.index) || key.index < 0) {
     throw new RingloadError('invalid_argument', `segment number ${key.index} is not valid`);
   }
@@ -78,4 +68,13 @@ export function checkKey(key: SegmentKey): void {
       `a segment size of ${key.segmentSizeBytes} bytes is not valid`,
     );
   }
+}
+
+function checkText(name: string, text: string): void {
+  const bytes = Buffer.byteLength(text);
+  if (bytes <= KEY_TEXT_MAX_BYTES) return;
+  throw new RingloadError(
+    'invalid_argument',
+    `the ${name} of a segment has ${bytes} bytes: at most ${KEY_TEXT_MAX_BYTES} are allowed`,
+  );
 }

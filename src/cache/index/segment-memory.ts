@@ -73,7 +73,7 @@ export class SegmentMemory {
   }
 
   get bucketCount(): number {
-    return 2 ** this.bucketBits + this.splitNext;
+    return (1 << this.bucketBits) + this.splitNext;
   }
 
   /** Makes room for the entry with this id, the highest one. */
@@ -84,9 +84,9 @@ export class SegmentMemory {
   /** Adds an empty bucket, into which the entries of the bucket `splitNext` are to be split. */
   addBucket(): { readonly source: number; readonly target: number } {
     const source = this.splitNext;
-    const target = source + 2 ** this.bucketBits;
+    const target = source + (1 << this.bucketBits);
     if (!this.#buckets.piece(target >> BUCKET_CHUNK_BITS)) this.#buckets.grow();
-    if (source + 1 === 2 ** this.bucketBits) {
+    if (source + 1 === 1 << this.bucketBits) {
       this.#counts[BUCKET_BITS] = this.bucketBits + 1;
       this.#counts[SPLIT_NEXT] = 0;
     } else {
@@ -117,8 +117,8 @@ export class SegmentMemory {
 
   bucketOf(hashWord: number): number {
     const bits = this.bucketBits;
-    const low = (hashWord & (2 ** bits - 1)) >>> 0;
-    return low < this.splitNext ? (hashWord & (2 ** (bits + 1) - 1)) >>> 0 : low;
+    const low = (hashWord & ((1 << bits) - 1)) >>> 0;
+    return low < this.splitNext ? (hashWord & ((2 << bits) - 1)) >>> 0 : low;
   }
 
   head(bucket: number): EntryId {

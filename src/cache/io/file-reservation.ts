@@ -120,28 +120,38 @@ export class FileReservation implements Reservation {
     const blockCount = Math.ceil(lengthBytes / CHECKSUM_BLOCK_BYTES);
     invariant(
       checksums.blockCrc32c.length === blockCount,
-      `${blockCount} block checksums are given for ${lengthBytes} bytes`,
+      'each block of the extent has a checksum',
     );
     this.#state = 'committing';
     const { region, offset } = this.#place;
     const { key, hash, loadedBy, isOnTrial, stamp } = this.#segment;
     const { crc32c, blockCrc32c } = checksums;
     const digest = segmentDigest(key, lengthBytes, crc32c);
-    const segment = { key, hash, digest, offset, lengthBytes, crc32c, loadedBy };
     try {
       await this.#directory.commits.commit({
         region,
         isAboutNewData: true,
-        ...(urgency && { urgency }),
+        urgency,
         encode: () =>
           encodeSegmentRecord(
-            { blockCrc32c, ...segment },
+            { key, hash, digest, offset, lengthBytes, crc32c, blockCrc32c, loadedBy },
             { salt: region.salt, crc32c: this.#store.crc32c },
           ),
         apply: (recordOffset) => {
           const group = this.#store.retention.groupOf(key.path);
-          const place = { slot: region.slot, recordOffset };
-          this.#apply({ group, isOnTrial, stamp: stamp(), ...place, ...segment });
+          this.#apply({
+            group,
+            isOnTrial,
+            stamp: stamp(),
+            slot: region.slot,
+            recordOffset,
+            hash,
+            digest,
+            offset,
+            lengthBytes,
+            crc32c,
+            loadedBy,
+          });
         },
       });
       return digest;

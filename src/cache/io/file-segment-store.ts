@@ -85,7 +85,9 @@ export class FileSegmentStore implements SegmentStore {
   }
 
   async lookup(key: SegmentKey): Promise<ResidentSegment | undefined> {
-    const id = this.#find(key) || (await this.#findLater(key));
+    const id = this.#parts.reading.isDone
+      ? this.#find(key)
+      : this.#find(key) || (await this.#findLater(key));
     return id === NO_ENTRY ? undefined : this.#describe(id, key);
   }
 
@@ -109,10 +111,12 @@ export class FileSegmentStore implements SegmentStore {
     // Before that the bytes below a quota are not known.
     if (this.#retention.hasQuota(key.path)) await this.#parts.reading.done;
     const giveBack = this.#reserveQuota(key.path, lengthBytes);
-    const { directory, place } = await this.#places.find(lengthBytes).catch((error: unknown) => {
-      giveBack();
-      throw error;
-    });
+    const { directory, place } =
+      this.#places.findNow(lengthBytes) ??
+      (await this.#places.find(lengthBytes).catch((error: unknown) => {
+        giveBack();
+        throw error;
+      }));
     const name = `${directory.index}:${place.region.id}:${place.offset}`;
     const reservation: FileReservation = new FileReservation({
       store: this.#parts,

@@ -47,7 +47,7 @@ export class PlaceFinder<Directory extends ReclaimedDirectory> {
     for (;;) {
       this.#options.checkOpen();
       const changeCount = this.#options.changes.count;
-      const found = this.#tryPlace(lengthBytes) ?? (await this.#makePlace(lengthBytes));
+      const found = this.findNow(lengthBytes) ?? (await this.#makePlace(lengthBytes));
       if (typeof found === 'object') return found;
       // Nothing can be evicted before the index is filled, so the time counts from then on.
       if (!parts.reading.isDone) deadlineMs = clock.nowMs() + placeWaitMs;
@@ -60,18 +60,16 @@ export class PlaceFinder<Directory extends ReclaimedDirectory> {
   /**
    * The directories in service. The one with the fewest reserved bytes for its capacity comes
    * first.
-   * @throws cache_io
    */
   #inOrder(): Directory[] {
     const serving = this.#options.parts.directories.filter(({ state }) => state === 'ok');
-    if (serving.length === 0) {
-      throw new RingloadError('cache_io', 'every cache directory has failed');
-    }
+    if (serving.length < 2) return serving;
     const share = (each: Directory): number => each.reservedBytes / Math.max(1, each.capacityBytes);
     return serving.sort((left, right) => share(left) - share(right));
   }
 
-  #tryPlace(lengthBytes: number): FoundPlace<Directory> | undefined {
+  /** A place in a region that is open; undefined when {@link find} has to make one. */
+  findNow(lengthBytes: number): FoundPlace<Directory> | undefined {
     for (const directory of this.#inOrder()) {
       const place = this.#places[directory.index]?.tryPlace(lengthBytes);
       if (place) return { directory, place };
@@ -95,9 +93,15 @@ export class PlaceFinder<Directory extends ReclaimedDirectory> {
     return obstacle ?? 'full';
   }
 
-  /** The directories in service. Those that need not evict anything for the segment come first. */
+  /**
+   * The directories in service. Those that need not evict anything for the segment come first.
+   * @throws cache_io
+   */
   #withoutEvictionFirst(lengthBytes: number): Directory[] {
     const directories = this.#inOrder();
+    if (directories.length === 0) {
+      throw new RingloadError('cache_io', 'every cache directory has failed');
+    }
     if (directories.length === 1) return directories;
     const needsEviction = new Set(
       directories.filter(({ index }) => this.#places[index]?.needsEviction(lengthBytes) !== false),

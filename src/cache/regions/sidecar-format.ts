@@ -121,12 +121,19 @@ export function encodeSegmentRecord(
   },
   seal: { readonly salt: number; readonly crc32c: Crc32c },
 ): Uint8Array {
-  const job = Buffer.from(segment.loadedBy ?? '');
-  const path = Buffer.from(segment.key.path);
-  const version = Buffer.from(segment.key.version);
-  const textEnd = SEGMENT_FIXED_BYTES + job.length + path.length + version.length;
+  const {
+    loadedBy: job = '',
+    key: { path, version },
+  } = segment;
+  const pathAt = SEGMENT_FIXED_BYTES + Buffer.byteLength(job);
+  const versionAt = pathAt + Buffer.byteLength(path);
+  const textEnd = versionAt + Buffer.byteLength(version);
   const blocksAt = alignUp(textEnd, 4);
-  const bytes = newRecord(KIND_SEGMENT, blocksAt + segment.blockCrc32c.length * 4, job.length);
+  const bytes = newRecord(
+    KIND_SEGMENT,
+    blocksAt + segment.blockCrc32c.length * 4,
+    pathAt - SEGMENT_FIXED_BYTES,
+  );
   const view = viewOf(bytes);
   for (let word = 0; word < 4; word++) view.setUint32(16 + word * 4, segment.hash[word] ?? 0, true);
   view.setBigUint64(32, segment.digest, true);
@@ -136,11 +143,11 @@ export function encodeSegmentRecord(
   view.setUint32(52, segment.blockCrc32c.length, true);
   view.setBigUint64(56, BigInt(segment.key.segmentSizeBytes), true);
   view.setBigUint64(64, BigInt(segment.key.index), true);
-  view.setUint32(72, path.length, true);
-  view.setUint32(76, version.length, true);
-  bytes.set(job, SEGMENT_FIXED_BYTES);
-  bytes.set(path, SEGMENT_FIXED_BYTES + job.length);
-  bytes.set(version, SEGMENT_FIXED_BYTES + job.length + path.length);
+  view.setUint32(72, versionAt - pathAt, true);
+  view.setUint32(76, textEnd - versionAt, true);
+  bytes.write(job, SEGMENT_FIXED_BYTES);
+  bytes.write(path, pathAt);
+  bytes.write(version, versionAt);
   segment.blockCrc32c.forEach((crc, block) => {
     view.setUint32(blocksAt + block * 4, crc, true);
   });
@@ -268,8 +275,9 @@ export function decodeBody(record: SegmentRecord): SegmentBody {
   };
 }
 
-function newRecord(kind: number, contentEnd: number, jobLength: number): Uint8Array {
-  const bytes = new Uint8Array(alignUp(contentEnd, RECORD_ALIGNMENT_BYTES));
+function newRecord(kind: number, contentEnd: number, jobLength: number): Buffer {
+  // From Node's pool: memory of its own would cost more than the rest of the record.
+  const bytes = Buffer.allocUnsafe(alignUp(contentEnd, RECORD_ALIGNMENT_BYTES)).fill(0);
   const view = viewOf(bytes);
   view.setUint32(0, RECORD_MAGIC, true);
   view.setUint32(4, bytes.length, true);

@@ -35,7 +35,8 @@ export class Checksummer {
 /** The checksums of a segment whose blocks have these. */
 export function checksumsOf(blockCrc32c: Uint32Array, lengthBytes: number): SegmentChecksums {
   let crc32c = 0;
-  for (const [index, block] of blockCrc32c.entries()) {
+  for (let index = 0; index < blockCrc32c.length; index++) {
+    const block = blockCrc32c[index] ?? 0;
     const rest = lengthBytes - index * CHECKSUM_BLOCK_BYTES;
     if (index === 0) crc32c = block;
     else if (rest > 0) crc32c = combineCrc32c(crc32c, block, Math.min(CHECKSUM_BLOCK_BYTES, rest));

@@ -2,9 +2,9 @@
  * What heads of HTTP/1.1 requests and responses have in common (RFC 9112): their end, and the form
  * of a field line. Strict: a caller gives unusual heads to a complete HTTP reader, or refuses them.
  */
-const NAME = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+$/;
-/** No control characters except tab. */
-const VALUE = /^[\t -~\x80-\xff]*$/;
+
+/** A token, a colon, and text without control characters except tab. */
+const FIELD = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+:[\t -~\x80-\xff]*$/;
 
 export interface HeadField {
   /** In lower case. */
@@ -19,9 +19,26 @@ export function headLength(bytes: Buffer, from: number): number {
 }
 
 /** Undefined for a malformed line. */
-export function parseField(line: string): HeadField | undefined {
+function parseField(line: string): HeadField | undefined {
+  if (!FIELD.test(line)) return undefined;
   const colon = line.indexOf(':');
-  const name = line.slice(0, Math.max(0, colon));
-  const value = line.slice(colon + 1).trim();
-  return NAME.test(name) && VALUE.test(value) ? { name: name.toLowerCase(), value } : undefined;
+  return { name: line.slice(0, colon).toLowerCase(), value: line.slice(colon + 1).trim() };
+}
+
+/**
+ * Reads the field lines of heads that follow one another. Most lines are those of the head before,
+ * in the same place, and are not parsed again.
+ */
+export class FieldLines {
+  readonly #lines: string[] = [];
+  readonly #fields: (HeadField | undefined)[] = [];
+
+  /** As {@link parseField}. @param place number of the line in its head, from 0 */
+  parse(line: string, place: number): HeadField | undefined {
+    if (this.#lines[place] !== line) {
+      this.#lines[place] = line;
+      this.#fields[place] = parseField(line);
+    }
+    return this.#fields[place];
+  }
 }

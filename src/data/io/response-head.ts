@@ -6,7 +6,7 @@
  * the object, and the body is the object's bytes as they are stored. Pure: bytes in, values out.
  */
 import type { AnswerHead } from '../../ufs/under-store.ts';
-import { parseField } from './http-head.ts';
+import { FieldLines } from './http-head.ts';
 
 export const HEAD_MAX_BYTES = 16 * 1024;
 
@@ -23,35 +23,36 @@ export type ParsedHead =
 
 const STATUS_LINE = /^HTTP\/1\.1 ([1-9]\d\d)(?: [\t -~\x80-\xff]*)?$/;
 const LENGTH = /^\d{1,15}$/;
+const fields = new FieldLines();
 
 /** @param text the head without its empty line, one character per byte. */
 export function parseHead(text: string): ParsedHead {
-  const [statusLine = '', ...lines] = text.split('\r\n');
-  const status = Number(STATUS_LINE.exec(statusLine)?.[1]);
+  const lines = text.split('\r\n');
+  const status = Number(STATUS_LINE.exec(lines[0] ?? '')?.[1]);
   if (!(status >= 200)) return unfit('the status line is not HTTP/1.1');
-  const headers = new Map<string, string>();
-  for (const line of lines) {
-    const field = parseField(line);
+  const headers: Record<string, string> = {};
+  for (let at = 1; at < lines.length; at++) {
+    const field = fields.parse(lines[at] ?? '', at - 1);
     if (!field) return unfit('a header line is malformed');
     const { name, value } = field;
-    if (name === 'content-length' && headers.has(name) && headers.get(name) !== value) {
+    if (name === 'content-length' && (headers[name] ?? value) !== value) {
       return unfit('the answer has two lengths');
     }
-    headers.set(name, value);
+    headers[name] = value;
   }
   return judge(status, headers);
 }
 
-function judge(status: number, headers: ReadonlyMap<string, string>): ParsedHead {
-  if (headers.has('transfer-encoding')) return unfit('the body has a transfer encoding');
+function judge(status: number, headers: AnswerHead['headers']): ParsedHead {
+  if ('transfer-encoding' in headers) return unfit('the body has a transfer encoding');
   const hasNoBody = status === 204 || status === 304;
-  const length = hasNoBody ? '0' : headers.get('content-length');
+  const length = hasNoBody ? '0' : headers['content-length'];
   if (length === undefined || !LENGTH.test(length)) return unfit('the body has no length');
   return {
     kind: 'head',
-    head: { status, headers: Object.fromEntries(headers) },
+    head: { status, headers },
     bodyBytes: Number(length),
-    keepAlive: !/(?:^|,)\s*close\s*(?:,|$)/i.test(headers.get('connection') ?? ''),
+    keepAlive: !/(?:^|,)\s*close\s*(?:,|$)/i.test(headers['connection'] ?? ''),
   };
 }
 

@@ -264,23 +264,22 @@ export class Executor {
 
   async #run(queued: QueuedTask): Promise<void> {
     const { order, batch, task } = queued;
+    const signal = order.signals.begin(task.id);
+    const onBegun = (): void => {
+      if (!order.abandoned) order.outbox.begun(task.id);
+    };
     let result: TaskResult;
     try {
-      const perform = async (signal: StopSignal): Promise<TaskResult> => {
-        const path = batch.files[task.file]?.path ?? '';
-        await this.#options.whenFreed?.(path, batch.afterFree ?? 0, signal);
-        const onBegun = (): void => {
-          if (!order.abandoned) order.outbox.begun(task.id);
-        };
-        return this.#performer.perform({ pass: order.pass, batch, task, signal, onBegun });
-      };
-      result = await order.signals.run(perform, task.id);
+      const path = batch.files[task.file]?.path ?? '';
+      await this.#options.whenFreed?.(path, batch.afterFree ?? 0, signal);
+      result = await this.#performer.perform({ pass: order.pass, batch, task, signal, onBegun });
     } catch (thrown) {
       const error = toRingloadError(thrown);
       if (error.code === 'internal')
         this.#options.logger.error('task failed', { message: error.message });
       result = failureOf(task, this.#named(error));
     }
+    order.signals.end(signal);
     this.#answer(queued, result);
   }
 

@@ -19,7 +19,7 @@ import {
   type SegmentStore,
 } from '../../cache/segment-store.ts';
 import type { TallyCounts } from '../../cluster/job-record.ts';
-import type { LoadOutcome, SegmentLoader } from '../../data/segment-loader.ts';
+import type { LoadOutcome, LoadRequest, SegmentLoader } from '../../data/segment-loader.ts';
 import {
   leaseOf,
   METADATA_ONLY_INDEX,
@@ -61,6 +61,8 @@ type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
 /** Number of jobs whose totals are kept. */
 const TALLY_MAX_COUNT = 10_000;
+/** How often a segment is loaded that is evicted before its lease. */
+const LOAD_MAX_COUNT = 3;
 
 export class TaskPerformer {
   readonly #options: PerformerOptions;
@@ -73,37 +75,68 @@ export class TaskPerformer {
   }
 
   /** @throws the error that the leader receives as the failure of the task. */
-  async perform(context: TaskContext): Promise<TaskResult> {
-    const { pass, batch, task } = context;
-    let record = recordOf(batch, task);
+  perform(context: TaskContext): Promise<TaskResult> {
+    return context.task.index === METADATA_ONLY_INDEX
+      ? this.#storeRecord(context)
+      : this.#storeSegment(context);
+  }
+
+  async #storeRecord({ pass, batch, task }: TaskContext): Promise<TaskResult> {
+    const record = recordOf(batch, task);
+    const { loadedBy } = await this.#records.put(record, batch.options.reload, leaseOf(pass));
+    return resultOf(task, record, loadedBy === batch.jobId);
+  }
+
+  /**
+   * Loads the segment and leases it. If it is evicted between the two, it is loaded again. The
+   * lease comes last, because leased segments count in the inventory: no step that can fail may
+   * come after it.
+   */
+  async #storeSegment(context: TaskContext): Promise<TaskResult> {
+    const { pass, batch, task, signal } = context;
+    const { store, loader } = this.#options;
     const holder = leaseOf(pass);
-    const stored = task.record ? { recordDigest: formatDigest(recordDigest(record)) } : {};
-    if (task.index === METADATA_ONLY_INDEX) {
-      const { loadedBy } = await this.#records.put(record, batch.options.reload, holder);
-      return { id: task.id, status: loadedBy === batch.jobId ? 'loaded' : 'resident', ...stored };
-    }
+    let record = recordOf(batch, task);
     const key = segmentKeyOf(record, task.index);
-    const putRecord = async (outcome: LoadOutcome): Promise<void> => {
+    const request = this.#requestOf(context, key);
+    if (batch.files[task.file]?.isRefetched === true) await store.drop(key);
+    for (let attempt = 0; attempt < LOAD_MAX_COUNT; attempt += 1) {
+      const outcome = await loader.load(request, signal);
+      if (outcome.own && outcome.filled) {
+        const tally = this.tallyOf(batch.jobId);
+        tally.segmentCount += 1;
+        tally.storedBytes += task.length;
+      }
       const isAsked = outcome.attributes === undefined && task.follows === true && task.record;
       const attributes = isAsked ? await this.#attributesFromSource(task, key) : outcome.attributes;
       if (attributes) record = withAttributes(record, attributes);
       if (task.record) record = await this.#records.put(record, false, holder);
-    };
-    const outcome = await this.#load(context, key, putRecord);
-    const { segment, sum, isChecked } = outcome;
-    const ours = segment.loadedBy === batch.jobId;
-    const digest = outcome.digest ?? segmentDigest(key, segment.lengthBytes, segment.crc32c);
+      signal.throwIfAborted();
+      if (store.lease(key, holder)) return this.#report(context, record, outcome);
+    }
+    throw new RingloadError(
+      'cache_io',
+      `segment ${String(key.index)} of ${key.path} was evicted several times before it could be leased`,
+    );
+  }
+
+  #report(
+    { batch, task }: TaskContext,
+    record: FileRecord,
+    outcome: LoadOutcome,
+  ): TaskResult | Promise<TaskResult> {
+    const { segment } = outcome;
+    const { key, lengthBytes, crc32c, loadedBy } = segment;
+    const result = resultOf(task, record, loadedBy === batch.jobId);
+    result.digest = formatDigest(outcome.digest ?? segmentDigest(key, lengthBytes, crc32c));
+    if (outcome.isChecked === true) result.isChecked = true;
+    if (record.attributes && areAttributesNews(batch, task)) result.attributes = record.attributes;
     const wanted = batch.files[task.file]?.sum;
-    const known = sum ?? (wanted && (await this.#knownSum(wanted, { batch, task, segment })));
-    return {
-      id: task.id,
-      status: ours ? 'loaded' : 'resident',
-      digest: formatDigest(digest),
-      ...stored,
-      ...(wanted !== undefined && known !== undefined && { sum: known }),
-      ...(isChecked === true && { isChecked }),
-      ...newsOf(batch, task, record.attributes),
-    };
+    if (wanted === undefined) return result;
+    const withSum = (sum: string | undefined): TaskResult =>
+      sum === undefined ? result : { sum, ...result };
+    if (outcome.sum !== undefined) return withSum(outcome.sum);
+    return this.#knownSum(wanted, { batch, task, segment }).then(withSum);
   }
 
   /** Asks the source for the attributes of a followed object, which the leader did not know. */
@@ -137,16 +170,8 @@ export class TaskPerformer {
     }
   }
 
-  /**
-   * Loads the segment and leases it. If it is evicted between the two, it is loaded again. The
-   * lease comes last, because leased segments count in the inventory: no step that can fail may
-   * come after it.
-   */
-  async #load(
-    { pass, batch, task, signal, onBegun }: TaskContext,
-    key: SegmentKey,
-    putRecord: (outcome: LoadOutcome) => Promise<void>,
-  ): Promise<LoadOutcome> {
+  /** @throws peer_unreachable while the addresses of the sources are not known */
+  #requestOf({ batch, task, onBegun }: TaskContext, key: SegmentKey): LoadRequest {
     const { options } = batch;
     const { followMinBytes = Infinity } = options;
     const file = batch.files[task.file];
@@ -164,45 +189,28 @@ export class TaskPerformer {
         'this peer does not know the address of any source yet',
       );
     }
-    if (file?.isRefetched === true) await this.#options.store.drop(key);
-    for (let attempt = 0; attempt < 3; attempt += 1) {
-      const outcome = await this.#options.loader.load(
-        {
-          key,
-          lengthBytes: task.length,
-          fileSizeBytes: file?.sizeBytes ?? 0,
-          ...(sum !== undefined && { sum }),
-          peerEndpoints,
-          allowUfs: task.follows !== true,
-          ...(task.follows && { follows: true }),
-          ...(!task.copy && task.length >= followMinBytes && { onBegun }),
-          waitForPeers: isPatient,
-          job: batch.jobId,
-          reload: options.reload,
-          deepVerify: options.deepVerify,
-          meter: (from, receivedBytes) => {
-            if (from === 'ufs') tally.ufsBytes += receivedBytes;
-            else tally.copiedBytes += receivedBytes;
-          },
-          ...(options.bandwidthBps !== undefined && {
-            bandwidthBps: options.bandwidthBps,
-            bandwidthGroup: batch.jobId,
-          }),
-        },
-        signal,
-      );
-      if (outcome.own && outcome.filled) {
-        tally.segmentCount += 1;
-        tally.storedBytes += task.length;
-      }
-      await putRecord(outcome);
-      signal.throwIfAborted();
-      if (this.#options.store.lease(key, leaseOf(pass))) return outcome;
-    }
-    throw new RingloadError(
-      'cache_io',
-      `segment ${String(key.index)} of ${key.path} was evicted several times before it could be leased`,
-    );
+    return {
+      key,
+      lengthBytes: task.length,
+      fileSizeBytes: file?.sizeBytes ?? 0,
+      peerEndpoints,
+      allowUfs: task.follows !== true,
+      waitForPeers: isPatient,
+      job: batch.jobId,
+      reload: options.reload,
+      deepVerify: options.deepVerify,
+      meter: (from, receivedBytes) => {
+        if (from === 'ufs') tally.ufsBytes += receivedBytes;
+        else tally.copiedBytes += receivedBytes;
+      },
+      ...(sum !== undefined && { sum }),
+      ...(task.follows && { follows: true }),
+      ...(!task.copy && task.length >= followMinBytes && { onBegun }),
+      ...(options.bandwidthBps !== undefined && {
+        bandwidthBps: options.bandwidthBps,
+        bandwidthGroup: batch.jobId,
+      }),
+    };
   }
 
   /** Work for the job since this process started. The numbers only grow. */
@@ -220,14 +228,17 @@ export class TaskPerformer {
   }
 }
 
-/** The object's attributes, if the leader did not send them and other homes need them. */
-function newsOf(
-  batch: TaskBatch,
-  task: Task,
-  attributes: ObjectAttributes | undefined,
-): Pick<TaskResult, 'attributes'> {
-  if (!attributes || task.index > 0 || batch.files[task.file]?.attributes) return {};
-  return batch.options.replicaCount > 1 || !task.record ? { attributes } : {};
+/** @param isOurs this job has stored it, now or earlier */
+function resultOf(task: Task, record: FileRecord, isOurs: boolean): Mutable<TaskResult> {
+  const result: Mutable<TaskResult> = { id: task.id, status: isOurs ? 'loaded' : 'resident' };
+  if (task.record) result.recordDigest = formatDigest(recordDigest(record));
+  return result;
+}
+
+/** Whether the leader did not send the object's attributes, and other homes need them. */
+function areAttributesNews(batch: TaskBatch, task: Task): boolean {
+  if (task.index > 0 || batch.files[task.file]?.attributes) return false;
+  return batch.options.replicaCount > 1 || !task.record;
 }
 
 /**

@@ -36,6 +36,7 @@ export function meterStore(store: UnderStore, { metrics, clock, note }: StoreMet
     }
   };
   const browse = store.browse?.bind(store);
+  const moveRange = store.moveRange?.bind(store);
   const part = store.part?.bind(store);
   return {
     ...(store.listsByKey === true && { listsByKey: true }),
@@ -58,9 +59,8 @@ export function meterStore(store: UnderStore, { metrics, clock, note }: StoreMet
         end(failure);
       }
     },
-    ...(store.moveRange && {
-      moveRange: (request, mover, signal) =>
-        time('read', async () => (await store.moveRange?.(request, mover, signal)) ?? false),
+    ...(moveRange && {
+      moveRange: (request, mover, signal) => time('read', () => moveRange(request, mover, signal)),
     }),
     checksum: (object, signal) => time('stat', () => store.checksum(object, signal)),
     close: () => store.close(),

@@ -44,7 +44,7 @@ export interface NewRecord {
   /** True when the record describes data that was written since the last sync. */
   readonly isAboutNewData: boolean;
   /** Says whether a reader waits for the segment. Absent: the record is written without delay. */
-  readonly urgency?: AwaitedNow;
+  readonly urgency?: AwaitedNow | undefined;
   /** Returns the bytes of the record. Called when the group is written. */
   encode(): Uint8Array;
   /** Makes the durable record take effect. */

@@ -115,7 +115,7 @@ export class BatchSink implements BodySink {
     ]);
     const failure = this.#failure;
     return {
-      blocks: { first: 0, crc32c: Uint32Array.from(crcs) },
+      blocks: { first: 0, crc32c: crcs },
       states: this.#states,
       ...(failure && { failure }),
     };
@@ -153,7 +153,7 @@ export class BatchSink implements BodySink {
     this.#unwrittenBytes += receivedBytes;
     try {
       await sink.finish();
-      const { crc32c } = sink.blocks();
+      const crc32c = new Uint32Array(sink.blocks().crc32c);
       if (checksumsOf(crc32c, receivedBytes).crc32c === expectedCrc32c) {
         this.#blocks[index] = crc32c;
         this.#states[index] = PART.stored;

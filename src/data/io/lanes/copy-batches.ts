@@ -158,8 +158,11 @@ export class CopyBatches {
       if (signal.aborted || report.kind === 'cancelled') {
         reject(asCancelled(signal));
       } else if (state === PART.stored && blocks) {
-        const checksums = checksumsOf(blocks.crc32c.slice(firstBlock, endBlock), length);
-        resolve({ ...checksums, lengthBytes: length, receivedBytes: length });
+        const checksums = checksumsOf(
+          new Uint32Array(blocks.crc32c.slice(firstBlock, endBlock)),
+          length,
+        );
+        resolve({ lengthBytes: length, receivedBytes: length, ...checksums });
       } else if (state === PART.unwritten && failure) {
         const { systemCode, message } = failure;
         reject(this.#options.placer.writeFailed(command.extent, systemCode, message));

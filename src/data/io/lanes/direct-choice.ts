@@ -79,7 +79,7 @@ export class DirectChoice {
 
   /** Whether direct I/O may write that file. */
   allows(filePath: string): boolean {
-    return !this.#cached.has(dirname(filePath));
+    return this.#cached.size === 0 || !this.#cached.has(dirname(filePath));
   }
 }
 

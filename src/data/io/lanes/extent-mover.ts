@@ -15,9 +15,9 @@ import type { BlockRun, LaneReport, LaneTarget, UnnumberedOrder } from './lane-o
 
 export interface MoverParts {
   readonly target: LaneTarget;
-  readonly buckets?: BucketShare;
+  readonly buckets?: BucketShare | undefined;
   /** A second checksum to compute of the range. */
-  readonly sum?: CombinableSum;
+  readonly sum?: CombinableSum | undefined;
   readonly run: (order: UnnumberedOrder, signal: StopSignal) => Promise<LaneReport>;
   /** Reports a failed write to the cache. Returns the error to throw. */
   readonly writeFailed: (systemCode: string, message: string) => RingloadError;

@@ -14,9 +14,10 @@ import type {
   FillSource,
 } from '../../data-plane.ts';
 import { ExtentMover } from './extent-mover.ts';
+import type { LaneTarget } from './lane-orders.ts';
 import type { LaneThreads } from './lane-threads.ts';
 import type { PeerAccess } from '../data-endpoint.ts';
-import { CopyBatches, type BatchTarget } from './copy-batches.ts';
+import { CopyBatches } from './copy-batches.ts';
 import { copyFromPeer } from './peer-copy.ts';
 
 export interface LaneDataPlaneOptions {
@@ -44,10 +45,19 @@ export class LaneDataPlane implements DataPlane {
     this.#batches = new CopyBatches(options);
   }
 
-  async fill(command: FillCommand, signal: StopSignal): Promise<FillResult> {
-    const filled = this.#batches.takes(command)
-      ? await this.#batches.fill(command, this.#targetOf(command), signal)
-      : undefined;
+  fill(command: FillCommand, signal: StopSignal): Promise<FillResult> {
+    return this.#batches.takes(command)
+      ? this.#fillInBatch(command, signal)
+      : this.#fillAlone(command, signal);
+  }
+
+  async #fillInBatch(command: FillCommand, signal: StopSignal): Promise<FillResult> {
+    const place = this.#options.placer.place(command.extent);
+    const filled = await this.#batches.fill(
+      command,
+      { hash: place.hash, ...this.#targetOf(place) },
+      signal,
+    );
     if (!filled) return this.#fillAlone(command, signal);
     this.#options.placer.written(command.extent);
     return filled;
@@ -66,7 +76,9 @@ export class LaneDataPlane implements DataPlane {
       },
     };
     try {
-      if (!(await this.#move(command, mover, hear, signal))) {
+      const moving = this.#move(command, mover, hear, signal);
+      if ((await moving) !== true) {
+        if (moving) this.#options.onFallback(command.source.kind);
         command.trail?.fail();
         const filled = await this.#options.streams.fill(command, signal);
         return { ...filled, receivedBytes: filled.receivedBytes + mover.receivedBytes };
@@ -97,45 +109,47 @@ export class LaneDataPlane implements DataPlane {
     await this.#options.streams.close();
   }
 
-  #targetOf({ extent }: FillCommand): BatchTarget {
-    const { placer, direct } = this.#options;
-    const place = placer.place(extent);
-    return { isDirect: place.ownsPages && direct.allows(place.path), ...place };
+  #targetOf({ path, offset, length, ownsPages }: Omit<LaneTarget, 'isDirect'>): LaneTarget {
+    return {
+      path,
+      offset,
+      length,
+      ownsPages,
+      isDirect: ownsPages && this.#options.direct.allows(path),
+    };
   }
 
   #moverFor(command: FillCommand): ExtentMover {
     const { extent, sum, admission, urgency, trail } = command;
     const { threads, placer } = this.#options;
-    const { hash: _, ...target } = this.#targetOf(command);
     return new ExtentMover({
-      target,
+      target: this.#targetOf(placer.place(extent)),
       run: (order, signal) => threads.run(order, signal, { urgency, trail }),
       writeFailed: (systemCode, message) => placer.writeFailed(extent, systemCode, message),
-      ...(sum !== undefined && { sum }),
-      ...(admission && { buckets: admission.buckets }),
+      sum,
+      buckets: admission?.buckets,
     });
   }
 
-  /** False: the source has to be read as a stream. */
-  async #move(
+  /** False, or undefined without an attempt: the source has to be read as a stream. */
+  #move(
     { source, urgency }: FillCommand,
     mover: ExtentMover,
     { onChecked, onAttributes }: Hearing,
     signal: StopSignal,
-  ): Promise<boolean> {
-    const { stores, peers, onFallback } = this.#options;
-    let isMoved: boolean;
+  ): Promise<boolean> | undefined {
+    const { stores, peers } = this.#options;
     if (source.kind === 'peer') {
-      const copy = { isAhead: urgency?.isUrgent === false, ...source };
-      isMoved = await copyFromPeer(copy, mover, peers, signal);
-    } else {
-      const store = stores.storeOf(source.range.path);
-      if (!store.moveRange) return false;
-      const isFirst = source.range.offset === 0;
-      const range = { onChecked, ...source.range, ...(isFirst && { onAttributes }) };
-      isMoved = await store.moveRange(range, mover, signal);
+      return copyFromPeer(
+        { isAhead: urgency?.isUrgent === false, ...source },
+        mover,
+        peers,
+        signal,
+      );
     }
-    if (!isMoved) onFallback(source.kind);
-    return isMoved;
+    const { range } = source;
+    const heard =
+      range.offset === 0 ? { onChecked, onAttributes, ...range } : { onChecked, ...range };
+    return stores.storeOf(range.path).moveRange?.(heard, mover, signal);
   }
 }

@@ -75,7 +75,8 @@ interface Received {
 /** CRC32C of consecutive blocks of the target, beginning with block `first`. */
 export interface BlockRun {
   readonly first: number;
-  readonly crc32c: Uint32Array;
+  /** No typed array: in a message between threads each of those costs memory outside the heap. */
+  readonly crc32c: readonly number[];
 }
 
 /**

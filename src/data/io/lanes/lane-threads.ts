@@ -102,7 +102,7 @@ class LaneThread {
         resolve(outcome);
       };
       this.#pending.set(order.id, { begun, settle });
-      this.#worker.ref();
+      if (this.#pending.size === 1) this.#worker.ref();
       this.#post({ kind: 'order', order });
     });
   }

@@ -75,7 +75,7 @@ function tell(report: FromLanes): void {
 
 function setOf(endpoint: DirectEndpoint): LaneSet {
   const { address, port, tls, tunnel } = endpoint;
-  const name = [address, port, tls?.serverName, tunnel?.target].join(' ');
+  const name = `${address} ${port} ${tls?.serverName ?? ''} ${tunnel?.target ?? ''}`;
   let set = sets.get(name);
   if (!set) {
     const maxCount = Math.min(options.laneMaxCount, endpoint.laneMaxCount ?? Infinity);

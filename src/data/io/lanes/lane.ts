@@ -52,7 +52,6 @@ export class Lane {
   /** A lane carries one exchange at a time. */
   carry(exchange: Exchange, nowMs: number): void {
     this.#exchange = exchange;
-    this.#socket?.ref();
     if (this.#isConnected) this.#send(exchange);
     else this.#connectDeadlineMs = nowMs + exchange.order.watch.connectTimeoutMs;
   }
@@ -198,8 +197,6 @@ export class Lane {
     this.#exchange = undefined;
     this.#carriedCount += 1;
     if (exchange.mayReuse && !this.#isClosed) {
-      // An idle connection must not keep the thread alive.
-      this.#socket?.unref();
       this.#events.onFree(this);
     } else {
       this.#close('ECONNRESET');

@@ -43,7 +43,7 @@ export class TargetFiles {
   ): Promise<void> {
     const file = this.#use(path, direct && !this.#isRefused);
     try {
-      const fd = await file.opened;
+      const fd = file.fd ?? (await file.opened);
       if (bytes.length < LARGE_BUFFER_BYTES) await this.#gathererOf(file).write(bytes, position);
       else await this.#inTurn(() => writeAll(fd, [bytes], position), isAhead);
     } catch (error) {
@@ -62,7 +62,7 @@ export class TargetFiles {
   async writeSmall(path: string, bytes: Uint8Array, position: number): Promise<void> {
     const file = this.#use(path, false);
     try {
-      const fd = await file.opened;
+      const fd = file.fd ?? (await file.opened);
       for (let done = 0; done < bytes.length;) {
         done += writeSync(fd, bytes, done, bytes.length - done, position + done);
       }
@@ -122,11 +122,12 @@ function writeSome(fd: number, buffers: readonly Uint8Array[], position: number)
 /** The buffers without their first `byteCount` bytes. */
 function behind(buffers: readonly Uint8Array[], byteCount: number): readonly Uint8Array[] {
   let skipped = byteCount;
-  return buffers.flatMap((buffer) => {
-    const rest = buffer.subarray(Math.min(skipped, buffer.length));
-    skipped -= buffer.length - rest.length;
-    return rest.length > 0 ? [rest] : [];
-  });
+  const rest: Uint8Array[] = [];
+  for (const buffer of buffers) {
+    if (skipped < buffer.length) rest.push(buffer.subarray(skipped));
+    skipped = Math.max(0, skipped - buffer.length);
+  }
+  return rest;
 }
 
 function isRefusal(error: unknown): boolean {

@@ -104,7 +104,7 @@ export class TargetSink implements BodySink {
     this.#bufferStart = start;
     this.#writtenTo = start;
     this.#otherStart = start;
-    this.#checksums = new BlockChecksums(start, target.length);
+    this.#checksums = new BlockChecksums(start);
     this.#isDirect = parts.files.canGoDirect(target.offset, target.isDirect);
   }
 
@@ -289,13 +289,11 @@ function wholeBlocks(bytes: number): number {
  */
 class BlockChecksums {
   readonly #first: number;
-  readonly #blocks: Uint32Array;
-  #count = 0;
+  readonly #blocks: number[] = [];
 
   /** @param start a multiple of the block size. */
-  constructor(start: number, lengthBytes: number) {
+  constructor(start: number) {
     this.#first = start / CHECKSUM_BLOCK_BYTES;
-    this.#blocks = new Uint32Array(Math.ceil((lengthBytes - start) / CHECKSUM_BLOCK_BYTES));
   }
 
   /**
@@ -303,13 +301,13 @@ class BlockChecksums {
    * than what was received.
    */
   get doneBytes(): number {
-    return this.#count * CHECKSUM_BLOCK_BYTES;
+    return this.#blocks.length * CHECKSUM_BLOCK_BYTES;
   }
 
   /** The next blocks. Only the last block of the segment may be short. */
   update(bytes: Buffer): void {
     for (let at = 0; at < bytes.length; at += CHECKSUM_BLOCK_BYTES) {
-      this.#blocks[this.#count++] = crc32cOf(bytes.subarray(at, at + CHECKSUM_BLOCK_BYTES));
+      this.#blocks.push(crc32cOf(bytes.subarray(at, at + CHECKSUM_BLOCK_BYTES)));
     }
   }
 

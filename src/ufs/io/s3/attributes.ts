@@ -47,7 +47,6 @@ export function attributesOfBody(
   told: ObjectAttributes,
   isWhole: boolean,
 ): ObjectAttributes | undefined {
-  const fields = isWhole ? told : told.filter(([name]) => !name.startsWith('x-amz-checksum-'));
-  const attributes = attributesAmong(fields);
+  const attributes = isWhole ? told : told.filter(([name]) => !name.startsWith('x-amz-checksum-'));
   return fitInRecord(attributes) ? attributes : undefined;
 }

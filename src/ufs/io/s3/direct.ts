@@ -10,8 +10,10 @@ import type { StopSignal } from '../../../base/stop-signal.ts';
 import type { GetObjectCommandOutput, S3Client } from '@aws-sdk/client-s3';
 import type { CombinableSum } from '../../../base/checksums/crc-combine.ts';
 import { RingloadError } from '../../../base/errors.ts';
+import { attributesIn } from '../../../base/object-attributes.ts';
 import type { MountConfig, UfsLimits } from '../../mounts.ts';
 import { parsePath } from '../../path.ts';
+import type { RetryLoop } from '../../retry.ts';
 import type {
   AnswerHead,
   AnswerWatch,
@@ -33,7 +35,7 @@ import { BucketEndpoints } from './bucket-endpoints.ts';
 import { REQUEST_PAYER } from './client.ts';
 import type { CurrentClient } from './current-client.ts';
 import { objectChecksumOf } from './checksum.ts';
-import { conditionHeader } from './version.ts';
+import { conditionHeader, isTimeVersion } from './version.ts';
 import { encodeKey, Sigv4Signer } from './sigv4.ts';
 import { isUnpacked, storedEncodingHeaders } from './stored-encoding.ts';
 
@@ -59,23 +61,35 @@ export class S3Direct {
   readonly #signer = new Sigv4Signer();
   readonly #addresses: AddressBook;
   readonly #endpoints = new BucketEndpoints();
+  readonly #watch: AnswerWatch;
+  /** The same object for the same address: a message to a lane thread then has it once. */
+  #route: { readonly url: URL; readonly endpoint: DirectEndpoint } | undefined;
+  /** The Date header by which the clock offset of a client was checked last. */
+  #checked: { readonly client: S3Client; readonly date: string } | undefined;
 
   constructor(parts: S3DirectParts) {
     this.#parts = parts;
     this.#addresses = new AddressBook(parts.dependencies.clock, parts.current.network.lookup);
+    const { limits } = parts;
+    this.#watch = {
+      connectTimeoutMs: limits.connectTimeoutMs,
+      headTimeoutMs: limits.requestTimeoutMs,
+      windowMs: limits.throughputWindowMs,
+      minBytesPerWindow: limits.throughputMinBytes,
+      bodyTimeoutMs: limits.readTimeoutMs,
+    };
   }
 
   /** Returns false if this range has to be read through the SDK. @throws as `readRange` does */
   async move(request: RangeRequest, mover: RangeMover, signal: StopSignal): Promise<boolean> {
-    const retries = this.#parts.current.retriesFor(request.length);
-    const action = `read ${request.path}`;
+    let retries: RetryLoop | undefined;
     let start = 0;
     for (;;) {
       const { client } = this.#parts.current;
       try {
         const prepared = await this.#prepare(client, request, start);
         if (!prepared) return false;
-        const outcome = await mover.move(prepared, start, this.#watch(), signal);
+        const outcome = await mover.move(prepared, start, this.#watch, signal);
         if (outcome.kind === 'unfit') return false;
         if (outcome.kind === 'broken') start = outcome.keptBytes;
         else this.#correctClock(client, outcome.head);
@@ -84,7 +98,8 @@ export class S3Direct {
         return true;
       } catch (thrown) {
         if (signal.aborted || isOurs(thrown)) throw thrown;
-        const failure = this.#parts.current.failureOf(thrown, action, client);
+        const failure = this.#parts.current.failureOf(thrown, `read ${request.path}`, client);
+        retries ??= this.#parts.current.retriesFor(request.length);
         await retries.waitOrThrow(failure, signal);
       }
     }
@@ -108,14 +123,14 @@ export class S3Direct {
     const { head } = outcome;
     if (isUnpacked(head.headers)) return false;
     if (outcome.kind === 'answered' && head.status >= 300) throw serviceError(head, outcome.body);
-    checkHead(asOutput(head), request, request.offset + start);
+    checkHead(asOutput(head, request.version), request, request.offset + start);
     if (outcome.kind === 'answered') {
       throw new RingloadError('ufs_bad_response', `the body of ${request.path} has a wrong length`);
     }
     if (!this.#checkBody(outcome, request, start, mover)) return false;
     const isWhole = start === 0 && request.length === request.sizeBytes;
     const attributes =
-      request.onAttributes && attributesOfBody(Object.entries(head.headers), isWhole);
+      request.onAttributes && attributesOfBody(attributesIn(head.headers), isWhole);
     if (attributes) request.onAttributes(attributes);
     return true;
   }
@@ -154,9 +169,12 @@ export class S3Direct {
    * answers. Both the SDK and this class sign with this offset.
    */
   #correctClock(client: S3Client, { headers }: AnswerHead): void {
-    const storeMs = Date.parse(headers['date'] ?? '');
+    const { date = '' } = headers;
+    if (this.#checked?.date === date && this.#checked.client === client) return;
+    const storeMs = Date.parse(date);
     // An answer with an Age header comes from a cache, so its date is old.
     if (Number.isNaN(storeMs) || 'age' in headers) return;
+    this.#checked = { client, date };
     const offsetMs = storeMs - this.#parts.dependencies.clock.wallMs();
     const changeMs = Math.abs(offsetMs - client.config.systemClockOffset);
     if (changeMs > CLOCK_TOLERANCE_MS) client.config.systemClockOffset = offsetMs;
@@ -196,8 +214,12 @@ export class S3Direct {
     const isForwarded = proxy !== undefined && url.protocol === 'http:';
     const target = isForwarded ? `${url.origin}${path}` : path;
     const proxyLines = isForwarded ? linesOf(proxyHeaders(proxy)) : '';
+    const address = await this.#addresses.lookup(proxy?.host ?? hostOf(url));
+    if (this.#route?.url !== url || this.#route.endpoint.address !== address) {
+      this.#route = { url, endpoint: this.#endpointOf(url, proxy, address) };
+    }
     return {
-      endpoint: await this.#connectTo(url, proxy),
+      endpoint: this.#route.endpoint,
       head: `GET ${target} HTTP/1.1\r\n${lines}${proxyLines}${rangeLine}\r\n`,
     };
   }
@@ -211,46 +233,40 @@ export class S3Direct {
     return this.#signer.sign({ atMs, ...request }, credentials);
   }
 
-  async #connectTo(url: URL, proxy: HttpProxy | undefined): Promise<DirectEndpoint> {
+  #endpointOf(url: URL, proxy: HttpProxy | undefined, address: string): DirectEndpoint {
     const { authorityFiles } = this.#parts.current.network;
-    const name = url.hostname.replace(/^\[|\]$/g, '');
+    const name = hostOf(url);
     const isTls = url.protocol === 'https:';
     const port = Number(url.port || (isTls ? 443 : 80));
     const server = proxy ?? { host: name, port, isTls };
-    const endpoint = { address: await this.#addresses.lookup(server.host), port: server.port };
+    const endpoint = { address, port: server.port };
     if (!isTls && !server.isTls) return endpoint;
     const tls = { serverName: isTls ? name : server.host, authorityFiles };
     if (!proxy || !isTls) return { ...endpoint, tls };
     return { ...endpoint, tls, tunnel: { proxy, target: `${url.hostname}:${port}` } };
   }
+}
 
-  #watch(): AnswerWatch {
-    const { limits } = this.#parts;
-    return {
-      connectTimeoutMs: limits.connectTimeoutMs,
-      headTimeoutMs: limits.requestTimeoutMs,
-      windowMs: limits.throughputWindowMs,
-      minBytesPerWindow: limits.throughputMinBytes,
-      bodyTimeoutMs: limits.readTimeoutMs,
-    };
-  }
+/** Without the brackets of an IPv6 address. */
+function hostOf({ hostname }: URL): string {
+  return hostname.startsWith('[') ? hostname.slice(1, -1) : hostname;
 }
 
 function linesOf(fields: Readonly<Record<string, string>>): string {
   let lines = '';
-  for (const [name, value] of Object.entries(fields)) lines += `${name}: ${value}\r\n`;
+  for (const name in fields) lines += `${name}: ${fields[name] ?? ''}\r\n`;
   return lines;
 }
 
 /** Converts the headers to the SDK's output type, with the fields that {@link checkHead} needs. */
-function asOutput({ status, headers }: AnswerHead): GetObjectCommandOutput {
+function asOutput({ status, headers }: AnswerHead, version: string): GetObjectCommandOutput {
   const modified = headers['last-modified'];
   return {
     $metadata: { httpStatusCode: status },
     ETag: headers['etag'],
     ContentRange: headers['content-range'],
     ContentLength: Number(headers['content-length']),
-    ...(modified !== undefined && { LastModified: new Date(modified) }),
+    LastModified: modified !== undefined && isTimeVersion(version) ? new Date(modified) : undefined,
   };
 }
 

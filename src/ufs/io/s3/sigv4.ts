@@ -69,6 +69,7 @@ export class Sigv4Signer {
 
 /** Percent-encodes a key as S3 signatures require it. Slashes stay. */
 export function encodeKey(key: string): string {
+  if (/^[\w./~-]*$/.test(key)) return key;
   return key.split('/').map(encodeSegment).join('/');
 }
 

@@ -17,9 +17,14 @@ export function versionFrom(etag: string | undefined, modified: Date | undefined
   return `${MTIME_PREFIX}${Math.floor((modified?.getTime() ?? 0) / 1000)}`;
 }
 
+/** Whether the version is a time, because the store sends no ETag. */
+export function isTimeVersion(version: string): boolean {
+  return version.startsWith(MTIME_PREFIX);
+}
+
 /** The condition with which the store refuses (412) to read any other version. */
 export function conditionOf(version: string): { IfMatch: string } | { IfUnmodifiedSince: Date } {
-  if (version.startsWith(MTIME_PREFIX)) {
+  if (isTimeVersion(version)) {
     return { IfUnmodifiedSince: new Date(Number(version.slice(MTIME_PREFIX.length)) * 1000) };
   }
   return { IfMatch: version.startsWith('W/"') ? version : `"${version}"` };
@@ -41,7 +46,7 @@ export function compareVersion(
   { version }: Pick<RangeRequest, 'version'>,
   answer: { readonly ETag?: string | undefined; readonly LastModified?: Date | undefined },
 ): 'same' | 'other' | 'unclear' {
-  if (version.startsWith(MTIME_PREFIX)) {
+  if (isTimeVersion(version)) {
     if (answer.LastModified === undefined) return 'unclear';
     return versionFrom(undefined, answer.LastModified) === version ? 'same' : 'other';
   }
@@ -51,8 +56,7 @@ export function compareVersion(
 }
 
 function bareEtag(etag: string): string {
-  const quoted = /^"(.*)"$/.exec(etag);
-  return quoted ? (quoted[1] ?? '') : etag;
+  return /^".*"$/.test(etag) ? etag.slice(1, -1) : etag;
 }
 
 /** Bucket and key of a path, as parameters of SDK commands. @throws invalid_argument for a bucket */

@@ -7,7 +7,7 @@ import {
   PREVIOUS_TOKEN_HEADER,
   PURPOSE_HEADER,
 } from '../../../../data/segment-request.ts';
-import { headLength, parseField } from '../../../../data/io/http-head.ts';
+import { FieldLines, headLength } from '../../../../data/io/http-head.ts';
 
 export const REQUEST_HEAD_MAX_BYTES = 16 * 1024;
 
@@ -26,10 +26,12 @@ export type ParsedRequest =
   | { readonly kind: 'unfit'; readonly why: string };
 
 const REQUEST_LINE = /^([A-Z]{1,16}) ([!-~]{1,8192}) HTTP\/1\.1$/;
+const NO_BYTES = Buffer.alloc(0);
+const fields = new FieldLines();
 
 /** The bytes of one connection until a head is whole. */
 export class RequestHeads {
-  #bytes: Buffer = Buffer.alloc(0);
+  #bytes: Buffer = NO_BYTES;
 
   /** Bytes that came after the last head that was taken. */
   get heldBytes(): number {
@@ -49,22 +51,23 @@ export class RequestHeads {
     }
     const text = this.#bytes.toString('latin1', 0, length - 4);
     // Why a copy: what is left would keep the whole buffer of the socket.
-    this.#bytes = Buffer.from(this.#bytes.subarray(length));
+    this.#bytes =
+      length === this.#bytes.length ? NO_BYTES : Buffer.from(this.#bytes.subarray(length));
     return parseRequest(text);
   }
 }
 
 /** @param text the head without its empty line, one character per byte. */
 export function parseRequest(text: string): ParsedRequest {
-  const [requestLine = '', ...lines] = text.split('\r\n');
-  const [, method, target = ''] = REQUEST_LINE.exec(requestLine) ?? [];
+  const lines = text.split('\r\n');
+  const [, method, target = ''] = REQUEST_LINE.exec(lines[0] ?? '') ?? [];
   if (method === undefined) return unfit('its request line is not one of HTTP/1.1');
   let authorization: string | undefined;
   let previous = '';
   let keepAlive = true;
   let isCopy = false;
-  for (const line of lines) {
-    const field = parseField(line);
+  for (let at = 1; at < lines.length; at++) {
+    const field = fields.parse(lines[at] ?? '', at - 1);
     if (!field) return unfit('a header line is malformed');
     const { name, value } = field;
     switch (name) {
