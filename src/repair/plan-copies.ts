@@ -36,6 +36,38 @@ export function bytesOf({ record, indexes }: CopyOrder): number {
   return indexes.reduce((sum, index) => sum + segmentLengthOf(record, index), 0);
 }
 
+/**
+ * The files of one segment that all their owners hold. Each owner is asked once for all of them: a
+ * request for each small file would cost as much as its load did.
+ */
+export async function placedAmong(
+  records: readonly FileRecord[],
+  placement: RepairPlacement,
+  network: RepairNetwork,
+): Promise<ReadonlySet<FileRecord>> {
+  const placed = new Set(records.filter((record) => segmentCountOf(record) === 1));
+  const byOwner = new Map<PeerId, FileRecord[]>();
+  for (const record of placed) {
+    const { path, segmented, replicaCount } = record;
+    for (const owner of placement.ownersOf({ path, index: 0, segmented }, replicaCount)) {
+      const owned = byOwner.get(owner);
+      if (owned) owned.push(record);
+      else byOwner.set(owner, [record]);
+    }
+  }
+  await Promise.all(
+    [...byOwner].map(async ([owner, owned]) => {
+      const keys = owned.map((record) => segmentKeyOf(record, 0));
+      const held = placement.isReachable(owner)
+        ? await network.holds(owner, keys).catch(() => [])
+        : [];
+      for (const [position, record] of owned.entries())
+        if (held[position] !== true) placed.delete(record);
+    }),
+  );
+  return placed;
+}
+
 export async function planCopies(
   record: FileRecord,
   indexes: readonly number[],

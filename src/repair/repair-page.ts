@@ -12,7 +12,7 @@ import type { JobId, PeerId } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
 import type { FileCatalog, FileRecord } from '../cache/file-catalog.ts';
 import { expectedCopies } from './expected-copies.ts';
-import { bytesOf, planCopies, segmentCountOf } from './plan-copies.ts';
+import { bytesOf, placedAmong, planCopies, segmentCountOf } from './plan-copies.ts';
 import type { RepairNetwork, RepairPlacement } from './repair-network.ts';
 import type { RepairProgress } from './repair-progress.ts';
 import type { JobOrder } from './record-order.ts';
@@ -158,11 +158,15 @@ class PageRepair {
   }
 
   async #repairSegments(files: readonly PagedFile[]): Promise<void> {
-    const waiting = files.values();
+    const records = files
+      .map(({ record }) => record)
+      .filter(({ path }) => !this.#outdated.has(path));
+    const placed = await placedAmong(records, this.#ring, this.#options.network);
+    for (const record of placed) this.#replaceForecast(record);
+    const waiting = records.filter((record) => !placed.has(record)).values();
     const lane = async (): Promise<void> => {
-      for (const { record } of waiting) {
+      for (const record of waiting) {
         this.#signal.throwIfAborted();
-        if (this.#outdated.has(record.path)) continue;
         try {
           if (!(await this.#repairFile(record))) this.#unfinished.add(record.path);
         } catch (thrown) {
@@ -175,8 +179,8 @@ class PageRepair {
 
   /** True when every owner has every segment that any peer holds. */
   async #repairFile(record: FileRecord): Promise<boolean> {
-    const { network, logger, self } = this.#options;
-    this.#progress.replaceForecast(expectedCopies(record, this.#ring, self));
+    const { network, logger } = this.#options;
+    this.#replaceForecast(record);
     let isComplete = true;
     const count = segmentCountOf(record);
     for (let start = 0; start < count; start += SEGMENTS_AT_ONCE) {
@@ -214,6 +218,10 @@ class PageRepair {
       await this.#options.catalog.delete(record.path);
       this.#handedOverCount += 1;
     }
+  }
+
+  #replaceForecast(record: FileRecord): void {
+    this.#progress.replaceForecast(expectedCopies(record, this.#ring, this.#options.self));
   }
 
   #isCurrent(): boolean {

@@ -47,6 +47,21 @@ test('repair: nothing is copied and nothing sent twice where all is in order', a
   world.close();
 });
 
+test('repair: small files cost a request for each page, and one that lacks a copy gets it', async (t) => {
+  const world = new RepairWorld(NAMES);
+  const small = (number: number) => recordOf(`/f${number}`, { replicaCount: 2, sizeBytes: 1 });
+  const records = Array.from({ length: 200 }, (_unused, number) => small(number));
+  for (const record of records) await world.load(record);
+  const [holder = ''] = world.holdersOf(small(7), 0);
+  world.peer(holder).segments.delete(nameOf({ ...small(7), index: 0 }));
+  let requestCount = 0;
+  world.onHolds = () => void requestCount++;
+  await world.settle();
+  await assertInOrder(t, world, records);
+  t.is(requestCount, NAMES.length * NAMES.length + NAMES.length);
+  world.close();
+});
+
 test('repair: after a job, evicted copies of other files stay away, and missing ones are counted anew', async (t) => {
   const { world } = await loaded(NAMES, 3);
   const [own, other, lost] = [recordOf('/f0'), recordOf('/f1'), recordOf('/f2')];
