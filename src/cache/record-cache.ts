@@ -7,6 +7,8 @@ import type { SegmentBody } from './regions/sidecar-format.ts';
 
 /** Estimated memory of the map entry and the objects of one record. */
 const OVERHEAD_BYTES = 256;
+/** Records go many at a time: to find its first key, a `Map` steps over all that were deleted. */
+const KEPT_SHARE = 15 / 16;
 
 export class RecordCache {
   readonly #maxBytes: number;
@@ -29,8 +31,9 @@ export class RecordCache {
     this.delete(name);
     this.#bodies.set(name, body);
     this.#bytes += weightOf(body);
+    if (this.#bytes <= this.#maxBytes) return;
     for (const oldest of this.#bodies.keys()) {
-      if (this.#bytes <= this.#maxBytes) return;
+      if (this.#bytes <= KEPT_SHARE * this.#maxBytes) return;
       this.delete(oldest);
     }
   }

@@ -12,7 +12,7 @@ import { mayUse } from '../access/principal.ts';
 import { parseRange } from '../base/http/byte-range.ts';
 import { decodeRecord } from '../cache/index/record-text.ts';
 import type { DescribedFile } from '../cache/file-catalog.ts';
-import { CHECKSUM_BLOCK_BYTES, type HeldSegment, type SegmentKey } from '../cache/segment-store.ts';
+import type { HeldSegment, SegmentKey } from '../cache/segment-store.ts';
 import { formatFileRequest, RECORD_HEADER } from '../data/file-request.ts';
 import { formatSegmentRequest } from '../data/segment-request.ts';
 import {
@@ -25,6 +25,7 @@ import {
   type OwnPart,
   type OwnReads,
 } from '../serve/own-answers.ts';
+import { blocksFrom } from '../serve/served-range.ts';
 import { principalOf, type Authenticator } from './authenticator.ts';
 import { pathOf, type Bucket } from './buckets.ts';
 import { commonHeaders, HeaderMap } from './message.ts';
@@ -170,8 +171,7 @@ export class KnownObjects implements OwnAnswers {
       held.close();
       return undefined;
     }
-    const firstBlock = Math.floor(from / CHECKSUM_BLOCK_BYTES);
-    const blocks = firstBlock === 0 ? blockCrc32c : blockCrc32c.subarray(firstBlock);
+    const blocks = blocksFrom(blockCrc32c, from);
     const { path } = held;
     return {
       range: { path, generation, offset, segmentBytes, crc32c, from, length, blocks },
@@ -242,9 +242,9 @@ export class KnownObjects implements OwnAnswers {
     const { sizeBytes } = record;
     const told = headOfKnown(record, call, () => this.#usualFieldsOf(record));
     const fields: string[] = [];
-    for (const [name, value] of commonHeaders(this.#options.newRequestId()))
-      fields.push(name, value);
-    for (const [name, value] of told.headers) fields.push(name, value);
+    const add = (field: Field): void => void fields.push(field[0], field[1]);
+    commonHeaders(this.#options.newRequestId()).forEach(add);
+    told.headers.forEach(add);
     const head = { status: told.status, headers: fields };
     if (call.method === 'HEAD' || told.status === 304 || sizeBytes === 0) return { head };
     const { offset, length } = told.within ?? { offset: 0, length: sizeBytes };

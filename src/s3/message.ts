@@ -2,7 +2,7 @@
  * Requests to the S3 endpoint and their answers as values. They contain no sockets, so that another
  * thread can receive the request and send the answer, and tests can create both.
  */
-import { randomFillSync } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import type { ObjectAttributes } from '../base/object-attributes.ts';
 import type { HeldReads } from '../data/pieces.ts';
 import type { MarkedFile } from '../read/file-finder.ts';
@@ -72,7 +72,8 @@ export class HeaderMap {
 
   /** The first value of a header. */
   find(name: string): string | undefined {
-    return this.#values[this.#names.indexOf(name)];
+    const first = this.#names.indexOf(name);
+    return first < 0 ? undefined : this.#values[first];
   }
 
   all(name: string): readonly string[] {
@@ -107,17 +108,19 @@ export function commonHeaders(requestId: string): Field[] {
   ];
 }
 
-const ID_BYTES = 8;
-/** Random bytes for many ids at once: each call of the generator costs as much as a signature check. */
-const random = Buffer.alloc(512 * ID_BYTES);
-let usedBytes = random.length;
+const ID_LENGTH = 16;
+/** Drawn at once: each call of the generator costs as much as a signature check. */
+const ID_COUNT = 512;
+let digits = '';
+let usedLength = 0;
 
 export function newRequestId(): string {
-  if (usedBytes === random.length) {
-    randomFillSync(random);
-    usedBytes = 0;
+  if (usedLength === digits.length) {
+    digits = randomBytes((ID_COUNT * ID_LENGTH) / 2)
+      .toString('hex')
+      .toUpperCase();
+    usedLength = 0;
   }
-  const at = usedBytes;
-  usedBytes += ID_BYTES;
-  return random.toString('hex', at, usedBytes).toUpperCase();
+  usedLength += ID_LENGTH;
+  return digits.slice(usedLength - ID_LENGTH, usedLength);
 }

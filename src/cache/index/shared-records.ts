@@ -31,6 +31,11 @@ export interface SharedRecordMemory {
   readonly pieces: SharedArrayBuffer;
 }
 
+export interface FoundRecord {
+  readonly record: DescribedFile;
+  readonly text: string;
+}
+
 const PIECE_BYTES = 1024 * 1024;
 const PIECE_WORDS = PIECE_BYTES / 4;
 const BUCKET_COUNT = 2 ** 18;
@@ -71,7 +76,7 @@ export class SharedRecords {
   /** By piece: the word behind its last entry. */
   readonly #ends: number[] = [];
   #forgotten: Set<number> | undefined;
-  #last: { readonly text: string; readonly record: DescribedFile } | undefined;
+  #last: FoundRecord | undefined;
 
   /** @param from the memory of the main thread, or the size of a new one in bytes */
   constructor(from: SharedRecordMemory | number = SHARED_RECORDS_MAX_BYTES) {
@@ -91,16 +96,20 @@ export class SharedRecords {
    * @param view finds nothing in any other view; absent: in the present one
    */
   find(path: string, view?: string): DescribedFile | undefined {
+    return this.findWithText(path, view)?.record;
+  }
+
+  /** As {@link find}, with the text that `record-text.ts` makes of the record. */
+  findWithText(path: string, view?: string): FoundRecord | undefined {
     const hash = hashOfText(path) | 0;
-    const start = path + SEPARATOR;
     const text = this.#lock.read(() =>
-      view === undefined || view === this.#viewNow() ? this.#textOf(hash, start) : undefined,
+      view === undefined || view === this.#viewNow() ? this.#textOf(hash, path) : undefined,
     )?.value;
     if (text === undefined) return undefined;
-    if (this.#last?.text !== text) {
-      this.#last = { text, record: decodeRecord(path, text.slice(start.length)) };
+    if (this.#last?.text !== text || this.#last.record.path !== path) {
+      this.#last = { text, record: decodeRecord(path, text) };
     }
-    return this.#last.record;
+    return this.#last;
   }
 
   /** For every thread. Empty: this peer does not know the cluster yet. */
@@ -202,7 +211,7 @@ export class SharedRecords {
     return high === 0 && low === 0 ? '' : `${high >>> 0}.${low >>> 0}`;
   }
 
-  #textOf(hash: number, start: string): string | undefined {
+  #textOf(hash: number, path: string): string | undefined {
     let entry = this.#buckets[bucketOf(hash)] ?? NONE;
     for (let step = 0; entry !== NONE && step < STEP_MAX_COUNT; step++) {
       const piece = Math.floor(entry / PIECE_WORDS);
@@ -213,7 +222,7 @@ export class SharedRecords {
         const from = 4 * (at + HEAD_WORDS);
         const end = Math.min(PIECE_BYTES, from + (words[at + TEXT_BYTES] ?? 0));
         const text = from < end ? this.#textsOf(piece).toString('utf8', from, end) : '';
-        if (text.startsWith(start)) return text;
+        if (text.slice(0, text.indexOf(SEPARATOR)) === path) return text.slice(path.length + 1);
       }
       entry = words[at + NEXT] ?? NONE;
     }

@@ -19,7 +19,7 @@ declare const WebAssembly: {
   Instance: new (
     module: object,
     imports: Readonly<Record<string, Readonly<Record<string, object>>>>,
-  ) => { readonly exports: { readonly fold: (address: number) => void } };
+  ) => { readonly exports: { readonly fold: (address: number, from: number) => void } };
 };
 
 const WASM_PAGE_BYTES = 64 * 1024;
@@ -55,8 +55,12 @@ const REST_AT = inVectors(FOLDED_AT + FOLDED_BYTES + VECTOR_BYTES);
 const SCRATCH_BYTES =
   Math.ceil((REST_AT + inVectors(REST_BYTES)) / WASM_PAGE_BYTES) * WASM_PAGE_BYTES;
 const BEGIN_VALUE = 0xffffffff;
+/** Of a shorter block too little is folded to be worth it. */
+const FOLD_MIN_BYTES = 16 * 1024;
 
 let module: object | undefined;
+/** For blocks that lie elsewhere: a copy and its folding take half the time of the native function. */
+let copy: Buffer | undefined;
 const foldsOf = new WeakMap<ArrayBufferLike, (bytes: Buffer) => number>();
 
 /**
@@ -69,25 +73,36 @@ export function foldingMemory(byteCount: number): Buffer {
   const { buffer } = memory;
   module ??= new WebAssembly.Module(foldModule());
   const { fold } = new WebAssembly.Instance(module, { memory: { memory } }).exports;
-  new DataView(buffer).setUint32(0, BEGIN_VALUE, true);
+  const scratch = new Uint32Array(buffer, 0, SCRATCH_BYTES / 4);
+  const scratchBytes = new Uint8Array(buffer, 0, SCRATCH_BYTES);
   const rest = Buffer.from(buffer, REST_AT, REST_BYTES);
-  foldsOf.set(buffer, ({ byteOffset }) => {
-    fold(byteOffset);
+  foldsOf.set(buffer, (bytes) => {
+    // A short block is folded as the end of a whole one, in whole turns.
+    const evenBytes = bytes.length - (bytes.length % TURN_BYTES);
+    const from = CHECKSUM_BLOCK_BYTES - evenBytes;
+    scratchBytes.fill(0, from, from + FARTHEST_BYTES);
+    scratch[from / 4] = BEGIN_VALUE;
+    fold(bytes.byteOffset - from, from);
     // The native function inverts its start value; this one gives a register of zero.
-    return crc32c(rest, BEGIN_VALUE);
+    const crc = crc32c(rest, BEGIN_VALUE);
+    return evenBytes === bytes.length ? crc : crc32c(bytes.subarray(evenBytes), crc);
   });
   return Buffer.from(buffer, SCRATCH_BYTES, byteCount);
 }
 
-/** CRC32C of any bytes; fast for a whole block in folding memory. */
+/** CRC32C of any bytes; fast for 16 KiB up to a block, and fastest in folding memory. */
 export function crc32cOf(bytes: Buffer): number {
-  const fold = bytes.length === CHECKSUM_BLOCK_BYTES ? foldsOf.get(bytes.buffer) : undefined;
-  return fold ? fold(bytes) : crc32c(bytes);
+  if (bytes.length < FOLD_MIN_BYTES || bytes.length > CHECKSUM_BLOCK_BYTES) return crc32c(bytes);
+  const fold = foldsOf.get(bytes.buffer);
+  if (fold) return fold(bytes);
+  copy ??= foldingMemory(CHECKSUM_BLOCK_BYTES);
+  copy.set(bytes);
+  return crc32cOf(bytes.length === copy.length ? copy : copy.subarray(0, bytes.length));
 }
 
 /**
- * A WebAssembly module that exports `fold(address)`: folds the block there into the bytes at
- * `REST_AT`.
+ * A WebAssembly module that exports `fold(address, from)`: folds the block there, without its first
+ * `from` bytes, into the bytes at `REST_AT`.
  */
 function foldModule(): Uint8Array {
   const [near, middle, far] = DISTANCES_BYTES;
@@ -110,11 +125,11 @@ function foldModule(): Uint8Array {
     ),
     END,
   ];
-  const body = [1, 1, I32, ...code];
+  const body = [0, ...code];
   return Uint8Array.from([
     ...[0x00, 0x61, 0x73, 0x6d, 1, 0, 0, 0],
-    // Type: (i32) -> (). Import: memory.memory. One function, exported as `fold`.
-    ...section(1, [1, 0x60, 1, I32, 0]),
+    // Type: (i32, i32) -> (). Import: memory.memory. One function, exported as `fold`.
+    ...section(1, [1, 0x60, 2, I32, I32, 0]),
     ...section(2, [1, ...name('memory'), ...name('memory'), 2, 0, 1]),
     ...section(3, [1, 0]),
     ...section(7, [1, ...name('fold'), 0, 0]),
@@ -142,13 +157,14 @@ function store(offset: number): number[] {
   return [0xfd, 0x0b, 0, ...unsigned(offset)];
 }
 
-/** Loops over at least `byteCount` bytes, `count` vectors per turn. */
+/** Loops from the offset to at least `byteCount`, `count` vectors per turn. The offset is 0 afterwards. */
 function loop(byteCount: number, count: number, step: (at: number) => number[]): number[] {
   const steps = Array.from({ length: count }, (_, index) => step(index * VECTOR_BYTES)).flat();
   return [
-    ...[0x41, 0, 0x21, 1, 0x03, 0x40, ...steps],
+    ...[0x03, 0x40, ...steps],
     ...[...DONE_LOCAL, 0x41, ...signed(count * VECTOR_BYTES), ADD, 0x22, 1],
     ...[0x41, ...signed(byteCount), 0x49, 0x0d, 0, END],
+    ...[0x41, 0, 0x21, 1],
   ];
 }
 

@@ -2,7 +2,7 @@
  * Open files of one thread. A file stays open while it is used, and afterwards until too many files
  * are open: then the least recently used one is closed.
  */
-import { close, open } from 'node:fs';
+import { close, constants, open } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { retryForDescriptor } from '../../base/descriptors.ts';
 
@@ -27,7 +27,8 @@ export class OpenFiles {
 
   /** The file stays open until it is released. @param flags as the system's `open` takes them */
   use(path: string, flags: number): OpenFile {
-    const key = `${flags} ${path}`;
+    // Most uses are reads, and a text that is known has its hash already.
+    const key = flags === constants.O_RDONLY ? path : `${flags}\0${path}`;
     const file = this.#files.get(key) ?? this.#open(key, path, flags);
     file.lastUse = ++this.#useCount;
     file.userCount++;

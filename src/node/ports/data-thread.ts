@@ -1,6 +1,5 @@
 /** The thread that serves other peers. It asks the main thread for what it does not find by itself. */
 import { workerData } from 'node:worker_threads';
-import { encodeRecord } from '../../cache/index/record-text.ts';
 import { OwnSegments } from '../../serve/io/threads/peers/own-segments.ts';
 import type { ServingOptions } from '../../serve/io/threads/peers/serving-messages.ts';
 import { servePeers } from '../../serve/io/threads/peers/serving.ts';
@@ -11,9 +10,6 @@ const { files, records, segments } = openSharedCache(options, options.openFileMa
 const own = new OwnSegments({
   openSegment: (key) => segments.open(key),
   openWhole: (hash) => segments.openWhole(hash),
-  findRecord: (path, view) => {
-    const record = records.find(path, view);
-    return record && { ...record, text: encodeRecord(record) };
-  },
+  findRecord: (path, view) => records.findWithText(path, view),
 });
 servePeers(options, { own, files });

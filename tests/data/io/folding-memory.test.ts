@@ -63,3 +63,18 @@ test('folding memory: two of them know nothing of each other', (t) => {
   for (const [index, memory] of memories.entries()) fill(memory, index + 1);
   for (const memory of memories) t.is(crc32cOf(memory), crc32c(Buffer.from(memory)));
 });
+
+test('folding memory: short blocks have the native checksum, in it and elsewhere, one after another', (t) => {
+  const memory = foldingMemory(2 * BLOCK_BYTES);
+  fill(memory, 11);
+  const other = Buffer.from(memory);
+  const length = fc.oneof(fc.nat(BLOCK_BYTES), fc.integer({ min: 16_300, max: 16_500 }));
+  fc.assert(
+    fc.property(fc.nat(BLOCK_BYTES), length, (from, byteCount) => {
+      const expected = crc32c(other.subarray(from, from + byteCount));
+      for (const each of [memory, other])
+        t.is(crc32cOf(each.subarray(from, from + byteCount)), expected);
+    }),
+    { seed: 6, numRuns: 1000 },
+  );
+});

@@ -17,9 +17,9 @@ export interface PlainRequest {
   readonly lengthBytes: number;
 }
 
-const REQUEST_LINE = /^(GET|HEAD) (\/[!"$-~]*) HTTP\/1\.1$/;
+const REQUEST_LINE = /^(GET|HEAD) (\/[!"$-~]*) HTTP\/1\.1\r\n/;
 /** Of one line: a token, a colon, and text without control characters. */
-const FIELD = /^([!#$%&'*+\-.^_`|~0-9A-Za-z]+):[ \t]*((?:[!-~](?:[\t -~]*[!-~])?)?)[ \t]*$/;
+const FIELD = /([!#$%&'*+\-.^_`|~0-9A-Za-z]+):([\t -~]*)\r\n/y;
 /** What says how a request ends, or what becomes of its connection. */
 const TELLING = new Set([
   'connection',
@@ -36,24 +36,30 @@ const TELLING = new Set([
 
 /** `more`: its head is not whole yet, and what is there may yet become a plain one. */
 export function readPlainRequest(bytes: Buffer): PlainRequest | 'more' | 'other' {
-  const end = bytes.indexOf('\r\n\r\n', 0, 'latin1');
-  if (end < 0) return mayBecomePlain(bytes) ? 'more' : 'other';
-  if (end + 4 > PLAIN_HEAD_MAX_BYTES) return 'other';
-  const [requestLine = '', ...lines] = bytes.toString('latin1', 0, end).split('\r\n');
-  const [, method, target] = REQUEST_LINE.exec(requestLine) ?? [];
-  if (method === undefined || target === undefined) return 'other';
+  const text = bytes.toString('latin1', 0, PLAIN_HEAD_MAX_BYTES);
+  const end = text.indexOf('\r\n\r\n');
+  if (end < 0) return mayBecomePlain(text) ? 'more' : 'other';
+  const start = REQUEST_LINE.exec(text);
+  if (!start) return 'other';
   const headers: string[] = [];
   let hostCount = 0;
-  for (const line of lines) {
-    const [, name, value] = FIELD.exec(line) ?? [];
-    if (name === undefined || value === undefined) return 'other';
+  for (FIELD.lastIndex = start[0].length; FIELD.lastIndex < end;) {
+    const field = FIELD.exec(text);
+    if (!field) return 'other';
+    const name = field[1] ?? '';
+    const value = (field[2] ?? '').trim();
     const known = name.toLowerCase();
     if (known === 'host') hostCount++;
     else if (TELLING.has(known) && !isKeptAlive(known, value)) return 'other';
     headers.push(name, value);
   }
   if (hostCount !== 1) return 'other';
-  return { method: method as 'GET' | 'HEAD', target, headers, lengthBytes: end + 4 };
+  return {
+    method: start[1] === 'GET' ? 'GET' : 'HEAD',
+    target: start[2] ?? '',
+    headers,
+    lengthBytes: end + 4,
+  };
 }
 
 function isKeptAlive(name: string, value: string): boolean {
@@ -61,9 +67,8 @@ function isKeptAlive(name: string, value: string): boolean {
 }
 
 /** Why so early: who waits for the answer to something else must not wait for a head's end here. */
-function mayBecomePlain(bytes: Buffer): boolean {
-  if (bytes.length >= PLAIN_HEAD_MAX_BYTES) return false;
-  const text = bytes.toString('latin1');
+function mayBecomePlain(text: string): boolean {
+  if (text.length >= PLAIN_HEAD_MAX_BYTES) return false;
   const isBegun = [/^GET /, /^HEAD /].some((start) => start.test(text));
   if (!isBegun && !'GET '.startsWith(text) && !'HEAD '.startsWith(text)) return false;
   return !/[^\r]\n/.test(text);

@@ -25,6 +25,7 @@ interface ResponseUses {
 export const KEEP_ALIVE_S = 65;
 /** What may stand in a head: whatever else there is would be another line to somebody. */
 const SAFE = /^[\t -~\x80-\xff]*$/;
+const KEEP_ALIVE_LINES = `Connection: keep-alive\r\nKeep-Alive: timeout=${KEEP_ALIVE_S}\r\n`;
 const DATE_MS = 1000;
 
 export class PlainResponse implements ClientResponse {
@@ -156,11 +157,11 @@ export class PlainResponse implements ClientResponse {
     for (let at = 0; at + 1 < headers.length; at += 2) {
       const name = headers[at] ?? '';
       const value = headers[at + 1] ?? '';
-      const line = `${name}: ${value}`;
-      if (!SAFE.test(line)) return undefined;
+      const line = lineOf(name, value, at / 2);
+      if (line === undefined) return undefined;
       if (isNamed(name, 'content-length')) lengthBytes = Number(value);
       else if (isNamed(name, 'connection')) isClosed = true;
-      text += `${line}\r\n`;
+      text += line;
     }
     if (lengthBytes === undefined && this.#hasBody) {
       lengthBytes = bodyBytes;
@@ -168,10 +169,26 @@ export class PlainResponse implements ClientResponse {
     }
     this.#unsentBytes = this.#hasBody ? (lengthBytes ?? 0) : 0;
     this.#isHeadSent = true;
-    const keepAlive = `Connection: keep-alive\r\nKeep-Alive: timeout=${KEEP_ALIVE_S}\r\n`;
-    const rest = isClosed ? '' : this.#uses.keepsAlive() ? keepAlive : 'Connection: close\r\n';
+    const rest = isClosed
+      ? ''
+      : this.#uses.keepsAlive()
+        ? KEEP_ALIVE_LINES
+        : 'Connection: close\r\n';
     return `${text}Date: ${dateLine()}\r\n${rest}\r\n`;
   }
+}
+
+/** By their places in the head: most lines of an answer are those of the answer before. */
+const recentLines: { readonly name: string; readonly value: string; readonly line: string }[] = [];
+
+/** With its end. Undefined: it cannot be sent. */
+function lineOf(name: string, value: string, place: number): string | undefined {
+  const recent = recentLines[place];
+  if (recent?.name === name && recent.value === value) return recent.line;
+  if (!SAFE.test(name) || !SAFE.test(value)) return undefined;
+  const line = `${name}: ${value}\r\n`;
+  recentLines[place] = { name, value, line };
+  return line;
 }
 
 function isNamed(name: string, known: string): boolean {

@@ -6,7 +6,7 @@
  * or cannot be read is sent as absent. The other peer then asks for it alone, and the main thread
  * deals with the damage.
  */
-import { crc32c } from '@node-rs/crc32';
+import { crc32cOf } from '../../../../data/io/folding-memory.ts';
 import { FRAME_HEAD_BYTES, writeFrameHead } from '../../../../base/http/frames.ts';
 import type { HeldSegment } from '../../../../cache/segment-store.ts';
 import type { Outlet } from '../../../../data/io/peer-read.ts';
@@ -138,7 +138,7 @@ export class BatchSender {
     } catch {
       // The main thread meets the error again when the segment is asked for alone.
     }
-    const isAbsent = !isRead || crc32c(bytes) !== segment.crc32c;
+    const isAbsent = !isRead || crc32cOf(bytes) !== segment.crc32c;
     // Whatever the buffer held before is not for the other peer.
     if (isAbsent) bytes.fill(0);
     writeFrameHead(frame, 0, { lengthBytes, crc32c: segment.crc32c, isAbsent });

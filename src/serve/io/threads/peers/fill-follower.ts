@@ -6,7 +6,7 @@
  * Invariant: no byte leaves before the checksum of its block was compared, and no checksum of the
  * segment before the main thread has said it.
  */
-import { crc32c } from '@node-rs/crc32';
+import { crc32cOf } from '../../../../data/io/folding-memory.ts';
 import { CHECKSUM_BLOCK_BYTES } from '../../../../cache/segment-store.ts';
 import { PIECE_BLOCKS, TrailMemory } from '../../../../data/trail-memory.ts';
 import type { Outlet } from '../../../../data/io/peer-read.ts';
@@ -149,7 +149,7 @@ export class FillFollower {
     for (const { block, bytes } of this.#blocksOf(buffer, receivedBlocks)) {
       if (!this.#trail.mayHold(block)) break;
       this.#trail.copy(block, bytes);
-      if (crc32c(bytes) !== this.#trail.crc32cOf(block)) break;
+      if (crc32cOf(bytes) !== this.#trail.crc32cOf(block)) break;
       blockCount++;
       this.#ringBytes += bytes.length;
     }
@@ -170,7 +170,7 @@ export class FillFollower {
         this.#parts.files.read(this.#fill.path, target, at);
       if (await this.#turns.read(read)) {
         for (const { block, bytes } of blocks) {
-          if (crc32c(bytes) !== this.#trail.crc32cOf(block)) break;
+          if (crc32cOf(bytes) !== this.#trail.crc32cOf(block)) break;
           blockCount++;
           this.#diskBytes += bytes.length;
         }

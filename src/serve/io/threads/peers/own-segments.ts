@@ -6,21 +6,19 @@
  */
 import { timingSafeEqual } from 'node:crypto';
 import { resolveRange } from '../../../../base/http/byte-range.ts';
-import {
-  CHECKSUM_BLOCK_BYTES,
-  type HeldSegment,
-  type SegmentKey,
-} from '../../../../cache/segment-store.ts';
+import type { HeldSegment, SegmentKey } from '../../../../cache/segment-store.ts';
 import { BATCHED_MAX_BYTES, parseBatchRequest } from '../../../../data/batch-request.ts';
 import { isFileRequest, parseFileRequest, RECORD_HEADER } from '../../../../data/file-request.ts';
 import { CRC_HEADER, parseSegmentRequest } from '../../../../data/segment-request.ts';
-import type { ServedRange } from '../../../served-range.ts';
+import { blocksFrom, type ServedRange } from '../../../served-range.ts';
 
 /** The record of a file, as far as it says where bytes are. */
 export interface OwnRecord {
-  readonly sizeBytes: number;
-  readonly version: string;
-  readonly segmentSizeBytes: number;
+  readonly record: {
+    readonly sizeBytes: number;
+    readonly version: string;
+    readonly segmentSizeBytes: number;
+  };
   /** For the peer that asks. */
   readonly text: string;
 }
@@ -117,10 +115,10 @@ export class OwnSegments {
 
   #fileRange({ openSegment, findRecord }: OwnSources, target: string): OwnRange | undefined {
     const asked = parseFileRequest(target);
-    const record = asked && findRecord(asked.path, asked.view);
-    if (!record) return undefined;
-    const { sizeBytes, version, segmentSizeBytes } = record;
-    const lines = `${RECORD_HEADER}: ${Buffer.from(record.text).toString('base64url')}\r\n`;
+    const found = asked && findRecord(asked.path, asked.view);
+    if (!found) return undefined;
+    const { sizeBytes, version, segmentSizeBytes } = found.record;
+    const lines = `${RECORD_HEADER}: ${Buffer.from(found.text).toString('base64url')}\r\n`;
     const within = asked.range
       ? resolveRange(asked.range, sizeBytes)
       : { offset: 0, length: sizeBytes };
@@ -147,10 +145,18 @@ export class OwnSegments {
       held.close();
       return undefined;
     }
-    const blocks = blockCrc32c.subarray(Math.floor(from / CHECKSUM_BLOCK_BYTES));
     return {
       key,
-      range: { path, generation, offset, segmentBytes, crc32c, from, length, blocks },
+      range: {
+        path,
+        generation,
+        offset,
+        segmentBytes,
+        crc32c,
+        from,
+        length,
+        blocks: blocksFrom(blockCrc32c, from),
+      },
       lines: `${CRC_HEADER}: ${crc32c}\r\n${lines}`,
       close: held.close,
       onSent: () => {

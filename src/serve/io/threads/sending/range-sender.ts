@@ -4,10 +4,10 @@
  *
  * Invariant: no byte leaves before the checksum of its block was compared.
  */
-import { crc32c } from '@node-rs/crc32';
 import { CHECKSUM_BLOCK_BYTES } from '../../../../cache/segment-store.ts';
 import type { ReadBudget } from '../../../../cache/read-budget.ts';
 import type { ServedRange } from '../../../served-range.ts';
+import { crc32cOf } from '../../../../data/io/folding-memory.ts';
 import type { Outlet } from '../../../../data/io/peer-read.ts';
 import type { HotBlocks, HotPiece } from './hot-blocks.ts';
 import { HEAD_ROOM_BYTES, SEND_MAX_BYTES, type SendBuffers } from './send-buffers.ts';
@@ -162,7 +162,7 @@ export class RangeSender {
     const first = Math.floor(from / CHECKSUM_BLOCK_BYTES);
     let index = start / CHECKSUM_BLOCK_BYTES - first;
     for (let at = 0; at < blocks.length; at += CHECKSUM_BLOCK_BYTES) {
-      if (crc32c(blocks.subarray(at, at + CHECKSUM_BLOCK_BYTES)) !== expected[index++])
+      if (crc32cOf(blocks.subarray(at, at + CHECKSUM_BLOCK_BYTES)) !== expected[index++])
         return false;
     }
     return true;
