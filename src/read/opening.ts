@@ -66,7 +66,7 @@ export interface OpeningOptions<Opened extends Closable> {
   /** @returns true when no other way can succeed */
   readonly onFailed: (error: RingloadError) => boolean;
   /** The error when there is no way at all. */
-  readonly failure: RingloadError;
+  readonly failure: () => RingloadError;
 }
 
 interface Try {
@@ -78,7 +78,7 @@ interface Try {
 export class Opening<Opened extends Closable> {
   readonly #options: OpeningOptions<Opened>;
   readonly #tries = new Set<Try>();
-  #failure: RingloadError;
+  #failure: RingloadError | undefined;
   #isHopeless = false;
   #isOver = false;
   #resolve!: (opened: Opened) => void;
@@ -86,7 +86,6 @@ export class Opening<Opened extends Closable> {
 
   constructor(options: OpeningOptions<Opened>) {
     this.#options = options;
-    this.#failure = options.failure;
   }
 
   /** @throws the error of the last way; the signal's reason */
@@ -187,7 +186,7 @@ export class Opening<Opened extends Closable> {
 
   #giveUp(): void {
     this.#end(() => {
-      this.#reject(this.#failure);
+      this.#reject(this.#failure ?? this.#options.failure());
     });
   }
 

@@ -135,7 +135,7 @@ export class SegmentSources {
         this.#note(error, progress);
         return isHopeless(error);
       },
-      failure: failure ?? endedEarly(progress.slice),
+      failure: () => failure ?? endedEarly(progress.slice),
     });
     return opening.first().catch((thrown: unknown) => {
       if (!signal.aborted) this.#options.onUnreadable?.();

@@ -3,7 +3,8 @@
  *
  * - This peer is a home of the object: its record and the places of its segments are in memory that all
  *   threads share. A segment that is not in this cache is requested from its first owner.
- * - Otherwise the first home of the object is asked for its record and the bytes at once.
+ * - Otherwise the first home of the object is asked for its record and the bytes at once. If it sends
+ *   only the record, the answer is made as by a home.
  *
  * Requests are authenticated and headers are built by the same code as in `service.ts`. Everything but
  * a plain success is left to the main thread.
@@ -24,6 +25,8 @@ import {
   type OwnHead,
   type OwnPart,
   type OwnReads,
+  type PeerFailure,
+  type PeerPart,
 } from '../serve/own-answers.ts';
 import { blocksFrom } from '../serve/served-range.ts';
 import { principalOf, type Authenticator } from './authenticator.ts';
@@ -150,12 +153,17 @@ export class KnownObjects implements OwnAnswers {
   #fromRecord(record: DescribedFile, call: ObjectCall): OwnAnswer | DistantAnswer | undefined {
     const { head, within } = this.#headOf(record, call);
     if (!within) return head;
-    const first = this.#openPart(record, within);
-    if (!first) return this.#fromOwner(record, within, head);
-    const { length } = within;
-    const begin = within.index * record.segmentSizeBytes + within.from;
-    const next = (sentBytes: number): OwnPart | undefined =>
-      this.#openPart(record, withinOf(record, begin + sentBytes, length - sentBytes));
+    const { from, length } = within;
+    const here = this.#openPart(record, within);
+    const isShort = length <= DISTANT_MAX_BYTES && from + length <= record.segmentSizeBytes;
+    if (!here && isShort) return this.#fromOwner(record, within, head);
+    const first = here ?? this.#longPart(record, within);
+    if (!first) return undefined;
+    const begin = within.index * record.segmentSizeBytes + from;
+    const next = (sentBytes: number): OwnPart | PeerPart | undefined => {
+      const rest = withinOf(record, begin + sentBytes, length - sentBytes);
+      return this.#openPart(record, rest) ?? this.#longPart(record, rest);
+    };
     const { status, headers } = head;
     return { status, headers, body: { length, version: record.version, first, next } };
   }
@@ -184,19 +192,35 @@ export class KnownObjects implements OwnAnswers {
   }
 
   #fromOwner(record: DescribedFile, within: Within, head: OwnHead): DistantAnswer | undefined {
+    const part = this.#ownersPart(record, within);
+    return (
+      part && {
+        target: formatSegmentRequest(part.request),
+        headOf: (_headers, bodyBytes) => (bodyBytes === within.length ? head : undefined),
+        ...part,
+      }
+    );
+  }
+
+  /** Among several owners the main thread chooses: it knows which of them are busy. */
+  #longPart(record: DescribedFile, within: Within): PeerPart | undefined {
+    return record.replicaCount === 1 ? this.#ownersPart(record, within) : undefined;
+  }
+
+  /** The part of the range that is in its first segment, from the first owner of that segment. */
+  #ownersPart(record: DescribedFile, within: Within): PeerPart | undefined {
     const { path, segmented } = record;
-    const { index, from: offset, length } = within;
+    const { index, from } = within;
+    const length = Math.min(within.length, record.segmentSizeBytes - from);
     const owner = this.#options.ownerOf({ path, index, segmented });
-    const name = `${path}\0${index}`;
-    const isShort = length <= DISTANT_MAX_BYTES && offset + length <= record.segmentSizeBytes;
-    if (!owner || !isShort || !this.#mayAsk(owner, name)) return undefined;
+    const name = `${path}\0segment ${index}`;
+    if (!owner || !this.#mayAsk(owner, name)) return undefined;
     return {
       endpoint: owner.endpoint,
       token: owner.token,
-      target: formatSegmentRequest({ key: keyOf(record, within), offset, length }),
-      headOf: (_headers, bodyBytes) => (bodyBytes === length ? head : undefined),
+      request: { key: keyOf(record, within), offset: from, length },
       onSent: () => {
-        this.#count(owner.endpoint, record, within);
+        this.#count(owner.endpoint, record, { index, from, length });
       },
       onFailed: (why) => {
         this.#failed(owner, name, why);
@@ -224,6 +248,10 @@ export class KnownObjects implements OwnAnswers {
         if ((within?.length ?? 0) !== bodyBytes) return undefined;
         if (within) sent = { record, within };
         return head;
+      },
+      insteadOf: ({ [RECORD_HEADER]: text }) => {
+        const record = text === undefined ? undefined : recordIn(path, text);
+        return record && this.#fromRecord(record, call);
       },
       onSent: () => {
         if (sent) this.#count(endpoint, sent.record, sent.within);
@@ -268,7 +296,7 @@ export class KnownObjects implements OwnAnswers {
     return true;
   }
 
-  #failed({ endpoint }: OtherPeer, name: string, why: 'refused' | 'broken' | 'slow'): void {
+  #failed({ endpoint }: OtherPeer, name: string, why: PeerFailure): void {
     const { nowMs, silentMs = SILENT_MS } = this.#options;
     if (why === 'refused') {
       if (this.#missed.size >= MISSED_MAX_COUNT) this.#missed.clear();

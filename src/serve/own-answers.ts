@@ -3,6 +3,7 @@
  * answers; the thread reads, checks and sends their bytes.
  */
 import type { FileRecord } from '../cache/file-catalog.ts';
+import type { SegmentRequest } from '../data/segment-request.ts';
 import type { ServedRange } from './served-range.ts';
 
 export interface OwnHead {
@@ -19,15 +20,27 @@ export interface OwnPart {
   readonly onSent: () => void;
 }
 
-/** An answer with bytes of this peer's cache, or without a body. */
+/** `refused`: the peer does not have the bytes. `slow`: it said nothing for too long. */
+export type PeerFailure = 'refused' | 'broken' | 'slow';
+
+/** A part of an answer that lies in one segment of another peer. It is sent on as it arrives. */
+export interface PeerPart {
+  readonly endpoint: string;
+  readonly token: string | undefined;
+  readonly request: SegmentRequest;
+  readonly onSent: () => void;
+  readonly onFailed: (why: PeerFailure) => void;
+}
+
+/** An answer that is sent part by part, or has no body. */
 export interface OwnAnswer extends OwnHead {
   readonly body?: {
     readonly length: number;
     /** Of the object. The main thread continues the answer with this version if a part is missing. */
     readonly version: string;
-    readonly first: OwnPart;
-    /** The part that begins after so many bytes; undefined: it is not here. */
-    readonly next: (sentBytes: number) => OwnPart | undefined;
+    readonly first: OwnPart | PeerPart;
+    /** The part that begins after so many bytes; undefined: the main thread has to find it. */
+    readonly next: (sentBytes: number) => OwnPart | PeerPart | undefined;
   };
 }
 
@@ -37,7 +50,7 @@ export interface Resumed {
   readonly version: string;
 }
 
-/** An answer with bytes of another peer, which has them at hand. */
+/** A short answer with bytes of another peer, which has them at hand. */
 export interface DistantAnswer {
   readonly endpoint: string;
   readonly token: string | undefined;
@@ -54,11 +67,17 @@ export interface DistantAnswer {
     bodyBytes: number,
   ) => OwnHead | undefined;
   readonly onSent: () => void;
-  /** `refused`: the peer does not have the bytes. `slow`: it said nothing for too long. */
-  readonly onFailed: (why: 'refused' | 'broken' | 'slow') => void;
+  /**
+   * Another way to answer, which the headers of the peer's refusal show.
+   * @throws as `headOf` does
+   */
+  readonly insteadOf?: (
+    headers: Readonly<Record<string, string>>,
+  ) => OwnAnswer | DistantAnswer | undefined;
+  readonly onFailed: (why: PeerFailure) => void;
 }
 
-/** Longer answers of other peers are received by the main thread's order, piece by piece. */
+/** Longer answers of other peers are sent on piece by piece. */
 export const DISTANT_MAX_BYTES = 256 * 1024;
 
 /** Reads that the main thread has not heard of. */

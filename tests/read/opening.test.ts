@@ -72,7 +72,7 @@ class Ways {
       hedgeAfterMs: 50,
       takeHedge: () => this.hedges-- > 0,
       onFailed: ({ code }) => this.isHopeless(code),
-      failure: new RingloadError('ufs_bad_response', 'no way at all'),
+      failure: () => new RingloadError('ufs_bad_response', 'no way at all'),
     });
     let outcome: string | undefined;
     opening.first().then(

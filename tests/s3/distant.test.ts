@@ -51,6 +51,8 @@ test('distant: whatever is asked again is answered alike, by threads alone', asy
     { range: `bytes=${64 * KIB - 5}-${128 * KIB - 6}` },
     { range: `bytes=${SIZE - 5}-` },
     { range: 'bytes=-1' },
+    { range: 'bytes=3-' },
+    { range: `bytes=${SEGMENT - 1}-${SEGMENT}` },
     { range: 'bytes=7-70', 'if-match': etag },
   ]) {
     const first = await ask(reader, '/b/a', { headers });
@@ -62,7 +64,7 @@ test('distant: whatever is asked again is answered alike, by threads alone', asy
   }
 });
 
-test("distant: who is refused, and what no peer has in one segment, is the main thread's", async (t) => {
+test("distant: a request that is refused is the main thread's", async (t) => {
   await using world = await DistantWorld.open();
   const { reader } = world;
   await world.home.load('a', versionBytes('a', 1, SIZE));
@@ -72,8 +74,8 @@ test("distant: who is refused, and what no peer has in one segment, is the main 
   for (const [status, method, headers] of [
     [403, 'GET', { ...wrong, ...HEADERS }],
     [412, 'GET', { ...HEADERS, 'if-match': '"other"' }],
-    [200, 'GET', {}],
-    [206, 'GET', { range: `bytes=${SEGMENT - 1}-${SEGMENT}` }],
+    [412, 'GET', { 'if-match': '"other"' }],
+    [416, 'GET', { range: `bytes=${SIZE}-` }],
   ] as const) {
     const asked = reader.askedCount;
     t.is((await ask(reader, '/b/a', { method, headers })).status, status);
@@ -132,6 +134,47 @@ for (const [what, wire] of WIRES) {
     const { connectionCount } = world;
     await expectVersion(t, world, 1);
     t.is(world.connectionCount, connectionCount, 'it was asked again at once');
+  });
+}
+
+const LONG_SIZE = 5 * SEGMENT + 77;
+
+test('distant: a long object is sent on by the thread; a missing segment by the main thread', async (t) => {
+  await using world = await DistantWorld.open();
+  const { home, reader } = world;
+  const bytes = versionBytes('long', 1, LONG_SIZE);
+  await home.load('a', versionBytes('a', 1, SIZE));
+  const { path, version } = await home.load('long', bytes);
+  await warm(t, world, 1);
+  const asked = reader.askedCount;
+  t.true((await ask(reader, '/b/long')).body.equals(bytes));
+  t.is(reader.askedCount, asked);
+  await home.store.drop({ path, version, segmentSizeBytes: SEGMENT, index: 3 });
+  t.true((await ask(reader, '/b/long')).body.equals(bytes));
+  t.is(reader.askedCount, asked + 1);
+});
+
+for (const [what, wire, goodBytes] of [
+  ['is cut off in a segment', cut, SEGMENT * 1.5],
+  ['stands still in a segment', mute, SEGMENT * 1.5],
+  ['falls silent after the record', mute, 1],
+  ['sends another length', shorter, 1],
+] as const) {
+  test(`distant: a long answer whose owner ${what} goes on at the same byte`, async (t) => {
+    await using world = await DistantWorld.open(wire === mute ? { shortMaxMs: 3000 } : {});
+    const bytes = versionBytes('long', 1, LONG_SIZE);
+    await world.home.load('a', versionBytes('a', 1, SIZE));
+    await world.home.load('long', bytes);
+    await warm(t, world, 1);
+    let passedBytes = 0;
+    world.break((piece, client) => {
+      if (passedBytes < goodBytes) client.write(piece);
+      else wire(piece, client);
+      passedBytes += piece.length;
+    });
+    const asked = world.reader.askedCount;
+    t.true((await ask(world.reader, '/b/long')).body.equals(bytes));
+    t.is(world.reader.askedCount, asked + 1);
   });
 }
 

@@ -52,7 +52,7 @@ interface PeerReadUses {
 }
 
 /** Received at once. */
-const PIECE_BYTES = 128 * 1024;
+const PIECE_BYTES = 256 * 1024;
 const UNSENT_MAX_COUNT = 2;
 
 export class PeerRead implements BodyTaker {
@@ -131,7 +131,7 @@ export class PeerRead implements BodyTaker {
     if (!this.#room) {
       const wanted = Math.min(PIECE_BYTES, this.lengthBytes - this.#receivedBytes);
       // The more memory slow readers hold, the smaller are the buffers.
-      this.#room = this.#take(Math.min(wanted, Math.max(this.#parts.room.chunkBytes, wanted >> 1)));
+      this.#room = this.#take(Math.min(wanted, Math.max(this.#parts.room.chunkBytes, wanted >> 2)));
     }
     return this.#room;
   }

@@ -1,12 +1,15 @@
 /**
- * One request that this thread answers by itself from the cache: segment by segment, each read, checked
- * and sent. What cannot be sent the main thread sends, from the byte that was reached: it knows other
+ * One request that this thread answers by itself, segment by segment: from this cache or from the
+ * segment's owner. What cannot be sent the main thread sends, from the byte that was reached: it knows other
  * sources, and what to do about damage.
  */
-import type { OwnAnswer, OwnPart, Resumed } from '../../../own-answers.ts';
+import type { OwnAnswer, OwnPart, PeerPart, Resumed } from '../../../own-answers.ts';
 import type { Outlet } from '../../../../data/io/peer-read.ts';
 import type { ClientResponse } from './client-response.ts';
+import { PartRelay, type RelayParts } from './part-relay.ts';
 import { RangeSender, type SenderParts } from '../sending/range-sender.ts';
+
+type OwnParts = SenderParts & RelayParts & { readonly writeStallMs: number };
 
 /** An exchange calls exactly one of both, once. */
 export interface OwnUses {
@@ -18,20 +21,15 @@ export interface OwnUses {
 export class OwnExchange implements Outlet {
   readonly #response: ClientResponse;
   readonly #answer: OwnAnswer;
-  readonly #parts: SenderParts & { readonly writeStallMs: number };
+  readonly #parts: OwnParts;
   readonly #uses: OwnUses;
   #sentBytes = 0;
   #part: OwnPart | undefined;
-  #sender: RangeSender | undefined;
+  #sender: RangeSender | PartRelay | undefined;
   /** Answered, the client is gone, or the main thread answers. */
   #isOver = false;
 
-  constructor(
-    response: ClientResponse,
-    answer: OwnAnswer,
-    parts: SenderParts & { readonly writeStallMs: number },
-    uses: OwnUses,
-  ) {
+  constructor(response: ClientResponse, answer: OwnAnswer, parts: OwnParts, uses: OwnUses) {
     this.#response = response;
     this.#answer = answer;
     this.#parts = parts;
@@ -78,7 +76,20 @@ export class OwnExchange implements Outlet {
     this.#response.uncork();
   }
 
-  #send(part: OwnPart): void {
+  #send(part: OwnPart | PeerPart): void {
+    if ('range' in part) this.#sendOwn(part);
+    else this.#relay(part);
+  }
+
+  #relay(part: PeerPart): void {
+    this.#sender = new PartRelay(part, (isSent) => {
+      this.#sender = undefined;
+      this.#goOn(isSent);
+    });
+    void this.#sender.start(this, this.#parts);
+  }
+
+  #sendOwn(part: OwnPart): void {
     this.#part = part;
     this.#sender = new RangeSender(this, { range: part.range, head: '' }, this.#parts, (end) => {
       this.#part = undefined;

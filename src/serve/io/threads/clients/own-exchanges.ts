@@ -39,7 +39,11 @@ export class OwnExchanges {
         const last = this.#asking.pop();
         if (last && last !== exchange) this.#asking[this.#asking.indexOf(exchange)] = last;
       };
-      const uses = this.#usesOf(leave, onForward);
+      const onInstead = (instead: OwnAnswer | DistantAnswer): void => {
+        leave();
+        this.run(response, instead, onForward);
+      };
+      const uses = { onInstead, ...this.#usesOf(leave, onForward) };
       const exchange = new OwnPeerExchange(response, answer, this.#parts, uses);
       this.#asking.push(exchange);
       this.#watch();

@@ -4,7 +4,7 @@
  * other sources. The peer has checked the bytes. A refusal of the peer is never an answer here.
  */
 import type { ReadBudget } from '../../../../cache/read-budget.ts';
-import type { DistantAnswer, OwnHead } from '../../../own-answers.ts';
+import type { DistantAnswer, OwnAnswer, OwnHead } from '../../../own-answers.ts';
 import type { ClientResponse } from './client-response.ts';
 import { formatDataRequest } from '../../../../data/io/data-endpoint.ts';
 import { giveBackScratch, type Answered } from '../../../../data/io/peer-connection.ts';
@@ -20,11 +20,16 @@ export interface OwnPeerParts {
   readonly nowMs: () => number;
 }
 
+interface PeerUses extends OwnUses {
+  /** In place of both: the request is to be answered in that way. */
+  readonly onInstead: (answer: OwnAnswer | DistantAnswer) => void;
+}
+
 export class OwnPeerExchange {
   readonly #response: ClientResponse;
   readonly #answer: DistantAnswer;
   readonly #parts: OwnPeerParts;
-  readonly #uses: OwnUses;
+  readonly #uses: PeerUses;
   readonly #sinceMs: number;
   #taken: TakenConnection | undefined;
   /** On its way to the client. */
@@ -32,7 +37,12 @@ export class OwnPeerExchange {
   /** Answered, the client is gone, or the main thread answers. */
   #isOver = false;
 
-  constructor(response: ClientResponse, answer: DistantAnswer, parts: OwnPeerParts, uses: OwnUses) {
+  constructor(
+    response: ClientResponse,
+    answer: DistantAnswer,
+    parts: OwnPeerParts,
+    uses: PeerUses,
+  ) {
     this.#response = response;
     this.#answer = answer;
     this.#parts = parts;
@@ -72,15 +82,17 @@ export class OwnPeerExchange {
     this.#taken = undefined;
     const { peers, room, writeStallMs } = this.#parts;
     let head: OwnHead | undefined;
+    let instead: OwnAnswer | DistantAnswer | undefined;
     try {
-      head = status === 200 ? this.#answer.headOf(headers, bodyBytes) : undefined;
-      if (!head) this.#answer.onFailed(status === 200 ? 'broken' : 'refused');
+      if (status === 200) head = this.#answer.headOf(headers, bodyBytes);
+      else instead = this.#answer.insteadOf?.(headers);
+      if (!head && !instead) this.#answer.onFailed(status === 200 ? 'broken' : 'refused');
     } catch {
       // The client is to get an error.
     }
     if (!head) {
       peers.giveBack(taken);
-      this.#forward();
+      this.#forward(instead);
       return;
     }
     const scratch = taken.connection.takeScratch();
@@ -108,9 +120,10 @@ export class OwnPeerExchange {
     this.#forward();
   }
 
-  #forward(): void {
+  #forward(instead?: OwnAnswer | DistantAnswer): void {
     this.#isOver = true;
-    this.#uses.onForward();
+    if (instead) this.#uses.onInstead(instead);
+    else this.#uses.onForward();
   }
 
   /** Answered, or the client is gone. */

@@ -41,6 +41,12 @@ export interface OwnRange {
   readonly onSent: () => void;
 }
 
+/** A request by path that has to be refused, because the asking peer knows other ways. */
+export interface OwnRefusal {
+  /** Header lines with the record of the file, if it is known. */
+  readonly refusalLines: string;
+}
+
 /** What was asked, as it came. */
 interface Asked {
   readonly target: string;
@@ -70,14 +76,11 @@ export class OwnSegments {
     this.#accepted = [Buffer.from(authorization), ...this.#accepted].slice(0, ACCEPTED_MAX_COUNT);
   }
 
-  /**
-   * Undefined: the main thread is to be asked. `unknown`: a request by path that has to be refused,
-   * because the asking peer knows other ways.
-   */
-  find({ target, authorization }: Asked): OwnRange | 'unknown' | undefined {
+  /** Undefined: the main thread is to be asked. */
+  find({ target, authorization }: Asked): OwnRange | OwnRefusal | undefined {
     if (!this.#sources || !this.#isAccepted(authorization)) return undefined;
     try {
-      if (isFileRequest(target)) return this.#fileRange(this.#sources, target) ?? 'unknown';
+      if (isFileRequest(target)) return this.#fileRange(this.#sources, target);
       return this.#segmentRange(this.#sources, target);
     } catch {
       // The main thread tells what is wrong with the request.
@@ -113,24 +116,25 @@ export class OwnSegments {
     return held && this.#rangeOf(key, held, { from: offset, length, lines: '' });
   }
 
-  #fileRange({ openSegment, findRecord }: OwnSources, target: string): OwnRange | undefined {
+  #fileRange({ openSegment, findRecord }: OwnSources, target: string): OwnRange | OwnRefusal {
     const asked = parseFileRequest(target);
     const found = asked && findRecord(asked.path, asked.view);
-    if (!found) return undefined;
+    if (!found) return { refusalLines: '' };
     const { sizeBytes, version, segmentSizeBytes } = found.record;
     const lines = `${RECORD_HEADER}: ${Buffer.from(found.text).toString('base64url')}\r\n`;
     const within = asked.range
       ? resolveRange(asked.range, sizeBytes)
       : { offset: 0, length: sizeBytes };
-    if (!within) return undefined;
+    const refusal = { refusalLines: lines };
+    if (!within) return refusal;
     if (asked.isHead || within.length === 0) return { lines, close: nothing, onSent: nothing };
     const index = Math.floor(within.offset / segmentSizeBytes);
     const from = within.offset - index * segmentSizeBytes;
     const isOneSegment = from + within.length <= segmentSizeBytes;
-    if (!isOneSegment || within.length > FILE_RANGE_MAX_BYTES) return undefined;
+    if (!isOneSegment || within.length > FILE_RANGE_MAX_BYTES) return refusal;
     const key = { path: asked.path, version, segmentSizeBytes, index };
     const held = openSegment(key);
-    return held && this.#rangeOf(key, held, { from, length: within.length, lines });
+    return (held && this.#rangeOf(key, held, { from, length: within.length, lines })) ?? refusal;
   }
 
   /** @param asked.length absent: to the end of the segment */

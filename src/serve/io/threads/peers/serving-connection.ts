@@ -144,9 +144,9 @@ export class ServingConnection {
         return;
       }
       const own = this.#parts.own.find(request);
-      if (own === 'unknown') this.#answerUnknown();
-      else if (own) this.#serveOwn(own, request);
-      else this.#ask(request);
+      if (!own) this.#ask(request);
+      else if ('refusalLines' in own) this.#answerUnknown(own.refusalLines);
+      else this.#serveOwn(own, request);
     }
   }
 
@@ -208,8 +208,8 @@ export class ServingConnection {
     sender.start();
   }
 
-  #answerUnknown(): void {
-    this.#answer(UNKNOWN.httpStatus, UNKNOWN_BODY);
+  #answerUnknown(lines = ''): void {
+    this.#answer(UNKNOWN.httpStatus, UNKNOWN_BODY, lines);
   }
 
   #serve(range: ServedRange): void {
@@ -276,12 +276,12 @@ export class ServingConnection {
     this.#answer(error.httpStatus, JSON.stringify(toWireError(error)));
   }
 
-  #answer(status: number, body: string): void {
+  #answer(status: number, body: string, lines = ''): void {
     this.#sender?.stop();
     this.#socket.setTimeout(this.#parts.writeStallMs);
     this.#write(
       `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ''}\r\ncontent-type: application/json\r\n` +
-        `content-length: ${Buffer.byteLength(body)}\r\n`,
+        `content-length: ${Buffer.byteLength(body)}\r\n${lines}`,
       body,
     );
   }
