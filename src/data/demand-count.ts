@@ -4,6 +4,8 @@
  */
 export class DemandCount {
   readonly memory: SharedArrayBuffer;
+  /** Called whenever a reader of this peer begins to wait. */
+  onBegin: () => void = () => undefined;
   readonly #count: Int32Array;
 
   constructor(memory: SharedArrayBuffer = new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT)) {
@@ -25,6 +27,12 @@ export class DemandCount {
    * @returns a function to call when the wait is over
    */
   begin(): () => void {
+    this.onBegin();
+    return this.beginElsewhere();
+  }
+
+  /** As {@link begin}, for a reader of another peer on this host. */
+  beginElsewhere(): () => void {
     Atomics.add(this.#count, 0, 1);
     Atomics.add(this.#count, 1, 1);
     let isOver = false;

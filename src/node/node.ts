@@ -35,6 +35,7 @@ import { openTls } from './ports/tls.ts';
 import { openWorkerPort } from './ports/worker-port.ts';
 import { openWriteNotifier } from './parts/write-parts.ts';
 import { knowsBatches } from './links/batch-peers.ts';
+import { shareDemands } from './links/demand-messages.ts';
 import { shareSlowDown } from './links/slow-down-messages.ts';
 
 export interface Node extends AsyncDisposable {
@@ -168,6 +169,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
   obstacle.text = undefined;
   const { announcement, state, membership, consensus } = cluster;
   local.throttled.tell = shareSlowDown(local.slowDown, cluster.network);
+  shareDemands(local.demands, local.clock, cluster);
   local.batches.areKnownAt = (endpoint) => knowsBatches(cluster.state.current, endpoint);
   const leases = new BandwidthLeases({
     ...cluster,

@@ -1,0 +1,44 @@
+/**
+ * Peers on one host share its disk, line and processors. So they tell each other when a reader waits
+ * for a fill, and their loads give way as for a reader of their own. Older peers ignore the message.
+ */
+import type { Clock } from '../../base/clock.ts';
+import type { PeerId } from '../../base/ids.ts';
+import type { ClusterState } from '../../cluster/cluster-state.ts';
+import type { DemandCount } from '../../data/demand-count.ts';
+import type { PeerNetwork } from '../../peer/peer-network.ts';
+
+const READER_WAITS = 'read.waits';
+/** How long a message counts, and the least time between two: about what a miss takes. */
+const TOLD_MS = 100;
+
+interface Parts {
+  readonly self: PeerId;
+  readonly network: Pick<PeerNetwork, 'send' | 'onMessage'>;
+  readonly state: { readonly current: ClusterState };
+}
+
+export function shareDemands(
+  demands: DemandCount,
+  clock: Clock,
+  { self, network, state }: Parts,
+): void {
+  network.onMessage(READER_WAITS, () => {
+    clock.setTimer(TOLD_MS, demands.beginElsewhere());
+  });
+  let toldMs = -Infinity;
+  demands.onBegin = () => {
+    if (clock.nowMs() - toldMs < TOLD_MS) return;
+    toldMs = clock.nowMs();
+    const { members } = state.current;
+    const host = hostOf(members.get(self)?.address ?? '');
+    for (const { id, address, state: memberState } of members.values()) {
+      const isNear = id !== self && memberState === 'up' && hostOf(address) === host;
+      if (isNear) network.send(id, READER_WAITS, null);
+    }
+  };
+}
+
+function hostOf(address: string): string {
+  return address.slice(0, address.lastIndexOf(':'));
+}

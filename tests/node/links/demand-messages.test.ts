@@ -1,0 +1,37 @@
+import test from 'ava';
+import { peerId } from '../../../src/base/ids.ts';
+import { DemandCount } from '../../../src/data/demand-count.ts';
+import { shareDemands } from '../../../src/node/links/demand-messages.ts';
+import type { MessageHandler } from '../../../src/peer/peer-network.ts';
+import { World } from '../../cluster/support.ts';
+import { ManualClock } from '../../support/memory/manual-clock.ts';
+
+test('demands: peers of the same host give way to a reader for a moment, others do not', (t) => {
+  const world = new World().found('a', 'b', 'c');
+  world.announce('b', { address: 'a:7', generation: 2 });
+  const clock = new ManualClock();
+  const handlers = new Map<string, MessageHandler>();
+  const demands = ['a', 'b', 'c'].map((name) => {
+    const [self, count] = [peerId(name), new DemandCount()];
+    shareDemands(count, clock, {
+      self,
+      state: { current: world.state },
+      network: {
+        onMessage: (_type, handler) => void handlers.set(self, handler),
+        send: (to, _type, payload) => {
+          handlers.get(to)?.(self, payload);
+          return true;
+        },
+      },
+    });
+    return count;
+  });
+  const values = (): number[] => demands.map(({ value }) => value);
+  demands[0]?.begin();
+  demands[0]?.begin();
+  t.deepEqual(values(), [2, 1, 0], 'one message for both, and none comes back');
+  clock.advance(100);
+  t.deepEqual(values(), [2, 0, 0]);
+  demands[0]?.begin();
+  t.deepEqual(values(), [3, 1, 0]);
+});
