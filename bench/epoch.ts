@@ -1,12 +1,16 @@
 /**
  * An epoch of a training run: every file is read once, whole, in random order, after a load job
- * brought all of them into the cache. Beside nginx, which serves the same files from memory.
+ * brought all of them into the cache. Beside nginx, which serves the same files.
+ *
+ * All contenders read `--from` the disk, where a load leaves its data, or from the page cache.
+ * `--torch` reads with the `DataLoader` of PyTorch in place of wrk.
  *
  * Each round reads other files, so no program has seen any of them before.
  */
-import { mkdir, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { randomBytes, randomInt } from 'node:crypto';
-import { join, resolve } from 'node:path';
+import { tmpdir } from 'node:os';
+import { dirname, join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { Cluster, DEFAULT_PROGRAM } from '../tests/support/cluster.ts';
@@ -15,8 +19,10 @@ import { waitFor } from '../tests/support/wait-for.ts';
 import { DEFAULT_TIMERS } from './support/default-timers.ts';
 import { fastFolder, isNginxInstalled, startNginx } from './support/nginx.ts';
 import { type PassResult, readOnce } from './support/one-pass.ts';
+import { readNextFrom } from './support/page-cache.ts';
 import { median } from './support/pairs.ts';
 import { hostLine, printTable } from './support/report.ts';
+import { readOnceByTorch } from './support/torch-pass.ts';
 import { cpuSeconds } from './support/usage.ts';
 import { isWrkInstalled } from './support/wrk.ts';
 
@@ -34,33 +40,42 @@ interface Contender {
   readonly name: string;
   readonly endpoint: string;
   readonly pids: readonly number[];
+  /** Has the files that it reads. */
+  readonly folder: string;
 }
 
 interface Sample extends PassResult {
   readonly cpuSeconds: number;
 }
 
+const OPTIONS = {
+  pairs: { type: 'string', default: '3' },
+  count: { type: 'string', default: '10000' },
+  'size-kib': { type: 'string' },
+  connections: { type: 'string', default: '16' },
+  from: { type: 'string', default: 'disk' },
+  torch: { type: 'boolean', default: false },
+  against: { type: 'string' },
+  only: { type: 'string' },
+  json: { type: 'boolean', default: false },
+  profile: { type: 'string' },
+} as const;
+
 export async function run(args: readonly string[]): Promise<void> {
-  const { values } = parseArgs({
-    args: [...args],
-    options: {
-      pairs: { type: 'string', default: '3' },
-      count: { type: 'string', default: '10000' },
-      'size-kib': { type: 'string' },
-      connections: { type: 'string', default: '16' },
-      against: { type: 'string' },
-      only: { type: 'string' },
-      json: { type: 'boolean', default: false },
-      profile: { type: 'string' },
-    },
-  });
+  const { values } = parseArgs({ args: [...args], options: OPTIONS });
   if (!isNginxInstalled() || !isWrkInstalled()) {
     throw new Error('this benchmark needs nginx and wrk: bench/install-tools.sh installs them');
   }
   const [pairs, count] = [Number(values.pairs), Number(values.count)];
   const sizeBytes =
     values['size-kib'] === undefined ? undefined : 1024 * Number(values['size-kib']);
-  const folder = await fastFolder();
+  const { from } = values;
+  if (from !== 'disk' && from !== 'memory')
+    throw new Error(`--from is '${from}': it takes disk or memory`);
+  const read = values.torch ? readOnceByTorch : readOnce;
+  const connectionCount = Number(values.connections);
+  const folder =
+    from === 'memory' ? await fastFolder() : await mkdtemp(join(tmpdir(), 'ringload-epoch-'));
   try {
     const root = join(folder, 'epoch');
     await writeFiles(root, pairs * count, sizeBytes);
@@ -74,7 +89,7 @@ export async function run(args: readonly string[]): Promise<void> {
         : await loadedCluster(root, join(resolve(against), 'cli/main.js'));
     const all: readonly Contender[] = [
       ...contendersOf(cluster, ''),
-      { name: 'nginx', endpoint: nginx.endpoint, pids: await nginx.pids() },
+      { name: 'nginx', endpoint: nginx.endpoint, pids: await nginx.pids(), folder },
       ...(other ? contendersOf(other, ` of ${against ?? ''}`) : []),
     ];
     const contenders = all.filter(({ name }) => values.only === undefined || name === values.only);
@@ -83,16 +98,18 @@ export async function run(args: readonly string[]): Promise<void> {
       const names = Array.from({ length: count }, (_, position) => nameOf(pair * count + position));
       const paths = shuffled(names).map((name) => `/epoch/${name}`);
       for (const contender of contenders) {
-        const sample = await measure(contender, paths, Number(values.connections));
+        await readNextFrom(from, contender.folder);
+        const { endpoint, pids } = contender;
+        const sample = await measure(pids, () => read({ endpoint, paths, connectionCount }));
         samples.get(contender)?.push(sample);
         console.error(`pair ${pair + 1}: ${contender.name} ${rateOf(sample).toFixed(0)} reads/s`);
       }
     }
     const sizes = sizeBytes === undefined ? `${MIN_BYTES} to ${MAX_BYTES}` : String(sizeBytes);
     report(samples, values.json, [
-      `each of ${count} files of ${sizes} bytes read once, in random order, by ${values.connections} connections; other files in each round`,
-      `medians of ${pairs} rounds; nginx: 2 workers, sendfile, files in memory`,
-      'CPU: whole processes, all threads, without wrk; "via another peer": of both peers',
+      `each of ${count} files of ${sizes} bytes read once, in random order, by ${values.connections} ${values.torch ? 'workers of a DataLoader' : 'connections'}; other files in each round`,
+      `medians of ${pairs} rounds; all read from ${from}; nginx: 2 workers, sendfile`,
+      'CPU: whole processes, all threads, without the reader; "via another peer": of both peers',
     ]);
   } finally {
     await rm(folder, { recursive: true, force: true });
@@ -152,12 +169,14 @@ async function loadedCluster(
 
 function contendersOf(cluster: Cluster, suffix: string): readonly Contender[] {
   const [holder, reader] = cluster.peers as [Peer, Peer];
+  const folder = join(dirname(holder.dataDir), 'cache');
   return [
-    { name: `S3${suffix}`, endpoint: holder.s3Url, pids: [holder.pid] },
+    { name: `S3${suffix}`, endpoint: holder.s3Url, pids: [holder.pid], folder },
     {
       name: `S3 via another peer${suffix}`,
       endpoint: reader.s3Url,
       pids: [holder.pid, reader.pid],
+      folder,
     },
   ];
 }
@@ -171,14 +190,10 @@ function shuffled<T>(things: readonly T[]): T[] {
   return mixed;
 }
 
-async function measure(
-  { endpoint, pids }: Contender,
-  paths: readonly string[],
-  connectionCount: number,
-): Promise<Sample> {
+async function measure(pids: readonly number[], pass: () => Promise<PassResult>): Promise<Sample> {
   await delay(REST_MS);
   const before = await cpuOf(pids);
-  const result = await readOnce({ endpoint, paths, connectionCount });
+  const result = await pass();
   return { ...result, cpuSeconds: (await cpuOf(pids)) - before };
 }
 

@@ -1,6 +1,6 @@
 /**
  * How long a load stands still when its leader is killed: from the kill until a peer reports, as
- * the new leader knows it, more bytes than before. Default timers.
+ * the new leader knows it, more bytes than before. Default timers. `--owner` kills another peer.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
@@ -25,34 +25,36 @@ export async function run(args: readonly string[]): Promise<void> {
       runs: { type: 'string', default: '5' },
       count: { type: 'string', default: '1500' },
       'mb-per-second': { type: 'string', default: '60' },
+      owner: { type: 'boolean', default: false },
     },
   });
   const count = Number(values.count);
   const bytesPerSecond = Number(values['mb-per-second']) * 1e6;
-  const rows: { standstillMs: number; repeatedMb: number; state: string }[] = [];
+  const rows: Awaited<ReturnType<typeof killOnce>>[] = [];
   for (let round = 1; round <= Number(values.runs); round++) {
-    rows.push(await killOnce(count, bytesPerSecond));
+    rows.push(await killOnce(count, bytesPerSecond, values.owner));
     console.error(`run ${round}: ${rows.at(-1)?.standstillMs.toFixed(0)} ms`);
   }
   printTable([
-    ['run', 'standstill s', 'fetched again MB', 'end'],
+    ['run', 'standstill s', 'kill to end s', 'fetched again MB', 'end'],
     ...rows.map((row, index) => [
       String(index + 1),
       (row.standstillMs / 1_000).toFixed(2),
+      (row.restMs / 1_000).toFixed(2),
       row.repeatedMb.toFixed(1),
       row.state,
     ]),
   ]);
   console.log(`\n${hostLine()}`);
   console.log(
-    `${count} objects of 1 MiB at ${values['mb-per-second']} MB/s, 3 peers, 2 replicas, leader killed (SIGKILL) at ${100 * KILL_AT} %`,
+    `${count} objects of 1 MiB at ${values['mb-per-second']} MB/s, 3 peers, 2 replicas, ${values.owner ? 'an owner' : 'leader'} killed (SIGKILL) at ${100 * KILL_AT} %`,
   );
   const standstill = median(rows.map((row) => row.standstillMs)) / 1_000;
   const repeated = median(rows.map((row) => row.repeatedMb));
   console.log(`failover standstill_s=${standstill.toFixed(2)} repeated_mb=${repeated.toFixed(1)}`);
 }
 
-async function killOnce(count: number, bytesPerSecond: number) {
+async function killOnce(count: number, bytesPerSecond: number, killsOwner: boolean) {
   const objects = new NumberedObjects({ prefix: 'o', count, sizeBytes: MIB });
   await using store = await startSampleStore({ bucket: BUCKET, objects, bytesPerSecond });
   await using cluster = await Cluster.start({
@@ -72,7 +74,7 @@ async function killOnce(count: number, bytesPerSecond: number) {
     last = (await loadedBytes()) ?? last;
   }
   const killedMs = performance.now();
-  await leader.kill();
+  await cluster.peers.find((peer) => (peer !== leader) === killsOwner)?.kill();
   for (;;) {
     const bytes = await loadedBytes();
     if (bytes !== undefined && bytes > last) break;
@@ -83,5 +85,5 @@ async function killOnce(count: number, bytesPerSecond: number) {
   const { state } = await cluster.waitForState(id, 'SUCCEEDED', 240_000);
   // What the dead peer had fetched alone is lost with it, and counts here too.
   const repeatedMb = (store.totals().sentBytes - count * MIB) / 1e6;
-  return { standstillMs, repeatedMb, state };
+  return { standstillMs, restMs: performance.now() - killedMs, repeatedMb, state };
 }

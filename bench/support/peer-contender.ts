@@ -6,6 +6,7 @@ import { execFile } from 'node:child_process';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { cleanEnvironment } from '../../tests/support/child.ts';
 import { freePort } from '../../tests/support/free-port.ts';
 import { Peer } from '../../tests/support/peer-process.ts';
 import { waitFor } from '../../tests/support/wait-for.ts';
@@ -78,7 +79,9 @@ export function peerContender(options: PeerContenderOptions): Contender {
       if (byCommand === true) {
         const peerFlag = `--peer=${peer.restUrl.replace('http://', '')}`;
         const words = ['load', `s3://${ORIGIN_BUCKET}`, '--quiet', peerFlag];
-        await promisify(execFile)(process.execPath, [options.program ?? PROGRAM, ...words]);
+        await promisify(execFile)(process.execPath, [options.program ?? PROGRAM, ...words], {
+          env: cleanEnvironment(),
+        });
         return { bytes: origin.count * origin.sizeBytes, objects: origin.count };
       }
       const { api } = peer;
