@@ -16,7 +16,6 @@ import { addDigests, formatDigest, recordDigest } from '../../digest.ts';
 import {
   catalogRange,
   endOfPrefix,
-  withHolder,
   type FileCatalog,
   type FileRecord,
   type HeldRecord,
@@ -26,27 +25,21 @@ import type { SharedRecords } from '../../index/shared-records.ts';
 import { compareUtf8 } from '../../utf8-order.ts';
 import { cacheIoError } from '../cache-io-error.ts';
 import {
-  isCorruption,
-  lockLevel,
-  openLevel,
-  writeBatch,
-  type Level,
-  type Operation,
-} from './open-level.ts';
+  changedEntry,
+  COUNT_KEY,
+  FILE,
+  openDatabase,
+  recordOf,
+  type Entry,
+  type EntryChange,
+} from './catalogue-format.ts';
+import { isCorruption, lockLevel, writeBatch, type Level, type Operation } from './open-level.ts';
 import { RecentRecords } from './recent-records.ts';
 import { openEntry, sealEntry } from './sealed-entry.ts';
 
-const FILE = 'f';
 /** Number of entries that an inventory reads at once. */
 const INVENTORY_PAGE_COUNT = 1000;
-const COUNT_KEY = 'm:count';
-const FORMAT_KEY = 'm:format';
-const FORMAT_VERSION = 2;
 const MEND_INTERVAL_MS = 1_000;
-
-/** A record with its holders, as it is stored. */
-type Entry = FileRecord & { readonly heldBy?: readonly JobId[] };
-type EntryChange = Omit<HeldRecord, 'holder'> & { readonly holder: JobId | undefined };
 
 interface ScanRequest {
   readonly root: string;
@@ -391,52 +384,6 @@ export class LevelFileCatalog implements FileCatalog {
       });
     return this.#mending;
   }
-}
-
-function changedEntry(known: Entry | undefined, { record, holder, isNew }: EntryChange): Entry {
-  const heldBy = known?.heldBy ?? [];
-  const content = known && !isNew ? recordOf(known) : record;
-  const holders = holder === undefined ? heldBy : withHolder(heldBy, holder);
-  return holders.length === 0 ? content : { heldBy: holders, ...content };
-}
-
-function recordOf(entry: Entry): FileRecord {
-  if (entry.heldBy === undefined) return entry;
-  const { heldBy: _, ...record } = entry;
-  return record;
-}
-
-async function openDatabase(
-  directoryPath: string,
-  logger: Logger,
-): Promise<{ level: Level; count: number }> {
-  const { level, isRepaired } = await openLevel(directoryPath, logger);
-  try {
-    await checkFormat(level, directoryPath);
-    if (isRepaired) return { level, count: await recount(level) };
-    return { level, count: Number((await level.get(COUNT_KEY)) ?? 0) };
-  } catch (error) {
-    await level.close();
-    throw cacheIoError(`open the file catalog ${directoryPath}`, error);
-  }
-}
-
-async function checkFormat(level: Level, directoryPath: string): Promise<void> {
-  const format = await level.get(FORMAT_KEY);
-  if (format === undefined) await level.put(FORMAT_KEY, String(FORMAT_VERSION), { sync: true });
-  else if (format !== String(FORMAT_VERSION)) {
-    throw new RingloadError(
-      'data_dir_foreign',
-      `open the file catalog ${directoryPath}: its format is ${format}, not ${FORMAT_VERSION}`,
-    );
-  }
-}
-
-async function recount(level: Level): Promise<number> {
-  let count = 0;
-  for await (const _key of level.keys({ gte: FILE, lt: endOfPrefix(FILE) })) count++;
-  await level.put(COUNT_KEY, String(count), { sync: true });
-  return count;
 }
 
 function isAfter(left: string, right: string): boolean {
