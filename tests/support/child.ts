@@ -127,7 +127,9 @@ function killAll(): void {
   for (const child of alive) child.kill('SIGKILL');
 }
 
-const FOREIGN_SETTINGS = /^(?:AWS_|RINGLOAD_|(?:https?|no|all)_proxy$|NODE_V8_COVERAGE$)/i;
+/** Reading the certificate authorities of a host would cost each process a tenth of a second. */
+const FOREIGN_SETTINGS =
+  /^(?:AWS_|RINGLOAD_|(?:(?:https?|no|all)_proxy|NODE_V8_COVERAGE|NODE_EXTRA_CA_CERTS|SSL_CERT_FILE)$)/i;
 
 /**
  * This process's environment without what changes how clients and peers behave (AWS settings such
