@@ -73,7 +73,7 @@ await runParts(
     { name: 'planted defects', command: npm('planted'), seconds: 130 },
     {
       name: 'random tests, all cases',
-      command: ['env', 'TEST_DEPTH=all', ...suite('deep')],
+      command: suite('deep'),
       seconds: 220,
     },
     { name: 'crash points, every hit', command: npm('failpoints'), seconds: 330 },

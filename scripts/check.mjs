@@ -7,10 +7,10 @@
  * shows in a fresh clone (as in CI) and not always here.
  */
 import { isMain } from './is-main.mjs';
-import { addTally, close, emptyTally, runSteps } from './steps.mjs';
+import { addTally, close, emptyTally, FRUGAL_V8, runSteps } from './steps.mjs';
 
 const CACHE = 'node_modules/.cache';
-const bin = (name) => ['node', `node_modules/${name}`];
+const bin = (name) => ['node', ...FRUGAL_V8, `node_modules/${name}`];
 
 /** By the native compiler, a fifth of the time; the linter needs the JavaScript one beside it. */
 export const TYPECHECK = {

@@ -42,7 +42,7 @@ await runParts(
       command: withPrograms(['nftables'], suite('netns', 'extended/netns-partition')),
       seconds: 220,
       beside: [
-        { name: 'random tests with more cases', command: suite('deep'), seconds: 220 },
+        { name: 'more unit tests', command: suite('unit-more'), seconds: 120 },
         {
           name: 'simulated clusters',
           command: npm('sim', '--seeds', '1..100', '--workers', '1'),

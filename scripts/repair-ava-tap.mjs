@@ -10,6 +10,9 @@
 const FRAMES_SHOWN = 5;
 const FOREIGN_FRAME = /node_modules\/ava\/|\(?node:internal\//;
 
+// ava passes these on to each test file, which needs neither this module nor a reporter.
+process.execArgv = [];
+
 const { default: TapReporter } = await import('../node_modules/ava/lib/reporters/tap.js').catch(
   () => ({ default: undefined }),
 );

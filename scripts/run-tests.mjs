@@ -10,7 +10,7 @@
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { isMain } from './is-main.mjs';
-import { addTally, close, emptyTally } from './steps.mjs';
+import { addTally, close, emptyTally, FRUGAL_V8 } from './steps.mjs';
 
 /** Longest time for one config; ava's own timeout only sees that nothing happens. */
 const SUITE_DEADLINE_MS = Number(process.env.TEST_SUITE_DEADLINE_MS ?? 45 * 60_000);
@@ -27,7 +27,7 @@ const KEPT_STDERR_LINES = 200;
 export async function runSuite(config, avaArgs = [], print = console.log) {
   print(`\n${config}`);
   const startMs = performance.now();
-  const args = ['--import', REPAIR, AVA, '--tap', '--config', config, ...avaArgs];
+  const args = [...FRUGAL_V8, '--import', REPAIR, AVA, '--tap', '--config', config, ...avaArgs];
   const ava = spawn(process.execPath, args, {
     stdio: ['ignore', 'pipe', 'pipe'],
     env: { ...process.env, FORCE_COLOR: '0' },

@@ -15,7 +15,7 @@ addTally(tally, await runSteps([BUILD, TYPECHECK]));
 // At the same time: real processes mostly wait, the unit suites compute.
 const faultLines = [];
 const suites = await Promise.all([
-  runSuite('tests/configs/unit.js'),
+  runSuite('tests/configs/unit-joined.js'),
   runSuite('tests/configs/fault.js', [], (text) => faultLines.push(text)),
 ]);
 for (const line of faultLines) console.log(line);

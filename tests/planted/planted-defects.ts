@@ -95,7 +95,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     name: 'repair: segments of a version that is not in force are copied',
     breaks: 'S7',
     file: 'repair/repair-page.ts',
-    find: '        if (this.#outdated.has(record.path)) continue;\n',
+    find: '.filter(({ path }) => !this.#outdated.has(path))',
     replace: '',
     tests: ['repair/repairer.test.js'],
   },

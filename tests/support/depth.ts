@@ -1,10 +1,9 @@
 /**
- * Random and exhaustive tests take a part of their cases: a quarter in `npm cit`, half in `.ci/run`
- * (`TEST_DEPTH=half`), all in the campaign (`TEST_DEPTH=all`).
+ * Random and exhaustive tests take a part of their cases: a quarter in `npm cit` and `.ci/run`,
+ * all in the campaign (`TEST_DEPTH=all`).
  */
 const DEPTHS = {
   quarter: { divisor: 4, stride: 7 },
-  half: { divisor: 2, stride: 3 },
   all: { divisor: 1, stride: 1 },
 } as const;
 
