@@ -39,6 +39,8 @@ export interface WaysOptions {
   readonly store: SegmentStore;
   readonly loader: SegmentLoader;
   readonly stores: UnderStores;
+  /** Called with bytes that came from the under store and go into no cache. */
+  readonly onPastCache?: (bytes: number) => void;
   readonly network: ReadNetwork;
   readonly choice: SourceChoice;
   readonly clock: Clock;
@@ -276,7 +278,7 @@ export class SourceWays {
 
   /** Reads past the cache, in which this peer has no room for the segment. */
   #storeWay(progress: ReadProgress): SourceWay {
-    const { stores } = this.#options;
+    const { stores, onPastCache } = this.#options;
     const { slice, done } = progress;
     return {
       open: async (signal) => {
@@ -284,10 +286,20 @@ export class SourceWays {
         const start = slice.index * segmentSizeBytes + slice.offset + done;
         const length = slice.length - done;
         const range = { path, version, sizeBytes, offset: start, length };
-        const bytes = stores.storeOf(path).readRange(range, signal);
+        const bytes = counted(stores.storeOf(path).readRange(range, signal), onPastCache);
         return asSource('ufs', await beginPiece(length, bytes));
       },
     };
+  }
+}
+
+async function* counted(
+  chunks: AsyncIterable<Uint8Array>,
+  count: ((bytes: number) => void) | undefined,
+): AsyncGenerator<Uint8Array> {
+  for await (const chunk of chunks) {
+    count?.(chunk.length);
+    yield chunk;
   }
 }
 

@@ -104,16 +104,19 @@ test.serial(
     const headers = signed({ method: 'GET', target, host, ...pair });
     const answer = await fetch(second.s3Url + target, { headers });
     t.is((await answer.arrayBuffer()).byteLength, length);
+    const uncached = stage.addFiles({ count: 1, below: 'by-variables/' });
+    await first.api.json('POST', '/v1/cache/rules', { path: uncached.path, freshness: 'skip' });
+    t.is((await first.api.readFile(`s3://origin/${uncached.keys[0] ?? ''}`)).length, length);
     const sumOf = ({ peers: told }: ClusterHistory, name: 'readBytes' | 'storeBytes'): number =>
       told
         .flatMap(({ series }) => series[name])
         .reduce<number>((sum, each) => sum + (each ?? 0), 0);
     const history = await stage.cluster.waitFor(async () => {
       const told = await first.api.json<ClusterHistory>('GET', '/v1/history');
-      return sumOf(told, 'readBytes') >= 2 * length && told;
+      return sumOf(told, 'readBytes') >= 3 * length && told;
     }, 'the step with the reads to end');
-    t.is(sumOf(history, 'readBytes'), 2 * length);
-    t.is(sumOf(history, 'storeBytes'), counters.ufsBytes);
+    t.is(sumOf(history, 'readBytes'), 3 * length);
+    t.is(sumOf(history, 'storeBytes'), counters.ufsBytes + length);
     t.deepEqual(history.unanswered, []);
   },
 );

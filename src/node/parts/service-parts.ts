@@ -338,6 +338,9 @@ function openFileReader(
     clock: local.clock,
     logger,
     onServed,
+    onPastCache: (bytes) => {
+      metrics.count('ufs_bytes_total', {}, bytes);
+    },
     onUnreadable: () => {
       metrics.count('cache_requests_total', { result: 'error' });
     },
