@@ -10,7 +10,7 @@
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { randomBytes, randomInt } from 'node:crypto';
 import { tmpdir } from 'node:os';
-import { dirname, join, resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { Cluster, DEFAULT_PROGRAM } from '../tests/support/cluster.ts';
@@ -169,7 +169,7 @@ async function loadedCluster(
 
 function contendersOf(cluster: Cluster, suffix: string): readonly Contender[] {
   const [holder, reader] = cluster.peers as [Peer, Peer];
-  const folder = join(dirname(holder.dataDir), 'cache');
+  const folder = join(holder.dataDir, 'cache');
   return [
     { name: `S3${suffix}`, endpoint: holder.s3Url, pids: [holder.pid], folder },
     {

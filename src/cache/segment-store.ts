@@ -47,6 +47,14 @@ export function segmentName({ path, version, segmentSizeBytes, index }: SegmentK
 /** Bytes of a file that one checksum of {@link SegmentChecksums.blockCrc32c} covers. */
 export const CHECKSUM_BLOCK_BYTES = 64 * 1024;
 
+/** Of the checksums of all blocks of a segment, those that a range from that byte on needs. */
+export function blocksFrom(blockCrc32c: Uint32Array, from: number): Uint32Array {
+  // A view of a short array would move the array out of the heap, which takes microseconds.
+  return from < CHECKSUM_BLOCK_BYTES
+    ? blockCrc32c
+    : blockCrc32c.subarray(Math.floor(from / CHECKSUM_BLOCK_BYTES));
+}
+
 export interface SegmentChecksums {
   /** CRC32C of the whole segment. */
   readonly crc32c: number;

@@ -36,7 +36,7 @@ export class SingleFlight<T> {
       const flight = this.#flights.get(key) ?? this.#start(key, work);
       flight.waiterCount++;
       const leave = (): void => {
-        reject(signal?.reason as Error);
+        reject(signal?.reason);
         if (--flight.waiterCount === 0 && this.#end(key, flight))
           flight.controller.abort(signal?.reason);
       };
@@ -52,7 +52,7 @@ export class SingleFlight<T> {
         },
         (thrown: unknown) => {
           end();
-          reject(thrown as Error);
+          reject(thrown);
         },
       );
     });

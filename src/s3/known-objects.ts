@@ -13,7 +13,7 @@ import { mayUse } from '../access/principal.ts';
 import { parseRange } from '../base/http/byte-range.ts';
 import { decodeRecord } from '../cache/index/record-text.ts';
 import type { DescribedFile } from '../cache/file-catalog.ts';
-import type { HeldSegment, SegmentKey } from '../cache/segment-store.ts';
+import { blocksFrom, type HeldSegment, type SegmentKey } from '../cache/segment-store.ts';
 import { formatFileRequest, RECORD_HEADER } from '../data/file-request.ts';
 import { formatSegmentRequest } from '../data/segment-request.ts';
 import {
@@ -28,7 +28,6 @@ import {
   type PeerFailure,
   type PeerPart,
 } from '../serve/own-answers.ts';
-import { blocksFrom } from '../serve/served-range.ts';
 import { principalOf, type Authenticator } from './authenticator.ts';
 import { pathOf, type Bucket } from './buckets.ts';
 import { commonHeaders, HeaderMap } from './message.ts';

@@ -27,11 +27,3 @@ export function servedRange(segment: PlacedSegment, from: number, length: number
   const blocks = blockCrc32c.slice(first, last);
   return { path, generation, offset, segmentBytes, crc32c, from, length, blocks };
 }
-
-/** Of the checksums of all blocks of a segment, those that a range from that byte on needs. */
-export function blocksFrom(blockCrc32c: Uint32Array, from: number): Uint32Array {
-  // A view of a short array would move the array out of the heap, which takes microseconds.
-  return from < CHECKSUM_BLOCK_BYTES
-    ? blockCrc32c
-    : blockCrc32c.subarray(Math.floor(from / CHECKSUM_BLOCK_BYTES));
-}

@@ -55,7 +55,9 @@ test('repair: small files cost a request for each page, and one that lacks a cop
   const [holder = ''] = world.holdersOf(small(7), 0);
   world.peer(holder).segments.delete(nameOf({ ...small(7), index: 0 }));
   let requestCount = 0;
-  world.onHolds = () => void requestCount++;
+  world.onHolds = () => {
+    requestCount++;
+  };
   await world.settle();
   await assertInOrder(t, world, records);
   t.is(requestCount, NAMES.length * NAMES.length + NAMES.length);

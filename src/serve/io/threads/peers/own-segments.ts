@@ -6,11 +6,11 @@
  */
 import { timingSafeEqual } from 'node:crypto';
 import { resolveRange } from '../../../../base/http/byte-range.ts';
-import type { HeldSegment, SegmentKey } from '../../../../cache/segment-store.ts';
+import { blocksFrom, type HeldSegment, type SegmentKey } from '../../../../cache/segment-store.ts';
 import { BATCHED_MAX_BYTES, parseBatchRequest } from '../../../../data/batch-request.ts';
 import { isFileRequest, parseFileRequest, RECORD_HEADER } from '../../../../data/file-request.ts';
 import { CRC_HEADER, parseSegmentRequest } from '../../../../data/segment-request.ts';
-import { blocksFrom, type ServedRange } from '../../../served-range.ts';
+import type { ServedRange } from '../../../served-range.ts';
 
 /** The record of a file, as far as it says where bytes are. */
 export interface OwnRecord {

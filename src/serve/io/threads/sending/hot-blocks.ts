@@ -1,7 +1,7 @@
 /**
  * What readers ask for again and again, in the memory of the thread that sends it. It was checked
- * when it was read, so that to send it again takes neither a read nor a checksum, which is half of
- * what a range costs otherwise.
+ * when it was read, so that to send it again takes neither a read nor a checksum, which is a quarter
+ * of what a range costs otherwise.
  *
  * A block comes in when it is read for the second time: a data set that is read through once leaves
  * nothing behind. What goes is chosen by the clock algorithm (Corbató, 1968), and what nobody has
