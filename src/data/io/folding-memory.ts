@@ -60,7 +60,7 @@ const FOLD_MIN_BYTES = 16 * 1024;
 
 let module: object | undefined;
 /** For blocks that lie elsewhere: a copy and its folding take half the time of the native function. */
-let copy: Buffer | undefined;
+let copy: Buffer | false | undefined;
 const foldsOf = new WeakMap<ArrayBufferLike, (bytes: Buffer) => number>();
 
 /**
@@ -95,9 +95,19 @@ export function crc32cOf(bytes: Buffer): number {
   if (bytes.length < FOLD_MIN_BYTES || bytes.length > CHECKSUM_BLOCK_BYTES) return crc32c(bytes);
   const fold = foldsOf.get(bytes.buffer);
   if (fold) return fold(bytes);
-  copy ??= foldingMemory(CHECKSUM_BLOCK_BYTES);
+  copy ??= memoryForCopies();
+  if (!copy) return crc32c(bytes);
   copy.set(bytes);
   return crc32cOf(bytes.length === copy.length ? copy : copy.subarray(0, bytes.length));
+}
+
+/** False where WebAssembly gets no memory: it reserves 10 GiB of addresses, which `ulimit -v` may refuse. */
+function memoryForCopies(): Buffer | false {
+  try {
+    return foldingMemory(CHECKSUM_BLOCK_BYTES);
+  } catch {
+    return false;
+  }
 }
 
 /**

@@ -5,6 +5,7 @@
 
 /** A token, a colon, and text without control characters except tab. */
 const FIELD = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+:[\t -~\x80-\xff]*$/;
+const KEPT_LINE_COUNT = 32;
 
 export interface HeadField {
   /** In lower case. */
@@ -19,7 +20,7 @@ export function headLength(bytes: Buffer, from: number): number {
 }
 
 /** Undefined for a malformed line. */
-function parseField(line: string): HeadField | undefined {
+export function parseField(line: string): HeadField | undefined {
   if (!FIELD.test(line)) return undefined;
   const colon = line.indexOf(':');
   return { name: line.slice(0, colon).toLowerCase(), value: line.slice(colon + 1).trim() };
@@ -27,7 +28,8 @@ function parseField(line: string): HeadField | undefined {
 
 /**
  * Reads the field lines of heads that follow one another. Most lines are those of the head before,
- * in the same place, and are not parsed again.
+ * in the same place, and are not parsed again. Not for requests: the time of a comparison would tell
+ * of the token before.
  */
 export class FieldLines {
   readonly #lines: string[] = [];
@@ -35,6 +37,7 @@ export class FieldLines {
 
   /** As {@link parseField}. @param place number of the line in its head, from 0 */
   parse(line: string, place: number): HeadField | undefined {
+    if (place >= KEPT_LINE_COUNT) return parseField(line);
     if (this.#lines[place] !== line) {
       this.#lines[place] = line;
       this.#fields[place] = parseField(line);

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { crc32c } from '@node-rs/crc32';
 import test from 'ava';
 import fc from 'fast-check';
@@ -77,4 +78,13 @@ test('folding memory: short blocks have the native checksum, in it and elsewhere
     }),
     { seed: 6, numRuns: 1000 },
   );
+});
+
+test('folding memory: without WebAssembly a block has its checksum, too', (t) => {
+  const url = new URL('../../../src/data/io/folding-memory.js', import.meta.url);
+  const script = `const { crc32cOf } = await import('${url.href}');
+    delete globalThis.WebAssembly;
+    process.stdout.write(String(crc32cOf(Buffer.alloc(${BLOCK_BYTES}, 7))));`;
+  const printed = execFileSync(process.execPath, ['--input-type=module', '-e', script]);
+  t.is(Number(printed.toString()), crc32c(Buffer.alloc(BLOCK_BYTES, 7)));
 });

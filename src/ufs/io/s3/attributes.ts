@@ -39,7 +39,7 @@ export function attributesOf(
 }
 
 /**
- * The attributes from the answer to a GET; undefined if they are too large to be stored. The answer
+ * The attributes to keep of those in the answer to a GET; undefined if they are too large to be stored. The answer
  * to a range gives no checksums, because some stores send the checksum of the range instead of the
  * checksum of the object.
  */

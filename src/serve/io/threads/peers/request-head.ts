@@ -7,7 +7,7 @@ import {
   PREVIOUS_TOKEN_HEADER,
   PURPOSE_HEADER,
 } from '../../../../data/segment-request.ts';
-import { FieldLines, headLength } from '../../../../data/io/http-head.ts';
+import { headLength, parseField } from '../../../../data/io/http-head.ts';
 
 export const REQUEST_HEAD_MAX_BYTES = 16 * 1024;
 
@@ -27,7 +27,6 @@ export type ParsedRequest =
 
 const REQUEST_LINE = /^([A-Z]{1,16}) ([!-~]{1,8192}) HTTP\/1\.1$/;
 const NO_BYTES = Buffer.alloc(0);
-const fields = new FieldLines();
 
 /** The bytes of one connection until a head is whole. */
 export class RequestHeads {
@@ -67,7 +66,7 @@ export function parseRequest(text: string): ParsedRequest {
   let keepAlive = true;
   let isCopy = false;
   for (let at = 1; at < lines.length; at++) {
-    const field = fields.parse(lines[at] ?? '', at - 1);
+    const field = parseField(lines[at] ?? '');
     if (!field) return unfit('a header line is malformed');
     const { name, value } = field;
     switch (name) {
