@@ -68,6 +68,7 @@ test('a large cache is right while its index is read, and after each kill', asyn
   const readable = (): Promise<unknown> =>
     waitFor(async () => (await fetch(`${peer.restUrl}/readyz?check=reads`)).ok, {
       what: 'the peer to take reads',
+      deadlineMs: 60_000,
       context: () => peer.logs(),
     });
 

@@ -3,14 +3,14 @@ import { platform } from 'node:process';
 import type { Peer } from '../support/peer-process.ts';
 import { requires } from '../support/requires.ts';
 import { expectLoaded } from './expect.ts';
-import { Stage } from './stage.ts';
+import { PARALLEL_FETCHES, Stage } from './stage.ts';
 
 const onLinux = requires(platform === 'linux' ? undefined : 'Linux (127.0.1.0/24 is loopback)');
 
 onLinux('partition: the leader cut off and healed, one outcome stands', async (t) => {
   await using stage = await Stage.open({ proxied: true });
   const data = stage.addFiles({ count: 24 });
-  stage.slowReads(250);
+  const release = stage.holdReadsAfter(3 * PARALLEL_FETCHES);
   const load = await stage.load(data, { replicas: 2 });
   const leader = await stage.cluster.waitForLeader();
   const before = await load.isUnderWay();
@@ -18,6 +18,8 @@ onLinux('partition: the leader cut off and healed, one outcome stands', async (t
 
   const startMs = performance.now();
   stage.cluster.partition([leader], others);
+  release();
+  stage.slowReads(250);
   await stage.cluster.waitForLeader({ other: leader });
   t.log(`another leader after ${Math.round(performance.now() - startMs)} ms`);
   const during = await load.reaches(({ term }) => term > before.term, 'a later term');
@@ -42,13 +44,14 @@ onLinux('partition: the leader cut off and healed, one outcome stands', async (t
 onLinux('partition: one way, an owner that cannot answer does not hold the job up', async (t) => {
   await using stage = await Stage.open({ proxied: true });
   const data = stage.addFiles({ count: 12 });
-  stage.slowReads(250);
+  const release = stage.holdReadsAfter(3 * PARALLEL_FETCHES);
   const load = await stage.load(data, { replicas: 2 });
   const leader = await stage.cluster.waitForLeader();
   const mute = stage.cluster.peers.find((peer) => peer !== leader) as Peer;
   await load.isUnderWay();
   const startMs = performance.now();
   for (const peer of stage.cluster.peers) if (peer !== mute) stage.cluster.cut(mute, peer);
+  release();
   // Far beyond `liveness.downAfterMs`, far below any time-out of a single call.
   await load.succeeds(25_000);
   t.log(`ended ${Math.round(performance.now() - startMs)} ms after the owner fell mute`);
