@@ -189,7 +189,6 @@ export const PLANTED_BUGS: readonly HuntedBug[] = [
   },
   {
     name: 'no rule is in force at the caches',
-    firstSeed: 213,
     mode: 'safety',
     breaks: 'rules',
     plant: replaced(FileSegmentStore.prototype, 'setRetention', () => async () => {
