@@ -25,6 +25,8 @@ export interface FileReaderOptions extends FileFinderOptions {
   readonly sources: SegmentSources;
   /** Called with chunks whose memory may be used again. */
   readonly recycle?: (chunk: Uint8Array) => void;
+  /** Called with the bytes of each range of a file that is never cached, for metrics. */
+  readonly onPassedThrough?: (bytes: number) => void;
 }
 
 export interface OpenRange {
@@ -154,7 +156,8 @@ export class FileReader extends FileFinder {
     let piece: Piece | undefined;
     try {
       piece = await beginPiece(length, stores.storeOf(path).readRange(range, signal));
-      const { failure } = yield piece;
+      const { failure, sentBytes } = yield piece;
+      this.#options.onPassedThrough?.(sentBytes);
       if (failure) throw failure;
     } catch (thrown) {
       if (toRingloadError(thrown).code === 'ufs_changed') this.forgetHead(path);

@@ -350,6 +350,10 @@ function openFileReader(
   });
   const { load, ufs } = loaded.config;
   const files = new FileReader({
+    onPassedThrough: (bytes) => {
+      metrics.count('ufs_bytes_total', {}, bytes);
+      metrics.count('read_bytes_total', { result: 'miss' }, bytes);
+    },
     catalog: drainAwareCatalog({
       catalog: local.catalog,
       drainingPeers: () => ring.drainingPeers(),
