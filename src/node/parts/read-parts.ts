@@ -1,0 +1,217 @@
+/** Opens what reads files on this peer: sources, hot copies, batches, records for serving threads. */
+import { withTimeout } from '../../base/clock.ts';
+import type { PeerId } from '../../base/ids.ts';
+import type { Logger } from '../../base/logger.ts';
+import { FileReader } from '../../read/file-reader.ts';
+import { Gatherer } from '../../read/gatherer.ts';
+import { HotCopies } from '../../read/hot-copies.ts';
+import { keyOf, segmentLengthOf, type SegmentSlice } from '../../read/segment-slice.ts';
+import { SegmentSources, type SourceOptions } from '../../read/segment-sources.ts';
+import { ServedRecords } from '../../read/served-records.ts';
+import { ShortReads } from '../../read/short-reads.ts';
+import { SourceChoice } from '../../read/source-choice.ts';
+import type { WrittenPaths } from '../../read/written-paths.ts';
+import type { Closer } from '../closer.ts';
+import type { ClusterParts } from './form-cluster.ts';
+import { drainAwareCatalog } from './draining.ts';
+import type { OpenedLocalParts } from './local-parts.ts';
+import type { NodeOptions } from '../node-options.ts';
+import type { ReadLink } from '../links/read-link.ts';
+import type { ClusterState } from '../../cluster/cluster-state.ts';
+import type { ReplicatedState } from '../../member/replicated-state.ts';
+import type { LiveMounts } from '../mounts/live-mounts.ts';
+import type { RulesInForce } from '../rules/rules-in-force.ts';
+
+/** Time to copy one segment. It is long because readers have priority. */
+const HOT_COPY_TIMEOUT_MS = 60_000;
+
+type Context = NodeOptions & {
+  readonly local: OpenedLocalParts;
+  readonly cluster: ClusterParts;
+  readonly readLink: ReadLink;
+  readonly written: WrittenPaths;
+  readonly closer: Closer;
+  readonly logger: Logger;
+};
+
+export interface ReadParts {
+  readonly files: FileReader;
+  readonly batches: Gatherer;
+  readonly served: ServedRecords;
+  /** Serving threads have read these segments, by the number of their entries in the index. */
+  readonly noteReads: (entries: Uint32Array, bytes: number) => void;
+}
+
+function openHotCopies({
+  local,
+  cluster,
+  loaded,
+  closer,
+  logger,
+}: Pick<Context, 'local' | 'cluster' | 'loaded' | 'closer' | 'logger'>): HotCopies {
+  const { ring, endpointOf, self } = cluster;
+  const ownersOf = ({ record, index }: SegmentSlice): readonly PeerId[] => {
+    const { path, segmented, replicaCount } = record;
+    return ring.readPlacement().ownersOf({ path, index, segmented }, replicaCount);
+  };
+  const hot = new HotCopies({
+    store: local.store,
+    copy: async (slice) => {
+      const request = {
+        key: keyOf(slice),
+        lengthBytes: segmentLengthOf(slice),
+        fileSizeBytes: slice.record.sizeBytes,
+        peerEndpoints: ownersOf(slice).flatMap((peer) => endpointOf(peer) ?? []),
+        allowUfs: false,
+      };
+      const load = (signal: AbortSignal) => local.loader.load(request, signal);
+      await withTimeout(local.clock, HOT_COPY_TIMEOUT_MS, load);
+    },
+    isOwner: (slice) => ownersOf(slice).includes(self),
+    budgetBytes: loaded.config.cache.hotCopiesBytes,
+    clock: local.clock,
+    logger,
+  });
+  closer.add('hot copies', () => hot.close());
+  return hot;
+}
+
+/**
+ * Calls `changed` now, and whenever the ring, the mounts, the rules or the frees change: which records
+ * are served depends on them. The view is the same on all peers that know the same, see `SharedRecords`.
+ */
+function watchView(
+  state: ReplicatedState,
+  mounted: LiveMounts,
+  changed: (view: string) => void,
+): void {
+  let seen: string | undefined;
+  let known: Pick<ClusterState, 'epoch' | 'rules' | 'lastFree'> | undefined;
+  const look = ({ epoch, rules, lastFree }: ClusterState): void => {
+    if (known?.epoch === epoch && known.rules === rules && known.lastFree === lastFree) return;
+    known = { epoch, rules, lastFree };
+    const ofMounts = mounted.inForce.map(({ path, freshness }) => `${path} ${freshness ?? ''}`);
+    const ofPaths = [...rules.values()].map((rule) => JSON.stringify(rule)).sort();
+    const view = JSON.stringify([epoch, lastFree, ofMounts.sort(), ofPaths]);
+    if (view === seen) return;
+    seen = view;
+    changed(view);
+  };
+  look(state.current);
+  state.onChange(look);
+  mounted.onChange(() => {
+    known = undefined;
+    look(state.current);
+  });
+}
+
+export function openReadParts(
+  { local, cluster, readLink, written, loaded, metrics, closer, logger }: Context,
+  rules: RulesInForce,
+): ReadParts {
+  const { store, loader, stores } = local;
+  const { ring, frees } = cluster;
+  const placement = () => ring.readPlacement();
+  const choice = new SourceChoice({
+    clock: local.clock,
+    random: local.random(),
+    lastHeardMs: (peer) => cluster.network.linkTo(peer)?.lastHeardMs,
+  });
+  cluster.network.onLinkChange(({ peerId, connected }) => {
+    if (connected) choice.noteAlive(peerId);
+  });
+  const hot = openHotCopies({ local, cluster, loaded, closer, logger });
+  const onServed: SourceOptions['onServed'] = (from, bytes, slice, count) => {
+    if (from !== 'ufs') hot.served(from, slice, bytes);
+    const result = from === 'local' ? 'hit' : from === 'peer' ? 'peer' : 'miss';
+    metrics.count('cache_requests_total', { result }, count);
+    metrics.count('read_bytes_total', { result }, bytes);
+  };
+  const sources = new SegmentSources({
+    store,
+    loader,
+    stores,
+    network: readLink,
+    choice,
+    placement,
+    clock: local.clock,
+    logger,
+    onServed,
+    onPastCache: (bytes) => {
+      metrics.count('ufs_bytes_total', {}, bytes);
+    },
+    onUnreadable: () => {
+      metrics.count('cache_requests_total', { result: 'error' });
+    },
+    onTrouble: (trouble) => {
+      metrics.count('read_troubles_total', { kind: trouble });
+    },
+  });
+  const { load, ufs } = loaded.config;
+  const files = new FileReader({
+    onPassedThrough: (bytes) => {
+      metrics.count('ufs_bytes_total', {}, bytes);
+      metrics.count('read_bytes_total', { result: 'miss' }, bytes);
+    },
+    catalog: drainAwareCatalog({
+      catalog: local.catalog,
+      drainingPeers: () => ring.drainingPeers(),
+      recordAt: (peer, path) => readLink.recordAt(peer, path),
+    }),
+    stores,
+    sources,
+    written,
+    network: readLink,
+    placement,
+    segmentSizeBytes: load.segmentSizeBytes,
+    statTimeoutMs: ufs.listTimeoutMs,
+    freshnessOf: (path) => rules.explicitFreshnessOf(path),
+    isFreed: (record) => frees.isFreed(record),
+    metadataMaxAgeMs: ufs.metadataMaxAgeMs,
+    shared: local.shared,
+    recycle: (chunk) => {
+      store.recycle(chunk);
+    },
+    clock: local.clock,
+  });
+  frees.onFree((path) => {
+    files.forgetBelow(path);
+  });
+  const short = new ShortReads({
+    ...local,
+    placement,
+    onServed: (from, slice) => {
+      onServed(from, slice.length, slice, 1);
+    },
+    ask: (peer, request) => readLink.fileAt(peer, request),
+  });
+  const batches = new Gatherer({
+    read: async (wanted) => {
+      const found = await short.read(wanted);
+      if (found) return found;
+      const { body, ...opened } = await files.read(wanted.path, wanted.range);
+      return { ...opened, chunks: body };
+    },
+  });
+  const served = new ServedRecords({
+    ...local,
+    isServed: (record) => files.isServed(record),
+    hasAttributes: (path) => stores.storeOf(path).hasAttributes === true,
+  });
+  local.stored.tell = (records) => {
+    served.stored(records);
+  };
+  watchView(cluster.state, local.mounted, (view) => {
+    served.changed(view);
+  });
+  closer.add('served records', () => served.close());
+  const noteReads = (entries: Uint32Array, bytes: number): void => {
+    if (entries.length === 0) return;
+    store.noteReads(entries);
+    metrics.count('cache_requests_total', { result: 'hit' }, entries.length);
+    metrics.count('read_bytes_total', { result: 'hit' }, bytes);
+    let read: ReadonlySet<number> | undefined;
+    hot.servedHere((key) => (read ??= new Set(entries)).has(store.entryOf(key)));
+  };
+  return { files, batches, served, noteReads };
+}
