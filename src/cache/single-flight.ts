@@ -36,25 +36,18 @@ export class SingleFlight<T> {
       const flight = this.#flights.get(key) ?? this.#start(key, work);
       flight.waiterCount++;
       const leave = (): void => {
-        reject(signal?.reason);
+        if (!signal) return;
+        reject(signal.reason);
         if (--flight.waiterCount === 0 && this.#end(key, flight))
-          flight.controller.abort(signal?.reason);
+          flight.controller.abort(signal.reason);
       };
       const end = (): void => {
         this.#end(key, flight);
         signal?.removeEventListener('abort', leave);
       };
       signal?.addEventListener('abort', leave, { once: true });
-      flight.result.then(
-        (value) => {
-          end();
-          resolve(value);
-        },
-        (thrown: unknown) => {
-          end();
-          reject(thrown);
-        },
-      );
+      flight.result.then(end, end);
+      flight.result.then(resolve, reject);
     });
   }
 

@@ -1,7 +1,7 @@
 /**
  * One request that this thread answers by itself, segment by segment: from this cache or from the
- * segment's owner. What cannot be sent the main thread sends, from the byte that was reached: it knows other
- * sources, and what to do about damage.
+ * segment's owner. What cannot be sent the main thread sends, from the byte that was reached: it
+ * knows other sources, and what to do about damage.
  */
 import type { OwnAnswer, OwnPart, PeerPart, Resumed } from '../../../own-answers.ts';
 import type { Outlet } from '../../../../data/io/peer-read.ts';
