@@ -2,7 +2,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
-import type { Page } from 'playwright-core';
+import type { Page, Route } from 'playwright-core';
 import { hashOf } from '../../src/access/access-list.ts';
 import { Stage } from '../fault/stage.ts';
 import { requires } from '../support/requires.ts';
@@ -34,10 +34,14 @@ test.after.always(async () => {
 /** Enters with the token, as a person does. */
 async function enter(url: string): Promise<Page> {
   const page = await browser.page(url);
-  await page.getByLabel('Token').fill(TOKEN);
-  await page.getByRole('button', { name: 'Enter' }).click();
+  await giveToken(page);
   await page.getByRole('heading', { level: 1 }).waitFor();
   return page;
+}
+
+async function giveToken(page: Page): Promise<void> {
+  await page.getByLabel('Token').fill(TOKEN);
+  await page.getByRole('button', { name: 'Enter' }).click();
 }
 
 /** @param plan what the plan says before the load is started */
@@ -63,6 +67,20 @@ function progressOf(page: Page, path: string): Promise<number> {
 }
 
 const declare = requires(noBrowser);
+
+declare('console: a late refusal of a request without a token does not ask again', async (t) => {
+  const page = await browser.page(stage.cluster.peers[0]!.api.url);
+  const held: Route[] = [];
+  await page.getByLabel('Token').waitFor();
+  await page.route('**/v1/events', (route) => held.push(route), { times: 1 });
+  await page.reload();
+  await giveToken(page);
+  await page.getByRole('heading', { name: 'All is well' }).waitFor();
+  const next = page.waitForResponse((answer) => answer.url().endsWith('/v1/events') && answer.ok());
+  await held[0]!.continue();
+  await next;
+  t.is(await page.getByLabel('Token').count(), 0);
+});
 
 declare('console: a load is started by hand and watched until it is done', async (t) => {
   const data = stage.addFiles({ count: 12 });

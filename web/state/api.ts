@@ -64,10 +64,8 @@ export async function* askLines<T extends object>(
 }
 
 /** @throws Refusal */
-export async function send(
-  path: string,
-  { method = 'GET', body, signal }: Request,
-): Promise<Response> {
+export async function send(path: string, request: Request): Promise<Response> {
+  const { method = 'GET', body, signal } = request;
   const token = sessionStorage.getItem(TOKEN_KEY);
   const response = await fetch(path, {
     method,
@@ -83,7 +81,11 @@ export async function send(
     throw new Refusal('unreachable', 0, 'this peer does not answer');
   });
   if (response.ok) return response;
-  if (response.status === 401) entry.set(token === null ? 'wants-token' : 'refuses-token');
+  if (response.status === 401) {
+    // The refusal says nothing about a token that was entered while the request was under way.
+    if (sessionStorage.getItem(TOKEN_KEY) !== token) return send(path, request);
+    entry.set(token === null ? 'wants-token' : 'refuses-token');
+  }
   throw await refusalOf(response);
 }
 
