@@ -251,6 +251,8 @@ story('an owner behind 1 Mbit/s: what it is slow at is done by others', {
       ALL_IN_DEADLINE_MS,
     );
     const received = (await net.receivedBytes(slow)) - before;
+    const sentNow = (): number => sum(load.files.keys.map((key) => stage.origin.sentBytesOf(key)));
+    const sentWhileSlow = sentNow();
     await net.slowDown(slow, undefined);
     const { counters: last } = await load.succeeds(90_000);
     const ownBytes = await ownBytesOf(stage, slow, load.files);
@@ -261,15 +263,19 @@ story('an owner behind 1 Mbit/s: what it is slow at is done by others', {
     t.true(counters.movedTaskCount > 0);
     t.true(received < ownBytes, 'the slow owner set the pace');
     const requestCount = stage.origin.getsBelow(load.files.prefix).length;
-    const sentBytes = sum(load.files.keys.map((key) => stage.origin.sentBytesOf(key)));
+    const sentBytes = sentNow();
     t.log(
       `amplification ${(last.ufsBytes / last.loadedBytes).toFixed(3)} by the job,` +
-        ` ${(sentBytes / wholeBytes).toFixed(3)} at the origin, ${requestCount} requests`,
+        ` ${(sentBytes / wholeBytes).toFixed(3)} at the origin` +
+        ` (${(sentWhileSlow / wholeBytes).toFixed(3)} while the line was slow), ${requestCount} requests`,
     );
     // What it was fetching when it was found slow, each time that it was.
     const recalledMaxBytes = RECALLS_MAX_COUNT * PARALLEL_FETCHES * SEGMENT_BYTES;
-    t.true(sentBytes <= wholeBytes + recalledMaxBytes);
-    t.true(last.ufsBytes <= wholeBytes + recalledMaxBytes);
+    t.true(sentWhileSlow <= wholeBytes + received + recalledMaxBytes);
+    // The recall comes over the slow line, too. Until it is there, the owner fetches what was moved.
+    const twiceMaxBytes = (last.movedTaskCount + PARALLEL_FETCHES) * SEGMENT_BYTES;
+    t.true(sentBytes <= wholeBytes + twiceMaxBytes);
+    t.true(last.ufsBytes <= wholeBytes + twiceMaxBytes);
     // Its own copies come to it once, whoever fetched them.
     const inAll = (await net.receivedBytes(slow)) - before;
     t.log(`${mebibytes(inAll)} came over the slow line in all`);

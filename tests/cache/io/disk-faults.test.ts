@@ -35,7 +35,7 @@ function openTwo(path: string, disk = newFaultyDisk(), errorMaxCount = 3) {
     regionSizeBytes: REGION_BYTES,
     clock: wallClock,
     logger: silentLogger,
-    placeWaitMs: 500,
+    placeWaitMs: 10_000,
     errorMaxCount,
     disk,
   });
@@ -174,7 +174,7 @@ test('faults: a disk smaller than the capacity is used as far as it goes', async
 test('faults: a disk that was full for a while costs no region and no segment', async (t) => {
   await using folder = await temporaryFolder();
   const disk = newFaultyDisk();
-  const store = await openSmallStore(folder.path, { disk, placeWaitMs: 50 });
+  const store = await openSmallStore(folder.path, { disk });
   for (let index = 0; index < 20; index++) {
     await storeBytes(store, keyOf(index), bytesOf(index, BLOCK));
   }

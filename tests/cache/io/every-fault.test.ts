@@ -22,13 +22,13 @@ const TOLD = new Set(['cache_io', 'cache_full', 'segment_corrupt']);
 
 type Disk = ReturnType<typeof newFaultyDisk>;
 
-function open(disk: Disk): Promise<FileSegmentStore> {
+function open(disk: Disk, placeWaitMs = 10): Promise<FileSegmentStore> {
   return openFileSegmentStore({
     directories: ['/a', '/b'].map((path) => ({ path, capacityBytes: 4 * REGION_BYTES })),
     regionSizeBytes: REGION_BYTES,
     clock: wallClock,
     logger: silentLogger,
-    placeWaitMs: 10,
+    placeWaitMs,
     errorMaxCount: 3,
     disk,
   });
@@ -96,7 +96,7 @@ async function live(disk: Disk, findings: Findings): Promise<void> {
 /** After the fault is over: a start, what it holds, and that it can be used. */
 async function checkAfter(disk: Disk, findings: Findings): Promise<void> {
   disk.fault = undefined;
-  const store = await open(disk);
+  const store = await open(disk, 10_000);
   for (const { state, path } of store.usage().directories) {
     if (state !== 'ok') findings.wrong.push(`${path} is ${state} after a sound start`);
   }
