@@ -10,15 +10,21 @@ import { npm, suite, withPrograms } from './part-commands.mjs';
 
 const LIMIT_S = 45 * 60;
 
+// Two parts run at a time. Those that mostly wait come early, beside the long one that computes.
 await runParts(
   [
-    { name: 'npm cit', command: ['npm', 'cit'], seconds: 240 },
+    { name: 'npm cit', command: ['npm', 'cit'], seconds: 210 },
+    { name: 'more fault stories', command: suite('fault-more'), seconds: 300 },
     {
-      name: 'more fault stories',
-      command: suite('fault-more'),
-      seconds: 270,
-      beside: [{ name: 'checks', command: npm('check'), seconds: 180 }],
+      name: 'network namespaces',
+      command: withPrograms(
+        ['nftables'],
+        suite('netns', 'extended/netns-partition', 'extended/netns-trust'),
+      ),
+      seconds: 230,
     },
+    { name: 'beside the released build', command: npm('test:released'), seconds: 80 },
+    { name: 'checks', command: npm('check'), seconds: 190 },
     {
       name: 'foreign clients',
       command: withPrograms(
@@ -31,42 +37,25 @@ await runParts(
           'extended/python-package',
         ),
       ),
-      seconds: 120,
-      beside: [
-        { name: 'beside the released build', command: npm('test:released'), seconds: 110 },
-        { name: 'installed as people install', command: npm('test:package'), seconds: 60 },
-      ],
+      seconds: 110,
+    },
+    { name: 'more unit tests', command: suite('unit-more'), seconds: 130 },
+    { name: 'installed as people install', command: npm('test:package'), seconds: 50 },
+    {
+      name: 'the console in a browser',
+      command: withPrograms(['chromium'], suite('console')),
+      seconds: 40,
     },
     {
-      name: 'network namespaces',
-      command: withPrograms(['nftables'], suite('netns', 'extended/netns-partition')),
-      seconds: 220,
-      beside: [
-        { name: 'more unit tests', command: suite('unit-more'), seconds: 120 },
-        {
-          name: 'simulated clusters',
-          command: npm('sim', '--seeds', '1..100', '--workers', '1'),
-          seconds: 40,
-        },
-      ],
+      name: 'simulated clusters',
+      command: npm('sim', '--seeds', '1..100', '--workers', '1'),
+      seconds: 40,
     },
     {
       name: 'crash points, first hits',
       command: npm('failpoints', '--hits', 'first', '--only', 'job.batch'),
       seconds: 20,
-      beside: [
-        {
-          name: 'trust between network namespaces',
-          command: withPrograms(['nftables'], suite('netns', 'extended/netns-trust')),
-          seconds: 40,
-        },
-        {
-          name: 'the console in a browser',
-          command: withPrograms(['chromium'], suite('console')),
-          seconds: 40,
-        },
-      ],
     },
   ],
-  { limitS: LIMIT_S },
+  { limitS: LIMIT_S, atOnceCount: 2 },
 );

@@ -13,13 +13,13 @@ import { addTally, close, emptyTally } from './steps.mjs';
  * @typedef {object} Part
  * @property {string} name
  * @property {string[]} command ends with the plain closing line `N passed, N failed`
- * @property {number} seconds on two quiet cores
+ * @property {number} seconds on two quiet cores, beside the parts that run with it
  * @property {boolean} [isTimed] takes that long on every host
- * @property {Part[]} [beside] run at the same time, because some of them mostly wait
  */
 
 const CLOSING_LINE = /^(\d+) passed, (\d+) failed(?:, (\d+) skipped)?$/gm;
-const FAILED_TEST = /^ {2}✘ .* › .*$/gm;
+/** Lines of failed tests, without those that count the tests of a file. */
+const FAILED_TEST = /^ {2}✘ (?!.*: \d+ passed).*$/gm;
 /** A part has to fit even where it takes this much longer than the host has shown so far. */
 const RESERVE = 1.3;
 /** A part that takes this much longer than expected is stuck, and has failed. */
@@ -27,46 +27,47 @@ const STUCK_FACTOR = 3;
 
 /**
  * @param {readonly Part[]} parts
- * @param {{ limitS: number, elapsedS?: number }} time seconds for all parts together, and how many
- *   of them have passed
+ * @param {object} options
+ * @param {number} options.limitS seconds for all parts together
+ * @param {number} [options.elapsedS] how many of them have passed
+ * @param {number} [options.atOnceCount] parts that run at a time, after the first one has run alone.
+ *   Default 1.
  */
-export async function runParts(parts, { limitS, elapsedS = 0 }) {
+export async function runParts(parts, { limitS, elapsedS = 0, atOnceCount = 1 }) {
   const startMs = performance.now() - elapsedS * 1000;
   const passedS = () => (performance.now() - startMs) / 1000;
   const tally = emptyTally();
   const lines = [];
   let statedS = 0;
   let takenS = 0;
-  for (const part of parts) {
-    const together = [part, ...(part.beside ?? [])];
-    const stated = Math.max(...together.map(({ seconds }) => seconds));
+  const runIfItFits = async (part, isShown) => {
     const slowness = part.isTimed ? 1 : Math.max(1, statedS > 0 ? takenS / statedS : 1);
-    const neededS = stated * slowness * RESERVE;
-    const leftS = limitS - passedS();
+    const neededS = part.seconds * slowness * RESERVE;
+    const leftS = Math.max(0, limitS - passedS());
     if (neededS > leftS) {
-      for (const { name } of together) {
-        tally.skipped++;
-        tally.skips.push(
-          `${name}: takes about ${neededS.toFixed(0)} s here, ${Math.max(0, leftS).toFixed(0)} s are left`,
-        );
-      }
-      continue;
+      tally.skipped++;
+      tally.skips.push(
+        `${part.name}: takes about ${neededS.toFixed(0)} s here, ${leftS.toFixed(0)} s are left`,
+      );
+      return;
     }
-    const beganS = passedS();
-    const results = await Promise.all(
-      together.map((each, index) =>
-        runPart(each, { deadlineS: leftS, neededS, isShown: index === 0 }),
-      ),
-    );
+    const result = await runPart(part, { deadlineS: leftS, neededS, isShown });
     if (!part.isTimed) {
-      statedS += stated;
-      takenS += passedS() - beganS;
+      statedS += part.seconds;
+      takenS += result.seconds;
     }
-    for (const [index, result] of results.entries()) {
-      addTally(tally, result.tally);
-      lines.push(`${result.seconds.toFixed(0).padStart(5)} s  ${together[index].name}`);
-    }
-  }
+    addTally(tally, result.tally);
+    lines.push(`${result.seconds.toFixed(0).padStart(5)} s  ${part.name}`);
+  };
+  // An exit ends all parts that run.
+  for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(130));
+  const [first, ...waiting] = parts;
+  await runIfItFits(first, true);
+  await Promise.all(
+    Array.from({ length: atOnceCount }, async () => {
+      while (waiting.length > 0) await runIfItFits(waiting.shift(), atOnceCount === 1);
+    }),
+  );
   console.log(`\nParts, ${(passedS() / 60).toFixed(1)} minutes together:`);
   for (const line of lines) console.log(`  ${line}`);
   close(tally);
@@ -99,17 +100,13 @@ async function runPart({ name, command }, { deadlineS, neededS, isShown }) {
     isCutOff = true;
     endGroup();
   }, deadlineS * 1000);
-  const interrupted = () => {
-    endGroup();
-    process.exit(130);
-  };
-  process.once('SIGINT', interrupted).once('SIGTERM', interrupted);
+  process.once('exit', endGroup);
   const end = await new Promise((resolve) => {
     child.on('error', (error) => resolve(String(error)));
     child.on('close', (code, signal) => resolve(code ?? signal));
   });
   clearTimeout(deadline);
-  process.off('SIGINT', interrupted).off('SIGTERM', interrupted);
+  process.off('exit', endGroup);
   if (!isShown) console.log(title + output.trimEnd());
   const seconds = (performance.now() - startMs) / 1000;
   if (isCutOff && seconds < STUCK_FACTOR * neededS) {

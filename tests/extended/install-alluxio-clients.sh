@@ -23,7 +23,7 @@ command -v python3 >/dev/null || skip 'python3 is not installed'
 rm -rf "$home"
 python3 -m venv "$home" >/dev/null 2>&1 || skip 'python3 -m venv failed (is python3-venv installed?)'
 # shellcheck disable=SC2086
-log=$("$home/bin/pip" install --quiet --disable-pip-version-check --no-input $versions 2>&1) ||
+log=$("$home/bin/pip" install --quiet --no-compile --disable-pip-version-check --no-input $versions 2>&1) ||
   skip "pip install failed: $(tail -n 1 <<<"$log")"
 "$home/bin/python" -c 'import alluxio, alluxiofs' >/dev/null 2>&1 ||
   skip 'the packages cannot be imported on this machine'

@@ -17,6 +17,6 @@ skip() {
 command -v python3 >/dev/null || skip 'python3 is not installed'
 [ -x "$home/bin/pip" ] || python3 -m venv "$home" >/dev/null 2>&1 ||
   skip 'python3 -m venv failed (is python3-venv installed?)'
-log=$("$home/bin/pip" install --quiet --disable-pip-version-check --no-input "${packages[@]}" 2>&1) ||
+log=$("$home/bin/pip" install --quiet --no-compile --disable-pip-version-check --no-input "${packages[@]}" 2>&1) ||
   skip "pip install failed: $(tail -n 1 <<<"$log")"
 printf 'installed %s\n' "${packages[*]}"

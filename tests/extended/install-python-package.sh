@@ -19,7 +19,7 @@ command -v python3 >/dev/null || skip 'python3 is not installed'
 pip=("$home/bin/pip" --quiet --disable-pip-version-check --no-input)
 tools='pytest==9.2.0 ruff==0.17.8 mypy==2.5.0'
 # shellcheck disable=SC2086
-log=$("${pip[@]}" install $tools 2>&1) || skip "pip install failed: $(tail -n 1 <<<"$log")"
+log=$("${pip[@]}" install --no-compile $tools 2>&1) || skip "pip install failed: $(tail -n 1 <<<"$log")"
 rm -rf "$home/wheels"
 # A package that cannot be built is a fault of the package: this is no reason to skip.
 "${pip[@]}" wheel --no-deps --wheel-dir "$home/wheels" ./python

@@ -22,7 +22,7 @@ into() {
   shift
   if [ ! -x "$folder/bin/pip" ] && ! python3 -m venv "$folder" >/dev/null 2>&1; then
     skip "$*" 'python3 -m venv failed (is python3-venv installed?)'
-  elif log=$("$folder/bin/pip" install --quiet --disable-pip-version-check --no-input "$@" 2>&1); then
+  elif log=$("$folder/bin/pip" install --quiet --no-compile --disable-pip-version-check --no-input "$@" 2>&1); then
     printf 'installed %s\n' "$*"
   else
     skip "$*" "pip install failed: $(tail -n 1 <<<"$log")"

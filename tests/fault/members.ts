@@ -115,6 +115,8 @@ export function readSteadily(
 ): SteadyReader {
   const digests = new Map(files.keys.map((key) => [key, stage.origin.expectedSha256(key)]));
   return new SteadyReader({
+    // Without a rest the readers take all processor time that other tests could use.
+    restFactor: 3,
     keys: files.keys,
     peers,
     expectedSha256: (key) => digests.get(key) ?? '',

@@ -1,5 +1,5 @@
 /**
- * Readers that never rest: they read files again and again while a story does its worst, and check
+ * Readers that read files again and again while a story does its worst, and check
  * every body by its SHA-256.
  *
  * A read may fail in two ways only: the peer that was asked ended or was paused meanwhile, which a
@@ -24,11 +24,14 @@ export interface SteadyReaderOptions {
   readonly expectedSha256: (key: string) => string;
   /** Reads at a time. Default 2. */
   readonly laneCount?: number;
+  /** After a read, its lane rests so many times as long as the read took, up to 100 ms. Default 0. */
+  readonly restFactor?: number;
 }
 
 /** Longest time until a file that can be had is had. */
 const PATIENCE_MS = 15_000;
 const RETRY_DELAY_MS = 50;
+const REST_MAX_MS = 100;
 
 export class SteadyReader implements AsyncDisposable {
   readonly failures: string[] = [];
@@ -73,12 +76,15 @@ export class SteadyReader implements AsyncDisposable {
   }
 
   async #readOn(): Promise<void> {
-    const { keys } = this.#options;
+    const { keys, restFactor = 0 } = this.#options;
     while (!this.#stopped) {
       const turn = this.#turn++;
       const key = keys[turn % keys.length];
       if (key === undefined) return;
+      const startMs = performance.now();
       await this.#readOne(key, turn);
+      const restMs = restFactor * (performance.now() - startMs);
+      if (restMs > 0) await delay(Math.min(REST_MAX_MS, restMs));
     }
   }
 

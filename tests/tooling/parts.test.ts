@@ -1,13 +1,13 @@
 import { execFile } from 'node:child_process';
 import { pathToFileURL } from 'node:url';
 import test from 'ava';
+import { tempFolder } from '../support/temp-folder.ts';
 
 interface Part {
   readonly name: string;
   /** A line of JavaScript. */
   readonly does: string;
   readonly seconds?: number;
-  readonly beside?: readonly Part[];
 }
 
 interface Run {
@@ -21,13 +21,12 @@ const says = (line: string): string => `console.log(${JSON.stringify(line)})`;
 /** Runs parts as `.ci/run` and the campaign do. */
 async function runParts(
   parts: readonly Part[],
-  time: { limitS: number; elapsedS?: number } = { limitS: 1000 },
+  time: { limitS: number; elapsedS?: number; atOnceCount?: number } = { limitS: 1000 },
 ): Promise<Run> {
-  const asPart = ({ name, does, seconds = 1, beside }: Part): object => ({
+  const asPart = ({ name, does, seconds = 1 }: Part): object => ({
     name,
     command: [process.execPath, '-e', does],
     seconds,
-    ...(beside && { beside: beside.map(asPart) }),
   });
   const module = JSON.stringify(pathToFileURL('scripts/parts.mjs').href);
   const script = `import { runParts } from ${module};
@@ -40,18 +39,18 @@ await runParts(${JSON.stringify(parts.map(asPart))}, ${JSON.stringify(time)});`;
   });
 }
 
-test('parts: closing lines are added up, also of what runs beside', async (t) => {
-  const run = await runParts([
-    { name: 'one', does: `${says('100 passed, 0 failed, 2 skipped')}; ${says('noise')}` },
-    {
-      name: 'two',
-      does: says('9 passed, 0 failed'),
-      beside: [
-        { name: 'three', does: says('1 passed, 0 failed') },
-        { name: 'four', does: says('4 passed, 0 failed') },
-      ],
-    },
-  ]);
+test('parts: others run beside a long one, and all closing lines are added up', async (t) => {
+  await using folder = await tempFolder('parts');
+  const mark = JSON.stringify(`${folder.path}/mark`);
+  const run = await runParts(
+    [
+      { name: 'one', does: `${says('100 passed, 0 failed, 2 skipped')}; ${says('noise')}` },
+      { name: 'two', does: `while (!fs.existsSync(${mark})); ${says('9 passed, 0 failed')}` },
+      { name: 'three', does: says('1 passed, 0 failed') },
+      { name: 'four', does: `fs.mkdirSync(${mark}); ${says('4 passed, 0 failed')}` },
+    ],
+    { limitS: 120, atOnceCount: 2 },
+  );
   t.is(run.lastLine, '114 passed, 0 failed, 2 skipped');
   t.is(run.code, 0);
   t.regex(run.stdout, /=== three\n1 passed, 0 failed\n/);
@@ -61,13 +60,13 @@ test('parts: a failure does not keep the next part from running, and is named', 
   const run = await runParts([
     {
       name: 'one',
-      does: `${says('  ✘ file › title')}; ${says('5 passed, 2 failed')}; process.exitCode = 1`,
+      does: `${says('  ✘ a title\n  ✘ file: 5 passed, 2 failed')}; ${says('5 passed, 2 failed')}; process.exitCode = 1`,
     },
     { name: 'two', does: says('9 passed, 0 failed') },
   ]);
   t.is(run.lastLine, '14 passed, 2 failed');
   t.is(run.code, 1);
-  t.regex(run.stdout, /Failed:\n {2}✘ one: file › title\n/);
+  t.regex(run.stdout, /Failed:\n {2}✘ one: a title\n/);
 });
 
 test('parts: no closing line, or a bad end behind a good one, is a failure', async (t) => {
