@@ -109,7 +109,7 @@ await runParts(
       command: ['env', 'FAULT_TOKENS=on', 'FAULT_TLS=on', ...npm('test:fault')],
       seconds: 240,
     },
-    { name: 'long stories', command: npm('test:long'), seconds: 300 },
+    { name: 'long stories', command: npm('test:long'), seconds: 360 },
     {
       name: 'simulated consensus',
       command: npm('sim:raft', '--seeds', `${seed}..${seed + 50 * minutes}`),

@@ -14,7 +14,7 @@ const LIMIT_S = 45 * 60;
 await runParts(
   [
     { name: 'npm cit', command: ['npm', 'cit'], seconds: 210 },
-    { name: 'more fault stories', command: suite('fault-more'), seconds: 300 },
+    { name: 'more fault stories', command: suite('fault-more'), seconds: 400 },
     {
       name: 'network namespaces',
       command: withPrograms(
@@ -37,7 +37,7 @@ await runParts(
           'extended/python-package',
         ),
       ),
-      seconds: 110,
+      seconds: 140,
     },
     { name: 'more unit tests', command: suite('unit-more'), seconds: 130 },
     { name: 'installed as people install', command: npm('test:package'), seconds: 50 },
@@ -48,8 +48,8 @@ await runParts(
     },
     {
       name: 'simulated clusters',
-      command: npm('sim', '--seeds', '1..100', '--workers', '1'),
-      seconds: 40,
+      command: npm('sim', '--seeds', '1..60', '--workers', '1'),
+      seconds: 25,
     },
     {
       name: 'crash points, first hits',

@@ -8,5 +8,13 @@ export default {
     'build/tests/fault/**/*.test.js',
     ...EVERY_CHANGE.map((name) => `!build/tests/fault/${name}.test.js`),
   ],
-  sortTestFiles: longestFirst(['membership', 'origin', 'owner', 'failpoint', 'fencing', 'cache']),
+  sortTestFiles: longestFirst([
+    'membership',
+    'origin',
+    'trust',
+    'owner',
+    'failpoint',
+    'fencing',
+    'cache',
+  ]),
 };

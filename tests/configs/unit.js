@@ -23,6 +23,8 @@ export default {
     'conformance/',
     'tooling/',
     'ufs/io/',
+    'serve/io/',
+    'tls/',
   ]),
   workerThreads: true,
 };
