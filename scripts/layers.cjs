@@ -102,7 +102,7 @@ const GROUPS = {
     ],
   },
   access: { core: true, imports: ['base', 'ufs/path.ts'], packages: ['yaml'] },
-  config: { imports: ['base', 'access'], packages: ['zod', 'yaml'] },
+  config: { imports: ['base', 'access', 'tls'], packages: ['zod', 'yaml'] },
   // Any Node module: it reads the files of certificates, and looks at them again.
   tls: { imports: ['base'], packages: [] },
   obs: { imports: ['base'], packages: ['pino', 'prom-client'] },

@@ -4,6 +4,8 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { ROOT } from '../../src/cli/tree.ts';
 import type { CommandSpec } from '../../src/cli/command.ts';
+import { CertificateFiles } from '../support/certificate-files.ts';
+import { tempFolder } from '../support/temp-folder.ts';
 import { runCli } from './support/run-cli.ts';
 import { runInside } from './support/run-inside.ts';
 
@@ -81,4 +83,13 @@ test.serial('config: flags, environment and origins come through', async (t) => 
   );
   const broken = await runCli(['config', 'check', '--preset', 'moon']);
   t.is(broken.exitCode, 78);
+});
+
+test.serial('config: check refuses the TLS files that a peer would refuse', async (t) => {
+  await using folder = await tempFolder('config');
+  const { env } = await CertificateFiles.write(folder.path, { names: ['127.0.0.1'] });
+  t.is((await runCli(['config', 'check'], { env })).exitCode, 0);
+  const other = await runCli(['config', 'check', '--host', '127.0.0.2'], { env });
+  t.is(other.exitCode, 78);
+  t.regex(other.stderr, /tls\.certFile: .* not for 127\.0\.0\.2/);
 });

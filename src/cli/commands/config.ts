@@ -4,13 +4,15 @@
  */
 import { readEnv } from '../../config/sources/env-source.ts';
 import { loadConfig, type LoadedConfig } from '../../config/load.ts';
+import { checkTlsFiles } from '../../config/tls.ts';
 import type { CommandInput } from '../input.ts';
 import type { CliContext } from '../context.ts';
 import { printable, tableLines } from '../format.ts';
 import { serverFlags } from './server-options.ts';
 
 export async function runConfigCheck(context: CliContext, input: CommandInput): Promise<number> {
-  const { configPath, preset } = await load(input);
+  const { config, configPath, preset } = await load(input);
+  await checkTlsFiles(config);
   const file = configPath ?? null;
   const source = configPath === undefined ? 'no file' : `file ${printable(configPath)}`;
   await context.print({ valid: true, file, preset }, () => [

@@ -18,7 +18,7 @@ import type { NodeOptions } from '../node-options.ts';
 import { SecondCluster } from '../../member/entering/second-cluster.ts';
 import { ReplicatedState } from '../../member/replicated-state.ts';
 import { RestPort } from '../ports/rest-port.ts';
-import { tlsOf } from '../ports/tls.ts';
+import { tlsOf } from '../../config/tls.ts';
 
 type Context = NodeOptions & {
   readonly local: OpenedLocalParts;

@@ -30,7 +30,7 @@ import type { Closer } from '../closer.ts';
 import { dataTokens } from '../links/data-token.ts';
 import { dataThread } from '../ports/data-port.ts';
 import { descriptorShares, type DescriptorShares } from '../ports/descriptor-shares.ts';
-import { tlsOf } from '../ports/tls.ts';
+import { tlsOf } from '../../config/tls.ts';
 import { DrainAwareLoader } from './draining.ts';
 import { startIdentity, type Identity } from '../identity.ts';
 import { memoryFigures, hotMemories, type HotMemories } from './hot-memories.ts';

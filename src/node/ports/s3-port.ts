@@ -23,7 +23,7 @@ import type { ClusterParts } from '../parts/form-cluster.ts';
 import type { OpenedLocalParts } from '../parts/local-parts.ts';
 import type { NodeOptions } from '../node-options.ts';
 import type { OthersNews, S3ThreadData } from './s3-thread.ts';
-import { tlsOf } from './tls.ts';
+import { tlsOf } from '../../config/tls.ts';
 import type { WriteNotifier } from '../links/write-notifier.ts';
 
 const DEFAULT_REGION = 'us-east-1';

@@ -1,10 +1,7 @@
 /** TLS as the configuration wants it: checked at the start, and watched from then on. */
-import { isIP } from 'node:net';
-import { RingloadError } from '../../base/errors.ts';
-import type { TlsPort } from '../../base/tls-files.ts';
-import { advertisedHost } from '../../config/trust.ts';
+import type { X509Certificate } from 'node:crypto';
 import type { RingloadConfig } from '../../config/schema/schema.ts';
-import { readSecretFile } from '../../config/sources/files.ts';
+import { checkTlsFiles, tlsOf } from '../../config/tls.ts';
 import { certificatesOf, troubleOf } from '../../tls/kept-certificates.ts';
 import type { Closer } from '../closer.ts';
 import type { NodeOptions } from '../node-options.ts';
@@ -13,12 +10,6 @@ const WATCH_MS = 5000;
 const DAY_MS = 86_400_000;
 /** So long before a certificate expires it is told. */
 const NOTICE_MS = 7 * DAY_MS;
-
-/** For ports and connections to other peers; undefined: without TLS. */
-export function tlsOf({ tls }: Pick<RingloadConfig, 'tls'>): TlsPort | undefined {
-  const { required: isRequired, ...files } = tls;
-  return files.certFile === '' ? undefined : { files, isRequired };
-}
 
 /** Something with which the peer still works. */
 interface Watched {
@@ -39,9 +30,8 @@ export async function openTls(
 ): Promise<Watched> {
   const files = tlsOf(config)?.files;
   if (!files) return { trouble: undefined };
-  await readSecretFile(files.keyFile, 'tls.keyFile');
+  await checkTlsFiles(config);
   let { own } = certificatesOf(files);
-  if (files.caFile !== '') checkName(own, files.certFile, advertisedHost(config.peer));
   metrics.watch({ certificate: () => ({ expiresMs: Date.parse(own.validTo) }) });
   const watched: { trouble: string | undefined } = { trouble: undefined };
   const watch = (): void => {
@@ -62,21 +52,7 @@ export async function openTls(
   return watched;
 }
 
-type Certificate = ReturnType<typeof certificatesOf>['own'];
-
-/** Other peers look for the name by which they connect. */
-function checkName(own: Certificate, file: string, host: string): void {
-  const isNamed = isIP(host) === 0 ? own.checkHost(host) : own.checkIP(host);
-  if (isNamed !== undefined) return;
-  const names = own.subjectAltName ?? own.subject;
-  throw new RingloadError(
-    'config_invalid',
-    `tls.certFile: ${file} is valid for ${names}, and not for ${host}, by which other peers reach this one: see peer.advertiseHost`,
-    { details: { key: 'tls.certFile', file } },
-  );
-}
-
-function agedAs({ validFrom, validTo }: Certificate, file: string): string | undefined {
+function agedAs({ validFrom, validTo }: X509Certificate, file: string): string | undefined {
   const nowMs = Date.now();
   if (nowMs < Date.parse(validFrom)) return `the certificate in ${file} is valid from ${validFrom}`;
   if (nowMs > Date.parse(validTo)) return `the certificate in ${file} expired on ${validTo}`;

@@ -16,7 +16,7 @@ import { ConnectionForms } from '../../tls/connection-forms.ts';
 import type { Closer } from '../closer.ts';
 import { ownNames } from './own-names.ts';
 import { createServerCloser, httpReaderOf, listen, portOf } from './listen.ts';
-import { tlsOf } from './tls.ts';
+import { tlsOf } from '../../config/tls.ts';
 import type { OpenedLocalParts } from '../parts/local-parts.ts';
 import type { NodeOptions } from '../node-options.ts';
 
