@@ -26,7 +26,15 @@ import type { RepairParts } from './repair-parts.ts';
 interface Context {
   readonly local: Pick<
     LocalParts,
-    'clock' | 'random' | 'identity' | 'store' | 'catalog' | 'loader' | 'demands' | 'stores'
+    | 'clock'
+    | 'random'
+    | 'identity'
+    | 'store'
+    | 'catalog'
+    | 'loader'
+    | 'demands'
+    | 'expectLoad'
+    | 'stores'
   >;
   readonly cluster: ClusterParts;
   readonly repair: RepairParts;
@@ -153,8 +161,12 @@ function openExecutor(
       metrics.count('load_batches_refused_total', {});
     },
   });
+  let hasSeenJob = false;
   state.onChange(() => {
     executor.sweep();
+    if (hasSeenJob) return;
+    hasSeenJob = [...state.current.jobs.values()].some((job) => isActiveState(job.state));
+    if (hasSeenJob) local.expectLoad?.();
   });
   closer.add('executor', () => executor.close());
   return executor;

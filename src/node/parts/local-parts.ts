@@ -38,7 +38,7 @@ import { ufsLimitBps } from '../limits.ts';
 import type { LiveMounts } from '../mounts/live-mounts.ts';
 import { MountHealth } from '../mounts/mount-health.ts';
 import type { NodeOptions } from '../node-options.ts';
-import { openDataPlane } from './open-data-plane.ts';
+import { openDataPlane, type OpenedDataPlane } from './open-data-plane.ts';
 import { openMounts } from './open-mounts.ts';
 import { openSegment } from './open-segment.ts';
 import { systemClock, systemRandom } from '../system.ts';
@@ -58,6 +58,8 @@ export interface LocalParts {
   readonly dataServer: SegmentServer;
   /** The id is set when the peer belongs to a cluster; data endpoints use it in their token. */
   readonly cluster: { id: ClusterId | undefined };
+  /** Absent: the data plane has nothing to get ready. */
+  readonly expectLoad?: OpenedDataPlane['expectLoad'];
 }
 
 /** Adds the parts that exist once per process. */
@@ -147,7 +149,7 @@ export async function openLocalParts(
     socketMaxCount: Math.ceil(descriptors.readers / 2),
   });
   const limits = { descriptors, bandwidth, slowDown };
-  const plane = openDataPlane(options, {
+  const { plane, expectLoad } = openDataPlane(options, {
     store,
     stores,
     client,
@@ -219,6 +221,7 @@ export async function openLocalParts(
     peerReads: peers,
     bandwidth,
     slowDown,
+    expectLoad,
     throttled,
     batches,
     shared,

@@ -33,19 +33,30 @@ export interface DataPlaneParts {
   readonly closer: Closer;
 }
 
+export interface OpenedDataPlane {
+  readonly plane: DataPlane;
+  /** A job was accepted: gets ready for its first fill, while the leader lists. */
+  readonly expectLoad: () => void;
+}
+
 /** Share of the lane connections that is reserved for readers; they seldom need many at once. */
 const READERS_SOCKET_SHARE = 1 / 4;
 
 /**
  * Creates lanes with streams as their fallback, or streams alone. The same limits apply to both.
  */
-export function openDataPlane(options: NodeOptions, parts: DataPlaneParts): DataPlane {
+export function openDataPlane(options: NodeOptions, parts: DataPlaneParts): OpenedDataPlane {
   const { store, stores, client, peers, descriptors, bandwidth, slowDown, closer } = parts;
   const turns = new WriteTurns(() => parts.demands.value > 0, AHEAD_WRITE_MAX_COUNT);
   const streams = new StreamDataPlane({ stores, peers: client, writer: store, turns });
   const { loaded, logger, metrics } = options;
   const { lanes, ufs } = loaded.config;
-  if (lanes.threadCount === 0) return new LimitedDataPlane(streams, bandwidth, slowDown);
+  if (lanes.threadCount === 0) {
+    return {
+      plane: new LimitedDataPlane(streams, bandwidth, slowDown),
+      expectLoad: () => undefined,
+    };
+  }
   const { threadCount, directIo } = lanes;
   const laneMaxCount = Math.ceil(ufs.connectionMaxCount / threadCount);
   const readerSockets = Math.ceil(descriptors.lanes * READERS_SOCKET_SHARE);
@@ -54,17 +65,18 @@ export function openDataPlane(options: NodeOptions, parts: DataPlaneParts): Data
     loads: Math.ceil((descriptors.lanes - readerSockets) / threadCount),
   };
   const openFileMaxCount = Math.ceil(descriptors.regionFiles / (2 * threadCount));
+  const threads = new LaneThreads({
+    threadCount,
+    directIo,
+    laneMaxCount,
+    socketMaxCount,
+    openFileMaxCount,
+    bandwidth: bandwidth.memory,
+    demands: parts.demands.memory,
+    logger,
+  });
   const plane = new LaneDataPlane({
-    threads: new LaneThreads({
-      threadCount,
-      directIo,
-      laneMaxCount,
-      socketMaxCount,
-      openFileMaxCount,
-      bandwidth: bandwidth.memory,
-      demands: parts.demands.memory,
-      logger,
-    }),
+    threads,
     streams,
     stores,
     placer: store,
@@ -74,7 +86,10 @@ export function openDataPlane(options: NodeOptions, parts: DataPlaneParts): Data
       metrics.count('fill_fallbacks_total', { source });
     },
   });
-  return new LimitedDataPlane(plane, bandwidth, slowDown);
+  return {
+    plane: new LimitedDataPlane(plane, bandwidth, slowDown),
+    expectLoad: () => threads.expectLoad(),
+  };
 }
 
 /**

@@ -58,7 +58,6 @@ class LaneThread {
     const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js';
     const file = new URL(`./lane-worker.${extension}`, import.meta.url);
     this.#worker = new Worker(file, { workerData: options, name: `lanes of ${options.crew}` });
-    this.#worker.unref();
     this.#worker.on('message', (news: readonly FromLanes[]) => {
       for (const each of news) {
         if (each.kind === 'middle') partReceived();
@@ -66,6 +65,8 @@ class LaneThread {
         else this.#settle(each);
       }
     });
+    // After the listener, which would keep the process alive.
+    this.#worker.unref();
     this.#worker.once('error', onLost);
     this.#worker.once('exit', () => {
       // When a thread has ended, all its writes have ended, too.
@@ -144,10 +145,16 @@ export class LaneThreads {
   readonly #options: LaneThreadsOptions;
   readonly #crews: Record<LaneCrew, (LaneThread | undefined)[]> = { readers: [], loads: [] };
   #nextId = 1;
+  #isClosed = false;
   #readersTimer: NodeJS.Timeout | undefined;
 
   constructor(options: LaneThreadsOptions) {
     this.#options = options;
+  }
+
+  /** Starts the first thread for loads, so that their first order does not wait some 70 ms for it. */
+  expectLoad(): void {
+    if (!this.#isClosed) this.#crews.loads[0] ??= this.#start('loads', 0);
   }
 
   /** Never rejects: the report tells of failures. */
@@ -182,6 +189,7 @@ export class LaneThreads {
 
   /** Ends the threads. Their orders end as cancelled. */
   async close(): Promise<void> {
+    this.#isClosed = true;
     clearTimeout(this.#readersTimer);
     const threads = Object.values(this.#crews).flat();
     await Promise.all(threads.flatMap((thread) => (thread ? [thread.close()] : [])));
