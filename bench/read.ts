@@ -1,6 +1,8 @@
 /**
- * How fast a peer serves warm ranges over S3, beside nginx on the same bytes: what it holds itself,
+ * How fast a peer serves objects again and again over S3, beside nginx on the same bytes: what it holds itself,
  * and what another peer holds; besides, over REST, and what its data endpoint gives to other peers.
+ *
+ * Each request is for `--size-kib` of one of `--count` objects: all of it, unless `--file-mib` is more.
  */
 import { writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
@@ -26,7 +28,7 @@ import {
   type WrkResult,
 } from './support/wrk.ts';
 
-export const question = 'How fast does a peer serve cached ranges, against nginx?';
+export const question = 'How fast does a peer serve cached objects again and again, against nginx?';
 
 const MIB = 1024 * 1024;
 const SEGMENT_BYTES = 8 * MIB;
@@ -54,7 +56,8 @@ export async function run(args: readonly string[]): Promise<void> {
     options: {
       pairs: { type: 'string', default: '5' },
       'size-kib': { type: 'string', default: '1024' },
-      'file-mib': { type: 'string', default: '512' },
+      count: { type: 'string', default: '256' },
+      'file-mib': { type: 'string', default: '0' },
       seconds: { type: 'string', default: '4' },
       connections: { type: 'string', default: '16' },
       json: { type: 'boolean', default: false },
@@ -67,9 +70,10 @@ export async function run(args: readonly string[]): Promise<void> {
   if (!isNginxInstalled() || !isWrkInstalled()) {
     throw new Error('this benchmark needs nginx and wrk: bench/install-tools.sh installs them');
   }
-  const sizeBytes = Number(values['file-mib']) * MIB;
+  const count = Number(values.count);
   const rangeBytes = Number(values['size-kib']) * 1024;
-  await using origin = await startOrigin({ count: 1, sizeBytes, tls: values.tls });
+  const sizeBytes = Math.max(rangeBytes, Number(values['file-mib']) * MIB);
+  await using origin = await startOrigin({ count, sizeBytes, areSeparate: true, tls: values.tls });
   await using folder = await tempFolder('bench');
   // Readers compare speed, and check no certificate; wrk cannot.
   if (values.tls) process.env['NODE_TLS_REJECT_UNAUTHORIZED'] = '0';
@@ -82,7 +86,7 @@ export async function run(args: readonly string[]): Promise<void> {
       ? undefined
       : await loadedCluster(origin, join(resolve(against), 'cli/main.js'), {});
   const found = await contendersOf(cluster, origin, rangeBytes);
-  if (other) found.push(...s3Contenders(other, objectOf(origin, rangeBytes), ` of ${against}`));
+  if (other) found.push(...s3Contenders(other, objectsOf(origin, rangeBytes), ` of ${against}`));
   const all = found.map((contender) => {
     const endpoint = contender.reads.endpoint.replace('http:', values.tls ? 'https:' : 'http:');
     return { ...contender, reads: { ...contender.reads, endpoint } };
@@ -105,7 +109,7 @@ export async function run(args: readonly string[]): Promise<void> {
   report(
     samples,
     [
-      `${options.connectionCount} connections, ${options.seconds} s each, random aligned ranges of ${rangeBytes} bytes of one file of ${sizeBytes} bytes`,
+      `${options.connectionCount} connections, ${options.seconds} s each, random aligned ranges of ${rangeBytes} bytes of ${count} objects of ${sizeBytes} bytes`,
       `medians of ${values.pairs} rounds; nginx: 2 workers, sendfile; the ratios at the end are of S3 to nginx`,
       'CPU: whole processes, all threads, without wrk; "via another peer": of both peers',
     ],
@@ -158,28 +162,31 @@ async function contendersOf(
   rangeBytes: number,
 ): Promise<Contender[]> {
   const [holder] = cluster.peers as [Peer];
-  const path = `s3://${ORIGIN_BUCKET}/${origin.keyOf(0)}`;
-  const { record, segments } = await holder.api.placement(path);
   const holderId = (await holder.api.self()).id;
-  const isHeld = segments.every(({ residentOn }) => residentOn.join() === holderId);
-  if (!isHeld) throw new Error('the first peer does not hold everything alone');
-  const slotCount = Math.floor(record.sizeBytes / rangeBytes);
-  const object = objectOf(origin, rangeBytes);
-  const [own, distant] = s3Contenders(cluster, object);
-  const content = [{ path: `/v1/files/content?path=${encodeURIComponent(path)}`, slotCount }];
-  const { version } = record;
-  const pieces = segments.map(({ index, lengthBytes }): Target => {
-    const key = { path, version, segmentSizeBytes: record.segmentSizeBytes, index };
-    const request = formatSegmentRequest({ key, offset: 0 }).replace(/&o=0$/, '');
-    const inSegment = Math.floor(lengthBytes / rangeBytes);
-    return { path: `${request}&o={from}&l={length}`, slotCount: inSegment };
-  });
+  const objects = objectsOf(origin, rangeBytes);
+  const [own, distant] = s3Contenders(cluster, objects);
+  const content: Target[] = [];
+  const pieces: Target[] = [];
+  for (const object of objects) {
+    const path = `s3:/${object.path}`;
+    content.push({ ...object, path: `/v1/files/content?path=${encodeURIComponent(path)}` });
+    const { record, segments } = await holder.api.placement(path);
+    const { version, segmentSizeBytes } = record;
+    for (const { index, lengthBytes, residentOn } of segments) {
+      // The ring gives the other peer one segment in ten thousand.
+      if (!residentOn.includes(holderId)) continue;
+      const key = { path, version, segmentSizeBytes, index };
+      const request = formatSegmentRequest({ key, offset: 0 }).replace(/&o=0$/, '');
+      const slotCount = Math.floor(lengthBytes / rangeBytes);
+      pieces.push({ path: `${request}&o={from}&l={length}`, slotCount });
+    }
+  }
   return [
     own,
     {
       name: 'nginx',
       pids: origin.pids,
-      reads: { endpoint: origin.endpoint, targets: object, byHeader: true },
+      reads: { endpoint: origin.endpoint, targets: objects, byHeader: true },
     },
     distant,
     {
@@ -199,9 +206,12 @@ async function contendersOf(
   ];
 }
 
-function objectOf(origin: Origin, rangeBytes: number): readonly Target[] {
+function objectsOf(origin: Origin, rangeBytes: number): readonly Target[] {
   const slotCount = Math.floor(origin.sizeBytes / rangeBytes);
-  return [{ path: `/${ORIGIN_BUCKET}/${origin.keyOf(0)}`, slotCount }];
+  return Array.from({ length: origin.count }, (_, number) => ({
+    path: `/${ORIGIN_BUCKET}/${origin.keyOf(number)}`,
+    slotCount,
+  }));
 }
 
 function s3Contenders(

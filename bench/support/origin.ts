@@ -14,6 +14,8 @@ import { fastFolder, isNginxInstalled, linkFiles, type Nginx, startNginx } from 
 export interface OriginOptions {
   readonly count: number;
   readonly sizeBytes: number;
+  /** Each object has memory of its own, as in a cache. Default: all are links to one file. */
+  readonly areSeparate?: boolean;
   /** Over TLS; needs nginx. */
   readonly tls?: boolean;
   /** MB/s of each connection at most; with nginx only. */
@@ -68,8 +70,10 @@ async function nginxOrigin(options: OriginOptions): Promise<Origin> {
   try {
     const names = Array.from({ length: count }, (_, number) => keyOf(number));
     const objects = join(folder, bucket);
-    await linkFiles(objects, names, sizeBytes);
-    await utimes(join(objects, keyOf(0)), MODIFIED_S, MODIFIED_S);
+    for (const same of options.areSeparate ? names.map((name) => [name]) : [names]) {
+      await linkFiles(objects, same, sizeBytes);
+      await utimes(join(objects, same[0]!), MODIFIED_S, MODIFIED_S);
+    }
     const { size } = await stat(join(objects, keyOf(0)));
     store = await startStore(options, `${MODIFIED_S.toString(16)}-${size.toString(16)}`);
     const authority = tls ? new CertificateAuthority() : undefined;
