@@ -84,7 +84,7 @@ export async function run(args: readonly string[]): Promise<void> {
   await using other =
     against === undefined
       ? undefined
-      : await loadedCluster(origin, join(resolve(against), 'cli/main.js'), {});
+      : await loadedCluster(origin, join(resolve(against), 'cli/main.js'), secure);
   const found = await contendersOf(cluster, origin, rangeBytes);
   if (other) found.push(...s3Contenders(other, objectsOf(origin, rangeBytes), ` of ${against}`));
   const all = found.map((contender) => {

@@ -8,6 +8,7 @@ import { connect as connectTls } from 'node:tls';
 import type { TlsFiles } from '../../base/tls-files.ts';
 import { peerOptions } from '../../tls/peer-options.ts';
 import type { AnswerHead } from '../../ufs/under-store.ts';
+import { DecipheredReads } from './deciphered-reads.ts';
 import { headLength } from './http-head.ts';
 import { HEAD_MAX_BYTES, parseHead } from './response-head.ts';
 
@@ -60,10 +61,8 @@ export class PeerConnection {
   #keepAlive = true;
   /** Where the kernel puts the next bytes. Node asks for it after each read, also before a pause. */
   #target: Buffer = this.#scratch;
-  /** What came over TLS and was not read yet. */
-  #deciphered: Buffer | undefined;
-  #isCopying = false;
-  #isWanted = false;
+  /** What is told to go on after a pause. */
+  readonly #source: Socket | DecipheredReads;
 
   /** @param tls needed when the endpoint begins with `https:` */
   constructor(endpoint: string, onClosed: () => void, tls?: TlsFiles) {
@@ -75,9 +74,10 @@ export class PeerConnection {
     const onConnected = (): void => void (this.#isConnected = true);
     if (protocol === 'https:' && tls) {
       this.#socket = connectTls({ ...options, ...peerOptions(tls, host) }, onConnected);
-      this.#socket.on('data', (chunk: Buffer) => {
-        this.#deciphered = chunk;
-        this.#copyDeciphered();
+      this.#source = new DecipheredReads(this.#socket, {
+        target: () => this.#nextTarget(),
+        read: (bytes) => this.#read(bytes),
+        gathers: () => this.#taker !== undefined,
       });
     } else {
       const onread = {
@@ -85,6 +85,7 @@ export class PeerConnection {
         callback: (byteCount: number) => this.#read(this.#target.subarray(0, byteCount)),
       };
       this.#socket = connectPlain({ ...options, onread }, onConnected);
+      this.#source = this.#socket;
     }
     this.#socket.on('error', (error: NodeJS.ErrnoException) => {
       this.close(error.code ?? error.message);
@@ -125,7 +126,7 @@ export class PeerConnection {
     this.#usedBytes = ROOM_BYTES;
     this.#socket.ref();
     this.#socket.write(request, 'latin1');
-    this.#receive();
+    this.#source.resume();
   }
 
   /** Gives the memory of the last answer to the caller, until {@link giveBackScratch}. */
@@ -138,17 +139,17 @@ export class PeerConnection {
   /** Receives the body. */
   flow(taker: BodyTaker): void {
     this.#taker = taker;
-    this.#receive();
+    this.#source.resume();
   }
 
   resume(): void {
-    this.#receive();
+    this.#source.resume();
   }
 
   /** The answer was read to its end. */
   rest(): void {
     this.#taker = undefined;
-    this.#receive();
+    this.#source.resume();
     // An idle connection must not keep the thread alive.
     this.#socket.unref();
   }
@@ -162,34 +163,6 @@ export class PeerConnection {
     this.#handler = undefined;
     this.#taker?.broke(reason);
     this.#taker = undefined;
-  }
-
-  /** Receives, beginning with what was deciphered before a pause. */
-  #receive(): void {
-    this.#isWanted = true;
-    if (!this.#isCopying && this.#copyDeciphered()) this.#socket.resume();
-  }
-
-  /**
-   * TLS deciphers a whole record, also after a pause: with `onread` the rest would overwrite what the
-   * reader has not used yet. So the bytes are copied, and the rest waits here.
-   * @returns false after a pause
-   */
-  #copyDeciphered(): boolean {
-    this.#isCopying = true;
-    let isWanted = true;
-    while (this.#deciphered && !this.#isClosed && isWanted) {
-      const chunk = this.#deciphered;
-      const target = this.#nextTarget();
-      const byteCount = chunk.copy(target);
-      this.#deciphered = byteCount < chunk.length ? chunk.subarray(byteCount) : undefined;
-      this.#isWanted = false;
-      // The reader may ask for more while it takes this.
-      isWanted = this.#read(target.subarray(0, byteCount)) || this.#isWanted;
-    }
-    this.#isCopying = false;
-    if (!isWanted) this.#socket.pause();
-    return isWanted;
   }
 
   #nextTarget(): Buffer {
