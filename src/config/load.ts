@@ -12,11 +12,11 @@ import { describeIssue, keyOf, listFaults } from './faults.ts';
 import { configInvalid, type Layer, mergeLayers, type SourceResult } from './sources/layer.ts';
 import { CONFIG_OPTIONS, showValue } from './schema/option-list.ts';
 import { presetLayer, type PresetName, presetOf } from './schema/presets.ts';
-import { checkRelations } from './schema/relations.ts';
+import { checkPorts, checkRelations } from './schema/relations.ts';
 import { configSchema, type ParsedConfig, type RingloadConfig } from './schema/schema.ts';
 import { readSecrets } from './sources/read-secrets.ts';
 import type { ConfigSecrets } from './secrets.ts';
-import { advertisedHost, checkExposure, checkS3Exposure } from './trust.ts';
+import { advertisedHost, checkExposure, checkS3Exposure, mayOpenS3 } from './trust.ts';
 import { readYamlLayer } from './sources/yaml-source.ts';
 import { GIB } from '../base/units.ts';
 
@@ -125,7 +125,7 @@ function complete(parsed: ParsedConfig): RingloadConfig {
 }
 
 function check(config: RingloadConfig, secrets: ConfigSecrets, merged: Layer): void {
-  const violations = checkRelations(config);
+  const violations = [...checkRelations(config), ...checkPorts(config, mayOpenS3(config, secrets))];
   if (violations.length > 0) {
     const faults = violations.map(({ key, message }) => {
       const sourced = merged.get(key);

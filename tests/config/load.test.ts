@@ -375,3 +375,33 @@ test('config: the file is found by flag, by variable, in the home and by nothing
   t.regex(await refused(t, { configPath: join(folder, 'none') }), /there is no such file/);
   t.regex(await refused(t, { configPath: folder }), /EISDIR/);
 });
+
+test('config: two endpoints with the same port are refused by their names', async (t) => {
+  const worker = { RINGLOAD_WORKER_ENABLED: 'true' };
+  t.regex(
+    await refused(t, { flags: { restPort: '28080' }, env: worker }),
+    /worker\.port is 28080, has to differ from peer\.restPort/,
+  );
+  t.regex(
+    await refused(t, { flags: { dataPort: '19999' } }),
+    /peer\.dataPort is 19999, has to differ from peer\.restPort/,
+  );
+  t.regex(
+    await refused(t, { flags: { dataPort: '29998' } }),
+    /s3\.port is 29998, has to differ from peer\.dataPort/,
+  );
+});
+
+test('config: a port may repeat if it is 0, stays closed or is on another address', async (t) => {
+  const flags = { restPort: '29998' };
+  for (const given of [
+    { flags: { restPort: '0', dataPort: '0' } },
+    { flags: { restPort: '28080' } },
+    { flags, env: { RINGLOAD_S3_ENABLED: 'false' } },
+    { flags, env: { RINGLOAD_S3_HOST: '127.0.0.2' } },
+    // Without key pairs the S3 endpoint stays closed on this address.
+    { flags: { ...flags, host: '10.0.0.1' }, env: { RINGLOAD_CLUSTER_SECRET: SECRET } },
+  ]) {
+    await t.notThrowsAsync(load(t, given), JSON.stringify(given));
+  }
+});

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { loadConfig } from '../../src/config/load.ts';
 import { PortPart } from '../support/free-port.ts';
 
 test('free ports: who prefers the part of another one gets a part of its own', async (t) => {
@@ -12,3 +13,17 @@ test('free ports: who prefers the part of another one gets a part of its own', a
 function portOf(part: PortPart): Promise<number> {
   return part.freePort();
 }
+
+test('free ports: none is a port that a peer takes by default', async (t) => {
+  const { peer, s3, worker } = (await loadConfig({ searchPaths: [] })).config;
+  const defaults = [peer.restPort, s3.port, worker.port];
+  const given = new Set<number>();
+  for (let preferred = 0; preferred < 100; preferred++) {
+    using part = await PortPart.take(preferred);
+    for (const port of part.ports) given.add(port);
+  }
+  t.deepEqual(
+    defaults.filter((port) => given.has(port)),
+    [],
+  );
+});

@@ -8,10 +8,13 @@ import { once } from 'node:events';
 import { createServer, type Server } from 'node:net';
 import { threadId } from 'node:worker_threads';
 
-/** Below the range that Linux hands out by itself, so that nobody gets one by chance meanwhile. */
-const LOWEST = 20_000;
+/**
+ * The range ends below the default ports of a peer, and below the ports that Linux hands out by itself,
+ * so that nobody gets one by chance meanwhile.
+ */
+const LOWEST = 10_000;
 const PART_COUNT = 100;
-const PART_SIZE = 120;
+const PART_SIZE = 99;
 /** Whoever listens on this port plus its number has a part: the system lets go of it at the end. */
 const LOWEST_GUARD = LOWEST - PART_COUNT;
 
@@ -34,6 +37,12 @@ export class PortPart implements Disposable {
       if (guard) return new PortPart(number, guard.unref());
     }
     throw new Error(`all ${PART_COUNT} parts of the ports from ${LOWEST} on are taken`);
+  }
+
+  /** All that it uses or gives out. */
+  get ports(): readonly number[] {
+    const first = LOWEST + this.number * PART_SIZE;
+    return [LOWEST_GUARD + this.number, ...Array.from({ length: PART_SIZE }, (_, n) => first + n)];
   }
 
   /** A port that is free on 127.0.0.1 now, and `port + offset` too for each of `offsets`. */
