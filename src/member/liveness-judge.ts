@@ -4,7 +4,7 @@
  *
  * The silence of a member is counted from its last frame or from the start of this leadership, whichever
  * was later, so a new leader gives every member the full time. When the leader's own process was stopped
- * for a while, it has to call `restart` before it judges: it could not hear anybody meanwhile.
+ * for a while, it has to call `restart` before it judges: it could not hear any member meanwhile.
  */
 import type { PeerId } from '../base/ids.ts';
 import type { CommandOf } from '../cluster/commands.ts';

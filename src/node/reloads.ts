@@ -29,7 +29,7 @@ export class Reloads {
   /**
    * Adds a part. One with the same name replaces the former one.
    * @param what for the log, such as `access file`
-   * @param keys settings that the part takes over, so that nobody is told to restart for them
+   * @param keys settings that the part takes over, so that the log asks for no restart because of them
    */
   add(what: string, keys: readonly string[], reload: Reload): void {
     this.#parts.set(what, reload);

@@ -121,7 +121,7 @@ class EarlyRead {
     );
   }
 
-  /** The bytes were used, or nobody wants them any more. */
+  /** The bytes were used, or the request has ended. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;

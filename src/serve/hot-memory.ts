@@ -1,6 +1,6 @@
 /**
- * Memory in which threads that serve readers keep what they ask for again and again: how much it may be,
- * and two figures that each thread keeps up to date and any other may look at.
+ * Memory in which serving threads keep blocks that are read again and again: its limit, and two figures
+ * of each thread that all other threads can read.
  */
 import { SERVING_THREAD_MAX_COUNT } from './thread-loads.ts';
 
@@ -28,7 +28,7 @@ export class HotFigures {
     this.#words = new Float64Array(figures, 8 * WORDS * thread, WORDS);
   }
 
-  /** What it takes of the memory. */
+  /** Bytes of the memory that this thread uses. */
   get usedBytes(): number {
     return this.#words[0] ?? 0;
   }
@@ -37,7 +37,7 @@ export class HotFigures {
     this.#words[0] = bytes;
   }
 
-  /** What was given to readers out of it, since the start. */
+  /** Bytes that this thread has sent from the memory since the start. */
   get sentBytes(): number {
     return this.#words[1] ?? 0;
   }

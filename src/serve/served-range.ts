@@ -4,12 +4,12 @@ import { CHECKSUM_BLOCK_BYTES, type PlacedSegment } from '../cache/segment-store
 /** Blocks of a segment that cover the range, and where they lie. */
 export interface ServedRange {
   readonly path: string;
-  /** As {@link SegmentPlace} has it. */
+  /** Generation of the region, see {@link SegmentPlace}. */
   readonly generation: number;
   /** Where the segment begins in the file. */
   readonly offset: number;
   readonly segmentBytes: number;
-  /** Of the whole segment. */
+  /** CRC32C of the whole segment. */
   readonly crc32c: number;
   /** The range, relative to the segment. */
   readonly from: number;

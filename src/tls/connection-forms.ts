@@ -50,7 +50,7 @@ export class ConnectionForms {
   /**
    * @param port undefined: there is no TLS, and each connection is used at once.
    * @param use called with each connection that can be read; `isRefused` as given to {@link enter}.
-   * @param callers who connects here. Peers are asked for their certificate; where only peers
+   * @param callers what connects here. Peers are asked for their certificate; where only peers
    *   connect and TLS is required, a connection without a good one is refused.
    */
   constructor(

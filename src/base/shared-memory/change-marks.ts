@@ -1,7 +1,7 @@
 /**
  * Change marks: counters that tell whether a thing has changed while its user waited for something.
  *
- * Take the mark of the thing before you read it. Whoever changes the thing raises the mark. If the mark
+ * Take the mark of the thing before you read it. Each change of the thing raises the mark. If the mark
  * is the same afterwards, what you read is still true. Two things can share a mark when their hashes
  * collide: then one looks changed that is not. A change is never hidden.
  */

@@ -176,7 +176,7 @@ function quorumText(members: readonly MemberView[]): string {
   return `no quorum: ${count} of ${plural(voters.length, 'voter')} reachable from here`;
 }
 
-/** Without a quorum nobody judges who is up, so only the links of the peer that answers count. */
+/** Without a quorum no leader judges which members are up, so only the links of the peer that answers count. */
 function stateOf(member: MemberView, { stale }: ClusterView): string {
   const isLost = stale && member.reachable === false && member.state !== 'down';
   return isLost ? 'unreachable' : member.state;

@@ -89,7 +89,7 @@ export class PlannedTasks {
     };
   }
 
-  /** Forgets the plan: nobody asks for its outcome. */
+  /** Forgets the plan: the leader does not ask for its outcome. */
   drop(id: string): void {
     this.#plans.get(id)?.timer.cancel();
     this.#plans.delete(id);

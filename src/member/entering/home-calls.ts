@@ -77,7 +77,7 @@ function isStray(network: PeerNetwork, id: PeerAddress['id']): boolean {
 
 /** Hears the calls of members of a cluster to which this peer does not belong yet. */
 export class HomeListener {
-  /** Set by whoever can act on a call. */
+  /** Set by the part that can act on a call. */
   onHome: (home: Home) => void = () => undefined;
 
   constructor(network: Pick<PeerNetwork, 'onRequest'>) {

@@ -1,6 +1,6 @@
 /**
  * Whether each mount's store can be reached from this peer. Every call to a store tells it; an S3 store that
- * nobody asked for a minute is asked for one key.
+ * got no request for a minute is asked for one key.
  */
 import { sleep, withTimeout, type Clock, type Timer } from '../../base/clock.ts';
 import { toRingloadError, type ErrorCode, type RingloadError } from '../../base/errors.ts';

@@ -1,5 +1,5 @@
 /**
- * What this peer sees of the others by its own links. Nobody judges who is alive while there is no
+ * What this peer sees of the others by its own links. No peer judges which members are alive while there is no
  * quorum: the states of the members are then those of the last moment with one.
  */
 import type { PeerId, RaftId } from '../../base/ids.ts';

@@ -1,4 +1,4 @@
-/** What a server that answers clients is given, and requests and answers as it hands them over. */
+/** Options of a server that answers clients, and the requests and answers that it passes on. */
 import type { RingloadError } from '../../base/errors.ts';
 import type { GateBounds } from '../../base/descriptors.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -52,7 +52,7 @@ export interface AnswerServerOptions {
   readonly answer: (request: ThreadRequest) => Promise<ThreadAnswer>;
   /** In place of an answer whose body failed before a byte of it had left. */
   readonly failed: (error: RingloadError, request: ThreadRequest) => ThreadAnswer;
-  /** What connections beyond the bounds are answered. */
+  /** The answer to connections beyond the bounds. */
   readonly tooMany: ShortAnswer;
   /** The answer to a request whose head is larger than {@link HEAD_MAX_BYTES}. */
   readonly headTooLarge: ShortAnswer;
@@ -61,19 +61,19 @@ export interface AnswerServerOptions {
   readonly bounds: GateBounds;
   /** Files that the thread keeps open. */
   readonly openFileMaxCount: number;
-  /** For what is read again and again. Default: nothing is kept. */
+  /** Memory for blocks that are read again and again. Default: nothing is kept. */
   readonly hot?: HotMemory;
   readonly peers: PeerReadBounds & { readonly token: () => string | undefined };
   readonly headersTimeoutMs: number;
-  /** A client whose body stands still for so long, while it is wanted, is gone. */
+  /** A client is cut off when the body of its request stands still for this time while it is read. */
   readonly requestTimeoutMs: number;
-  /** A client that takes nothing for so long is gone. Default a minute. */
+  /** A client that takes no bytes for this time is cut off. Default a minute. */
   readonly writeStallMs?: number;
   /** Absent: connections without TLS only. */
   readonly tls?: TlsPort | undefined;
-  /** Told of every connection that the gate did not let in. */
+  /** Called for each connection that the gate refused. */
   readonly onRefused: () => void;
-  /** Told of chunks that were sent. */
+  /** Called for each chunk that was sent. */
   readonly recycle?: (chunk: Uint8Array) => void;
   /** Largest number of threads. Those after the first are started when it has too much to do. Default 1. */
   readonly threadMaxCount?: number;
@@ -81,7 +81,7 @@ export interface AnswerServerOptions {
   readonly busyShare?: number;
   /** Threads that know the protocol, in place of this module's own. */
   readonly thread?: { readonly file: URL; readonly share: () => ThreadShare };
-  /** Told of what the thread answered by itself. */
+  /** Called with the reads that a thread answered by itself. */
   readonly onOwnReads?: (reads: OwnReads) => void;
   readonly logger: Logger;
 }

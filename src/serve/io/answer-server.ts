@@ -14,7 +14,7 @@ export interface AnswerServer {
   readonly port: number;
   /** Tells the thread's protocol something, also when the thread is started again. Plain values. */
   tell(news: unknown): void;
-  /** Takes nothing new, and waits for what is under way, `graceMs` at most. */
+  /** Accepts no new requests, and waits for running ones, `graceMs` at most. */
   close(graceMs: number): Promise<void>;
 }
 
@@ -90,7 +90,7 @@ class AnswerThreads {
       await thread.start(this.#port);
       this.#isStarting = false;
     } catch (thrown) {
-      // The threads that there are go on, and no other one is tried.
+      // The running threads go on, and no further thread is started.
       this.#complain(thrown);
       await thread.close(0);
     }

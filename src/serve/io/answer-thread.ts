@@ -46,7 +46,7 @@ interface Call {
 /** What a thread shares with the others that listen on its port. */
 export interface ThreadTies {
   readonly place: ThreadPlace;
-  /** What was told last. */
+  /** The last news, for a thread that starts later. */
   readonly news: unknown;
   /** Of another thread that listens on the port; undefined: there is none. */
   readonly listenerFd: () => number | undefined;
@@ -251,7 +251,7 @@ export class AnswerThread {
     return { sentBytes, failure };
   }
 
-  /** The last chunk waits for the end of its source, which may yet say that all was wrong. */
+  /** The last chunk is held back until its source has ended, because the source may still fail. */
   async #sendChunks(
     call: Call,
     piece: Piece,
@@ -282,7 +282,7 @@ export class AnswerThread {
     return { sentBytes };
   }
 
-  /** Until a byte has left it is another answer; then only a cut connection tells the truth. */
+  /** Sends an error answer if no byte has left yet. After that it cuts the connection. */
   #fail(call: Call, error: RingloadError, sentBytes: number): void {
     const { code, message } = error;
     if (sentBytes === 0) {

@@ -9,7 +9,7 @@ export class RequestBody implements AsyncIterableIterator<Uint8Array> {
   #end: { readonly error: RingloadError | undefined } | undefined;
   #wake: () => void = () => undefined;
 
-  /** @param taken told of every piece that its reader has taken, and first, of 0 bytes, that there is one. */
+  /** @param taken called for each piece that the reader has taken, and with 0 when reading begins. */
   constructor(taken: (bytes: number) => void) {
     this.#taken = taken;
   }
@@ -19,7 +19,7 @@ export class RequestBody implements AsyncIterableIterator<Uint8Array> {
     this.#wake();
   }
 
-  /** Nothing more comes. Only the first word counts. */
+  /** Ends the body. Only the first call counts. */
   end(error?: RingloadError): void {
     this.#end ??= { error };
     this.#wake();

@@ -3,8 +3,8 @@
  * verified ranges of segments, and reads a segment through for a reader elsewhere.
  *
  * A thread of its own listens, reads and sends (`threads/`), so that bulk bytes do not pass this
- * one. Here it is decided what is sent: who may ask, which copy it is, and what damage means; and a
- * segment keeps its place until the thread has done with it, however the connection ends.
+ * one. This file checks tokens, chooses the copy, and handles damage. A segment keeps its place until
+ * the thread has finished with it, however the connection ends.
  */
 import { timingSafeEqual } from 'node:crypto';
 import type { GateBounds } from '../../base/descriptors.ts';
@@ -37,24 +37,24 @@ export interface SegmentServerOptions {
   ) => Promise<PlacedSegment | undefined>;
   /** A thread that finds segments by itself, in place of one that asks for each request. */
   readonly thread?: { readonly file: URL; readonly data: object };
-  /** Told of the index entries that the thread has read by itself, once for each read. */
+  /** Called with the index entries that the thread has read by itself, one for each read. */
   readonly onReads?: (entries: Uint32Array) => void;
   /** The thread has ended. It may be started again. */
   readonly onThreadLost?: () => void;
   /** A fill of that segment that can be followed now; absent: there never is one. */
   readonly follow?: (key: SegmentKey) => Following | undefined;
-  /** Told of each fill that was given on to its end. */
+  /** Called for each fill that a peer has followed to its end. */
   readonly onFollowed?: (bytes: { readonly ringBytes: number; readonly diskBytes: number }) => void;
   readonly bounds: GateBounds;
   /** Files that the thread keeps open. */
   readonly openFileMaxCount: number;
-  /** For what is read again and again. Default: nothing is kept. */
+  /** Memory for blocks that are read again and again. Default: nothing is kept. */
   readonly hot?: HotMemory;
-  /** A reader that takes nothing for so long is gone. Default a minute. */
+  /** A reader that takes no bytes for this time is cut off. Default a minute. */
   readonly writeStallMs?: number;
   /** Absent: connections without TLS only. */
   readonly tls?: TlsPort | undefined;
-  /** Told of every connection that the gate did not let in. */
+  /** Called for each connection that the gate refused. */
   readonly onRefused: () => void;
   readonly logger: Logger;
 }
@@ -65,7 +65,7 @@ export interface SegmentServer {
 }
 
 const WRITE_STALL_MAX_MS = 60_000;
-/** What the thread was told to send, or waits to hear about. */
+/** A request that the thread is answering, or for which it waits for the main thread. */
 interface Asked {
   readonly gone: AbortController;
   segment?: PlacedSegment;
@@ -107,7 +107,7 @@ class SegmentAnswers {
       hear: (message) => {
         this.#hear(message);
       },
-      // Peers read from others until it is back.
+      // Peers read from other owners until the thread runs again.
       onLost: () => {
         options.onThreadLost?.();
         for (const id of [...this.#asked.keys()]) this.#release(id);
@@ -232,7 +232,7 @@ class SegmentAnswers {
     this.#asked.delete(id);
     if (!asked) return;
     const { gone, segment, following } = asked;
-    // An error costs as much as a request, and nobody listens when the segment is open.
+    // An abort makes an error, which costs as much as a request. An open segment needs no abort.
     if (!segment && !following) gone.abort(new RingloadError('cancelled', 'the reader went away'));
     segment?.close();
     following?.close();

@@ -1,12 +1,12 @@
 /**
- * A thread that listens on a port of its own, as the main thread sees it: started, heard, spoken to
- * in groups of messages, and started again on the same port when it breaks.
+ * A thread that listens on a port of its own, as the main thread sees it. Messages travel in
+ * groups. A thread that breaks is started again on the same port.
  */
 import { Worker } from 'node:worker_threads';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 
-/** What every such thread says about itself. */
+/** Messages that every serving thread sends about its port. */
 export type ThreadNews =
   | { readonly kind: 'listening'; readonly port: number; readonly fd?: number }
   | { readonly kind: 'deaf'; readonly systemCode: string; readonly message: string };
@@ -15,17 +15,17 @@ export interface ServingThreadOptions<From> {
   /** For logs and errors: `data endpoint`. */
   readonly what: string;
   readonly file: URL;
-  /** What a thread that listens there is given. */
+  /** The data of a thread that is to listen on that port. */
   readonly workerData: (port: number) => unknown;
   readonly hear: (message: From) => void;
-  /** The thread is gone, and all that it was doing. */
+  /** The thread has ended, and its requests with it. */
   readonly onLost: () => void;
   readonly logger: Logger;
 }
 
 /** A thread that broke is started again so much later. */
 const RESTART_MS = 1000;
-/** Its memory is buffers, which do not count here; without a limit its heap grows before it collects. */
+/** Buffers do not count here. Without a limit the heap grows far before garbage is collected. */
 const YOUNG_GENERATION_MB = 16;
 
 export class ServingThread<To, From extends { readonly kind: string }> {

@@ -1,5 +1,5 @@
 /**
- * Reads the sidecar of one region: which segments the region holds, and who leases them. Damage
+ * Reads the sidecar of one region: which segments the region holds, and which jobs lease them. Damage
  * never stops the reading: damaged segments are left out and loaded again when they are needed.
  */
 import type { JobId } from '../../../base/ids.ts';

@@ -24,14 +24,14 @@ export interface AnswerOptions {
   readonly port: number;
   readonly bounds: GateBounds;
   readonly openFileMaxCount: number;
-  /** For what is read again and again; see `hot-blocks.ts`. */
+  /** Memory for blocks that are read again and again; see `hot-blocks.ts`. */
   readonly hot: HotMemory;
   readonly headMaxBytes: number;
   readonly headersTimeoutMs: number;
   readonly requestTimeoutMs: number;
-  /** A client that takes nothing for so long is gone. */
+  /** A client that takes no bytes for this time is cut off. */
   readonly writeStallMs: number;
-  /** What connections beyond the bounds are answered. */
+  /** The answer to connections beyond the bounds. */
   readonly tooMany: PlainAnswer;
   readonly unreadable: UnreadableAnswers;
   readonly peers: PeerReadBounds;
@@ -79,7 +79,7 @@ export type ToAnswering =
     }
   /** What was sent cannot be completed. */
   | { readonly kind: 'cut'; readonly id: number }
-  /** So many bytes of the request's body were taken. The first one: it is wanted at all. */
+  /** So many bytes of the request's body were taken. The first message says that it is wanted. */
   | { readonly kind: 'taken'; readonly id: number; readonly bytes: number }
   | {
       readonly kind: 'open';
@@ -92,7 +92,7 @@ export type ToAnswering =
     }
   /** For the protocol that the thread speaks, see `AnswerServer.tell`. */
   | { readonly kind: 'news'; readonly news: unknown }
-  /** Nobody wants it any more. */
+  /** The answer of the peer is not needed any more. */
   | { readonly kind: 'drop'; readonly heldId: number }
   /** Take nothing new, and end when everything under way has ended. */
   | { readonly kind: 'close' };
@@ -116,13 +116,13 @@ export type FromAnswering =
   | { readonly kind: 'body-end'; readonly id: number; readonly isWhole: boolean }
   /** A piece has ended. */
   | { readonly kind: 'ended'; readonly id: number; readonly end: PieceEnd }
-  /** Answered, or nobody waits for it any more. The last word about this request. */
+  /** The answer was sent, or the client is gone. The last message about this request. */
   | { readonly kind: 'over'; readonly id: number }
   /** The request goes out: until then it waited for a connection. */
   | { readonly kind: 'asked'; readonly heldId: number }
   | { readonly kind: 'opened'; readonly heldId: number; readonly lengthBytes: number }
   | { readonly kind: 'refused'; readonly heldId: number; readonly error: WireError }
-  /** What was answered without a word to the main thread. */
+  /** Reads that the thread answered by itself. */
   | { readonly kind: 'read'; readonly reads: OwnReads }
   | { readonly kind: 'closed' };
 

@@ -58,7 +58,7 @@ export class Answering {
   readonly #readAsHttp: (socket: Socket) => void;
   readonly #connections = new Set<PlainConnection>();
   #messages: (FromAnswering | ThreadNews)[] = [];
-  /** What has come since the last turn of the loop. */
+  /** Requests that arrived in this turn of the event loop. */
   #taken: { readonly head: RequestHead; readonly response: PlainResponse }[] = [];
   #lastId = 0;
   #looking: NodeJS.Timeout | undefined;
@@ -159,7 +159,7 @@ export class Answering {
     });
   }
 
-  /** While there is anything to look at: a thread that is idle is to sleep. */
+  /** Runs only while there are connections or requests, so that an idle thread sleeps. */
   #watch(): void {
     if (this.#looking) return;
     let lookCount = 0;
@@ -217,7 +217,7 @@ export class Answering {
     this.#connections.add(connection);
   }
 
-  /** Why together: who sends and sleeps after each answer is woken for each, and it shows. */
+  /** Together, so that a client that sleeps between answers is woken once for several. */
   readonly #takeAll = (): void => {
     const taken = this.#taken;
     this.#taken = [];
@@ -230,7 +230,7 @@ export class Answering {
     for (const connection of this.#connections) connection.closeIfIdle();
   }
 
-  /** What no plain connection reads. */
+  /** Takes a request that `node:http` has read. */
   #takeOther(request: IncomingMessage, response: ServerResponse, isAsked: boolean): void {
     this.#watch();
     if (!this.#gate.admits(request.socket)) {

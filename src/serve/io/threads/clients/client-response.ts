@@ -16,12 +16,12 @@ export interface ClientResponse {
   uncork(): unknown;
   writeContinue(): void;
   destroy(): unknown;
-  /** Answered, or nobody waits for it any more. */
+  /** The answer was sent, or the client is gone. */
   once(event: 'close', listener: () => void): unknown;
   on(event: 'error', listener: () => void): unknown;
 }
 
-/** What was asked, whoever has read it. Plain. */
+/** The head of a request, from either parser. Plain values. */
 export interface RequestHead {
   readonly method: string;
   readonly target: string;

@@ -18,16 +18,16 @@ import { RangeSender, type SenderParts } from '../sending/range-sender.ts';
 
 export interface ExchangeParts extends SenderParts {
   readonly writeStallMs: number;
-  /** A client whose body stands still for so long while it is wanted is gone. */
+  /** A client is cut off when the body of its request stands still for this time while it is read. */
   readonly bodyStallMs: number;
   readonly tell: (message: FromAnswering) => void;
   readonly heldOf: (heldId: number) => PeerRead | undefined;
   readonly onOver: (exchange: HttpExchange) => void;
 }
 
-/** Of a request's body, what may be on its way to the main thread. */
+/** Most bytes of a request's body that are on their way to the main thread. */
 const WINDOW_BYTES = 1024 * 1024;
-/** Of a body that nobody wants, what is thrown away before the client is cut off. */
+/** Most bytes of an unwanted body that are thrown away before the client is cut off. */
 const UNWANTED_MAX_BYTES = 64 * 1024 * 1024;
 
 type RangeHead = PlainAnswer & { readonly length: number };
@@ -138,7 +138,7 @@ export class HttpExchange implements Outlet {
     this.#body?.resume();
   }
 
-  /** What stands still now is not the client. */
+  /** Stops the time-out of the body: the client is not the cause of this wait. */
   #rest(): void {
     this.#body?.pause();
     this.#response.socket?.setTimeout(0);
@@ -169,15 +169,15 @@ export class HttpExchange implements Outlet {
       return;
     }
     this.#isAnswered = true;
-    // Who waits to hear that the body is wanted need not send it: what comes next is not known.
+    // A client that waits for `100 Continue` may or may not send its body: the next bytes are unknown.
     const fields = this.#wantsBody ? headers : [...headers, 'connection', 'close'];
     response.writeHead(status, fields as string[]);
     if (!this.#wantsBody) {
       response.end(body);
       return;
     }
-    // Who sends may look at the answer only when it has sent all, and would not see it if the
-    // connection were closed before.
+    // Some clients read the answer only after they have sent the whole body. They would not see it
+    // if the connection were closed before.
     if (body) response.write(body, ignore);
     request.once('end', () => response.end());
     request.resume();
@@ -227,7 +227,7 @@ export class HttpExchange implements Outlet {
 
   #ended(end: PieceEnd): void {
     this.#stop = undefined;
-    // Until the next piece is here it is not the client that takes its time.
+    // The wait for the next piece does not count against the client.
     if (this.#sentBytes !== this.#head?.length) this.#response.socket?.setTimeout(0);
     this.#parts.tell({ kind: 'ended', id: this.id, end });
   }
@@ -247,5 +247,5 @@ export class HttpExchange implements Outlet {
 }
 
 function ignore(): void {
-  // Whoever writes hears of it by the end of the connection.
+  // The error closes the connection, and the writer listens for that.
 }

@@ -116,5 +116,5 @@ export class OwnExchange implements Outlet {
 }
 
 function ignore(): void {
-  // Whoever writes hears of it by the end of the connection.
+  // The error closes the connection, and the writer listens for that.
 }

@@ -5,7 +5,7 @@ import { OwnExchange } from './own-exchange.ts';
 import { OwnPeerExchange, type OwnPeerParts } from './own-peer-exchange.ts';
 import type { SenderParts } from '../sending/range-sender.ts';
 
-/** How often it is looked whether a peer takes too long. */
+/** Time between two checks for peers that take too long. */
 const LOOK_MS = 50;
 
 export class OwnExchanges {
@@ -28,7 +28,7 @@ export class OwnExchanges {
     return this.#runningCount + this.#asking.length;
   }
 
-  /** @param onForward nothing was sent: somebody else is to answer */
+  /** @param onForward the main thread is to answer, or to continue the answer */
   run(
     response: ClientResponse,
     answer: OwnAnswer | DistantAnswer,

@@ -15,7 +15,7 @@ export interface OwnPeerParts {
   readonly peers: PeerConnections;
   readonly room: ReadBudget;
   readonly writeStallMs: number;
-  /** What a peer has at hand comes sooner; whoever is slower is left to those who can ask others. */
+  /** Longest wait for the peer, in milliseconds. Then the main thread answers: it knows other sources. */
   readonly shortMaxMs: number;
   readonly nowMs: () => number;
 }
@@ -103,7 +103,7 @@ export class OwnPeerExchange {
     response.socket?.setTimeout(writeStallMs);
     response.on('error', ignore);
     response.writeHead(head.status, head.headers as string[]);
-    // What was read before the body nobody needs any more.
+    // The head of the peer's answer is not needed any more, so its place is free.
     response.useRoom?.(scratch.subarray(0, rest.byteOffset - scratch.byteOffset));
     response.end(rest, () => {
       this.#sending = undefined;
@@ -130,8 +130,8 @@ export class OwnPeerExchange {
   #closed(): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#letGo('nobody waits for it');
-    // Why not given back to be used again: who knows what the system does with it.
+    this.#letGo('the client is gone');
+    // Not used again: the system may still read it.
     if (this.#sending) this.#parts.room.giveBack(this.#sending.length);
     this.#uses.onOver();
   }
@@ -145,5 +145,5 @@ export class OwnPeerExchange {
 }
 
 function ignore(): void {
-  // Whoever writes hears of it by the end of the connection.
+  // The error closes the connection, and the writer listens for that.
 }

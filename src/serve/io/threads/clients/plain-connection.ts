@@ -1,7 +1,6 @@
 /**
- * A connection of a client that asks plainly, one request after another. At the first request that
- * is anything else the connection, with that request, becomes one of `node:http`, for good: it has
- * read none of it, and we read nothing of it any more.
+ * A connection that carries plain requests (`plain-request.ts`), one after another. At the first other
+ * request the connection goes to `node:http` for good, with every byte of that request.
  */
 import type { Socket } from 'node:net';
 import { type PlainRequest, PLAIN_HEAD_MAX_BYTES, readPlainRequest } from './plain-request.ts';
@@ -12,7 +11,7 @@ interface ConnectionUses {
   readonly nowMs: () => number;
   readonly keepsAlive: () => boolean;
   readonly onRequest: (request: PlainRequest, response: PlainResponse) => void;
-  /** It is to be read by somebody else, from its next byte on; it is not ours any more. */
+  /** `node:http` is to read the connection from its next byte on. */
   readonly onOther: () => void;
   readonly onClose: () => void;
 }
@@ -25,7 +24,7 @@ export class PlainConnection {
   /** Not read yet. */
   #bytes: Buffer | undefined;
   #response: PlainResponse | undefined;
-  /** Since when the head that is not whole, or the next request, is waited for. */
+  /** When the wait for the rest of a head, or for the next request, began. */
   #sinceMs: number;
   /** Whether it has asked for anything yet. */
   #isUsed = false;

@@ -1,11 +1,10 @@
 /**
  * A reader of the requests that clients send most: GET and HEAD in HTTP/1.1, without a body, in the
- * plainest form of RFC 9112. It refuses nothing: whatever is not exactly that, be it legal or not, is
- * `other`, and somebody else's to read from its first byte, so that no two readers ever share one
- * request. Pure.
+ * plainest form of RFC 9112. It refuses nothing. Any other request, legal or not, is `other`, and
+ * `node:http` reads it from its first byte. So two parsers never share a request. Pure.
  */
 
-/** Longer heads are somebody else's, too. */
+/** A longer head is `other`, too. */
 export const PLAIN_HEAD_MAX_BYTES = 16 * 1024;
 
 export interface PlainRequest {
@@ -20,7 +19,7 @@ export interface PlainRequest {
 const REQUEST_LINE = /^(GET|HEAD) (\/[!"$-~]*) HTTP\/1\.1\r\n/;
 /** Of one line: a token, a colon, and text without control characters. */
 const FIELD = /([!#$%&'*+\-.^_`|~0-9A-Za-z]+):([\t -~]*)\r\n/y;
-/** What says how a request ends, or what becomes of its connection. */
+/** Fields that change where a request ends, or what becomes of its connection. */
 const TELLING = new Set([
   'connection',
   'content-length',
@@ -66,7 +65,7 @@ function isKeptAlive(name: string, value: string): boolean {
   return name === 'connection' && value.toLowerCase() === 'keep-alive';
 }
 
-/** Why so early: who waits for the answer to something else must not wait for a head's end here. */
+/** Decides early, because a client of another protocol may never send the end of a head. */
 function mayBecomePlain(text: string): boolean {
   if (text.length >= PLAIN_HEAD_MAX_BYTES) return false;
   const isBegun = [/^GET /, /^HEAD /].some((start) => start.test(text));

@@ -23,7 +23,7 @@ interface ResponseUses {
 
 /** Told to clients. */
 export const KEEP_ALIVE_S = 65;
-/** What may stand in a head: whatever else there is would be another line to somebody. */
+/** Characters that may stand in a head. A client could take others for the end of a line. */
 const SAFE = /^[\t -~\x80-\xff]*$/;
 const KEEP_ALIVE_LINES = `Connection: keep-alive\r\nKeep-Alive: timeout=${KEEP_ALIVE_S}\r\n`;
 const DATE_MS = 1000;
@@ -45,7 +45,7 @@ export class PlainResponse implements ClientResponse {
     this.#isHead = isHead;
   }
 
-  /** Answered, or nobody waits for it any more. */
+  /** The answer was sent, or the client is gone. */
   get isOver(): boolean {
     return this.#isOver;
   }
@@ -85,7 +85,7 @@ export class PlainResponse implements ClientResponse {
   }
 
   writeContinue(): void {
-    // Nobody who asks plainly waits for it.
+    // A plain request has no `Expect` field.
   }
 
   destroy(): void {
@@ -97,7 +97,7 @@ export class PlainResponse implements ClientResponse {
   }
 
   on(): void {
-    // Whoever writes hears of errors by the end of the connection.
+    // An error closes the connection, and the writer listens for that.
   }
 
   /** It is answered, or the connection is gone. */
@@ -126,7 +126,7 @@ export class PlainResponse implements ClientResponse {
       pieces = this.#withHead(head, body);
     }
     this.#unsentBytes -= body?.length ?? 0;
-    // Why: whoever waits for bytes that were promised would take the next answer for them.
+    // Why: a client that waits for promised bytes would take the next answer for them.
     if (this.#unsentBytes < 0 || (isLast && hasBody && this.#unsentBytes > 0)) this.destroy();
     else this.socket.write(pieces, done);
   }

@@ -6,7 +6,7 @@ import type { AddressInfo, Server, Socket } from 'node:net';
 import { ThreadLoads, type ThreadPlace } from '../../../thread-loads.ts';
 import { ownListener } from './own-listener.ts';
 
-/** What can be asked for connections of clients. */
+/** The part of a client's connection that is used here. */
 interface Client {
   /** Whether it asked for something since the last call. */
   takeActive(): boolean;

@@ -1,10 +1,10 @@
 /**
- * Gives on a segment that this peer receives itself: each block once it has come, from the ring in
- * which the lane leaves it, or from its file where this client is too slow for that. The checksum of
- * the whole follows when the fill was judged good.
+ * Sends on a segment while this peer still receives it. Each block comes from the ring in which the lane
+ * leaves it, or from the region file if the follower is too slow for the ring. The checksum of the
+ * segment follows when the fill was judged good.
  *
  * Invariant: no byte leaves before the checksum of its block was compared, and no checksum of the
- * segment before the main thread has said it.
+ * segment before the main thread has confirmed it.
  */
 import { crc32cOf } from '../../../../data/io/folding-memory.ts';
 import { CHECKSUM_BLOCK_BYTES } from '../../../../cache/segment-store.ts';
@@ -27,7 +27,7 @@ export interface FollowedRange {
 }
 
 export interface FollowEnd {
-  /** `cut`: the fill came to nothing, stands still, or its bytes are not to be had. */
+  /** `cut`: the fill failed or stands still, or its bytes cannot be read. */
   readonly kind: 'sent' | 'cut';
   readonly ringBytes: number;
   readonly diskBytes: number;
@@ -39,7 +39,7 @@ interface Piece {
   readonly blockCount: number;
 }
 
-/** A fill that does not go on for so long is not waited for: its client has better things to do. */
+/** A fill that stands still for this time is not followed any longer: the follower has other sources. */
 const STALL_MAX_MS = 5000;
 const LOOK_MS = 1000;
 
@@ -88,18 +88,18 @@ export class FillFollower {
     void this.#run();
   }
 
-  /** The fill is good: what goes behind the segment. */
+  /** The fill is good: its checksum is sent behind the segment. */
   judged(tail: string): void {
     this.#tail = tail;
     this.#wake();
   }
 
-  /** Nobody waits for it any more. */
+  /** The follower is gone. */
   stop(): void {
     if (this.#isStopped) return;
     this.#isStopped = true;
     this.#wake();
-    // Why not given back to the buffers: who knows what the system does with it.
+    // Not given back to the buffers: the system may still read it.
     if (this.#sending) this.#parts.room.giveBack(this.#sending.length);
   }
 
@@ -122,7 +122,7 @@ export class FillFollower {
     }
   }
 
-  /** The blocks that follow, once they are to be had; undefined: they never will be. */
+  /** The next blocks, when they have arrived; undefined: they never will. */
   async #next(): Promise<Piece | undefined> {
     while (!this.#isStopped && !this.#trail.isCut) {
       const seenBlocks = this.#trail.receivedBlocks;
@@ -136,7 +136,7 @@ export class FillFollower {
     return undefined;
   }
 
-  /** Up to the next edge of a piece, so that the one who receives wakes us there. */
+  /** Up to the next border of a piece: the lane wakes this thread there. */
   #isWorthIt(receivedBlocks: number): boolean {
     const pieceEnd = PIECE_BLOCKS * (Math.floor(this.#sentBlocks / PIECE_BLOCKS) + 1);
     return receivedBlocks >= Math.min(pieceEnd, this.#trail.blockCount);

@@ -2,7 +2,7 @@
  * What the thread of the data endpoint gives to peers without its main thread: segments that are in
  * the cache, by their key, and bytes of files that this peer is a home of, by their path.
  *
- * Who asks has to present what the main thread has accepted before.
+ * A request needs an authorization that the main thread has accepted before.
  */
 import { timingSafeEqual } from 'node:crypto';
 import { resolveRange } from '../../../../base/http/byte-range.ts';
@@ -47,13 +47,13 @@ export interface OwnRefusal {
   readonly refusalLines: string;
 }
 
-/** What was asked, as it came. */
+/** The request, as it was received. */
 interface Asked {
   readonly target: string;
   readonly authorization: string;
 }
 
-/** Longer answers to `/file` are refused: who asks waits for all of them. */
+/** Longer answers to `/file` are refused, because the asking thread waits for the whole answer. */
 export const FILE_RANGE_MAX_BYTES = 256 * 1024;
 
 /** While the secret of the cluster changes, peers present its tokens in as many combinations. */

@@ -19,7 +19,7 @@ export type ParsedRequest =
       readonly authorization: string;
       /** Whether the connection may take another request. */
       readonly keepAlive: boolean;
-      /** Nobody reads it now: it is loaded ahead, or moved. */
+      /** No reader waits for the bytes: they are loaded ahead, or moved. */
       readonly isCopy: boolean;
     }
   | { readonly kind: 'method' }

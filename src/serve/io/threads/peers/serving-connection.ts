@@ -17,12 +17,12 @@ import { REQUEST_HEAD_MAX_BYTES, RequestHeads, type ParsedRequest } from './requ
 import type { FollowedFill, FromServing, ToServing } from './serving-messages.ts';
 import type { ServingTurns, Turns } from '../sending/serving-turns.ts';
 
-/** Told to clients, who give a connection up a little earlier. */
+/** Sent to clients, so that they close an idle connection a little earlier. */
 const KEEP_ALIVE_S = 30;
 const IDLE_MAX_MS = 1000 * KEEP_ALIVE_S + 1000;
 /** From the first byte of a head to its last. */
 const HEAD_MAX_MS = 10_000;
-/** What is refused and asks for nothing ends after so long. */
+/** A refused connection that sends no request is closed after this time. */
 const REFUSED_MAX_MS = 1000;
 
 /** Made once: an error takes as long as an answer. */
@@ -44,7 +44,7 @@ export class ServingConnection {
   readonly #socket: Socket;
   readonly #parts: ConnectionParts;
   readonly #heads = new RequestHeads();
-  /** Set where the gate did not let it in: what it is answered. */
+  /** The answer, if the gate refused the connection. */
   readonly #refusal: RingloadError | undefined;
   /** Of the request that is being answered. */
   #id: number | undefined;
@@ -68,7 +68,7 @@ export class ServingConnection {
     socket.on('data', (bytes: Buffer) => {
       this.#received(bytes);
     });
-    // Half open connections are not told from those that are gone.
+    // A half-open connection counts as closed.
     socket.once('end', () => socket.destroy());
     socket.once('close', () => {
       this.#isEnding = true;
@@ -101,7 +101,7 @@ export class ServingConnection {
         }
         break;
       case 'refuse':
-        // After the head only a cut connection tells the truth.
+        // After the head a failure can only be shown by cutting the connection.
         if (this.#sender?.hasBegun === true) this.#socket.destroy();
         else this.#answer(message.status, message.body);
     }
@@ -160,7 +160,7 @@ export class ServingConnection {
     tell({ kind: 'ask', id, target, authorization });
   }
 
-  /** Damage and errors are the main thread's: it drops the copy when it is asked for it. */
+  /** Leaves damage and errors to the main thread, which drops the copy. */
   #serveOwn(own: OwnRange, request: { target: string; authorization: string }): void {
     if (!own.range) {
       this.#write(`HTTP/1.1 200 OK\r\ncontent-length: 0\r\n${own.lines}`, '');
@@ -173,7 +173,7 @@ export class ServingConnection {
         this.#sent();
         return;
       }
-      // After the head only a cut connection tells the truth.
+      // After the head a failure can only be shown by cutting the connection.
       if (this.#sender?.hasBegun === true) {
         const isSpoilt = end.kind === 'damaged' && own.key;
         if (isSpoilt) this.#parts.tell({ kind: 'spoilt', key: isSpoilt });
@@ -222,7 +222,7 @@ export class ServingConnection {
       const id = this.#id ?? 0;
       const isLate = this.#sender?.hasBegun === true;
       tell(end.kind === 'damaged' ? { kind: 'damaged', id } : { ...end, id });
-      // After the head only a cut connection tells the truth.
+      // After the head a failure can only be shown by cutting the connection.
       if (isLate) this.#socket.destroy();
     });
   }

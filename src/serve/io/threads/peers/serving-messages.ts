@@ -14,17 +14,17 @@ export interface ServingOptions {
   readonly host: string;
   readonly port: number;
   readonly bounds: GateBounds;
-  /** Files that stay open when nobody reads them. */
+  /** Most files that stay open while they are not read. */
   readonly openFileMaxCount: number;
-  /** For what is read again and again; see `hot-blocks.ts`. */
+  /** Memory for blocks that are read again and again; see `hot-blocks.ts`. */
   readonly hot: HotMemory;
-  /** A reader that takes nothing for so long is gone. */
+  /** A reader that takes no bytes for this time is cut off. */
   readonly writeStallMs: number;
   /** Absent: connections without TLS only. */
   readonly tls?: TlsPort | undefined;
 }
 
-/** A segment that this peer receives itself, to be given on as it comes. */
+/** A segment that this peer is receiving, to be sent on as it arrives. */
 export interface FollowedFill {
   readonly path: string;
   /** Where the segment begins in the file. */
@@ -41,7 +41,7 @@ export type ToServing =
       readonly range: ServedRange;
     }
   | { readonly kind: 'follow'; readonly id: number; readonly fill: FollowedFill }
-  /** What was followed is good: CRC32C of the segment. */
+  /** The followed fill is good; with the CRC32C of the segment. */
   | { readonly kind: 'judged'; readonly id: number; readonly crc32c: number }
   | {
       readonly kind: 'refuse';
@@ -52,7 +52,7 @@ export type ToServing =
     };
 
 export type FromServing =
-  /** A connection that the gate did not let in. */
+  /** The gate refused a connection. */
   | { readonly kind: 'turned-away' }
   | {
       readonly kind: 'ask';
@@ -60,7 +60,7 @@ export type FromServing =
       readonly target: string;
       readonly authorization: string;
     }
-  /** What was given without the main thread: entries of the index, once for each read. */
+  /** Reads that the thread answered by itself: one entry of the index for each. */
   | { readonly kind: 'read'; readonly entries: Uint32Array }
   /** A block of a segment that the thread found by itself does not match its checksum. */
   | { readonly kind: 'spoilt'; readonly key: SegmentKey }
@@ -80,5 +80,5 @@ export type FromServing =
       readonly ringBytes: number;
       readonly diskBytes: number;
     }
-  /** Sent, or nobody waits for it any more. The last word about this request. */
+  /** The answer was sent, or the peer is gone. The last message about this request. */
   | { readonly kind: 'done'; readonly id: number };

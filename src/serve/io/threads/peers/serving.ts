@@ -51,7 +51,7 @@ export function servePeers(
     },
   };
 
-  /** While there are connections: a thread that is idle is to sleep. */
+  /** Runs only while there are connections, so that an idle thread sleeps. */
   const watch = (): void => {
     watching ??= setInterval(() => {
       const entries = own.takeReads();

@@ -4,11 +4,11 @@
  * of what a range costs otherwise.
  *
  * A block comes in when it is read for the second time: a data set that is read through once leaves
- * nothing behind. What goes is chosen by the clock algorithm (Corbató, 1968), and what nobody has
- * asked for in a while goes by itself.
+ * nothing behind. What goes is chosen by the clock algorithm (Corbató, 1968), and a block that was not
+ * read for a while goes, too.
  *
  * Invariant: bytes are found only under the generation of their region, and with the checksum that
- * they are asked for with. So nobody has to tell when a segment leaves its place.
+ * they are asked for with. So this memory need not be told when a segment leaves its place.
  */
 import { CHECKSUM_BLOCK_BYTES } from '../../../../cache/segment-store.ts';
 import { HotFigures, type HotMemory } from '../../../hot-memory.ts';
@@ -36,7 +36,7 @@ interface Chunk {
   index: number;
   /** Sends under way. */
   pinCount: number;
-  /** A send broke off: who knows what the system still does with the bytes. */
+  /** A send broke off, so the system may still read the bytes. */
   isTorn: boolean;
   wasUsed: boolean;
   usedAtAge: number;
@@ -63,7 +63,7 @@ export class HotBlocks {
   readonly #files = new Map<string, HotFile>();
   readonly #chunks: Chunk[] = [];
   readonly #seen: SeenOnce;
-  /** Looked at by others. */
+  /** Read by other threads. */
   readonly #figures: HotFigures;
   #hand = 0;
   #usedBytes = 0;

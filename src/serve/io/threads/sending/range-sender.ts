@@ -27,7 +27,7 @@ export interface SentRange {
   readonly head: string;
   /** Absent: it is as urgent as all others. */
   readonly turns?: Turns;
-  /** It is read by who keeps it: nothing of it need stay in memory here. */
+  /** The reader stores the bytes itself, so they are not kept in memory here. */
   readonly isCopy?: boolean;
 }
 
@@ -96,16 +96,16 @@ export class RangeSender {
     else this.#turns.take(this.#step);
   }
 
-  /** Nobody waits for it any more. */
+  /** The client is gone. */
   stop(): void {
     if (this.#isStopped) return;
     this.#isStopped = true;
-    // Why not given back to the buffers: who knows what the system does with it.
+    // Not given back to the buffers: the system may still read it.
     if (Buffer.isBuffer(this.#sending)) this.#parts.room.giveBack(this.#sending.length);
     else for (const { lost } of this.#sending ?? []) lost();
   }
 
-  /** Arrow: given away, so that other connections get their turn. */
+  /** An arrow function, because it is passed to `Turns`. */
   readonly #step = (): void => {
     if (this.#isStopped) return;
     const hot = this.#parts.hot.find(this.#range, this.#position, this.#end);
@@ -173,7 +173,7 @@ export class RangeSender {
     const isFirst = !this.#hasBegun;
     this.#hasBegun = true;
     if (isFirst && this.#head.length <= begin) {
-      // The head takes the place in front of the first byte, which nobody needs any more.
+      // The head takes the place in front of the first byte, which is free.
       begin -= this.#head.length;
       buffer.write(this.#head, begin, 'latin1');
     } else if (isFirst) {
@@ -204,7 +204,7 @@ export class RangeSender {
       this.#position += piece.bytes.length;
     }
     this.#sending = pieces;
-    // In one piece with the head: who waits for it is woken once.
+    // In one write with the head, so that the client is woken once.
     outlet.cork?.();
     if (!this.#hasBegun && this.#head !== '') {
       outlet.write(Buffer.from(this.#head, 'latin1'), () => undefined);

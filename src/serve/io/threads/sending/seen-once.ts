@@ -5,7 +5,7 @@
  */
 import { hashOfText } from '../../../../base/shared-memory/change-marks.ts';
 
-/** Remembered for each one that there is room for: who comes back later comes back too late. */
+/** Marks for each block that fits into the memory. A block that returns later would not have stayed. */
 const SEEN_PER_ROOM = 4;
 const SEEN_MAX_COUNT = 2 ** 22;
 
