@@ -95,6 +95,11 @@ await runParts(
       seconds,
     })),
     {
+      name: 'trust between network namespaces',
+      command: withPrograms(['nftables'], suite('netns', 'extended/netns-trust')),
+      seconds: 90,
+    },
+    {
       name: 'alerts',
       command: withPrograms(['promtool'], suite('unit', 'tooling/deploy')),
       seconds: 10,

@@ -1,61 +1,59 @@
 /**
- * `.ci/run`: the README's test command first, then what needs other programs, root or more time, the
- * most important part first. On two quiet cores all of it takes a quarter of an hour. No host works
- * on it for longer than three quarters: what does not fit is left out by name.
+ * `.ci/run`: the README's test command first, then what needs other programs, root or more time. On two
+ * quiet cores it takes a quarter of an hour at most: the last parts run only where they end within that
+ * time. No host works on it for longer than three quarters. What does not fit is left out by name.
  *
- * Everything else that can be tested is in `npm run campaign`.
+ * Everything else that can be tested, the last parts included, is in `npm run campaign`.
  */
 import { runParts } from './parts.mjs';
 import { npm, suite, withPrograms } from './part-commands.mjs';
 
 const LIMIT_S = 45 * 60;
+const USUAL_S = 15 * 60;
+
+const namespaces = (name) => withPrograms(['nftables'], suite('netns', `extended/netns-${name}`));
+const clients = (programs, names) =>
+  withPrograms(programs, suite('extended', ...names.map((name) => `extended/${name}`)));
 
 // Two parts run at a time. Those that mostly wait come early, beside the long one that computes.
-await runParts(
-  [
-    { name: 'npm cit', command: ['npm', 'cit'], seconds: 210 },
-    { name: 'more fault stories', command: suite('fault-more'), seconds: 400 },
-    {
-      name: 'network namespaces',
-      command: withPrograms(
-        ['nftables'],
-        suite('netns', 'extended/netns-partition', 'extended/netns-trust'),
-      ),
-      seconds: 230,
-    },
-    { name: 'beside the released build', command: npm('test:released'), seconds: 80 },
-    { name: 'checks', command: npm('check'), seconds: 190 },
-    {
-      name: 'foreign clients',
-      command: withPrograms(
-        ['s3-clients commands', 'alluxio-clients', 'hub-clients small', 'python-package'],
-        suite(
-          'extended',
-          'extended/s3-clients',
-          'extended/alluxio-clients',
-          'extended/hub-clients',
-          'extended/python-package',
-        ),
-      ),
-      seconds: 140,
-    },
-    { name: 'more unit tests', command: suite('unit-more'), seconds: 130 },
-    { name: 'installed as people install', command: npm('test:package'), seconds: 50 },
-    {
-      name: 'the console in a browser',
-      command: withPrograms(['chromium'], suite('console')),
-      seconds: 40,
-    },
-    {
-      name: 'simulated clusters',
-      command: npm('sim', '--seeds', '1..60', '--workers', '1'),
-      seconds: 25,
-    },
-    {
-      name: 'crash points, first hits',
-      command: npm('failpoints', '--hits', 'first', '--only', 'job.batch'),
-      seconds: 20,
-    },
-  ],
-  { limitS: LIMIT_S, atOnceCount: 2 },
-);
+const NEEDED = [
+  { name: 'npm cit', command: ['npm', 'cit'], seconds: 190 },
+  { name: 'more fault stories', command: suite('fault-more'), seconds: 300 },
+  { name: 'network namespaces', command: namespaces('partition'), seconds: 150 },
+  { name: 'checks', command: npm('check'), seconds: 190 },
+  { name: 'beside the released build', command: npm('test:released'), seconds: 80 },
+  { name: 'more unit tests', command: suite('unit-more'), seconds: 130 },
+  {
+    name: 'foreign clients',
+    command: clients(['s3-clients commands', 'alluxio-clients'], ['s3-clients', 'alluxio-clients']),
+    seconds: 90,
+  },
+  { name: 'installed as people install', command: npm('test:package'), seconds: 50 },
+  {
+    name: 'the console in a browser',
+    command: withPrograms(['chromium'], suite('console')),
+    seconds: 45,
+  },
+  {
+    name: 'simulated clusters',
+    command: npm('sim', '--seeds', '1..60', '--workers', '1'),
+    seconds: 25,
+  },
+  {
+    name: 'crash points, first hits',
+    command: npm('failpoints', '--hits', 'first', '--only', 'job.batch'),
+    seconds: 25,
+  },
+];
+
+const WHERE_TIME_IS_LEFT = [
+  { name: 'stories of operation', command: suite('fault-operation'), seconds: 130 },
+  { name: 'trust between network namespaces', command: namespaces('trust'), seconds: 90 },
+  {
+    name: 'clients of the hub, and the Python package',
+    command: clients(['hub-clients small', 'python-package'], ['hub-clients', 'python-package']),
+    seconds: 70,
+  },
+].map((part) => ({ ...part, untilS: USUAL_S }));
+
+await runParts([...NEEDED, ...WHERE_TIME_IS_LEFT], { limitS: LIMIT_S, atOnceCount: 2 });

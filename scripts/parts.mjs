@@ -15,6 +15,7 @@ import { addTally, close, emptyTally } from './steps.mjs';
  * @property {string[]} command ends with the plain closing line `N passed, N failed`
  * @property {number} seconds on two quiet cores, beside the parts that run with it
  * @property {boolean} [isTimed] takes that long on every host
+ * @property {number} [untilS] it is left out unless it is likely to end so many seconds after the start
  */
 
 const CLOSING_LINE = /^(\d+) passed, (\d+) failed(?:, (\d+) skipped)?$/gm;
@@ -44,10 +45,11 @@ export async function runParts(parts, { limitS, elapsedS = 0, atOnceCount = 1 })
     const slowness = part.isTimed ? 1 : Math.max(1, statedS > 0 ? takenS / statedS : 1);
     const neededS = part.seconds * slowness * RESERVE;
     const leftS = Math.max(0, limitS - passedS());
-    if (neededS > leftS) {
+    const roomS = Math.max(0, Math.min(leftS, (part.untilS ?? Infinity) - passedS()));
+    if (neededS > roomS) {
       tally.skipped++;
       tally.skips.push(
-        `${part.name}: takes about ${neededS.toFixed(0)} s here, ${leftS.toFixed(0)} s are left`,
+        `${part.name}: takes about ${neededS.toFixed(0)} s here, ${roomS.toFixed(0)} s are left`,
       );
       return;
     }

@@ -1,4 +1,5 @@
 import { longestFirst } from '../../scripts/longest-first.mjs';
+import { OF_OPERATION } from './fault-operation.js';
 import fault, { EVERY_CHANGE } from './fault.js';
 
 /** The fault stories that `npm cit` leaves to `.ci/run`. */
@@ -6,15 +7,7 @@ export default {
   ...fault,
   files: [
     'build/tests/fault/**/*.test.js',
-    ...EVERY_CHANGE.map((name) => `!build/tests/fault/${name}.test.js`),
+    ...[...EVERY_CHANGE, ...OF_OPERATION].map((name) => `!build/tests/fault/${name}.test.js`),
   ],
-  sortTestFiles: longestFirst([
-    'membership',
-    'origin',
-    'trust',
-    'owner',
-    'failpoint',
-    'fencing',
-    'cache',
-  ]),
+  sortTestFiles: longestFirst(['membership', 'origin', 'owner', 'failpoint', 'fencing', 'cache']),
 };

@@ -1,8 +1,8 @@
 import { longestFirst } from '../../scripts/longest-first.mjs';
 
 /**
- * Real processes on real sockets, the stories that every change has to pass; `fault-more.js` has the
- * others. Several files at a time, because they mostly wait.
+ * Real processes on real sockets, the stories that every change has to pass; `fault-more.js` and
+ * `fault-operation.js` have the others. Several files at a time, because they mostly wait.
  */
 export const EVERY_CHANGE = ['leader', 'submit-stop', 'start'];
 

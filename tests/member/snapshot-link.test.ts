@@ -50,6 +50,7 @@ class TextMachine {
 interface Member {
   readonly consensus: Consensus;
   readonly machine: TextMachine;
+  readonly stop: () => Promise<void>;
 }
 
 interface Setup {
@@ -70,7 +71,11 @@ async function member(peer: TestPeer, id: RaftId, setup: Setup): Promise<Member>
     random: new SeededRandom(id),
   });
   link.attach(consensus);
-  return { consensus, machine };
+  const stop = async (): Promise<void> => {
+    await consensus.stop();
+    link.close();
+  };
+  return { consensus, machine, stop };
 }
 
 /** The leader of a cluster with a large state. */
@@ -95,7 +100,7 @@ test('snapshot link: over sockets a member joins a cluster whose state exceeds a
   await leader.consensus.changeMembership({ kind: 'add-learner', id: B }, 5_000);
   await world.until('the joiner to have the state', () => joiner.machine.text === STATE);
   t.true(STATE.length > 4 * SMALL_MESSAGES.messageMaxBytes);
-  for (const { consensus } of [leader, joiner]) await consensus.stop();
+  for (const { stop } of [leader, joiner]) await stop();
   await world.close();
 });
 
@@ -115,7 +120,7 @@ test('snapshot link: after a lost link the transfer goes on where it ended', asy
   world.hub.heal();
   await world.until('the joiner to have the state', () => joiner.machine.text === STATE);
   t.true(sent() < 1.5 * STATE.length, `${sent()} bytes for ${STATE.length} characters`);
-  for (const { consensus } of [leader, joiner]) await consensus.stop();
+  for (const { stop } of [leader, joiner]) await stop();
   await world.close();
 });
 

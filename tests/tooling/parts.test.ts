@@ -8,6 +8,7 @@ interface Part {
   /** A line of JavaScript. */
   readonly does: string;
   readonly seconds?: number;
+  readonly untilS?: number;
 }
 
 interface Run {
@@ -23,10 +24,11 @@ async function runParts(
   parts: readonly Part[],
   time: { limitS: number; elapsedS?: number; atOnceCount?: number } = { limitS: 1000 },
 ): Promise<Run> {
-  const asPart = ({ name, does, seconds = 1 }: Part): object => ({
+  const asPart = ({ name, does, seconds = 1, untilS }: Part): object => ({
     name,
     command: [process.execPath, '-e', does],
     seconds,
+    untilS,
   });
   const module = JSON.stringify(pathToFileURL('scripts/parts.mjs').href);
   const script = `import { runParts } from ${module};
@@ -77,6 +79,19 @@ test('parts: no closing line, or a bad end behind a good one, is a failure', asy
   t.is(run.lastLine, '9 passed, 2 failed');
   t.regex(run.stdout, /✘ crash: no closing line, ended with SIGABRT\n/);
   t.regex(run.stdout, /✘ bad end: ended with 3\n/);
+});
+
+test('parts: a part with a time of its own is left out while others still run', async (t) => {
+  const run = await runParts(
+    [
+      { name: 'late', does: says('1 passed, 0 failed'), seconds: 100, untilS: 700 },
+      { name: 'in time', does: says('2 passed, 0 failed'), seconds: 100, untilS: 900 },
+      { name: 'needed', does: says('4 passed, 0 failed'), seconds: 100 },
+    ],
+    { limitS: 2000, elapsedS: 600 },
+  );
+  t.is(run.lastLine, '6 passed, 0 failed, 1 skipped');
+  t.regex(run.stdout, /- late: takes about 130 s here, \d+ s are left\n/);
 });
 
 test('parts: what does not fit into the time is left out by name, what fits still runs', async (t) => {

@@ -1,0 +1,20 @@
+import { longestFirst } from '../../scripts/longest-first.mjs';
+import fault from './fault.js';
+
+/** Stories of what operators do and meet, the longest first. `.ci/run` has them where time is left. */
+export const OF_OPERATION = [
+  'trust',
+  'founding',
+  'drawn-store',
+  'growth',
+  'plan',
+  'large-cache',
+  'doctor',
+  'cached-names',
+];
+
+export default {
+  ...fault,
+  files: OF_OPERATION.map((name) => `build/tests/fault/${name}.test.js`),
+  sortTestFiles: longestFirst(OF_OPERATION),
+};
