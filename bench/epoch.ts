@@ -5,7 +5,8 @@
  * All contenders read `--from` the disk, where a load leaves its data, or from the page cache.
  * `--torch` reads with the `DataLoader` of PyTorch in place of wrk.
  *
- * Each round reads other files, so no program has seen any of them before.
+ * Each round reads other files, so no program has seen any of them before. With `--epoch 3` they are
+ * read twice before the epoch that is measured. `--memory` is `cache.memoryBytes` of the peers.
  */
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { randomBytes, randomInt } from 'node:crypto';
@@ -54,6 +55,8 @@ const OPTIONS = {
   'size-kib': { type: 'string' },
   connections: { type: 'string', default: '16' },
   from: { type: 'string', default: 'disk' },
+  epoch: { type: 'string', default: '1' },
+  memory: { type: 'string', default: '' },
   torch: { type: 'boolean', default: false },
   against: { type: 'string' },
   only: { type: 'string' },
@@ -81,12 +84,14 @@ export async function run(args: readonly string[]): Promise<void> {
     await writeFiles(root, pairs * count, sizeBytes);
     await using nginx = await startNginx({ root: folder });
     const program = values.profile === undefined ? DEFAULT_PROGRAM : PROFILED_PROGRAM;
-    await using cluster = await loadedCluster(root, program, values.profile);
+    await using cluster = await loadedCluster(root, program, values);
     const { against } = values;
     await using other =
       against === undefined
         ? undefined
-        : await loadedCluster(root, join(resolve(against), 'cli/main.js'));
+        : await loadedCluster(root, join(resolve(against), 'cli/main.js'), {
+            memory: values.memory,
+          });
     const all: readonly Contender[] = [
       ...contendersOf(cluster, ''),
       { name: 'nginx', endpoint: nginx.endpoint, pids: await nginx.pids(), folder },
@@ -96,10 +101,13 @@ export async function run(args: readonly string[]): Promise<void> {
     const samples = new Map<Contender, Sample[]>(contenders.map((each) => [each, []]));
     for (let pair = 0; pair < pairs; pair++) {
       const names = Array.from({ length: count }, (_, position) => nameOf(pair * count + position));
-      const paths = shuffled(names).map((name) => `/epoch/${name}`);
+      const drawPaths = (): string[] => shuffled(names).map((name) => `/epoch/${name}`);
+      const paths = drawPaths();
       for (const contender of contenders) {
         await readNextFrom(from, contender.folder);
         const { endpoint, pids } = contender;
+        for (let epoch = 1; epoch < Number(values.epoch); epoch++)
+          await read({ endpoint, paths: drawPaths(), connectionCount });
         const sample = await measure(pids, () => read({ endpoint, paths, connectionCount }));
         samples.get(contender)?.push(sample);
         console.error(`pair ${pair + 1}: ${contender.name} ${rateOf(sample).toFixed(0)} reads/s`);
@@ -107,7 +115,7 @@ export async function run(args: readonly string[]): Promise<void> {
     }
     const sizes = sizeBytes === undefined ? `${MIN_BYTES} to ${MAX_BYTES}` : String(sizeBytes);
     report(samples, values.json, [
-      `each of ${count} files of ${sizes} bytes read once, in random order, by ${values.connections} ${values.torch ? 'workers of a DataLoader' : 'connections'}; other files in each round`,
+      `epoch ${values.epoch}: each of ${count} files of ${sizes} bytes read once, in random order, by ${values.connections} ${values.torch ? 'workers of a DataLoader' : 'connections'}; other files in each round`,
       `medians of ${pairs} rounds; all read from ${from}; nginx: 2 workers, sendfile`,
       'CPU: whole processes, all threads, without the reader; "via another peer": of both peers',
     ]);
@@ -142,7 +150,7 @@ async function writeFiles(root: string, count: number, sizeBytes?: number): Prom
 async function loadedCluster(
   root: string,
   program: string,
-  profileFolder?: string,
+  { memory, profile: profileFolder }: { readonly memory: string; readonly profile?: string },
 ): Promise<Cluster> {
   const cluster = await Cluster.start({
     peers: 2,
@@ -151,6 +159,7 @@ async function loadedCluster(
     env: {
       ...DEFAULT_TIMERS,
       RINGLOAD_CACHE_REGION_SIZE_BYTES: '',
+      RINGLOAD_CACHE_MEMORY_BYTES: memory,
       RINGLOAD_LOG_LEVEL: 'warn',
       ...(profileFolder !== undefined && { BENCH_PROFILE_FOLDER: resolve(profileFolder) }),
     },

@@ -5,6 +5,7 @@ import { HotFigures, hotMemory } from '../../../../../src/serve/hot-memory.ts';
 import {
   HOT_CHUNK_BYTES,
   HotBlocks,
+  OFFERS_PER_REPLACEMENT,
   type HotPiece,
 } from '../../../../../src/serve/io/threads/sending/hot-blocks.ts';
 import type { ServedRange } from '../../../../../src/serve/served-range.ts';
@@ -43,7 +44,11 @@ function segmentOf(options: { path?: string; generation?: number; seed?: number 
     for (const { sent } of pieces) sent();
     return Buffer.concat(pieces.map(({ bytes: part }) => part));
   };
-  return { bytes, rangeOf, read, found };
+  /** Reads its first chunk so often that a full memory takes it. */
+  const readOften = (hot: HotBlocks): void => {
+    for (let count = 0; count <= OFFERS_PER_REPLACEMENT; count++) read(hot, 0, HOT_CHUNK_BYTES);
+  };
+  return { bytes, rangeOf, read, readOften, found };
 }
 
 test('hot blocks: what was read twice is there, with any edges', (t) => {
@@ -99,11 +104,27 @@ test('hot blocks: the memory is bounded, and what is read goes last', (t) => {
   for (let file = 0; file < 40; file++) {
     t.truthy(wanted.found(hot, 0, BLOCK), `before file ${file}`);
     const other = segmentOf({ path: `/other-${file}`, seed: file });
-    for (const _ of [1, 2]) other.read(hot, 0, HOT_CHUNK_BYTES);
+    other.readOften(hot);
     t.true(figures.usedBytes <= memory.maxBytes);
   }
   t.is(figures.usedBytes, 4 * CHUNK_COST);
   t.true(figures.sentBytes >= 40 * BLOCK);
+});
+
+test('hot blocks: epochs over more than fits replace little, and have their share of hits', (t) => {
+  const hot = new HotBlocks(hotMemory(16 * CHUNK_COST));
+  const files = Array.from({ length: 48 }, (_, file) => segmentOf({ path: `/file-${file}` }));
+  const epoch = (): unknown[] =>
+    files.filter((file) => {
+      const piece = hot.find(file.rangeOf(0, BLOCK), 0, BLOCK);
+      piece?.sent();
+      if (!piece) file.read(hot, 0, BLOCK);
+      return piece;
+    });
+  for (const _ of [1, 2, 3]) epoch();
+  const [before, after] = [epoch(), epoch()];
+  t.true(after.length >= 12, `${after.length} hits`);
+  t.true(after.filter((file) => !before.includes(file)).length <= 4);
 });
 
 test('hot blocks: what is being sent keeps its bytes', (t) => {
@@ -117,7 +138,7 @@ test('hot blocks: what is being sent keeps its bytes', (t) => {
   lost.lost();
   for (let file = 0; file < 20; file++) {
     const other = segmentOf({ path: `/other-${file}`, seed: file + 1 });
-    for (const _ of [1, 2]) other.read(hot, 0, HOT_CHUNK_BYTES);
+    other.readOften(hot);
   }
   t.true(piece.bytes.equals(sent.bytes.subarray(0, BLOCK)));
   t.true(lost.bytes.equals(torn.bytes.subarray(0, BLOCK)), 'nor is what broke off written over');
