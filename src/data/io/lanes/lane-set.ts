@@ -8,11 +8,17 @@ import { Lane } from './lane.ts';
 import type { LaneLimit } from './lane-limit.ts';
 import type { LaneOrder, LaneReport } from './lane-orders.ts';
 import type { LaneHolder, LaneRoom } from './lane-room.ts';
+import { LARGE_BUFFER_BYTES } from './page-buffers.ts';
 
 /** Object stores close idle connections after 10 to 60 s. */
 const IDLE_MAX_MS = 8000;
 /** While the system refuses new sockets, an order is tried again for so long. */
 const PATIENCE_MS = 30_000;
+/**
+ * No order starts while so many received bytes wait for the disk. That keeps the disk busy. More would
+ * only take memory, whose first use costs as much processor time as receiving the bytes.
+ */
+export const UNWRITTEN_MAX_BYTES = 8 * LARGE_BUFFER_BYTES;
 
 interface Waiting {
   readonly order: LaneOrder;
@@ -30,7 +36,10 @@ export class LaneSet implements LaneHolder {
   readonly #limit: LaneLimit;
   readonly #parts: ExchangeParts & { readonly room: LaneRoom };
   readonly #waiting: Waiting[] = [];
-  readonly #busy = new Set<Lane>();
+  /** With the bytes that the order of each may leave in buffers when it gives the lane back. */
+  readonly #busy = new Map<Lane, number>();
+  /** Of orders that have given their lane back and have no report yet. */
+  #unwrittenBytes = 0;
   /** The most recently used lane last. */
   #idle: IdleLane[] = [];
 
@@ -56,7 +65,7 @@ export class LaneSet implements LaneHolder {
   /** @returns whether the order was in this set */
   cancel(id: number): boolean {
     const waiting = this.#take(id);
-    if (!waiting) return [...this.#busy].some((lane) => lane.cancel(id));
+    if (!waiting) return [...this.#busy.keys()].some((lane) => lane.cancel(id));
     waiting.report({ kind: 'cancelled', id, receivedBytes: 0 });
     return true;
   }
@@ -70,17 +79,17 @@ export class LaneSet implements LaneHolder {
    * A reader waits for that order, which has a lane already. @returns whether it was in this set
    */
   hurry(id: number): boolean {
-    return [...this.#busy].some((lane) => lane.hurry(id));
+    return [...this.#busy.keys()].some((lane) => lane.hurry(id));
   }
 
   /** Other peers follow that order from now on. @returns whether it has a lane in this set */
   follow(id: number, trail: SharedArrayBuffer): boolean {
-    return [...this.#busy].some((lane) => lane.follow(id, trail));
+    return [...this.#busy.keys()].some((lane) => lane.follow(id, trail));
   }
 
   /** To be called a few times a second. */
   check(nowMs: number): void {
-    for (const lane of [...this.#busy]) lane.check(nowMs);
+    for (const lane of [...this.#busy.keys()]) lane.check(nowMs);
     const old = this.#idle.filter(({ sinceMs }) => nowMs - sinceMs >= IDLE_MAX_MS);
     this.#idle = this.#idle.filter(({ sinceMs }) => nowMs - sinceMs < IDLE_MAX_MS);
     for (const { lane } of old) lane.close('ECONNRESET');
@@ -90,6 +99,7 @@ export class LaneSet implements LaneHolder {
 
   startWaiting(): void {
     while (this.#waiting.length > 0 && this.#busy.size < this.#limit.value) {
+      if (this.#unwrittenBytes >= UNWRITTEN_MAX_BYTES) return;
       const lane = this.#idle.pop()?.lane ?? this.#open();
       const next = lane && this.#waiting.shift();
       if (!next) return;
@@ -122,9 +132,11 @@ export class LaneSet implements LaneHolder {
     const { order, report } = waiting;
     const exchange = new Exchange(order, lane.scratch, this.#parts);
     const isReused = lane.carriedCount > 0;
-    this.#busy.add(lane);
+    const bufferedBytes = bufferedBytesOf(order);
+    this.#busy.set(lane, bufferedBytes);
     lane.carry(exchange, this.#parts.nowMs());
     void exchange.report.then((outcome) => {
+      this.#unwrittenBytes -= bufferedBytes;
       // The server may close an idle connection at the moment when it is used again.
       if (outcome.kind === 'broken' && isReused && exchange.isUntouched) {
         this.#retry(waiting);
@@ -140,6 +152,7 @@ export class LaneSet implements LaneHolder {
       this.#limit.received(outcome.receivedBytes);
       if (isThrottled(outcome)) this.#limit.throttled(nowMs);
       report(outcome);
+      this.startWaiting();
     });
   }
 
@@ -150,6 +163,7 @@ export class LaneSet implements LaneHolder {
   }
 
   #freed(lane: Lane): void {
+    this.#unwrittenBytes += this.#busy.get(lane) ?? 0;
     this.#busy.delete(lane);
     if (lane.isClosed) {
       this.#idle = this.#idle.filter((idle) => idle.lane !== lane);
@@ -157,6 +171,11 @@ export class LaneSet implements LaneHolder {
     } else this.#idle.push({ lane, sinceMs: this.#parts.nowMs() });
     this.startWaiting();
   }
+}
+
+/** The last buffer of a range. A batch waits for its writes itself. */
+function bufferedBytesOf({ target }: LaneOrder): number {
+  return 'path' in target ? Math.min(target.length, LARGE_BUFFER_BYTES) : 0;
 }
 
 function isWithoutSocket(report: LaneReport): boolean {

@@ -1,0 +1,64 @@
+/** A disk that is slower than the store holds orders back, so that few bytes wait in memory. */
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
+import test from 'ava';
+import { BandwidthBuckets } from '../../../../src/data/bandwidth-buckets.ts';
+import { LaneLimit } from '../../../../src/data/io/lanes/lane-limit.ts';
+import type { LaneReport } from '../../../../src/data/io/lanes/lane-orders.ts';
+import { LaneRoom } from '../../../../src/data/io/lanes/lane-room.ts';
+import { LaneSet, UNWRITTEN_MAX_BYTES } from '../../../../src/data/io/lanes/lane-set.ts';
+import { PageBuffers } from '../../../../src/data/io/lanes/page-buffers.ts';
+import { TargetFiles } from '../../../../src/data/io/lanes/target-files.ts';
+import { waitFor } from '../../../support/wait-for.ts';
+
+const LENGTH = 1024 * 1024;
+const ORDER_COUNT = 30;
+const WATCH = {
+  ...{ connectTimeoutMs: 60_000, headTimeoutMs: 60_000, bodyTimeoutMs: 60_000 },
+  ...{ windowMs: 60_000, minBytesPerWindow: 0 },
+};
+
+/** Writes end when the test says so. */
+class HeldFiles extends TargetFiles {
+  readonly held: (() => void)[] = [];
+
+  override write(): Promise<void> {
+    return new Promise((resolve) => this.held.push(resolve));
+  }
+}
+
+test('lane set: orders wait while much is unwritten, and go on with the disk', async (t) => {
+  const answer = Buffer.concat([
+    Buffer.from(`HTTP/1.1 200 OK\r\ncontent-length: ${LENGTH}\r\n\r\n`),
+    Buffer.alloc(LENGTH),
+  ]);
+  const server = createServer((socket) => {
+    socket.on('error', () => undefined).on('data', () => socket.write(answer));
+    t.teardown(() => socket.destroy());
+  }).listen(0, '127.0.0.1');
+  t.teardown(() => server.close());
+  await once(server, 'listening');
+  const endpoint = { address: '127.0.0.1', port: (server.address() as AddressInfo).port };
+  const files = new HeldFiles('off', 1);
+  const set = new LaneSet(endpoint, new LaneLimit(1), {
+    ...{ files, buffers: new PageBuffers(), bandwidth: new BandwidthBuckets() },
+    ...{ nowMs: () => 0, tell: () => undefined, room: new LaneRoom(1, () => []) },
+    pause: { isOn: false, rest: () => Promise.resolve() },
+  });
+  const reports: LaneReport[] = [];
+  for (let id = 0; id < ORDER_COUNT; id++) {
+    const target = { path: '', offset: 0, length: LENGTH, ownsPages: true, isDirect: false };
+    const order = { id, request: { endpoint, head: 'GET' }, watch: WATCH, target };
+    set.run({ ...order, start: 0, isPrefetch: true }, (report) => reports.push(report));
+  }
+
+  const heldCount = UNWRITTEN_MAX_BYTES / LENGTH;
+  await waitFor(() => files.held.length >= heldCount, { what: 'the first bodies' });
+  t.true(set.recall(heldCount), 'the next order has no lane');
+  const writeAll = (): boolean => {
+    for (const end of files.held.splice(0)) end();
+    return reports.length === ORDER_COUNT - 1;
+  };
+  await waitFor(writeAll, { what: 'all reports', deadlineMs: 60_000 });
+  t.true(reports.every(({ kind }) => kind === 'moved'));
+});
