@@ -17,34 +17,29 @@ const SHAPES: Readonly<Record<CombinableSum, { bits: number; polynomial: bigint 
   crc64nvme: { bits: 64, polynomial: 0x9a6c_9329_ac4b_c9b5n },
 };
 
-/** Lengths are below 2^53, the limit of exact integers. */
-const LENGTH_BITS = 53;
 const WORD_BITS = 32;
 
 /** `map[to][from][bit]`: word `to` of what the map makes of that bit of word `from`. */
 type LinearMap = readonly (readonly Uint32Array[])[];
 /** The lowest word first. */
 type Words = readonly number[];
-const powers = new Map<CombinableSum, readonly LinearMap[]>();
+const powers = new Map<CombinableSum, LinearMap[]>();
 
 /** @param lengthBytes of the second piece, below 2^53. */
 export function combineCrc32c(first: number, second: number, lengthBytes: number): number {
-  const maps = powersOf('crc32c');
   let carried = first;
   for (let power = 0, rest = lengthBytes; rest > 0; power++, rest = Math.floor(rest / 2)) {
-    const images = maps[power]?.[0]?.[0];
-    if (rest % 2 === 1 && images) carried = applyToWord(images, carried);
+    const images = rest % 2 === 1 && powerOf('crc32c', power)[0]?.[0];
+    if (images) carried = applyToWord(images, carried);
   }
   return (carried ^ second) >>> 0;
 }
 
 /** What `sum` becomes when `lengthBytes` bytes follow whose own sum is to be added by XOR. */
 export function carrySum(algorithm: CombinableSum, sum: bigint, lengthBytes: number): bigint {
-  const maps = powersOf(algorithm);
   let carried = toWords(sum, SHAPES[algorithm].bits);
   for (let power = 0, rest = lengthBytes; rest > 0; power++, rest = Math.floor(rest / 2)) {
-    const map = maps[power];
-    if (rest % 2 === 1 && map) carried = apply(map, carried);
+    if (rest % 2 === 1) carried = apply(powerOf(algorithm, power), carried);
   }
   return carried.reduceRight((value, word) => (value << BigInt(WORD_BITS)) | BigInt(word), 0n);
 }
@@ -53,22 +48,24 @@ export function formatSum(algorithm: CombinableSum, sum: bigint): string {
   return sum.toString(16).padStart(SHAPES[algorithm].bits / 4, '0');
 }
 
-/** Map k: what 2^k zero bytes do. Made when an algorithm is first used. */
-function powersOf(algorithm: CombinableSum): readonly LinearMap[] {
-  const known = powers.get(algorithm);
-  if (known) return known;
+/** What 2^power zero bytes do. Each map is made when it is first used. */
+function powerOf(algorithm: CombinableSum, power: number): LinearMap {
+  let made = powers.get(algorithm);
+  if (!made) powers.set(algorithm, (made = []));
   const { bits, polynomial } = SHAPES[algorithm];
+  return (made[power] ??=
+    power === 0 ? zeroByteMap(bits, polynomial) : squared(powerOf(algorithm, power - 1), bits));
+}
+
+function zeroByteMap(bits: number, polynomial: bigint): LinearMap {
   // One zero bit shifts the sum by one place and adds the polynomial for the bit that falls out.
   let map = mapOf(bits, (bit) => toWords(bit === 0 ? polynomial : 1n << BigInt(bit - 1), bits));
-  const square = (): LinearMap => {
-    const single = map;
-    return mapOf(bits, (bit) => apply(single, apply(single, toWords(1n << BigInt(bit), bits))));
-  };
-  for (let doubling = 0; doubling < 3; doubling++) map = square();
-  const made = [map];
-  while (made.length < LENGTH_BITS) made.push((map = square()));
-  powers.set(algorithm, made);
-  return made;
+  for (let doubling = 0; doubling < 3; doubling++) map = squared(map, bits);
+  return map;
+}
+
+function squared(map: LinearMap, bits: number): LinearMap {
+  return mapOf(bits, (bit) => apply(map, apply(map, toWords(1n << BigInt(bit), bits))));
 }
 
 /** @param imageOf what the map makes of a single bit. */

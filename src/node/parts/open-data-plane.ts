@@ -35,7 +35,7 @@ export interface DataPlaneParts {
 
 export interface OpenedDataPlane {
   readonly plane: DataPlane;
-  /** A job was accepted: gets ready for its first fill, while the leader lists. */
+  /** A job was submitted: gets ready for its first fill, while the leader lists. */
   readonly expectLoad: () => void;
 }
 

@@ -184,6 +184,7 @@ function openJobService(context: Context, rules: RulesInForce): NodeJobService {
     stores: local.stores,
     state: () => cluster.state.current,
     clock: local.clock,
+    expectLoad: local.expectLoad,
     newJobId: () => asJobId(randomUUID()),
     activeMaxCount: config.load.maxActiveJobs,
     segmentMaxBytes: config.cache.regionSizeBytes,

@@ -36,6 +36,8 @@ export interface JobServiceOptions
   readonly verifier: Pick<VerifyService, 'verify'>;
   readonly state: () => ClusterState;
   readonly times: Pick<RunTimes, 'timed' | 'elapsedOf'>;
+  /** Called when a load is submitted: this peer gets ready for it while the load is checked. */
+  readonly expectLoad?: (() => void) | undefined;
   /** Returns a new, unique id. */
   readonly newJobId: () => JobId;
   readonly activeMaxCount: number;
@@ -63,6 +65,7 @@ export class NodeJobService implements JobService {
     spec: JobSpec,
     mayLoad?: (path: string) => void,
   ): Promise<{ readonly jobId: JobId; readonly outcome: SubmitOutcome }> {
+    this.#options.expectLoad?.();
     const checked = await this.#preflight.check(spec);
     if (mayLoad) await this.#preflight.checkIndex(checked, mayLoad);
     const parsed = pausePoint('job.submit.parsed');
