@@ -35,8 +35,6 @@ const SEGMENT_BYTES = 8 * MIB;
 const PROFILED_PROGRAM = join(import.meta.dirname, 'support/profiled-peer.js');
 /** Hosts that rest between two measurements give both the same start. */
 const REST_MS = 300;
-const WARM_PASSES = 3;
-const WARM_READERS = 8;
 /** Share of the ring of who holds everything, and of who holds nothing. */
 const WEIGHTS = ['100', '0.01'];
 
@@ -59,6 +57,7 @@ export async function run(args: readonly string[]): Promise<void> {
       count: { type: 'string', default: '256' },
       'file-mib': { type: 'string', default: '0' },
       seconds: { type: 'string', default: '4' },
+      'warm-seconds': { type: 'string', default: '10' },
       connections: { type: 'string', default: '16' },
       json: { type: 'boolean', default: false },
       against: { type: 'string' },
@@ -97,7 +96,9 @@ export async function run(args: readonly string[]): Promise<void> {
     connectionCount: Number(values.connections),
     seconds: Number(values.seconds),
   };
-  for (const contender of contenders) await warm(contender, rangeBytes);
+  // What is measured is what readers get that come again and again.
+  for (const { reads } of contenders)
+    await runWrk({ ...reads, ...options, seconds: Number(values['warm-seconds']) });
   const samples = new Map<Contender, Sample[]>(contenders.map((each) => [each, []]));
   for (let pair = 1; pair <= Number(values.pairs); pair++) {
     for (const contender of contenders) {
@@ -109,7 +110,7 @@ export async function run(args: readonly string[]): Promise<void> {
   report(
     samples,
     [
-      `${options.connectionCount} connections, ${options.seconds} s each, random aligned ranges of ${rangeBytes} bytes of ${count} objects of ${sizeBytes} bytes`,
+      `${options.connectionCount} connections, ${options.seconds} s each after ${values['warm-seconds']} s that are not measured, random aligned ranges of ${rangeBytes} bytes of ${count} objects of ${sizeBytes} bytes`,
       `medians of ${values.pairs} rounds; nginx: 2 workers, sendfile; the ratios at the end are of S3 to nginx`,
       'CPU: whole processes, all threads, without wrk; "via another peer": of both peers',
     ],
@@ -232,29 +233,6 @@ function s3Contenders(
       reads: { endpoint: reader.s3Url, targets, byHeader: true },
     },
   ];
-}
-
-/** Everything is read three times: what is measured is what readers get that come again and again. */
-async function warm({ reads }: Contender, rangeBytes: number): Promise<void> {
-  const { endpoint, targets, byHeader } = reads;
-  const slots = targets.flatMap(({ path, slotCount }) =>
-    Array.from({ length: slotCount }, (_, slot) => ({ path, from: slot * rangeBytes })),
-  );
-  for (let pass = 1; pass <= WARM_PASSES; pass++) {
-    const rest = [...slots];
-    const reader = async (): Promise<void> => {
-      for (let slot = rest.pop(); slot; slot = rest.pop()) {
-        const { path, from } = slot;
-        const range = `bytes=${from}-${from + rangeBytes - 1}`;
-        const url = path.replace('{from}', String(from)).replace('{length}', String(rangeBytes));
-        const headers = byHeader ? { range } : undefined;
-        const answer = await fetch(`${endpoint}${url}`, headers && { headers });
-        if (!answer.ok) throw new Error(`${endpoint}${url}: status ${answer.status}`);
-        await answer.arrayBuffer();
-      }
-    };
-    await Promise.all(Array.from({ length: WARM_READERS }, reader));
-  }
 }
 
 async function measure(

@@ -2,14 +2,15 @@
 import { open } from 'node:fs/promises';
 import test from 'ava';
 import { HotFigures } from '../../src/serve/hot-memory.ts';
+import { READS_PER_ADMISSION } from '../../src/serve/io/threads/sending/hot-blocks.ts';
 import { ask } from './known-objects-reads.ts';
 import { KnownObjectsWorld, versionBytes } from './known-objects-world.ts';
 
 const KIB = 1024;
 const SEGMENT = 768 * KIB;
 const SIZE = 700 * KIB + 123;
-/** Once to be seen, once to be kept, and what stands is told after an answer. */
-const WARM_COUNT = 3;
+/** Once to be seen, often enough for each of three chunks to be kept, and once more. */
+const WARM_COUNT = 2 + 3 * READS_PER_ADMISSION;
 
 async function warmWorld(number: number) {
   const world = await KnownObjectsWorld.open();

@@ -8,6 +8,7 @@ import { RingloadError } from '../../../src/base/errors.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
 import { startSegmentServer } from '../../../src/serve/io/segment-server.ts';
 import { HotFigures, hotMemory, type HotMemory } from '../../../src/serve/hot-memory.ts';
+import { READS_PER_ADMISSION } from '../../../src/serve/io/threads/sending/hot-blocks.ts';
 import { formatSegmentRequest, type SegmentRequest } from '../../../src/data/segment-request.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { keyOf } from '../../data/support.ts';
@@ -213,11 +214,11 @@ test('data endpoint: what readers ask for again comes from memory, what copies a
   const memory = hotMemory(4 * 1024 ** 3);
   const stage = await start(t, undefined, undefined, memory);
   const copy = { 'x-ringload-purpose': 'copy' };
-  for (let n = 0; n < 3; n++) await (await get(stage, 0, 5 * BLOCK, copy)).arrayBuffer();
+  for (let n = 0; n <= READS_PER_ADMISSION; n++)
+    await (await get(stage, 0, 5 * BLOCK, copy)).arrayBuffer();
   t.is(new HotFigures(memory).usedBytes, 0);
-  for (const from of [0, 5 * BLOCK + 7]) {
-    for (let n = 0; n < 2; n++) await (await get(stage, from)).arrayBuffer();
-  }
+  for (let n = 0; n <= READS_PER_ADMISSION; n++)
+    await (await get(stage, 0, 4 * BLOCK)).arrayBuffer();
   await spoil(stage, 3);
   for (const from of [0, 5 * BLOCK + 7]) {
     const body = Buffer.from(await (await get(stage, from)).arrayBuffer());

@@ -3,7 +3,7 @@
  * when it was read, so that to send it again takes neither a read nor a checksum, which is a quarter
  * of what a range costs otherwise.
  *
- * A block comes in when it is read for the second time: a data set that is read through once leaves
+ * A block can come in from its second read on: a data set that is read through once leaves
  * nothing behind. What goes is chosen by the clock algorithm (Corbató, 1968), and a block that was not
  * read for a while goes, too.
  *
@@ -24,11 +24,11 @@ const CHUNK_COST_BYTES = 1024;
 /** Chunks that are looked at to make room for one: more would let a reader wait. */
 const LOOK_MAX_COUNT = 64;
 /**
- * A full memory takes one of so many offers. Taking a block in costs three times what a hit saves, and
- * a data set that is larger than the memory has as many hits with any blocks in it. A block that is read
- * often is offered often, and still comes in soon.
+ * One of so many repeated reads brings its blocks into the memory. That costs as much as several hits
+ * save, so it pays only for blocks that are read often, and those come in soon. Epochs over a large data
+ * set pay an eighth of it, and have as many hits with any blocks in a full memory.
  */
-export const OFFERS_PER_REPLACEMENT = 16;
+export const READS_PER_ADMISSION = 8;
 /** Calls of {@link HotBlocks.age} that a chunk lives through without being asked for. */
 const IDLE_MAX_AGES = 5;
 
@@ -74,7 +74,7 @@ export class HotBlocks {
   #hand = 0;
   #usedBytes = 0;
   #age = 0;
-  #offerCount = 0;
+  #repeatedCount = 0;
 
   /** @param place of this thread among those that share the memory; absent: it is alone */
   constructor(
@@ -127,7 +127,7 @@ export class HotBlocks {
   offer(range: ServedRange, start: number, blocks: Buffer): void {
     if (!this.#keepsAny) return;
     if (!this.#seen.isAgain(range.path, range.offset + start, range.generation)) return;
-    this.#offerCount++;
+    if (++this.#repeatedCount % READS_PER_ADMISSION !== 0) return;
     for (let at = 0; at < blocks.length; at += CHECKSUM_BLOCK_BYTES) {
       this.#take(range, start + at, blocks.subarray(at, at + CHECKSUM_BLOCK_BYTES));
     }
@@ -197,9 +197,8 @@ export class HotBlocks {
   #makeRoom(byteCount: number): Buffer | undefined {
     let spare: Buffer | undefined;
     const maxBytes = this.#maxBytes() - byteCount - CHUNK_COST_BYTES;
-    const lookMaxCount = this.#offerCount % OFFERS_PER_REPLACEMENT === 0 ? LOOK_MAX_COUNT : 0;
     for (let looks = 0; this.#usedBytes > maxBytes; looks++) {
-      if (looks === lookMaxCount || this.#chunks.length === 0) return undefined;
+      if (looks === LOOK_MAX_COUNT || this.#chunks.length === 0) return undefined;
       if (this.#hand >= this.#chunks.length) this.#hand = 0;
       const chunk = this.#chunks[this.#hand] as Chunk;
       if (chunk.wasUsed || chunk.pinCount > 0) {

@@ -5,7 +5,7 @@ import { HotFigures, hotMemory } from '../../../../../src/serve/hot-memory.ts';
 import {
   HOT_CHUNK_BYTES,
   HotBlocks,
-  OFFERS_PER_REPLACEMENT,
+  READS_PER_ADMISSION,
   type HotPiece,
 } from '../../../../../src/serve/io/threads/sending/hot-blocks.ts';
 import type { ServedRange } from '../../../../../src/serve/served-range.ts';
@@ -44,19 +44,19 @@ function segmentOf(options: { path?: string; generation?: number; seed?: number 
     for (const { sent } of pieces) sent();
     return Buffer.concat(pieces.map(({ bytes: part }) => part));
   };
-  /** Reads its first chunk so often that a full memory takes it. */
-  const readOften = (hot: HotBlocks): void => {
-    for (let count = 0; count <= OFFERS_PER_REPLACEMENT; count++) read(hot, 0, HOT_CHUNK_BYTES);
+  /** So often that the memory takes it, if it has room. */
+  const readOften = (hot: HotBlocks, from: number, length: number): void => {
+    for (let count = 0; count <= READS_PER_ADMISSION; count++) read(hot, from, length);
   };
   return { bytes, rangeOf, read, readOften, found };
 }
 
-test('hot blocks: what was read twice is there, with any edges', (t) => {
+test('hot blocks: what was read often is there, with any edges', (t) => {
   const hot = new HotBlocks(hotMemory(64 * CHUNK_COST));
-  const { bytes, read, found } = segmentOf();
+  const { bytes, read, readOften, found } = segmentOf();
   read(hot, 0, LENGTH);
   t.is(found(hot, 0, LENGTH), undefined, 'once is not enough');
-  read(hot, 0, LENGTH);
+  readOften(hot, 0, LENGTH);
   for (const from of [0, 1, BLOCK - 1, BLOCK, 4 * BLOCK - 1, 4 * BLOCK, LENGTH - 1]) {
     for (const length of [1, 100, BLOCK, 5 * BLOCK + 3, LENGTH - from]) {
       if (from + length > LENGTH) continue;
@@ -68,29 +68,29 @@ test('hot blocks: what was read twice is there, with any edges', (t) => {
 
 test('hot blocks: a block that was read once does not come with its neighbours', (t) => {
   const hot = new HotBlocks(hotMemory(64 * CHUNK_COST));
-  const { bytes, read, found } = segmentOf();
+  const { bytes, read, readOften, found } = segmentOf();
   for (let block = 0; block < 4; block++) read(hot, block * BLOCK, BLOCK);
   t.is(hot.find(segmentOf().rangeOf(0, BLOCK), 0, BLOCK), undefined, 'a scan leaves nothing');
-  read(hot, BLOCK, BLOCK);
+  readOften(hot, BLOCK, BLOCK);
   t.true(found(hot, BLOCK, BLOCK)?.equals(bytes.subarray(BLOCK, 2 * BLOCK)));
   t.is(found(hot, 0, BLOCK), undefined);
   t.is(found(hot, BLOCK, 2 * BLOCK), undefined);
-  read(hot, 2 * BLOCK, BLOCK);
+  readOften(hot, 2 * BLOCK, BLOCK);
   t.true(found(hot, BLOCK, 2 * BLOCK)?.equals(bytes.subarray(BLOCK, 3 * BLOCK)));
 });
 
 test('hot blocks: other bytes in the same place are never found', (t) => {
   const hot = new HotBlocks(hotMemory(64 * CHUNK_COST));
   const old = segmentOf();
-  for (const _ of [1, 2]) old.read(hot, 0, LENGTH);
+  old.readOften(hot, 0, LENGTH);
   const other = segmentOf({ seed: 1 });
   t.is(other.found(hot, 0, BLOCK), undefined, 'another checksum');
   const alike = segmentOf({ generation: 2 });
   t.is(alike.found(hot, 0, BLOCK), undefined, 'another generation of the region');
-  for (const _ of [1, 2]) alike.read(hot, 0, BLOCK);
+  alike.readOften(hot, 0, BLOCK);
   t.true(alike.found(hot, 0, BLOCK)?.equals(alike.bytes.subarray(0, BLOCK)));
   t.is(old.found(hot, 0, BLOCK), undefined, 'the older one is let go of');
-  for (const _ of [1, 2]) old.read(hot, 0, BLOCK);
+  old.readOften(hot, 0, BLOCK);
   t.is(old.found(hot, 0, BLOCK), undefined, 'and does not come back');
   t.is(segmentOf({ path: '/other' }).found(hot, 0, BLOCK), undefined);
 });
@@ -100,15 +100,25 @@ test('hot blocks: the memory is bounded, and what is read goes last', (t) => {
   const figures = new HotFigures(memory);
   const hot = new HotBlocks(memory);
   const wanted = segmentOf({ path: '/wanted' });
-  for (const _ of [1, 2]) wanted.read(hot, 0, HOT_CHUNK_BYTES);
+  wanted.readOften(hot, 0, HOT_CHUNK_BYTES);
   for (let file = 0; file < 40; file++) {
     t.truthy(wanted.found(hot, 0, BLOCK), `before file ${file}`);
     const other = segmentOf({ path: `/other-${file}`, seed: file });
-    other.readOften(hot);
+    other.readOften(hot, 0, HOT_CHUNK_BYTES);
     t.true(figures.usedBytes <= memory.maxBytes);
   }
   t.is(figures.usedBytes, 4 * CHUNK_COST);
   t.true(figures.sentBytes >= 40 * BLOCK);
+});
+
+test('hot blocks: a scan takes nothing in, and a second epoch a small part', (t) => {
+  const memory = hotMemory(64 * CHUNK_COST);
+  const [hot, figures] = [new HotBlocks(memory), new HotFigures(memory)];
+  const files = Array.from({ length: 16 }, (_, file) => segmentOf({ path: `/file-${file}` }));
+  for (const file of files) file.read(hot, 0, BLOCK);
+  t.is(figures.usedBytes, 0);
+  for (const file of files) file.read(hot, 0, BLOCK);
+  t.is(figures.usedBytes, 2 * CHUNK_COST);
 });
 
 test('hot blocks: epochs over more than fits replace little, and have their share of hits', (t) => {
@@ -121,7 +131,7 @@ test('hot blocks: epochs over more than fits replace little, and have their shar
       if (!piece) file.read(hot, 0, BLOCK);
       return piece;
     });
-  for (const _ of [1, 2, 3]) epoch();
+  for (let number = 1; number <= 8; number++) epoch();
   const [before, after] = [epoch(), epoch()];
   t.true(after.length >= 12, `${after.length} hits`);
   t.true(after.filter((file) => !before.includes(file)).length <= 4);
@@ -130,15 +140,15 @@ test('hot blocks: epochs over more than fits replace little, and have their shar
 test('hot blocks: what is being sent keeps its bytes', (t) => {
   const hot = new HotBlocks(hotMemory(2 * CHUNK_COST));
   const sent = segmentOf({ path: '/sent' });
-  for (const _ of [1, 2]) sent.read(hot, 0, HOT_CHUNK_BYTES);
+  sent.readOften(hot, 0, HOT_CHUNK_BYTES);
   const piece = hot.find(sent.rangeOf(0, BLOCK), 0, BLOCK) as HotPiece;
   const torn = segmentOf({ path: '/torn' });
-  for (const _ of [1, 2]) torn.read(hot, 0, HOT_CHUNK_BYTES);
+  torn.readOften(hot, 0, HOT_CHUNK_BYTES);
   const lost = hot.find(torn.rangeOf(0, BLOCK), 0, BLOCK) as HotPiece;
   lost.lost();
   for (let file = 0; file < 20; file++) {
     const other = segmentOf({ path: `/other-${file}`, seed: file + 1 });
-    other.readOften(hot);
+    other.readOften(hot, 0, HOT_CHUNK_BYTES);
   }
   t.true(piece.bytes.equals(sent.bytes.subarray(0, BLOCK)));
   t.true(lost.bytes.equals(torn.bytes.subarray(0, BLOCK)), 'nor is what broke off written over');
@@ -150,10 +160,7 @@ test('hot blocks: what nobody asks for goes by itself', (t) => {
   const memory = hotMemory(64 * CHUNK_COST);
   const hot = new HotBlocks(memory);
   const [read, left] = [segmentOf({ path: '/read' }), segmentOf({ path: '/left' })];
-  for (const _ of [1, 2]) {
-    read.read(hot, 0, LENGTH);
-    left.read(hot, 0, LENGTH);
-  }
+  for (const file of [read, left]) file.readOften(hot, 0, LENGTH);
   for (let age = 0; age < 8; age++) {
     t.truthy(read.found(hot, 0, LENGTH));
     hot.age();
@@ -166,8 +173,8 @@ test('hot blocks: what nobody asks for goes by itself', (t) => {
 test('hot blocks: without memory nothing is kept', (t) => {
   const memory = hotMemory(0);
   const hot = new HotBlocks(memory);
-  const { read, found } = segmentOf();
-  for (const _ of [1, 2, 3]) read(hot, 0, LENGTH);
+  const { readOften, found } = segmentOf();
+  readOften(hot, 0, LENGTH);
   t.is(found(hot, 0, BLOCK), undefined);
   t.is(new HotFigures(memory).usedBytes, 0);
 });
