@@ -2,7 +2,7 @@
 import { invalidArgument } from '../../base/errors.ts';
 import { followEvents, type EventFilter, type ToldEvent } from '../client/event-stream.ts';
 import type { CliContext } from '../context.ts';
-import { formatCount, formatPercent, printable } from '../format.ts';
+import { formatCount, printable } from '../format.ts';
 import type { CommandInput } from '../input.ts';
 import { findJob } from './job.ts';
 
@@ -61,7 +61,8 @@ function jsonOf({ number, kind, value }: ToldEvent): string {
   return JSON.stringify({ number, kind, ...value });
 }
 
-function lineOf(event: ToldEvent): string {
+/** The event as a line for people. */
+export function lineOf(event: ToldEvent): string {
   const { number, kind } = event;
   return printable(`${String(number).padEnd(6)}  ${kind.padEnd(6)}  ${wordsOf(event)}`);
 }
@@ -77,9 +78,9 @@ function wordsOf({ kind, value }: ToldEvent): string {
   return [name, ...settings].join(' ');
 }
 
+/** No total and no percentage: the counters of an event leave out the files that are still to do. */
 function jobWords({ state, path, alias, failure, counters }: Record<string, unknown>): string {
   const {
-    listedFiles = 0,
     loadedFiles = 0,
     skippedFiles = 0,
     failedFiles = 0,
@@ -90,8 +91,7 @@ function jobWords({ state, path, alias, failure, counters }: Record<string, unkn
     state,
     path,
     alias !== undefined && `alias=${textOf(alias)}`,
-    listedFiles > 0 &&
-      `${formatCount(doneFiles)}/${formatCount(listedFiles)} files ${formatPercent(doneFiles, listedFiles)}`,
+    doneFiles > 0 && `${formatCount(doneFiles)} ${doneFiles === 1 ? 'file' : 'files'} done`,
     failedFiles > 0 && `${formatCount(failedFiles)} failed`,
     message,
   ]

@@ -82,6 +82,6 @@ function rateOf(metadataOnly: boolean, rates: ProgressRates): string {
 function etaOf(status: JobStatus, left: number, perSecond: number | undefined): string {
   if (!isActive(status.state)) return '';
   if (!status.listingDone) return 'listing';
-  if (perSecond === undefined || !(perSecond > 0) || left < 0) return 'ETA -';
+  if (perSecond === undefined || !(perSecond > 0) || left <= 0) return 'ETA -';
   return `ETA ${formatDuration(Math.ceil(left / perSecond) * 1000)}`;
 }
