@@ -300,7 +300,7 @@ export class Cluster implements AsyncDisposable {
     );
     if (status.state !== state) {
       throw new Error(
-        `job ${jobId} is ${status.state} in place of ${state}: ${JSON.stringify(status.failure)}\n${this.logs()}`,
+        `job ${jobId} is ${status.state} in place of ${state}: ${JSON.stringify([status.failure, ...status.failedFiles.slice(0, 3)])}\n${this.logs()}`,
       );
     }
     return status;
