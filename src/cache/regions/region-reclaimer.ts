@@ -47,6 +47,11 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
   readonly #moveSegment: MoveSegment<Directory>;
   #queue: Promise<unknown> = Promise.resolve();
   #queueLength = 0;
+  /**
+   * A change of the rules interrupted the emptying of a region. The open region has the only room to move
+   * segments into, so new segments wait until that is done.
+   */
+  #isInterrupted = false;
 
   constructor(
     directory: Directory,
@@ -63,7 +68,8 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
    * calls are already waiting for one.
    */
   tryPlace(lengthBytes: number): Place | undefined {
-    const isAllowed = this.#queueLength === 0 && !this.#directory.room.obstacle;
+    const isAllowed =
+      this.#queueLength === 0 && !this.#isInterrupted && !this.#directory.room.obstacle;
     return isAllowed ? this.#allocate(lengthBytes) : undefined;
   }
 
@@ -116,12 +122,21 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
       this.#directory.checkServing();
       const { obstacle: fullDisk } = this.#directory.room;
       if (fullDisk) return fullDisk;
+      if (this.#isInterrupted && !(await this.#resume())) return 'busy';
       const place = this.#allocate(lengthBytes);
       if (place) return place;
       const obstacle = await this.#advance(spaceOf(lengthBytes));
       if (obstacle) return obstacle;
     }
     return 'busy';
+  }
+
+  /** Tries once more to free a region. False while the rules are still being applied. */
+  async #resume(): Promise<boolean> {
+    if (!this.#store.retention.isKnown) return false;
+    this.#isInterrupted = false;
+    if (this.#directory.set.freeCount === 0) await this.#advance(0);
+    return !(this.#isInterrupted as boolean);
   }
 
   /**
@@ -238,7 +253,8 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
   async #moveKept(remaining: Set<EntryId>, rank: EvictedRank): Promise<boolean> {
     const { table } = this.#directory;
     for (;;) {
-      if (!this.#store.retention.isKnown) return false;
+      this.#isInterrupted = !this.#store.retention.isKnown;
+      if (this.#isInterrupted) return false;
       const kept = [...remaining].filter((id) => table.index.isLive(id) && table.isKept(id, rank));
       if (kept.length === 0) return true;
       if (!(await this.#moveAll(kept, remaining))) return false;

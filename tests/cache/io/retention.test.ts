@@ -1,8 +1,10 @@
 /** Rules of retention in the file store: over a restart, and while segments are told of them. */
 import test from 'ava';
 import { RingloadError } from '../../../src/base/errors.ts';
+import { jobId } from '../../../src/base/ids.ts';
 import { RuleBook } from '../../../src/cluster/rule-book.ts';
 import { retentionOf } from '../../../src/node/rules/retention-of.ts';
+import { newFaultyDisk } from '../support/faulty-disk.ts';
 import {
   bytesOf,
   loadBytes,
@@ -56,5 +58,29 @@ test('file store: a fill that needs room waits until all segments know their rul
   await Promise.all(fills.map((n) => storeBytes(store, keyAt(`s3://b/y/${n}`), bytesOf(n, SIZE))));
   await setting;
   for (let n = 0; n < 8; n += 1) t.truthy(await store.lookup(keyAt(`s3://b/keep/${n}`)), `${n}`);
+  await store.close();
+});
+
+test('file store: a rule that comes while a region is emptied costs no room', async (t) => {
+  await using folder = await temporaryFolder();
+  const disk = newFaultyDisk();
+  const store = await openSmallStore(folder.path, { disk, placeWaitMs: 60_000 });
+  const fill = (n: number, isLeased: boolean): Promise<void> =>
+    storeBytes(store, keyAt(`s3://b/x/${n}`), bytesOf(n, SIZE), isLeased ? jobId('j') : undefined);
+  // Three regions are full, and half of each is leased.
+  for (let n = 0; n < 48; n += 1) await fill(n, n % 2 === 0);
+  t.is(store.usage().leasedBytes, 24 * SIZE);
+
+  // The next region is opened for the leased segments of the oldest one. Rules change meanwhile.
+  const changes: Promise<void>[] = [];
+  disk.fault = (operation) => {
+    if (operation !== 'write' && operation !== 'datasync') return undefined;
+    const rules = new RuleBook([{ path: `s3://b/keep-${changes.length}`, pinned: true }]);
+    if (changes.length < 4) changes.push(store.setRetention(retentionOf(rules, 1)));
+    return undefined;
+  };
+  for (let n = 48; n < 68; n += 1) await fill(n, true);
+  await Promise.all(changes);
+  t.is(store.usage().leasedBytes, 44 * SIZE);
   await store.close();
 });
