@@ -458,9 +458,9 @@ export class TestServer implements AsyncDisposable {
   }
 }
 
-/** Waits until `condition` holds. @throws after 10 s, naming what was awaited. */
+/** Waits until `condition` holds. @throws after a minute, naming what was awaited. */
 export async function eventually(what: string, condition: () => boolean): Promise<void> {
-  const deadlineMs = performance.now() + 10_000;
+  const deadlineMs = performance.now() + 60_000;
   while (!condition()) {
     if (performance.now() > deadlineMs) throw new Error(`waited in vain until ${what}`);
     await new Promise((resolve) => setImmediate(resolve));

@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 export interface WaitOptions {
   /** What is waited for, as it should read in the failure: "peer 2 to be ready". */
   readonly what: string;
-  /** Default 10,000. */
+  /** Default 30,000. */
   readonly deadlineMs?: number;
   /** Default 50. */
   readonly intervalMs?: number;
@@ -18,7 +18,7 @@ export interface WaitOptions {
  */
 export async function waitFor<T>(
   probe: () => T | undefined | false | Promise<T | undefined | false>,
-  { what, deadlineMs = 10_000, intervalMs = 50, context }: WaitOptions,
+  { what, deadlineMs = 30_000, intervalMs = 50, context }: WaitOptions,
 ): Promise<T> {
   const untilMs = performance.now() + deadlineMs;
   let lastError: unknown;

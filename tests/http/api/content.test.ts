@@ -16,6 +16,15 @@ function withFile(server: TestServer, file: Partial<FakeFile> = {}): string {
 const get = (url: string, headers: Record<string, string> = {}, method = 'GET') =>
   fetch(url, { method, headers });
 
+/** Waits until the count is above 0 and stays the same for many turns of the event loop, and a while. */
+async function standsStill(what: string, count: () => number): Promise<void> {
+  let last = { count: 0, sinceMs: 0, turnCount: 0 };
+  await eventually(what, () => {
+    if (count() !== last.count) last = { count: count(), sinceMs: performance.now(), turnCount: 0 };
+    return last.count > 0 && ++last.turnCount > 50 && performance.now() - last.sinceMs > 200;
+  });
+}
+
 test('content: a whole file with its headers', async (t) => {
   await using server = await TestServer.start();
   const answer = await get(withFile(server));
@@ -223,14 +232,7 @@ test('content: a slow client holds the source back', async (t) => {
   socket.write(
     `GET /v1/files/content?path=${PATH} HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n`,
   );
-  // Standing still: the same count over many turns of the event loop.
-  let seen = -1;
-  let turns = 0;
-  await eventually('the source stands still', () => {
-    turns = seen === givenCount && givenCount > 0 ? turns + 1 : 0;
-    seen = givenCount;
-    return turns > 2000;
-  });
+  await standsStill('the source stands still', () => givenCount);
   t.true(givenCount * chunkSizeBytes < bytes.length, `${givenCount} chunks were taken`);
   const hash = createHash('sha256');
   let received = Buffer.alloc(0);
@@ -267,13 +269,7 @@ test('content: a client that stops reading is cut off in the end', async (t) => 
   const socket = connect(server.port, '127.0.0.1');
   socket.on('error', () => undefined).pause();
   socket.write(`GET /v1/files/content?path=${PATH} HTTP/1.1\r\nHost: h\r\n\r\n`);
-  let seen = -1;
-  let turns = 0;
-  await eventually('the client stalls', () => {
-    turns = seen === timerCount && timerCount > 0 ? turns + 1 : 0;
-    seen = timerCount;
-    return turns > 2000;
-  });
+  await standsStill('the client stalls', () => timerCount);
   clock.advance(WRITE_STALL_MAX_MS - 1);
   t.is(server.services.files.openCount, 1);
   clock.advance(1);
