@@ -1,7 +1,7 @@
 /**
- * `.ci/run`: the README's test command first, then what needs other programs, root or more time. On two
- * quiet cores it takes a quarter of an hour at most: the last parts run only where they end within that
- * time. No host works on it for longer than three quarters. What does not fit is left out by name.
+ * `.ci/run`: the README's test command first, then what needs other programs, root or more time. The
+ * last parts run only where they end within a quarter of an hour. No host works on it for longer than
+ * three quarters. What does not fit is left out by name.
  *
  * Everything else that can be tested, the last parts included, is in `npm run campaign`.
  */
