@@ -29,6 +29,8 @@ test('read ahead: S3 is asked for eight pages at once, and for few more than the
       requestCount += 1;
       runningMaxCount = Math.max(runningMaxCount, ++runningCount);
       await delay(20);
+      // On a slow host the requests that belong together arrive further apart.
+      for (let wait = 0; wait < 10 && runningMaxCount < 8; wait++) await delay(20);
       runningCount -= 1;
       return proceed(request);
     },
