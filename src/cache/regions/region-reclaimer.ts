@@ -48,10 +48,10 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
   #queue: Promise<unknown> = Promise.resolve();
   #queueLength = 0;
   /**
-   * A change of the rules interrupted the emptying of a region. The open region has the only room to move
-   * segments into, so new segments wait until that is done.
+   * A change of the rules, or the end of the last process, interrupted the emptying of a region. The open
+   * region has the only room to move segments into, so new segments wait until that is done.
    */
-  #isInterrupted = false;
+  #isInterrupted: boolean;
 
   constructor(
     directory: Directory,
@@ -61,6 +61,7 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
     this.#directory = directory;
     this.#store = store;
     this.#moveSegment = moveSegment;
+    this.#isInterrupted = directory.set.freeCount === 0 && directory.set.usableCount > 1;
   }
 
   /**
@@ -131,9 +132,9 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
     return 'busy';
   }
 
-  /** Tries once more to free a region. False while the rules are still being applied. */
+  /** Tries once more to free a region. False while the rules or the index are not known. */
   async #resume(): Promise<boolean> {
-    if (!this.#store.retention.isKnown) return false;
+    if (!this.#store.retention.isKnown || !this.#store.reading.isDone) return false;
     this.#isInterrupted = false;
     if (this.#directory.set.freeCount === 0) await this.#advance(0);
     return !(this.#isInterrupted as boolean);

@@ -1,4 +1,6 @@
 /** Rules of retention in the file store: over a restart, and while segments are told of them. */
+import { cpSync } from 'node:fs';
+import { join } from 'node:path';
 import test from 'ava';
 import { RingloadError } from '../../../src/base/errors.ts';
 import { jobId } from '../../../src/base/ids.ts';
@@ -11,6 +13,7 @@ import {
   openSmallStore,
   storeBytes,
   temporaryFolder,
+  type TestStore,
 } from '../support/fixtures.ts';
 import { sameBytes } from '../../support/same-bytes.ts';
 
@@ -83,4 +86,35 @@ test('file store: a rule that comes while a region is emptied costs no room', as
   await Promise.all(changes);
   t.is(store.usage().leasedBytes, 44 * SIZE);
   await store.close();
+});
+
+test('file store: a kill while a region is emptied costs no room', async (t) => {
+  await using folder = await temporaryFolder();
+  const disk = newFaultyDisk();
+  const fill = (store: TestStore, n: number, isLeased = true): Promise<void> =>
+    storeBytes(store, keyAt(`s3://b/x/${n}`), bytesOf(n, SIZE), isLeased ? jobId('j') : undefined);
+  const running = join(folder.path, 'running');
+  const killed = await openSmallStore(running, { disk });
+  // Three regions are full, and half of each is leased.
+  for (let n = 0; n < 48; n += 1) await fill(killed, n, n % 2 === 0);
+
+  // A copy of the files is what a kill leaves. One is made at each sync of the next fill.
+  const leftFolders: string[] = [];
+  disk.fault = (operation) => {
+    if (operation !== 'datasync') return undefined;
+    leftFolders.push(join(folder.path, `left-${leftFolders.length}`));
+    cpSync(running, leftFolders.at(-1)!, { recursive: true });
+    return undefined;
+  };
+  await fill(killed, 48);
+  disk.fault = undefined;
+  await killed.close();
+
+  t.true(leftFolders.length > 1);
+  for (const left of leftFolders) {
+    const store = await openSmallStore(left, { placeWaitMs: 60_000 });
+    for (let n = 48; n < 68; n += 1) await fill(store, n);
+    t.is(store.usage().leasedBytes, 44 * SIZE);
+    await store.close();
+  }
 });
