@@ -1,4 +1,5 @@
 import { longestFirst } from '../../scripts/longest-first.mjs';
+import { FRUGAL_V8 } from '../../scripts/steps.mjs';
 
 /**
  * Real processes on real sockets, the stories that every change has to pass; `fault-more.js` and
@@ -12,4 +13,5 @@ export default {
   concurrency: 3,
   sortTestFiles: longestFirst(EVERY_CHANGE),
   workerThreads: false,
+  nodeArguments: FRUGAL_V8,
 };

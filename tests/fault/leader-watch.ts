@@ -5,7 +5,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Cluster } from '../support/cluster.ts';
 
-const POLL_MS = 100;
+/** Half of the shortest election time-out of a stage, so every term is seen. */
+const POLL_MS = 250;
 
 export class LeaderWatch {
   readonly #cluster: Cluster;

@@ -1,5 +1,6 @@
 /** One load job on a stage: how far it is, how it ends. */
 import type { JobState, JobStatus } from '../../src/job/report/job-status.ts';
+import { waitFor } from '../support/wait-for.ts';
 import type { FileSet, Stage } from './stage.ts';
 
 export interface LoadOptions {
@@ -31,14 +32,20 @@ export class Load {
 
   /** Waits until the running job is so far. @throws when it ended before. */
   reaches(isThere: (status: JobStatus) => boolean, what: string): Promise<JobStatus> {
-    return this.stage.cluster.waitFor(
+    const { cluster } = this.stage;
+    return waitFor(
       async () => {
-        const status = await this.stage.cluster.status(this.id);
+        const status = await cluster.status(this.id);
         if (status === undefined || status.stale) return undefined;
         return isThere(status) ? status : undefined;
       },
-      `the load to reach: ${what}`,
-      60_000,
+      // Often, because the job goes on: the story wants to act at that point.
+      {
+        what: `the load to reach: ${what}`,
+        deadlineMs: 60_000,
+        intervalMs: 50,
+        context: () => cluster.logs(),
+      },
     );
   }
 

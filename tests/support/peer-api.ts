@@ -1,5 +1,7 @@
 /** The REST API of one peer as tests call it: thin, typed by the contracts, every call bounded. */
-import { Agent, fetch as fetchSecure } from 'undici';
+import { type IncomingHttpHeaders, request as plainRequest } from 'node:http';
+import { request as secureRequest } from 'node:https';
+import { urlToHttpOptions } from 'node:url';
 import type {
   ClusterService,
   ClusterView,
@@ -7,7 +9,7 @@ import type {
   SubmitOutcome,
 } from '../../src/http/services.ts';
 import type { JobStatus } from '../../src/job/report/job-status.ts';
-import { SUITE_TOKEN } from './suite-token.ts';
+import { SUITE_HEADERS } from './suite-token.ts';
 
 const CALL_DEADLINE_MS = 10_000;
 /** Asked again and again, so a probe that hangs must not hold up the next. */
@@ -18,6 +20,20 @@ export interface SubmitRequest {
   readonly replicas?: number;
   readonly segmentSize?: number | string;
   readonly [option: string]: unknown;
+}
+
+interface Question {
+  readonly method?: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: string;
+  readonly deadlineMs?: number;
+}
+
+interface Answer {
+  readonly status: number;
+  readonly isOk: boolean;
+  readonly headers: IncomingHttpHeaders;
+  readonly body: Buffer;
 }
 
 /** An answer other than 2xx, with what the peer said. */
@@ -36,7 +52,7 @@ export class PeerApi {
   /** `http://127.0.0.1:port` */
   readonly url: string;
   readonly #headers: Readonly<Record<string, string>>;
-  #secure: Agent | undefined;
+  #authority: string | undefined;
 
   /** @param token sent with every request */
   constructor(url: string, token?: string) {
@@ -49,18 +65,17 @@ export class PeerApi {
    * undefined: they use none.
    */
   trust(authority: string | undefined): void {
-    this.#secure = authority === undefined ? undefined : new Agent({ connect: { ca: authority } });
+    this.#authority = authority;
   }
 
   async ready(): Promise<boolean> {
-    return (await this.#fetch('/readyz', {}, READY_DEADLINE_MS)).ok;
+    return (await this.#ask('/readyz', { deadlineMs: READY_DEADLINE_MS })).isOk;
   }
 
   /** Why the peer is not ready for loads or reads; undefined if it is. */
   async obstacle(check: 'loads' | 'reads'): Promise<string | undefined> {
-    const response = await this.#fetch(`/readyz?check=${check}`, {}, READY_DEADLINE_MS);
-    const text = await response.text();
-    return response.ok ? undefined : text;
+    const answer = await this.#ask(`/readyz?check=${check}`, { deadlineMs: READY_DEADLINE_MS });
+    return answer.isOk ? undefined : String(answer.body);
   }
 
   cluster(): Promise<ClusterView> {
@@ -119,10 +134,10 @@ export class PeerApi {
       ? { range: `bytes=${range.offset}-${range.offset + range.length - 1}` }
       : {};
     const target = `/v1/files/content?path=${encodeURIComponent(path)}`;
-    const response = await this.#fetch(target, { headers }, 60_000);
-    if (!response.ok) throw new PeerAnswerError(target, response.status, await response.text());
-    const body = Buffer.from(await response.arrayBuffer());
-    const announced = Number(response.headers.get('content-length') ?? Number.NaN);
+    const answer = await this.#ask(target, { headers, deadlineMs: 60_000 });
+    const { body } = answer;
+    if (!answer.isOk) throw new PeerAnswerError(target, answer.status, String(body));
+    const announced = Number(answer.headers['content-length']);
     if (announced !== body.length) {
       throw new Error(`read ${path}: ${announced} bytes were announced, ${body.length} came`);
     }
@@ -130,46 +145,58 @@ export class PeerApi {
   }
 
   async metrics(): Promise<string> {
-    return (await this.#fetch('/metrics')).text();
+    return String((await this.#ask('/metrics')).body);
   }
 
   async json<T>(method: string, target: string, body?: unknown): Promise<T> {
-    const response = await this.#fetch(target, {
+    const answer = await this.#ask(target, {
       method,
       ...(body === undefined
         ? {}
         : { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }),
     });
-    const text = await response.text();
-    if (!response.ok) throw new PeerAnswerError(`${method} ${target}`, response.status, text);
+    const text = String(answer.body);
+    if (!answer.isOk) throw new PeerAnswerError(`${method} ${target}`, answer.status, text);
     return (text === '' ? undefined : JSON.parse(text)) as T;
   }
 
-  /** A connection for each request: one that was kept may lead to a process that is gone. */
-  async #fetch(
-    target: string,
-    init: Omit<RequestInit, 'headers'> & { headers?: Record<string, string> } = {},
-    deadlineMs = CALL_DEADLINE_MS,
-  ): Promise<Response> {
-    const secure = this.#secure;
-    const options = {
-      redirect: 'manual',
-      ...init,
-      headers: { ...this.#headers, ...init.headers, connection: 'close' },
-      signal: AbortSignal.timeout(deadlineMs),
-    } as const;
+  /**
+   * A connection for each request: one that was kept may lead to a process that is gone. Stories ask
+   * thousands of times, and `fetch` would take much of their processor time.
+   * @throws when the connection fails or the body is cut short; `TimeoutError` when the time is over
+   */
+  async #ask(target: string, question: Question = {}): Promise<Answer> {
+    const { method = 'GET', deadlineMs = CALL_DEADLINE_MS } = question;
+    const ca = this.#authority;
+    const { hostname, port } = urlToHttpOptions(new URL(this.url));
+    const headers = { ...SUITE_HEADERS, ...this.#headers, ...question.headers };
+    const options = { hostname, port, path: target, method, headers, agent: false };
+    const request = ca === undefined ? plainRequest(options) : secureRequest({ ...options, ca });
+    let deadline: NodeJS.Timeout | undefined;
     try {
-      if (!secure) return await fetch(`${this.url}${target}`, options);
-      const url = `${this.url.replace('http:', 'https:')}${target}`;
-      const token = SUITE_TOKEN === undefined ? {} : { authorization: `Bearer ${SUITE_TOKEN}` };
-      const headers = { ...token, ...options.headers };
-      const secured = { ...options, headers, dispatcher: secure };
-      return await fetchSecure(url, secured as never);
-    } catch (error) {
-      const { cause } = error as Error;
-      if (!(cause instanceof Error)) throw error;
-      const what = `${init.method ?? 'GET'} ${this.url}${target}`;
-      throw new TypeError(`fetch failed: ${what}: ${cause.message}`, { cause });
+      return await new Promise((resolve, reject) => {
+        deadline = setTimeout(() => {
+          reject(new DOMException(`no answer within ${deadlineMs} ms`, 'TimeoutError'));
+        }, deadlineMs);
+        request.on('error', reject).end(question.body);
+        request.on('response', (response) => {
+          const { statusCode: status = 0, headers } = response;
+          const chunks: Buffer[] = [];
+          response.on('data', (chunk: Buffer) => chunks.push(chunk)).on('error', reject);
+          response.on('end', () => {
+            resolve({ status, isOk: status < 300, headers, body: Buffer.concat(chunks) });
+          });
+        });
+      });
+    } catch (cause) {
+      const { name, message } = cause as Error;
+      const error = new Error(`request failed: ${method} ${this.url}${target}: ${message}`, {
+        cause,
+      });
+      throw Object.assign(error, { name });
+    } finally {
+      clearTimeout(deadline);
+      request.destroy();
     }
   }
 }

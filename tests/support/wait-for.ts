@@ -6,7 +6,7 @@ export interface WaitOptions {
   readonly what: string;
   /** Default 30,000. */
   readonly deadlineMs?: number;
-  /** Default 50. */
+  /** Default: a tenth of the time waited so far, from 50 to 200. */
   readonly intervalMs?: number;
   /** More about the situation, asked for only when the deadline has passed. */
   readonly context?: () => string;
@@ -18,9 +18,9 @@ export interface WaitOptions {
  */
 export async function waitFor<T>(
   probe: () => T | undefined | false | Promise<T | undefined | false>,
-  { what, deadlineMs = 30_000, intervalMs = 50, context }: WaitOptions,
+  { what, deadlineMs = 30_000, intervalMs, context }: WaitOptions,
 ): Promise<T> {
-  const untilMs = performance.now() + deadlineMs;
+  const startMs = performance.now();
   let lastError: unknown;
   for (;;) {
     try {
@@ -30,12 +30,13 @@ export async function waitFor<T>(
     } catch (error) {
       lastError = error;
     }
-    if (performance.now() >= untilMs) {
+    const waitedMs = performance.now() - startMs;
+    if (waitedMs >= deadlineMs) {
       const because = lastError === undefined ? '' : ` (last error: ${describe(lastError)})`;
       const situation = context === undefined ? '' : `\n${context()}`;
       throw new Error(`waited ${deadlineMs} ms in vain for ${what}${because}${situation}`);
     }
-    await delay(intervalMs);
+    await delay(intervalMs ?? Math.min(200, Math.max(50, waitedMs / 10)));
   }
 }
 
