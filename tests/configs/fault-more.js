@@ -9,5 +9,14 @@ export default {
     'build/tests/fault/**/*.test.js',
     ...[...EVERY_CHANGE, ...OF_OPERATION].map((name) => `!build/tests/fault/${name}.test.js`),
   ],
-  sortTestFiles: longestFirst(['membership', 'origin', 'owner', 'failpoint', 'fencing', 'cache']),
+  sortTestFiles: longestFirst([
+    'origin',
+    'owner',
+    'leaving',
+    'failpoint',
+    'fencing',
+    'cache',
+    'membership',
+    'restarts',
+  ]),
 };
