@@ -10,7 +10,17 @@ import { isMain } from './is-main.mjs';
 import { addTally, close, emptyTally, FRUGAL_V8, runSteps } from './steps.mjs';
 
 const CACHE = 'node_modules/.cache';
-const bin = (name) => ['node', ...FRUGAL_V8, `node_modules/${name}`];
+const bin = (name, options = []) => ['node', ...FRUGAL_V8, ...options, `node_modules/${name}`];
+/**
+ * Lint keeps about 2 GB of types, which is Node's limit on a host with 8 GB. A heap that is large from
+ * the start saves a sixth of its time.
+ */
+const LARGE_HEAP = [
+  '--max-old-space-size=4096',
+  '--initial-old-space-size=2000',
+  '--min-semi-space-size=64',
+  '--max-semi-space-size=64',
+];
 
 /** By the native compiler, a fifth of the time; the linter needs the JavaScript one beside it. */
 export const TYPECHECK = {
@@ -25,7 +35,7 @@ const STYLE_CHECKS = [
   {
     name: 'check: lint',
     command: [
-      ...bin('eslint/bin/eslint.js'),
+      ...bin('eslint/bin/eslint.js', LARGE_HEAP),
       ...['.', '--max-warnings', '0', '--cache', '--cache-strategy', 'content'],
       ...['--cache-location', `${CACHE}/eslint/`],
     ],
