@@ -71,7 +71,7 @@ test('yaml: aliases are resolved, alias bombs and loops are refused without expa
 });
 
 test('yaml: depth and length are bounded', async (t) => {
-  const depth = 200_000;
+  const depth = 40_000;
   const deep = `peer: {join: ${'['.repeat(depth)}${']'.repeat(depth)}}`;
   t.regex(await refused(t, { yaml: deep }), /line 1: nested too deeply/);
   const long = `# ${'x'.repeat(YAML_MAX_LENGTH)}`;

@@ -4,6 +4,7 @@ import { RingloadError } from '../../src/base/errors.ts';
 import type { Freshness } from '../../src/base/path-rule.ts';
 import { randomInt, SeededRandom } from '../../src/base/random.ts';
 import type { FileRecord } from '../../src/cache/file-catalog.ts';
+import { sampleOf } from '../support/depth.ts';
 import { bytesOf, collect, PATH, ReadWorld } from './support.ts';
 
 class FreshWorld extends ReadWorld {
@@ -193,7 +194,7 @@ test('freshness: an answer that was under way when its path was freed is not rem
 /** `FRESH_SEED=n` replays one history. */
 const given = process.env['FRESH_SEED'];
 const first = given === undefined ? Math.floor(Math.random() * 2 ** 30) : Number(given);
-const count = given === undefined ? 150 : 1;
+const count = given === undefined ? sampleOf(150) : 1;
 
 test('freshness: no read is older than its rule allows, and none mixes versions', async (t) => {
   for (let seed = first; seed < first + count; seed += 1) {

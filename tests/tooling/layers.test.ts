@@ -19,8 +19,8 @@ interface Cruise {
 }
 
 /**
- * One planted file each: what it says, and the rule that has to object. Files named `target` are
- * there to be imported.
+ * One planted file each: what it says, and the rule that has to object. Files named `target`, and
+ * `spec.ts`, are there to be imported.
  */
 const PLANTED: Readonly<Record<string, { text: string; rule?: string }>> = {
   'src/node/planted-target.ts': { text: 'export const inNode = 1;' },
@@ -31,6 +31,7 @@ const PLANTED: Readonly<Record<string, { text: string; rule?: string }>> = {
     text: 'export const inCluster = 1; export type ClusterType = 1;',
   },
   'src/job/planted-target.ts': { text: 'export const inJob = 1;' },
+  'src/job/spec/spec.ts': { text: 'export const JOB_DEFAULTS = 1;' },
   'src/cache/io/planted-target.ts': { text: 'export const inCacheIo = 1;' },
   'src/data/io/planted-target.ts': { text: 'export const inDataIo = 1;' },
   'src/ufs/io/planted-target.ts': { text: 'export const inUfsIo = 1;' },

@@ -1,10 +1,9 @@
-/** A copy of the sources and of the rules that check them, for planting violations. */
+/** A project with the rules that check the sources, and with planted files in place of the sources. */
 import { cp, mkdir, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
 
 const COPIED = [
-  'src',
   'scripts',
   'package.json',
   'tsconfig.json',
@@ -12,7 +11,7 @@ const COPIED = [
   '.dependency-cruiser.cjs',
 ];
 
-/** @param planted text by path; replaces what the copy has there. */
+/** @param planted text by path. */
 export async function projectCopy(planted: Readonly<Record<string, string>>): Promise<TempFolder> {
   const folder = await tempFolder('project');
   const root = process.cwd();

@@ -114,7 +114,7 @@ export class CrashDisk implements Disk {
       write: async (bytes, position) => {
         await this.#turn();
         const end = position + bytes.length;
-        if (end > inode.bytes.length) inode.bytes = resized(inode.bytes, end);
+        if (end > inode.bytes.length) inode.bytes = grown(inode.bytes, end);
         inode.bytes.set(bytes, position);
       },
       datasync: async () => {
@@ -142,6 +142,12 @@ function resized(bytes: Uint8Array, length: number): Uint8Array {
   const other = new Uint8Array(length);
   other.set(bytes.subarray(0, length));
   return other;
+}
+
+/** Keeps room for more: files grow by many small writes. */
+function grown(bytes: Uint8Array, length: number): Uint8Array {
+  const room = bytes.buffer.byteLength >= length ? bytes : resized(bytes, 2 * length);
+  return new Uint8Array(room.buffer, 0, length);
 }
 
 /** Each page is either what was synced or what was written last; so is the length. */

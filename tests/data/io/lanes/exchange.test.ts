@@ -21,6 +21,9 @@ const BLOCK_BYTES = 64 * 1024;
 const OFFSET = 2 * BLOCK_BYTES;
 const SEED = Number(process.env['LANE_SEED'] ?? 20261129);
 
+/** As in a lane, exchanges get buffers that others have used. */
+const BUFFERS = new PageBuffers();
+
 class Stage implements AsyncDisposable {
   nowMs = 0;
   /** Readers that wait for other fills. */
@@ -60,7 +63,7 @@ class Stage implements AsyncDisposable {
       ...given,
     };
     return new Exchange(order, Buffer.alloc(HEAD_MAX_BYTES), {
-      buffers: new PageBuffers(),
+      buffers: BUFFERS,
       files: this.#files,
       bandwidth: new BandwidthBuckets(),
       pause: this.pause,

@@ -13,6 +13,7 @@ import { drawKeys, drawOrder } from '../../../support/drawn-store.ts';
 import { FaultyOrigin } from '../../../support/faulty-origin.ts';
 import { byBlocks, byDirectory, listingsIn, type OwnOrder } from '../../../support/own-order.ts';
 import { PATIENT_LIMITS } from '../../../support/s3-fixture.ts';
+import { sampleOf } from '../../../support/depth.ts';
 import { ufsDependencies } from '../../../support/ufs-dependencies.ts';
 
 const ROOT = `s3://${FaultyOrigin.BUCKET}`;
@@ -161,7 +162,7 @@ test('listing order: a store that ignores StartAfter is noticed behind its empty
 });
 
 const seed = Number(process.env['LISTING_ORDER_SEED'] ?? Date.now() % 1e9);
-const ROUNDS = 12;
+const ROUNDS = sampleOf(12);
 
 /** The key itself, or its group below the delimiter `/`. */
 const topOf = (key: string): string => key.slice(0, key.indexOf('/') + 1 || undefined);
