@@ -210,7 +210,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: 'under store: a range is asked for without its version',
     breaks: 'S1',
-    file: 'ufs/io/s3/s3-under-store.ts',
+    file: 'ufs/io/s3/reader.ts',
     find: '{ ...targetOf(request.path), ...conditionOf(request.version) }',
     replace: 'targetOf(request.path)',
     tests: ['ufs/io/s3/read-faults.test.js'],
@@ -228,7 +228,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: 'under store: a body that ends early is whole',
     breaks: 'S2',
-    file: 'ufs/io/s3/s3-under-store.ts',
+    file: 'ufs/io/s3/reader.ts',
     find: '      if (!last) throw cutBody(progress);\n',
     replace: '      if (!last) return;\n',
     tests: ['ufs/io/s3/read-faults.test.js'],

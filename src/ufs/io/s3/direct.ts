@@ -11,7 +11,6 @@ import type { GetObjectCommandOutput, S3Client } from '@aws-sdk/client-s3';
 import type { CombinableSum } from '../../../base/checksums/crc-combine.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { attributesIn } from '../../../base/object-attributes.ts';
-import type { MountConfig, UfsLimits } from '../../mounts.ts';
 import { parsePath } from '../../path.ts';
 import type { RetryLoop } from '../../retry.ts';
 import type {
@@ -25,7 +24,6 @@ import type {
   RangeMover,
   RangeRequest,
 } from '../../under-store.ts';
-import type { UnderStoreDependencies } from '../dependencies.ts';
 import { proxyHeaders } from '../network/proxies.ts';
 import { PROXY_REFUSAL } from '../network/tunnel.ts';
 import { AddressBook } from '../network/address-book.ts';
@@ -33,10 +31,10 @@ import { attributesOfBody } from './attributes.ts';
 import { checkHead } from './answer-head.ts';
 import { BucketEndpoints } from './bucket-endpoints.ts';
 import { REQUEST_PAYER } from './client.ts';
-import type { CurrentClient } from './current-client.ts';
 import { objectChecksumOf } from './checksum.ts';
 import { conditionHeader, isTimeVersion } from './version.ts';
 import { encodeKey, Sigv4Signer } from './sigv4.ts';
+import type { StoreParts } from './store-parts.ts';
 import { isUnpacked, storedEncodingHeaders } from './stored-encoding.ts';
 
 /**
@@ -48,16 +46,8 @@ const CLOCK_TOLERANCE_MS = 5 * 60_000;
 /** The data plane tells only the code of an error. For these, a request of the SDK tells more. */
 const TOLD_BY_SDK = new Set([PROXY_REFUSAL, 'ERR_SSL_WRONG_VERSION_NUMBER']);
 
-/** What the `S3UnderStore` provides. */
-export interface S3DirectParts {
-  readonly mount: MountConfig;
-  readonly limits: UfsLimits;
-  readonly dependencies: UnderStoreDependencies;
-  readonly current: CurrentClient;
-}
-
 export class S3Direct {
-  readonly #parts: S3DirectParts;
+  readonly #parts: StoreParts;
   readonly #signer = new Sigv4Signer();
   readonly #addresses: AddressBook;
   readonly #endpoints = new BucketEndpoints();
@@ -67,7 +57,7 @@ export class S3Direct {
   /** The Date header by which the clock offset of a client was checked last. */
   #checked: { readonly client: S3Client; readonly date: string } | undefined;
 
-  constructor(parts: S3DirectParts) {
+  constructor(parts: StoreParts) {
     this.#parts = parts;
     this.#addresses = new AddressBook(parts.dependencies.clock, parts.current.network.lookup);
     const { limits } = parts;

@@ -17,10 +17,8 @@ import {
   UploadPartCommand,
   type S3Client,
 } from '@aws-sdk/client-s3';
-import type { Clock } from '../../../base/clock.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { Scope, throwIfCancelled } from '../../cancel.ts';
-import type { UfsLimits } from '../../mounts.ts';
 import type {
   CompleteRequest,
   PartPage,
@@ -32,21 +30,8 @@ import type {
   WriteAnswer,
   WriteField,
 } from '../../store-writer.ts';
-import type { CurrentClient } from './current-client.ts';
+import type { StoreParts } from './store-parts.ts';
 import { targetOf } from './version.ts';
-
-export interface S3WriterParts {
-  readonly limits: UfsLimits;
-  readonly clock: Clock;
-  readonly closing: AbortSignal;
-  readonly current: CurrentClient;
-  /** Runs a call whose answer fits into memory, with a deadline and retries. */
-  readonly document: <T>(
-    action: string,
-    signal: AbortSignal,
-    call: (client: S3Client, signal: AbortSignal) => Promise<T>,
-  ) => Promise<T>;
-}
 
 /** A store joins the parts before it answers. For a large object that takes minutes. */
 const COMPLETE_TIMEOUT_MS = 600_000;
@@ -62,9 +47,9 @@ interface Sending {
 }
 
 export class S3Writer implements StoreWriter, UploadWriter {
-  readonly #parts: S3WriterParts;
+  readonly #parts: StoreParts;
 
-  constructor(parts: S3WriterParts) {
+  constructor(parts: StoreParts) {
     this.#parts = parts;
   }
 
@@ -131,7 +116,7 @@ export class S3Writer implements StoreWriter, UploadWriter {
     const { client } = this.#parts.current;
     const scope = this.#scope(action, signal);
     try {
-      scope.limit(this.#parts.clock, COMPLETE_TIMEOUT_MS);
+      scope.limit(this.#parts.dependencies.clock, COMPLETE_TIMEOUT_MS);
       const sent = client.send(command, { abortSignal: scope.signal });
       const { ETag: etag } = await scope.race(sent);
       // The store sends its headers before the upload is complete, so the ETag is in the body.
@@ -196,10 +181,10 @@ export class S3Writer implements StoreWriter, UploadWriter {
 
   async #attempt(client: S3Client, sending: Sending, scope: Scope): Promise<WriteAnswer> {
     const { body, fields } = sending;
-    const { clock, limits } = this.#parts;
+    const { dependencies, limits } = this.#parts;
     const stop = new AbortController();
     const abortSignal = AbortSignal.any([scope.signal, stop.signal]);
-    const begun = scope.limit(clock, limits.listTimeoutMs);
+    const begun = scope.limit(dependencies.clock, limits.listTimeoutMs);
     const stream = body instanceof Uint8Array ? undefined : this.#stream(body, scope, begun);
     const failed = new Promise<never>((_resolve, reject) => {
       // If the source of a pipe fails, its target waits forever. So the request is aborted.
@@ -224,15 +209,15 @@ export class S3Writer implements StoreWriter, UploadWriter {
 
   /** A stream of the body. Only the time in which the store accepts each piece has a deadline. */
   #stream(body: AsyncIterable<Uint8Array>, scope: Scope, begun: () => void): Readable {
-    const { clock, limits } = this.#parts;
+    const { dependencies, limits } = this.#parts;
     async function* watched(): AsyncGenerator<Uint8Array> {
       begun();
       for await (const piece of body) {
-        const lift = scope.limit(clock, limits.requestTimeoutMs);
+        const lift = scope.limit(dependencies.clock, limits.requestTimeoutMs);
         yield piece;
         lift();
       }
-      scope.limit(clock, limits.listTimeoutMs);
+      scope.limit(dependencies.clock, limits.listTimeoutMs);
     }
     return Readable.from(watched(), { objectMode: true, highWaterMark: 1 });
   }

@@ -1,0 +1,181 @@
+/**
+ * Lists an S3 store: everything below a root for loads, one level for clients. `listing.ts` and
+ * `browse.ts` fetch and check a page; `listing-order.ts` continues a listing in stores with an order of
+ * their own.
+ */
+import { RingloadError } from '../../../base/errors.ts';
+import { throwIfCancelled } from '../../cancel.ts';
+import { comparePaths, isAtOrBelow, parsePath } from '../../path.ts';
+import type {
+  BrowsePage,
+  BrowseRequest,
+  ListPage,
+  ListRequest,
+  UfsObject,
+  UnderStore,
+} from '../../under-store.ts';
+import { fetchLevel, type BrowsedEntry } from './browse.ts';
+import { ListingOrder, type StorePage } from './listing-order.ts';
+import { fetchKeys } from './listing.ts';
+import type { StoreParts } from './store-parts.ts';
+
+export class S3Lister {
+  readonly #parts: StoreParts;
+  readonly #stat: UnderStore['stat'];
+  readonly #order: ListingOrder;
+
+  constructor(parts: StoreParts, stat: UnderStore['stat']) {
+    this.#parts = parts;
+    this.#stat = stat;
+    this.#order = new ListingOrder(() => {
+      const note =
+        'the store does not list keys in the order of their bytes: its listings are read page by page';
+      parts.dependencies.logger.info(note, { mount: parts.mount.path });
+    });
+  }
+
+  async list(request: ListRequest, signal: AbortSignal): Promise<ListPage> {
+    try {
+      return await this.#listBelow(request, signal);
+    } catch (thrown) {
+      const object = isForbidden(thrown) ? await this.#rootAlone(request, signal) : undefined;
+      if (!object) throw thrown;
+      return { objects: [object], done: true, cursor: object.path };
+    }
+  }
+
+  /**
+   * The object `root`. An access policy may allow to read objects and not to list them. Undefined if
+   * there is no such object, or it may not be read either.
+   */
+  async #rootAlone(
+    { root, after }: ListRequest,
+    signal: AbortSignal,
+  ): Promise<UfsObject | undefined> {
+    if (after !== undefined || parsePath(root).key === '') return undefined;
+    try {
+      return await this.#stat(root, signal);
+    } catch (thrown) {
+      throwIfCancelled(signal);
+      if (isForbidden(thrown) || isMissing(thrown)) return undefined;
+      throw thrown;
+    }
+  }
+
+  async #listBelow(request: ListRequest, signal: AbortSignal): Promise<ListPage> {
+    const { root, after, limit } = request;
+    const { key } = parsePath(root);
+    const isStart = after === undefined || comparePaths(after, `${root}/`) < 0;
+    // Nothing below the root is greater. A store with its own order would begin anywhere.
+    if (!isStart && !after.startsWith(`${root}/`))
+      return { objects: [], done: true, cursor: after };
+
+    const objects: UfsObject[] = [];
+    if (key !== '' && (after === undefined || comparePaths(after, root) < 0)) {
+      const first = await this.#beginOf(root, signal);
+      objects.push(...first.objects.slice(0, limit));
+      const done = first.isWhole && first.objects.length <= limit;
+      if (done || objects.length === limit) {
+        return { objects, done, cursor: objects.at(-1)?.path ?? root };
+      }
+    }
+    const hadOwnOrder = this.#order.hasOwnOrder;
+    const page = await this.#order.next({
+      name: `${root}/`,
+      after: isStart ? undefined : after,
+      limit: limit - objects.length,
+      isGuess: request.isGuess,
+      fetch: (from) => this.#fetchKeys(`${root}/`, limit - objects.length, from, signal),
+    });
+    // The object `root` is looked up in another way now.
+    if (isStart && page.hasOwnOrder && !hadOwnOrder) return this.#listBelow(request, signal);
+    objects.push(...page.entries);
+    const cursor = objects.at(-1)?.path ?? after;
+    return {
+      objects,
+      done: page.done,
+      ...(page.hasOwnOrder && { hasOwnOrder: true }),
+      ...(cursor !== undefined && { cursor }),
+    };
+  }
+
+  /**
+   * The object `root` itself, if it exists. A root that has no other keys, or none at all, is listed
+   * whole by the same request: an index file may name millions of such roots.
+   */
+  async #beginOf(
+    root: string,
+    signal: AbortSignal,
+  ): Promise<{ readonly objects: readonly UfsObject[]; readonly isWhole: boolean }> {
+    try {
+      if (this.#order.hasOwnOrder) {
+        return { objects: [await this.#stat(root, signal)], isWhole: false };
+      }
+      // In the order of S3 the root is the first key with this prefix.
+      const { entries, isLast } = await this.#fetchKeys(root, 2, {}, signal);
+      const objects = entries.filter(({ path }) =>
+        isLast ? isAtOrBelow(root, path) : path === root,
+      );
+      return { objects: objects.sort((a, b) => comparePaths(a.path, b.path)), isWhole: isLast };
+    } catch (thrown) {
+      // Access policies often allow only the prefix `root/`. Then the object counts as missing.
+      if (isForbidden(thrown) || (this.#order.hasOwnOrder && isMissing(thrown))) {
+        return { objects: [], isWhole: false };
+      }
+      throw thrown;
+    }
+  }
+
+  /** @param prefix a path, which may end within a name. */
+  async #fetchKeys(
+    prefix: string,
+    limit: number,
+    { after, token }: { after?: string; token?: string },
+    signal: AbortSignal,
+  ): Promise<StorePage<UfsObject>> {
+    const { authority: bucket, key } = parsePath(prefix);
+    const range = {
+      bucket,
+      prefix: key,
+      limit,
+      ...(after !== undefined && { after: parsePath(after).key }),
+      ...(token !== undefined && { token }),
+    };
+    const page = await this.#parts.document(`list ${prefix}`, signal, (client, bounded) =>
+      fetchKeys(client, range, bounded),
+    );
+    if (this.#parts.mount.responseChecksums !== 'thorough') return page;
+    // The store is asked for checksums even if its listing names none.
+    return { ...page, entries: page.entries.map((o) => ({ ...o, mayHaveChecksum: true })) };
+  }
+
+  async browse(request: BrowseRequest, signal: AbortSignal): Promise<BrowsePage> {
+    const { prefix, delimiter, after, limit } = request;
+    const isStart = after === undefined || comparePaths(after, prefix) < 0;
+    if (!isStart && !after.startsWith(prefix)) return { objects: [], groups: [], done: true };
+    const { entries, done } = await this.#order.next<BrowsedEntry>({
+      name: `${prefix}\0${delimiter}`,
+      after: isStart ? undefined : after,
+      limit,
+      fetch: (from) =>
+        this.#parts.document(`browse ${prefix}`, signal, (client, bounded) =>
+          fetchLevel(client, { request, ...from }, bounded),
+        ),
+    });
+    const cursor = entries.at(-1)?.path;
+    return {
+      objects: entries.flatMap(({ object }) => object ?? []),
+      groups: entries.filter(({ isGroup }) => isGroup).map(({ path }) => path),
+      done,
+      ...(cursor !== undefined && { cursor }),
+    };
+  }
+}
+
+function isForbidden(thrown: unknown): boolean {
+  return thrown instanceof RingloadError && thrown.code === 'ufs_forbidden';
+}
+
+function isMissing(thrown: unknown): boolean {
+  return thrown instanceof RingloadError && thrown.code === 'ufs_not_found';
+}
