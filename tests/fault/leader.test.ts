@@ -42,11 +42,11 @@ async function measureOutage(
 const ms = (time: number): string => `${Math.round(time)} ms`;
 
 test.serial('leader: kill -9 while listing loses no file and lists none twice', async (t) => {
-  const data = stage.addFiles({ count: 200, sizeBytes: 5_000 });
-  stage.slowListing(250, 20);
+  const data = stage.addFiles({ count: 100, sizeBytes: 5_000 });
+  stage.slowListing(250, 10);
   const load = await stage.load(data, { replicas: 2 });
   const leader = await stage.cluster.waitForLeader();
-  const seen = await load.reaches(({ counters }) => counters.listedFiles >= 40, 'two pages');
+  const seen = await load.reaches(({ counters }) => counters.listedFiles >= 20, 'two pages');
   t.false(seen.listingDone);
   await measureOutage(t, load, leader, () => leader.kill());
   await load.succeeds();
@@ -55,15 +55,15 @@ test.serial('leader: kill -9 while listing loses no file and lists none twice', 
 });
 
 test.serial('leader: kill -9 while listing directory by directory loses no file', async (t) => {
-  const data = stage.addFiles({ count: 200, sizeBytes: 5_000 });
+  const data = stage.addFiles({ count: 100, sizeBytes: 5_000 });
   // The store lists this key after those of the directory.
   const late = `${data.prefix}dir-late`;
   stage.origin.objects.put(late, 5_000);
-  const order = { arrange: byDirectory, knowsStartAfter: true, pageMaxKeys: 20, delayMs: 250 };
+  const order = { arrange: byDirectory, knowsStartAfter: true, pageMaxKeys: 10, delayMs: 250 };
   stage.script(listingsIn(order, stage.origin.objects));
   const load = await stage.load({ ...data, keys: [...data.keys, late] }, { replicas: 2 });
   const leader = await stage.cluster.waitForLeader();
-  const seen = await load.reaches(({ counters }) => counters.listedFiles >= 40, 'two pages');
+  const seen = await load.reaches(({ counters }) => counters.listedFiles >= 20, 'two pages');
   t.false(seen.listingDone);
   await measureOutage(t, load, leader, () => leader.kill());
   await load.succeeds();
