@@ -2,7 +2,7 @@
  * `npm run check`: types, lint, format, layers, dead code; each counts as one test. With `lint` it
  * is lint and format alone: what a text looks like takes longest to find out and breaks nothing.
  *
- * Two lanes, because lint alone takes about as long as the rest together. Caches lie in
+ * Two lanes, because lint alone takes longer than the rest together. Caches lie in
  * node_modules/.cache; eslint's knows a file's own content only, so a change of a type elsewhere
  * shows in a fresh clone (as in CI) and not always here.
  */
@@ -31,24 +31,23 @@ export const TYPECHECK = {
   ],
 };
 
-const STYLE_CHECKS = [
-  {
-    name: 'check: lint',
-    command: [
-      ...bin('eslint/bin/eslint.js', LARGE_HEAP),
-      ...['.', '--max-warnings', '0', '--cache', '--cache-strategy', 'content'],
-      ...['--cache-location', `${CACHE}/eslint/`],
-    ],
-  },
-  {
-    name: 'check: format',
-    command: [
-      ...bin('prettier/bin/prettier.cjs'),
-      ...['--check', '.', '--cache', '--cache-strategy', 'content'],
-      ...['--cache-location', `${CACHE}/prettier/.cache`],
-    ],
-  },
-];
+const LINT = {
+  name: 'check: lint',
+  command: [
+    ...bin('eslint/bin/eslint.js', LARGE_HEAP),
+    ...['.', '--max-warnings', '0', '--cache', '--cache-strategy', 'content'],
+    ...['--cache-location', `${CACHE}/eslint/`],
+  ],
+};
+
+const FORMAT = {
+  name: 'check: format',
+  command: [
+    ...bin('prettier/bin/prettier.cjs'),
+    ...['--check', '.', '--cache', '--cache-strategy', 'content'],
+    ...['--cache-location', `${CACHE}/prettier/.cache`],
+  ],
+};
 
 const STRUCTURE_CHECKS = [
   ...['web', 'tests/console'].map((folder) => ({
@@ -68,7 +67,7 @@ const STRUCTURE_CHECKS = [
 if (isMain(import.meta.url)) {
   const tally = emptyTally();
   const others = process.argv[2] === 'lint' ? [] : [TYPECHECK, ...STRUCTURE_CHECKS];
-  const lanes = [runSteps(STYLE_CHECKS), runSteps(others)];
+  const lanes = [runSteps([LINT]), runSteps([...others, FORMAT])];
   for (const lane of await Promise.all(lanes)) addTally(tally, lane);
   close(tally);
 }

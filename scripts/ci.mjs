@@ -15,12 +15,12 @@ const namespaces = (name) => withPrograms(['nftables'], suite('netns', `extended
 const clients = (programs, names) =>
   withPrograms(programs, suite('extended', ...names.map((name) => `extended/${name}`)));
 
-// Two parts run at a time. Those that mostly wait come early, beside the long one that computes.
+// Two parts run at a time. The one that mostly waits runs beside the one that only computes.
 const NEEDED = [
   { name: 'npm cit', command: ['npm', 'cit'], seconds: 190 },
-  { name: 'more fault stories', command: suite('fault-more'), seconds: 300 },
-  { name: 'network namespaces', command: namespaces('partition'), seconds: 150 },
-  { name: 'checks', command: npm('check'), seconds: 190 },
+  { name: 'network namespaces', command: namespaces('partition'), seconds: 170 },
+  { name: 'checks', command: npm('check'), seconds: 170 },
+  { name: 'more fault stories', command: suite('fault-more'), seconds: 260 },
   { name: 'beside the released build', command: npm('test:released'), seconds: 80 },
   { name: 'more unit tests', command: suite('unit-more'), seconds: 130 },
   {
