@@ -5,6 +5,7 @@
 import test from 'ava';
 import type { Peer } from '../support/peer-process.ts';
 import { type Asserts, expectLoaded, metricOf } from './expect.ts';
+import { LeaderWatch } from './leader-watch.ts';
 import type { Load } from './load.ts';
 import { Stage } from './stage.ts';
 
@@ -17,6 +18,8 @@ test.before(async () => {
   stage = await Stage.open({
     failpoints: true,
     env: {
+      // So long that a busy host causes no election: the stories act on the leader that they saw.
+      RINGLOAD_RAFT_TICK_MS: 100,
       // So long that the links outlive the sleep, and what was held back is delivered.
       RINGLOAD_LIVENESS_LINK_TIMEOUT_MS: 60_000,
       // So short that there is always another order to give.
@@ -38,42 +41,6 @@ async function refusedBy(peers: readonly Peer[]): Promise<number> {
   const name = 'ringload_load_batches_refused_total';
   const counts = await Promise.all(peers.map((peer) => metricOf(peer, name)));
   return counts.reduce((sum, count) => sum + count, 0);
-}
-
-/** Whom each peer takes for the leader of which term, asked again and again. */
-class LeaderWatch {
-  readonly #leaders = new Map<number, Set<string>>();
-  #watching = true;
-  readonly #ended: Promise<void>;
-
-  constructor() {
-    this.#ended = this.#watch();
-  }
-
-  /** Term by term, everyone who was taken for its leader. */
-  async end(): Promise<ReadonlyMap<number, ReadonlySet<string>>> {
-    this.#watching = false;
-    await this.#ended;
-    return this.#leaders;
-  }
-
-  async #watch(): Promise<void> {
-    while (this.#watching) {
-      const peers = stage.cluster.runningPeers;
-      await Promise.all(peers.map((peer) => this.#ask(peer).catch(() => undefined)));
-    }
-  }
-
-  async #ask({ api }: Peer): Promise<void> {
-    const { term, leaderId } = await api.cluster();
-    if (leaderId === undefined) return;
-    const known = this.#leaders.get(term) ?? new Set();
-    this.#leaders.set(term, known.add(leaderId));
-  }
-}
-
-function expectOneLeaderATerm(t: Asserts, leaders: ReadonlyMap<number, ReadonlySet<string>>): void {
-  for (const [term, ids] of leaders) t.is(ids.size, 1, `term ${term}: ${[...ids].join(' and ')}`);
 }
 
 /** The same end everywhere, in a term after `before`, and all of it true. */
@@ -117,7 +84,7 @@ test.serial('fencing: a leader that slept past two elections changes nothing', a
   const others = stage.cluster.peers.filter((peer) => peer !== sleeper);
   const before = await load.isUnderWay();
   const refusedBefore = await refusedBy(others);
-  const watch = new LeaderWatch();
+  await using watch = new LeaderWatch(stage.cluster);
   sleeper.failpoints.arm(HELD_ORDERS);
   await stage.cluster.waitFor(
     () =>
@@ -136,7 +103,8 @@ test.serial('fencing: a leader that slept past two elections changes nothing', a
   );
   t.log(`${(await refusedBy(others)) - refusedBefore} batches of the old leader were refused`);
   await expectOneOutcome(t, load, middle.term - 1);
-  expectOneLeaderATerm(t, await watch.end());
+  t.deepEqual(watch.split, []);
+  t.true(watch.termGrowth >= 2);
 });
 
 test.serial('fencing: a leader whose event loop stands still for 5 s is replaced', async (t) => {

@@ -16,11 +16,11 @@ test('SIGHUP: the log level changes, a broken file changes nothing, the peer goe
   t.notRegex(peer.logs(), /ready to serve/, 'that is told at the level info');
   await writeFile(file, 'log:\n  level: info\nload:\n  concurrency: 3\n');
   await peer.kill('SIGHUP');
-  await cluster.waitFor(() => /read again/.test(peer.logs()), 'the new level');
-  t.regex(peer.logs(), /changed settings are in force after a restart.*load\.concurrency/);
+  await peer.waitForLog(/read again/);
+  await peer.waitForLog(/changed settings are in force after a restart.*load\.concurrency/);
   await writeFile(file, 'log:\n  levle: error\n');
   await peer.kill('SIGHUP');
-  await cluster.waitFor(() => /not read again.*levle/.test(peer.logs()), 'the fault to be told');
+  await peer.waitForLog(/not read again.*levle/);
   t.true(await peer.api.ready());
   t.is(peer.pid, pid);
 });

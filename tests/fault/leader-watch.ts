@@ -8,7 +8,7 @@ import type { Cluster } from '../support/cluster.ts';
 /** Half of the shortest election time-out of a stage, so every term is seen. */
 const POLL_MS = 250;
 
-export class LeaderWatch {
+export class LeaderWatch implements AsyncDisposable {
   readonly #cluster: Cluster;
   readonly #leaders = new Map<number, Set<string>>();
   readonly #done: Promise<void>;
@@ -41,6 +41,10 @@ export class LeaderWatch {
   async stop(): Promise<void> {
     this.#stopped = true;
     await this.#done;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
   }
 
   async #watch(): Promise<void> {

@@ -56,7 +56,7 @@ test('cluster: kill, restart, pause and resume act on one process', async (t) =>
   await first.restart();
   await first.waitReady();
   t.not(first.pid, formerPid);
-  t.regex(first.logs(), /listens[^]*started again[^]*listens/);
+  await first.waitForLog(/listens[^]*started again[^]*listens/);
 
   first.pause();
   await t.throwsAsync(fetch(first.restUrl, { signal: AbortSignal.timeout(300) }), { any: true });

@@ -12,6 +12,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { SUITE_CLIENT } from './suite-token.ts';
 
 const KEPT_LOG_LINES = 200;
+/** The output of a process stays open after its end when a child of its own lives on. */
+const LAST_LINES_WAIT_MS = 1_000;
 
 const alive = new Set<ChildProcess>();
 let guarded = false;
@@ -32,7 +34,7 @@ export interface ChildOptions {
 
 export class Child {
   readonly command: string;
-  /** Resolves when the process is gone; never rejects. */
+  /** Resolves when the process is gone and its last lines are read; never rejects. */
   readonly exited: Promise<ChildExit>;
   readonly #process: ChildProcess;
   readonly #lines: string[] = [];
@@ -44,8 +46,12 @@ export class Child {
     this.exited = new Promise((resolve) => {
       process.once('exit', (code, signal) => {
         alive.delete(process);
-        this.#exit = { code, signal };
-        resolve(this.#exit);
+        const exit = (this.#exit = { code, signal });
+        const timer = setTimeout(resolve, LAST_LINES_WAIT_MS, exit);
+        process.once('close', () => {
+          clearTimeout(timer);
+          resolve(exit);
+        });
       });
     });
     for (const stream of [process.stdout, process.stderr]) {

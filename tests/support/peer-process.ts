@@ -249,6 +249,12 @@ export class Peer {
     await this.start();
   }
 
+  /** Resolves when the peer has printed such a line. Lines arrive later than its answers do. */
+  async waitForLog(pattern: RegExp): Promise<void> {
+    const what = `peer ${this.index} to print ${String(pattern)}`;
+    await waitFor(() => pattern.test(this.logs()), { what, context: () => this.logs() });
+  }
+
   /** The last lines that the peer printed. */
   logs(): string {
     return this.#formerLogs + (this.#child?.logs() ?? '');
