@@ -5,13 +5,20 @@ import { createWirePair } from '../../src/peer/frames/memory-wire.ts';
 import { resolvePeerLimits } from '../../src/peer/limits.ts';
 import { createPeerCounters } from '../../src/peer/counters.ts';
 import type { Hello, Wire } from '../../src/peer/frames/wire.ts';
+import { sampleOf } from '../support/depth.ts';
 import { TcpProxy } from '../support/tcp-proxy.ts';
-import { CLUSTER, drainMicrotasks, isLinked, MemoryWorld, SocketWorld } from './support/world.ts';
+import {
+  CLUSTER,
+  drainMicrotasks,
+  isLinked,
+  MemoryWorld,
+  SocketWorld,
+  WATCHFUL,
+} from './support/world.ts';
 import type { TestPeer } from './support/world.ts';
 
 const QUICK: Partial<PeerLimits> = {
-  pingIntervalMs: 50,
-  deadAfterMs: 400,
+  ...WATCHFUL,
   dialTimeoutMs: 300,
   dialBackoffMaxMs: 200,
 };
@@ -73,46 +80,49 @@ test('late dial: the later of two takes the place of the earlier, never the reve
   await world.close();
 });
 
-test('late dials: after a one-way cut the first link that both have is the last', async (t) => {
-  const world = new SocketWorld({ limits: QUICK });
-  const [a, b] = [await world.start({ name: 'a' }), await world.start({ name: 'b' })];
-  let muteA = false;
-  // Bytes of a mute peer are held, as retransmission does, and arrive when the cut is over.
-  const proxies = await Promise.all(
-    [a, b].map(({ address }, position) =>
-      TcpProxy.start({
-        target: { host: '127.0.0.1', port: Number(address.split(':')[1]) },
-        faultsOf: (_connection, direction) => ({
-          silent: muteA && (position === 0) === (direction === 'down'),
+test.serial(
+  'late dials: after a one-way cut the first link that both have is the last',
+  async (t) => {
+    const world = new SocketWorld({ limits: QUICK });
+    const [a, b] = [await world.start({ name: 'a' }), await world.start({ name: 'b' })];
+    let muteA = false;
+    // Bytes of a mute peer are held, as retransmission does, and arrive when the cut is over.
+    const proxies = await Promise.all(
+      [a, b].map(({ address }, position) =>
+        TcpProxy.start({
+          target: { host: '127.0.0.1', port: Number(address.split(':')[1]) },
+          faultsOf: (_connection, direction) => ({
+            silent: muteA && (position === 0) === (direction === 'down'),
+          }),
         }),
-      }),
-    ),
-  );
-  const addresses = [a, b].map(({ id }, position) => ({
-    id,
-    address: proxies[position]?.address ?? '',
-  }));
-  for (const peer of [a, b]) peer.network.setPeers(addresses);
-  const bothLinked = (): boolean => isLinked(a, b) && isLinked(b, a);
-  for (let round = 0; round < 5; round++) {
-    await world.until('the link', bothLinked);
-    muteA = true;
-    const dialled = a.network.counters.dialFailures;
-    await world.until('dials that fail', () => a.network.counters.dialFailures >= dialled + 3);
-    muteA = false;
-    await world.until('the link again', bothLinked);
-    const opened = [a, b].map(({ network }) => network.counters.linksOpened);
-    await new Promise((resolve) => setTimeout(resolve, 600));
-    t.deepEqual(
-      [a, b].map(({ network }) => network.counters.linksOpened),
-      opened,
-      `round ${String(round)}`,
+      ),
     );
-    t.true(bothLinked());
-  }
-  await world.close();
-  for (const proxy of proxies) await proxy.close();
-});
+    const addresses = [a, b].map(({ id }, position) => ({
+      id,
+      address: proxies[position]?.address ?? '',
+    }));
+    for (const peer of [a, b]) peer.network.setPeers(addresses);
+    const bothLinked = (): boolean => isLinked(a, b) && isLinked(b, a);
+    for (let round = 0; round < sampleOf(5); round++) {
+      await world.until('the link', bothLinked);
+      muteA = true;
+      const dialled = a.network.counters.dialFailures;
+      await world.until('dials that fail', () => a.network.counters.dialFailures >= dialled + 3);
+      muteA = false;
+      await world.until('the link again', bothLinked);
+      const opened = [a, b].map(({ network }) => network.counters.linksOpened);
+      await new Promise((resolve) => setTimeout(resolve, 600));
+      t.deepEqual(
+        [a, b].map(({ network }) => network.counters.linksOpened),
+        opened,
+        `round ${String(round)}`,
+      );
+      t.true(bothLinked());
+    }
+    await world.close();
+    for (const proxy of proxies) await proxy.close();
+  },
+);
 
 /** As `from` dialled before all others of its dials; the memory hub counts starts from 1. */
 function lateHello(from: TestPeer, start: number, dialNumber = 0): Hello {

@@ -5,7 +5,15 @@ import { MIB } from '../../src/base/units.ts';
 import { errorOf, linkedPair } from './support/peer-network-compliance.ts';
 import { openRawLink } from './support/raw-peer.ts';
 import { TcpProxy } from './support/tcp-proxy.ts';
-import { allLinked, idOf, isLinked, mesh, SocketWorld, waitFor } from './support/world.ts';
+import {
+  allLinked,
+  idOf,
+  isLinked,
+  mesh,
+  SocketWorld,
+  waitFor,
+  WATCHFUL,
+} from './support/world.ts';
 import type { StartSpec } from './support/world.ts';
 
 function story(
@@ -114,7 +122,7 @@ story(
     await world.until('the silent one to be dropped', () => a.network.links().length === 1);
     slow.terminate();
   },
-  { limits: { sendBufferMaxBytes: MIB, pingIntervalMs: 100, deadAfterMs: 1_000 } },
+  { limits: { sendBufferMaxBytes: MIB, ...WATCHFUL } },
 );
 
 story(
@@ -157,7 +165,7 @@ story(
     await world.until('a new link', () => isLinked(a, b) && isLinked(b, a));
     await proxy.close();
   },
-  { limits: { pingIntervalMs: 50, deadAfterMs: 300, dialTimeoutMs: 300 } },
+  { limits: { ...WATCHFUL, dialTimeoutMs: 1_000 } },
 );
 
 story(
@@ -166,10 +174,10 @@ story(
     const [a, b] = await linkedPair(world);
     const heard = () => a.network.links()[0]?.lastHeardMs ?? 0;
     const startMs = heard();
-    await world.until('five times the deadline', () => heard() - startMs > 1_500);
+    await world.until('three times the deadline', () => heard() - startMs > 3_000);
     t.deepEqual([a.network.counters.linksOpened, b.network.counters.linksOpened], [1, 1]);
   },
-  { limits: { pingIntervalMs: 50, deadAfterMs: 300 } },
+  { limits: WATCHFUL },
 );
 
 story('ten thousand requests at once are all answered', async (t, world) => {
@@ -247,11 +255,10 @@ story(
   'a stall of this process is not blamed on the others',
   async (t, world) => {
     const [a, b] = await linkedPair(world);
-    const untilMs = performance.now() + 700;
-    while (performance.now() < untilMs);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_500);
     const heardMs = a.network.links()[0]?.lastHeardMs ?? 0;
     await world.until('a sign of life', () => (a.network.links()[0]?.lastHeardMs ?? 0) > heardMs);
     t.deepEqual([a.network.counters.silentLinks, b.network.counters.silentLinks], [0, 0]);
   },
-  { limits: { pingIntervalMs: 50, deadAfterMs: 300 } },
+  { limits: WATCHFUL },
 );

@@ -4,7 +4,8 @@
  */
 import test from 'ava';
 
-const RUNNING_MAX_COUNT = 16;
+/** Enough that their waits overlap, and so few that a turn of the event loop stays short. */
+const RUNNING_MAX_COUNT = 6;
 
 const waiting: (() => void)[] = [];
 let runningCount = 0;

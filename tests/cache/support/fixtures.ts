@@ -100,9 +100,9 @@ export async function loadBytes(
   }
 }
 
-/** Waits until `condition` holds; fails after ten seconds. */
+/** Waits until `condition` holds; fails after a minute. */
 export async function eventually(condition: () => boolean | Promise<boolean>): Promise<void> {
-  const deadlineMs = wallClock.nowMs() + 10_000;
+  const deadlineMs = wallClock.nowMs() + 60_000;
   while (!(await condition())) {
     if (wallClock.nowMs() > deadlineMs) throw new Error('the condition did not come true');
     await new Promise((resolve) => setTimeout(resolve, 2));

@@ -89,6 +89,12 @@ function optionsOf(spec: StartSpec) {
 /** Real time passes: no link is to end because this process was late. */
 const PATIENT = { deadAfterMs: 20_000, dialTimeoutMs: 20_000 };
 
+/**
+ * Silence is noticed soon. The interval is longer than the pauses of a process on a busy host: such a
+ * pause lets two checks follow each other before any socket is read.
+ */
+export const WATCHFUL = { pingIntervalMs: 400, deadAfterMs: 1_000 };
+
 export class SocketWorld implements PeerWorld {
   readonly #peers: TestPeer[] = [];
   readonly #defaults: Partial<StartSpec>;

@@ -145,7 +145,8 @@ test('data endpoint: what is not resident, not named, not asked for by a peer', 
   t.like(await answer.json(), { code: 'not_found' });
 });
 
-test('data endpoint: a head that comes byte by byte, and two at once', async (t) => {
+// Serial: each byte takes a turn of the event loop, and the whole head has ten seconds.
+test.serial('data endpoint: a head that comes byte by byte, and two at once', async (t) => {
   const stage = await start(t);
   const head = (from: number, close = false): string =>
     `GET ${targetOf(from, 3)} HTTP/1.1\r\nhost: x\r\n${close ? 'Connection: close\r\n' : ''}\r\n`;
