@@ -5,7 +5,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Cluster } from '../support/cluster.ts';
 
-/** Half of the shortest election time-out of a stage, so every term is seen. */
+/** Half of the shortest election time-out of a stage. Asking more often slows the peers down. */
 const POLL_MS = 250;
 
 export class LeaderWatch implements AsyncDisposable {

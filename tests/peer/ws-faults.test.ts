@@ -255,6 +255,7 @@ story(
   'a stall of this process is not blamed on the others',
   async (t, world) => {
     const [a, b] = await linkedPair(world);
+    // Stops this thread for longer than a link may be silent.
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_500);
     const heardMs = a.network.links()[0]?.lastHeardMs ?? 0;
     await world.until('a sign of life', () => (a.network.links()[0]?.lastHeardMs ?? 0) > heardMs);

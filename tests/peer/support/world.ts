@@ -90,8 +90,8 @@ function optionsOf(spec: StartSpec) {
 const PATIENT = { deadAfterMs: 20_000, dialTimeoutMs: 20_000 };
 
 /**
- * Silence is noticed soon. The interval is longer than the pauses of a process on a busy host: such a
- * pause lets two checks follow each other before any socket is read.
+ * Limits under which silence is noticed soon. With a shorter interval, a busy host can make two checks
+ * before the answer to a ping is read, and a healthy link ends.
  */
 export const WATCHFUL = { pingIntervalMs: 400, deadAfterMs: 1_000 };
 

@@ -34,7 +34,7 @@ import { REQUEST_PAYER } from './client.ts';
 import { objectChecksumOf } from './checksum.ts';
 import { conditionHeader, isTimeVersion } from './version.ts';
 import { encodeKey, Sigv4Signer } from './sigv4.ts';
-import type { StoreParts } from './store-parts.ts';
+import type { S3Parts } from './s3-parts.ts';
 import { isUnpacked, storedEncodingHeaders } from './stored-encoding.ts';
 
 /**
@@ -47,7 +47,7 @@ const CLOCK_TOLERANCE_MS = 5 * 60_000;
 const TOLD_BY_SDK = new Set([PROXY_REFUSAL, 'ERR_SSL_WRONG_VERSION_NUMBER']);
 
 export class S3Direct {
-  readonly #parts: StoreParts;
+  readonly #parts: S3Parts;
   readonly #signer = new Sigv4Signer();
   readonly #addresses: AddressBook;
   readonly #endpoints = new BucketEndpoints();
@@ -57,7 +57,7 @@ export class S3Direct {
   /** The Date header by which the clock offset of a client was checked last. */
   #checked: { readonly client: S3Client; readonly date: string } | undefined;
 
-  constructor(parts: StoreParts) {
+  constructor(parts: S3Parts) {
     this.#parts = parts;
     this.#addresses = new AddressBook(parts.dependencies.clock, parts.current.network.lookup);
     const { limits } = parts;

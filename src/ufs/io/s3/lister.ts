@@ -17,14 +17,14 @@ import type {
 import { fetchLevel, type BrowsedEntry } from './browse.ts';
 import { ListingOrder, type StorePage } from './listing-order.ts';
 import { fetchKeys } from './listing.ts';
-import type { StoreParts } from './store-parts.ts';
+import type { S3Parts } from './s3-parts.ts';
 
 export class S3Lister {
-  readonly #parts: StoreParts;
+  readonly #parts: S3Parts;
   readonly #stat: UnderStore['stat'];
   readonly #order: ListingOrder;
 
-  constructor(parts: StoreParts, stat: UnderStore['stat']) {
+  constructor(parts: S3Parts, stat: UnderStore['stat']) {
     this.#parts = parts;
     this.#stat = stat;
     this.#order = new ListingOrder(() => {

@@ -13,7 +13,7 @@ import { watchBody } from '../network/watch-body.ts';
 import { checkHead } from './answer-head.ts';
 import { attributesOf, attributesOfBody } from './attributes.ts';
 import { verifierOf, type ChecksumVerifier } from './checksum.ts';
-import type { StoreParts } from './store-parts.ts';
+import type { S3Parts } from './s3-parts.ts';
 import { conditionOf, targetOf } from './version.ts';
 
 /** The progress of one read over all its attempts. */
@@ -25,9 +25,9 @@ interface RangeProgress {
 }
 
 export class S3Reader {
-  readonly #parts: StoreParts;
+  readonly #parts: S3Parts;
 
-  constructor(parts: StoreParts) {
+  constructor(parts: S3Parts) {
     this.#parts = parts;
   }
 

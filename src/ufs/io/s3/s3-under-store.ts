@@ -11,7 +11,7 @@ import { RingloadError } from '../../../base/errors.ts';
 import type { StopSignal } from '../../../base/stop-signal.ts';
 import { Scope, throwIfCancelled } from '../../cancel.ts';
 import { checkRange } from '../../check-range.ts';
-import { checkMount, UFS_DEFAULT_LIMITS, type MountConfig, type UfsLimits } from '../../mounts.ts';
+import { checkMount, UFS_DEFAULT_LIMITS, type MountConfig } from '../../mounts.ts';
 import type {
   BrowsePage,
   BrowseRequest,
@@ -32,7 +32,7 @@ import { S3Direct } from './direct.ts';
 import { headObject } from './head.ts';
 import { S3Lister } from './lister.ts';
 import { S3Reader } from './reader.ts';
-import type { StoreParts } from './store-parts.ts';
+import type { S3Parts } from './s3-parts.ts';
 import { conditionOf, targetOf, versionFrom } from './version.ts';
 import { S3Writer } from './writer.ts';
 
@@ -40,33 +40,29 @@ export class S3UnderStore implements UnderStore {
   readonly listsByKey = true;
   readonly hasAttributes = true;
   readonly writer?: S3Writer;
-  readonly #mount: MountConfig;
-  readonly #limits: UfsLimits;
-  readonly #dependencies: UnderStoreDependencies;
-  readonly #current: CurrentClient;
+  readonly #parts: S3Parts;
   readonly #closing = new AbortController();
   readonly #lister: S3Lister;
   readonly #reader: S3Reader;
   readonly #direct: S3Direct;
 
   /** @throws config_invalid */
-  constructor(mount: MountConfig, dependencies: UnderStoreDependencies) {
-    this.#mount = checkMount(mount);
-    this.#limits = { ...UFS_DEFAULT_LIMITS, ...mount.limits };
-    this.#dependencies = dependencies;
-    this.#current = new CurrentClient(this.#mount, this.#limits, dependencies);
-    const parts: StoreParts = {
-      mount: this.#mount,
-      limits: this.#limits,
+  constructor(config: MountConfig, dependencies: UnderStoreDependencies) {
+    const mount = checkMount(config);
+    const limits = { ...UFS_DEFAULT_LIMITS, ...config.limits };
+    const parts: S3Parts = {
+      mount,
+      limits,
       dependencies,
       closing: this.#closing.signal,
-      current: this.#current,
+      current: new CurrentClient(mount, limits, dependencies),
       document: (action, signal, call) => this.#document(action, signal, call),
     };
+    this.#parts = parts;
     this.#lister = new S3Lister(parts, (path, signal) => this.stat(path, signal));
     this.#reader = new S3Reader(parts);
     this.#direct = new S3Direct(parts);
-    if (mount.writes === 'through') this.writer = new S3Writer(parts);
+    if (config.writes === 'through') this.writer = new S3Writer(parts);
     setMaxListeners(0, this.#closing.signal);
   }
 
@@ -96,7 +92,7 @@ export class S3UnderStore implements UnderStore {
   async stat(path: string, signal: AbortSignal): Promise<UfsObject> {
     const target = targetOf(path);
     // The checksum costs no extra request, and S3 clients may ask for it.
-    const isChecked = this.#mount.responseChecksums !== 'ignore';
+    const isChecked = this.#parts.mount.responseChecksums !== 'ignore';
     const mode = isChecked ? ({ ChecksumMode: 'ENABLED' } as const) : {};
     const output = await this.#document(`stat ${path}`, signal, (client, bounded) =>
       headObject(client, target, mode, bounded),
@@ -114,7 +110,7 @@ export class S3UnderStore implements UnderStore {
     { path, version }: Pick<UfsObject, 'path' | 'version'>,
     signal: AbortSignal,
   ): Promise<ObjectChecksum | undefined> {
-    if (this.#mount.responseChecksums === 'ignore') return undefined;
+    if (this.#parts.mount.responseChecksums === 'ignore') return undefined;
     const target = { ...targetOf(path), ...conditionOf(version) };
     const output = await this.#document(`checksum of ${path}`, signal, (client, bounded) =>
       headObject(client, target, { ChecksumMode: 'ENABLED' }, bounded),
@@ -135,7 +131,7 @@ export class S3UnderStore implements UnderStore {
 
   close(): Promise<void> {
     this.#closing.abort(new RingloadError('cancelled', 'the under store is closed'));
-    this.#current.close();
+    this.#parts.current.close();
     return Promise.resolve();
   }
 
@@ -145,21 +141,22 @@ export class S3UnderStore implements UnderStore {
     signal: AbortSignal,
     call: (client: S3Client, signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
+    const { current, limits, dependencies } = this.#parts;
     setMaxListeners(0, signal);
-    const retries = this.#current.retries(this.#limits.retryMaxCount);
+    const retries = current.retries(limits.retryMaxCount);
     for (;;) {
-      const { client } = this.#current;
+      const { client } = current;
       const scope = new Scope(action, [signal, this.#closing.signal]);
       try {
         throwIfCancelled(scope.signal);
-        scope.limit(this.#dependencies.clock, this.#limits.listTimeoutMs);
+        scope.limit(dependencies.clock, limits.listTimeoutMs);
         const value = await scope.race(call(client, scope.signal));
-        this.#current.succeeded();
+        current.succeeded();
         return value;
       } catch (thrown) {
         throwIfCancelled(signal);
         throwIfCancelled(this.#closing.signal);
-        await retries.waitOrThrow(this.#current.failureOf(thrown, action, client), signal);
+        await retries.waitOrThrow(current.failureOf(thrown, action, client), signal);
       } finally {
         scope.release();
       }

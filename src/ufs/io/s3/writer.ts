@@ -30,7 +30,7 @@ import type {
   WriteAnswer,
   WriteField,
 } from '../../store-writer.ts';
-import type { StoreParts } from './store-parts.ts';
+import type { S3Parts } from './s3-parts.ts';
 import { targetOf } from './version.ts';
 
 /** A store joins the parts before it answers. For a large object that takes minutes. */
@@ -47,9 +47,9 @@ interface Sending {
 }
 
 export class S3Writer implements StoreWriter, UploadWriter {
-  readonly #parts: StoreParts;
+  readonly #parts: S3Parts;
 
-  constructor(parts: StoreParts) {
+  constructor(parts: S3Parts) {
     this.#parts = parts;
   }
 

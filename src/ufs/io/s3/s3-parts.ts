@@ -4,7 +4,7 @@ import type { UnderStoreDependencies } from '../dependencies.ts';
 import type { CurrentClient } from './current-client.ts';
 
 /** What an `S3UnderStore` shares with its lister, its readers and its writer. */
-export interface StoreParts {
+export interface S3Parts {
   readonly mount: MountConfig;
   readonly limits: UfsLimits;
   readonly dependencies: UnderStoreDependencies;
