@@ -31,7 +31,12 @@ import { Proposer } from '../../member/proposer.ts';
 import { RaftLink } from '../../member/raft-link.ts';
 import type { ReplicatedState } from '../../member/replicated-state.ts';
 import { RingView, type LinkView } from '../../member/ring-view.ts';
-import { ALIVE, answerAlive, refuseTwin, TwinWatch } from '../../member/twin-watch.ts';
+import {
+  ALIVE,
+  answerAlive,
+  refuseTwin,
+  DuplicateIdWatch,
+} from '../../member/duplicate-id-watch.ts';
 
 export interface ClusterParts {
   readonly self: PeerId;
@@ -46,7 +51,7 @@ export interface ClusterParts {
   /** The leader that this peer knows; undefined: none. */
   readonly leader: () => PeerId | undefined;
   readonly endpointOf: (peer: PeerId) => string | undefined;
-  readonly twins: TwinWatch;
+  readonly twins: DuplicateIdWatch;
   readonly homes: HomeListener;
 }
 
@@ -134,7 +139,7 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
   };
   followMembers();
   state.onChange(followMembers);
-  const twins = new TwinWatch(twinOptions);
+  const twins = new DuplicateIdWatch(twinOptions);
   closer.add('watch for twins', () => twins.close());
 
   const leader = (): PeerId | undefined => {

@@ -61,7 +61,7 @@ export async function refuseTwin(options: TwinOptions, signal: AbortSignal): Pro
 }
 
 /** Asks every two seconds, for as long as this peer runs. */
-export class TwinWatch {
+export class DuplicateIdWatch {
   readonly #options: TwinOptions;
   #timer: Timer | undefined;
   #closed = false;

@@ -1,6 +1,11 @@
 import test from 'ava';
 import { ManualClock } from '../support/memory/manual-clock.ts';
-import { ALIVE, answerAlive, refuseTwin, TwinWatch } from '../../src/member/twin-watch.ts';
+import {
+  ALIVE,
+  answerAlive,
+  refuseTwin,
+  DuplicateIdWatch,
+} from '../../src/member/duplicate-id-watch.ts';
 import { errorOf, FakeNetwork, idOf, pass } from '../node/support/fakes.ts';
 
 const LINK_TIMEOUT_MS = 3000;
@@ -23,7 +28,7 @@ function world(linkedTo: string | undefined) {
 
 function watch(given: ReturnType<typeof world>) {
   const found: string[] = [];
-  const watching = new TwinWatch(given.options);
+  const watching = new DuplicateIdWatch(given.options);
   void watching.found.then(({ code }) => found.push(code));
   return { found, watching };
 }
