@@ -12,7 +12,19 @@ import { S3Fixture } from '../support/s3-fixture.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 import { ufsDependencies } from '../support/ufs-dependencies.ts';
 
-const KEYS = ['a-b', 'a/1', 'a/2/x', 'ab', 'b/c/d/e', 'c', 'ü/1', '\u{1f642}/1', '\uffee'];
+const KEYS = ['a-b', 'a/1', 'a/2/x', 'ab', 'b/c/d/e', 'c', 'c.', 'ü/1', '\u{1f642}/1', '\uffee'];
+/** Every beginning of a key, in whole characters: some are keys, some are groups. */
+const PREFIXES = new Set(
+  KEYS.flatMap((key) => [
+    '',
+    ...Array.from(key, (_, at) =>
+      Array.from(key)
+        .slice(0, at + 1)
+        .join(''),
+    ),
+  ]),
+);
+const DELIMITERS = ['/', '', 'b'];
 const { signal } = new AbortController();
 
 interface Opened {
@@ -55,7 +67,7 @@ for (const [kind, open] of Object.entries(KINDS)) {
   test(`browse ${kind}: objects and groups of each level, whatever the prefix`, async (t) => {
     const { store, base, close } = await open();
     for (const [prefix, delimiter, keys, groups] of [
-      ['', '/', ['a-b', 'ab', 'c', '\uffee'], ['a/', 'b/', 'ü/', '\u{1f642}/']],
+      ['', '/', ['a-b', 'ab', 'c', 'c.', '\uffee'], ['a/', 'b/', 'ü/', '\u{1f642}/']],
       ['a', '/', ['a-b', 'ab'], ['a/']],
       ['a/', '/', ['a/1'], ['a/2/']],
       ['b/c/', '/', [], ['b/c/d/']],
@@ -65,7 +77,7 @@ for (const [kind, open] of Object.entries(KINDS)) {
       ['c/', '/', [], []],
       ['', '', [...KEYS].sort(comparePaths), []],
       ['a/', '', ['a/1', 'a/2/x'], []],
-      ['', 'b', ['a/1', 'a/2/x', 'c', 'ü/1', '\uffee', '\u{1f642}/1'], ['a-b', 'ab', 'b']],
+      ['', 'b', ['a/1', 'a/2/x', 'c', 'c.', 'ü/1', '\uffee', '\u{1f642}/1'], ['a-b', 'ab', 'b']],
     ] as const) {
       const page = await browse(store, { prefix: base + prefix, delimiter, limit: 1000 });
       const what = `prefix "${prefix}", delimiter "${delimiter}"`;
@@ -86,21 +98,38 @@ for (const [kind, open] of Object.entries(KINDS)) {
 
   test(`browse ${kind}: pages of every size give everything once`, async (t) => {
     const { store, base, close } = await open();
-    for (const delimiter of ['/', '']) {
-      const all = await browse(store, { prefix: base, delimiter, limit: 1000 });
-      const whole = entriesOf(all);
-      for (let limit = 1; limit <= whole.length + 1; limit++) {
-        const seen: string[] = [];
-        for (let after: string | undefined; ;) {
-          const from = after === undefined ? {} : { after };
-          const page = await browse(store, { prefix: base, delimiter, limit, ...from });
-          const found = entriesOf(page);
-          t.true(found.length <= limit);
-          seen.push(...found);
-          after = found.at(-1);
-          if (page.done || found.length === 0) break;
+    for (const delimiter of DELIMITERS) {
+      for (const prefix of PREFIXES) {
+        const whole = levelOf(prefix, delimiter).map((key) => base + key);
+        for (let limit = 1; limit <= whole.length + 1; limit++) {
+          const seen: string[] = [];
+          for (let after: string | undefined; seen.length <= whole.length;) {
+            const from = after === undefined ? {} : { after };
+            const page = await browse(store, { prefix: base + prefix, delimiter, limit, ...from });
+            const found = entriesOf(page);
+            t.true(found.length <= limit);
+            seen.push(...found);
+            after = found.at(-1);
+            if (page.done || found.length === 0) break;
+          }
+          t.deepEqual(seen, whole, `prefix "${prefix}", delimiter "${delimiter}", limit ${limit}`);
         }
-        t.deepEqual(seen, whole, `limit ${limit}, delimiter "${delimiter}"`);
+      }
+    }
+    await close();
+  });
+
+  test(`browse ${kind}: a listing begins right behind any key`, async (t) => {
+    const { store, base, close } = await open();
+    for (const prefix of ['', 'a', 'a/', 'c', '\u{1f642}']) {
+      for (const after of PREFIXES) {
+        const request = { prefix: base + prefix, delimiter: '', after: base + after, limit: 1000 };
+        const rest = levelOf(prefix, '').filter((key) => comparePaths(key, after) > 0);
+        t.deepEqual(
+          entriesOf(await browse(store, request)),
+          rest.map((key) => base + key),
+          `prefix "${prefix}", after "${after}"`,
+        );
       }
     }
     await close();
@@ -117,4 +146,13 @@ for (const [kind, open] of Object.entries(KINDS)) {
 
 function entriesOf({ objects, groups }: BrowsePage): string[] {
   return [...objects.map(({ path }) => path), ...groups].sort(comparePaths);
+}
+
+/** The keys and groups that S3 lists, in order. */
+function levelOf(prefix: string, delimiter: string): string[] {
+  const entries = KEYS.filter((key) => key.startsWith(prefix)).map((key) => {
+    const cut = delimiter === '' ? -1 : key.indexOf(delimiter, prefix.length);
+    return cut < 0 ? key : key.slice(0, cut + delimiter.length);
+  });
+  return [...new Set(entries)].sort(comparePaths);
 }

@@ -255,7 +255,7 @@ export class FileUnderStore implements UnderStore {
       walk = new FileWalk({
         way: await this.#folder.wayTo(root, place, scope),
         // Keys with the prefix sort after the prefix without its last byte, so begin there.
-        after: marker > wanted ? marker : wanted.slice(0, -1),
+        after: marker >= wanted ? marker : wanted.slice(0, -1),
         isFlat: delimiter !== '',
         wallMs: () => this.#dependencies.clock.wallMs(),
       });
