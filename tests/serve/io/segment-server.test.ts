@@ -211,8 +211,7 @@ test('data endpoint: a file that is too short, and one that is gone', async (t) 
 });
 
 test('data endpoint: what readers ask for again comes from memory, what copies ask for does not', async (t) => {
-  // So large that no two blocks share a place in the table of what was read: see `SeenOnce`.
-  const memory = hotMemory(4 * 1024 ** 3);
+  const memory = hotMemory(64 * 1024 ** 2);
   const stage = await start(t, undefined, undefined, memory);
   const copy = { 'x-ringload-purpose': 'copy' };
   for (let n = 0; n <= READS_PER_ADMISSION; n++)

@@ -1,13 +1,18 @@
 /**
- * Which blocks were read a short while ago: a table of marks, one for each place, where a newer one
- * takes the place of an older one. Two blocks may pass for one another once in four billion times,
- * and then one of them is kept in memory a read too early.
+ * Which blocks were read a short while ago: a table of marks in small sets. The hash of a block chooses
+ * the set, and a new mark pushes the oldest one out of it. Two blocks may pass for one another about
+ * once in 250 million times, and then one of them is kept in memory a read too early.
  */
 import { hashOfText } from '../../../../base/shared-memory/change-marks.ts';
 
 /** Marks for each block that fits into the memory. A block that returns later would not have stayed. */
 const SEEN_PER_ROOM = 4;
 const SEEN_MAX_COUNT = 2 ** 22;
+/**
+ * Marks in a set, half a cache line. With a single one, two blocks that are read in turns would push
+ * each other out for ever, and neither would come into memory.
+ */
+const SET_SIZE = 8;
 
 export class SeenOnce {
   readonly #count: number;
@@ -17,7 +22,7 @@ export class SeenOnce {
   /** @param roomCount blocks that there is room for. */
   constructor(roomCount: number) {
     const wanted = Math.min(SEEN_MAX_COUNT, SEEN_PER_ROOM * roomCount);
-    this.#count = 2 ** Math.ceil(Math.log2(Math.max(1, wanted)));
+    this.#count = 2 ** Math.ceil(Math.log2(Math.max(SET_SIZE, wanted)));
   }
 
   /** Whether the block that begins there was asked about a while ago. It is remembered. */
@@ -25,11 +30,12 @@ export class SeenOnce {
     this.#marks ??= new Uint32Array(this.#count);
     const where = Math.imul(position, 0x9e3779b1) ^ Math.imul(generation, 0x85ebca6b);
     const hash = mixed(this.#hashOf(path) ^ where);
-    const at = hash & (this.#count - 1);
+    const first = hash & (this.#count - SET_SIZE);
     const mark = (mixed(hash ^ 0x5bd1e995) | 1) >>> 0;
-    const isAgain = this.#marks[at] === mark;
-    this.#marks[at] = mark;
-    return isAgain;
+    for (let at = first; at < first + SET_SIZE; at++) if (this.#marks[at] === mark) return true;
+    this.#marks.copyWithin(first + 1, first, first + SET_SIZE - 1);
+    this.#marks[first] = mark;
+    return false;
   }
 
   #hashOf(path: string): number {

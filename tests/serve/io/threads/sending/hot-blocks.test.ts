@@ -137,6 +137,25 @@ test('hot blocks: epochs over more than fits replace little, and have their shar
   t.true(after.filter((file) => !before.includes(file)).length <= 4);
 });
 
+test('hot blocks: epochs over what fits end with all of it in memory', (t) => {
+  const fileCount = 64;
+  const hot = new HotBlocks(hotMemory(fileCount * CHUNK_COST));
+  const segment = segmentOf();
+  const blocks = segment.bytes.subarray(0, BLOCK);
+  let missing = Array.from({ length: fileCount }, (_, file) => ({
+    ...segment.rangeOf(0, BLOCK),
+    path: `/file-${file}`,
+  }));
+  for (let epoch = 0; epoch < fileCount * READS_PER_ADMISSION; epoch++) {
+    for (const range of missing) hot.offer(range, 0, blocks);
+    missing = missing.filter((range) => !hot.find(range, 0, BLOCK));
+  }
+  t.deepEqual(
+    missing.map(({ path }) => path),
+    [],
+  );
+});
+
 test('hot blocks: what is being sent keeps its bytes', (t) => {
   const hot = new HotBlocks(hotMemory(2 * CHUNK_COST));
   const sent = segmentOf({ path: '/sent' });
