@@ -67,12 +67,14 @@ const extended = (names) => suite('extended', ...names.map((name) => `extended/$
 const seedCount = Math.ceil(minutes * 25);
 const soakMinutes = Math.max(1, Math.floor(minutes / 6));
 
+process.env.SEED = String(seed);
 console.log(`campaign of ${minutes} minutes, seed ${seed}`);
 await runParts(
   [
-    { name: 'planted defects', command: npm('planted'), seconds: 130 },
+    // With the seed of `npm cit`, which has to find them.
+    { name: 'planted defects', command: ['env', '-u', 'SEED', ...npm('planted')], seconds: 130 },
     {
-      name: 'random tests, all cases',
+      name: 'random tests, all cases of this seed',
       command: suite('deep'),
       seconds: 220,
     },

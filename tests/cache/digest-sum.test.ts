@@ -2,9 +2,10 @@ import test from 'ava';
 import { SeededRandom } from '../../src/base/random.ts';
 import { addDigests, formatDigest } from '../../src/cache/digest.ts';
 import { DigestSum } from '../../src/cache/digest-sum.ts';
+import { seedOf } from '../support/seed.ts';
 
 test('digest sum: is that of big integers, carries and overflows included', (t) => {
-  const seed = Number(process.env['DIGEST_SUM_SEED'] ?? Date.now() % 1e6);
+  const seed = seedOf(t);
   const random = new SeededRandom(seed);
   const edges = [0n, 1n, 2n ** 32n - 1n, 2n ** 32n, 2n ** 63n, 2n ** 64n - 1n];
   const draw = (): bigint => {
@@ -23,7 +24,7 @@ test('digest sum: is that of big integers, carries and overflows included', (t) 
     else sum.add(text);
     if (count % 100 === 0) sum = new DigestSum(sum.toString());
     if (sum.toString() === formatDigest(expected)) continue;
-    t.fail(`DIGEST_SUM_SEED=${seed}: ${count} digests add up to ${sum.toString()}`);
+    t.fail(`SEED=${seed}: ${count} digests add up to ${sum.toString()}`);
     return;
   }
   t.is(sum.toString(), formatDigest(expected));

@@ -5,7 +5,7 @@ import { jobId, type JobId } from '../../src/base/ids.ts';
 import { addDigests, formatDigest, recordDigest } from '../../src/cache/digest.ts';
 import type { FileCatalog, FileRecord, HeldRecord } from '../../src/cache/file-catalog.ts';
 import { SeededRandom, randomInt } from '../../src/base/random.ts';
-import { testSeed } from './support/fixtures.ts';
+import { seedOf } from '../support/seed.ts';
 
 export function recordOf(path: string, version = 'v1'): FileRecord {
   return {
@@ -179,7 +179,7 @@ export function fileCatalogSuite(
   });
 
   check('the count follows every change', async (t, catalog) => {
-    const seed = testSeed(8);
+    const seed = seedOf(t);
     const random = new SeededRandom(seed);
     const model = new Set<string>();
     const pending: Promise<void>[] = [];

@@ -3,7 +3,7 @@ import test from 'ava';
 import { jobId, type JobId } from '../../src/base/ids.ts';
 import { SeededRandom, randomInt } from '../../src/base/random.ts';
 import { NO_LEASE_SET, LeaseTable } from '../../src/cache/index/lease-table.ts';
-import { testSeed } from './support/fixtures.ts';
+import { seedOf } from '../support/seed.ts';
 
 const jobs = ['a', 'b', 'c', 'd'].map(jobId);
 
@@ -21,7 +21,7 @@ test('lease sets: equal ones share a number, and end with their last segment', (
 });
 
 test('lease sets: random leases and releases agree with sets per segment', (t) => {
-  const seed = testSeed(5);
+  const seed = seedOf(t);
   const random = new SeededRandom(seed);
   const table = new LeaseTable();
   const segments: {

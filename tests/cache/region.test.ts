@@ -4,7 +4,7 @@ import { SeededRandom, randomInt } from '../../src/base/random.ts';
 import { spaceOf } from '../../src/cache/regions/layout.ts';
 import { RegionSet } from '../../src/cache/regions/region-set.ts';
 import { Region } from '../../src/cache/regions/region.ts';
-import { testSeed } from './support/fixtures.ts';
+import { seedOf } from '../support/seed.ts';
 
 const SIZE = 256 * 1024;
 
@@ -31,7 +31,7 @@ test('region: it is filled to the last byte and not beyond', (t) => {
 });
 
 test('region: random allocations and returns never overlap', (t) => {
-  const seed = testSeed(3);
+  const seed = seedOf(t);
   const random = new SeededRandom(seed);
   const region = newRegion();
   let extents: { offset: number; length: number }[] = [];

@@ -10,8 +10,9 @@ import type { Retention } from '../../src/cache/index/retention.ts';
 import type { Admission, SegmentKey } from '../../src/cache/segment-store.ts';
 import { RuleBook } from '../../src/cluster/rule-book.ts';
 import { retentionOf } from '../../src/node/rules/retention-of.ts';
-import { bytesOf, checksumsOf, loadBytes, testSeed, type TestStore } from './support/fixtures.ts';
+import { bytesOf, checksumsOf, loadBytes, type TestStore } from './support/fixtures.ts';
 import { sameBytes } from '../support/same-bytes.ts';
+import { SEED, seedOf } from '../support/seed.ts';
 
 /** Of a store that can keep 48 of them, of which one region's worth is lost to compaction. */
 const SIZE = 16 * 1024;
@@ -227,7 +228,7 @@ export function retentionSuite(
 
   /** Hits among reads of hot files, while a scan passes through. */
   const hitRate = async (store: TestStore, admission: Admission): Promise<number> => {
-    const random = new SeededRandom(testSeed(7));
+    const random = new SeededRandom(SEED);
     let hits = 0;
     let reads = 0;
     for (let step = 0; step < 1500; step += 1) {
@@ -270,7 +271,7 @@ export function retentionSuite(
   check(
     'rules come and go in any order, and hold for all that is there',
     async (t, store, clock) => {
-      const random = new SeededRandom(testSeed(11));
+      const random = new SeededRandom(seedOf(t));
       const pick = (bound: number): number => randomInt(random, bound);
       const roots = ['s3://b/a', 's3://b/a/x', 's3://b/c'];
       const pinned = new Set<string>();

@@ -2,7 +2,7 @@ import test from 'ava';
 
 import { SeededRandom, randomInt } from '../../src/base/random.ts';
 import { NO_ENTRY, SegmentIndex, type EntryId } from '../../src/cache/index/segment-index.ts';
-import { testSeed } from './support/fixtures.ts';
+import { seedOf } from '../support/seed.ts';
 
 function hashOf(number: number, spread = 0x9e37_79b1): Uint32Array {
   return Uint32Array.of(Math.imul(number, spread) >>> 0, number, 7, 9);
@@ -65,7 +65,7 @@ test('index: heat saturates and leaves the region alone', (t) => {
 });
 
 test('index: a million of random steps agree with a map', (t) => {
-  const seed = testSeed(11);
+  const seed = seedOf(t);
   const random = new SeededRandom(seed);
   const index = new SegmentIndex();
   const model = new Map<number, EntryId>();

@@ -5,6 +5,7 @@ import { listed } from '../../src/cached/check-list.ts';
 import { checkPath, type CheckOptions } from '../../src/cached/check-path.ts';
 import type { CheckedFile, CheckList, CheckReport } from '../../src/cached/report.ts';
 import { PEERS, CacheWorld, SEGMENT } from './support.ts';
+import { seeds } from '../support/seed.ts';
 
 const [P1, P2, P3] = PEERS as [(typeof PEERS)[0], (typeof PEERS)[0], (typeof PEERS)[0]];
 
@@ -158,13 +159,8 @@ test('check: children are the files in the path, and the sums of its directories
   t.deepEqual(await tell('s3://b/a', 'none'), [[7, 67]]);
 });
 
-/** `CHECK_SEED=n` replays one world. */
-const given = process.env['CHECK_SEED'];
-const first = given === undefined ? Math.floor(Math.random() * 2 ** 30) : Number(given);
-const count = given === undefined ? 40 : 1;
-
 test('check: the sums are those of the copies that lie there', async (t) => {
-  for (let seed = first; seed < first + count; seed += 1) {
+  for (const seed of seeds(40)) {
     const random = new SeededRandom(seed);
     const pick = (bound: number): number => randomInt(random, bound);
     const world = new CacheWorld();
@@ -185,7 +181,7 @@ test('check: the sums are those of the copies that lie there', async (t) => {
       }
     }
     const { files, report } = await check(world);
-    t.deepEqual(report.peerBytes, Object.fromEntries(expected), `CHECK_SEED=${seed}`);
+    t.deepEqual(report.peerBytes, Object.fromEntries(expected), `SEED=${seed}`);
     const sum = files.reduce((total, { replicaBytes }) => total + (replicaBytes[0] ?? 0), 0);
     t.is(sum, report.residentBytes);
     t.is(files.length, 15);

@@ -8,6 +8,7 @@ import { freePath } from '../../src/cached/free-path.ts';
 import type { FreeReport } from '../../src/cached/report.ts';
 import { isAtOrBelow } from '../../src/ufs/path.ts';
 import { JOB, PEERS, CacheWorld } from './support.ts';
+import { seeds } from '../support/seed.ts';
 
 const [P1, P2, P3] = PEERS as [(typeof PEERS)[0], (typeof PEERS)[0], (typeof PEERS)[0]];
 
@@ -243,13 +244,8 @@ test('free: a member that leaves is not waited for, and the last frees are remem
   );
 });
 
-/** `FREE_SEED=n` replays one world. */
-const given = process.env['FREE_SEED'];
-const first = given === undefined ? Math.floor(Math.random() * 2 ** 30) : Number(given);
-const count = given === undefined ? 60 : 1;
-
 test('free: of any world exactly what is below the path and neither leased nor pinned goes', async (t) => {
-  for (let seed = first; seed < first + count; seed += 1) {
+  for (const seed of seeds(60)) {
     const random = new SeededRandom(seed);
     const pick = (bound: number): number => randomInt(random, bound);
     const world = new CacheWorld();
@@ -289,8 +285,8 @@ test('free: of any world exactly what is below the path and neither leased nor p
     for (const [peer, { store, catalog }] of world.peers) {
       for await (const { key } of store.segments()) left.add(`${peer} ${JSON.stringify(key)}`);
       for (const { path } of await catalog.scan({ root: 's3://b', limit: 100 }))
-        t.true(stays(path), `FREE_SEED=${seed}`);
+        t.true(stays(path), `SEED=${seed}`);
     }
-    t.deepEqual(left, expected, `FREE_SEED=${seed}`);
+    t.deepEqual(left, expected, `SEED=${seed}`);
   }
 });

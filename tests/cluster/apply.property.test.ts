@@ -15,11 +15,7 @@ import { isActiveState } from '../../src/cluster/job-record.ts';
 import { isOnRing } from '../../src/cluster/member.ts';
 import { Ring } from '../../src/ring/ring.ts';
 import { announcement, World } from './support.ts';
-
-/** `CLUSTER_SEED=n` replays one sequence. */
-const given = process.env['CLUSTER_SEED'];
-const first = given === undefined ? Math.floor(Math.random() * 2 ** 30) : Number(given);
-const count = given === undefined ? 200 : 1;
+import { seeds } from '../support/seed.ts';
 
 function drawCommand(w: World, pick: (bound: number) => number): Command {
   const name = `p${pick(5)}`;
@@ -136,7 +132,7 @@ function broken(before: ClusterState, after: ClusterState): string | undefined {
 }
 
 test('apply: no sequence of commands breaks an invariant, and states survive being written', (t) => {
-  for (let seed = first; seed < first + count; seed += 1) {
+  for (const seed of seeds(200)) {
     const random = new SeededRandom(seed);
     const w = new World();
     let replica: ClusterState = EMPTY_STATE;
@@ -144,7 +140,7 @@ test('apply: no sequence of commands breaks an invariant, and states survive bei
       const command = drawCommand(w, (bound) => randomInt(random, bound));
       const before = w.state;
       const answer = w.give(command);
-      const replay = `CLUSTER_SEED=${seed}, step ${step}: ${command.kind}`;
+      const replay = `SEED=${seed}, step ${step}: ${command.kind}`;
       t.is(broken(before, w.state), undefined, replay);
       // Another peer reads the command from its log, and now and then starts from a snapshot.
       const there = apply(replica, parseCommand(JSON.stringify(command)));

@@ -3,12 +3,10 @@ import { randomInt, SeededRandom } from '../../src/base/random.ts';
 import { RootSearch } from '../../src/cluster/root-search.ts';
 import { RootSet } from '../../src/cluster/root-set.ts';
 import { isAtOrBelow } from '../../src/ufs/path.ts';
-
-/** `ROOTS_SEED=n` replays the draws. */
-const seed = Number(process.env['ROOTS_SEED'] ?? Math.floor(Math.random() * 2 ** 30));
+import { SEED } from '../support/seed.ts';
 
 test('root set: answers as the comparison of each path with each other one', (t) => {
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(SEED);
   const pick = (bound: number): number => randomInt(random, bound);
   const pathOf = (): string => {
     const names = Array.from({ length: pick(4) }, () => ['a', 'b', 'a-', 'a0', '', 'é'][pick(6)]);
@@ -22,7 +20,7 @@ test('root set: answers as the comparison of each path with each other one', (t)
     const overlaps = left.some((one) =>
       right.some((other) => isAtOrBelow(one, other) || isAtOrBelow(other, one)),
     );
-    const message = `seed ${seed}: ${JSON.stringify({ left, right, path })}`;
+    const message = `seed ${SEED}: ${JSON.stringify({ left, right, path })}`;
     if (RootSet.of(left).covers(path) !== covers) t.fail(message);
     if (RootSet.of(left).overlaps(RootSet.of(right)) !== overlaps) t.fail(message);
     if (n % 8 === 0 && new RootSearch(left).overlaps(right) !== overlaps) t.fail(message);

@@ -6,6 +6,7 @@ import { RULE_MAX_COUNT } from '../../src/cluster/apply-rule.ts';
 import { RuleBook } from '../../src/cluster/rule-book.ts';
 import { isAtOrBelow } from '../../src/ufs/path.ts';
 import { World } from './support.ts';
+import { SEED } from '../support/seed.ts';
 
 test('rules: a change merges into the rule of its path, and a rule that says nothing is none', (t) => {
   const world = new World().found('p1');
@@ -107,5 +108,6 @@ test('rule book: agrees with the rules looked through one by one', (t) => {
         t.is(book.effective(at).priority, best?.priority);
       },
     ),
+    { seed: SEED },
   );
 });

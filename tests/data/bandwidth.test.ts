@@ -4,9 +4,9 @@ import { SeededRandom } from '../../src/base/random.ts';
 import { Bandwidth, type FillToLimit } from '../../src/data/bandwidth.ts';
 import { BandwidthBuckets } from '../../src/data/bandwidth-buckets.ts';
 import { settle } from './support.ts';
+import { SEED } from '../support/seed.ts';
 
 const fresh = (): AbortSignal => new AbortController().signal;
-const SEED = Number(process.env['BANDWIDTH_SEED'] ?? 1);
 const MB = 1_000_000;
 
 /** Fills on a virtual clock, as streams or as lane threads receive them, and what came when. */

@@ -9,6 +9,7 @@ import { SlowReaders } from '../fault/slow-readers.ts';
 import { Stage } from '../fault/stage.ts';
 import { SteadyReader } from '../fault/steady-reader.ts';
 import { StormClient } from '../fault/storm.ts';
+import { SEED } from '../support/seed.ts';
 
 const SEGMENT_BYTES = MIB;
 const BIG_BYTES = 64 * MIB;
@@ -17,7 +18,6 @@ const SLOW_COUNT = 200;
 const LEAVER_COUNT = 300;
 /** What a process takes that has two thousand connections. */
 const PROCESS_MIB = 240;
-const SEED = Number(process.env['STORM_SEED'] ?? 20261130);
 
 /** Until a figure has grown no more for a while. */
 async function untilSteady(figure: () => Promise<number>): Promise<void> {

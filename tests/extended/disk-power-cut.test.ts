@@ -4,7 +4,7 @@
  * the kernel had not written yet: that is what a power cut leaves. Every copy is examined, and every
  * few cuts the peers are killed, the copy takes the place of the disk, and they go on from it.
  *
- * POWER_CUTS and POWER_CUT_SEED choose how many cuts, and when.
+ * POWER_CUTS and SEED choose how many cuts, and when.
  */
 import { execFile } from 'node:child_process';
 import { open, readdir, stat } from 'node:fs/promises';
@@ -23,10 +23,10 @@ import { SEGMENT_BYTES, Stage, type FileSet } from '../fault/stage.ts';
 import { wallClock } from '../cache/support/wall-clock.ts';
 import { requires } from '../support/requires.ts';
 import { mountMissing, Volume } from './support/disk-tools.ts';
+import { SEED } from '../support/seed.ts';
 
 const run = promisify(execFile);
 const CUT_COUNT = Number(process.env['POWER_CUTS'] ?? 20);
-const SEED = Number(process.env['POWER_CUT_SEED'] ?? 20261129);
 /** Every so many cuts the cluster goes on from the copy. */
 const GO_ON_EVERY = 5;
 const REGION_BYTES = 1024 * 1024;
@@ -150,7 +150,7 @@ async function examineCopy(
 
 requires(mountMissing())('power cuts: what was acknowledged is there', async (t) => {
   t.timeout(600_000);
-  t.log(`POWER_CUTS=${CUT_COUNT} POWER_CUT_SEED=${SEED}`);
+  t.log(`POWER_CUTS=${CUT_COUNT} SEED=${SEED}`);
   const random = new SeededRandom(SEED);
   await using volume = await Volume.inFile(320);
   await using stage = await Stage.open({

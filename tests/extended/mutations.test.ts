@@ -1,8 +1,8 @@
 /** As `read/mutations.test.ts`, ten thousand times. */
 import test from 'ava';
 import { runTrials } from '../read/mutation-trial.ts';
+import { SEED } from '../support/seed.ts';
 
-const SEED = Number(process.env['MUTATION_SEED'] ?? 1_000_000);
 const COUNT = Number(process.env['MUTATION_COUNT'] ?? 10_000);
 
 test(`mutations: no read mixes versions in ${COUNT} trials (seed ${SEED})`, async (t) => {

@@ -10,8 +10,8 @@ import { limitedTo, openCount, residentBytes } from '../fault/limited.ts';
 import { Stage } from '../fault/stage.ts';
 import { FaultyOrigin, sha256 } from '../support/faulty-origin.ts';
 import type { Peer } from '../support/peer-process.ts';
+import { SEED } from '../support/seed.ts';
 
-const SEED = Number(process.env['STORM_SEED'] ?? 20261130);
 const LARGE_BYTES = 24 * MIB;
 const LIMIT = 256;
 

@@ -1,7 +1,7 @@
 /**
  * Clients that people use write through a cluster of three into SeaweedFS, and read back through
  * the other peers: small objects and such in parts, loaded ones that are overwritten, deletes; then
- * many writes and reads of several clients, against a model. `S3_WRITES_SEED=n` replays one history.
+ * many writes and reads of several clients, against a model.
  */
 import { execFile } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
@@ -22,8 +22,8 @@ import { requires } from '../support/requires.ts';
 import { type SeaweedFs, seaweedFsMissing, startSeaweedFs } from '../support/seaweedfs.ts';
 import { tempFolder, type TempFolder } from '../support/temp-folder.ts';
 import { clientEnvironment, KEY_ID, SECRET } from './support/client-environment.ts';
+import { SEED } from '../support/seed.ts';
 
-const SEED = Number(process.env['S3_WRITES_SEED'] ?? 1);
 const HOME = resolve('.cache/s3-clients');
 const STEP_DEADLINE_MS = 120_000;
 const MIB = 1024 * 1024;

@@ -11,6 +11,7 @@ import { faultOf, type OpenApi, requestsOf, send } from '../http/request-arbitra
 import { Child, cleanEnvironment } from '../support/child.ts';
 import { Stage } from './stage.ts';
 import { SUITE_LINES } from '../support/suite-token.ts';
+import { seedOf } from '../support/seed.ts';
 
 let stage: Stage;
 let path: string;
@@ -242,8 +243,7 @@ for (const { title, request, status, code, says } of BAD_REQUESTS) {
 
 test.serial('bad input: 250 drawn requests leave real peers up and without a fault', async (t) => {
   t.timeout(120_000);
-  const seed = Number(process.env['SEED'] ?? 20_264);
-  t.log(`replay with SEED=${seed}`);
+  const seed = seedOf(t);
   const agent = new Agent({ keepAlive: true, maxSockets: 4 });
   t.teardown(() => {
     agent.destroy();

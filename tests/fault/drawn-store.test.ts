@@ -1,6 +1,6 @@
 /**
  * The leader is killed while it lists a drawn store: whatever order, pages and tokens the store has,
- * the load holds exactly its files. `STORES_SEED=n` replays the draws.
+ * the load holds exactly its files.
  */
 import test from 'ava';
 import { SeededRandom } from '../../src/base/random.ts';
@@ -9,13 +9,12 @@ import { FaultyOrigin } from '../support/faulty-origin.ts';
 import { listingsIn } from '../support/own-order.ts';
 import { expectLoaded } from './expect.ts';
 import { Stage } from './stage.ts';
+import { seedOf } from '../support/seed.ts';
 
-const seed = Number(process.env['STORES_SEED'] ?? Date.now() % 1e9);
 const ROUNDS = 3;
 
 test('drawn stores: kill -9 of the leader while it lists loses no file', async (t) => {
-  t.log(`STORES_SEED=${seed}`);
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(seedOf(t));
   const prefixes = Array.from({ length: ROUNDS }, (_, round) => `drawn-${round}/`);
   const pathOf = (prefix: string): string => `s3://${FaultyOrigin.BUCKET}/${prefix.slice(0, -1)}`;
   await using stage = await Stage.open({

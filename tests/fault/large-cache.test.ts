@@ -13,6 +13,7 @@ import { freePort } from '../support/free-port.ts';
 import { Peer } from '../support/peer-process.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 import { waitFor } from '../support/wait-for.ts';
+import { seedOf } from '../support/seed.ts';
 
 const COUNT = 40_000;
 const SIZE_BYTES = 1024;
@@ -23,9 +24,7 @@ const READ_COUNT = 40;
 const FREED = { from: 700, count: 10 };
 
 test('a large cache is right while its index is read, and after each kill', async (t) => {
-  const seed = Number(process.env['SEED'] ?? 20_261_222);
-  t.log(`SEED=${seed}`);
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(seedOf(t));
   await using folder = await tempFolder('large-cache');
   const [store, dataDir] = [join(folder.path, 'store'), join(folder.path, 'data')];
   for (const path of [store, dataDir]) await mkdir(path);

@@ -8,11 +8,11 @@ import fc from 'fast-check';
 import { openApiDocument } from '../../src/http/api/openapi.ts';
 import { TestServer } from './fake-services.ts';
 import { faultOf, type OpenApi, requestsOf, send } from './request-arbitrary.ts';
+import { SEED } from '../support/seed.ts';
 
-const seed = Number(process.env['SEED'] ?? 20_263);
 const numRuns = Number(process.env['ROUNDS'] ?? 1_200);
 
-test(`fuzz: ${numRuns} requests over all of the API's routes get answers, seed ${seed}`, async (t) => {
+test(`fuzz: ${numRuns} requests over all of the API's routes get answers, seed ${SEED}`, async (t) => {
   t.timeout(60_000);
   await using server = await TestServer.start();
   server.services.files.files.set('s3://b/p', { bytes: Buffer.from('0123456789') });
@@ -29,7 +29,7 @@ test(`fuzz: ${numRuns} requests over all of the API's routes get answers, seed $
       const fault = faultOf(request, answer);
       if (fault !== undefined) throw new Error(`${fault}: ${answer.body.slice(0, 300)}`);
     }),
-    { seed, numRuns },
+    { seed: SEED, numRuns },
   );
   t.log(JSON.stringify([...statuses].sort()));
   for (const status of [200, 202, 400, 404, 405]) {

@@ -6,8 +6,8 @@ import test from 'ava';
 import { randomInt, SeededRandom, type Random } from '../../src/base/random.ts';
 import { TestServer } from './fake-services.ts';
 import { sampleOf } from '../support/depth.ts';
+import { SEED } from '../support/seed.ts';
 
-const seed = Number(process.env['SEED'] ?? 20_261);
 const roundCount = Number(process.env['ROUNDS'] ?? sampleOf(600));
 
 const pick = <T>(random: Random, list: readonly T[]): T =>
@@ -147,14 +147,14 @@ function requestOf(random: Random): { readonly text: Buffer; readonly method: st
   return { text: Buffer.concat([Buffer.from(head), framed]), method };
 }
 
-test(`fuzz: ${roundCount} random requests are answered below 500, seed ${seed}`, async (t) => {
+test(`fuzz: ${roundCount} random requests are answered below 500, seed ${SEED}`, async (t) => {
   t.timeout(50_000);
   await using server = await TestServer.start();
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(SEED);
   const statuses = new Map<number, number>();
   for (let round = 0; round < roundCount; round++) {
     const { text, method } = requestOf(random);
-    const where = `SEED=${seed} round ${round}: ${text.toString('latin1').slice(0, 300)}`;
+    const where = `SEED=${SEED} round ${round}: ${text.toString('latin1').slice(0, 300)}`;
     const raw = await server.raw(text);
     const status = Number(/^HTTP\/1\.1 (\d{3}) /.exec(raw)?.[1]);
     statuses.set(status, (statuses.get(status) ?? 0) + 1);

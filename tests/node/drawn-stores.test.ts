@@ -3,7 +3,6 @@
  * links a store has, a load that SUCCEEDED and a listing with status 200 hold exactly what the store
  * holds. While the store is away, they hold what it held at the last load.
  *
- * `STORES_SEED=n` replays the draws.
  */
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -19,8 +18,8 @@ import { listingsIn } from '../support/own-order.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 import { waitFor } from '../support/wait-for.ts';
 import { ready, startNode, type TestNode } from './support/test-node.ts';
+import { seedOf } from '../support/seed.ts';
 
-const seed = Number(process.env['STORES_SEED'] ?? Date.now() % 1e9);
 const ROUNDS = sampleOf(8);
 
 /** A mount, what its store holds, and the bucket and prefix that S3 clients use for it. */
@@ -129,8 +128,7 @@ async function expectExactly(
 }
 
 test('drawn stores: loads and listings hold exactly what the store holds', async (t) => {
-  t.log(`STORES_SEED=${seed}`);
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(seedOf(t));
   await using folder = await tempFolder('drawn-stores');
   await using origin = await FaultyOrigin.start();
   const rounds = Array.from({ length: ROUNDS }, (_, round) => round);

@@ -3,10 +3,10 @@ import fc from 'fast-check';
 import { decodeFrame, encodeFrame } from '../../src/peer/frames/frame.ts';
 import type { Frame } from '../../src/peer/frames/frame.ts';
 import { MIB } from '../../src/base/units.ts';
+import { SEED } from '../support/seed.ts';
 
 const NESTING_MAX = 64;
 const decode = (text: string): Frame => decodeFrame(text, NESTING_MAX);
-const seed = Number(process.env['SEED'] ?? 20_261_101);
 
 const payload = fc
   .jsonValue({ maxDepth: 5 })
@@ -31,32 +31,32 @@ const frame: fc.Arbitrary<Frame> = fc.oneof(
   }),
 );
 
-test(`frame: every frame survives the wire (SEED=${seed})`, (t) => {
+test(`frame: every frame survives the wire (SEED=${SEED})`, (t) => {
   fc.assert(
     fc.property(frame, (sent) => {
       // JSON knows one zero; the comparison must not care.
       t.deepEqual(decode(encodeFrame(sent)), JSON.parse(JSON.stringify(sent)) as Frame);
     }),
-    { seed, numRuns: 300 },
+    { seed: SEED, numRuns: 300 },
   );
 });
 
-test(`frame: no part of a frame is a frame (SEED=${seed})`, (t) => {
+test(`frame: no part of a frame is a frame (SEED=${SEED})`, (t) => {
   fc.assert(
     fc.property(frame, fc.double({ min: 0, max: 0.999, noNaN: true }), (sent, share) => {
       const text = encodeFrame(sent);
       t.throws(() => decode(text.slice(0, Math.floor(text.length * share))));
     }),
-    { seed, numRuns: 200 },
+    { seed: SEED, numRuns: 200 },
   );
 });
 
-test(`frame: garbage throws an invalid_argument and nothing else (SEED=${seed})`, (t) => {
+test(`frame: garbage throws an invalid_argument and nothing else (SEED=${SEED})`, (t) => {
   fc.assert(
     fc.property(fc.oneof(fc.string(), fc.json()), (text) => {
       t.throws(() => decode(text), { code: 'invalid_argument' });
     }),
-    { seed, numRuns: 300 },
+    { seed: SEED, numRuns: 300 },
   );
 });
 

@@ -6,9 +6,7 @@ import { errorOf, linkedPair } from './support/peer-network-compliance.ts';
 import { allLinked, drainMicrotasks, idOf, isLinked, mesh, MemoryWorld } from './support/world.ts';
 import type { TestPeer } from './support/world.ts';
 import { sampleOf } from '../support/depth.ts';
-
-const SEED = Number(process.env['SEED'] ?? 1);
-const SEEDS = Number(process.env['SEEDS'] ?? sampleOf(20));
+import { SEED, seeds } from '../support/seed.ts';
 
 test('memory faults: partition 1-2: silence ends the links, healing brings them back', async (t) => {
   const world = new MemoryWorld();
@@ -110,15 +108,15 @@ test('memory faults: one seed gives one run', async (t) => {
   t.not(await run(SEED), await run(SEED + 1));
 });
 
-for (let seed = SEED; seed < SEED + SEEDS; seed++) {
-  test(`memory faults: links settle after chaos, every request ends once (SEED=${seed} SEEDS=1)`, async (t) => {
+for (const seed of seeds(sampleOf(20))) {
+  test(`memory faults: links settle after chaos, every request ends once (SEED=${seed})`, async (t) => {
     const { problems, asked, ended } = await runChaos(seed);
     t.deepEqual(problems, []);
     t.true(asked > 100);
     t.is(ended, asked);
   });
 
-  test(`memory faults: simultaneous dials lose nothing (SEED=${seed} SEEDS=1)`, async (t) => {
+  test(`memory faults: simultaneous dials lose nothing (SEED=${seed})`, async (t) => {
     t.deepEqual(await runSimultaneousDials(seed), []);
   });
 }

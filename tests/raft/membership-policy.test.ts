@@ -6,6 +6,7 @@ import type { MembershipChange, RaftStatus } from '../../src/raft/consensus.ts';
 import type { MemberHealth } from '../../src/raft/membership-policy.ts';
 import { planMembership, targetVoterCount } from '../../src/raft/membership-policy.ts';
 import { quorumOf, votersAfter } from '../../src/raft/membership.ts';
+import { SEED } from '../support/seed.ts';
 
 const LIMITS = { maxVoters: 5, replaceAfterMs: 60_000, promoteLagEntries: 10 };
 const LONG_MS = 60_000;
@@ -267,8 +268,6 @@ const arbitraryWorld: fc.Arbitrary<World> = fc
     }
     return { ...world, lagging };
   });
-
-const SEED = Number(process.env['RAFT_POLICY_SEED'] ?? 20_261_123);
 
 function liveMajority(world: World): boolean {
   const live = world.voters.filter((id) => world.members.find((m) => m.raftId === id)?.alive);

@@ -6,6 +6,7 @@ import { randomInt, SeededRandom } from '../../src/base/random.ts';
 import type { FileRecord } from '../../src/cache/file-catalog.ts';
 import { sampleOf } from '../support/depth.ts';
 import { bytesOf, collect, PATH, ReadWorld } from './support.ts';
+import { seeds } from '../support/seed.ts';
 
 class FreshWorld extends ReadWorld {
   statCount = 0;
@@ -191,13 +192,8 @@ test('freshness: an answer that was under way when its path was freed is not rem
   t.is(world.statCount, 2);
 });
 
-/** `FRESH_SEED=n` replays one history. */
-const given = process.env['FRESH_SEED'];
-const first = given === undefined ? Math.floor(Math.random() * 2 ** 30) : Number(given);
-const count = given === undefined ? sampleOf(150) : 1;
-
 test('freshness: no read is older than its rule allows, and none mixes versions', async (t) => {
-  for (let seed = first; seed < first + count; seed += 1) {
+  for (const seed of seeds(sampleOf(150))) {
     const random = new SeededRandom(seed);
     const pick = (bound: number): number => randomInt(random, bound);
     const maxAgeMs = [0, 50, 200][pick(3)] ?? 0;
@@ -225,7 +221,7 @@ test('freshness: no read is older than its rule allows, and none mixes versions'
       if (pick(3) === 0) await write();
       const askedMs = world.clock.nowMs();
       const { record, body } = await world.reader.read(PATH);
-      const where = `FRESH_SEED=${seed}, step ${step}`;
+      const where = `SEED=${seed}, step ${step}`;
       t.deepEqual(await collect(body), contents.get(record.version), where);
       const endMs = replacedMs.get(record.version) ?? Infinity;
       t.true(maxAgeMs === 0 ? record.version === current : endMs > askedMs - maxAgeMs, where);

@@ -6,6 +6,7 @@ import { randomInt, SeededRandom } from '../../src/base/random.ts';
 import { HotCopies } from '../../src/read/hot-copies.ts';
 import { segmentLengthOf, type SegmentSlice } from '../../src/read/segment-slice.ts';
 import { settle } from '../data/support.ts';
+import { seeds } from '../support/seed.ts';
 
 const SEGMENT = 100;
 
@@ -126,13 +127,8 @@ test('hot copies: owners make none, a failed one counts for nothing, and without
   t.is(off.copyCount, 0);
 });
 
-/** `HOT_SEED=n` replays one history. */
-const given = process.env['HOT_SEED'];
-const first = given === undefined ? Math.floor(Math.random() * 2 ** 30) : Number(given);
-const count = given === undefined ? 20 : 1;
-
 test('hot copies: at no moment do they take more than the budget', async (t) => {
-  for (let seed = first; seed < first + count; seed += 1) {
+  for (const seed of seeds(20)) {
     const random = new SeededRandom(seed);
     const pick = (bound: number): number => randomInt(random, bound);
     const world = new World(350);
@@ -140,8 +136,8 @@ test('hot copies: at no moment do they take more than the budget', async (t) => 
       await world.read(`f${pick(6)}`, pick(6), pick(3));
       world.clock.advance(pick(4) === 0 ? 70_000 : pick(5000));
       await settle();
-      t.true(world.bytesHere() <= 350, `HOT_SEED=${seed}, step ${step}: ${world.bytesHere()}`);
-      t.is(world.hot.bytes, world.bytesHere(), `HOT_SEED=${seed}, step ${step}`);
+      t.true(world.bytesHere() <= 350, `SEED=${seed}, step ${step}: ${world.bytesHere()}`);
+      t.is(world.hot.bytes, world.bytesHere(), `SEED=${seed}, step ${step}`);
     }
   }
 });

@@ -1,8 +1,8 @@
 import test from 'ava';
 import { runTrials } from './mutation-trial.ts';
 import { sampleOf } from '../support/depth.ts';
+import { SEED } from '../support/seed.ts';
 
-const SEED = Number(process.env['MUTATION_SEED'] ?? 1);
 const COUNT = Number(process.env['MUTATION_COUNT'] ?? sampleOf(400));
 
 test(`mutations: no read mixes versions, is short, or hangs, whatever happens to the object (seed ${SEED})`, async (t) => {

@@ -4,6 +4,7 @@ import { RingloadError } from '../../src/base/errors.ts';
 import { peerId, type PeerId } from '../../src/base/ids.ts';
 import { SeededRandom } from '../../src/base/random.ts';
 import { SourceChoice, type PeerRequest } from '../../src/read/source-choice.ts';
+import { seedOf } from '../support/seed.ts';
 
 const PEERS = ['a', 'b', 'c', 'd'].map(peerId);
 const [A = peerId('a')] = PEERS;
@@ -38,7 +39,7 @@ test('source choice: all peers, the better of two first', (t) => {
 });
 
 test('source choice: a slow peer gets what it can carry, the others the rest', (t) => {
-  const seed = Number(process.env['READ_SEED'] ?? 7);
+  const seed = seedOf(t);
   const { choice, clock } = newChoice(seed);
   const counts = new Map<PeerId, number>();
   let busiest = 0;

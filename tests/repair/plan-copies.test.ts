@@ -5,6 +5,7 @@ import type { SegmentKey } from '../../src/cache/segment-store.ts';
 import { planCopies, segmentCountOf, type CopyPlan } from '../../src/repair/plan-copies.ts';
 import type { RepairPlacement } from '../../src/repair/repair-network.ts';
 import { recordOf, SEGMENT_BYTES } from './support/world.ts';
+import { seedOf } from '../support/seed.ts';
 
 interface Scene {
   /** Ring order of each segment's peers: owners first, then neighbours. */
@@ -127,7 +128,7 @@ test('plan: executed, it leaves every segment that anybody holds on all reachabl
     fc.record({ order: orders, former: fc.subarray(names), holders: fc.subarray(names) }),
     { minLength: 1, maxLength: 20 },
   );
-  const seed = Number(process.env['FC_SEED'] ?? 20_262);
+  const seed = seedOf(t);
   await fc.assert(
     fc.asyncProperty(
       spots,

@@ -4,6 +4,7 @@ import { jobId } from '../../src/base/ids.ts';
 import type { FileRecord } from '../../src/cache/file-catalog.ts';
 import { mergeRecords } from '../../src/repair/record-order.ts';
 import { loadedBy, recordOf } from './support/world.ts';
+import { seedOf } from '../support/seed.ts';
 
 const JOBS = ['first', 'second', 'third'];
 const orderOf = (job: string): number | undefined => {
@@ -74,7 +75,7 @@ test('records: in whatever order they are offered, the same content comes out', 
     replicaCount: fc.integer({ min: 1, max: 3 }),
     job: fc.constantFrom('first', 'second', 'third', 'gone', undefined),
   });
-  const seed = Number(process.env['FC_SEED'] ?? 20_261);
+  const seed = seedOf(t);
   fc.assert(
     fc.property(fc.array(record, { minLength: 2, maxLength: 5 }), fc.nat(), (drawn, turn) => {
       // A version of a file has one size and time, and the job of its first load.

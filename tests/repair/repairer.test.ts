@@ -3,6 +3,7 @@ import { SeededRandom } from '../../src/base/random.ts';
 import { RingloadError } from '../../src/base/errors.ts';
 import { loadedBy, nameOf, recordOf, RepairWorld, SEGMENT_BYTES, turn } from './support/world.ts';
 import { sampleOf } from '../support/depth.ts';
+import { seeds } from '../support/seed.ts';
 
 const NAMES = ['a', 'b', 'c'];
 
@@ -419,9 +420,7 @@ test('repair: closed in the middle, it stops and starts nothing any more', async
 });
 
 test('repair: whatever happens to peers and links, placement comes in order', async (t) => {
-  const firstSeed = Number(process.env['SEED'] ?? 1);
-  const count = Number(process.env['SEED_COUNT'] ?? sampleOf(25));
-  for (let seed = firstSeed; seed < firstSeed + count; seed += 1) {
+  for (const seed of seeds(sampleOf(25))) {
     try {
       await drawnStory(t, seed);
     } catch (error) {

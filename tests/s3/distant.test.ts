@@ -6,6 +6,7 @@ import { cut, DistantWorld, garbage, more, mute, shorter, type Wire } from './di
 import { ask, readWhileLoading, SIZE } from './known-objects-reads.ts';
 import { SEGMENT, versionBytes } from './known-objects-world.ts';
 import { signed } from './support.ts';
+import { seedOf } from '../support/seed.ts';
 
 const KIB = 1024;
 const RANGE = { from: 10, length: 60_000 };
@@ -221,8 +222,7 @@ test('distant: what was read there counts as read', async (t) => {
 });
 
 test('distant: readers of files that are loaded anew and evicted see one version, and no old one', async (t) => {
-  const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 31));
-  t.log(`SEED=${seed}`);
+  const seed = seedOf(t);
   await using world = await DistantWorld.open({ capacityBytes: 3 * 1024 * KIB });
   const { home, reader } = world;
   const checkedCount = await readWhileLoading({ seed, loads: home, reads: reader });

@@ -4,6 +4,7 @@ import { waitFor } from '../support/wait-for.ts';
 import { ask, readWhileLoading, SIZE } from './known-objects-reads.ts';
 import { SEGMENT, KnownObjectsWorld, versionBytes } from './known-objects-world.ts';
 import { signed } from './support.ts';
+import { seedOf } from '../support/seed.ts';
 
 const KIB = 1024;
 /** The same request until the thread answers it: what stands is told after the answer. */
@@ -146,8 +147,7 @@ test('known objects: what the thread served counts as read', async (t) => {
 });
 
 test('known objects: readers of files that are loaded anew and evicted see one version, and no old one', async (t) => {
-  const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 31));
-  t.log(`SEED=${seed}`);
+  const seed = seedOf(t);
   await using world = await KnownObjectsWorld.open(3 * 1024 * KIB, undefined, 2);
   const checkedCount = await readWhileLoading({ seed, loads: world, reads: world });
   t.true(checkedCount > 0);

@@ -11,6 +11,7 @@ import { ODD_KEYS, S3_ONLY_ODD_KEYS } from '../support/odd-keys.ts';
 import { encodePath, type Link, presign } from './presign.ts';
 import { KEY_ID, S3World, SECRET, signed } from './support.ts';
 import { sampleOf } from '../support/depth.ts';
+import { seedOf } from '../support/seed.ts';
 
 const ODD = [...ODD_KEYS, ...S3_ONLY_ODD_KEYS];
 const SIGNER_KEYS = ['a', 'with space', 'plus+plus', 'grüße/日本語', "it's (odd)!*", 'a//b', '%41'];
@@ -52,8 +53,7 @@ test('signatures: the SDK reads odd keys, their listing and their heads', async 
 });
 
 test('signatures: any key, header and parameter that the SDK signs is verified', async (t) => {
-  const seed = Number(process.env['S3_SEED'] ?? 20_261_130);
-  t.log(`S3_SEED=${seed}`);
+  const seed = seedOf(t);
   const anyKey = fc
     .string({ unit: 'grapheme', minLength: 1, maxLength: 60 })
     .map((key) => `p/${key}`)

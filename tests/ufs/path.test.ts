@@ -12,8 +12,7 @@ import {
   parsePath,
 } from '../../src/ufs/path.ts';
 import { ODD_KEYS, S3_ONLY_ODD_KEYS } from '../support/odd-keys.ts';
-
-const SEED = Number(process.env['RINGLOAD_TEST_SEED'] ?? 20_261);
+import { SEED } from '../support/seed.ts';
 
 const refusals: readonly (readonly [text: string, rule: RegExp])[] = [
   ['', /no scheme/],

@@ -3,6 +3,7 @@ import { COMBINABLE_SUMS, carrySum, formatSum } from '../../../src/base/checksum
 import { Crc64Nvme } from '../../../src/base/checksums/crc64nvme.ts';
 import { randomInt, SeededRandom } from '../../../src/base/random.ts';
 import { ExtraSum } from '../../../src/data/io/extra-sum.ts';
+import { seedOf } from '../../support/seed.ts';
 
 const CHECK = Buffer.from('123456789');
 
@@ -27,9 +28,7 @@ test('sums: a byte at a time gives the same as all at once, from any address', (
 });
 
 test('sums: those of pieces, carried to their places, add up to that of the whole', (t) => {
-  const seed = Number(process.env['SEED'] ?? 20261129);
-  t.log(`SEED=${seed}`);
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(seedOf(t));
   for (let round = 0; round < 60; round++) {
     const bytes = Buffer.from(
       Array.from({ length: randomInt(random, 5000) }, () => randomInt(random, 256)),

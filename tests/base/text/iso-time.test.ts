@@ -1,6 +1,7 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { parseIsoTimeMs } from '../../../src/base/text/iso-time.ts';
+import { SEED } from '../../support/seed.ts';
 
 test('iso time: as the calendar of the platform says, for every day and zone', (t) => {
   fc.assert(
@@ -19,7 +20,7 @@ test('iso time: as the calendar of the platform says, for every day and zone', (
         t.is(parseIsoTimeMs(day), Date.parse(day));
       },
     ),
-    { numRuns: 2000 },
+    { seed: SEED, numRuns: 2000 },
   );
 });
 

@@ -4,21 +4,15 @@ import { jobId } from '../../../src/base/ids.ts';
 import { SeededRandom, randomInt } from '../../../src/base/random.ts';
 import type { Disk } from '../../../src/cache/io/regions/disk.ts';
 import { CrashDisk } from '../support/crash-disk.ts';
-import {
-  bytesOf,
-  checksumsOf,
-  keyOf,
-  loadBytes,
-  openSmallStore,
-  testSeed,
-} from '../support/fixtures.ts';
+import { bytesOf, checksumsOf, keyOf, loadBytes, openSmallStore } from '../support/fixtures.ts';
 import { sameBytes } from '../../support/same-bytes.ts';
 import { sampleOf } from '../../support/depth.ts';
+import { seeds } from '../../support/seed.ts';
 
 const job = jobId('00000000-0000-4000-8000-00000000000a');
 const KEY_COUNT = 60;
 const LIVES = 6;
-const SEED_COUNT = Number(process.env['SEED_COUNT'] ?? sampleOf(12));
+const SEEDS = seeds(sampleOf(12));
 
 /**
  * One store through several power cuts: whatever was acknowledged and is leased is there with the
@@ -95,9 +89,8 @@ function contentOf(index: number): Uint8Array {
 
 test('power cuts: what was acknowledged and leased survives, nothing reads wrong', async (t) => {
   t.timeout(180_000);
-  const first = testSeed(1000);
   let leasedCount = 0;
-  for (let seed = first; seed < first + SEED_COUNT; seed++) {
+  for (const seed of SEEDS) {
     try {
       leasedCount += (await liveThroughCrashes(seed)).leasedCount;
     } catch (error) {
@@ -105,7 +98,7 @@ test('power cuts: what was acknowledged and leased survives, nothing reads wrong
       throw error;
     }
   }
-  t.true(leasedCount > SEED_COUNT, `${leasedCount} acknowledged segments were checked`);
+  t.true(leasedCount > SEEDS.length, `${leasedCount} acknowledged segments were checked`);
 });
 
 test('file store: what was found after a kill outlives the power cut that follows', async (t) => {

@@ -17,9 +17,9 @@ import {
   openSmallStore,
   storeBytes,
   temporaryFolder,
-  testSeed,
 } from '../support/fixtures.ts';
 import { sampleOf } from '../../support/depth.ts';
+import { seedOf } from '../../support/seed.ts';
 
 const KEY_COUNT = 40;
 const JOBS = ['a', 'b', 'c'].map(jobId);
@@ -225,8 +225,7 @@ function equal(what: string, actual: unknown, expected: unknown): void {
 
 test('file store: random concurrent use agrees with the model', async (t) => {
   t.timeout(180_000);
-  const seed = testSeed(20_261_123);
-  t.log(`SEED=${seed} RUNS=${RUNS}`);
+  const seed = seedOf(t);
   await fc.assert(
     fc.asyncProperty(fc.array(step, { minLength: 30, maxLength: 150 }), async (steps) => {
       await using folder = await temporaryFolder();

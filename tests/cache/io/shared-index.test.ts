@@ -18,15 +18,14 @@ import {
   versionedKey,
 } from '../support/fixtures.ts';
 import type { ReaderThreadData, ReaderThreadReport } from '../support/reader-thread.ts';
+import { seedOf } from '../../support/seed.ts';
 
 const FILE_COUNT = 12;
 const THREAD_COUNT = 2;
 const CHANGE_COUNT = 200;
 
 test('shared index: threads see whole records and segments, of no version that was replaced', async (t) => {
-  const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 31));
-  t.log(`SEED=${seed}`);
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(seedOf(t));
   await using folder = await temporaryFolder();
   const store = await openSmallStore(folder.path, { regionCount: 5 });
   const records = new SharedRecords(2 ** 20);

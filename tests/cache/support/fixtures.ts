@@ -109,11 +109,6 @@ export async function eventually(condition: () => boolean | Promise<boolean>): P
   }
 }
 
-/** The seed of a random test: from the environment variable SEED, else the given one. */
-export function testSeed(fallback: number): number {
-  return Number(process.env['SEED'] ?? fallback);
-}
-
 /** Files of one segment whose size tells file and version. */
 export function pathOf(file: number): string {
   return `s3://bucket/file-${file}`;

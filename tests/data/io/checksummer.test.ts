@@ -5,6 +5,7 @@ import { CHECKSUM_BLOCK_BYTES } from '../../../src/cache/segment-store.ts';
 import { Checksummer } from '../../../src/data/io/checksummer.ts';
 import { combineCrc32c } from '../../../src/base/checksums/crc-combine.ts';
 import { bytesOf } from '../../support/sample-objects.ts';
+import { seedOf } from '../../support/seed.ts';
 
 const bytesOfLength = (sizeBytes: number): Buffer =>
   bytesOf({ key: 'checksum', version: 1, sizeBytes, mtimeMs: 0 });
@@ -19,9 +20,7 @@ test('combineCrc32c: the checksum of joined pieces follows from theirs, at any c
 });
 
 test('checksummer: whole and blocks are right, however the bytes come', (t) => {
-  const seed = Number(process.env['SEED'] ?? 20);
-  t.log(`SEED=${seed}`);
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(seedOf(t));
   const block = CHECKSUM_BLOCK_BYTES;
   for (const size of [0, 1, block - 1, block, block + 1, 2 * block, 5 * block + 17]) {
     const bytes = bytesOfLength(size);

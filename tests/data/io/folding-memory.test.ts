@@ -3,6 +3,7 @@ import { crc32c } from '@node-rs/crc32';
 import test from 'ava';
 import fc from 'fast-check';
 import { crc32cOf, foldingMemory } from '../../../src/data/io/folding-memory.ts';
+import { SEED } from '../../support/seed.ts';
 
 const BLOCK_BYTES = 64 * 1024;
 
@@ -26,7 +27,7 @@ test('folding memory: a block has the checksum of the native function', (t) => {
       fill(block, seed);
       return crc32cOf(block) === crc32c(Buffer.from(block));
     }),
-    { seed: 5 },
+    { seed: SEED },
   );
 });
 
@@ -76,7 +77,7 @@ test('folding memory: short blocks have the native checksum, in it and elsewhere
       for (const each of [memory, other])
         t.is(crc32cOf(each.subarray(from, from + byteCount)), expected);
     }),
-    { seed: 6, numRuns: 1000 },
+    { seed: SEED, numRuns: 1000 },
   );
 });
 

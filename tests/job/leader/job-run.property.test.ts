@@ -3,12 +3,9 @@ import { SeededRandom, randomInt } from '../../../src/base/random.ts';
 import type { WireError } from '../../../src/base/errors.ts';
 import { RunWorld, segmentName, SEGMENT_BYTES } from '../support/run-world.ts';
 import { sampleOf } from '../../support/depth.ts';
+import { seeds } from '../../support/seed.ts';
 
-/** `JOB_RUN_SEED=n` replays one run, `JOB_RUN_COUNT=n` changes how many are drawn. */
-const givenSeed = process.env['JOB_RUN_SEED'];
-const runCount =
-  givenSeed === undefined ? Number(process.env['JOB_RUN_COUNT'] ?? sampleOf(150)) : 1;
-const firstSeed = givenSeed === undefined ? Math.floor(Math.random() * 2 ** 30) : Number(givenSeed);
+const SEEDS = seeds(sampleOf(150));
 
 const FAULTS: readonly WireError[] = [
   { code: 'ufs_unavailable', message: 'no answer' },
@@ -133,8 +130,8 @@ function underReplicated(world: RunWorld): string | undefined {
 }
 
 test('job run: without faults each segment is fetched once and held by R owners', async (t) => {
-  for (let seed = firstSeed; seed < firstSeed + runCount; seed += 1) {
-    const replay = `JOB_RUN_SEED=${seed}`;
+  for (const seed of SEEDS) {
+    const replay = `SEED=${seed}`;
     const world = drawWorld(seed, false);
     world.lead();
     t.true(await world.finish(), `${replay}: no verdict`);
@@ -148,8 +145,8 @@ test('job run: without faults each segment is fetched once and held by R owners'
 
 test('job run: under faults the account is exact and nothing is claimed that is not there', async (t) => {
   t.timeout(60_000);
-  for (let seed = firstSeed; seed < firstSeed + runCount; seed += 1) {
-    const replay = `JOB_RUN_SEED=${seed}`;
+  for (const seed of SEEDS) {
+    const replay = `SEED=${seed}`;
     const world = drawWorld(seed, true);
     const faultCount = addFaults(world, seed);
     let changed = false;

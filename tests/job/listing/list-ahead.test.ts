@@ -7,6 +7,7 @@ import { comparePaths } from '../../../src/ufs/path.ts';
 import type { ListPage } from '../../../src/ufs/under-store.ts';
 import { ODD_KEYS } from '../../support/odd-keys.ts';
 import { sampleOf } from '../../support/depth.ts';
+import { seedOf } from '../../support/seed.ts';
 
 const ROOT = 's3://b/d';
 const never = new AbortController().signal;
@@ -93,12 +94,10 @@ function drawKeys(random: Random): string[] {
   return [...keys];
 }
 
-const seed = Number(process.env['READ_AHEAD_SEED'] ?? Date.now() % 1e9);
 const ROUNDS = sampleOf(400);
 
 test('read ahead: gives what the plain listing gives, whatever the keys, delays and failures', async (t) => {
-  t.log(`READ_AHEAD_SEED=${seed}`);
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(seedOf(t));
   let parallelCount = 0;
   for (let round = 0; round < ROUNDS; round++) {
     const slow = new SlowStore();
@@ -130,8 +129,7 @@ test('read ahead: gives what the plain listing gives, whatever the keys, delays 
 });
 
 test('read ahead: keys that come and go are listed once or not at all, all others once', async (t) => {
-  t.log(`READ_AHEAD_SEED=${seed}`);
-  const random = new SeededRandom(seed + 1);
+  const random = new SeededRandom(seedOf(t) + 1);
   for (let round = 0; round < ROUNDS; round++) {
     const slow = new SlowStore();
     const keys = drawKeys(random).map((key) => `${ROOT}/${key}`);

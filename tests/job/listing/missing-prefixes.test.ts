@@ -4,6 +4,7 @@ import { MissingPrefixes } from '../../../src/job/listing/missing-prefixes.ts';
 import { RootPages } from '../../../src/job/listing/root-pages.ts';
 import { PathList } from '../../../src/job/spec/path-list.ts';
 import { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
+import { seedOf } from '../../support/seed.ts';
 
 const MOUNT = 's3://b';
 const { signal } = new AbortController();
@@ -60,9 +61,7 @@ function drawName(random: Random): string {
 }
 
 test('missing prefixes: exactly the names are missing that the store does not have', async (t) => {
-  const seed = Number(process.env['MISSING_SEED'] ?? Date.now() % 1e9);
-  t.log(`MISSING_SEED=${seed}`);
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(seedOf(t));
   for (let round = 0; round < 30; round++) {
     const names = [...new Set(Array.from({ length: 200 }, () => drawName(random)))];
     const share = random.next() ** 4;

@@ -1,7 +1,4 @@
-/**
- * The listing of several roots, compared with a plain one. `ROOT_PAGES_SEED=n` replays a run of the
- * property.
- */
+/** The listing of several roots, compared with a plain one. */
 import test from 'ava';
 import fc from 'fast-check';
 import { RingloadError } from '../../../src/base/errors.ts';
@@ -10,6 +7,7 @@ import { RootPages, type JobPage } from '../../../src/job/listing/root-pages.ts'
 import { touches, unfitRoot } from '../../../src/job/listing/roots.ts';
 import { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
 import { comparePaths, isAtOrBelow } from '../../../src/ufs/path.ts';
+import { SEED } from '../../support/seed.ts';
 
 const SIGNAL = new AbortController().signal;
 
@@ -80,8 +78,6 @@ function expected(paths: readonly string[], lines: readonly string[]): string[] 
     .map(({ text }) => text);
 }
 
-const given = process.env['ROOT_PAGES_SEED'];
-
 test('root pages: every key once and in order, whoever goes on from whichever page', async (t) => {
   // Few letters, with those around the slash: names that are prefixes of each other are the rule.
   const name = fc.stringMatching(/^[a!.0][a!.0]{0,2}$/);
@@ -107,7 +103,7 @@ test('root pages: every key once and in order, whoever goes on from whichever pa
         t.deepEqual(entries, expected(paths, lines));
       },
     ),
-    { numRuns: 400, ...(given !== undefined && { seed: Number(given) }) },
+    { numRuns: 400, seed: SEED },
   );
 });
 

@@ -1,7 +1,4 @@
-/**
- * Plans of drawn loads in drawn clusters, compared with what the load then does. `PLAN_SEED=n` repeats
- * one of them, `PLAN_COUNT=n` changes how many are drawn.
- */
+/** Plans of drawn loads in drawn clusters, compared with what the load then does. */
 import test, { type ExecutionContext } from 'ava';
 import { randomInt, SeededRandom } from '../../../src/base/random.ts';
 import type { JobSpec } from '../../../src/job/spec/spec.ts';
@@ -9,10 +6,7 @@ import { retentionOf } from '../../../src/node/rules/retention-of.ts';
 import { RuleBook } from '../../../src/cluster/rule-book.ts';
 import { sampleOf } from '../../support/depth.ts';
 import { PlanCluster } from './plan-cluster.ts';
-
-const given = process.env['PLAN_SEED'];
-const first = Number(given ?? 1);
-const count = Number(process.env['PLAN_COUNT'] ?? (given === undefined ? sampleOf(20) : 1));
+import { SEED, seeds } from '../../support/seed.ts';
 
 const SEGMENT_BYTES = 4096;
 /** What a plan may be off by. */
@@ -145,8 +139,8 @@ async function compare(t: ExecutionContext, seed: number): Promise<number | unde
 
 test('plan: it tells what the load then does', async (t) => {
   const evicted = [];
-  for (let seed = first; seed < first + count; seed += 1) evicted.push(await compare(t, seed));
+  for (const seed of seeds(sampleOf(20))) evicted.push(await compare(t, seed));
   t.log(
-    `PLAN_SEED from ${String(first)}; evicted segments: ${evicted.map((each) => each ?? 'does not fit').join(', ')}`,
+    `from SEED=${SEED}; evicted segments: ${evicted.map((each) => each ?? 'does not fit').join(', ')}`,
   );
 });

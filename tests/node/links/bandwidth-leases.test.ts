@@ -7,11 +7,10 @@ import { Bandwidth } from '../../../src/data/bandwidth.ts';
 import { BandwidthLeases } from '../../../src/node/links/bandwidth-leases.ts';
 import type { PeerNetwork, RequestHandler } from '../../../src/peer/peer-network.ts';
 import type { RaftStatus } from '../../../src/raft/consensus.ts';
+import { seeds } from '../../support/seed.ts';
 
 const LIMIT_BPS = 10_000_000;
 const STEP_MS = 20;
-const SEED = Number(process.env['LEASES_SEED'] ?? 1);
-const RUNS = Number(process.env['LEASES_RUNS'] ?? 6);
 
 /** Members whose fills take what they may, where the test lets them, on a network that it breaks. */
 class Members {
@@ -211,7 +210,7 @@ test('leases: without a leader a member stands for seconds at most, then has its
 });
 
 test('leases: over any ten seconds the sum keeps to the limit, whoever leads, is cut off or loses messages', async (t) => {
-  for (let seed = SEED; seed < SEED + RUNS; seed++) {
+  for (const seed of seeds(6)) {
     const members = membersOf(5, seed);
     const { random, ids } = members;
     const any = (): PeerId => ids[Math.floor(random.next() * ids.length)] as PeerId;
@@ -239,9 +238,6 @@ test('leases: over any ten seconds the sum keeps to the limit, whoever leads, is
     members.close();
     const { most } = members.windows();
     const allowed = members.allowedMostBps / LIMIT_BPS;
-    t.true(
-      most <= 1.05 && allowed <= 1.001,
-      `${most}, ${allowed}, LEASES_SEED=${seed} LEASES_RUNS=1`,
-    );
+    t.true(most <= 1.05 && allowed <= 1.001, `${most}, ${allowed}, SEED=${seed}`);
   }
 });

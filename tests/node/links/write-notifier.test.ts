@@ -1,7 +1,6 @@
 /**
  * Reads after writes, through any of three peers: catalogues, what is remembered of heads, loads
- * that record what they listed before, and peers that are away, against a model. `WRITES_SEED=n`
- * replays one history.
+ * that record what they listed before, and peers that are away, against a model.
  */
 import test from 'ava';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
@@ -16,8 +15,8 @@ import type { LinkStatus, PeerNetwork, RequestHandler } from '../../../src/peer/
 import { FileReader } from '../../../src/read/file-reader.ts';
 import { WrittenPaths } from '../../../src/read/written-paths.ts';
 import { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
+import { SEED } from '../../support/seed.ts';
 
-const SEED = Number(process.env['WRITES_SEED'] ?? 1);
 const NAMES = ['p1', 'p2', 'p3'].map(peerId);
 const PATHS = ['s3://b/a', 's3://b/b'];
 const MINUTE_MS = 60_000;

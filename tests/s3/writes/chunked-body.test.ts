@@ -5,6 +5,7 @@ import { ChunkSignatures, decodeChunks } from '../../../src/s3/writes/chunked-bo
 import type { ChunkSigning } from '../../../src/s3/sigv4.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { S3Error, type Field } from '../../../src/s3/s3-error.ts';
+import { SEED } from '../../support/seed.ts';
 
 /** From the documentation of Amazon S3, "Signature calculations: transferring payload in multiple chunks". */
 const EXAMPLE = {
@@ -71,8 +72,6 @@ async function codeOf(decoding: Promise<unknown>): Promise<string> {
     return thrown instanceof S3Error ? thrown.code : String(thrown);
   }
 }
-
-const SEED = Number(process.env['S3_SEED'] ?? 1);
 
 test(`chunks: the example of AWS is accepted, however it is cut (seed ${SEED})`, async (t) => {
   const random = new SeededRandom(SEED);

@@ -1,7 +1,4 @@
-/**
- * Whole loads of simulated clusters. `JOB_SIM_SEED=n` replays one run, `JOB_SIM_COUNT=n` changes
- * how many are drawn for each test.
- */
+/** Whole loads of simulated clusters. */
 import test, { type ExecutionContext } from 'ava';
 import { RingloadError } from '../../../src/base/errors.ts';
 import { isActiveState, type JobRecord } from '../../../src/cluster/job-record.ts';
@@ -9,10 +6,9 @@ import { canonicalPaths } from '../../../src/job/spec/spec-paths.ts';
 import { isAtOrBelow } from '../../../src/ufs/path.ts';
 import { JOB, SEGMENT_BYTES, SimCluster } from './sim-cluster.ts';
 import { sampleOf } from '../../support/depth.ts';
+import { seeds } from '../../support/seed.ts';
 
-const given = process.env['JOB_SIM_SEED'];
-const first = given === undefined ? Math.floor(Math.random() * 2 ** 30) : Number(given);
-const count = given === undefined ? Number(process.env['JOB_SIM_COUNT'] ?? sampleOf(60)) : 1;
+const SEEDS = seeds(sampleOf(60));
 
 interface Sim {
   readonly cluster: SimCluster;
@@ -175,8 +171,8 @@ function endFaults({ cluster }: Sim): void {
 
 test('job simulation: without faults every byte is read once and held R times', async (t) => {
   t.timeout(120_000);
-  for (let seed = first; seed < first + count; seed += 1) {
-    const replay = `JOB_SIM_SEED=${seed}`;
+  for (const seed of SEEDS) {
+    const replay = `SEED=${seed}`;
     const sim = open(seed);
     const { cluster } = sim;
     cluster.submit();
@@ -195,8 +191,8 @@ test('job simulation: without faults every byte is read once and held R times', 
 
 test('job simulation: crashes, losses and elections cost no byte and no count', async (t) => {
   t.timeout(120_000);
-  for (let seed = first; seed < first + count; seed += 1) {
-    const replay = `JOB_SIM_SEED=${seed}`;
+  for (const seed of SEEDS) {
+    const replay = `SEED=${seed}`;
     const sim = open(seed);
     const { cluster } = sim;
     cluster.submit();
@@ -217,8 +213,8 @@ test('job simulation: crashes, losses and elections cost no byte and no count', 
 
 test('job simulation: after a stop nothing is read, and a resume completes the job', async (t) => {
   t.timeout(120_000);
-  for (let seed = first; seed < first + count; seed += 1) {
-    const replay = `JOB_SIM_SEED=${seed}`;
+  for (const seed of SEEDS) {
+    const replay = `SEED=${seed}`;
     const sim = open(seed);
     const { cluster } = sim;
     cluster.submit();
@@ -246,8 +242,8 @@ test('job simulation: after a stop nothing is read, and a resume completes the j
 
 test('job simulation: what is asked for and does not exist fails alone, once, whoever leads', async (t) => {
   t.timeout(120_000);
-  for (let seed = first; seed < first + count; seed += 1) {
-    const replay = `JOB_SIM_SEED=${seed}`;
+  for (const seed of SEEDS) {
+    const replay = `SEED=${seed}`;
     const sim = open(seed);
     const { cluster } = sim;
     // Before, between and behind what exists.

@@ -16,10 +16,10 @@ import { HEAD_MAX_BYTES } from '../../../../src/data/io/response-head.ts';
 import { TargetFiles } from '../../../../src/data/io/lanes/target-files.ts';
 import { tempFolder } from '../../../support/temp-folder.ts';
 import { sampleOf } from '../../../support/depth.ts';
+import { SEED } from '../../../support/seed.ts';
 
 const BLOCK_BYTES = 64 * 1024;
 const OFFSET = 2 * BLOCK_BYTES;
-const SEED = Number(process.env['LANE_SEED'] ?? 20261129);
 
 /** As in a lane, exchanges get buffers that others have used. */
 const BUFFERS = new PageBuffers();
@@ -332,7 +332,8 @@ test(`exchange: whatever a server sends, what counts as moved is what came (seed
   const kinds = new Map<LaneReport['kind'], number>();
   for (let trial = 0; trial < sampleOf(3000); trial++) {
     const body = randomBytes(1 + Math.floor(random.next() * 200));
-    let bytes = answer(body, '206 Partial Content', 'ETag: "v1"', 'Connection: keep-alive');
+    const status = random.next() < 0.1 ? '503 Slow Down' : '206 Partial Content';
+    let bytes = answer(body, status, 'ETag: "v1"', 'Connection: keep-alive');
     for (let count = Math.floor(random.next() * 4); count > 0; count--)
       bytes = spoil(bytes, random);
     const exchange = stage.exchange(body.length);

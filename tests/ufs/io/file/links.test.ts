@@ -14,6 +14,7 @@ import { codeOf, listAll, read } from '../../../conformance/under-store.ts';
 import { bytes, filesOf, growTree } from '../../../support/drawn-tree.ts';
 import { tempFolder } from '../../../support/temp-folder.ts';
 import { ufsDependencies } from '../../../support/ufs-dependencies.ts';
+import { seedOf } from '../../../support/seed.ts';
 
 const never = new AbortController().signal;
 
@@ -192,9 +193,7 @@ function codeOfError(thrown: unknown): string {
 }
 
 test('trees: whatever names and links there are, listings hold exactly the files', async (t) => {
-  const seed = Number(process.env['TREES_SEED'] ?? Date.now() % 1e9);
-  t.log(`TREES_SEED=${seed}`);
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(seedOf(t));
   for (let round = 0; round < 8; round++) {
     await using mount = await Mount.open();
     await writeFile(join(mount.path, '../outside'), 'outside');

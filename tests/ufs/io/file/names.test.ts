@@ -1,6 +1,7 @@
 import test from 'ava';
 import { SeededRandom, randomInt } from '../../../../src/base/random.ts';
 import { keyOfName, latin1, nameOfKey, textOf } from '../../../../src/ufs/io/file/names.ts';
+import { seedOf } from '../../../support/seed.ts';
 
 for (const [name, key] of [
   ['latin\xe9.txt', 'latin‛E9.txt'],
@@ -24,9 +25,7 @@ test('file names: no name has a key that spells valid UTF-8 in digits', (t) => {
 });
 
 test('file names: each name has its own key, which is text and leads back', (t) => {
-  const seed = Number(process.env['NAMES_SEED'] ?? Date.now() % 1e9);
-  t.log(`NAMES_SEED=${seed}`);
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(seedOf(t));
   const pieces = ['\xe2\x80\x9b', '\xe2', '\x80', '\x9b', '\xe9', '\xc3\xa9', '9', 'B', 'E9', 'x'];
   for (let round = 0; round < 20_000; round++) {
     const count = 1 + randomInt(random, 8);

@@ -15,6 +15,7 @@ import { byBlocks, byDirectory, listingsIn, type OwnOrder } from '../../../suppo
 import { PATIENT_LIMITS } from '../../../support/s3-fixture.ts';
 import { sampleOf } from '../../../support/depth.ts';
 import { ufsDependencies } from '../../../support/ufs-dependencies.ts';
+import { seedOf } from '../../../support/seed.ts';
 
 const ROOT = `s3://${FaultyOrigin.BUCKET}`;
 const { signal } = new AbortController();
@@ -161,15 +162,13 @@ test('listing order: a store that ignores StartAfter is noticed behind its empty
   t.deepEqual([...new Set(listed)].sort(), keys.toSorted());
 });
 
-const seed = Number(process.env['LISTING_ORDER_SEED'] ?? Date.now() % 1e9);
 const ROUNDS = sampleOf(12);
 
 /** The key itself, or its group below the delimiter `/`. */
 const topOf = (key: string): string => key.slice(0, key.indexOf('/') + 1 || undefined);
 
 test('listing order: nothing is missing, whatever order, pages and tokens a store has', async (t) => {
-  t.log(`LISTING_ORDER_SEED=${seed}`);
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(seedOf(t));
   for (let round = 0; round < ROUNDS; round++) {
     const keys = drawKeys(random).sort();
     const order = drawOrder(random);

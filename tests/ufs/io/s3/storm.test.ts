@@ -8,8 +8,8 @@ import { UFS_DEFAULT_LIMITS, type UfsLimits } from '../../../../src/ufs/mounts.t
 import { S3Fixture } from '../../../support/s3-fixture.ts';
 import { fastClock } from '../../../support/ufs-dependencies.ts';
 import { RetryBudget } from '../../../../src/ufs/retry.ts';
+import { SEED } from '../../../support/seed.ts';
 
-const SEED = Number(process.env['RINGLOAD_TEST_SEED'] ?? 20_262);
 const READ_COUNT = 150;
 const SIZE = 300_000;
 /** Back-offs as they are by default, for a fast clock; deadlines that it never reaches. */
@@ -44,7 +44,7 @@ const actions: readonly FaultAction[] = [
 
 test.serial(`s3 storm: no fault gives a wrong byte (seed ${SEED})`, async (t) => {
   t.timeout(60_000);
-  t.log(`replay with RINGLOAD_TEST_SEED=${SEED}`);
+  t.log(`replay with SEED=${SEED}`);
   const random = new SeededRandom(SEED);
   await using fixture = await S3Fixture.open({}, { limits: { connectionMaxCount: 8 } });
   const { origin } = fixture;

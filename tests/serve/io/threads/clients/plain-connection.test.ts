@@ -12,6 +12,7 @@ import type {
   ThreadAnswer,
 } from '../../../../../src/serve/io/answer-options.ts';
 import { startAnswerServer } from '../../../../../src/serve/io/answer-server.ts';
+import { seedOf } from '../../../../support/seed.ts';
 
 /** The same from both servers: what was understood, in a header and in the body. */
 function answerTo(method: string, target: string, bodyBytes: number) {
@@ -139,9 +140,7 @@ function piecesOf(random: Random, text: string): Buffer[] {
 }
 
 test('plain connections: any requests in any pieces are answered as Node alone answers them', async (t) => {
-  const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 31));
-  t.log(`SEED=${seed}`);
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(seedOf(t));
   const [ours, theirs]: [string[], string[]] = [[], []];
   const [own, node] = await Promise.all([
     start(t, { answer: answerAll(ours) }),

@@ -11,6 +11,7 @@ import {
   PLAIN_HEAD_MAX_BYTES,
   readPlainRequest,
 } from '../../../../../src/serve/io/threads/clients/plain-request.ts';
+import { seedOf } from '../../../../support/seed.ts';
 
 const PLAIN = 'GET /a/../b?x=%20&y HTTP/1.1\r\nHost: h\r\nRange:  bytes=0-1 \r\nX-Empty:\r\n\r\n';
 
@@ -147,9 +148,7 @@ async function compare(t: ExecutionContext, text: string): Promise<'plain' | 'ot
 }
 
 test('plain requests: whatever is taken for one Node reads in the same way', async (t) => {
-  const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 31));
-  t.log(`SEED=${seed}`);
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(seedOf(t));
   let plainCount = 0;
   for (let round = 0; round < 1500; round++) {
     if ((await compare(t, mutated(random))) === 'plain') plainCount++;
