@@ -9,6 +9,7 @@ import { sampleOf } from '../support/depth.ts';
 import { SEED } from '../support/seed.ts';
 
 const roundCount = Number(process.env['ROUNDS'] ?? sampleOf(600));
+const ROUND_MAX_COUNT = 2000;
 
 const pick = <T>(random: Random, list: readonly T[]): T =>
   list[randomInt(random, list.length)] as T;
@@ -147,12 +148,15 @@ function requestOf(random: Random): { readonly text: Buffer; readonly method: st
   return { text: Buffer.concat([Buffer.from(head), framed]), method };
 }
 
-test(`fuzz: ${roundCount} random requests are answered below 500, seed ${SEED}`, async (t) => {
+test(`fuzz: ${roundCount} or more random requests are answered below 500, seed ${SEED}`, async (t) => {
   t.timeout(50_000);
   await using server = await TestServer.start();
   const random = new SeededRandom(SEED);
   const statuses = new Map<number, number>();
-  for (let round = 0; round < roundCount; round++) {
+  // The mix must reach answers, new jobs and refusals, or this test proves nothing.
+  const isMixed = (): boolean =>
+    (statuses.get(200) ?? 0) > 20 && statuses.has(202) && (statuses.get(400) ?? 0) > 50;
+  for (let round = 0; round < roundCount || (!isMixed() && round < ROUND_MAX_COUNT); round++) {
     const { text, method } = requestOf(random);
     const where = `SEED=${SEED} round ${round}: ${text.toString('latin1').slice(0, 300)}`;
     const raw = await server.raw(text);
@@ -173,9 +177,6 @@ test(`fuzz: ${roundCount} random requests are answered below 500, seed ${SEED}`,
     }
   }
   t.is((await fetch(`${server.url}/healthz`)).status, 200);
-  // The mix must reach both answers and refusals, or this test proves nothing.
-  t.true((statuses.get(200) ?? 0) > 20, JSON.stringify([...statuses]));
-  t.true((statuses.get(202) ?? 0) > 0, JSON.stringify([...statuses]));
-  t.true((statuses.get(400) ?? 0) > 50, JSON.stringify([...statuses]));
+  t.true(isMixed());
   t.log(JSON.stringify([...statuses].sort()));
 });

@@ -152,13 +152,18 @@ async function runSimultaneousDials(seed: number): Promise<string[]> {
     await drainMicrotasks();
   }
   await world.until('all links and answers', () => open === 0 && allLinked(peers));
-  for (const peer of peers) {
-    for (const link of peer.network.diagnose()) {
-      const smallDialled = link.dialledBySelf === peer.id < link.peerId;
-      const duplicates = peer.network.counters.dials > 2;
-      if (duplicates && !smallDialled) problems.push(`${peer.id} kept the wrong link`);
-    }
+  const dialled = peers.flatMap(({ id, network }) =>
+    network
+      .diagnose()
+      .flatMap(({ peerId, dialledBySelf }) => (dialledBySelf ? [[id, peerId].sort().join()] : [])),
+  );
+  if (dialled.length !== 3 || new Set(dialled).size !== 3) {
+    problems.push(`the two ends kept different links: ${dialled.join('; ')}`);
   }
+  // Each dial of the smallest id wins.
+  const [smallest] = peers;
+  const wonCount = smallest?.network.diagnose().filter((link) => link.dialledBySelf).length;
+  if (wonCount !== smallest?.network.counters.dials) problems.push('the wrong link was kept');
   const found = [...problems];
   await world.close();
   return found;

@@ -6,11 +6,14 @@ import { retentionOf } from '../../../src/node/rules/retention-of.ts';
 import { RuleBook } from '../../../src/cluster/rule-book.ts';
 import { sampleOf } from '../../support/depth.ts';
 import { PlanCluster } from './plan-cluster.ts';
+import { REGION_BYTES } from './plan-peer.ts';
 import { SEED, seeds } from '../../support/seed.ts';
 
 const SEGMENT_BYTES = 4096;
 /** What a plan may be off by. */
 const TOLERANCE = 0.05;
+/** Segments in a region, at most: few of the drawn ones are short. */
+const REGION_MAX_COUNT = (2 * REGION_BYTES) / SEGMENT_BYTES;
 const FILE_MAX_BYTES = 10 * SEGMENT_BYTES;
 const BYTES = new Uint8Array(FILE_MAX_BYTES).fill(7);
 
@@ -113,27 +116,35 @@ async function compare(t: ExecutionContext, seed: number): Promise<number | unde
   const told = `seed ${String(seed)}, ${plan.warnings.join('; ')}`;
   t.is(verdict.state, plan.fits ? 'SUCCEEDED' : 'FAILED', told);
   if (!plan.fits) return undefined;
-  const check = (what: string, planned: number, actual: number, unit = 0): void => {
-    const isNear = Math.abs(planned - actual) <= Math.max(TOLERANCE * actual, unit);
+  const evictedBy = (peers: Measured[]): number =>
+    peers.reduce((sum, { evictedSegments }) => sum + evictedSegments, 0);
+  const evictedCount = evictedBy(after) - evictedBy(before);
+  const plannedCount = plan.evictions.reduce((sum, { segments }) => sum + segments, 0);
+  // A peer may evict one region more or less than planned: "Plan" in docs/LOAD.md.
+  const peerCount = cluster.peers.length;
+  const check = (what: string, planned: number, actual: number, slack = 0): void => {
+    const isNear = Math.abs(planned - actual) <= Math.max(TOLERANCE * actual, slack);
     t.true(isNear, `${told}: ${what}: planned ${String(planned)}, was ${String(actual)}`);
   };
+  check('evicted segments', plannedCount, evictedCount, peerCount * REGION_MAX_COUNT);
+  // That changes the other figures only if the region has files of this load.
+  const isOwnAtRisk =
+    evictedCount !== plannedCount && plan.evictions.some(({ path }) => path === spec.path);
+  const slackOf = (name: string): number =>
+    isOwnAtRisk ? peerCount * (name.endsWith('Bytes') ? REGION_BYTES : REGION_MAX_COUNT) : 0;
   const { counters, tallies } = verdict.checkpoint;
   const movedBytes = (name: 'ufsBytes' | 'copiedBytes'): number =>
     Object.values(tallies).reduce((sum, { current }) => sum + current[name], 0);
   for (const [name, planned] of Object.entries(plan.counters)) {
     const isMoved = name === 'ufsBytes' || name === 'copiedBytes';
-    check(name, planned, isMoved ? movedBytes(name) : (counters[name] ?? 0));
+    check(name, planned, isMoved ? movedBytes(name) : (counters[name] ?? 0), slackOf(name));
   }
   check('list requests', plan.storeRequests.list, requests.list, 1);
-  check('get requests', plan.storeRequests.get, requests.get);
-  let evictedCount = 0;
+  check('get requests', plan.storeRequests.get, requests.get, slackOf('requests'));
   for (const [index, { id }] of cluster.peers.entries()) {
     const peer = plan.peers.find(({ peerId }) => peerId === id);
     check(`bytes on ${id}`, peer?.usedAfterBytes ?? 0, after[index]?.usedBytes ?? 0);
-    evictedCount += (after[index]?.evictedSegments ?? 0) - (before[index]?.evictedSegments ?? 0);
   }
-  const plannedCount = plan.evictions.reduce((sum, { segments }) => sum + segments, 0);
-  check('evicted segments', plannedCount, evictedCount);
   return evictedCount;
 }
 
