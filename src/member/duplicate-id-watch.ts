@@ -37,7 +37,7 @@ export function answerAlive(network: PeerNetwork, hasLeft: (id: PeerId) => boole
   });
 }
 
-export interface TwinOptions {
+export interface DuplicateIdOptions {
   readonly self: PeerId;
   readonly network: PeerNetwork;
   /** The other members, as this peer knows them. */
@@ -51,18 +51,21 @@ export interface TwinOptions {
  * Has to be called before this peer opens any link.
  * @throws data_dir_foreign when another process runs under the id of this peer
  */
-export async function refuseTwin(options: TwinOptions, signal: AbortSignal): Promise<void> {
+export async function refuseDuplicateId(
+  options: DuplicateIdOptions,
+  signal: AbortSignal,
+): Promise<void> {
   const { self, network, clock } = options;
   const untilMs = clock.nowMs() + patienceMs(options);
-  while (hasTwin(network, await askUnlinked(options))) {
-    if (clock.nowMs() >= untilMs) throw twinError(self);
+  while (isIdTaken(network, await askUnlinked(options))) {
+    if (clock.nowMs() >= untilMs) throw duplicateIdError(self);
     await sleep(clock, POLL_MS, signal);
   }
 }
 
 /** Asks every two seconds, for as long as this peer runs. */
 export class DuplicateIdWatch {
-  readonly #options: TwinOptions;
+  readonly #options: DuplicateIdOptions;
   #timer: Timer | undefined;
   #closed = false;
   #sinceMs: number | undefined;
@@ -80,7 +83,7 @@ export class DuplicateIdWatch {
     this.#leave = resolve;
   });
 
-  constructor(options: TwinOptions) {
+  constructor(options: DuplicateIdOptions) {
     this.#options = options;
     this.#next();
   }
@@ -103,26 +106,26 @@ export class DuplicateIdWatch {
     const { clock, network, self } = this.#options;
     const replies = await askUnlinked(this.#options);
     if (replies.some(({ left }) => left)) this.#leave();
-    if (!hasTwin(network, replies)) {
+    if (!isIdTaken(network, replies)) {
       this.#sinceMs = undefined;
       return;
     }
     const nowMs = clock.nowMs();
     this.#sinceMs ??= nowMs;
-    if (nowMs - this.#sinceMs >= patienceMs(this.#options)) this.#find(twinError(self));
+    if (nowMs - this.#sinceMs >= patienceMs(this.#options)) this.#find(duplicateIdError(self));
   }
 }
 
-function hasTwin(network: PeerNetwork, replies: readonly AliveReply[]): boolean {
+function isIdTaken(network: PeerNetwork, replies: readonly AliveReply[]): boolean {
   return replies.some(({ instance }) => instance !== undefined && instance !== network.instance);
 }
 
-function patienceMs({ linkTimeoutMs }: TwinOptions): number {
+function patienceMs({ linkTimeoutMs }: DuplicateIdOptions): number {
   return 2 * linkTimeoutMs + WATCH_MS;
 }
 
 /** The answers of the members that have no link to this process; without those that cannot be reached. */
-async function askUnlinked({ network, others }: TwinOptions): Promise<AliveReply[]> {
+async function askUnlinked({ network, others }: DuplicateIdOptions): Promise<AliveReply[]> {
   const linked = network.links().filter(({ connected }) => connected);
   const unlinked = others().filter(({ id }) => !linked.some(({ peerId }) => peerId === id));
   const replies = await Promise.all(
@@ -133,7 +136,7 @@ async function askUnlinked({ network, others }: TwinOptions): Promise<AliveReply
   return replies.filter((reply): reply is AliveReply => reply !== null);
 }
 
-function twinError(self: PeerId): RingloadError {
+function duplicateIdError(self: PeerId): RingloadError {
   const message = `another process runs as peer ${self}: one of the two data directories is a copy of the other`;
   return new RingloadError('data_dir_foreign', message);
 }

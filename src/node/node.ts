@@ -192,8 +192,8 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     dataEndpoint: announcement.dataEndpoint,
     ...(s3Endpoint !== undefined && { s3Endpoint }),
     ...(workerAddress !== undefined && { workerAddress }),
-    failed: Promise.race([consensus.failed, announcer.overtaken, cluster.twins.found]),
-    removed: Promise.race([removalOf(local.identity.peerId, state), cluster.twins.left]),
+    failed: Promise.race([consensus.failed, announcer.overtaken, cluster.duplicateId.found]),
+    removed: Promise.race([removalOf(local.identity.peerId, state), cluster.duplicateId.left]),
     strayed: cluster.second.givenUp,
     leaveCluster: async () => {
       await closer.close();

@@ -12,7 +12,7 @@ import { RuleBook } from '../../src/cluster/rule-book.ts';
 import { retentionOf } from '../../src/node/rules/retention-of.ts';
 import { bytesOf, checksumsOf, loadBytes, type TestStore } from './support/fixtures.ts';
 import { sameBytes } from '../support/same-bytes.ts';
-import { SEED, seedOf } from '../support/seed.ts';
+import { seedOf } from '../support/seed.ts';
 
 /** Of a store that can keep 48 of them, of which one region's worth is lost to compaction. */
 const SIZE = 16 * 1024;
@@ -227,8 +227,8 @@ export function retentionSuite(
   );
 
   /** Hits among reads of hot files, while a scan passes through. */
-  const hitRate = async (store: TestStore, admission: Admission): Promise<number> => {
-    const random = new SeededRandom(SEED);
+  const hitRate = async (store: TestStore, admission: Admission, seed: number): Promise<number> => {
+    const random = new SeededRandom(seed);
     let hits = 0;
     let reads = 0;
     for (let step = 0; step < 1500; step += 1) {
@@ -249,9 +249,10 @@ export function retentionSuite(
   };
 
   check('a scan does not wash out what is read again and again', async (t, store, clock) => {
-    const onTrial = await hitRate(store, 'trial');
+    const seed = seedOf(t);
+    const onTrial = await hitRate(store, 'trial', seed);
     await using other = await create(clock);
-    const all = await hitRate(other.store, 'wanted');
+    const all = await hitRate(other.store, 'wanted', seed);
     t.log(
       `hits of hot reads: ${(100 * onTrial).toFixed(1)} % on trial, ${(100 * all).toFixed(1)} % without`,
     );

@@ -3,7 +3,7 @@ import { ManualClock } from '../support/memory/manual-clock.ts';
 import {
   ALIVE,
   answerAlive,
-  refuseTwin,
+  refuseDuplicateId,
   DuplicateIdWatch,
 } from '../../src/member/duplicate-id-watch.ts';
 import { errorOf, FakeNetwork, idOf, pass } from '../node/support/fakes.ts';
@@ -54,7 +54,9 @@ test('twins: a link of this very process, of which it does not know yet, is none
 test('twins: a start waits for the links of the process before it, and for none of its own', async (t) => {
   const given = world('the process before');
   let isIn = false;
-  const started = refuseTwin(given.options, new AbortController().signal).then(() => (isIn = true));
+  const started = refuseDuplicateId(given.options, new AbortController().signal).then(
+    () => (isIn = true),
+  );
   await pass(given.clock, LINK_TIMEOUT_MS);
   t.false(isIn);
   given.told.linkedTo = 'this process';
@@ -65,7 +67,7 @@ test('twins: a start waits for the links of the process before it, and for none 
 
 test('twins: a start beside another process of this id is refused', async (t) => {
   const given = world('another process');
-  const refused = errorOf(refuseTwin(given.options, new AbortController().signal));
+  const refused = errorOf(refuseDuplicateId(given.options, new AbortController().signal));
   await pass(given.clock, 4 * LINK_TIMEOUT_MS);
   t.is((await refused).code, 'data_dir_foreign');
 });

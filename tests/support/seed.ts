@@ -1,6 +1,6 @@
 /**
- * The seed of all random tests. It is the same in each run of `npm cit` and `.ci/run`, so a failure
- * there comes from the change. The campaign tries others. `SEED=n` replays a failure.
+ * The seed of all random tests. It is the same in each run of `npm cit` and `.ci/run`, so they
+ * always try the same cases. The campaign tries others. `SEED=n` replays a failure.
  */
 import type { ExecutionContext } from 'ava';
 

@@ -34,7 +34,7 @@ import { RingView, type LinkView } from '../../member/ring-view.ts';
 import {
   ALIVE,
   answerAlive,
-  refuseTwin,
+  refuseDuplicateId,
   DuplicateIdWatch,
 } from '../../member/duplicate-id-watch.ts';
 
@@ -51,7 +51,7 @@ export interface ClusterParts {
   /** The leader that this peer knows; undefined: none. */
   readonly leader: () => PeerId | undefined;
   readonly endpointOf: (peer: PeerId) => string | undefined;
-  readonly twins: DuplicateIdWatch;
+  readonly duplicateId: DuplicateIdWatch;
   readonly homes: HomeListener;
 }
 
@@ -132,15 +132,15 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
   if (membership.isEntering) await ground.remember(settled(local.identity, membership));
   raftLink.attach(consensus);
   const { linkTimeoutMs } = config.liveness;
-  const twinOptions = { self, network, others, linkTimeoutMs, clock };
-  await refuseTwin(twinOptions, giveUp);
+  const duplicateIdOptions = { self, network, others, linkTimeoutMs, clock };
+  await refuseDuplicateId(duplicateIdOptions, giveUp);
   const followMembers = (): void => {
     network.setPeers(others());
   };
   followMembers();
   state.onChange(followMembers);
-  const twins = new DuplicateIdWatch(twinOptions);
-  closer.add('watch for twins', () => twins.close());
+  const duplicateId = new DuplicateIdWatch(duplicateIdOptions);
+  closer.add('watch for a duplicate id', () => duplicateId.close());
 
   const leader = (): PeerId | undefined => {
     const { leaderId } = consensus.status();
@@ -186,7 +186,7 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
       const usesTls = network.linkTo(peer)?.usesTls === true;
       return usesTls ? endpoint?.replace(/^http:/, 'https:') : endpoint;
     },
-    twins,
+    duplicateId,
     homes,
   };
 }

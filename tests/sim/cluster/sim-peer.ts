@@ -270,7 +270,7 @@ export class SimPeer {
       }),
       ...openReading({ local, cluster, readLink, repair, config: config.config, closer }),
     };
-    void Promise.race([consensus.failed, announcer.overtaken, cluster.twins.found]).then(
+    void Promise.race([consensus.failed, announcer.overtaken, cluster.duplicateId.found]).then(
       (error) => {
         this.#failed(life, error);
       },
