@@ -6,25 +6,26 @@ import { commandPage } from './command-page.ts';
 import { restPage } from './rest-page.ts';
 
 export interface GeneratedDocument {
+  /** From the repository's root. */
   readonly name: string;
   readonly url: URL;
   readonly content: string;
 }
 
-const DOCS = new URL('../../../docs/', import.meta.url);
+const ROOT = new URL('../../../', import.meta.url);
 
 export function generatedDocuments(): GeneratedDocument[] {
   const pages = {
-    'COMMANDS.md': commandPage(),
-    'CONFIGURATION.md': configurationPage(),
-    'ERRORS.md': errorsPage(),
-    'METRICS.md': metricsPage(),
-    'PLANTED_DEFECTS.md': plantedDefectsPage(),
-    'REST.md': restPage(),
+    'docs/COMMANDS.md': commandPage(),
+    'docs/CONFIGURATION.md': configurationPage(),
+    'docs/ERRORS.md': errorsPage(),
+    'docs/METRICS.md': metricsPage(),
+    'docs/REST.md': restPage(),
+    'tests/PLANTED_DEFECTS.md': plantedDefectsPage(),
   };
   return Object.entries(pages).map(([name, content]) => ({
     name,
-    url: new URL(name, DOCS),
+    url: new URL(name, ROOT),
     content,
   }));
 }

@@ -14,13 +14,13 @@ for (const { name, url, content } of generatedDocuments()) {
 test('docs: every option, variable, error code and metric is on its page', (t) => {
   const pages = new Map(generatedDocuments().map(({ name, content }) => [name, content]));
   const expected = {
-    'CONFIGURATION.md': CONFIG_OPTIONS.flatMap(({ key, envName, flagName, secret }) => [
+    'docs/CONFIGURATION.md': CONFIG_OPTIONS.flatMap(({ key, envName, flagName, secret }) => [
       key,
       envName,
       ...(secret ? [] : [flagName!]),
     ]),
-    'ERRORS.md': Object.keys(ERROR_TABLE),
-    'METRICS.md': Object.keys(METRIC_TABLE).map((name) => `ringload_${name}`),
+    'docs/ERRORS.md': Object.keys(ERROR_TABLE),
+    'docs/METRICS.md': Object.keys(METRIC_TABLE).map((name) => `ringload_${name}`),
   };
   for (const [name, words] of Object.entries(expected)) {
     for (const word of words) t.true(pages.get(name)!.includes(`\`${word}`), `${word} in ${name}`);

@@ -4,5 +4,5 @@ import { generatedDocuments } from './documents.ts';
 
 for (const { name, url, content } of generatedDocuments()) {
   await writeFile(url, content);
-  console.log(`wrote docs/${name}`);
+  console.log(`wrote ${name}`);
 }

@@ -33,15 +33,20 @@ export async function foldersOf(path: string): Promise<string[]> {
   return entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
 }
 
+async function pagesIn(folder: string): Promise<string[]> {
+  const names = (await readdir(new URL(folder, ROOT))).filter((name) => name.endsWith('.md'));
+  return names.sort().map((name) => `${folder}/${name}`);
+}
+
 /** All pages, generated ones included. */
 export async function allPages(): Promise<Page[]> {
-  const docs = (await readdir(new URL('docs/', ROOT))).filter((name) => name.endsWith('.md'));
-  const names = ['README.md', 'CONTRIBUTING.md', ...docs.sort().map((name) => `docs/${name}`)];
+  const [docs, tests] = [await pagesIn('docs'), await pagesIn('tests')];
+  const names = ['README.md', 'CONTRIBUTING.md', ...docs, ...tests];
   return Promise.all(names.map(async (name) => ({ name, text: await textOf(name) })));
 }
 
 export async function writtenPages(): Promise<Page[]> {
-  const generated = new Set(generatedDocuments().map(({ name }) => `docs/${name}`));
+  const generated = new Set(generatedDocuments().map(({ name }) => name));
   return (await allPages()).filter(({ name }) => !generated.has(name));
 }
 
