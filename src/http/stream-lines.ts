@@ -23,14 +23,22 @@ export function streamLines(ctx: HttpContext, deps: HttpDeps, begin: Begin): Pro
   return deps.requestLimits.streams.run(() => stream(ctx, deps, begin));
 }
 
+/**
+ * Sends the head of a response whose parts the client needs as soon as they are written. Without
+ * `X-Accel-Buffering`, nginx holds them back until its buffer is full.
+ */
+export function beginLiveResponse(ctx: HttpContext, type: string): void {
+  ctx.status = 200;
+  ctx.set({ 'Content-Type': type, 'Cache-Control': 'no-store', 'X-Accel-Buffering': 'no' });
+  ctx.respond = false;
+  ctx.res.flushHeaders();
+}
+
 async function stream(ctx: HttpContext, deps: HttpDeps, begin: Begin): Promise<void> {
   const { res } = ctx;
   const gone = clientGone(res);
   const values = await begin(gone);
-  ctx.status = 200;
-  ctx.set('Content-Type', LINES_TYPE);
-  ctx.respond = false;
-  res.flushHeaders();
+  beginLiveResponse(ctx, LINES_TYPE);
   let line = '{}\n';
   let timer = deps.clock.setTimer(REPEAT_MS, repeat);
   function repeat(): void {

@@ -12,6 +12,7 @@ import { quoted } from '../../job/spec/canonical-path.ts';
 import { clientGone } from '../client-gone.ts';
 import type { HttpContext, HttpDeps, HttpRouter } from '../context.ts';
 import type { Query } from '../query.ts';
+import { beginLiveResponse } from '../stream-lines.ts';
 
 const EVENT_STREAM = 'text/event-stream';
 /** Proxies close connections that are silent for longer. */
@@ -40,11 +41,7 @@ async function follow(
   const { res } = ctx;
   const { events } = ctx.state.services;
   const gone = clientGone(res);
-  ctx.status = 200;
-  ctx.set('Content-Type', EVENT_STREAM);
-  ctx.set('Cache-Control', 'no-store');
-  ctx.respond = false;
-  res.flushHeaders();
+  beginLiveResponse(ctx, EVENT_STREAM);
   let timer = deps.clock.setTimer(HEARTBEAT_MS, beat);
   /** What is complete. Empty while events are sent. */
   let mark = '';

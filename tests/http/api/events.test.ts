@@ -20,6 +20,7 @@ async function* follow(
   });
   const answer = await fetch(url, { ...init, signal: end.signal });
   t.is(answer.headers.get('content-type'), 'text/event-stream');
+  t.is(answer.headers.get('x-accel-buffering'), 'no', 'nginx passes each event on at once');
   let rest = '';
   for await (const chunk of answer.body!.pipeThrough(new TextDecoderStream())) {
     const blocks = (rest + chunk).split('\n\n');

@@ -189,6 +189,7 @@ test('jobs: a verification is answered line by line, and ends with its report', 
   const answer = await post(server, `/v1/jobs/${ID}/verify?repair=true`);
   t.is(answer.status, 200);
   t.is(answer.headers.get('content-type'), 'application/x-ndjson');
+  t.is(answer.headers.get('x-accel-buffering'), 'no', 'nginx passes each line on at once');
   const lines = (await answer.text()).split('\n');
   t.is(lines.pop(), '');
   t.deepEqual(
