@@ -15,6 +15,7 @@ tests:
       - { series: 'ringload_directory_full{instance="a",directory="/d"}', values: '0x60' }
       - { series: 'ringload_mount_reachable{instance="a",mount="s3://b"}', values: '1x60' }
       - { series: 'ringload_load_files_total{instance="a",state="failed"}', values: '7x60' }
+      - { series: 'ringload_process_start_time_seconds{instance="a"}', values: '0x60' }
       - { series: 'ringload_load_files_total{instance="a",state="loaded"}', values: '0+9x60' }
       - { series: 'ringload_tls_certificate_expiry_seconds{instance="a"}', values: '0x60' }
       - { series: 'ringload_tls_certificate_expiry_seconds{instance="b"}', values: '2000000x60' }
@@ -45,3 +46,14 @@ tests:
           - { labels: '{alertname="RingloadStoreUnreachable"}', value: 1 }
           - { labels: '{alertname="RingloadFilesFail"}', value: 1 }
           - { labels: '{alertname="RingloadCertificateEnds"}', value: 1 }
+
+  - name: files fail before the first scrape of a peer
+    interval: 1m
+    input_series:
+      - { series: 'ringload_load_files_total{instance="a",state="failed"}', values: '_x20 2x40' }
+      - { series: 'ringload_process_start_time_seconds{instance="a"}', values: '_x20 1170x40' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 21m
+        exp_samples: [{ labels: '{alertname="RingloadFilesFail"}', value: 1 }]
+      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 35m, exp_samples: [] }

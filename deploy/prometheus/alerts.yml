@@ -48,7 +48,11 @@ groups:
           description: Cached files are served. Loads wait and then fail.
 
       - alert: RingloadFilesFail
-        expr: increase(ringload_load_files_total{state="failed"}[10m]) > 0
+        # The second part covers files that fail between the start of a peer and its first scrape.
+        expr: >-
+          increase(ringload_load_files_total{state="failed"}[10m]) > 0
+          or (ringload_load_files_total{state="failed"} > 0
+          and on (job, instance) time() - ringload_process_start_time_seconds < 600)
         labels: { severity: warning }
         annotations:
           summary: Files could not be loaded, as {{ $labels.instance }} tells.

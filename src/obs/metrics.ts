@@ -38,6 +38,21 @@ const COUNTED = [
 ] as const satisfies readonly NameOf<'counter'>[];
 type Counted = (typeof COUNTED)[number];
 
+/**
+ * Series that exist with 0 from the start, by the values of their only label. Prometheus sees no
+ * increase in a series that appears with its first count.
+ */
+const FROM_ZERO: Partial<Record<Counted, readonly string[]>> = {
+  cache_requests_total: ['hit', 'peer', 'miss', 'error'],
+  read_bytes_total: ['hit', 'peer', 'miss'],
+  load_files_total: ['loaded', 'skipped', 'failed', 'filtered'],
+  fill_fallbacks_total: ['ufs', 'peer'],
+  fills_followed_bytes_total: ['memory', 'disk'],
+  read_troubles_total: ['hedge', 'stall', 'failure'],
+  load_bytes_total: ['ufs', 'peer'],
+  connections_refused_total: ['rest', 'data', 's3', 'worker'],
+};
+
 export type UfsOperation = 'list' | 'stat' | 'read' | 'write' | 'delete';
 
 /** Sources that are read at each scrape. If a source throws, its metrics keep their last values. */
@@ -300,8 +315,12 @@ export class Metrics {
     return route;
   }
 
-  #counter(name: NameOf<'counter'>): Counter {
-    return new Counter(this.#declaration(name));
+  #counter(name: Counted): Counter {
+    const declaration = this.#declaration(name);
+    const counter = new Counter(declaration);
+    const [label = ''] = declaration.labelNames;
+    for (const value of FROM_ZERO[name] ?? []) counter.inc({ [label]: value }, 0);
+    return counter;
   }
 
   #histogram(name: NameOf<'histogram'>): Histogram {

@@ -8,6 +8,7 @@ import { promisify } from 'node:util';
 import test from 'ava';
 import { parse } from 'yaml';
 import { METRIC_PREFIX, METRIC_TABLE } from '../../src/obs/metric-table.ts';
+import { Metrics } from '../../src/obs/metrics.ts';
 import { requires } from '../support/requires.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 
@@ -31,6 +32,16 @@ for (const file of ['prometheus/alerts.yml', 'grafana/dashboard.json']) {
     );
   });
 }
+
+test('deploy: a new peer has each series whose increase an alert watches, with 0', async (t) => {
+  const text = await readFile('deploy/prometheus/alerts.yml', 'utf8');
+  const watched = [...text.matchAll(/\b(?:increase|i?rate|i?delta|changes)\(([^[]+)\[/g)];
+  t.true(watched.length > 0);
+  const metrics = new Metrics('1.2.3');
+  t.teardown(() => metrics.close());
+  const lines = (await metrics.render()).split('\n');
+  for (const [, series = ''] of watched) t.true(lines.includes(`${series} 0`), series);
+});
 
 test('deploy: the manual knows each alert', async (t) => {
   const text = await readFile('deploy/prometheus/alerts.yml', 'utf8');
