@@ -31,10 +31,14 @@ export async function gatherChecks(client: RingloadClient): Promise<readonly Fou
   } catch (thrown) {
     return [silence(toRingloadError(thrown))];
   }
-  const [checks, ways] = await Promise.all([client.doctor(), waysFromHere(client, view)]);
+  const [[checks, clock], ways] = await Promise.all([
+    // The clock is read when the response arrives: a peer that is slow to reach must not count.
+    client.doctor().then((told) => [told, clockHere(told.atMs - Date.now())] as const),
+    waysFromHere(client, view),
+  ]);
   const found = [
     ...ways,
-    clockHere(checks.atMs - Date.now()),
+    clock,
     ...checks.cluster.map((check) => at(CLUSTER, check)),
     ...checks.peers.flatMap((peer) => peer.checks.map((check) => at(peer.address, check))),
     ...unansweredOf(checks, view),
@@ -90,7 +94,9 @@ async function waysFromHere(
 ): Promise<readonly FoundCheck[]> {
   const failed: FoundCheck[] = [];
   let slowestMs = 0;
-  const left = members.values();
+  // The peers report a member that they cannot reach either.
+  const running = members.filter(({ reachable }) => reachable !== false);
+  const left = running.values();
   const inTurns = async (): Promise<void> => {
     for (const { address } of left) {
       try {
@@ -104,7 +110,8 @@ async function waysFromHere(
   };
   await Promise.all(Array.from({ length: TURN_COUNT }, inTurns));
   if (failed.length > 0) return failed;
-  const text = `this machine reaches every peer, within ${formatDuration(slowestMs)}`;
+  const which = running.length < members.length ? 'the peers that run' : 'every peer';
+  const text = `this machine reaches ${which}, within ${formatDuration(slowestMs)}`;
   return [at(HERE, { level: 'ok', subject: 'network', text })];
 }
 
@@ -125,13 +132,16 @@ function clockHere(offsetMs: number): FoundCheck {
   return at(HERE, { level, subject, text, remedy: 'run a time service, such as chrony' });
 }
 
-/** A member that is down is told by the cluster. */
+/** The peers report a member that is down or unreachable. */
 function unansweredOf({ unanswered }: ClusterChecks, { members }: ClusterView): FoundCheck[] {
-  return members.flatMap(({ id, address, state }) => {
-    if (!unanswered.includes(id) || state !== 'up') return [];
-    const text = 'did not check itself in time: it is busy, or its version is older';
-    const remedy = 'see its log, or upgrade it';
-    return [at(address, { level: 'note', subject: 'version', text, remedy })];
+  return members.flatMap(({ id, address, state, reachable, version }) => {
+    if (!unanswered.includes(id) || state !== 'up' || reachable === false) return [];
+    const [text, remedy] =
+      version === undefined
+        ? ['it is busy, or its version is older', 'see its log, or upgrade it']
+        : ['it is busy', 'see its log, and the load of its host'];
+    const told = `did not check itself in time: ${text}`;
+    return [at(address, { level: 'note', subject: 'version', text: told, remedy })];
   });
 }
 

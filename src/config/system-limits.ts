@@ -7,8 +7,17 @@ import { RingloadError } from '../base/errors.ts';
  */
 const OPEN_FILE_MIN_COUNT = 256;
 
-/** Returns Infinity when there is no limit or it is unknown. */
+let knownFileLimit: number | undefined;
+
+/**
+ * Returns Infinity when there is no limit or it is unknown. The limit is read once, at the start: Node's
+ * report blocks the thread for a reverse DNS lookup of both ends of every open socket.
+ */
 export function openFileLimit(): number {
+  return (knownFileLimit ??= reportedFileLimit());
+}
+
+function reportedFileLimit(): number {
   const { userLimits } = process.report.getReport() as unknown as {
     readonly userLimits?: { readonly open_files?: { readonly soft?: number | string } };
   };

@@ -16,6 +16,12 @@ export function wrong(subject: string, text: string, remedy: string): CheckResul
   return { level: 'wrong', subject, text, remedy };
 }
 
+/** For a peer that does not run. @param mayRemove false without a leader: a removal needs one */
+export function startOrRemove(address: string, mayRemove: boolean): string {
+  const removal = `; if it is gone for good: ringload cluster remove ${address} --force`;
+  return `start it${mayRemove ? removal : ''}`;
+}
+
 /** The results of `work`; one that says so if it fails, or is not done in time. */
 export async function inTime(
   clock: Clock,

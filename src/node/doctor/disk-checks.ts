@@ -83,7 +83,7 @@ async function checkDevices(
 
 async function checkDevice(
   paths: readonly string[],
-  { dataDir, clock }: DiskOptions,
+  { dataDir, clock, usage }: DiskOptions,
 ): Promise<readonly CheckResult[]> {
   const [path = ''] = paths;
   const names = paths.join(', ');
@@ -98,17 +98,22 @@ async function checkDevice(
   const facts = `${names}: ${system}, ${formatSize(freeBytes)} free`;
   if (freeBytes < SPARE_BYTES) return [...results, ok(DISK, facts)];
   const speed = await measureDisk(path, clock);
+  const hasCache = usage().directories.some((directory) => paths.includes(directory.path));
   return [
     ...results,
-    ...slowness(names, speed, paths.includes(dataDir)),
+    ...slowness(names, speed, { hasLog: paths.includes(dataDir), hasCache }),
     ok(DISK, `${facts}, ${speedText(speed)}`),
   ];
 }
 
-function slowness(names: string, speed: DiskSpeed, hasLog: boolean): CheckResult[] {
+function slowness(
+  names: string,
+  speed: DiskSpeed,
+  { hasLog, hasCache }: { readonly hasLog: boolean; readonly hasCache: boolean },
+): CheckResult[] {
   const { writeBytesPerSecond, syncMs } = speed;
   const results: CheckResult[] = [];
-  if (writeBytesPerSecond < SLOW_BYTES_PER_SECOND) {
+  if (hasCache && writeBytesPerSecond < SLOW_BYTES_PER_SECOND) {
     const text = `${names}: the disk writes only ${formatSize(writeBytesPerSecond)}/s`;
     results.push(note(DISK, text, 'use a faster disk for cache.directories'));
   }

@@ -32,7 +32,11 @@ export function checkExposure({
     const isAnonymous = allowsAnonymousS3(config, secrets);
     const text = `S3 is open to ${placeOf(s3.host)}, ${isAnonymous ? 'without' : 'with'} a key pair`;
     const isOpen = isAnonymous && !isLoopback(s3.host);
-    add(isOpen ? note(ACCESS, text, 'set access.file or s3.accessKeysFile') : ok(ACCESS, text));
+    const remedy =
+      s3.anonymous === 'allow'
+        ? 'remove s3.anonymous: allow, and give clients key pairs'
+        : 'set access.file or s3.accessKeysFile';
+    add(isOpen ? note(ACCESS, text, remedy) : ok(ACCESS, text));
   } else if (s3.enabled) {
     const text = `the S3 port is closed, because ${s3.host} is not loopback and there is no key pair`;
     add(note(ACCESS, text, 'set access.file or s3.accessKeysFile, or s3.enabled: false'));

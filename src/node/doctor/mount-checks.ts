@@ -17,6 +17,8 @@ export interface MountOptions {
   readonly stores: UnderStores;
   /** Why the store of a mount could not be used lately; undefined if it could. */
   readonly knownReason: (mount: string) => string | undefined;
+  /** False for a mount of this peer's configuration, which `ringload mount` does not change. */
+  readonly isOfCluster: (mount: string) => boolean;
   readonly clock: Clock;
 }
 
@@ -41,7 +43,7 @@ export async function checkMounts(options: MountOptions): Promise<readonly Check
 }
 
 async function checkMount(path: string, options: MountOptions): Promise<readonly CheckResult[]> {
-  const { stores, knownReason, clock } = options;
+  const { stores, knownReason, isOfCluster, clock } = options;
   const progress = { step: 'list' };
   try {
     return await withTimeout(clock, MOUNT_MAX_MS, async (signal) => {
@@ -56,7 +58,13 @@ async function checkMount(path: string, options: MountOptions): Promise<readonly
     const isLate = error.code === 'deadline_exceeded';
     const reason = (isLate ? knownReason(path) : undefined) ?? error.message;
     const text = `${path}: cannot ${progress.step} it: ${reason}`;
-    return [wrong(MOUNT, text, remedyOf(error, path))];
+    return [
+      wrong(
+        MOUNT,
+        text,
+        remedyOf(error, { path, step: progress.step, isOfCluster: isOfCluster(path) }),
+      ),
+    ];
   }
 }
 
@@ -79,6 +87,10 @@ async function tryStore(
   const [object] = objects
     .filter(({ sizeBytes, refusal }) => sizeBytes > 0 && !refusal)
     .sort((one, other) => other.sizeBytes - one.sizeBytes);
+  if (objects.length === 0 && path.startsWith('file://')) {
+    const remedy = 'check the path, and that its file system is mounted on this host';
+    return [note(MOUNT, `${path}: the directory is missing or has no files`, remedy)];
+  }
   if (!object) return [ok(MOUNT, `${listed}, has no file to read at its start`)];
   progress.step = 'read';
   const text = `${listed}, ${await readText(store, object, clock, signal)}`;
@@ -106,17 +118,39 @@ async function readText(
   return `reads ${formatSize(bytes)} at ${formatSize(bytes / seconds)}/s`;
 }
 
-function remedyOf({ code }: RingloadError, path: string): string {
-  const set = `ringload mount set ${path}`;
+function remedyOf(
+  { code, message }: RingloadError,
+  mount: { readonly path: string; readonly step: string; readonly isOfCluster: boolean },
+): string {
+  const { path, step, isOfCluster } = mount;
+  const set = (setting: string): string =>
+    isOfCluster
+      ? `ringload mount set ${path} ${setting}`
+      : `restart the peer with ${setting} for this mount in ufs.mounts`;
+  if (code === 'ufs_changed' || (code === 'ufs_not_found' && step !== 'list')) {
+    return 'the file changed during the check: run it again';
+  }
+  if (path.startsWith('file://')) {
+    return code === 'ufs_forbidden'
+      ? 'let the user of the peer read the directory, and what its links lead to'
+      : 'check that its file system is mounted on this host and responds';
+  }
+  const isHub = path.startsWith('hf://');
   switch (code) {
     case 'ufs_credentials':
+      return isHub
+        ? `${set('credentials=env:TOKEN')}, and this variable on every peer`
+        : `${set('credentials=env:ID:SECRET')}, and these variables on every peer`;
     case 'config_invalid':
-      return `${set} credentials=env:ID:SECRET, and these variables on every peer`;
+      return set(message.includes('region') ? 'region=…' : 'endpoint=…');
     case 'ufs_forbidden':
-      return 'allow these keys to list the bucket and to read its objects';
+      if (isHub) return 'give the token access to the repository';
+      return `allow these keys to ${step === 'list' ? 'list the bucket' : 'read its objects'}`;
     case 'ufs_not_found':
-      return `create it, or ringload mount remove ${path}`;
+      return `check its name, or ${isOfCluster ? `ringload mount remove ${path}` : 'remove it from ufs.mounts'}`;
+    case 'ufs_throttled':
+      return 'the store limits requests: send fewer, or raise its limit';
     default:
-      return `${set} endpoint=…, or look at the store and the way to it`;
+      return `check the store and the network to it; if its address is wrong: ${set('endpoint=…')}`;
   }
 }

@@ -20,14 +20,14 @@ type Context = Pick<NodeOptions, 'loaded'> & {
 };
 
 export function openDoctor({ loaded, local, cluster, troubles, services }: Context): DoctorService {
-  const { clock, store, stores, health } = local;
+  const { clock, store, stores, health, mounted } = local;
   const { dataDir } = loaded.config.peer;
   const checkReadiness = (): readonly CheckResult[] => [
     ...services.health
       .notReadyReasons('reads')
       .map((reason) => wrong('ready', reason, 'see the log of the peer')),
     ...troubles().map((text) =>
-      wrong('access', text, 'mend the file; the peer takes it within seconds'),
+      wrong('access', text, 'correct or replace the file; the peer reads it within seconds'),
     ),
   ];
   return new NodeDoctorService({
@@ -40,7 +40,14 @@ export function openDoctor({ loaded, local, cluster, troubles, services }: Conte
       ['limits', () => Promise.resolve(checkLimits())],
       [
         'mount',
-        () => checkMounts({ stores, knownReason: (mount) => health.stateOf(mount)?.reason, clock }),
+        () =>
+          checkMounts({
+            stores,
+            clock,
+            knownReason: (mount) => health.stateOf(mount)?.reason,
+            isOfCluster: (mount) =>
+              mounted.inForce.some(({ path, source }) => path === mount && source === 'cluster'),
+          }),
       ],
       ['access', () => Promise.resolve(checkExposure(loaded))],
     ],

@@ -10,7 +10,7 @@ import type {
 } from '../../http/doctor-service.ts';
 import type { ClusterService } from '../../http/services.ts';
 import { inTime } from '../doctor/check.ts';
-import { checkCluster } from '../doctor/cluster-checks.ts';
+import { checkCluster, leastOffset } from '../doctor/cluster-checks.ts';
 import { checkReach } from '../doctor/reach-checks.ts';
 import type { ClusterParts } from '../parts/form-cluster.ts';
 
@@ -22,12 +22,14 @@ const PEER_MAX_MS = 7500;
 
 interface OwnChecks {
   readonly atMs: number;
+  /** From the arrival of the request to the response. Absent in responses of older peers. */
+  readonly heldMs?: number;
   readonly checks: readonly CheckResult[];
 }
 
 type Group = readonly [subject: string, check: () => Promise<readonly CheckResult[]>];
 
-export interface DoctorOptions extends Pick<ClusterParts, 'self' | 'network' | 'state'> {
+export interface DoctorOptions extends Pick<ClusterParts, 'self' | 'network' | 'state' | 'leader'> {
   readonly cluster: Pick<ClusterService, 'view'>;
   /** Checks of this peer's own surroundings; the network is looked at besides. */
   readonly groups: readonly Group[];
@@ -41,7 +43,11 @@ export class NodeDoctorService implements DoctorService {
 
   constructor(options: DoctorOptions) {
     this.#options = options;
-    options.network.onRequest(CHECKS, () => this.#own());
+    const { network, clock } = options;
+    network.onRequest(CHECKS, async (): Promise<OwnChecks> => {
+      const arrivedMs = clock.nowMs();
+      return { ...(await this.#own()), heldMs: clock.nowMs() - arrivedMs };
+    });
   }
 
   async run(): Promise<ClusterChecks> {
@@ -53,8 +59,13 @@ export class NodeDoctorService implements DoctorService {
       Promise.all(
         members.map(async ({ id: peerId, address }): Promise<PeerChecks[]> => {
           try {
-            const { atMs, checks } = await this.#checksOf(peerId);
-            offsets.set(address, peerId === self ? 0 : atMs - clock.wallMs());
+            const sentMs = clock.nowMs();
+            const { atMs, heldMs = 0, checks } = await this.#checksOf(peerId);
+            const travelMs = clock.nowMs() - sentMs - heldMs;
+            offsets.set(
+              address,
+              peerId === self ? 0 : leastOffset(atMs - clock.wallMs(), travelMs),
+            );
             return [{ peerId, address, checks }];
           } catch {
             unanswered.push(peerId);
@@ -85,10 +96,16 @@ export class NodeDoctorService implements DoctorService {
   }
 
   async #check(): Promise<OwnChecks> {
-    const { self, state, network, clock, groups } = this.#options;
+    const { self, state, network, clock, groups, leader } = this.#options;
     const reach: Group = [
       'network',
-      () => checkReach([...state.current.members.values()].filter(isPresent), self, network),
+      () =>
+        checkReach(
+          [...state.current.members.values()].filter(isPresent),
+          self,
+          network,
+          leader() !== undefined,
+        ),
     ];
     const results = await Promise.all(
       [reach, ...groups].map(([subject, check]) => inTime(clock, GROUP_MAX_MS, subject, check)),
