@@ -243,18 +243,23 @@ export interface ChildrenRequest {
   readonly after?: string;
   /** Most files and directories together, 1 to 1,000. */
   readonly limit: number;
+  /** True: the files at every depth, and no directories. */
+  readonly isRecursive?: boolean;
 }
 
 export interface ChildrenPage {
   readonly directories: readonly string[];
-  readonly files: readonly Pick<FileRecord, 'path' | 'sizeBytes' | 'mtimeMs'>[];
+  readonly files: readonly Pick<FileRecord, 'path' | 'sizeBytes' | 'mtimeMs' | 'version'>[];
   /** Absent on the last page. */
   readonly next?: string;
 }
 
 export interface DirectoryService {
-  /** What the under store has directly in a directory. @throws path_not_mounted, ufs_* */
-  children(request: ChildrenRequest, signal: AbortSignal): Promise<ChildrenPage>;
+  /**
+   * What a directory has: from the under store, else from the cached names if they are complete.
+   * @throws path_not_mounted, ufs_*
+   */
+  children(request: ChildrenRequest): Promise<ChildrenPage>;
 }
 
 /** A file, or a part of it. Without `length`, to the end of the file. */

@@ -138,6 +138,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     times,
     isPlacementInOrder,
     readLink,
+    names,
     repair,
     written,
     access,

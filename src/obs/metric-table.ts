@@ -203,7 +203,7 @@ export const METRIC_TABLE = {
   },
   s3_cached_listings_total: {
     type: 'counter',
-    help: 'Pages of S3 listings that were made from the caches, because the store did not answer.',
+    help: 'Pages of listings (S3 and REST) that were made from the caches, because the store did not answer.',
   },
   connections_refused_total: {
     type: 'counter',

@@ -6,9 +6,9 @@
  */
 import { toRingloadError } from '../base/errors.ts';
 import { entityTagOf } from '../http/range.ts';
-import { browseByList, groupOf } from '../ufs/browse.ts';
+import { groupOf } from '../ufs/browse.ts';
 import { comparePaths } from '../ufs/path.ts';
-import type { BrowsedObject, BrowsePage, BrowseRequest, UnderStores } from '../ufs/under-store.ts';
+import type { BrowsedObject, BrowsePage, BrowseRequest } from '../ufs/under-store.ts';
 import type { Bucket, BucketMount } from './buckets.ts';
 import { S3Error, type Field } from './s3-error.ts';
 import { queryValue, type Target } from './target.ts';
@@ -96,7 +96,7 @@ async function addFrom(browse: Browse, mount: BucketMount, ask: Ask, page: Page)
     limit: group === undefined ? Math.max(1, left) : 1,
     ...(ask.withOwner && { withOwner: true }),
   };
-  const found = await browse(mount, request);
+  const found = await keysOf(browse, mount, request);
   const count = found.objects.length + found.groups.length;
   if (count > 0 && left === 0) page.isTruncated = true;
   else if (group !== undefined) {
@@ -111,17 +111,14 @@ async function addFrom(browse: Browse, mount: BucketMount, ask: Ask, page: Page)
   }
 }
 
-/** What the under store says. */
-export async function browseStore(
-  stores: UnderStores,
+/** What `browse` finds, with its failures as S3 has them. */
+async function keysOf(
+  browse: Browse,
   mount: BucketMount,
   request: BrowseRequest,
-  signal: AbortSignal,
 ): Promise<BrowsePage> {
-  const store = stores.storeOf(mount.path);
   try {
-    if (store.browse) return await store.browse(request, signal);
-    return await browseByList((list) => store.list(list, signal), request);
+    return await browse(mount, request);
   } catch (thrown) {
     const { code } = toRingloadError(thrown);
     // The store cannot have such keys, so there is nothing to list.

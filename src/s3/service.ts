@@ -11,11 +11,12 @@ import { toRingloadError } from '../base/errors.ts';
 import { WorkLimit } from '../base/work-limit.ts';
 import type { Logger } from '../base/logger.ts';
 import { principalOf, type Authenticator, type Call } from './authenticator.ts';
-import type { BrowsePage, BrowseRequest, UnderStores } from '../ufs/under-store.ts';
+import { browseMount, type NamesOfCaches } from '../ufs/browse.ts';
+import type { UnderStores } from '../ufs/under-store.ts';
 import { bucketFor, bucketsOf, pathOf, type Bucket } from './buckets.ts';
 import { commonHeaders, HeaderMap, type S3Answer, type S3Request, xmlAnswer } from './message.ts';
 import { answerObject, type ObjectSource } from './objects.ts';
-import { type Browse, browseStore, listObjects } from './listing.ts';
+import { type Browse, listObjects } from './listing.ts';
 import {
   bucketLimitOf,
   overridesOf,
@@ -27,17 +28,6 @@ import { S3Error, toS3Error, type Field } from './s3-error.ts';
 import { bucketOfHost, parseTarget, queryValue, type Target } from './target.ts';
 import type { ObjectWrites } from './writes/object-writes.ts';
 import { bucketsXml, errorXml, locationXml } from './xml.ts';
-
-/** Tells names while an under store is away. */
-export interface NamesOfCaches {
-  /** What `ask` gives, or `known` if the store is away and all names at `path` are known. */
-  orKnown<T>(
-    place: { readonly mount: string; readonly path: string },
-    ask: () => Promise<T>,
-    known: () => Promise<T>,
-  ): Promise<T>;
-  browse(request: BrowseRequest): Promise<BrowsePage>;
-}
 
 export interface S3ServiceOptions {
   readonly objects: ObjectSource;
@@ -146,18 +136,12 @@ export class S3Service {
     bucket: Bucket,
     target: Target,
   ): Promise<{ readonly xml: string; readonly isCached: boolean }> {
-    // This signal never aborts: the under store has its own deadlines for listings.
-    const { signal } = new AbortController();
     const { stores, names } = this.#options;
     let isCached = false;
-    const browse: Browse = (mount, request) => {
-      const ask = () => browseStore(stores, mount, request, signal);
-      if (!names) return ask();
-      const path = request.prefix.slice(0, request.prefix.lastIndexOf('/'));
-      return names.orKnown({ mount: mount.path, path }, ask, () => {
-        isCached = true;
-        return names.browse(request);
-      });
+    const browse: Browse = async ({ path: mount }, request) => {
+      const page = await browseMount({ store: stores.storeOf(mount), mount, names }, request);
+      isCached ||= page.isCached === true;
+      return page;
     };
     const xml = await this.#listings.run(() => listObjects(browse, bucket, target));
     return { xml, isCached };

@@ -1,9 +1,16 @@
 /**
- * Lists one level of keys, as S3 does with a delimiter, for stores that can only list all keys below
- * a root. Skipping a group costs one request, however many keys the group holds.
+ * Lists one level of keys, as S3 does with a delimiter. The listings of S3 clients and of REST come
+ * from here.
  */
 import { comparePaths } from './path.ts';
-import type { BrowsePage, BrowseRequest, ListPage, ListRequest, UfsObject } from './under-store.ts';
+import type {
+  BrowsePage,
+  BrowseRequest,
+  ListPage,
+  ListRequest,
+  UfsObject,
+  UnderStore,
+} from './under-store.ts';
 
 /**
  * A group with this character appended sorts after the paths in the group, except for paths that
@@ -32,6 +39,43 @@ export function beyond(after: string, request: BrowseRequest): string {
 
 type List = (request: ListRequest) => Promise<ListPage>;
 
+/** Has the names of loaded directories, for the time in which an under store is unreachable. */
+export interface NamesOfCaches {
+  /** What `ask` gives, or `known` if the store is unreachable and all names at `path` are known. */
+  orKnown<T>(
+    place: { readonly mount: string; readonly path: string },
+    ask: () => Promise<T>,
+    known: () => Promise<T>,
+  ): Promise<T>;
+  browse(request: BrowseRequest): Promise<BrowsePage>;
+}
+
+/**
+ * A page from the store of `mount`, else from the cached names if they are complete.
+ * @param names absent: the listing fails while the store is unreachable
+ * @throws ufs_*
+ */
+export function browseMount(
+  { store, mount, names }: { store: UnderStore; mount: string; names?: NamesOfCaches | undefined },
+  request: BrowseRequest,
+): Promise<BrowsePage & { readonly isCached?: true }> {
+  // The signal never aborts: the store has its own deadlines, and `names` has to see how the request
+  // ends, also after the client has got its response.
+  const { signal } = new AbortController();
+  const ask = async (): Promise<BrowsePage> =>
+    store.browse?.(request, signal) ?? browseByList((list) => store.list(list, signal), request);
+  if (!names) return ask();
+  const path = request.prefix.slice(0, request.prefix.lastIndexOf('/'));
+  return names.orKnown({ mount, path }, ask, async () => ({
+    ...(await names.browse(request)),
+    isCached: true,
+  }));
+}
+
+/**
+ * For stores that can only list all keys below a root. Skipping a group costs one request, however
+ * many keys the group holds.
+ */
 export async function browseByList(list: List, request: BrowseRequest): Promise<BrowsePage> {
   const { prefix, after = '', limit } = request;
   const root = prefix.slice(0, prefix.lastIndexOf('/'));

@@ -30,6 +30,11 @@ export interface HubPath {
  */
 export const HUB_INDEX_FILE = '.ringload-hub.json';
 
+/** Whether a listed path is the {@link HUB_INDEX_FILE} of a repository. */
+export function isHubIndex(path: string): boolean {
+  return path.startsWith('hf://') && parseHubPath(path).file === HUB_INDEX_FILE;
+}
+
 /** What a client of the hub has to know about a commit, without asking the hub. */
 export interface HubIndex {
   readonly id: string;

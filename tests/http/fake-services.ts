@@ -224,7 +224,7 @@ export class FakeFiles implements FileService, DirectoryService {
       if (!name.startsWith(`${path}/`)) continue;
       const end = name.indexOf('/', path.length + 1);
       if (end >= 0) directories.add(name.slice(0, end));
-      else files.push({ path: name, sizeBytes: file.bytes.length, mtimeMs: 1 });
+      else files.push({ path: name, sizeBytes: file.bytes.length, mtimeMs: 1, version: 'v' });
     }
     return { directories: [...directories], files };
   }

@@ -22,14 +22,14 @@ export function batchesFor(batches: BatchService, use: Use): BatchService {
   };
 }
 
-/** Above its own paths a caller sees the directories that lead to them. */
+/** Above its own paths a caller sees the directories that lead to them, one level at a time. */
 export function directoriesFor(directories: DirectoryService, use: Use): DirectoryService {
   return {
-    children: async (request, signal) => {
+    children: async (request) => {
       const { path } = request;
       const parts = partsOf(use.caller, path);
-      if (parts.length === 0) requirePath(use, path);
-      if (parts[0] === path) return directories.children(request, signal);
+      if (parts.length === 0 || request.isRecursive === true) requirePath(use, path);
+      if (parts[0] === path) return directories.children(request);
       const names = parts.map((part) => part.slice(path.length + 1).split('/', 1)[0] ?? '');
       return { directories: [...new Set(names)].map((name) => `${path}/${name}`), files: [] };
     },

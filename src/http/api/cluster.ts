@@ -9,6 +9,7 @@ import { replyJson } from '../reply.ts';
 export function mountCluster(router: HttpRouter, deps: HttpDeps): void {
   router.get('/v1/cluster', async (ctx) => {
     ctx.state.query.allowOnly();
+    ctx.set('Ringload-Body-Max-Bytes', String(deps.services.limits.bodyMaxBytes));
     replyJson(ctx, await ctx.state.services.cluster.view());
   });
 

@@ -1,7 +1,6 @@
 /** Ringload's API for files: metadata, listing, placement, bytes. */
 import { invalidArgument } from '../../base/errors.ts';
 import { checkFilePath, jobPathOf, quoted } from '../../job/spec/canonical-path.ts';
-import { clientGone } from '../client-gone.ts';
 import type { HttpDeps, HttpRouter } from '../context.ts';
 import { parseRange } from '../../base/http/byte-range.ts';
 import { replyJson } from '../reply.ts';
@@ -37,15 +36,19 @@ export function mountFiles(router: HttpRouter, deps: HttpDeps): void {
   });
 
   router.get('/v1/files/children', async (ctx) => {
-    const query = ctx.state.query.allowOnly('path', 'after', 'limit');
+    const query = ctx.state.query.allowOnly('path', 'after', 'limit', 'recursive');
     const path = checkFilePath(jobPathOf(query.require('path')));
     const after = query.get('after');
     const limit = limitOf(query.get('limit'));
-    const request = { path, limit, ...(after !== undefined && after !== '' && { after }) };
+    const isRecursive = query.boolean('recursive', false);
+    const request = {
+      path,
+      limit,
+      isRecursive,
+      ...(after !== undefined && after !== '' && { after }),
+    };
     const { directories } = ctx.state.services;
-    const page = await deps.requestLimits.directories.run(() =>
-      directories.children(request, clientGone(ctx.res)),
-    );
+    const page = await deps.requestLimits.directories.run(() => directories.children(request));
     replyJson(ctx, page);
   });
 

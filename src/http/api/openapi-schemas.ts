@@ -361,7 +361,7 @@ export const SCHEMAS = {
   Children: object(
     {
       directories: listOf(path),
-      files: listOf(object({ path, ...counts('sizeBytes', 'mtimeMs') })),
+      files: listOf(object({ path, ...counts('sizeBytes', 'mtimeMs'), version: text })),
       next: text,
     },
     'next',

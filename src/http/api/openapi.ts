@@ -135,7 +135,11 @@ const OPERATIONS: Readonly<Record<string, Readonly<Record<string, Operation>>>> 
     },
   },
   '/v1/cluster': {
-    get: { summary: 'Show members, leader and ring', gives: { 200: json('Cluster', 'cluster') } },
+    get: {
+      summary:
+        'Show members, leader and ring. The header `Ringload-Body-Max-Bytes` has the size of the largest request body that this peer takes',
+      gives: { 200: json('Cluster', 'cluster') },
+    },
   },
   '/v1/cluster/audit': {
     get: {
@@ -254,9 +258,16 @@ const OPERATIONS: Readonly<Record<string, Readonly<Record<string, Operation>>>> 
   },
   '/v1/files/children': {
     get: {
-      summary: 'List the files and directories directly in a directory of the under store',
+      summary:
+        'List a directory of the under store. While the store is unreachable, a directory that is completely loaded is listed from the caches',
       parameters: [
         parameter('query', 'path', 'directory'),
+        parameter(
+          'query',
+          'recursive',
+          '`true`: the files at every depth, and no directories',
+          false,
+        ),
         parameter('query', 'after', '`next` of the previous page', false),
         parameter('query', 'limit', '1 to 1000, default 1000', false),
       ],

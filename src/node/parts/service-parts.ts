@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { jobId as asJobId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
+import type { KnownNames } from '../../cached/known-names.ts';
 import { createHttpApp } from '../../http/app.ts';
 import type { HttpServices } from '../../http/services.ts';
 import type { Coordinator } from '../../job/leader/coordinator.ts';
@@ -50,6 +51,7 @@ type Context = NodeOptions & {
   readonly isPlacementInOrder: () => boolean;
   readonly repair: RepairParts;
   readonly readLink: ReadLink;
+  readonly names: KnownNames;
   /** As in `HealthOptions`. */
   readonly obstacle: () => string | undefined;
   /** As in `HealthOptions`. */
@@ -65,7 +67,7 @@ export interface Services extends ReadParts {
 }
 
 export function openServices(context: Context): Services {
-  const { local, cluster, metrics, logger, repair } = context;
+  const { local, cluster, metrics, logger, repair, names } = context;
   const { state, consensus, network, ring, self } = cluster;
   const { http, load } = context.loaded.config;
   const readState = () => state.current;
@@ -104,8 +106,16 @@ export function openServices(context: Context): Services {
     plans: openPlans({ ...context, rules, config: context.loaded.config }),
     waits,
     cluster: clusterService,
-    files,
-    directories: new NodeDirectoryService(local.stores),
+    files: {
+      stat: (path) => names.orMissing(path, () => files.stat(path)),
+      read: (path, range) => files.read(path, range),
+      list: (request) => files.list(request),
+      placement: (path, from) => files.placement(path, from),
+      recycle: (chunk) => {
+        files.recycle(chunk);
+      },
+    },
+    directories: new NodeDirectoryService(local.stores, names),
     batches: reads.batches,
     cache: openCacheService(context, rules),
     audit,

@@ -179,6 +179,7 @@ test('paths: lists show only what lies below the own ones', async (t) => {
   t.deepEqual(await childrenOf('s3://b/too'), { directories: ['s3://b/too/deep'], files: [] });
   t.like(await childrenOf(OWN), { directories: [], files: { length: 3 } });
   t.is((await owner.call('GET', '/v1/files/children?path=s3://b/owner')).status, 403);
+  t.is((await owner.call('GET', '/v1/files/children?path=s3://b&recursive=true')).status, 403);
 });
 
 test('paths: a job of others does not exist, by whatever name', async (t) => {

@@ -4,7 +4,8 @@ import test from 'ava';
 import { randomInt, SeededRandom } from '../../../../src/base/random.ts';
 import { ListAhead } from '../../../../src/job/listing/list-ahead.ts';
 import { bucketsOf } from '../../../../src/s3/buckets.ts';
-import { browseStore, listObjects } from '../../../../src/s3/listing.ts';
+import { listObjects } from '../../../../src/s3/listing.ts';
+import { browseMount } from '../../../../src/ufs/browse.ts';
 import { parseTarget } from '../../../../src/s3/target.ts';
 import { ObjectSet } from '../../../../src/sample/object-set.ts';
 import { S3UnderStore } from '../../../../src/ufs/io/s3/s3-under-store.ts';
@@ -94,8 +95,7 @@ async function listForClient(
     const store = peers[page % peers.length]!;
     const target = parseTarget(`/${FaultyOrigin.BUCKET}?max-keys=${limit}&${query}${from}`);
     const xml = await listObjects(
-      (mount, request) =>
-        browseStore({ mounts: [ROOT], storeOf: () => store }, mount, request, signal),
+      (mount, request) => browseMount({ store, mount: mount.path }, request),
       bucket,
       target,
     );
