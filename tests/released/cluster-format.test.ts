@@ -8,15 +8,18 @@ import { announcement, World } from '../cluster/support.ts';
 import { errorOf } from '../node/support/fakes.ts';
 import { requires } from '../support/requires.ts';
 import { CURRENT, MixedCluster, type MixedPeer } from './mixed-cluster.ts';
-import { missingForRelease, releasedParts } from './release.ts';
+import { missingFor, releasedParts, RELEASES } from './releases.ts';
+
+/** The only release that neither announces a format nor reads format 2. */
+const FIRST = RELEASES[0]!;
 
 /** A command that the release does not know. */
 const NEW: Command = { kind: 'cluster.useFormat', format: 2, starts: [], advice: '' };
 
-requires(missingForRelease())(
+requires(missingFor(FIRST))(
   'cluster format: a new command waits for the last peer of the release, which may come back until then',
   async (t) => {
-    const released = await releasedParts();
+    const released = await releasedParts(FIRST);
     const world = new MixedCluster();
     const a = await world.add('a', released);
     const b = await world.add('b', released);
@@ -78,10 +81,10 @@ requires(missingForRelease())(
   },
 );
 
-requires(missingForRelease())(
+requires(missingFor(FIRST))(
   'cluster format: a snapshot of the release does not open what a member has closed',
   async (t) => {
-    const { ReplicatedState: ReleasedState } = await releasedParts();
+    const { ReplicatedState: ReleasedState } = await releasedParts(FIRST);
     const w = new World().found('a', 'b');
     const current = { generation: 2, reads: { format: 2, generation: 2 } };
     for (const name of ['a', 'b']) w.announce(name, current);

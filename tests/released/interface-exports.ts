@@ -14,6 +14,7 @@ export type ReleasedExports = [
     {
       peers: readonly string[];
       token?: string;
+      ca?: string;
       timeoutMs: number;
       signal?: AbortSignal;
       onNotice?: (text: string) => void;
@@ -31,6 +32,10 @@ export type ReleasedExports = [
       appliedIndex: number;
       members: readonly unknown[];
       repair: readonly unknown[];
+      fullDisks?: readonly unknown[];
+      openRest?: readonly unknown[];
+      differences?: readonly unknown[];
+      troubles?: readonly unknown[];
       stale: boolean;
     },
     ringload.ClusterView,
@@ -63,6 +68,7 @@ export type ReleasedExports = [
       cache_io: object;
       ufs_not_found: object;
       ufs_changed: object;
+      ufs_differs: object;
       ufs_forbidden: object;
       ufs_credentials: object;
       ufs_throttled: object;
@@ -81,7 +87,13 @@ export type ReleasedExports = [
   >,
   Gives<string, ringload.ErrorCode, Required<ringload.ErrorCode>>,
   Gives<
-    { record: object; segments: readonly unknown[]; unanswered: readonly unknown[] },
+    {
+      record: object;
+      segmentCount?: number;
+      segments: readonly unknown[];
+      next?: number;
+      unanswered: readonly unknown[];
+    },
     ringload.FilePlacement,
     Required<ringload.FilePlacement>
   >,
@@ -125,6 +137,7 @@ export type ReleasedExports = [
       spec: object;
       state: string;
       queuePlace?: number;
+      warning?: string;
       failure?: object;
       createdAtMs: number;
       endedAtMs?: number;
@@ -134,6 +147,7 @@ export type ReleasedExports = [
       pass: number;
       retryQueueLength: number;
       peers: readonly unknown[];
+      missedPeers?: readonly unknown[];
       amplification?: number;
       trafficIncomplete: boolean;
       digest?: string;
@@ -161,13 +175,20 @@ export type ReleasedExports = [
       zone: string;
       share: number;
       self: boolean;
+      reachable?: boolean;
+      version?: string;
+      startedAtMs?: number;
+      capacityBytes?: number;
+      usedBytes?: number;
     },
     ringload.MemberView,
     Required<ringload.MemberView>
   >,
   Gives<
     {
+      mounts: object;
       submit: (...values: never) => unknown;
+      plan: (...values: never) => unknown;
       job: (...values: never) => unknown;
       jobOf: (...values: never) => unknown;
       jobs: (...values: never) => unknown;
@@ -175,6 +196,11 @@ export type ReleasedExports = [
       retry: (...values: never) => unknown;
       verify: (...values: never) => unknown;
       cluster: (...values: never) => unknown;
+      audit: (...values: never) => unknown;
+      doctor: (...values: never) => unknown;
+      support: (...values: never) => unknown;
+      document: (...values: never) => unknown;
+      reach: (...values: never) => unknown;
       transferLeadership: (...values: never) => unknown;
       removeMember: (...values: never) => unknown;
       freePath: (...values: never) => unknown;
@@ -188,6 +214,7 @@ export type ReleasedExports = [
       placement: (...values: never) => unknown;
       listFiles: (...values: never) => unknown;
       openContent: (...values: never) => unknown;
+      openEvents: (...values: never) => unknown;
       brokenBody: (...values: never) => unknown;
       learnPeers: (...values: never) => unknown;
       close: (...values: never) => unknown;
@@ -224,6 +251,7 @@ export type ReleasedExports = [
       reload?: boolean;
       metadataOnly?: boolean;
       verify?: boolean;
+      keep?: string;
       partialListing?: boolean;
       fileFilterRegex?: string;
       include?: readonly string[];

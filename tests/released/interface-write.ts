@@ -1,8 +1,6 @@
 /**
  * Writes the interface of a release: `npm run build:test && node build/tests/released/interface-write.js`
  * in a checkout of it. Run it when a version is released; what the version added is kept from then on.
- * For a version without this script, copy `interface*.ts` into its checkout and name the files of
- * that version in their imports. So the list of the first release was made, at commit 07978d1.
  *
  * It refuses to drop or to change what an earlier release had. Where that is meant (a range that got
  * wider), edit `interface.json` by hand and say why in the commit.

@@ -1,6 +1,6 @@
 /**
  * What a release offered by name is still there and means the same: `interface.json` is the list of
- * the newest release, written by `interface-write.ts`.
+ * the newest release, written by `interface-write.ts`, and contains those of all earlier ones.
  */
 import { readFile } from 'node:fs/promises';
 import test from 'ava';

@@ -1,12 +1,12 @@
 /**
- * Peers of the release and of this build in one process, on virtual time: the state, the log and the
+ * Peers of a release and of this build in one process, on virtual time: the state, the log and the
  * announcements of each are those of its version. Links and clock are shared.
  */
 import { ManualClock } from '../support/memory/manual-clock.ts';
 import { peerId, type RaftId } from '../../src/base/ids.ts';
 import { silentLogger } from '../../src/base/logger.ts';
 import { SeededRandom } from '../../src/base/random.ts';
-import { CLUSTER_FORMAT } from '../../src/cluster/cluster-format.ts';
+import { CLUSTER_FORMAT, FIRST_FORMAT } from '../../src/cluster/cluster-format.ts';
 import type { ClusterState } from '../../src/cluster/cluster-state.ts';
 import type { Announcement } from '../../src/cluster/member.ts';
 import { Announcer } from '../../src/member/announcer.ts';
@@ -23,9 +23,15 @@ export interface PeerParts {
   readonly Announcer: typeof Announcer;
   readonly formCluster: typeof formCluster;
   readonly ReplicatedState: typeof ReplicatedState;
+  readonly clusterFormat: number;
 }
 
-export const CURRENT: PeerParts = { Announcer, formCluster, ReplicatedState };
+export const CURRENT: PeerParts = {
+  Announcer,
+  formCluster,
+  ReplicatedState,
+  clusterFormat: CLUSTER_FORMAT,
+};
 
 const { config } = simConfig({ electionTicks: 10 }, { areFetchesFollowed: false });
 /** Peers keep no entries that a snapshot holds: what it lacks is lost when they start again. */
@@ -140,7 +146,9 @@ export class MixedPeer {
     const announcement: Announcement = {
       ...{ id: this.id, address, dataEndpoint: `http://${address}`, weight: 1, zone: '' },
       ...{ capacityBytes: 1, generation },
-      ...(parts === CURRENT && { reads: { format: CLUSTER_FORMAT, generation } }),
+      ...(parts.clusterFormat > FIRST_FORMAT && {
+        reads: { format: parts.clusterFormat, generation },
+      }),
     };
     const forming = parts.formCluster({
       config: CONFIG,

@@ -1,13 +1,17 @@
-/** Snapshots between peers of the release, which read whole ones, and peers of this version. */
+/** Snapshots between peers of this version and of a release; the first release reads only whole ones. */
 import { requires } from '../support/requires.ts';
 import { CURRENT, MixedCluster } from './mixed-cluster.ts';
-import { missingForRelease, releasedParts } from './release.ts';
+import { missingFor, nameOf, releasedParts, RELEASES } from './releases.ts';
 
-for (const leads of ['this version', 'the release']) {
-  requires(missingForRelease())(
-    `snapshots: where ${leads} leads, peers of both versions join`,
+const CASES = RELEASES.flatMap((release) =>
+  ['this version', 'the release'].map((leads) => ({ release, leads })),
+);
+
+for (const { release, leads } of CASES) {
+  requires(missingFor(release))(
+    `snapshots beside ${nameOf(release)}: where ${leads} leads, peers of both versions join`,
     async (t) => {
-      const released = await releasedParts();
+      const released = await releasedParts(release);
       const world = new MixedCluster();
       const leader = await world.add('a', leads === 'the release' ? released : CURRENT);
       for (let count = 0; count < 20; count++) {

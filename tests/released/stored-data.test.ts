@@ -1,25 +1,29 @@
-/** Peers of this build open what peers of the release wrote, and answer the same on it. */
+/** Peers of this build open what peers of a release wrote, and answer the same on it. */
 import { execFileSync } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { requires } from '../support/requires.ts';
 import { tempFolder } from '../support/temp-folder.ts';
-import { ANSWERS, ARCHIVE, missingNetwork, onStoredData } from './stored-data.ts';
+import { nameOf, RELEASES } from './releases.ts';
+import { missingNetwork, onStoredData, storedFilesOf } from './stored-data.ts';
 import type { Answers } from './stored-peers.ts';
 
 const PROGRAM = join(process.cwd(), 'build/program/cli/main.js');
 
-requires(missingNetwork())(
-  'stored data: members, jobs, rules, frees and every byte are there, without the under store',
-  async (t) => {
-    await using folder = await tempFolder('stored');
-    execFileSync('tar', ['-xzf', ARCHIVE, '-C', folder.path]);
-    const released = JSON.parse(await readFile(ANSWERS, 'utf8')) as Answers;
-    const current = await onStoredData('read', PROGRAM, folder.path);
-    t.true(Object.keys(released.files).length > 5);
-    t.deepEqual(knownPart(current, released), released);
-  },
-);
+for (const release of RELEASES) {
+  requires(missingNetwork())(
+    `stored data of ${nameOf(release)}: members, jobs, rules, mounts, rights, frees and every byte are there, without the under store`,
+    async (t) => {
+      await using folder = await tempFolder('stored');
+      const { archive, answers } = storedFilesOf(release);
+      execFileSync('tar', ['-xzf', archive, '-C', folder.path]);
+      const released = JSON.parse(await readFile(answers, 'utf8')) as Answers;
+      const current = await onStoredData('read', PROGRAM, folder.path);
+      t.true(Object.keys(released.files).length > 5);
+      t.deepEqual(knownPart(current, released), released);
+    },
+  );
+}
 
 /** `current` without the members that the release did not have. */
 function knownPart(current: unknown, released: unknown): unknown {

@@ -2,12 +2,14 @@
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { Child, cleanEnvironment } from '../support/child.ts';
+import { nameOf, type Release } from './releases.ts';
 import type { Answers, Written } from './stored-peers.ts';
 
-/** Of a release: the data of its peers, packed, and what the peers answered on it. */
-const FOLDER = new URL('../../../tests/released/', import.meta.url);
-export const ARCHIVE = fileURLToPath(new URL('stored-data.tgz', FOLDER));
-export const ANSWERS = fileURLToPath(new URL('stored-data.json', FOLDER));
+/** The data of a release's peers, packed, and what these peers answered on it. */
+export function storedFilesOf(release: Release): { archive: string; answers: string } {
+  const stem = `tests/released/${nameOf(release)}/stored-data`;
+  return { archive: `${stem}.tgz`, answers: `${stem}.json` };
+}
 
 const PEERS = fileURLToPath(new URL('stored-peers.js', import.meta.url));
 /** Whatever runs in there ends with the process that was started. */

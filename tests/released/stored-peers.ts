@@ -8,11 +8,15 @@
  * PROGRAM is the `cli/main.js` of a build. The last line on stdout is JSON: {@link Written} or
  * {@link Answers}.
  */
+import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { mkdir } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { GetObjectCommand, S3Client } from '@aws-sdk/client-s3';
 import { KIB } from '../../src/base/units.ts';
+import type { MountList } from '../../src/http/mount-service.ts';
 import type { ClusterService } from '../../src/http/services.ts';
 import type { JobStatus } from '../../src/job/report/job-status.ts';
 import { sha256Of } from '../support/sample-objects.ts';
@@ -35,6 +39,20 @@ export interface Answers {
   readonly segmentCounts: readonly number[];
   /** Digests of the files that are cached whole, as each peer serves them. */
   readonly files: Readonly<Record<string, readonly string[]>>;
+  readonly mounts: readonly object[];
+  /** Summaries of regions that the peers accepted: one that they cannot use is written again. */
+  readonly summaries: readonly string[];
+  /** What the access file allows and refuses: the status of each request. */
+  readonly access?: Readonly<Record<string, number | undefined>>;
+}
+
+/** Lies beside the data of the peers, if they have an access file. */
+interface Notes {
+  readonly writtenAtMs: number;
+  readonly adminToken: string;
+  /** Of a principal that may read `loaded` and nothing else. */
+  readonly readerToken: string;
+  readonly readerKeys: { readonly accessKeyId: string; readonly secretAccessKey: string };
 }
 
 interface CachedFile {
@@ -45,6 +63,8 @@ interface CachedFile {
 }
 
 const ROOT = `s3://${FaultyOrigin.BUCKET}`;
+/** A mount of the cluster, with a store of its own. */
+const MOUNTED = `${ROOT}/mounted`;
 const FIRST_PORT = 19_999;
 const PEER_COUNT = 3;
 const DEADLINE_MS = 120_000;
@@ -60,8 +80,36 @@ const SETTINGS = {
 };
 
 const [task, program = '', folder = ''] = process.argv.slice(2);
+const ACCESS_FILE = join(folder, 'access.yaml');
+const NOTES_FILE = join(folder, 'notes.json');
+if (task === 'write') await writeAccessFile();
+const notes = existsSync(NOTES_FILE)
+  ? (JSON.parse(await readFile(NOTES_FILE, 'utf8')) as Notes)
+  : undefined;
+/** The peers read on the day after the data was written, so that a `keep` in it has not ended. */
+const CLOCK_OFFSET_MS = notes && task === 'read' ? notes.writtenAtMs + 86_400_000 - Date.now() : 0;
+const HEADERS = bearer(notes?.adminToken);
 const result = task === 'write' ? await write() : await read();
 console.log(JSON.stringify(result));
+
+async function writeAccessFile(): Promise<void> {
+  const make = (...words: string[]): unknown => {
+    const all = [program, 'access', ...words, '--file', ACCESS_FILE, '--json'];
+    return JSON.parse(execFileSync(process.execPath, all, { encoding: 'utf8' }));
+  };
+  const token = (...words: string[]): string =>
+    (make('token', ...words) as { token: string }).token;
+  const adminToken = token('admin', '--role', 'admin');
+  const readerToken = token('reader', '--role', 'read', '--path', `${ROOT}/loaded`);
+  const { accessKeyId, secretAccessKey } = make('key', 'reader') as Notes['readerKeys'];
+  const readerKeys = { accessKeyId, secretAccessKey };
+  const made: Notes = { writtenAtMs: Date.now(), adminToken, readerToken, readerKeys };
+  await writeFile(NOTES_FILE, JSON.stringify(made));
+}
+
+function bearer(token: string | undefined): Record<string, string> {
+  return token === undefined ? {} : { authorization: `Bearer ${token}` };
+}
 
 async function write(): Promise<Written> {
   await using origin = await FaultyOrigin.start();
@@ -115,6 +163,13 @@ async function write(): Promise<Written> {
     await setRule({ path: `${ROOT}/failed`, priority: 'low', quota: '1GiB' });
     await setRule({ path: `${ROOT}/elsewhere`, freshness: 'always', ttl: '7d' });
 
+    await using other = await FaultyOrigin.start();
+    const mount = { path: MOUNTED, endpoint: other.endpoint, credentials: { kind: 'anonymous' } };
+    await first.api.json('POST', '/v1/mounts', mount);
+    written[`${MOUNTED}/kept/file`] = sha256Of(other.objects.put('mounted/kept/file', 70_000));
+    const kept = await first.api.submit({ path: `${MOUNTED}/kept`, replicas: 2, keep: '30d' });
+    await ends(first, kept.jobId, 'SUCCEEDED');
+
     // One peer is away, so that its data still has what is let go of: it hears of it when it is back.
     put('freed/file', 20_000);
     await load(first, 'freed', 'SUCCEEDED', PEER_COUNT);
@@ -141,7 +196,7 @@ async function ends(peer: Peer, jobId: string, state: string): Promise<void> {
 
 async function free(peer: Peer, path: string): Promise<void> {
   const body = JSON.stringify({ path });
-  const headers = { 'content-type': 'application/json' };
+  const headers = { ...HEADERS, 'content-type': 'application/json' };
   const answer = await fetch(`${peer.restUrl}/v1/cache/free`, { method: 'POST', headers, body });
   const text = await answer.text();
   if (!text.includes('"report"')) throw new Error(`free ${path} answered ${text}`);
@@ -150,18 +205,64 @@ async function free(peer: Peer, path: string): Promise<void> {
 async function read(): Promise<Answers> {
   // Nothing listens there.
   const peers = peersOf('http://127.0.0.1:9');
+  const found = await summaryTimes();
   try {
     for (const peer of peers) await peer.start();
     for (const peer of peers) await peer.waitReady(DEADLINE_MS);
-    return await settledAnswers(peers);
+    const answers = await settledAnswers(peers);
+    const left = await summaryTimes();
+    const summaries = [...found.keys()].filter((name) => left.get(name) === found.get(name));
+    return { ...answers, summaries, ...(notes && { access: await accessOf(peers[0]!, notes) }) };
   } finally {
     await Promise.all(peers.map((peer) => peer.stop()));
   }
 }
 
+/** When each summary of a region was written. */
+async function summaryTimes(): Promise<Map<string, number>> {
+  const names = (await readdir(folder, { recursive: true })).filter((name) =>
+    name.endsWith('.sum'),
+  );
+  const times = new Map<string, number>();
+  for (const name of names.sort()) times.set(name, (await stat(join(folder, name))).mtimeMs);
+  return times;
+}
+
+async function accessOf(
+  peer: Peer,
+  { readerToken, readerKeys }: Notes,
+): Promise<NonNullable<Answers['access']>> {
+  const byRest = async (key: string, token?: string): Promise<number> => {
+    const url = `${peer.restUrl}/v1/files/content?path=${ROOT}/${key}`;
+    return (await fetch(url, { headers: bearer(token) })).status;
+  };
+  const s3 = new S3Client({
+    ...{ endpoint: peer.s3Url, region: 'us-east-1', forcePathStyle: true },
+    ...{ credentials: readerKeys, systemClockOffset: CLOCK_OFFSET_MS },
+  });
+  const byS3 = async (Key: string): Promise<number | undefined> => {
+    const get = s3.send(new GetObjectCommand({ Bucket: FaultyOrigin.BUCKET, Key }));
+    return (await get.catch((error: unknown) => error as Awaited<typeof get>)).$metadata
+      .httpStatusCode;
+  };
+  try {
+    return {
+      'no token': await byRest('loaded/empty'),
+      'token, own path': await byRest('loaded/empty', readerToken),
+      'token, other path': await byRest('failed/good', readerToken),
+      'key pair, own path': await byS3('loaded/empty'),
+      'key pair, other path': await byS3('failed/good'),
+    };
+  } finally {
+    s3.destroy();
+  }
+}
+
+type Settled = Omit<Answers, 'summaries' | 'access'>;
+
 /** When all members are up and have put their copies in order, and answers no longer change. */
-async function settledAnswers(peers: readonly Peer[]): Promise<Answers> {
-  let former: Answers | undefined;
+async function settledAnswers(peers: readonly Peer[]): Promise<Settled> {
+  let former: Settled | undefined;
   return waitFor(
     async () => {
       const { members, repair, stale } = await peers[0]!.api.cluster();
@@ -182,13 +283,14 @@ async function settledAnswers(peers: readonly Peer[]): Promise<Answers> {
   );
 }
 
-async function answersOf(peers: readonly Peer[]): Promise<Answers> {
+async function answersOf(peers: readonly Peer[]): Promise<Settled> {
   const { api, restUrl } = peers[0]!;
   const { members } = await api.cluster();
   const { jobs } = await api.json<{ jobs: readonly JobStatus[] }>('GET', '/v1/jobs');
   const { rules } = await api.json<{ rules: readonly object[] }>('GET', '/v1/cache/rules');
+  const { mounts } = await api.json<MountList>('GET', '/v1/mounts');
   const check = `${restUrl}/v1/cache/check?path=${ROOT}&store=false`;
-  const cached = (await (await fetch(check)).text())
+  const cached = (await (await fetch(check, { headers: HEADERS })).text())
     .split('\n')
     .filter((line) => line !== '')
     .flatMap((line) => (JSON.parse(line) as { file?: CachedFile }).file ?? []);
@@ -201,7 +303,9 @@ async function answersOf(peers: readonly Peer[]): Promise<Answers> {
     for (const peer of peers) files[path].push(sha256(await peer.api.readFile(path)));
   }
   return {
-    members: members.map(({ role: _role, self: _self, ...member }) => member),
+    members: members.map(({ id, address, dataEndpoint, state, weight, zone, share }) => {
+      return { id, address, dataEndpoint, state, weight, zone, share };
+    }),
     jobs: jobs.map(
       ({
         id,
@@ -221,6 +325,7 @@ async function answersOf(peers: readonly Peer[]): Promise<Answers> {
       }),
     ),
     rules,
+    mounts: mounts.map(({ peers: _peers, ...mount }) => mount),
     cached,
     segmentCounts: await Promise.all(peers.map(segmentCount)),
     files,
@@ -238,15 +343,22 @@ function sha256(bytes: Buffer): string {
 
 function peersOf(endpoint: string): Peer[] {
   const ports = Array.from({ length: PEER_COUNT }, (_, index) => FIRST_PORT + index);
+  const shift = `const{now}=Date;Date.now=()=>now()+${String(CLOCK_OFFSET_MS)}`;
+  const clock = `--import=data:text/javascript,${encodeURIComponent(shift)}`;
   return ports.map((restPort, index) => {
     const dataDir = join(folder, `peer-${index}`);
     return new Peer({
       ...{ index, program, dataDir, restPort },
       dataPort: restPort + 100,
+      s3Port: restPort + 200,
       join: ports.filter((port) => port < restPort).map((port) => `127.0.0.1:${port}`),
       mounts: [`${ROOT},endpoint=${endpoint},credentials=anonymous`],
       args: ['--cache-dir', `${join(dataDir, 'cache')}=16MiB`],
-      env: SETTINGS,
+      env: {
+        ...SETTINGS,
+        ...(notes && { RINGLOAD_ACCESS_FILE: ACCESS_FILE, NODE_OPTIONS: clock }),
+      },
+      ...(notes && { token: notes.adminToken }),
     });
   });
 }

@@ -1,0 +1,26 @@
+/** What the Python package of a release offered by name is still there and is called in the same way. */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { join } from 'node:path';
+import { requires } from '../support/requires.ts';
+import { differences, type Facts } from './interface.ts';
+import { folderOf, missingFor, nameOf, RELEASES } from './releases.ts';
+
+const PACKAGE = 'python/src/ringload';
+const missingPython = spawnSync('python3', ['--version']).status === 0 ? undefined : 'python3';
+
+// The first release has no Python package.
+for (const release of RELEASES.slice(1)) {
+  requires(missingPython ?? missingFor(release))(
+    `released interface: functions, classes and parameters of the Python package of ${nameOf(release)}`,
+    (t) => {
+      const released = factsOf(join(folderOf(release), PACKAGE));
+      t.like(released, { __init__: { load: { defaults: { replicas: '1' } } } });
+      t.deepEqual(differences(released, factsOf(PACKAGE)), []);
+    },
+  );
+}
+
+function factsOf(folder: string): Facts {
+  const words = ['tests/released/python-interface.py', folder];
+  return JSON.parse(execFileSync('python3', words, { encoding: 'utf8' })) as Facts;
+}

@@ -1,0 +1,123 @@
+/**
+ * The builds that clusters upgrade from. Every test of this folder takes them from `RELEASES`;
+ * docs/UPGRADES.md tells how to add one.
+ *
+ * A release is built from this repository's history. The build lies in `.cache`, which git ignores, and
+ * is made once.
+ */
+import { execFileSync } from 'node:child_process';
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { build } from 'esbuild';
+import type { PeerParts } from './mixed-cluster.ts';
+
+export interface Release {
+  /** Its first seven digits are the name of the release. */
+  readonly commit: string;
+  /** What the build calls itself. */
+  readonly version: string;
+  /** The newest cluster format that it reads. */
+  readonly clusterFormat: number;
+  /** The modules below its `src` that export the {@link PeerParts}. */
+  readonly parts: readonly string[];
+}
+
+/** The oldest is first. */
+export const RELEASES: readonly Release[] = [
+  {
+    commit: '07978d1325fb5bec6a4849fe4b23ff48ebdc827b',
+    version: '0.1.0',
+    clusterFormat: 1,
+    parts: ['node/announcer', 'node/form-cluster', 'node/replicated-state'],
+  },
+  {
+    commit: '2cd6583a605730d75dfca0c956d19d84a88c541c',
+    version: '0.1.0',
+    clusterFormat: 2,
+    parts: ['member/announcer', 'node/parts/form-cluster', 'member/replicated-state'],
+  },
+];
+
+export function nameOf({ commit }: Release): string {
+  return commit.slice(0, 7);
+}
+
+/** What is missing to build the release; undefined when nothing is. */
+export function missingFor(release: Release): string | undefined {
+  if (existsSync(placeOf(release))) return undefined;
+  try {
+    execFileSync('git', ['cat-file', '-e', `${release.commit}^{commit}`], { stdio: 'ignore' });
+    return undefined;
+  } catch {
+    return `commit ${nameOf(release)} in the history of this clone`;
+  }
+}
+
+function placeOf(release: Release): string {
+  return resolve('.cache/released', nameOf(release));
+}
+
+/** Folder of the release's source, with the program in `dist/`. */
+export function folderOf(release: Release): string {
+  const folder = placeOf(release);
+  if (existsSync(folder)) return folder;
+  const draft = `${folder}.${String(process.pid)}`;
+  mkdirSync(draft, { recursive: true });
+  try {
+    const archive = execFileSync('git', ['archive', release.commit], { maxBuffer: 2 ** 30 });
+    execFileSync('tar', ['-x', '-C', draft], { input: archive });
+    installPackages(draft);
+    execFileSync(process.execPath, ['scripts/build.mjs'], { cwd: draft });
+    renameSync(draft, folder);
+  } finally {
+    rmSync(draft, { recursive: true, force: true });
+  }
+  return folder;
+}
+
+/** The packages of this checkout serve when both lock files name the same ones. */
+function installPackages(folder: string): void {
+  const [own, released] = ['.', folder].map((root) => {
+    const lock = readFileSync(join(root, 'package-lock.json'), 'utf8');
+    const { packages } = JSON.parse(lock) as { packages: object };
+    return JSON.stringify({ ...packages, '': undefined });
+  });
+  if (own === released) symlinkSync(resolve('node_modules'), join(folder, 'node_modules'));
+  else execFileSync('npm', ['ci'], { cwd: folder });
+}
+
+/** What a peer of the release is made of but for sockets, disks and data; loaded into this process. */
+export async function releasedParts(release: Release): Promise<PeerParts> {
+  const outfile = join(folderOf(release), 'parts.mjs');
+  const errors = new URL('../../src/base/errors.js', import.meta.url).href;
+  await build({
+    stdin: {
+      contents: release.parts.map((name) => `export * from './src/${name}.ts';`).join('\n'),
+      resolveDir: folderOf(release),
+    },
+    outfile,
+    bundle: true,
+    format: 'esm',
+    platform: 'node',
+    banner: {
+      js: "import { createRequire } from 'node:module';\nconst require = createRequire(import.meta.url);",
+    },
+    plugins: [
+      {
+        // The links of this build know errors by their class.
+        name: 'one class of errors',
+        setup: ({ onResolve }) => {
+          onResolve({ filter: /\/errors\.ts$/ }, () => ({ path: errors, external: true }));
+        },
+      },
+    ],
+  });
+  const parts = (await import(pathToFileURL(outfile).href)) as PeerParts;
+  return { ...parts, clusterFormat: release.clusterFormat };
+}
+
+/** Module that node runs to start a peer of the release. */
+export function releasedProgram(release: Release): string {
+  return join(folderOf(release), 'dist/cli/main.js');
+}
