@@ -5,7 +5,7 @@
  * for each of them, in the order of the request. A segment whose frame says that it is absent is
  * asked for alone: that answer says why.
  *
- * Peers of release 07978d1 do not know this request.
+ * Peers that read only cluster format 1 do not know this request.
  */
 
 const BATCH_START = '/segments?h=';

@@ -15,7 +15,7 @@ import type { SnapshotSend } from '../raft/consensus.ts';
 import { withSnapshotData } from '../raft/wire-message.ts';
 
 const PIECE = 'raft.snapshotPiece';
-/** The whole snapshot in one request: the only form that release `07978d1` reads. */
+/** The whole snapshot in one request: the only form that the first release reads. */
 const WHOLE = 'raft.snapshot';
 const PIECE_DEADLINE_MS = 10_000;
 const WHOLE_DEADLINE_MS = 30_000;

@@ -15,7 +15,7 @@ function largestList(name: string): readonly string[] {
   return Array.from({ length: 1000 }, (_, at) => `${head}${at}`.padEnd(65, 'x'));
 }
 
-/** Adds ended jobs to the stored state, in the form that release `07978d1` writes. */
+/** Adds ended jobs to the stored state, in the form that the first release writes. */
 async function addEndedJobs({ dataDir }: Peer, count: number): Promise<number> {
   const storage = await openFileLogStorage(join(dataDir, 'raft'), silentLogger);
   const image = await storage.load();

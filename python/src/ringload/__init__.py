@@ -10,4 +10,4 @@ from ringload.errors import LoadError, RingloadError
 from ringload.jobs import Job, load
 
 __all__ = ["Job", "LoadError", "RingloadError", "batches", "load", "read_many"]
-__version__ = "0.1.0"
+__version__ = "0.2.0"

@@ -1,0 +1,53 @@
+/** One version for the package, the chart and Python, and one table of the released builds. */
+import { execFileSync } from 'node:child_process';
+import { cp, readFile, writeFile } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
+import test from 'ava';
+import { parse } from 'yaml';
+import { writtenPages } from '../docs/written-pages.ts';
+import { nameOf, RELEASES } from '../released/releases.ts';
+import { tempFolder } from '../support/temp-folder.ts';
+
+const CHART = 'deploy/kubernetes/ringload/Chart.yaml';
+const PYTHON = 'python/src/ringload/__init__.py';
+const TABLE_PAGE = 'docs/UPGRADES.md';
+
+const { version } = JSON.parse(await readFile('package.json', 'utf8')) as { version: string };
+
+/** The version of the chart, that of its image, and that of the Python package. */
+async function copiesIn(root: string): Promise<unknown[]> {
+  const chart = parse(await readFile(join(root, CHART), 'utf8')) as Record<string, unknown>;
+  const python = /^__version__ = "(.*)"$/m.exec(await readFile(join(root, PYTHON), 'utf8'));
+  return [chart['version'], chart['appVersion'], python?.[1]];
+}
+
+test('version: the chart and Python have that of package.json, and no released build has it', async (t) => {
+  t.deepEqual(await copiesIn('.'), [version, version, version], 'run `npm run version`');
+  t.regex(await readFile('python/pyproject.toml', 'utf8'), /^dynamic = \["version"\]$/m);
+  t.false(RELEASES.some((release) => release.version === version));
+});
+
+test('version: a new one is copied into the chart and Python', async (t) => {
+  await using folder = await tempFolder('version');
+  for (const file of [CHART, PYTHON]) await cp(file, join(folder.path, file));
+  await writeFile(join(folder.path, 'package.json'), '{ "version": "7.8.9" }');
+  execFileSync(process.execPath, [resolve('scripts/copy-version.mjs')], { cwd: folder.path });
+  t.deepEqual(await copiesIn(folder.path), ['7.8.9', '7.8.9', '7.8.9']);
+});
+
+test('version: one page has the table of released builds, and no other page names their commits', async (t) => {
+  const page = await readFile(TABLE_PAGE, 'utf8');
+  const rows = [...page.matchAll(/^\| `([0-9a-f]{7})` \| (\S+) \|/gm)].map((row) => row.slice(1));
+  t.deepEqual(
+    rows,
+    RELEASES.map((release) => [nameOf(release), release.version]),
+  );
+  t.true(page.includes(`This version is ${version}.`));
+  const naming = (await writtenPages()).filter(({ text }) =>
+    RELEASES.some((release) => text.includes(nameOf(release))),
+  );
+  t.deepEqual(
+    naming.map(({ name }) => name),
+    [TABLE_PAGE],
+  );
+});
