@@ -173,15 +173,23 @@ export class MountTable implements UnderStores {
     const found = this.#longestFirst.find((mounted) => isAtOrBelow(mounted.path, path));
     if (found) return found.store;
     const known = this.mounts.length === 0 ? 'none is configured' : this.mounts.join(', ');
-    throw new RingloadError('path_not_mounted', `${path} lies outside every mount: ${known}`, {
-      details: { path },
-    });
+    const message = `${path} lies outside every mount: ${known}; ${mountAdvice(path)}`;
+    throw new RingloadError('path_not_mounted', message, { details: { path } });
   }
 
   async close(): Promise<void> {
     const stores = new Set(this.#longestFirst.map(({ store }) => store));
     await Promise.all([...stores].map((store) => store.close()));
   }
+}
+
+/** Names the mount that would contain the path: its bucket, or its organisation on the hub. */
+function mountAdvice(path: string): string {
+  if (path.startsWith('file:')) {
+    return 'a directory is mounted in the configuration of every peer: --mount file:///DIRECTORY';
+  }
+  const [mount = path] = /^hf:\/\/datasets\/[^/]+|^\w+:\/\/[^/]+/.exec(path) ?? [];
+  return `add it with 'ringload mount add ${mount}'`;
 }
 
 function canonicalMountPath(text: string): string {

@@ -30,6 +30,14 @@ test('mounts: a path outside is refused with its name and the mounts', (t) => {
     t.is(error.code, 'path_not_mounted');
     t.true(error.message.includes(path) && error.message.includes('s3://b/pub'));
   }
+  for (const [path, advice] of [
+    ['s3://other/pub/file', "'ringload mount add s3://other'"],
+    ['hf://org/model@v1/config.json', "'ringload mount add hf://org'"],
+    ['hf://datasets/org/set', "'ringload mount add hf://datasets/org'"],
+    ['file:///data/set', '--mount file:///DIRECTORY'],
+  ] as const) {
+    t.throws(() => table.storeOf(path), { message: (text) => text.endsWith(advice) });
+  }
   t.throws(() => table.storeOf('http://169.254.169.254/'), { message: /unknown scheme/ });
   t.throws(() => new MountTable([]).storeOf('s3://b'), { message: /none is configured/ });
 });

@@ -27,10 +27,7 @@ const MEANINGS: Readonly<Partial<Record<ErrorCode | 'unreachable', Meaning>>> = 
     title: 'Some files could not be loaded',
     help: 'Their causes are below. When they are mended, load the failed files again.',
   },
-  path_not_mounted: {
-    title: 'The path lies outside the mounts',
-    help: 'Choose a path below one of them, or add a mount: ringload mount add s3://bucket',
-  },
+  path_not_mounted: { title: 'The path lies outside the mounts' },
   ufs_credentials: {
     title: 'The store does not accept the keys of the peers',
     help: 'Look at the credentials of the mount.',
