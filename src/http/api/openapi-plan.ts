@@ -38,7 +38,7 @@ const eviction = object(
 
 const time: Schema = {
   ...object({ ...counts('minMs', 'maxMs'), jobs: count }),
-  description: 'drawn from the newest loads; absent when none tells a rate',
+  description: 'drawn from the newest loads of a similar kind; absent when there is none',
 };
 
 /** @param spec the schema of a job's spec */

@@ -136,7 +136,7 @@ const jobStatus = object(
     failedFilesSavedTo: text,
     warning: {
       ...text,
-      description: 'what to look at while the job runs, such as a list of paths that do not exist',
+      description: 'what to look at, such as paths that do not exist or filters that match no file',
     },
     term: count,
     epoch: count,

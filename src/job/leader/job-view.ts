@@ -11,6 +11,7 @@ import type {
   JobStatus,
   PeerRow,
 } from '../report/job-status.ts';
+import { noMatchWarning } from '../report/no-match.ts';
 import type { JobSpec } from '../spec/spec.ts';
 
 export interface ViewContext {
@@ -39,7 +40,10 @@ export function viewJob(
   const counters = withTraffic(run?.counters ?? recordedCounters(record), tallies);
   const { leaderId, brief = false } = context;
   const failures = run?.failures ?? recordedFailures(record);
-  const warning = warningOf(counters, failures);
+  // Why not while it runs: a file that matches may still be listed.
+  const noMatch =
+    record.state === 'SUCCEEDED' ? noMatchWarning(record.spec as JobSpec, counters) : undefined;
+  const warning = noMatch ?? warningOf(counters, failures);
   return {
     id: record.id,
     spec: brief ? briefly(record.spec as JobSpec) : (record.spec as JobSpec),

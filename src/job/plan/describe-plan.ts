@@ -5,6 +5,7 @@ import type { ClusterState } from '../../cluster/cluster-state.ts';
 import { lackOfCapacity, lackOfPeers } from '../leader/feasibility.ts';
 import type { Placement } from '../placement.ts';
 import type { LoadPlan, PlannedCounters, PlannedPeer } from '../report/load-plan.ts';
+import { noMatchWarning } from '../report/no-match.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { CountedListing } from './counted-listing.ts';
 import { expectedTime } from './expected-time.ts';
@@ -55,7 +56,7 @@ export function describePlan(found: Findings, options: PlannedCluster): LoadPlan
   for (const told of peers.values()) told?.evictions.forEach((each) => evictions.add(each));
   // A verification lists again, and asks for checksums again.
   const passCount = spec.verify ? 2 : 1;
-  const time = expectedTime(state.jobs.values(), counters);
+  const time = expectedTime(state.jobs.values(), spec, counters);
   return {
     spec,
     complete: isWhole,
@@ -119,9 +120,14 @@ function obstaclesOf(
 }
 
 /** What else a user should know. */
-function remarksOf({ outcome, peers }: Findings, { state, placement }: PlannedCluster): string[] {
+function remarksOf(
+  { spec, outcome, peers }: Findings,
+  { state, placement }: PlannedCluster,
+): string[] {
   const nameOf = (id: PeerId): string => state.members.get(id)?.address ?? id;
   const remarks: string[] = [];
+  const noMatch = outcome.isWhole ? noMatchWarning(spec, outcome.counters) : undefined;
+  if (noMatch !== undefined) remarks.push(noMatch);
   if (!outcome.isWhole) {
     const upTo = outcome.cursor === undefined ? 'nothing' : `the files up to ${outcome.cursor}`;
     remarks.push(`the plan covers ${upTo}: its time was over before the end of the listing`);

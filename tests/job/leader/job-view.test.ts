@@ -38,6 +38,14 @@ function viewOf(
   });
 }
 
+test('job view: a load that ends with every file filtered has a warning', (t) => {
+  const spec = { path: 's3://b/d', replicaCount: 1, include: ['*.a,*.b'] };
+  const counters = { ...ZERO_COUNTERS, listedFiles: 4, filteredFiles: 4 };
+  const run = { counters } as RunView;
+  t.regex(viewOf({}, [], { state: 'SUCCEEDED', spec }, run).warning ?? '', /^no file matches/);
+  t.is(viewOf({}, [], { state: 'RUNNING', spec }, run).warning, undefined);
+});
+
 test('job view: amplification is what all peers read over what was loaded', (t) => {
   const view = viewOf({ [idOf('a')]: tally(60), [idOf('b')]: tally(40) }, ['a', 'b']);
   t.like(view, { amplification: 1, trafficIncomplete: false, epoch: epoch(1) });

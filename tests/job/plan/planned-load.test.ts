@@ -63,6 +63,15 @@ test('plan: more replicas than peers do not fit, and the rest is told all the sa
   await cluster.close();
 });
 
+test('plan: filters that match no file give a warning', async (t) => {
+  const cluster = await openWith(3);
+  const { warnings } = await cluster.plan(cluster.specOf({ include: ['0001,0002'] }));
+  t.regex(warnings.join(), /^no file matches the filters \(3 listed\).*write '\{0001,0002\}'$/);
+  const mended = await cluster.plan(cluster.specOf({ include: ['{0001,0002}'] }));
+  t.like(mended, { warnings: [], counters: { loadedFiles: 2 } });
+  await cluster.close();
+});
+
 test('plan: it ends with its client, and with an error of the store', async (t) => {
   const cluster = await openWith(500);
   const client = new AbortController();
@@ -107,9 +116,25 @@ test('plan: the time lies between what files and bytes make of earlier loads', (
     { listedFiles: 5, loadedFiles: 5, loadedBytes: 1000, replicaBytes: 1000 },
     1000,
   );
-  t.deepEqual(expectedTime([loaded], wanted), { minMs: 2000, maxMs: 4000, jobs: 1 });
+  t.deepEqual(expectedTime([loaded], {}, wanted), { minMs: 2000, maxMs: 4000, jobs: 1 });
   const skipped = job({ listedFiles: 100, loadedFiles: 1, loadedBytes: 1 }, 1000);
-  t.is(expectedTime([skipped], wanted), undefined);
+  t.is(expectedTime([skipped], {}, wanted), undefined);
+
+  const took = (files: number, bytes: number, elapsedMs: number): JobRecord =>
+    job(
+      { listedFiles: files, loadedFiles: files, loadedBytes: bytes, replicaBytes: bytes },
+      elapsedMs,
+    );
+  const smallFiles = took(1000, 1000, 60_000);
+  t.is(expectedTime([smallFiles], {}, wanted), undefined, 'files of another size');
+  t.deepEqual(
+    expectedTime([smallFiles, loaded, took(5, 1000, 90_000), took(10, 4000, 5000)], {}, wanted),
+    { minMs: 2000, maxMs: 5000, jobs: 2 },
+  );
+  const large = { ...wanted, loadedFiles: 5000, loadedBytes: 1e6, replicaBytes: 1e6 };
+  t.is(expectedTime([took(5, 1000, 200)], {}, large), undefined, 'too short to scale up');
+  t.is(expectedTime([loaded], { bandwidthBps: 1 }, wanted), undefined, 'another limit');
+  t.is(expectedTime([loaded], {}, ZERO_COUNTERS), undefined, 'nothing to load');
 });
 
 test('plan: evictions are told by folder, and the number of folders is bounded', (t) => {

@@ -1,0 +1,61 @@
+/** The warning for a load whose filters leave out every file. Status and plan both show it. */
+import { formatSize } from '../../base/units.ts';
+import type { JobSpec } from '../spec/spec.ts';
+import type { JobCounters } from './job-status.ts';
+
+type Counters = Pick<JobCounters, 'listedFiles' | 'filteredFiles'>;
+
+export function isAllFiltered({ listedFiles, filteredFiles }: Counters): boolean {
+  return listedFiles > 0 && filteredFiles === listedFiles;
+}
+
+/**
+ * @param counters of a complete listing
+ * @returns undefined when some file passes the filters
+ */
+export function noMatchWarning(spec: JobSpec, counters: Counters): string | undefined {
+  if (!isAllFiltered(counters)) return undefined;
+  const [mistake] = (spec.include ?? []).flatMap((glob) => mistakeIn(glob, spec.path) ?? []);
+  const cause = mistake ?? `check ${conditionsOf(spec).join(' and ')}`;
+  return `no file matches the filters (${counters.listedFiles} listed): ${cause}`;
+}
+
+/** What people write who know the patterns of other tools. */
+function mistakeIn(glob: string, path: string): string | undefined {
+  const said = (rule: string, meant?: string): string =>
+    `include '${glob}' ${rule}${meant === undefined ? '' : `; write '${meant}'`}`;
+  if (/^\^|\$$|\\\.|^\.[*+]\w/.test(glob)) {
+    return said("is read as a glob such as '*.json', not as a regular expression");
+  }
+  const listed = /[[{]/.test(glob) ? [] : glob.split(/\s*[,;|]\s*|\s+(?=\*)/).filter(Boolean);
+  if (listed.length > 1) return said('is one pattern, not a list', `{${listed.join(',')}}`);
+  const key = /^\w+:\/\/[^/]*(\/.*)/.exec(glob)?.[1];
+  if (key !== undefined) return said('is matched without scheme and bucket', key);
+  if (glob.startsWith('./')) return said("begins with './', which no key has", glob.slice(2));
+  const directory = path.replace(/^\w+:\/\/[^/]*/, '');
+  if (glob.startsWith('/') && !glob.startsWith(`${directory}/`)) {
+    return said('is matched from the start of the key', `${directory}${glob}`);
+  }
+  if (/^\.\w+$/.test(glob)) return said('has to match a whole name', `*${glob}`);
+  if (/^[\w-]+$/.test(glob)) {
+    return said(`has to match a whole name; a directory is '${glob}/', an extension '*.${glob}'`);
+  }
+  return undefined;
+}
+
+function conditionsOf(spec: JobSpec): string[] {
+  const { include, exclude, fileFilterRegex, minSizeBytes, maxSizeBytes } = spec;
+  const { modifiedAfterMs, modifiedBeforeMs } = spec;
+  const globs = (all: readonly string[]): string => all.map((glob) => `'${glob}'`).join(', ');
+  const time = (wallMs: number): string => new Date(wallMs).toISOString();
+  return [
+    include && `include ${globs(include)}`,
+    exclude && `exclude ${globs(exclude)}`,
+    fileFilterRegex !== undefined &&
+      `the regex '${fileFilterRegex}' (it has to match a whole name)`,
+    minSizeBytes !== undefined && `the minimum size of ${formatSize(minSizeBytes)}`,
+    maxSizeBytes !== undefined && `the maximum size of ${formatSize(maxSizeBytes)}`,
+    modifiedAfterMs !== undefined && `modified after ${time(modifiedAfterMs)}`,
+    modifiedBeforeMs !== undefined && `modified before ${time(modifiedBeforeMs)}`,
+  ].filter((condition) => typeof condition === 'string');
+}
