@@ -1,15 +1,20 @@
 """The tests run against a cluster that ``tests/extended/python-package.test.ts`` starts.
 
 ``RINGLOAD_PEER`` names its peers, ``TEST_STORE`` is the URL of the bucket behind them.
+``TEST_CONTROL`` changes the bucket ``scratch``, and ``TEST_FOLDER`` is a mounted directory.
 """
 
 from __future__ import annotations
 
 import os
 import urllib.request
+import uuid
 from collections.abc import Callable
+from urllib.parse import quote
 
 import pytest
+
+from ringload.fs import RingloadFileSystem
 
 BUCKET = "s3://origin"
 SMALL_COUNT = 700
@@ -30,3 +35,24 @@ def expected() -> Callable[[str], bytes]:
         return data
 
     return read
+
+
+def control(method: str, name: str, data: bytes = b"") -> None:
+    target = f"{os.environ['TEST_CONTROL']}/{quote(name.removeprefix('scratch/'), safe='')}"
+    urllib.request.urlopen(urllib.request.Request(target, data, method=method)).close()
+
+
+def put(path: str, data: bytes = b"x") -> None:
+    """Writes ``scratch/…`` in the store, and not through a peer."""
+    control("PUT", path, data)
+
+
+@pytest.fixture
+def work() -> str:
+    """A directory of the bucket ``scratch`` that does not exist yet."""
+    return f"scratch/work/{uuid.uuid4().hex}"
+
+
+@pytest.fixture
+def fs() -> RingloadFileSystem:
+    return RingloadFileSystem()

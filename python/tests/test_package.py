@@ -61,6 +61,29 @@ def test_a_missing_file_is_an_error_in_its_place(expected: Expected) -> None:
         next(ringload.batches([f"{BUCKET}/none"]))
 
 
+def test_requests_are_split_by_the_limits_of_the_peers(expected: Expected) -> None:
+    """More files than one request may name, and far more bytes than its body may have."""
+    whole = expected("small/0/0001")
+    wanted: list[Wanted] = [(PATHS[1], number % 7000, 1) for number in range(10_050)]
+    assert b"".join(ringload.read_many(wanted)) == whole[:7000] + whole[:3050]
+    # The second peer has a lower limit than the first one has told.
+    peers = Peers()
+    assert peers.all() and peers.body_max_bytes == 16 * 1024
+    peers.by_owner = lambda paths, most: {  # type: ignore[method-assign]
+        peers.given[1]: list(range(len(paths)))
+    }
+    assert b"".join(ringload.read_many(wanted[:500], peer=peers)) == whole[:500]
+
+
+def test_text_is_not_taken_for_a_list() -> None:
+    with pytest.raises(TypeError, match="small"):
+        ringload.read_many(f"{BUCKET}/small")
+    with pytest.raises(TypeError, match="small"):
+        ringload.batches(f"{BUCKET}/small")
+    with pytest.raises(ValueError, match="ignore"):
+        ringload.batches(PATHS, errors="ignore")  # type: ignore[arg-type]
+
+
 def test_the_token_is_needed() -> None:
     with pytest.raises(PermissionError):
         ringload.read_many(PATHS[:2], token="another")

@@ -9,6 +9,7 @@ import gc
 import hashlib
 import multiprocessing
 from collections.abc import Callable
+from itertools import islice
 from pathlib import Path
 
 import pytest
@@ -16,6 +17,7 @@ import torch
 import torch.distributed
 from conftest import BUCKET, small_names
 from torch.utils.data import DataLoader, Dataset
+from torchdata.stateful_dataloader import StatefulDataLoader
 
 import ringload
 from ringload.torch import FileDataset, FileStream
@@ -83,6 +85,38 @@ def test_workers_that_live_on_see_the_next_epoch(hashes: dict[str, str]) -> None
         orders.append(items)
     assert orders[0] == orders[2]
     assert orders[0] != orders[1]
+
+
+@pytest.mark.parametrize("workers", [0, 2])
+@pytest.mark.parametrize("taken", [3, 14, None])
+def test_a_stateful_loader_resumes(workers: int, taken: int | None) -> None:
+    """Within an epoch, behind its last batch, and after its end."""
+
+    def start() -> tuple[FileStream[tuple[str, str]], StatefulDataLoader]:
+        stream = FileStream(f"{BUCKET}/small", named, size=40, seed=5)
+        return stream, StatefulDataLoader(stream, 50, num_workers=workers, collate_fn=list)
+
+    stream, loader = start()
+    stream.set_epoch(4)
+    following = list(loader)
+    stream.set_epoch(3)
+    whole = list(loader)
+    before = list(islice(loader, taken))
+    state = loader.state_dict()
+    stream, loader = start()
+    loader.load_state_dict(state)
+    if taken is not None:
+        stream.set_epoch(3)
+        assert before + list(loader) == whole
+    stream.set_epoch(4)
+    assert list(loader) == following
+
+
+def test_a_stream_does_not_tell_where_its_workers_are() -> None:
+    stream: FileStream[bytes] = FileStream(PATHS[:10])
+    list(DataLoader(stream, num_workers=2))
+    with pytest.raises(RuntimeError, match="StatefulDataLoader"):
+        stream.state_dict()
 
 
 def _rank(rank: int, world_size: int, meeting: str, results: str) -> None:

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Builds the Python package as a wheel and installs it into .cache/python-package, with pytest, linter
-# and type checker. Prints SKIPPED with the reason, and still exits 0, where that is impossible: its
+# Builds the Python package as a wheel and installs it into .cache/python-package, with pytest, linter,
+# type checker and DuckDB. Prints SKIPPED with the reason, and still exits 0, where that is impossible: its
 # tests are then declared skipped.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
@@ -17,7 +17,7 @@ command -v python3 >/dev/null || skip 'python3 is not installed'
 [ -x "$home/bin/pip" ] || python3 -m venv "$home" >/dev/null 2>&1 ||
   skip 'python3 -m venv failed (is python3-venv installed?)'
 pip=("$home/bin/pip" --quiet --disable-pip-version-check --no-input)
-tools='pytest==9.2.0 ruff==0.17.8 mypy==2.5.0'
+tools='pytest==9.2.0 ruff==0.17.8 mypy==2.5.0 duckdb==1.5.5'
 # shellcheck disable=SC2086
 log=$("${pip[@]}" install --no-compile $tools 2>&1) || skip "pip install failed: $(tail -n 1 <<<"$log")"
 rm -rf "$home/wheels"

@@ -15,9 +15,9 @@ skip() {
 tests/extended/install-python-package.sh
 pip=.cache/python-package/bin/pip
 [ -x "$pip" ] || skip 'the Python package is not installed'
-if ! "$pip" show --quiet torch 2>/dev/null; then
+if ! "$pip" show --quiet torchdata 2>/dev/null; then
   [ "$(df --output=avail -k .cache | tail -n 1)" -ge "$needed_kib" ] || skip 'the disk has less than 12 GB left'
-  log=$("$pip" install --quiet --no-cache-dir --disable-pip-version-check --no-input torch 2>&1) ||
+  log=$("$pip" install --quiet --no-cache-dir --disable-pip-version-check --no-input torch torchdata 2>&1) ||
     skip "pip install failed: $(tail -n 1 <<<"$log")"
 fi
 printf 'installed torch\n'

@@ -27,6 +27,6 @@ requires(missing)('python package: linter and type checker find nothing', async 
 });
 
 requires(missing)('python package: loads, batches, file system and data sets', async (t) => {
-  t.timeout(240_000);
+  t.timeout(540_000);
   await runPythonTests(t, '.');
 });

@@ -14,7 +14,7 @@ const hasTorch =
 requires(hasTorch ? undefined : 'torch: run tests/extended/install-torch.sh')(
   'python package: loaders of PyTorch with several workers and ranks',
   async (t) => {
-    t.timeout(240_000);
+    t.timeout(540_000);
     await runPythonTests(t, 'torch_loaders.py');
   },
 );

@@ -6,8 +6,8 @@ authorities of ``https`` peers. All three are arguments, too.
 """
 
 from ringload.batch import batches, read_many
-from ringload.errors import LoadError, RingloadError
+from ringload.errors import ChangedError, LoadError, RingloadError
 from ringload.jobs import Job, load
 
-__all__ = ["Job", "LoadError", "RingloadError", "batches", "load", "read_many"]
+__all__ = ["ChangedError", "Job", "LoadError", "RingloadError", "batches", "load", "read_many"]
 __version__ = "0.2.0"

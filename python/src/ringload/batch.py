@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import json
 import os
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from itertools import islice
@@ -11,13 +12,15 @@ from typing import Literal, overload
 
 import urllib3
 
-from ringload.errors import RingloadError
+from ringload.errors import ChangedError, RingloadError
 from ringload.frames import Frames
 from ringload.paths import full_path
 from ringload.peers import Peers
 
 #: Most files of one request.
 REQUEST_MAX_COUNT = 10_000
+#: Bytes of a request body besides its list of files.
+ENVELOPE_BYTES = 64
 #: How often an answer may break before its error is raised.
 ATTEMPTS = 4
 
@@ -28,6 +31,8 @@ GROUP_MIN_COUNT = 16
 File = str | dict[str, object]
 #: A path, or a path with the offset and the length of a part of it, in bytes.
 Wanted = str | tuple[str, int, int | None]
+#: The head of a frame, and the bytes of its file or the error why there are none.
+Frame = tuple[bytes, bytes | RingloadError]
 
 
 @overload
@@ -56,20 +61,47 @@ def read_many(
     token: str | None = None,
     ca_file: str | os.PathLike[str] | None = None,
 ) -> list[bytes] | list[bytes | RingloadError]:
-    """The bytes of these files, in the same order.
+    """The bytes of these files, in the same order. Parts of one file are of one version.
 
     :param errors: ``raise`` raises the error of the first file that cannot be read, ``return``
         puts errors in the places of their files
     """
-    peers = Peers.of(peer, token, ca_file)
-    found: list[bytes | RingloadError] = []
-    for start in range(0, len(wanted), REQUEST_MAX_COUNT):
-        found += _read(peers, wanted[start : start + REQUEST_MAX_COUNT])
+    _check(wanted, errors)
+    found = read_versions(Peers.of(peer, token, ca_file), wanted, {})
     if errors == "raise":
         for result in found:
             if isinstance(result, RingloadError):
                 raise result
     return found
+
+
+def read_versions(
+    peers: Peers, wanted: Sequence[Wanted], versions: dict[str, str]
+) -> list[bytes | RingloadError]:
+    """As :func:`read_many` with ``errors="return"``.
+
+    :param versions: by full path, the version that a file must have. The version of each other
+        file that is wanted more than once is added.
+    """
+    files = [_file_of(each) for each in wanted]
+    paths = [file if isinstance(file, str) else str(file["path"]) for file in files]
+    counts = Counter(paths)
+    found: list[bytes | RingloadError] = []
+    for path, (head, result) in zip(paths, _read(peers, files, paths), strict=True):
+        # Most heads need not be parsed.
+        if (counts[path] > 1 or path in versions) and isinstance(result, bytes):
+            version = json.loads(head)["version"]
+            if versions.setdefault(path, version) != version:
+                result = ChangedError(f"{path} has changed while its parts were read")
+        found.append(result)
+    return found
+
+
+def _check(paths: object, errors: str) -> None:
+    if isinstance(paths, (str, bytes)):
+        raise TypeError(f"paths must be a list, not the text {paths!r}")
+    if errors not in ("raise", "return"):
+        raise ValueError(f"errors {errors!r} must be 'raise' or 'return'")
 
 
 def batches(
@@ -89,6 +121,7 @@ def batches(
 
     :param errors: as in :func:`read_many`
     """
+    _check(paths, errors)
     if size < 1 or ahead < 1:
         raise ValueError(f"size {size} and ahead {ahead} must be at least 1")
     peers = Peers.of(peer, token, ca_file)
@@ -111,10 +144,10 @@ def _ahead(
         pool.shutdown(wait=False, cancel_futures=True)
 
 
-def _read(peers: Peers, wanted: Sequence[Wanted]) -> list[bytes | RingloadError]:
+def _read(peers: Peers, files: Sequence[File], paths: Sequence[str]) -> list[Frame]:
     """Asks each owner for its files, or one peer for all where that would make many requests."""
-    files = [_file_of(each) for each in wanted]
-    paths = [file if isinstance(file, str) else str(file["path"]) for file in files]
+    if not files:
+        return []
     groups = peers.by_owner(paths, len(files) // GROUP_MIN_COUNT)
     if len(groups) == 1:
         return _ask(peers, files, next(iter(groups)))
@@ -123,29 +156,53 @@ def _read(peers: Peers, wanted: Sequence[Wanted]) -> list[bytes | RingloadError]
             lambda group: _ask(peers, [files[index] for index in group[1]], group[0]),
             groups.items(),
         )
-        found: list[bytes | RingloadError] = [b""] * len(files)
+        found: list[Frame] = [(b"", b"")] * len(files)
         for indexes, answer in zip(groups.values(), answers, strict=True):
             for index, result in zip(indexes, answer, strict=True):
                 found[index] = result
     return found
 
 
-def _ask(peers: Peers, files: Sequence[File], first: str) -> list[bytes | RingloadError]:
-    """One request; if its answer breaks, the rest is asked for at another peer."""
-    found: list[bytes | RingloadError] = []
-    for attempt in range(1, ATTEMPTS + 1):
-        body = {"files": files[len(found) :], "format": "frames"}
+def _ask(peers: Peers, files: Sequence[File], first: str) -> list[Frame]:
+    """As many requests as the peer's limits need. The rest of a broken response comes from another
+    peer."""
+    found: list[Frame] = []
+    broken_count = 0
+    max_bytes = peers.body_max_bytes
+    while len(found) < len(files):
+        some = _fitting(files[len(found) : len(found) + REQUEST_MAX_COUNT], max_bytes)
+        body = {"files": some, "format": "frames"}
         order = [first, *peers.all()]
-        peer, response = peers.open("POST", "/v1/files/batch", body=body, peers=order, is_new=True)
+        try:
+            peer, response = peers.open(
+                "POST", "/v1/files/batch", body=body, peers=order, is_new=True
+            )
+        except RingloadError as error:
+            if error.code != "payload_too_large" or len(some) == 1:
+                raise
+            # This peer, or a proxy before it, has a lower limit than the one that was told.
+            max_bytes = len(json.dumps(body)) // 2
+            continue
+        end = len(found) + len(some)
         try:
             found.extend(Frames(response))
-            return found
         except urllib3.exceptions.HTTPError as error:
             response.close()
             failure = peers.broken(peer, error)
-            if attempt == ATTEMPTS:
+            broken_count += 1
+            if broken_count == ATTEMPTS:
                 raise failure from error
+            continue
+        if len(found) != end:
+            raise RingloadError(f"{peer} has not sent the {len(some)} files that were requested")
     return found
+
+
+def _fitting(files: Sequence[File], max_bytes: int) -> Sequence[File]:
+    """The first files that fit into a body of this size, and at least one."""
+    while len(files) > 1 and (size := len(json.dumps(files)) + ENVELOPE_BYTES) > max_bytes:
+        files = files[: max(1, len(files) * max_bytes // size)]
+    return files
 
 
 def _file_of(wanted: Wanted) -> File:

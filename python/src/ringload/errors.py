@@ -34,6 +34,12 @@ class ForbiddenError(RingloadError, PermissionError):
     code = "forbidden"
 
 
+class ChangedError(RingloadError):
+    """The file was replaced while it was read: its other bytes would be of another version."""
+
+    code = "ufs_changed"
+
+
 class LoadError(RingloadError):
     """A load did not succeed. ``status`` is what the peer told last."""
 
@@ -52,6 +58,7 @@ class LoadError(RingloadError):
 _CLASSES: Mapping[str, type[RingloadError]] = {
     "not_found": NotFoundError,
     "ufs_not_found": NotFoundError,
+    "ufs_changed": ChangedError,
     "unauthenticated": ForbiddenError,
     "forbidden": ForbiddenError,
     "ufs_forbidden": ForbiddenError,

@@ -15,7 +15,7 @@ PIECE_BYTES = 1 << 20
 
 
 class Frames:
-    """The files of one answer, in order: bytes, or the error why there are none.
+    """The files of one answer, in order: the head, and the bytes or why there are none.
 
     :raises urllib3.exceptions.HTTPError: if the answer ends before it is complete
     """
@@ -25,7 +25,7 @@ class Frames:
         self._piece = b""
         self._at = 0
 
-    def __iter__(self) -> Iterator[bytes | RingloadError]:
+    def __iter__(self) -> Iterator[tuple[bytes, bytes | RingloadError]]:
         while True:
             head_bytes, body_bytes = LENGTHS.unpack(self._take(LENGTHS.size))
             if head_bytes == 0:
@@ -37,9 +37,9 @@ class Frames:
             body = self._take(body_bytes)
             # Only a head with an error has anything to tell here.
             if b'"error":' in head and (error := json.loads(head).get("error")) is not None:
-                yield error_of(error["code"], error["message"])
+                yield head, error_of(error["code"], error["message"])
             else:
-                yield body
+                yield head, body
 
     def _take(self, count: int) -> bytes:
         end = self._at + count

@@ -1,135 +1,291 @@
-"""``fsspec.filesystem("ringload", peer=…)``: the cached files as a file system to read from.
+"""``fsspec.filesystem("ringload", peer=…)``: the mounts as a file system to read from.
 
-Paths are ``bucket/key`` or ``s3://bucket/key``. A file is asked for at its owner, the peer that has
-it on its disk. Listings come from the catalogues of the peers: they show what is cached, also while
-the under store is away. A file that is not cached is read through when it is named.
+Paths are ``bucket/key``, ``s3://bucket/key``, ``file:///…`` or ``hf://…``. A file is asked for at
+its owner, the peer that has it on its disk. A file that is not cached is read through.
+
+fsspec's own ``walk``, ``find``, ``exists``, ``isdir``, ``isfile`` and ``expand_path`` take every
+error for "there is no such file". Those here do so only for a file that is missing.
 """
 
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Sequence
+import re
+from collections.abc import Callable, Iterator, Sequence
+from datetime import datetime, timezone
+from glob import has_magic
 from typing import Any
+from urllib.parse import quote
 
 import urllib3
 from fsspec import AbstractFileSystem
 from fsspec.spec import AbstractBufferedFile
 
-from ringload.batch import Wanted, read_many
-from ringload.errors import NotFoundError, RingloadError
+from ringload import listing
+from ringload.batch import Wanted, read_versions
+from ringload.errors import ChangedError, NotFoundError, RingloadError
+from ringload.listing import Info
 from ringload.paths import full_path, short_path
 from ringload.peers import Peers
 
-PAGE_COUNT = 1000
-#: Sorts behind every other character, so that a listing skips a directory.
-LAST = "\U0010ffff"
+
+class _Environment:
+    """fsspec reuses an instance for the same arguments. These variables count as arguments."""
+
+    def __get__(self, *_: object) -> list[str | None]:
+        return [os.environ.get(f"RINGLOAD_{name}") for name in ("PEER", "TOKEN", "CA_FILE")]
 
 
 class RingloadFileSystem(AbstractFileSystem):  # type: ignore[misc]
-    """Read-only. ``peer``, ``token`` and ``ca_file`` are those of :class:`ringload.peers.Peers`."""
+    """Read-only. ``peer``, ``token`` and ``ca_file`` are those of :class:`ringload.peers.Peers`.
+
+    :param cached_only: listings have only the files that are cached, and never need the under
+        store. ``ls``, ``walk``, ``find``, ``glob`` and ``du`` take it, too.
+    """
 
     protocol = "ringload"
     root_marker = ""
+    _environment = _Environment()
+    _extra_tokenize_attributes = ("_environment",)
 
     def __init__(
         self,
         peer: str | Sequence[str] | None = None,
         token: str | None = None,
         ca_file: str | os.PathLike[str] | None = None,
+        cached_only: bool = False,
         **options: Any,
     ) -> None:
         super().__init__(peer=peer, token=token, ca_file=ca_file, **options)
         self.peers = Peers(peer, token, ca_file)
+        self.cached_only = cached_only
 
     @classmethod
     def _strip_protocol(cls, path: Any) -> Any:
         if isinstance(path, list):
             return [cls._strip_protocol(each) for each in path]
-        return short_path(str(path).removeprefix("ringload://")).rstrip("/")
+        return short_path(str(path).removeprefix("ringload://")).strip("/")
 
-    def info(self, path: str, **_: Any) -> dict[str, Any]:
+    def info(self, path: str, **options: Any) -> Info:
         """Size, type, version and time of a file; a directory has only a name."""
         path = self._strip_protocol(path)
-        full = full_path(path)
+        if self._is_cached_only(options) and path and listing.has_cached(self.peers, path):
+            return listing.directory(path)
+        return listing.info(self.peers, path)
+
+    def exists(self, path: str, **options: Any) -> bool:
+        return self._type_of(path, options) is not None
+
+    def isdir(self, path: str) -> bool:
+        return self._type_of(path, {}) == "directory"
+
+    def isfile(self, path: str) -> bool:
+        return self._type_of(path, {}) == "file"
+
+    def _type_of(self, path: str, options: dict[str, Any]) -> str | None:
         try:
-            found = self.peers.call(
-                "GET", "/v1/files", {"path": full}, peers=self.peers.owners_of(full)
-            )
-        except RingloadError as error:
-            if self._page(path, limit=1):
-                return {"name": path, "size": 0, "type": "directory"}
-            raise error
-        return _info_of(found)
+            return str(self.info(path, **options)["type"])
+        except NotFoundError:
+            return None
 
-    def ls(self, path: str, detail: bool = True, **_: Any) -> list[Any]:
-        """The cached files and directories of a directory."""
-        path = self._strip_protocol(path)
-        found: dict[str, dict[str, Any]] = {}
-        prefix = f"{path}/"
-        after: str | None = None
-        while page := self._page(path, after):
-            for file in page:
-                name = short_path(file["path"])
-                if name == path:
-                    continue
-                first, *more = name[len(prefix) :].split("/", 1)
-                if more:
-                    child = prefix + first
-                    found.setdefault(child, {"name": child, "size": 0, "type": "directory"})
-                else:
-                    found[name] = _info_of(file)
-            if len(page) < PAGE_COUNT:
-                break
-            last = short_path(page[-1]["path"])
-            directory, slash, _rest = last[len(prefix) :].partition("/")
-            after = full_path(f"{prefix}{directory}/{LAST}" if slash else last)
-        if not found:
-            return self._ls_file(path, detail)
-        listed = sorted(found.values(), key=lambda each: str(each["name"]))
-        return listed if detail else [each["name"] for each in listed]
+    def modified(self, path: str) -> datetime:
+        """When a file was changed. The beginning of 1970 if its store does not tell."""
+        return datetime.fromtimestamp(self._file_info(path)["mtime"], timezone.utc)
 
-    def _ls_file(self, path: str, detail: bool) -> list[Any]:
-        info = self.info(path)
+    def ukey(self, path: str) -> str:
+        """Changes with the content."""
+        return str(self._file_info(path)["version"])
+
+    def _file_info(self, path: str) -> Info:
+        info = listing.info(self.peers, self._strip_protocol(path))
         if info["type"] == "directory":
-            return []
-        return [info] if detail else [info["name"]]
+            raise IsADirectoryError(f"{path} is a directory")
+        return info
 
-    def _page(
-        self, path: str, after: str | None = None, limit: int = PAGE_COUNT
-    ) -> list[dict[str, Any]]:
-        query = {"root": full_path(path), "limit": limit}
-        if after is not None:
-            query["after"] = after
-        files: list[dict[str, Any]] = self.peers.call("GET", "/v1/files/list", query)["files"]
-        return files
+    def ls(self, path: str, detail: bool = True, **options: Any) -> list[Any]:
+        """The files and directories of a directory, or the file itself."""
+        path = self._strip_protocol(path)
+        found = self._children(path, options)
+        if not found and (info := self.info(path, **options))["type"] == "file":
+            found = [info]
+        return found if detail else [each["name"] for each in found]
+
+    def _is_cached_only(self, options: dict[str, Any]) -> bool:
+        return bool(options.get("cached_only", self.cached_only))
+
+    def _children(self, path: str, options: dict[str, Any]) -> list[Info]:
+        if self._is_cached_only(options):
+            found = listing.cached(self.peers, path, False)
+        else:
+            found = listing.children(self.peers, path)
+        # A store with an order of its own may list an entry twice.
+        by_name = {(each["name"], each["type"]): each for each in found}
+        return [by_name[key] for key in sorted(by_name)]
+
+    def walk(
+        self,
+        path: str,
+        maxdepth: int | None = None,
+        topdown: bool = True,
+        on_error: str | Callable[[OSError], object] = "raise",
+        detail: bool = False,
+        **options: Any,
+    ) -> Iterator[tuple[str, Any, Any]]:
+        """As ``os.walk``, but a directory that cannot be listed raises, unless ``on_error`` is
+        ``"omit"`` or a function. A path that does not exist has nothing in it."""
+        _check_depth(maxdepth)
+
+        def visit(name: str, depth: int) -> Iterator[tuple[str, Any, Any]]:
+            try:
+                found = self._children(name, options)
+                if not found and depth == 1:
+                    if (kind := self._type_of(name, options)) is None:
+                        return
+                    found = [self.info(name)] if kind == "file" else []
+            except OSError as error:
+                if callable(on_error):
+                    on_error(error)
+                elif on_error != "omit":
+                    raise
+                return
+            start = len(name) + 1 if name else 0
+            below = {each["name"][start:]: each for each in found if each["type"] == "directory"}
+            files = {each["name"][start:]: each for each in found if each["type"] == "file"}
+            level = (name, below, files) if detail else (name, list(below), list(files))
+            if topdown:
+                yield level
+            if depth != maxdepth:
+                # The caller may have removed directories from the level.
+                for each in level[1]:
+                    yield from visit(below[each]["name"], depth + 1)
+            if not topdown:
+                yield level
+
+        return visit(self._strip_protocol(path), 1)
+
+    def find(
+        self,
+        path: str,
+        maxdepth: int | None = None,
+        withdirs: bool = False,
+        detail: bool = False,
+        **options: Any,
+    ) -> Any:
+        """The files at every depth below a directory, or the file itself."""
+        path = self._strip_protocol(path)
+        below = self._descendants(path, withdirs, options) if maxdepth is None else None
+        if not below:
+            levels = self.walk(path, maxdepth, detail=True, **options)
+            below = []
+            for name, directories, files in levels:
+                if name and "" not in files:
+                    below.append(listing.directory(name))
+                below += [*directories.values(), *files.values()]
+        elif withdirs:
+            below += map(listing.directory, _directories_of(path, below))
+        # A key may be a file and a directory at once. It is not lost as a file.
+        found = {each["name"]: each for each in below if withdirs and each["type"] == "directory"}
+        found |= {each["name"]: each for each in below if each["type"] == "file"}
+        return {name: found[name] for name in sorted(found)} if detail else sorted(found)
+
+    def _descendants(self, path: str, withdirs: bool, options: dict[str, Any]) -> list[Info] | None:
+        """All that is below a directory by few requests. Nothing if ``walk`` has to find it."""
+        if path == "" or "on_error" in options:
+            return None
+        if self._is_cached_only(options):
+            return listing.cached(self.peers, path, True)
+        # No file leads to an empty directory of a file system.
+        if withdirs and path.startswith("file://"):
+            return None
+        return listing.descendants(self.peers, path)
+
+    def du(
+        self,
+        path: str,
+        total: bool = True,
+        maxdepth: int | None = None,
+        withdirs: bool = False,
+        **options: Any,
+    ) -> Any:
+        """The bytes of the files below a directory, from its listing."""
+        found = self.find(path, maxdepth, withdirs, detail=True, **options)
+        if not found:
+            self.info(path, **options)
+        sizes = {name: info["size"] for name, info in found.items()}
+        return sum(sizes.values()) if total else sizes
+
+    def expand_path(
+        self, path: Any, recursive: bool = False, maxdepth: int | None = None, **options: Any
+    ) -> list[str]:
+        """The paths that names and patterns stand for.
+
+        :raises FileNotFoundError: a pattern or, with ``recursive``, a name stands for nothing
+        """
+        expanded = self._expand(path, recursive, maxdepth, options)
+        for name, kind in expanded.items():
+            if kind == "missing":
+                raise NotFoundError(f"nothing matches {name}")
+        return sorted(expanded)
+
+    def _expand(
+        self, path: Any, recursive: bool, maxdepth: int | None, options: dict[str, Any]
+    ) -> dict[str, str]:
+        """By name: ``file``, ``directory``, ``missing``, or ``named`` if it was not looked up."""
+        _check_depth(maxdepth)
+        expanded: dict[str, str] = {}
+        for given in [path] if isinstance(path, (str, os.PathLike)) else path:
+            name = self._strip_protocol(given)
+            if self._is_pattern(name):
+                # The glob of older versions of fsspec has no such argument.
+                limit = {} if maxdepth is None else {"maxdepth": maxdepth}
+                found = self.glob(name, detail=True, **limit, **options)
+                depth = None if maxdepth is None else maxdepth - 1
+                tops = [top for top, info in found.items() if info["type"] == "directory"]
+                for top in tops if recursive and depth != 0 else []:
+                    found |= self.find(top, depth, withdirs=True, detail=True, **options)
+            elif recursive:
+                found = self.find(name, maxdepth, withdirs=True, detail=True, **options)
+            else:
+                found = {name: {"type": "named"}}
+            expanded |= {each: info["type"] for each, info in found.items()} or {name: "missing"}
+        return expanded
+
+    def _is_pattern(self, name: str) -> bool:
+        """The name of a file may have ``[`` or ``*`` in it. It then stands for that file."""
+        if not has_magic(name):
+            return False
+        try:
+            listing.file_info(self.peers, name)
+        except RingloadError as error:
+            # With cached_only, listings work without the store.
+            if error.code in listing.NO_FILE or self.cached_only:
+                return True
+            raise
+        return False
 
     def cat_file(
         self, path: str, start: int | None = None, end: int | None = None, **_: Any
     ) -> bytes:
-        """The bytes of a file or of a part of it."""
+        """The bytes of a file, or the part of them that ``[start:end]`` would be."""
         path = self._strip_protocol(path)
-        if (start or 0) < 0 or (end or 0) < 0:
-            size = self.info(path)["size"]
-            start = max(0, size + start) if start is not None and start < 0 else start
-            end = max(0, size + end) if end is not None and end < 0 else end
-        if end is not None and end <= (start or 0):
-            return b""
-        return b"".join(self._pieces(path, start or 0, end))
+        if not _needs_size(start, end):
+            return self._read(path, start or 0, end, None)
+        info = self._file_info(path)
+        start, end, _step = slice(start, end).indices(info["size"])
+        return self._read(path, start, end, info["version"]) if start < end else b""
 
     def cat(
         self, path: Any, recursive: bool = False, on_error: str = "raise", **options: Any
     ) -> Any:
         """The bytes of one file, or of many by path: many are read by few requests."""
-        paths = self.expand_path(path, recursive=recursive)
-        if (
-            len(paths) == 1
-            and not isinstance(path, list)
-            and paths[0] == self._strip_protocol(path)
-        ):
-            return self.cat_file(paths[0], **options)
-        results = read_many(paths, errors="return", peer=self.peers)
+        start, end = options.pop("start", None), options.pop("end", None)
+        expanded = self._expand(path, recursive, options.pop("maxdepth", None), options)
+        paths = sorted(name for name, kind in expanded.items() if kind != "directory")
+        if isinstance(path, (str, os.PathLike)) and paths == [self._strip_protocol(path)]:
+            return self.cat_file(paths[0], start, end)
+        results = self.cat_ranges(paths, start, end, on_error=on_error)
         return {
-            name: _checked(result, on_error)
+            name: result
             for name, result in zip(paths, results, strict=True)
             if on_error != "omit" or isinstance(result, bytes)
         }
@@ -143,29 +299,50 @@ class RingloadFileSystem(AbstractFileSystem):  # type: ignore[misc]
         on_error: str = "return",
         **options: Any,
     ) -> list[Any]:
-        """Parts of many files by few requests."""
-        starts = starts if isinstance(starts, list) else [starts] * len(paths)
-        ends = ends if isinstance(ends, list) else [ends] * len(paths)
-        pairs = list(zip(starts, ends, strict=True))
-        if any(
-            (start or 0) < 0 or (end is not None and end <= (start or 0)) for start, end in pairs
-        ):
-            listed: list[Any] = super().cat_ranges(
-                paths, starts, ends, max_gap, on_error, **options
-            )
-            return listed
-        wanted: list[Wanted] = [
-            (self._strip_protocol(path), start or 0, None if end is None else end - (start or 0))
-            for path, (start, end) in zip(paths, pairs, strict=True)
-        ]
-        return [
-            _checked(result, on_error)
-            for result in read_many(wanted, errors="return", peer=self.peers)
-        ]
+        """Parts of many files by few requests. The parts of one file are of one version."""
+        if isinstance(paths, str):
+            raise TypeError(f"paths must be a list, not the text {paths!r}")
+        if on_error not in ("raise", "return", "omit"):
+            raise ValueError(f"on_error {on_error!r} must be 'raise', 'return' or 'omit'")
+        names = [self._strip_protocol(path) for path in paths]
+        ranges = list(zip(names, _each(starts, len(names)), _each(ends, len(names)), strict=True))
+        versions: dict[str, str] = {}
+        sizes: dict[str, int] = {}
 
-    def ukey(self, path: str) -> str:
-        """Changes with the content."""
-        return str(self.info(path)["version"])
+        def size_of(name: str) -> int:
+            if name not in sizes:
+                info = self._file_info(name)
+                if versions.setdefault(full_path(name), info["version"]) != info["version"]:
+                    raise ChangedError(f"{name} has changed while its parts were read")
+                sizes[name] = info["size"]
+            return sizes[name]
+
+        results: list[bytes | OSError] = [b""] * len(ranges)
+        wanted: dict[int, Wanted] = {}
+        for index, (name, start, end) in enumerate(ranges):
+            try:
+                if _needs_size(start, end):
+                    start, end, _step = slice(start, end).indices(size_of(name))
+                if not start and end is None:
+                    wanted[index] = name
+                elif end is None or end > (start or 0):
+                    wanted[index] = (name, start or 0, None if end is None else end - (start or 0))
+            except OSError as error:
+                results[index] = error
+        found = read_versions(self.peers, list(wanted.values()), versions)
+        for index, result in zip(wanted, found, strict=True):
+            results[index] = result
+            # A part behind the end is empty, unless the file was replaced by a shorter one.
+            if isinstance(result, RingloadError) and result.code == "range_not_satisfiable":
+                try:
+                    if size_of(names[index]) <= wanted[index][1]:  # type: ignore[operator]
+                        results[index] = b""
+                except OSError as error:
+                    results[index] = error
+        for each in results:
+            if on_error == "raise" and isinstance(each, OSError):
+                raise each
+        return results
 
     def _open(
         self,
@@ -177,60 +354,102 @@ class RingloadFileSystem(AbstractFileSystem):  # type: ignore[misc]
     ) -> RingloadFile:
         if mode != "rb":
             raise NotImplementedError(f"mode {mode!r}: files are written to the under store")
+        info = self._file_info(path)
+        # An open file that was pickled is opened again with these options.
+        if options.setdefault("version", info["version"]) != info["version"]:
+            raise ChangedError(f"{path} has changed since it was opened")
+        # A size that the caller took from a listing may be that of another version.
+        options["size"] = info["size"]
         size = block_size or "default"
-        return RingloadFile(self, path, mode, size, cache_options=cache_options, **options)
+        file = RingloadFile(self, path, mode, size, cache_options=cache_options, **options)
+        file.details = info
+        return file
 
-    def _pieces(self, path: str, start: int, end: int | None) -> Iterator[bytes]:
-        """The bytes from ``start`` on. What is left of a broken answer is asked for elsewhere."""
+    def _read(self, path: str, start: int, end: int | None, version: str | None) -> bytes:
+        """Bytes of one version. What is left of a broken response is asked for elsewhere."""
         full = full_path(path)
-        version = ""
-        while True:
+        tag = None if version is None else _entity_tag(version)
+        pieces: list[bytes] = []
+        while end is None or start < end:
             headers = {"Accept": "application/octet-stream"}
             if start or end is not None:
                 headers["Range"] = f"bytes={start}-{'' if end is None else end - 1}"
-            if version:
-                headers["If-Match"] = version
+            if tag:
+                headers["If-Match"] = tag
             owners = self.peers.owners_of(full)
-            peer, response = self.peers.open(
-                "GET", "/v1/files/content", {"path": full}, peers=owners, headers=headers
-            )
-            version = response.headers.get("ETag", "")
+            try:
+                peer, response = self.peers.open(
+                    "GET", "/v1/files/content", {"path": full}, peers=owners, headers=headers
+                )
+            except RingloadError as error:
+                if error.code == "range_not_satisfiable":
+                    break
+                if error.code == "conflict":
+                    raise ChangedError(f"{path} has changed since it was opened") from error
+                raise
+            if "Range" in headers and response.status != 206:
+                response.close()
+                raise RingloadError(f"{peer} has ignored the range of {path}", "peer_unreachable")
+            tag = response.headers.get("ETag")
             came = start
             try:
                 for piece in response.stream(1 << 20):
                     start += len(piece)
-                    yield piece
-                return
+                    pieces.append(piece)
+                break
             except urllib3.exceptions.HTTPError as error:
                 response.close()
                 failure = self.peers.broken(peer, error)
                 if came == start:
                     raise failure from error
+        return b"".join(pieces)
 
 
 class RingloadFile(AbstractBufferedFile):  # type: ignore[misc]
-    """An open file: reads ranges ahead as fsspec's caches say."""
+    """An open file: reads ranges ahead as fsspec's caches say.
+
+    It gives the bytes of the version that was opened, or raises :class:`ChangedError`.
+    """
 
     fs: RingloadFileSystem
 
     def _fetch_range(self, start: int, end: int) -> bytes:
-        return self.fs.cat_file(self.path, start, end)
+        return self.fs._read(self.path, start, min(end, self.size), self.kwargs["version"])
 
 
-def _info_of(file: dict[str, Any]) -> dict[str, Any]:
-    return {
-        "name": short_path(file["path"]),
-        "size": file["sizeBytes"],
-        "type": "file",
-        "version": file["version"],
-        "mtime": file["mtimeMs"] / 1000,
-    }
+def _entity_tag(version: str) -> str:
+    """The ETag that peers make of a version."""
+    if re.fullmatch(r'W/"[!#-~]*"', version):
+        return version
+    bare = re.sub(r'^"(.*)"$', r"\1", version)
+    return '"{}"'.format(bare if re.fullmatch("[!#-~]*", bare) else quote(bare, safe="!*'()"))
 
 
-def _checked(result: bytes | RingloadError, on_error: str) -> bytes | RingloadError:
-    if on_error == "raise" and isinstance(result, RingloadError):
-        raise result
-    return result
+def _needs_size(start: int | None, end: int | None) -> bool:
+    """A range from the end does. So does an empty one, since its file has to exist."""
+    return (start or 0) < 0 or (end is not None and end <= (start or 0))
+
+
+def _each(offsets: Any, count: int) -> list[int | None]:
+    """One offset for each path. numpy's integers become those that JSON takes."""
+    listed = offsets if hasattr(offsets, "__iter__") else [offsets] * count
+    return [None if each is None else int(each) for each in listed]
+
+
+def _check_depth(maxdepth: int | None) -> None:
+    if maxdepth is not None and maxdepth < 1:
+        raise ValueError(f"maxdepth {maxdepth} must be at least 1")
+
+
+def _directories_of(root: str, below: list[Info]) -> set[str]:
+    """The root, and the directories between it and what is below it."""
+    found = {root}
+    for each in below:
+        name = each["name"].rpartition("/")[0]
+        while len(name) > len(root) and name not in found:
+            found.add(name)
+            name = name.rpartition("/")[0]
+    return found
 
 
 __all__ = ["NotFoundError", "RingloadFile", "RingloadFileSystem"]

@@ -29,6 +29,8 @@ READ_TIMEOUT_S = 120.0
 TEMPORARY = frozenset({429, 502, 503, 504})
 #: What peers answer that do not know a route.
 UNKNOWN = frozenset({404, 405})
+#: The largest request body, until a peer tells its own limit.
+BODY_MAX_BYTES = 1 << 20
 ROUNDS = 4
 PAUSE_S = 0.2
 
@@ -59,6 +61,7 @@ class Peers:
         # The certificates, not the file: a process on another host may get this object.
         file = ca_file or os.environ.get("RINGLOAD_CA_FILE")
         self._authorities = certificates_of(file) if file else None
+        self.body_max_bytes = BODY_MAX_BYTES
         self._avoided: dict[str, float] = {}
         self._ring: Ring | None = None
         self._ring_time = 0.0
@@ -88,12 +91,11 @@ class Peers:
         peers: Sequence[str] = (),
     ) -> Any:
         """The JSON that a peer answers. ``peers`` are asked first, as in :meth:`open`."""
-        return self._answer(method, target, query, body, peers)[1]
+        return self._json(*self.open(method, target, query, body, peers))
 
-    def _answer(self, *request: Any) -> tuple[str, Any]:
-        peer, response = self.open(*request)
+    def _json(self, peer: str, response: urllib3.BaseHTTPResponse) -> Any:
         try:
-            return peer, json.loads(response.read())
+            return json.loads(response.read())
         except urllib3.exceptions.HTTPError as error:
             raise self.broken(peer, error) from error
 
@@ -194,9 +196,11 @@ class Peers:
         # Other threads go on with the ring of before while this one asks.
         self._ring_time = now
         try:
-            peer, cluster = self._answer("GET", "/v1/cluster")
+            peer, response = self.open("GET", "/v1/cluster")
+            cluster = self._json(peer, response)
         except RingloadError:
             return self._ring
+        self.body_max_bytes = int(response.headers.get("Ringload-Body-Max-Bytes", BODY_MAX_BYTES))
         # Others are asked in the same way, with TLS or without.
         scheme = peer.partition("://")[0]
         self._ring = Ring(
@@ -240,4 +244,6 @@ def _refusal(peer: str, response: urllib3.BaseHTTPResponse) -> RingloadError:
         problem = json.loads(text)
         return error_of(problem["code"], problem["detail"])
     except (ValueError, KeyError, TypeError, urllib3.exceptions.HTTPError):
-        return error_of("peer_unreachable", f"{peer} answered {response.status}")
+        # The page of a proxy.
+        code = "payload_too_large" if response.status == 413 else "peer_unreachable"
+        return error_of(code, f"{peer} answered {response.status}")

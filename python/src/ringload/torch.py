@@ -1,20 +1,44 @@
-"""Data sets for PyTorch. Needs ``torch``, which the package does not install."""
+"""Data sets for PyTorch, which the package does not install.
+
+Without ``torch`` they are a plain sequence and a plain iterable, for any other training loop.
+"""
 
 from __future__ import annotations
 
+import hashlib
 import os
-from collections.abc import Callable, Iterator, Sequence
-from typing import Any, Generic, TypeVar
-
-import torch
-from torch.utils.data import Dataset, IterableDataset, get_worker_info
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from importlib.util import find_spec
+from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from ringload.batch import batches, read_many
+from ringload.errors import NotFoundError
+from ringload.fs import RingloadFileSystem
+from ringload.paths import full_path
 from ringload.peers import Peers
 from ringload.shares import share_of
 
+HAS_TORCH = find_spec("torch") is not None
+
 Item = TypeVar("Item")
 Transform = Callable[[str, bytes], Item]
+
+if TYPE_CHECKING or HAS_TORCH:
+    import torch
+    from torch.utils.data import Dataset, IterableDataset, get_worker_info
+else:
+
+    class Dataset(Generic[Item]):
+        pass
+
+    IterableDataset = Dataset
+
+    def get_worker_info() -> None:
+        return None
+
+
+#: Places in the numbers that a stream shares with its workers.
+EPOCH, IN_WORKERS = 0, 1
 
 
 def _as_they_are(path: str, data: bytes) -> Any:
@@ -24,18 +48,19 @@ def _as_they_are(path: str, data: bytes) -> Any:
 class FileDataset(Dataset[Item], Generic[Item]):
     """Files by index, for samplers. A ``DataLoader`` reads each batch with one request.
 
+    :param paths: files, or one directory, which stands for all files below it in order of name
     :param transform: makes an item of a path and the bytes of its file; default: the bytes
     """
 
     def __init__(
         self,
-        paths: Sequence[str],
+        paths: str | Sequence[str],
         transform: Transform[Item] = _as_they_are,
         peer: str | Sequence[str] | None = None,
         token: str | None = None,
         ca_file: str | os.PathLike[str] | None = None,
     ) -> None:
-        self.paths = paths
+        self.paths = _files_of(paths, peer, token, ca_file)
         self.transform = transform
         self._peers = Peers(peer, token, ca_file)
 
@@ -57,6 +82,7 @@ class FileStream(IterableDataset[Item], Generic[Item]):
     All ranks get the same number of files, as distributed training needs it: the first files of the
     epoch are repeated where the number does not divide, as ``DistributedSampler`` does.
 
+    :param paths: as in :class:`FileDataset`
     :param size: files of one request
     :param seed: shuffles, anew for each epoch (:meth:`set_epoch`); ``None`` keeps the order
     :param rank: of this process among ``world_size``; default: those of ``torch.distributed``, or
@@ -65,7 +91,7 @@ class FileStream(IterableDataset[Item], Generic[Item]):
 
     def __init__(
         self,
-        paths: Sequence[str],
+        paths: str | Sequence[str],
         transform: Transform[Item] = _as_they_are,
         size: int = 256,
         seed: int | None = 0,
@@ -80,41 +106,122 @@ class FileStream(IterableDataset[Item], Generic[Item]):
         self.world_size = own_size if world_size is None else world_size
         if not 0 <= self.rank < self.world_size:
             raise ValueError(f"rank {self.rank} is not among {self.world_size}")
-        self.paths = paths
+        self.paths = _files_of(paths, peer, token, ca_file)
         self.transform = transform
         self.size = size
         self.seed = seed
         # In shared memory, because workers may live on from one epoch to the next.
-        self._epoch = torch.tensor(0).share_memory_()
+        self._shared: Any = torch.tensor([0, 0]).share_memory_() if HAS_TORCH else [0, 0]
         self._peers = Peers(peer, token, ca_file)
+        self._digest = ""
+        #: The epoch of the last iteration in this process, and how many items it has given.
+        self._at: dict[str, int] | None = None
+        #: The loaded state, until an iteration goes on from it.
+        self._resumed: Mapping[str, Any] | None = None
 
     def set_epoch(self, epoch: int) -> None:
         """Call it before each epoch: another order, the same on all ranks."""
-        self._epoch.fill_(epoch)
+        self._shared[EPOCH] = epoch
+        if self._at is not None and self._at["epoch"] != epoch:
+            self._at = self._resumed = None
+
+    def state_dict(self) -> dict[str, Any]:
+        """Where the epoch is, in a few numbers and texts.
+
+        Each worker has a state of its own. ``StatefulDataLoader`` of ``torchdata`` collects them.
+        """
+        if get_worker_info() is None and self._shared[IN_WORKERS]:
+            raise RuntimeError(
+                "the workers of a DataLoader read this stream, and only they know where they are: "
+                "use the state_dict of torchdata's StatefulDataLoader"
+            )
+        return {**(self._at or self._start()), **self._order()}
+
+    def load_state_dict(self, state: Mapping[str, Any]) -> None:
+        """The next iteration gives the rest of the state's epoch, unless :meth:`set_epoch` names
+        another one before it. Files that were given already are not read again.
+
+        :raises ValueError: the state is of other files, or of another seed, rank or worker
+        """
+        self._check(state)
+        self._at = {"epoch": int(state["epoch"]), "position": int(state["position"])}
+        self._resumed = dict(state)
+
+    def _start(self) -> dict[str, int]:
+        return {"epoch": int(self._shared[EPOCH]), "position": 0}
+
+    def _order(self) -> dict[str, Any]:
+        """All that decides which files this process gives in an epoch, and in which order."""
+        if not self._digest:
+            names = "\0".join(map(full_path, self.paths))
+            self._digest = hashlib.sha256(names.encode()).hexdigest()[:16]
+        worker = get_worker_info()
+        return {
+            "files": f"{len(self.paths)} with the digest {self._digest}",
+            "seed": self.seed,
+            "rank": self.rank,
+            "world_size": self.world_size,
+            "num_workers": worker.num_workers if worker else 0,
+            "worker": worker.id if worker else 0,
+        }
+
+    def _check(self, state: Mapping[str, Any]) -> None:
+        for name, own in self._order().items():
+            if state.get(name) != own:
+                raise ValueError(
+                    f"the state has {name} {state.get(name)!r}, but this stream has {own!r}: "
+                    "the epoch would skip or repeat files"
+                )
 
     def __setstate__(self, state: dict[str, Any]) -> None:
         self.__dict__.update(state)
-        self._epoch.share_memory_()
+        if not isinstance(self._shared, list):
+            self._shared.share_memory_()
 
     def __len__(self) -> int:
         return -(-len(self.paths) // self.world_size)
 
     def __iter__(self) -> Iterator[Item]:
+        # No generator: a loader may ask for the state before it takes the first item.
         worker = get_worker_info()
+        if self._resumed is not None:
+            # A worker may have inherited the state that its parent has loaded.
+            self._check(self._resumed)
+        else:
+            self._at = None
+        self._at = at = self._at or self._start()
+        self._resumed = None
+        self._shared[IN_WORKERS] = int(worker is not None)
         number, count = (worker.id, worker.num_workers) if worker else (0, 1)
-        epoch = int(self._epoch)
-        share = share_of(self.paths, self.rank, self.world_size, self.seed, epoch)
-        own = share[number::count]
-        at = 0
-        for batch in batches(own, self.size, peer=self._peers):
-            for data in batch:
-                yield self.transform(own[at], data)
-                at += 1
+        share = share_of(self.paths, self.rank, self.world_size, self.seed, at["epoch"])
+        return self._items(share[number::count][at["position"] :], at)
+
+    def _items(self, paths: Sequence[str], at: dict[str, int]) -> Iterator[Item]:
+        files = (data for batch in batches(paths, self.size, peer=self._peers) for data in batch)
+        for path, data in zip(paths, files, strict=True):
+            item = self.transform(path, data)
+            at["position"] += 1
+            yield item
+
+
+def _files_of(
+    paths: str | Sequence[str],
+    peer: str | Sequence[str] | None,
+    token: str | None,
+    ca_file: str | os.PathLike[str] | None,
+) -> Sequence[str]:
+    if not isinstance(paths, str):
+        return paths
+    found = RingloadFileSystem(peer, token, ca_file).find(paths)
+    if not found:
+        raise NotFoundError(f"{paths} has no files")
+    return [full_path(name) for name in found]
 
 
 def _place() -> tuple[int, int]:
-    import torch.distributed as distributed
+    if HAS_TORCH:
+        import torch.distributed as distributed
 
-    if distributed.is_available() and distributed.is_initialized():
-        return distributed.get_rank(), distributed.get_world_size()
+        if distributed.is_available() and distributed.is_initialized():
+            return distributed.get_rank(), distributed.get_world_size()
     return int(os.environ.get("RANK", 0)), int(os.environ.get("WORLD_SIZE", 1))

@@ -3,25 +3,79 @@
  * tokens only.
  */
 import { execFile } from 'node:child_process';
-import { writeFile } from 'node:fs/promises';
+import { once } from 'node:events';
+import { mkdir, writeFile } from 'node:fs/promises';
+import { createServer, type IncomingMessage } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import type { ExecutionContext } from 'ava';
 import { hashOf } from '../../../src/access/access-list.ts';
 import { ObjectSet } from '../../../src/sample/object-set.ts';
+import { errorReply } from '../../../src/sample/s3-answer.ts';
 import { startSampleStore } from '../../../src/sample/sample-store.ts';
 import { CertificateFiles } from '../../support/certificate-files.ts';
 import { cleanEnvironment } from '../../support/child.ts';
 import { Cluster } from '../../support/cluster.ts';
 import { tempFolder } from '../../support/temp-folder.ts';
+import { TestHub } from '../../support/test-hub.ts';
 
 /** What `install-python-package.sh` makes. */
 export const PACKAGE_HOME = resolve('.cache/python-package');
 
 const BUCKET = 'origin';
 const TOKEN = 'of-the-trainer';
+const GUEST_TOKEN = 'of-the-guest';
 const SMALL_COUNT = 700;
 const LARGE_BYTES = 20_000_123;
+
+/**
+ * The bucket `scratch` and a hub, which the tests change through the URL `control`: PUT and DELETE of
+ * `/KEY`, and POST of `/outage` and `/back`.
+ */
+async function startChangingStores(): Promise<
+  AsyncDisposable & { readonly mounts: readonly string[]; readonly control: string }
+> {
+  const objects = new ObjectSet();
+  const contents = new Map<string, Buffer>();
+  const hub = await TestHub.start();
+  hub.commit('org/model', { 'config.json': '{}', 'onnx/a.onnx': 'a', 'onnx/b.onnx': 'bb' });
+  const store = await startSampleStore({
+    bucket: 'scratch',
+    objects,
+    contentOf: ({ key }, offset, length) => [contents.get(key)!.subarray(offset, offset + length)],
+    intercept: (request, proceed) =>
+      hub.failure === undefined ? proceed() : errorReply(request, 500, 'InternalError', 'outage'),
+  });
+  const change = async (request: IncomingMessage): Promise<void> => {
+    const key = decodeURIComponent(request.url?.slice(1) ?? '');
+    const body = Buffer.concat((await request.toArray()) as Buffer[]);
+    if (request.method === 'POST') hub.failure = key === 'outage' ? 500 : undefined;
+    else if (request.method === 'DELETE') objects.delete(key);
+    else {
+      contents.set(key, body);
+      objects.put(key, body.length);
+    }
+  };
+  const server = createServer((request, response) => {
+    void change(request).then(() => response.end());
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  return {
+    // A peer avoids a store for some seconds after it has failed, so outages have their own mount.
+    mounts: [
+      ...['work', 'deep/outage'].map(
+        (prefix) => `s3://scratch/${prefix},endpoint=${store.endpoint},credentials=anonymous`,
+      ),
+      `hf://org,endpoint=${hub.url},credentials=anonymous`,
+    ],
+    control: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    [Symbol.asyncDispose]: async () => {
+      server.close();
+      await Promise.all([store.close(), hub[Symbol.asyncDispose]()]);
+    },
+  };
+}
 
 /** @param paths files and folders below `python/tests` */
 export async function runPythonTests(t: ExecutionContext, ...paths: string[]): Promise<void> {
@@ -33,16 +87,31 @@ export async function runPythonTests(t: ExecutionContext, ...paths: string[]): P
   await using store = await startSampleStore({ bucket: BUCKET, objects });
   await using folder = await tempFolder('python-package');
   const accessFile = join(folder.path, 'access.yaml');
-  const principal = `- {name: trainer, role: load, tokens: ["sha256:${hashOf(TOKEN)}"]}\n`;
-  await writeFile(accessFile, principal, { mode: 0o600 });
+  const principals = [
+    `- {name: trainer, role: load, tokens: ["sha256:${hashOf(TOKEN)}"]}`,
+    `- {name: guest, role: read, tokens: ["sha256:${hashOf(GUEST_TOKEN)}"], paths: ["s3://${BUCKET}/small/3"]}`,
+  ];
+  await writeFile(accessFile, principals.join('\n'), { mode: 0o600 });
+  await using changing = await startChangingStores();
+  const mounted = join(folder.path, 'mounted');
+  await mkdir(mounted);
   const certificates = await CertificateFiles.write(folder.path);
   await using cluster = await Cluster.start({
     env: {
       ...certificates.env,
       RINGLOAD_TLS_REQUIRED: 'true',
       RINGLOAD_ACCESS_FILE: accessFile,
+      RINGLOAD_UFS_METADATA_MAX_AGE_MS: 0,
+      RINGLOAD_UFS_RETRY_MAX_COUNT: 1,
+      RINGLOAD_UFS_RETRY_DELAY_MS: 10,
     },
-    mounts: [`s3://${BUCKET},endpoint=${store.endpoint},credentials=anonymous`],
+    // Low limits, so that batches are split. Clients learn the one of the first peer.
+    envOf: (index) => ({ RINGLOAD_HTTP_BODY_MAX_BYTES: index === 1 ? '4KiB' : '16KiB' }),
+    mounts: [
+      `s3://${BUCKET},endpoint=${store.endpoint},credentials=anonymous`,
+      `file://${mounted}`,
+      ...changing.mounts,
+    ],
   });
   const options = ['-q', '--color=no', '--tb=short', '-p', 'no:cacheprovider'];
   const files = paths.map((path) => resolve('python/tests', path));
@@ -55,8 +124,11 @@ export async function runPythonTests(t: ExecutionContext, ...paths: string[]): P
         RINGLOAD_CA_FILE: certificates.caFile,
         RINGLOAD_TOKEN: TOKEN,
         TEST_STORE: `${store.endpoint}/${BUCKET}`,
+        TEST_CONTROL: changing.control,
+        TEST_FOLDER: mounted,
+        TEST_GUEST_TOKEN: GUEST_TOKEN,
       }),
-      timeout: 200_000,
+      timeout: 500_000,
     },
   ).catch((error: unknown) => ({
     stdout: `${String(error)}\n${(error as { stdout?: string }).stdout}`,

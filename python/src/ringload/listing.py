@@ -1,0 +1,199 @@
+"""What files and directories there are. Every function tells all of it, or raises.
+
+The peers decide where a listing comes from: the under store, or the cached names if the store is
+unreachable and they are complete. Paths are those of :func:`ringload.paths.short_path`.
+"""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Iterator
+from typing import Any
+
+from ringload.errors import NotFoundError, RingloadError
+from ringload.paths import full_path, short_path
+from ringload.peers import Peers
+
+#: A file or directory as fsspec describes it.
+Info = dict[str, Any]
+
+#: Sorts behind every other character.
+LAST = "\U0010ffff"
+#: How a peer refuses a path that lies above its mounts, among other paths.
+ABOVE_MOUNTS = frozenset({"path_not_mounted", "invalid_argument"})
+#: How a peer refuses to stat a path that may still be a directory.
+NO_FILE = ABOVE_MOUNTS | {"not_found", "ufs_not_found", "forbidden", "ufs_forbidden"}
+
+
+def file_info(peers: Peers, path: str) -> Info:
+    """The version of a file that a read gets now."""
+    full = full_path(path)
+    return _file(peers.call("GET", "/v1/files", {"path": full}, peers=peers.owners_of(full)))
+
+
+def info(peers: Peers, path: str) -> Info:
+    """A file, or else a directory. :raises NotFoundError: only if it is known to be neither"""
+    if path == "":
+        _mounts_at(peers, path)  # The root always exists, but the token may be refused.
+        return directory(path)
+    try:
+        return file_info(peers, path)
+    except RingloadError as error:
+        if error.code not in NO_FILE:
+            raise
+        if _is_directory(peers, path):
+            return directory(path)
+        # A bucket is no valid name of a file.
+        if error.code == "invalid_argument":
+            raise NotFoundError(f"{full_path(path)} does not exist") from error
+        raise
+
+
+def children(peers: Peers, path: str) -> list[Info]:
+    """What lies directly in a directory. Empty for a file, and for a path that does not exist."""
+    if path == "":
+        return _toward(_mounts_at(peers, path), path)
+    try:
+        return [each for page in _pages(peers, path) for each in _entries(page)]
+    except RingloadError as error:
+        mounts = _mounts_at(peers, path) if error.code in ABOVE_MOUNTS else []
+        if not mounts or path in mounts:
+            raise
+        return _toward(mounts, path)
+
+
+def descendants(peers: Peers, path: str) -> list[Info] | None:
+    """The files at every depth, 1,000 with each request, and the directories that objects mark.
+
+    ``None``: the directory has to be listed level by level. It lies above the mounts or above the
+    paths of the principal, or the peer is of a release without recursive listings.
+    """
+    try:
+        return [each for page in _pages(peers, path, recursive="true") for each in _entries(page)]
+    except RingloadError as error:
+        if error.code in ABOVE_MOUNTS or error.code == "forbidden":
+            return None
+        raise
+
+
+def has_cached(peers: Peers, path: str) -> bool:
+    """Whether a file below this directory is cached."""
+    prefix = f"{full_path(path)}/"
+    query = {"root": prefix, "after": prefix, "limit": 1}
+    return bool(peers.call("GET", "/v1/files/list", query)["files"])
+
+
+def cached(peers: Peers, path: str, is_recursive: bool) -> list[Info]:
+    """The cached files below a directory, or the files and directories that they make in it."""
+    if path == "":
+        return children(peers, path)
+    found: dict[str, Info] = {}
+    prefix = f"{path}/"
+    after: str | None = full_path(prefix)
+    while after is not None:
+        page = peers.call("GET", "/v1/files/list", {"root": full_path(prefix), "after": after})
+        if page.get("unanswered"):
+            missing = ", ".join(page["unanswered"])
+            text = f"files of {path} may be missing: the peers {missing} are unreachable"
+            warnings.warn(text, RuntimeWarning, stacklevel=2)
+        after = page.get("next")
+        for file in map(_file, page["files"]):
+            first, slash, _rest = file["name"][len(prefix) :].partition("/")
+            entry = directory(prefix + first) if slash and not is_recursive else file
+            found[entry["name"]] = entry
+            # The next page begins behind the directory in which this one ends.
+            if entry is not file and after == full_path(file["name"]):
+                after = full_path(f"{entry['name']}/{LAST}")
+    return list(found.values())
+
+
+def directory(path: str) -> Info:
+    return {"name": path, "size": 0, "type": "directory"}
+
+
+def _file(file: dict[str, Any]) -> Info:
+    name = short_path(file["path"])
+    if name.endswith("/"):
+        return directory(name[:-1])
+    return {
+        "name": name,
+        "size": file["sizeBytes"],
+        "type": "file",
+        # Listings of older peers have none.
+        "version": file.get("version"),
+        "mtime": file["mtimeMs"] / 1000,
+    }
+
+
+def _entries(page: dict[str, Any]) -> list[Info]:
+    return [
+        *(directory(short_path(each)) for each in page["directories"]),
+        *map(_file, page["files"]),
+    ]
+
+
+def _page(peers: Peers, path: str, **query: object) -> dict[str, Any]:
+    # The peer removes one slash at the end, and a name may end with another one: "a/" of "a//b".
+    page: dict[str, Any] = peers.call(
+        "GET", "/v1/files/children", {"path": f"{full_path(path)}/", **query}
+    )
+    return page
+
+
+def _pages(peers: Peers, path: str, **query: object) -> Iterator[dict[str, Any]]:
+    try:
+        page = _page(peers, path, **query)
+    except NotFoundError as error:
+        if error.code != "ufs_not_found":
+            raise _cut_short(path, error) from error
+        return
+    yield page
+    while "next" in page:
+        try:
+            page = _page(peers, path, **query, after=page["next"])
+        except NotFoundError as error:
+            raise _cut_short(path, error) from error
+        yield page
+
+
+def _cut_short(path: str, error: NotFoundError) -> RingloadError:
+    """Not a ``FileNotFoundError``, which callers take for an empty directory."""
+    return RingloadError(f"cannot list {full_path(path)}: {error}", error.code)
+
+
+def _is_directory(peers: Peers, path: str) -> bool:
+    try:
+        page = next(_pages(peers, path, limit=1), None)
+    except RingloadError as error:
+        if error.code in ABOVE_MOUNTS and _mounts_at(peers, path):
+            return True
+        raise
+    if page is None:
+        return False
+    if _entries(page) or "next" in page or "/" not in path:
+        return True
+    # An empty directory shows only in the listing of its parent, right behind "name." and the like.
+    full = full_path(path)
+    try:
+        beside = _page(peers, path.rpartition("/")[0], limit=1, after=f"{full}.{LAST}")
+    except RingloadError as error:
+        if error.code in ABOVE_MOUNTS:
+            return bool(_mounts_at(peers, path))
+        raise
+    return full in beside["directories"]
+
+
+def _mounts_at(peers: Peers, path: str) -> list[str]:
+    """The mounts at and below a path."""
+    mounts = [short_path(each["path"]) for each in peers.call("GET", "/v1/mounts")["mounts"]]
+    return [each for each in mounts if path == "" or f"{each}/".startswith(f"{path}/")]
+
+
+def _toward(mounts: list[str], path: str) -> list[Info]:
+    """The directories in ``path`` that lead to mounts. The root has buckets, and other mounts."""
+    start = len(path) + 1 if path else 0
+    names = {
+        each if not path and "://" in each else each[:start] + each[start:].partition("/")[0]
+        for each in mounts
+    }
+    return [directory(name) for name in sorted(names)]
