@@ -19,6 +19,7 @@ function limitStore(store: UnderStore, bandwidth: Bandwidth): UnderStore {
     list: (request, signal) => store.list(request, signal),
     ...(store.browse && { browse: store.browse.bind(store) }),
     ...(store.part && { part: store.part.bind(store) }),
+    ...(store.resolve && { resolve: store.resolve.bind(store) }),
     stat: (path, signal) => store.stat(path, signal),
     async *readRange(request, signal) {
       const { length } = request;

@@ -2,10 +2,11 @@
  * Lists one level of keys, as S3 does with a delimiter. The listings of S3 clients and of REST come
  * from here.
  */
-import { comparePaths } from './path.ts';
+import { comparePaths, isAmong } from './path.ts';
 import type {
   BrowsePage,
   BrowseRequest,
+  LinkLimit,
   ListPage,
   ListRequest,
   UfsObject,
@@ -77,7 +78,7 @@ export function browseMount(
  * many keys the group holds.
  */
 export async function browseByList(list: List, request: BrowseRequest): Promise<BrowsePage> {
-  const { prefix, after = '', limit } = request;
+  const { prefix, after = '', limit, linksWithin } = request;
   const root = prefix.slice(0, prefix.lastIndexOf('/'));
   const objects: UfsObject[] = [];
   const groups: string[] = [];
@@ -85,7 +86,12 @@ export async function browseByList(list: List, request: BrowseRequest): Promise<
   const first = prefix.endsWith('/') ? root : prefix.slice(0, -1);
   let from = comparePaths(after, first) > 0 ? beyond(after, request) : first;
   for (;;) {
-    const page = await list({ root, after: from, limit: LIST_LIMIT });
+    const page = await list({
+      root,
+      after: from,
+      limit: LIST_LIMIT,
+      ...(linksWithin && { linksWithin }),
+    });
     for (const object of page.objects) {
       const { path } = object;
       if (!path.startsWith(prefix)) {
@@ -105,4 +111,34 @@ export async function browseByList(list: List, request: BrowseRequest): Promise<
     const group = last.startsWith(prefix) ? groupOf(last, request) : undefined;
     from = group === undefined ? last : group + HIGHEST;
   }
+}
+
+/**
+ * A page of cached files with only those that `keep` keeps. Further pages are read until this one can end
+ * with a file that was kept, because `next` would reveal the name of any other.
+ */
+export async function keptPage<
+  File extends { readonly path: string },
+  Page extends { readonly files: readonly File[]; readonly next?: string },
+>(
+  read: (after: string | undefined) => Promise<Page>,
+  after: string | undefined,
+  keep: (files: readonly File[]) => readonly File[] | Promise<readonly File[]>,
+): Promise<Omit<Page, 'next'> & { readonly next?: string }> {
+  for (let from = after; ;) {
+    const { next, ...page } = await read(from);
+    const files = await keep(page.files);
+    const last = files.at(-1);
+    if (next === undefined) return { ...page, files };
+    if (last) return { ...page, files, next: last.path };
+    from = next;
+  }
+}
+
+/** False if links lead the file outside the limit. */
+export function isWithinLimit(
+  { linkTarget }: Pick<UfsObject, 'linkTarget'>,
+  { linksWithin }: LinkLimit,
+): boolean {
+  return !linkTarget || !linksWithin || isAmong(linksWithin, linkTarget);
 }

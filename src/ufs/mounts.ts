@@ -120,6 +120,11 @@ export interface MountConfig {
   readonly requestPayer?: 'requester';
   /** `through`: writes of S3 clients go to the under store. `refused` (default): writes fail. */
   readonly writes?: 'refused' | 'through';
+  /**
+   * Only for `file://`: whether the version of a file contains its inode number. `auto` (default): until
+   * two peers see different numbers for one file.
+   */
+  readonly inodes?: 'auto' | 'use' | 'ignore';
   readonly limits?: Partial<UfsLimits>;
 }
 

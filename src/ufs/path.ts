@@ -141,3 +141,8 @@ function refused(text: string, rule: string): RingloadError {
   const shown = text.length > SHOWN_MAX_LENGTH ? `${text.slice(0, SHOWN_MAX_LENGTH)}…` : text;
   return new RingloadError('invalid_argument', `path ${JSON.stringify(shown)} ${rule}`);
 }
+
+/** Whether a path is at or below one of the roots. */
+export function isAmong(roots: readonly string[], path: string): boolean {
+  return roots.some((root) => isAtOrBelow(root, path));
+}

@@ -24,6 +24,11 @@ export interface UfsObject {
   readonly mayHaveChecksum?: boolean;
   /** Content type, user metadata and so on. Absent if unknown. */
   readonly attributes?: ObjectAttributes;
+  /**
+   * Only in stores with symbolic links: the path that links lead this one to. Empty if there is no link
+   * on the way.
+   */
+  readonly linkTarget?: string;
   /** Why the object must not be loaded. Only in listings. */
   readonly refusal?: WireError;
   /** True if the caches told it, because the store did not answer: it may be another one by now. */
@@ -37,7 +42,13 @@ export interface ObjectChecksum {
   readonly value: string;
 }
 
-export interface ListRequest {
+/** Limits the symbolic links that a listing follows. Stores without links ignore it. */
+export interface LinkLimit {
+  /** Links that lead outside these paths are left out. Absent: no limit. */
+  readonly linksWithin?: readonly string[] | undefined;
+}
+
+export interface ListRequest extends LinkLimit {
   /** A file or a directory: lists the object `root` itself, if it exists, and all below `root/`. */
   readonly root: string;
   /** Only objects whose path is greater than this (UTF-8 bytes). Absent: from the start. */
@@ -87,7 +98,7 @@ export interface ListPage {
 }
 
 /** Asks for one level of the objects whose paths begin with a prefix. */
-export interface BrowseRequest {
+export interface BrowseRequest extends LinkLimit {
   /** May end within a name: `s3://bucket/phot`, `file:///data/`. */
   readonly prefix: string;
   /**
@@ -168,6 +179,11 @@ export interface UnderStore {
     request: { readonly path: string; readonly version: string; readonly partNumber: number },
     signal: AbortSignal,
   ): Promise<ObjectPart | undefined>;
+  /**
+   * The path that symbolic links lead this one to now, whether something exists there or not. Absent
+   * if the store has no links. @throws ufs_forbidden for a link that leaves the mount, ufs_unavailable
+   */
+  resolve?(path: string, signal: AbortSignal): Promise<string>;
   /** @throws ufs_not_found, ufs_forbidden, ufs_unavailable, … */
   stat(path: string, signal: AbortSignal): Promise<UfsObject>;
   /**

@@ -20,7 +20,7 @@ function refusal(...texts: string[]): string {
 }
 
 test('cluster mount: the cluster stores every setting that the configuration takes', (t) => {
-  t.deepEqual([...MOUNT_FIELDS], MOUNT_KEYS);
+  t.deepEqual([...MOUNT_FIELDS, 'inodes'], MOUNT_KEYS);
 });
 
 test('cluster mount: settings are those of the configuration, and nothing gives a default back', (t) => {

@@ -135,6 +135,7 @@ const MOUNT = z.strictObject({
     .exactOptional(),
   requestPayer: z.literal('requester').exactOptional(),
   writes: z.enum(['refused', 'through']).exactOptional(),
+  inodes: z.enum(['auto', 'use', 'ignore']).exactOptional(),
 });
 
 export const mount = MOUNT.refine(
@@ -147,7 +148,10 @@ export const mount = MOUNT.refine(
     error:
       'expected two keys (env:ID:SECRET, file:ID:SECRET), for hf:// one token (env:TOKEN, file:TOKEN)',
   },
-);
+).refine(({ path, inodes }) => inodes === undefined || path.startsWith('file://'), {
+  path: ['inodes'],
+  error: 'only file:// mounts have inodes',
+});
 
 function isFreshness(text: string): boolean {
   try {
@@ -161,7 +165,7 @@ function isFreshness(text: string): boolean {
 export const ufs = z.strictObject({
   mounts: list({
     description:
-      'Prefixes of under file systems that this peer may load and read, besides the mounts of the cluster (docs/MOUNTS.md); peers contact no other under store. A mount has a `path`, and optionally `endpoint`, `region`, `forcePathStyle`, `credentials`, `responseChecksums`, `requestPayer`, `freshness` and `writes`. Without `credentials` the standard AWS chain is used, and for `hf://` the variable HF_TOKEN. `requestPayer=requester` agrees to pay for requests to a bucket with requester pays. `freshness` sets how long cached files are served without asking the store for their version: immutable (the default: until the file is loaded again; if it is set explicitly, files that were never loaded are also looked up only once), always (the store is asked for each read), skip (files are never cached), or a duration such as 30s (the store is asked again after this time). `freshness` must be the same on all peers; a rule set by `ringload cache rule` for the same path wins over it. `writes` sets what happens when S3 clients write objects: refused (the default), or through (objects are written to the store, and all peers drop their cached copies).',
+      'Prefixes of under file systems that this peer may load and read, besides the mounts of the cluster (docs/MOUNTS.md); peers contact no other under store. A mount has a `path`, and optionally `endpoint`, `region`, `forcePathStyle`, `credentials`, `responseChecksums`, `requestPayer`, `freshness`, `writes` and `inodes`. Without `credentials` the standard AWS chain is used, and for `hf://` the variable HF_TOKEN. `requestPayer=requester` agrees to pay for requests to a bucket with requester pays. `freshness` sets how long cached files are served without asking the store for their version: immutable (the default: until the file is loaded again; if it is set explicitly, files that were never loaded are also looked up only once), always (the store is asked for each read), skip (files are never cached), or a duration such as 30s (the store is asked again after this time). `freshness` must be the same on all peers; a rule set by `ringload cache rule` for the same path wins over it. `writes` sets what happens when S3 clients write objects: refused (the default), or through (objects are written to the store, and all peers drop their cached copies). `inodes` sets whether the version of a `file://` file contains its inode number: auto (the default: unless peers see different numbers for one file), use, or ignore.',
     flag: 'mount',
     item: mount,
     maxCount: 1_000,

@@ -18,6 +18,7 @@ export const MOUNT_KEYS: readonly string[] = [
   'requestPayer',
   'freshness',
   'writes',
+  'inodes',
 ];
 const MOUNT_SPLIT = new RegExp(`,(?=(?:${MOUNT_KEYS.join('|')})=)`);
 

@@ -28,6 +28,7 @@ const settings = {
 } satisfies Readonly<Record<string, Schema>>;
 const names = Object.keys(settings);
 
+const inodes: Schema = { type: 'string', enum: ['auto', 'use', 'ignore'] };
 const source: Schema = { type: 'string', enum: ['cluster', 'configuration'] };
 const peers: Schema = {
   type: 'array',
@@ -71,7 +72,7 @@ export const MOUNT_SCHEMAS = {
     waitingFor,
   }),
   MountList: object({
-    mounts: { type: 'array', items: object({ path, ...settings, source, peers }, ...names) },
+    mounts: { type: 'array', items: object({ path, ...settings, inodes, source, peers }, ...names, 'inodes') },
     unanswered: { type: 'array', items: id },
   }),
 } satisfies Readonly<Record<string, Schema>>;

@@ -36,6 +36,7 @@ import { startIdentity, type Identity } from '../identity.ts';
 import { memoryFigures, hotMemories, type HotMemories } from './hot-memories.ts';
 import { ufsLimitBps } from '../limits.ts';
 import type { LiveMounts } from '../mounts/live-mounts.ts';
+import { InodeLink } from '../links/inode-link.ts';
 import { MountHealth } from '../mounts/mount-health.ts';
 import type { NodeOptions } from '../node-options.ts';
 import { openDataPlane, type OpenedDataPlane } from './open-data-plane.ts';
@@ -68,6 +69,7 @@ export interface OpenedLocalParts extends LocalParts {
   /** The mounts behind `stores`. */
   readonly mounted: LiveMounts;
   readonly health: MountHealth;
+  readonly hosts: InodeLink;
   /** Options for reading from other peers. */
   readonly peerReads: PeerAccess;
   readonly bandwidth: Bandwidth;
@@ -132,7 +134,9 @@ export async function openLocalParts(
   const slowDown = new SlowDown(systemClock);
   const throttled: OpenedLocalParts['throttled'] = { tell: () => void slowDown.complain() };
   const health = new MountHealth(systemClock);
+  const hosts = new InodeLink();
   const stores = await openMounts(options, closer, health, {
+    hosts,
     socketMaxCount: descriptors.underStore,
     onThrottled: () => {
       throttled.tell();
@@ -211,6 +215,7 @@ export async function openLocalParts(
     stores: limitStores(stores, bandwidth),
     mounted: stores,
     health,
+    hosts,
     client,
     mutes,
     loader,

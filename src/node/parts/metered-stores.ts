@@ -45,6 +45,7 @@ export function meterStore(store: UnderStore, { metrics, clock, note }: StoreMet
     list: (request, signal) => time('list', () => store.list(request, signal)),
     ...(browse && { browse: (request, signal) => time('list', () => browse(request, signal)) }),
     ...(part && { part: (request, signal) => time('stat', () => part(request, signal)) }),
+    ...(store.resolve && { resolve: store.resolve.bind(store) }),
     stat: (path, signal) => time('stat', () => store.stat(path, signal)),
     async *readRange(request, signal) {
       const end = begin('read');

@@ -42,6 +42,7 @@ export function openMountParts(context: Context): MountParts {
   const { dataDir } = loaded.config.peer;
   const { generation } = identity;
   followClusterMounts(mounted, { dataDir, state, self, generation, logger });
+  local.hosts.connect(network);
   const addressOf = (peer: string): string =>
     [...state.current.members.values()].find(({ id }) => id === peer)?.address ?? peer;
   const endpoints = new EndpointWatch({ network, mounted, env: env([]), addressOf, logger });

@@ -5,6 +5,7 @@ import type { MountHealth } from '../mounts/mount-health.ts';
 import type { Closer } from '../closer.ts';
 import type { NodeOptions } from '../node-options.ts';
 import { systemClock, systemRandom } from '../system.ts';
+import type { OtherHosts } from '../../ufs/io/dependencies.ts';
 import { openUnderStore } from '../../ufs/io/open-under-stores.ts';
 import { tellNetwork } from '../../ufs/io/network/tell-network.ts';
 import { meterStore } from './metered-stores.ts';
@@ -14,7 +15,7 @@ export async function openMounts(
   { loaded, logger, env, metrics }: NodeOptions,
   closer: Closer,
   health: MountHealth,
-  options: { readonly socketMaxCount: number; readonly onThrottled: () => void },
+  options: { readonly socketMaxCount: number; readonly onThrottled: () => void; readonly hosts: OtherHosts },
 ): Promise<LiveMounts> {
   const { ufs, peer } = loaded.config;
   let isNetworkTold = false;
@@ -25,6 +26,7 @@ export async function openMounts(
       const dependencies = {
         clock: systemClock,
         onThrottled: options.onThrottled,
+        hosts: options.hosts,
         random: systemRandom(),
         logger,
         env: env([mount]),

@@ -4,6 +4,24 @@ import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Random } from '../../base/random.ts';
 
+/** What one peer asks the others about a `file://` mount. */
+export interface InodeQuestion {
+  readonly mount: string;
+  /** The response is the version that the file has on that host. */
+  readonly path: string;
+  /** True if the sender has found that hosts number the inodes differently. */
+  readonly differs: boolean;
+}
+
+/** The other peers, whose hosts may number the inodes of a file system differently. */
+export interface OtherHosts {
+  /** Names the processes that this peer has links to now. */
+  names(): readonly string[];
+  /** The responses that arrive in time. Never rejects. */
+  ask(question: InodeQuestion): Promise<readonly string[]>;
+  respond(mount: string, response: (question: InodeQuestion) => Promise<string>): void;
+}
+
 export interface UnderStoreDependencies {
   readonly clock: Clock;
   readonly random: Random;
@@ -16,6 +34,8 @@ export interface UnderStoreDependencies {
    * its other variables from the process.
    */
   readonly env: Readonly<Record<string, string | undefined>>;
+  /** Absent: there are no other peers. */
+  readonly hosts?: OtherHosts;
   /** Resolves the host names of S3 endpoints. Default: the DNS look-up of the system. */
   readonly lookup?: LookupFunction;
 }

@@ -3,17 +3,18 @@ import type { BigIntStats } from 'node:fs';
 import { RingloadError, type ErrorCode } from '../../../base/errors.ts';
 import type { UfsObject } from '../../under-store.ts';
 
-export function describe(path: string, stats: BigIntStats): UfsObject {
+/**
+ * The version has the inode; `versions.ts` decides whether it stays there.
+ * @param target the path that symbolic links lead to; the path itself if there are none
+ */
+export function describe(path: string, stats: BigIntStats, target: string): UfsObject {
   return {
     path,
     sizeBytes: Number(stats.size),
-    version: versionOf(stats),
+    version: [stats.size, stats.mtimeNs, stats.ino].map((part) => part.toString(16)).join('-'),
     mtimeMs: Number(stats.mtimeMs),
+    linkTarget: target === path ? '' : target,
   };
-}
-
-export function versionOf({ size, mtimeNs, ino }: BigIntStats): string {
-  return [size, mtimeNs, ino].map((part) => part.toString(16)).join('-');
 }
 
 const CODES: Readonly<Record<string, ErrorCode>> = {

@@ -2,24 +2,24 @@
  * `file://`: a directory of a mounted file system as an under store.
  *
  * Only regular files count as objects, and symbolic links to them: `folder.ts` says which links are
- * followed. `names.ts` says which keys files have whose names are not UTF-8. The version of a file is
- * its size, its mtime in nanoseconds and its inode. A read checks the version before the first and
- * before the last chunk. A change is missed if the writer keeps the size and either restores the mtime
- * or writes within the same clock tick.
+ * followed. `names.ts` says which keys files have whose names are not UTF-8. `versions.ts` says what the
+ * version of a file is. A read checks the version before the first and before the last chunk. A change is
+ * missed if the writer keeps the size and either restores the mtime or writes within the same clock tick.
  */
 import { setMaxListeners } from 'node:events';
 import type { BigIntStats } from 'node:fs';
-import { lstat, type FileHandle } from 'node:fs/promises';
+import { lstat, statfs, type FileHandle } from 'node:fs/promises';
 
 import { RingloadError } from '../../../base/errors.ts';
-import { browseByList } from '../../browse.ts';
+import { browseByList, isWithinLimit } from '../../browse.ts';
 import { Scope, throwIfCancelled } from '../../cancel.ts';
 import { checkRange } from '../../check-range.ts';
 import { checkMount, UFS_DEFAULT_LIMITS, type MountConfig, type UfsLimits } from '../../mounts.ts';
-import { comparePaths } from '../../path.ts';
+import { comparePaths, isAmong } from '../../path.ts';
 import type {
   BrowsePage,
   BrowseRequest,
+  LinkLimit,
   ListPage,
   ListRequest,
   RangeRequest,
@@ -28,19 +28,30 @@ import type {
   UnlistedPath,
 } from '../../under-store.ts';
 import type { UnderStoreDependencies } from '../dependencies.ts';
-import { classed, describe, versionOf } from './facts.ts';
-import { bytesOf, MountedFolder, openFile, release, unlessMissing, type Place } from './folder.ts';
-import { describeOne, failureOf } from './found-files.ts';
+import { classed, describe } from './facts.ts';
+import {
+  bytesOf,
+  LEADS_TO_OTHERS,
+  MountedFolder,
+  openFile,
+  release,
+  unlessMissing,
+  type Place,
+} from './folder.ts';
+import { describeOne, failureOf, leftOut } from './found-files.ts';
 import { KeptWalks } from './kept-walks.ts';
 import { LeftOutLinks } from './left-out-links.ts';
 import { latin1, textOf } from './names.ts';
-import { FileWalk, PAST_ALL, type Found } from './walk.ts';
+import { changed, FileVersions } from './versions.ts';
+import { FileWalk, PAST_ALL, type Found, type WalkOptions } from './walk.ts';
 import { FileWriter } from './writer.ts';
 
 const CHUNK_BYTES = 256 * 1024;
 const STAT_CONCURRENCY = 16;
 /** A page without objects ends once it names this many links that are left out. */
 const UNLISTED_MAX_COUNT = 1_000;
+/** The type that `statfs` reports for NFS, whose server numbers the inodes. */
+const NFS = 0x6969;
 
 export class FileUnderStore implements UnderStore {
   readonly writer?: FileWriter;
@@ -52,12 +63,21 @@ export class FileUnderStore implements UnderStore {
   /** Walks of `browse`. */
   readonly #browsed: KeptWalks;
   readonly #leftOut: LeftOutLinks;
+  readonly #versions: FileVersions;
   readonly #closing = new AbortController();
 
   /** @throws config_invalid */
   constructor(mount: MountConfig, dependencies: UnderStoreDependencies) {
     const { clock, random, logger } = dependencies;
-    this.#folder = new MountedFolder(checkMount(mount).path);
+    const checked = checkMount(mount);
+    this.#folder = new MountedFolder(checked.path);
+    this.#versions = new FileVersions(checked, dependencies, (path) =>
+      this.#request(`stat ${path}`, this.#closing.signal, async (scope) => {
+        const { object, place } = await this.#look(path, scope);
+        const { type } = await scope.race(statfs(bytesOf(place.location)));
+        return { object, isShared: type === NFS };
+      }),
+    );
     this.#dependencies = dependencies;
     this.#limits = { ...UFS_DEFAULT_LIMITS, ...mount.limits };
     this.#walks = new KeptWalks(clock);
@@ -69,49 +89,32 @@ export class FileUnderStore implements UnderStore {
       clock,
       random,
       limits: this.#limits,
+      versions: this.#versions,
       closing,
     });
   }
 
-  async list(request: ListRequest, signal: AbortSignal): Promise<ListPage> {
-    const scope = this.#scope(`list ${request.root}`, signal);
-    scope.limit(this.#dependencies.clock, this.#limits.listTimeoutMs);
-    try {
-      return await this.#list(request, scope);
-    } catch (thrown) {
-      throw classed(thrown, scope.action);
-    } finally {
-      scope.release();
-    }
+  list(request: ListRequest, signal: AbortSignal): Promise<ListPage> {
+    return this.#page(`list ${request.root}`, signal, (scope) => this.#list(request, scope));
   }
 
-  async browse(request: BrowseRequest, signal: AbortSignal): Promise<BrowsePage> {
+  browse(request: BrowseRequest, signal: AbortSignal): Promise<BrowsePage> {
     if (request.delimiter !== '/' && request.delimiter !== '') {
       return browseByList((list) => this.list(list, signal), request);
     }
-    const scope = this.#scope(`browse ${request.prefix}`, signal);
-    scope.limit(this.#dependencies.clock, this.#limits.listTimeoutMs);
-    try {
-      return await this.#browse(request, scope);
-    } catch (thrown) {
-      throw classed(thrown, scope.action);
-    } finally {
-      scope.release();
-    }
+    return this.#page(`browse ${request.prefix}`, signal, (scope) => this.#browse(request, scope));
   }
 
-  async stat(path: string, signal: AbortSignal): Promise<UfsObject> {
-    const scope = this.#scope(`stat ${path}`, signal);
-    scope.limit(this.#dependencies.clock, this.#limits.requestTimeoutMs);
-    try {
-      const { file, stats } = await this.#open(path, scope);
-      release(file);
-      return describe(path, stats);
-    } catch (thrown) {
-      throw classed(thrown, scope.action);
-    } finally {
-      scope.release();
-    }
+  stat(path: string, signal: AbortSignal): Promise<UfsObject> {
+    return this.#request(`stat ${path}`, signal, async (scope) => {
+      const { object } = await this.#look(path, scope);
+      const [agreed = object] = await scope.race(this.#versions.agreed([object]));
+      return agreed;
+    });
+  }
+
+  resolve(path: string, signal: AbortSignal): Promise<string> {
+    return this.#request(`find ${path}`, signal, (scope) => this.#folder.resolve(path, scope));
   }
 
   async *readRange(request: RangeRequest, signal: AbortSignal): AsyncGenerator<Uint8Array> {
@@ -121,9 +124,11 @@ export class FileUnderStore implements UnderStore {
     let opened: FileHandle | undefined;
     try {
       let lift = scope.limit(this.#dependencies.clock, this.#limits.requestTimeoutMs);
-      const { file, stats } = await this.#open(path, scope);
+      const { file, stats, place } = await this.#open(path, scope);
       opened = file;
-      checkVersion(request, stats);
+      const check = (now: BigIntStats): Promise<void> =>
+        scope.race(this.#versions.check(request, describe(path, now, this.#folder.pathOf(place))));
+      await check(stats);
       for (let done = 0; done < length;) {
         const chunk = Buffer.allocUnsafeSlow(Math.min(CHUNK_BYTES, length - done));
         const reading = file.read(chunk, 0, chunk.length, offset + done);
@@ -132,7 +137,7 @@ export class FileUnderStore implements UnderStore {
         done += bytesRead;
         // Check before the last chunk: a consumer that has all its bytes does not call again.
         if (done === length) {
-          checkVersion(request, await scope.race(file.stat({ bigint: true })));
+          await check(await scope.race(file.stat({ bigint: true })));
         }
         lift();
         yield chunk.subarray(0, bytesRead);
@@ -167,7 +172,65 @@ export class FileUnderStore implements UnderStore {
     return new Scope(action, [signal, this.#closing.signal]);
   }
 
-  async #open(path: string, scope: Scope): Promise<{ file: FileHandle; stats: BigIntStats }> {
+  async #request<T>(
+    action: string,
+    signal: AbortSignal,
+    work: (scope: Scope) => Promise<T>,
+    timeoutMs = this.#limits.requestTimeoutMs,
+  ): Promise<T> {
+    const scope = this.#scope(action, signal);
+    scope.limit(this.#dependencies.clock, timeoutMs);
+    try {
+      return await work(scope);
+    } catch (thrown) {
+      throw classed(thrown, action);
+    } finally {
+      scope.release();
+    }
+  }
+
+  #page<Page extends { readonly objects: readonly UfsObject[] }>(
+    action: string,
+    signal: AbortSignal,
+    read: (scope: Scope) => Promise<Page>,
+  ): Promise<Page> {
+    const work = async (scope: Scope): Promise<Page> => {
+      const page = await read(scope);
+      return { ...page, objects: await scope.race(this.#versions.agreed(page.objects)) };
+    };
+    return this.#request(action, signal, work, this.#limits.listTimeoutMs);
+  }
+
+  async #look(path: string, scope: Scope): Promise<{ object: UfsObject; place: Place }> {
+    const { file, stats, place } = await this.#open(path, scope);
+    release(file);
+    return { object: describe(path, stats, this.#folder.pathOf(place)), place };
+  }
+
+  /**
+   * The place of the root of a listing. Whether something exists behind a link to other paths is not
+   * revealed. A root above the limit is listed: its caller filters the names.
+   * @throws ufs_forbidden if links lead the root outside the limit
+   */
+  async #findRoot(
+    root: string,
+    { linksWithin }: LinkLimit,
+    scope: Scope,
+  ): Promise<Place | undefined> {
+    const place = await this.#folder.find(root, scope);
+    if (!linksWithin || !isAmong(linksWithin, root)) return place;
+    const target = place ? this.#folder.pathOf(place) : await this.#folder.resolve(root, scope);
+    if (isAmong(linksWithin, target)) return place;
+    throw new RingloadError('ufs_forbidden', `cannot ${scope.action}: ${LEADS_TO_OTHERS}`);
+  }
+
+  #mayEnter({ linksWithin }: LinkLimit, { mount }: Place): WalkOptions['mayEnter'] {
+    return (
+      linksWithin && ((location) => isAmong(linksWithin, this.#folder.pathOf({ location, mount })))
+    );
+  }
+
+  async #open(path: string, scope: Scope): ReturnType<typeof openFile> {
     const place = await this.#folder.find(path, scope);
     if (!place) throw new RingloadError('ufs_not_found', `${path} does not exist`);
     return openFile(path, place, scope);
@@ -175,17 +238,19 @@ export class FileUnderStore implements UnderStore {
 
   async #list(request: ListRequest, scope: Scope): Promise<ListPage> {
     const { root, after, limit, namesUnlisted = false } = request;
-    const place = await this.#folder.find(root, scope);
+    const place = await this.#findRoot(root, request, scope);
     const stats = place && (await statsAt(place, scope));
     if (!place || !stats) return { objects: [], done: true };
     if (stats.isFile()) {
       const isPassed = after !== undefined && comparePaths(after, root) >= 0;
-      return { objects: isPassed ? [] : [describe(root, stats)], done: true, cursor: root };
+      const object = describe(root, stats, this.#folder.pathOf(place));
+      return { objects: isPassed ? [] : [object], done: true, cursor: root };
     }
     if (!stats.isDirectory()) return { objects: [], done: true };
 
-    const kept = after === undefined ? undefined : this.#walks.take(root, after);
-    const walk = kept ?? (await this.#newWalk(root, after, place, scope));
+    const listing = listingOf(root, request);
+    const kept = after === undefined ? undefined : this.#walks.take(listing, after);
+    const walk = kept ?? (await this.#newWalk(request, place, scope));
     const objects: UfsObject[] = [];
     const unlisted: UnlistedPath[] = [];
     let cursor = after;
@@ -197,7 +262,7 @@ export class FileUnderStore implements UnderStore {
       const last = found.at(-1);
       if (last) cursor = `${root}/${textOf(last.key)}`;
       done = found.length < limit;
-      for (const one of await this.#describe(root, place, found, scope)) {
+      for (const one of await this.#describe({ ...request, root }, place, found, scope)) {
         if ('error' in one) unlisted.push(one);
         else objects.push(one);
       }
@@ -210,7 +275,7 @@ export class FileUnderStore implements UnderStore {
       const message = `cannot ${scope.action}: only symbolic links that are left out, such as ${first.path}`;
       throw new RingloadError('ufs_forbidden', `${message}: ${first.error.message}`);
     }
-    if (cursor !== undefined && !done) this.#walks.keep(root, cursor, walk);
+    if (cursor !== undefined && !done) this.#walks.keep(listing, cursor, walk);
     return {
       objects,
       done,
@@ -219,20 +284,17 @@ export class FileUnderStore implements UnderStore {
     };
   }
 
-  async #newWalk(
-    root: string,
-    after: string | undefined,
-    place: Place,
-    scope: Scope,
-  ): Promise<FileWalk> {
+  async #newWalk(request: ListRequest, place: Place, scope: Scope): Promise<FileWalk> {
+    const { root, after } = request;
+    const mayEnter = this.#mayEnter(request, place);
     const way = await this.#folder.wayTo(root, place, scope);
     const isPast = after !== undefined && comparePaths(after, `${root}/`) > 0;
-    if (!isPast) return new FileWalk({ way });
+    if (!isPast) return new FileWalk({ way, mayEnter });
     // `after` sorts after `root/` but is not below it, so it sorts after everything below the root.
     const relative = after.startsWith(`${root}/`) ? after.slice(root.length + 1) : '\u{10ffff}';
     // Only a directory that could not be read is a cursor with a slash at its end: it is over.
     const rest = relative.endsWith('/') ? PAST_ALL : '';
-    return new FileWalk({ way, after: latin1(relative) + rest });
+    return new FileWalk({ way, mayEnter, after: latin1(relative) + rest });
   }
 
   /** With a delimiter, every directory is a group, even an empty one: its contents are not read. */
@@ -240,14 +302,14 @@ export class FileUnderStore implements UnderStore {
     const { prefix, delimiter, after = '', limit } = request;
     const root = prefix.slice(0, prefix.lastIndexOf('/'));
     const nothing = { objects: [], groups: [], done: true };
-    const place = await this.#folder.find(root, scope);
+    const place = await this.#findRoot(root, request, scope);
     const stats = place && (await statsAt(place, scope));
     if (!place || !stats?.isDirectory()) return nothing;
     const isBelow = after.startsWith(`${root}/`);
     if (!isBelow && comparePaths(after, `${root}/`) > 0) return nothing;
 
     const wanted = latin1(prefix.slice(root.length + 1));
-    const listing = `${delimiter}\0${prefix}`;
+    const listing = listingOf(`${delimiter}\0${prefix}`, request);
     const kept = this.#browsed.take(listing, after);
     let walk = kept && (await scope.race(kept.isCurrent())) ? kept : undefined;
     if (!walk) {
@@ -256,6 +318,7 @@ export class FileUnderStore implements UnderStore {
         way: await this.#folder.wayTo(root, place, scope),
         // Keys with the prefix sort after the prefix without its last byte, so begin there.
         after: marker >= wanted ? marker : wanted.slice(0, -1),
+        mayEnter: this.#mayEnter(request, place),
         isFlat: delimiter !== '',
         wallMs: () => this.#dependencies.clock.wallMs(),
       });
@@ -280,7 +343,7 @@ export class FileUnderStore implements UnderStore {
       for (const { kind, key } of found) {
         if (kind === 'directory') groups.push(`${root}/${textOf(key)}`);
       }
-      for (const one of await this.#describe(root, place, found, scope)) {
+      for (const one of await this.#describe({ ...request, root }, place, found, scope)) {
         if (!('error' in one)) objects.push(one);
         else if (!one.isExcluded) throw failureOf(one);
       }
@@ -290,18 +353,22 @@ export class FileUnderStore implements UnderStore {
 
   /** Describes those of the finds that are still files, and what cannot be listed, in the same order. */
   async #describe(
-    root: string,
+    { root, linksWithin }: LinkLimit & { readonly root: string },
     { mount }: Place,
     found: readonly Found[],
     scope: Scope,
   ): Promise<readonly (UfsObject | UnlistedPath)[]> {
     const described: (UfsObject | UnlistedPath)[] = [];
+    const pathAt = (location: string): string => this.#folder.pathOf({ location, mount });
     for (let start = 0; start < found.length; start += STAT_CONCURRENCY) {
       const group = found.slice(start, start + STAT_CONCURRENCY);
-      const each = group.map((one) => describeOne(`${root}/${textOf(one.key)}`, one, mount));
+      const each = group.map((one) =>
+        describeOne(`${root}/${textOf(one.key)}`, one, { mount, pathAt }),
+      );
       for (const one of await scope.race(Promise.all(each))) {
         if (!one) continue;
-        described.push(one);
+        const isForeign = !('error' in one) && !isWithinLimit(one, { linksWithin });
+        described.push(isForeign ? leftOut(one.path, LEADS_TO_OTHERS) : one);
         if ('isExcluded' in one) this.#leftOut.add(one.path, one.error.message);
       }
     }
@@ -318,13 +385,7 @@ function lastOf(left: string | undefined, right: string | undefined): string | u
   return comparePaths(left, right) > 0 ? left : right;
 }
 
-function checkVersion(request: RangeRequest, stats: BigIntStats): void {
-  const version = versionOf(stats);
-  if (version !== request.version || Number(stats.size) !== request.sizeBytes) {
-    throw changed(request.path, `it is version ${version} now, not ${request.version}`);
-  }
-}
-
-function changed(path: string, how: string): RingloadError {
-  return new RingloadError('ufs_changed', `${path} changed: ${how}`);
+/** The name under which a walk is kept. A walk serves only requests with its own limit. */
+function listingOf(name: string, { linksWithin }: LinkLimit): string {
+  return linksWithin ? JSON.stringify([name, linksWithin]) : name;
 }

@@ -3,7 +3,8 @@
  *
  * A link is followed if its target lies inside the mounted directory. Its file keeps the path of the
  * link. All other links are left out: those that lead outside the mount, to nothing, or back to a
- * directory above them. The path of the mount itself may contain links to any place.
+ * directory above them. The path of the mount itself may contain links to any place. A listing for a
+ * principal with paths also leaves out links that lead outside these paths.
  *
  * Locations are real paths: absolute, without links, as latin1 strings with one character for each byte.
  */
@@ -13,7 +14,7 @@ import { RingloadError } from '../../../base/errors.ts';
 import type { Scope } from '../../cancel.ts';
 import { isAtOrBelow, parsePath } from '../../path.ts';
 import { classed } from './facts.ts';
-import { latin1, nameOfKey } from './names.ts';
+import { keyOfName, latin1, nameOfKey, textOf } from './names.ts';
 
 /** A location, as the functions of `node:fs` take it. */
 export function bytesOf(location: string): Buffer {
@@ -34,6 +35,8 @@ export type Target =
   | { readonly kind: 'left-out'; readonly reason: string };
 
 export const LEADS_OUTSIDE = 'a symbolic link that leads outside the mount is not followed';
+export const LEADS_TO_OTHERS =
+  'a symbolic link that leads outside the paths of the principal is not followed';
 
 export class MountedFolder {
   readonly #mountPath: string;
@@ -56,6 +59,21 @@ export class MountedFolder {
       throw new RingloadError('ufs_forbidden', `cannot ${scope.action}: ${LEADS_OUTSIDE}`);
     }
     return { location, mount };
+  }
+
+  /** The path of a place inside the mount that has no links in it. */
+  pathOf({ location, mount }: Place): string {
+    return this.#mountPath + textOf(keyOfName(location.slice(mount.length)));
+  }
+
+  /** As `UnderStore.resolve`: the part of the path that exists is resolved, and the rest is kept. */
+  async resolve(path: string, scope: Scope): Promise<string> {
+    for (let end = path.length; end > this.#mountPath.length; ) {
+      const place = await this.find(path.slice(0, end), scope).catch(unlessUnreadable);
+      if (place) return this.pathOf(place) + path.slice(end);
+      end = path.lastIndexOf('/', end - 1);
+    }
+    return path;
   }
 
   /**
@@ -143,7 +161,7 @@ export async function openFile(
   path: string,
   { location, mount }: Place,
   scope: Scope,
-): Promise<{ file: FileHandle; stats: BigIntStats }> {
+): Promise<{ file: FileHandle; stats: BigIntStats; place: Place }> {
   // Without NONBLOCK, opening a FIFO would wait for a writer.
   const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
   const file = await scope.race(open(bytesOf(location), flags), release);
@@ -153,7 +171,9 @@ export async function openFile(
     if (opened !== undefined && !isWithin(mount, opened)) {
       throw new RingloadError('ufs_forbidden', `cannot ${scope.action}: ${LEADS_OUTSIDE}`);
     }
-    if (stats.isFile()) return { file, stats };
+    // Linux marks the location of an open file that was deleted or replaced.
+    const isThere = opened === undefined || opened === `${location} (deleted)`;
+    if (stats.isFile()) return { file, stats, place: { location: isThere ? location : opened, mount } };
     throw new RingloadError('ufs_not_found', `${path} is not a regular file`);
   } catch (thrown) {
     release(file);
@@ -183,5 +203,13 @@ function isWithin(mount: string, location: string): boolean {
 /** For `catch`: undefined if nothing exists there. */
 export function unlessMissing(thrown: unknown): undefined {
   if (classed(thrown, 'find it').code === 'ufs_not_found') return undefined;
+  throw thrown;
+}
+
+/** For `catch`: undefined if the system denies the access. */
+function unlessUnreadable(thrown: unknown): undefined {
+  if (!(thrown instanceof RingloadError) && classed(thrown, 'find it').code === 'ufs_forbidden') {
+    return undefined;
+  }
   throw thrown;
 }

@@ -13,13 +13,13 @@ const SHOWN_MAX_LENGTH = 200;
 export async function describeOne(
   path: string,
   found: Found,
-  mount: string,
+  { mount, pathAt }: { readonly mount: string; readonly pathAt: (location: string) => string },
 ): Promise<UfsObject | UnlistedPath | undefined> {
   switch (found.kind) {
     case 'file':
       try {
         const stats = await lstat(bytesOf(found.location), { bigint: true });
-        return stats.isFile() ? describe(path, stats) : undefined;
+        return stats.isFile() ? describe(path, stats, pathAt(found.location)) : undefined;
       } catch (thrown) {
         const { code = '' } = thrown as NodeJS.ErrnoException;
         if (UNREADABLE.has(code)) return unreadable(path, code);
@@ -28,7 +28,7 @@ export async function describeOne(
       }
     case 'link': {
       const target = await targetOf(found.location, mount, []);
-      if (target.kind === 'file') return describe(path, target.stats);
+      if (target.kind === 'file') return describe(path, target.stats, pathAt(target.location));
       return target.kind === 'left-out' ? leftOut(path, target.reason) : undefined;
     }
     case 'left-out':
@@ -40,7 +40,7 @@ export async function describeOne(
   }
 }
 
-function leftOut(path: string, reason: string): UnlistedPath {
+export function leftOut(path: string, reason: string): UnlistedPath {
   return { path, error: { code: 'ufs_forbidden', message: reason }, isExcluded: true };
 }
 

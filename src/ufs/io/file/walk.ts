@@ -12,7 +12,7 @@
  */
 import type { Dirent } from 'node:fs';
 import { lstat, opendir } from 'node:fs/promises';
-import { bytesOf, targetOf, unlessMissing } from './folder.ts';
+import { bytesOf, LEADS_TO_OTHERS, targetOf, unlessMissing } from './folder.ts';
 import { keyOfName, nameOfKey } from './names.ts';
 
 /** Most names taken from one directory at a time. */
@@ -45,6 +45,8 @@ export interface WalkOptions {
   readonly after?: string;
   /** Returns each directory and does not enter it. */
   readonly isFlat?: boolean;
+  /** Whether a link may lead to the directory at this location. Default: to any in the mount. */
+  readonly mayEnter?: ((location: string) => boolean) | undefined;
   /** The wall clock. Given if {@link FileWalk.isCurrent} will be asked. */
   readonly wallMs?: () => number;
   readonly chunkMaxCount?: number;
@@ -263,7 +265,7 @@ export class FileWalk {
     directory: string,
     names: readonly string[],
   ): Promise<readonly (readonly [name: string, link: Link])[]> {
-    const { way } = this.#options;
+    const { way, mayEnter } = this.#options;
     const mount = way[0] ?? '';
     const passed = [...way, ...this.#frames.map(({ location }) => location), directory];
     const resolved: (readonly [string, Link])[] = [];
@@ -273,6 +275,8 @@ export class FileWalk {
       for (const [index, target] of (await Promise.all(targets)).entries()) {
         const name = group[index] ?? '';
         if (target.kind === 'file') resolved.push([name, 'file']);
+        else if (target.kind === 'directory' && mayEnter?.(target.location) === false)
+          resolved.push([name, { reason: LEADS_TO_OTHERS }]);
         else if (target.kind === 'directory')
           resolved.push([`${name}/`, { location: target.location }]);
         else if (target.kind === 'left-out') resolved.push([name, target]);

@@ -7,6 +7,7 @@
  * unfinished file stays under its hidden name.
  */
 import { createHash } from 'node:crypto';
+import type { BigIntStats } from 'node:fs';
 import { link, lstat, mkdir, open, rename, unlink, type FileHandle } from 'node:fs/promises';
 import type { Clock } from '../../../base/clock.ts';
 import { RingloadError } from '../../../base/errors.ts';
@@ -14,15 +15,17 @@ import { randomInt, type Random } from '../../../base/random.ts';
 import { Scope, throwIfCancelled } from '../../cancel.ts';
 import type { UfsLimits } from '../../mounts.ts';
 import type { PutRequest, StoreWriter, WriteAnswer, WriteField } from '../../store-writer.ts';
-import { classed, versionOf } from './facts.ts';
+import { classed, describe } from './facts.ts';
 import { bytesOf, resolved, targetOf, unlessMissing, type MountedFolder } from './folder.ts';
 import { keyOfName, textOf } from './names.ts';
+import type { FileVersions } from './versions.ts';
 import { UNFINISHED_PREFIX } from './walk.ts';
 
 export interface FileWriterParts {
   readonly clock: Clock;
   readonly random: Random;
   readonly limits: UfsLimits;
+  readonly versions: FileVersions;
   readonly closing: AbortSignal;
 }
 
@@ -51,9 +54,10 @@ export class FileWriter implements StoreWriter {
       const place = await this.#placeFor(path, scope);
       const unfinished = `${place.directory}/${UNFINISHED_PREFIX}${this.#newName()}`;
       try {
-        const etag = await this.#fill(unfinished, request, scope);
+        const written = describe(path, await this.#fill(unfinished, request, scope), path);
         await this.#putInPlace(unfinished, place, isNew);
-        return { fields: [['etag', etag]] };
+        const [{ version } = written] = await this.#parts.versions.agreed([written]);
+        return { fields: [['etag', `"${version}"`]] };
       } finally {
         await unlink(bytesOf(unfinished)).catch(() => undefined);
       }
@@ -89,8 +93,8 @@ export class FileWriter implements StoreWriter {
     }
   }
 
-  /** Writes the body to the unfinished file and syncs it. @returns the ETag */
-  async #fill(unfinished: string, request: PutRequest, scope: Scope): Promise<string> {
+  /** Writes the body to the unfinished file and syncs it. */
+  async #fill(unfinished: string, request: PutRequest, scope: Scope): Promise<BigIntStats> {
     const { clock, limits } = this.#parts;
     const md5 = request.fields.find(([name]) => name === 'content-md5')?.[1];
     const hash = md5 === undefined ? undefined : createHash('md5');
@@ -106,7 +110,7 @@ export class FileWriter implements StoreWriter {
       if (hash && hash.digest('base64') !== md5) throw otherDigest();
       scope.limit(clock, limits.listTimeoutMs);
       await scope.race(file.sync());
-      return `"${versionOf(await file.stat({ bigint: true }))}"`;
+      return await file.stat({ bigint: true });
     } finally {
       await file.close();
     }
@@ -144,7 +148,11 @@ export class FileWriter implements StoreWriter {
   async #find(path: string, scope: Scope): Promise<Target | undefined> {
     const { mount, directory, name } = await this.#locate(path, scope);
     const found = await scope.race(resolved(directory)).catch(unlessMissing);
-    if (found === undefined) return undefined;
+    if (found === undefined) {
+      // The response must not reveal which directories exist behind a link.
+      const parent = path.slice(0, path.lastIndexOf('/'));
+      if ((await this.#folder.resolve(parent, scope)) === parent) return undefined;
+    }
     if (found !== (directory === '' ? '/' : directory)) throw throughLink(path);
     const location = `${directory}/${name}`;
     const stats = await scope.race(lstat(bytesOf(location))).catch(unlessMissing);
