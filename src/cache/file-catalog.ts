@@ -10,6 +10,11 @@ export interface FileRecord {
   readonly sizeBytes: number;
   readonly version: string;
   readonly mtimeMs: number;
+  /**
+   * As `UfsObject` has it: where symbolic links led the path when this version was listed. Absent for
+   * stores without links, and in records that older versions wrote.
+   */
+  readonly linkTarget?: string;
   readonly segmentSizeBytes: number;
   /** False: all segments are placed with the file's metadata. */
   readonly segmented: boolean;
@@ -37,6 +42,13 @@ export function isSameContent(a: FileRecord, b: FileRecord): boolean {
     a.segmentSizeBytes === b.segmentSizeBytes &&
     a.segmented === b.segmented
   );
+}
+
+/** The record with this target, if one is given. Returns the same object if nothing changes. */
+export function withLinkTarget<T extends FileRecord>(record: T, linkTarget: string | undefined): T {
+  return linkTarget === undefined || linkTarget === record.linkTarget
+    ? record
+    : { ...record, linkTarget };
 }
 
 /** The records of a job on this peer; `Inventory` says the same of its segments. */

@@ -12,14 +12,16 @@ import type { FileRecord } from '../cache/file-catalog.ts';
 import { segmentKeyOf, segmentLengthOf, type SegmentKey } from '../cache/segment-store.ts';
 import { compareUtf8 } from '../cache/utf8-order.ts';
 import { sortedObjects } from '../ufs/sorted-objects.ts';
-import type { UfsObject, UnderStore } from '../ufs/under-store.ts';
+import type { LinkLimit, UfsObject, UnderStore } from '../ufs/under-store.ts';
 import { MergedCatalogue, type KnownFile } from '../verify/merged-catalogue.ts';
 import { CheckTotals } from './check-totals.ts';
 import type { CheckedFile, CheckEvent, FileState } from './report.ts';
 import type { CacheNetwork, CachePlacement } from './cache-network.ts';
 
-export interface CheckOptions {
+export interface CheckOptions extends LinkLimit {
   readonly path: string;
+  /** Whether a cached file is reported. Default: all are. */
+  readonly shows?: ((record: FileRecord) => Promise<boolean>) | undefined;
   /** Absent: the under store is not asked. */
   readonly store?: UnderStore;
   readonly network: CacheNetwork;
@@ -50,6 +52,8 @@ export async function* checkPath(
     storeError = reason;
   });
   for await (const found of files) {
+    const isCached = found.state !== 'not-loaded';
+    if (isCached && options.shows && !(await options.shows(found.record))) continue;
     for (const file of await query.add(found)) {
       total.add(file);
       yield { file };
@@ -102,8 +106,11 @@ async function* foundFiles(
   for (const peer of catalogue.unread) query.unanswered.add(peer);
 }
 
-function listed({ store, path }: CheckOptions, signal: AbortSignal): AsyncIterable<UfsObject> {
-  const request = { root: path, limit: PAGE_MAX_COUNT };
+function listed(
+  { store, path, linksWithin }: CheckOptions,
+  signal: AbortSignal,
+): AsyncIterable<UfsObject> {
+  const request = { root: path, limit: PAGE_MAX_COUNT, linksWithin };
   return sortedObjects((after) =>
     store
       ? store.list(after === undefined ? request : { ...request, after }, signal)

@@ -9,7 +9,7 @@ import type { PeerId } from '../base/ids.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import type { ClusterState } from '../cluster/cluster-state.ts';
 import { isActiveState, type JobRecord, rootsOf } from '../cluster/job-record.ts';
-import { browseByList } from '../ufs/browse.ts';
+import { browseByList, isWithinLimit, keptPage } from '../ufs/browse.ts';
 import { isAtOrBelow } from '../ufs/path.ts';
 import type { BrowsePage, BrowseRequest, ListPage, ListRequest } from '../ufs/under-store.ts';
 
@@ -109,8 +109,13 @@ export class KnownNames {
   }
 
   /** The cached objects at and below a path. */
-  async list({ root, after, limit }: ListRequest): Promise<ListPage> {
-    const page = await this.#options.list({ root, limit, ...(after !== undefined && { after }) });
+  async list({ root, after, limit, linksWithin }: ListRequest): Promise<ListPage> {
+    const page = await keptPage(
+      (from) => this.#options.list({ root, limit, ...(from !== undefined && { after: from }) }),
+      after,
+      (files: readonly FileRecord[]) =>
+        files.filter((file) => isWithinLimit(file, { linksWithin })),
+    );
     return {
       objects: page.files,
       done: page.next === undefined,

@@ -4,6 +4,8 @@
  * the log.
  */
 import { STATUS_CODES } from 'node:http';
+import { NOBODY, type Principal } from '../access/principal.ts';
+import { errorFor } from '../access/shown-text.ts';
 import {
   RingloadError,
   toRingloadError,
@@ -39,7 +41,11 @@ export class RefusedRequest extends RingloadError {
   }
 }
 
-export function problemOf(thrown: unknown, requestId: string): Problem {
+/** @param request `caller` gets no path of others; undefined: the request has no valid token */
+export function problemOf(
+  thrown: unknown,
+  { requestId, caller }: { readonly requestId: string; readonly caller?: Principal | undefined },
+): Problem {
   const error = toRingloadError(thrown);
   const status = error.httpStatus;
   return {
@@ -48,7 +54,7 @@ export function problemOf(thrown: unknown, requestId: string): Problem {
     status,
     detail:
       error === thrown
-        ? error.message
+        ? errorFor(caller ?? NOBODY, error).message
         : `internal error: see the log entry of request ${requestId}`,
     code: error.code,
     requestId,

@@ -21,7 +21,7 @@ export function replyJson(ctx: HttpContext, value: unknown, status = 200): void 
  * @returns the document, for the log
  */
 export function replyProblem(ctx: HttpContext, thrown: unknown): Problem {
-  const problem = problemOf(thrown, ctx.state.requestId);
+  const problem = problemOf(thrown, ctx.state);
   ctx.status = problem.status;
   if (isTemporary(problem.status)) ctx.set('Retry-After', String(RETRY_AFTER_S));
   // Alluxio's clients read `message`. RFC 9457 allows additional members.

@@ -74,7 +74,7 @@ function tooManyProblem(detail: string): Problem {
 }
 
 function problemWith(refusal: RefusedRequest): Problem {
-  return problemOf(refusal, randomUUID());
+  return problemOf(refusal, { requestId: randomUUID() });
 }
 
 /** An error document as raw HTTP text. The connection has to be closed after it. */

@@ -1,5 +1,6 @@
 /** Interfaces of the services that the routes call. `src/node/services` implements them. */
 import type { AuditEntry } from '../access/audit.ts';
+import type { ResolveLinks } from '../access/link-rights.ts';
 import type { DiskShortage } from '../base/disk-shortage.ts';
 import type { RingloadError } from '../base/errors.ts';
 import type { ClusterId, Epoch, JobId, LogIndex, PeerId, Term } from '../base/ids.ts';
@@ -12,6 +13,7 @@ import type { LoadPlan } from '../job/report/load-plan.ts';
 import type { JobSpec } from '../job/spec/spec.ts';
 import type { PathRule, RuleChanges } from '../base/path-rule.ts';
 import type { CheckEvent, CheckList, FreeEvent, FreeStatus } from '../cached/report.ts';
+import type { LinkLimit } from '../ufs/under-store.ts';
 import type { VerifyEvent } from '../verify/report.ts';
 import type { DoctorService } from './doctor-service.ts';
 import type { HistoryService } from './history-service.ts';
@@ -237,7 +239,7 @@ export interface FileService {
   recycle?(chunk: Uint8Array): void;
 }
 
-export interface ChildrenRequest {
+export interface ChildrenRequest extends LinkLimit {
   readonly path: string;
   /** `next` of the page before. */
   readonly after?: string;
@@ -270,7 +272,7 @@ export interface WantedRange {
 
 /** The bytes of one {@link WantedRange}, which belong to one version of the file. */
 export interface GatheredRange {
-  readonly record: Pick<FileRecord, 'sizeBytes' | 'version' | 'mtimeMs'>;
+  readonly record: Pick<FileRecord, 'sizeBytes' | 'version' | 'mtimeMs' | 'linkTarget'>;
   readonly length: number;
   /** Exactly `length` bytes, or an error: the range was longer than is read ahead. */
   readonly chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
@@ -293,8 +295,10 @@ export interface FreeRequest {
   readonly evenPinned: boolean;
 }
 
-export interface CheckRequest {
+export interface CheckRequest extends LinkLimit {
   readonly path: string;
+  /** Whether a cached file is reported. Default: all are. */
+  readonly shows?: (record: FileRecord) => Promise<boolean>;
   /** False: the files come from the catalogues of the peers. */
   readonly asksStore: boolean;
   readonly list: CheckList;
@@ -381,6 +385,7 @@ export interface HttpServices {
   readonly doctor: DoctorService;
   readonly support: SupportService;
   readonly mounts: MountService;
+  readonly resolveLinks: ResolveLinks;
   readonly health: HealthService;
   readonly metrics: MetricsService;
   /** Limits of requests, and the default segment size. */

@@ -51,7 +51,7 @@ async function stream(ctx: HttpContext, deps: HttpDeps, begin: Begin): Promise<v
       if (!res.write(line)) await once(res, 'drain', { signal: gone });
     }
   } catch (thrown) {
-    const problem = problemOf(thrown, ctx.state.requestId);
+    const problem = problemOf(thrown, ctx.state);
     if (!gone.aborted) res.write(`${JSON.stringify({ error: problem })}\n`);
   } finally {
     timer.cancel();

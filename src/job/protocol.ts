@@ -22,6 +22,7 @@ export interface TaskFile {
   readonly version: string;
   readonly sizeBytes: number;
   readonly mtimeMs: number;
+  readonly linkTarget?: string;
   /** Kind of the under store's checksum of the whole file. Owners compute it per segment. */
   readonly sum?: CombinableSum;
   /** The resident segments did not match that checksum and must be fetched again. */

@@ -10,7 +10,7 @@ import { hashOfText, type Mark } from '../base/shared-memory/change-marks.ts';
 import { withTimeout, type Clock } from '../base/clock.ts';
 import type { ObjectAttributes } from '../base/object-attributes.ts';
 import type { Freshness } from '../base/path-rule.ts';
-import type { FileCatalog, FileRecord } from '../cache/file-catalog.ts';
+import { withLinkTarget, type FileCatalog, type FileRecord } from '../cache/file-catalog.ts';
 import type { SharedRecords } from '../cache/index/shared-records.ts';
 import { isAtOrBelow } from '../ufs/path.ts';
 import type { UfsObject, UnderStores } from '../ufs/under-store.ts';
@@ -167,7 +167,11 @@ export class FileFinder {
   ): Promise<FoundFile> {
     const object = await this.#heads.get(path, maxAgeMs);
     if (record?.version === object.version && record.sizeBytes === object.sizeBytes)
-      return { ...record, ...attributesIn(object), source: 'catalog' };
+      return {
+        ...withLinkTarget(record, object.linkTarget),
+        ...attributesIn(object),
+        source: 'catalog',
+      };
     return this.#fromStore(object);
   }
 
@@ -175,7 +179,14 @@ export class FileFinder {
     const { path, sizeBytes, version, mtimeMs } = found;
     const { segmentSizeBytes } = this.#options;
     const object = { path, sizeBytes, version, mtimeMs, ...attributesIn(found) };
-    return { ...object, segmentSizeBytes, segmented: true, replicaCount: 1, source: 'ufs' };
+    const file: FoundFile = {
+      ...object,
+      segmentSizeBytes,
+      segmented: true,
+      replicaCount: 1,
+      source: 'ufs',
+    };
+    return withLinkTarget(file, found.linkTarget);
   }
 
   /** The file as the under store has it now. @throws ufs_* */

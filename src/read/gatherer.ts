@@ -15,7 +15,7 @@ export interface WantedRange {
 
 /** The bytes of one {@link WantedRange}, which belong to one version of the file. */
 export interface GatheredRange {
-  readonly record: Pick<FileRecord, 'sizeBytes' | 'version' | 'mtimeMs'>;
+  readonly record: Pick<FileRecord, 'sizeBytes' | 'version' | 'mtimeMs' | 'linkTarget'>;
   /** Bytes of the range. */
   readonly length: number;
   /** Exactly `length` bytes. Only a long range can fail here, while it is read. */

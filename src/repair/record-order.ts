@@ -8,7 +8,7 @@
  */
 import type { JobId } from '../base/ids.ts';
 import { withAttributes } from '../base/object-attributes.ts';
-import { isSameContent, type FileRecord } from '../cache/file-catalog.ts';
+import { isSameContent, withLinkTarget, type FileRecord } from '../cache/file-catalog.ts';
 
 /** Position of a job among all jobs that the cluster remembers. Undefined for a forgotten job. */
 export type JobOrder = (job: JobId) => number | undefined;
@@ -27,7 +27,12 @@ export function mergeRecords(
   if (isSameContent(known, offered)) {
     const isWider = offered.replicaCount > known.replicaCount;
     const [wider, other] = isWider ? [offered, known] : [known, offered];
-    const told = withAttributesOf(wider, other);
+    // If the homes disagree on a link, a target wins over none: it grants fewer rights.
+    const linkTarget = [known, offered]
+      .flatMap((each) => each.linkTarget ?? [])
+      .sort()
+      .at(-1);
+    const told = withLinkTarget(withAttributesOf(wider, other), linkTarget);
     const afterFree = Math.max(known.afterFree ?? 0, offered.afterFree ?? 0);
     return (told.afterFree ?? 0) < afterFree ? { ...told, afterFree } : told;
   }

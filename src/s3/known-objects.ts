@@ -9,7 +9,8 @@
  * Requests are authenticated and headers are built by the same code as in `service.ts`. Everything but
  * a plain success is left to the main thread.
  */
-import { mayUse } from '../access/principal.ts';
+import { staysWithin } from '../access/link-rights.ts';
+import { mayUse, type Principal } from '../access/principal.ts';
 import { parseRange } from '../base/http/byte-range.ts';
 import { decodeRecord } from '../cache/index/record-text.ts';
 import type { DescribedFile } from '../cache/file-catalog.ts';
@@ -33,7 +34,7 @@ import { pathOf, type Bucket } from './buckets.ts';
 import { commonHeaders, HeaderMap } from './message.ts';
 import { headOfKnown, type ObjectCall, usualFieldsOf } from './objects.ts';
 import { overridesOf, partNumberOf, refuseSubResources, versionIdOf } from './parameters.ts';
-import type { Field } from './s3-error.ts';
+import { S3Error, type Field } from './s3-error.ts';
 import { bucketOfHost, parseTarget } from './target.ts';
 
 /** The data endpoint of another peer. */
@@ -139,14 +140,15 @@ export class KnownObjects implements OwnAnswers {
     const home = record ? undefined : ownerOf({ path, index: 0, segmented: true });
     if (!record && !home) return undefined;
     const caller = authenticator.authenticate({ method, target, headers });
-    if (!mayUse(principalOf(caller), path)) return undefined;
+    const principal = principalOf(caller);
+    if (!mayUse(principal, path) || (record && !staysWithin(principal, record))) return undefined;
     refuseSubResources(target);
     if (partNumberOf(target) !== undefined || versionIdOf(target) !== undefined) return undefined;
     const overrides = overridesOf(target, caller);
     const isHead = method === 'HEAD';
     const call = { method: isHead ? 'HEAD' : 'GET', path, headers, overrides } as const;
     if (record) return this.#fromRecord(record, call);
-    return home && this.#fromHome(home, call);
+    return home && this.#fromHome(home, call, principal);
   }
 
   #fromRecord(record: DescribedFile, call: ObjectCall): OwnAnswer | DistantAnswer | undefined {
@@ -227,7 +229,7 @@ export class KnownObjects implements OwnAnswers {
     };
   }
 
-  #fromHome(home: OtherPeer, call: ObjectCall): DistantAnswer | undefined {
+  #fromHome(home: OtherPeer, call: ObjectCall, principal: Principal): DistantAnswer | undefined {
     const { path, headers, method } = call;
     const { endpoint, token, view } = home;
     const range = parseRange(headers.get('range'));
@@ -241,7 +243,7 @@ export class KnownObjects implements OwnAnswers {
       token,
       target: formatFileRequest({ path, view, range, isHead }),
       headOf: ({ [RECORD_HEADER]: text = '' }, bodyBytes) => {
-        const record = recordIn(path, text);
+        const record = recordIn(path, text, principal);
         if (!record) return undefined;
         const { head, within } = this.#headOf(record, call);
         if ((within?.length ?? 0) !== bodyBytes) return undefined;
@@ -249,7 +251,7 @@ export class KnownObjects implements OwnAnswers {
         return head;
       },
       insteadOf: ({ [RECORD_HEADER]: text }) => {
-        const record = text === undefined ? undefined : recordIn(path, text);
+        const record = text === undefined ? undefined : recordIn(path, text, principal);
         return record && this.#fromRecord(record, call);
       },
       onSent: () => {
@@ -320,13 +322,19 @@ function withinOf({ segmentSizeBytes }: DescribedFile, offset: number, length: n
   return { index, from: offset - index * segmentSizeBytes, length };
 }
 
-/** @param text as a home sends it */
-function recordIn(path: string, text: string): DescribedFile | undefined {
+/**
+ * @param text as a home sends it
+ * @throws S3Error if a link may lead the file outside the paths of the principal: the main thread decides
+ */
+function recordIn(path: string, text: string, principal: Principal): DescribedFile | undefined {
+  let record: DescribedFile;
   try {
-    return decodeRecord(path, Buffer.from(text, 'base64url').toString());
+    record = decodeRecord(path, Buffer.from(text, 'base64url').toString());
   } catch {
     return undefined;
   }
+  if (staysWithin(principal, record)) return record;
+  throw new S3Error('AccessDenied');
 }
 
 function keyOf(record: DescribedFile, { index }: Within): SegmentKey {

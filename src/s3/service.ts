@@ -5,7 +5,9 @@
  * Every error is an S3 XML document with a request id. Clients are never redirected, because common S3
  * clients follow redirects wrongly.
  */
-import { mayUse } from '../access/principal.ts';
+import { linkResolver, LinkRights } from '../access/link-rights.ts';
+import { ANYONE, mayUse, NOBODY, type Principal } from '../access/principal.ts';
+import { textFor } from '../access/shown-text.ts';
 import type { Clock } from '../base/clock.ts';
 import { toRingloadError } from '../base/errors.ts';
 import { WorkLimit } from '../base/work-limit.ts';
@@ -25,7 +27,7 @@ import {
   versionIdOf,
 } from './parameters.ts';
 import { S3Error, toS3Error, type Field } from './s3-error.ts';
-import { bucketOfHost, parseTarget, queryValue, type Target } from './target.ts';
+import { bucketOfHost, parseTarget, queryValue } from './target.ts';
 import type { ObjectWrites } from './writes/object-writes.ts';
 import { bucketsXml, errorXml, locationXml } from './xml.ts';
 
@@ -67,22 +69,26 @@ export class S3Service {
   /** Never rejects: every error becomes an answer. */
   async answer(request: S3Request): Promise<S3Answer> {
     const requestId = this.#options.newRequestId();
+    let principal = NOBODY;
     try {
       const headers = new HeaderMap(request.headers);
       const named = bucketOfHost(headers.get('host'), this.#options.domain ?? '');
       const target = parseTarget(request.target, named);
       const { method, body, via, resumed } = request;
       const caller = this.#options.authenticator.authenticate({ method, target, headers });
+      principal = principalOf(caller);
       const answer = await this.#route({ method, target, headers, caller, body, via, resumed });
       return { ...answer, headers: [...commonHeaders(requestId), ...answer.headers] };
     } catch (thrown) {
-      return this.#refuse(thrown, request, requestId);
+      return this.#refuse(thrown, request, requestId, principal);
     }
   }
 
   /** The answer to send if the body of an answer fails before any byte was sent. */
   errorAnswer(thrown: unknown, request: Pick<S3Request, 'method' | 'target'>): S3Answer {
-    return this.#refuse(thrown, request, this.#options.newRequestId());
+    // The caller is not known here. Only a full cache names paths besides that of the object.
+    const principal = toRingloadError(thrown).code === 'cache_full' ? NOBODY : ANYONE;
+    return this.#refuse(thrown, request, this.#options.newRequestId(), principal);
   }
 
   async #route(call: Call): Promise<S3Answer> {
@@ -119,31 +125,41 @@ export class S3Service {
     return xmlAnswer(200, bucketsXml({ owner: OWNER, buckets, prefix, next }));
   }
 
-  async #bucket({ method, target }: Call, bucket: Bucket): Promise<S3Answer> {
+  #linksOf({ caller }: Call): LinkRights {
+    const { stores, clock } = this.#options;
+    return new LinkRights(principalOf(caller), linkResolver(stores, clock));
+  }
+
+  async #bucket(call: Call, bucket: Bucket): Promise<S3Answer> {
+    const { method, target } = call;
     const { region } = this.#options;
     if (method === 'HEAD') {
-      await this.#requireBucket(bucket);
+      await this.#requireBucket(call, bucket);
       return { status: 200, headers: [['x-amz-bucket-region', region]] };
     }
     if (queryValue(target, 'location') !== undefined) return xmlAnswer(200, locationXml(region));
     refuseSubResources(target);
-    const { xml, isCached } = await this.#list(bucket, target);
+    const { xml, isCached } = await this.#list(call, bucket);
     const answer = xmlAnswer(200, xml);
     return isCached ? { ...answer, headers: [...answer.headers, FROM_CACHE] } : answer;
   }
 
   async #list(
+    call: Call,
     bucket: Bucket,
-    target: Target,
   ): Promise<{ readonly xml: string; readonly isCached: boolean }> {
     const { stores, names } = this.#options;
+    const limit = await this.#linksOf(call).limit(bucket.mounts.map(({ path }) => path));
     let isCached = false;
     const browse: Browse = async ({ path: mount }, request) => {
-      const page = await browseMount({ store: stores.storeOf(mount), mount, names }, request);
+      const page = await browseMount(
+        { store: stores.storeOf(mount), mount, names },
+        { ...request, ...limit },
+      );
       isCached ||= page.isCached === true;
       return page;
     };
-    const xml = await this.#listings.run(() => listObjects(browse, bucket, target));
+    const xml = await this.#listings.run(() => listObjects(browse, bucket, call.target));
     return { xml, isCached };
   }
 
@@ -151,10 +167,10 @@ export class S3Service {
    * Fails only if the under store says that the bucket does not exist. Other errors are ignored,
    * because cached objects can be read without the under store.
    */
-  async #requireBucket(bucket: Bucket): Promise<void> {
+  async #requireBucket(call: Call, bucket: Bucket): Promise<void> {
     const query: Field[] = [['max-keys', '1']];
     const target = { rawPath: '/', bucket: bucket.name, key: '', query };
-    await this.#list(bucket, target).catch((thrown: unknown) => {
+    await this.#list({ ...call, target }, bucket).catch((thrown: unknown) => {
       if (toS3Error(thrown).code === 'NoSuchBucket') throw thrown;
     });
   }
@@ -166,7 +182,10 @@ export class S3Service {
     refuseSubResources(target);
     const path = pathOf(bucket, target.key);
     if (!mayUse(principalOf(caller), path)) throw new S3Error('AccessDenied');
-    return answerObject(this.#options.objects, {
+    const { objects } = this.#options;
+    const links = this.#linksOf(call);
+    const stat: ObjectSource['stat'] = () => links.found(path, () => objects.stat(path));
+    return answerObject(links.concern(path) ? { ...objects, stat } : objects, {
       method: method === 'HEAD' ? 'HEAD' : 'GET',
       path,
       headers,
@@ -182,9 +201,11 @@ export class S3Service {
     thrown: unknown,
     request: Pick<S3Request, 'method' | 'target'>,
     requestId: string,
+    principal: Principal,
   ): S3Answer {
     const error = toS3Error(thrown);
     this.#log(error, thrown, requestId);
+    error.message = textFor(principal, error.message);
     return errorAnswer(error, request, requestId);
   }
 

@@ -382,6 +382,7 @@ export function fakeServices(): FakeServices {
         return Promise.resolve();
       },
     },
+    resolveLinks: (path) => Promise.resolve(path),
     health: {
       notReadyReasons: (purpose) => (purpose === 'reads' ? [] : services.notReady),
       warnings: () => [],

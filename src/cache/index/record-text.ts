@@ -10,6 +10,7 @@ type Encoded = readonly [
   isSegmented: 0 | 1,
   replicaCount: number,
   attributes: ObjectAttributes,
+  linkTarget?: string,
 ];
 
 export function encodeRecord(record: DescribedFile): string {
@@ -24,14 +25,23 @@ export function encodeRecord(record: DescribedFile): string {
     replicaCount,
     attributes,
   ];
-  return JSON.stringify(encoded);
+  const { linkTarget } = record;
+  return JSON.stringify(linkTarget === undefined ? encoded : [...encoded, linkTarget]);
 }
 
 /** @param text as {@link encodeRecord} made it; anything else gives a useless record or an error */
 export function decodeRecord(path: string, text: string): DescribedFile {
-  const [sizeBytes, version, mtimeMs, segmentSizeBytes, isSegmented, replicaCount, attributes] =
-    JSON.parse(text) as Encoded;
-  return {
+  const [
+    sizeBytes,
+    version,
+    mtimeMs,
+    segmentSizeBytes,
+    isSegmented,
+    replicaCount,
+    attributes,
+    linkTarget,
+  ] = JSON.parse(text) as Encoded;
+  const record = {
     path,
     sizeBytes,
     version,
@@ -41,4 +51,5 @@ export function decodeRecord(path: string, text: string): DescribedFile {
     replicaCount,
     attributes,
   };
+  return linkTarget === undefined ? record : { linkTarget, ...record };
 }

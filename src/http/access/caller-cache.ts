@@ -2,7 +2,7 @@
 import { mayUse } from '../../access/principal.ts';
 import type { PathRule } from '../../base/path-rule.ts';
 import type { FreeStatus } from '../../cached/report.ts';
-import type { CacheService, FreeRequest } from '../services.ts';
+import type { CacheService, CheckRequest, FreeRequest } from '../services.ts';
 import { requirePath, type Use } from './use.ts';
 
 export class CallerCache implements CacheService {
@@ -40,9 +40,22 @@ export class CallerCache implements CacheService {
     return stopped;
   }
 
-  check(...request: Parameters<CacheService['check']>): ReturnType<CacheService['check']> {
-    requirePath(this.#use, request[0].path);
-    return this.#cache.check(...request);
+  check(request: CheckRequest, signal: AbortSignal): ReturnType<CacheService['check']> {
+    requirePath(this.#use, request.path);
+    if (!this.#use.links.concern(request.path)) return this.#cache.check(request, signal);
+    return this.#checkWithinLinks(request, signal);
+  }
+
+  async *#checkWithinLinks(
+    request: CheckRequest,
+    signal: AbortSignal,
+  ): ReturnType<CacheService['check']> {
+    const { links } = this.#use;
+    const limit = await links.limit([request.path]);
+    yield* this.#cache.check(
+      { ...request, ...limit, shows: (record) => links.allow(record) },
+      signal,
+    );
   }
 
   rules(): readonly PathRule[] {

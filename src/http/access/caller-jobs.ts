@@ -1,14 +1,24 @@
 /**
  * Load jobs as one caller may use them. A caller with paths of its own sees only jobs that load nothing
  * but these; any other job does not exist for it. A load by index file belongs to the path of that file.
+ * An alias names the newest job that the caller sees, so nobody can take over the alias of another.
  */
 import { mayUse } from '../../access/principal.ts';
+import { messageFor, textFor } from '../../access/shown-text.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { refText, type JobRef } from '../../cluster/job-identity.ts';
-import type { JobStatus } from '../../job/report/job-status.ts';
+import {
+  isActive,
+  type FailedFile,
+  type JobStatus,
+  type TaskIncident,
+} from '../../job/report/job-status.ts';
 import type { JobSpec } from '../../job/spec/spec.ts';
+import type { VerifyEvent } from '../../verify/report.ts';
 import type { JobService } from '../services.ts';
 import { requirePath, type Use } from './use.ts';
+
+const TASK_PATH = /UfsPath=(.*?), ShardingKey=/s;
 
 export class CallerJobs implements JobService {
   readonly #jobs: JobService;
@@ -21,8 +31,7 @@ export class CallerJobs implements JobService {
 
   async submit(spec: JobSpec): ReturnType<JobService['submit']> {
     const roots = rootsOf(spec);
-    for (const path of roots) requirePath(this.#use, path);
-    const answer = await this.#jobs.submit(spec, this.#mayLoad());
+    const answer = await this.#jobs.submit(await specFor(this.#use, spec), this.#mayLoad());
     if (answer.outcome !== 'already-running') {
       const more = roots.length > 1 ? ` and ${String(roots.length - 1)} more` : '';
       this.#use.note({ action: 'submit', subject: `${spec.path}${more}`, details: answer.jobId });
@@ -31,33 +40,96 @@ export class CallerJobs implements JobService {
   }
 
   async status(ref: JobRef): Promise<JobStatus | undefined> {
-    this.#requireRef(ref);
-    const status = await this.#jobs.status(ref);
-    return status && this.#sees(status) ? status : undefined;
+    const status = await this.#find(ref);
+    return status && this.#shown(status);
   }
 
   async list(filter: Parameters<JobService['list']>[0]): Promise<readonly JobStatus[]> {
     const all = await this.#jobs.list(filter);
-    return this.#isLimited ? all.filter((job) => this.#sees(job)) : all;
+    return Promise.all(all.filter((job) => this.#sees(job)).map((job) => this.#shown(job)));
   }
 
   async stop(ref: JobRef): Promise<boolean> {
-    if (!(await this.#exists(ref))) return false;
-    const stopped = await this.#jobs.stop(ref);
+    const own = await this.#own(ref);
+    const stopped = own !== undefined && (await this.#jobs.stop(own));
     if (stopped) this.#use.note({ action: 'stop', subject: refText(ref) });
     return stopped;
   }
 
   async retry(ref: JobRef): ReturnType<JobService['retry']> {
-    if (!(await this.#exists(ref))) throw missing(ref);
-    const answer = await this.#jobs.retry(ref, this.#mayLoad());
+    const own = await this.#own(ref);
+    if (!own) throw missing(ref);
+    const answer = await this.#jobs.retry(own, this.#mayLoad());
     this.#use.note({ action: 'retry', subject: refText(ref), details: answer.jobId });
     return answer;
   }
 
-  async verify(...request: Parameters<JobService['verify']>): ReturnType<JobService['verify']> {
-    if (!(await this.#exists(request[0]))) throw missing(request[0]);
-    return this.#jobs.verify(...request);
+  async verify(
+    ...[ref, ...rest]: Parameters<JobService['verify']>
+  ): ReturnType<JobService['verify']> {
+    const own = await this.#own(ref);
+    if (!own) throw missing(ref);
+    const events = await this.#jobs.verify(own, ...rest);
+    return this.#isLimited ? this.#shownEvents(events) : events;
+  }
+
+  async #find(ref: JobRef): Promise<JobStatus | undefined> {
+    this.#requireRef(ref);
+    const newest = await this.#jobs.status(ref);
+    if (!newest || this.#sees(newest)) return newest;
+    if (!('alias' in ref)) return undefined;
+    const named = (await this.#jobs.list({})).filter(({ spec }) => spec.alias === ref.alias);
+    const candidates = [...named.filter(({ state }) => isActive(state)), ...named];
+    // A list has only the first paths of each job.
+    for (const { id } of candidates.filter((job) => this.#sees(job))) {
+      const status = await this.#find({ id });
+      if (status) return status;
+    }
+    return undefined;
+  }
+
+  /** The job by its id, so that the check and the request are about the same job. */
+  async #own(ref: JobRef): Promise<JobRef | undefined> {
+    if (!this.#isLimited) return ref;
+    const status = await this.#find(ref);
+    return status && { id: status.id };
+  }
+
+  async #shown(job: JobStatus): Promise<JobStatus> {
+    const status = { ...job, spec: shownSpec(job.spec) };
+    if (!this.#isLimited) return status;
+    const { caller } = this.#use;
+    const { failure, warning } = status;
+    return {
+      ...status,
+      ...(failure && { failure: messageFor(caller, failure) }),
+      ...(warning !== undefined && { warning: textFor(caller, warning) }),
+      failedFiles: await failuresFor(this.#use, status.failedFiles),
+      recentFailedTasks: await this.#shownIncidents(status.recentFailedTasks),
+      recentRetryingTasks: await this.#shownIncidents(status.recentRetryingTasks),
+    };
+  }
+
+  async #shownIncidents(incidents: readonly TaskIncident[]): Promise<readonly TaskIncident[]> {
+    const withPaths = incidents.map((each) => ({
+      ...each,
+      path: TASK_PATH.exec(each.task)?.[1] ?? '',
+    }));
+    return (await failuresFor(this.#use, withPaths)).map(({ path: _, ...incident }) => incident);
+  }
+
+  async *#shownEvents(events: AsyncIterable<VerifyEvent>): AsyncGenerator<VerifyEvent> {
+    for await (const event of events) {
+      if (!('report' in event)) {
+        yield event;
+        continue;
+      }
+      const { report } = event;
+      const notes = report.notes.map((note) => textFor(this.#use.caller, note));
+      yield {
+        report: { ...report, notes, differences: await failuresFor(this.#use, report.differences) },
+      };
+    }
   }
 
   get #isLimited(): boolean {
@@ -76,17 +148,36 @@ export class CallerJobs implements JobService {
     return rootsOf(spec).every((path) => mayUse(this.#use.caller, path));
   }
 
-  /** Asks only for callers that may not see every job. */
-  async #exists(ref: JobRef): Promise<boolean> {
-    return !this.#isLimited || (await this.status(ref)) !== undefined;
-  }
-
   /** @throws forbidden for a job that is named by a path of others */
   #requireRef(ref: JobRef): void {
     if ('path' in ref) requirePath(this.#use, ref.path);
     else if ('index' in ref) requirePath(this.#use, ref.index);
     else if ('paths' in ref) for (const path of ref.paths) requirePath(this.#use, path);
   }
+}
+
+/** The load as the caller may have it done. @throws forbidden for a path of others */
+export async function specFor(use: Use, spec: JobSpec): Promise<JobSpec> {
+  const roots = rootsOf(spec);
+  for (const path of roots) requirePath(use, path);
+  for (const path of roots) await use.links.require({ path });
+  // An index file may list any path of the caller.
+  return { ...spec, ...(await use.links.limit(spec.index ? undefined : roots)) };
+}
+
+/** Others may see the job, and must not learn the paths of who submitted it. */
+export function shownSpec({ linksWithin: _, ...spec }: JobSpec): JobSpec {
+  return spec;
+}
+
+/** The job of another principal may have followed links or the lines of an index file to any file. */
+export async function failuresFor<
+  Failure extends Pick<FailedFile, 'path'> & { readonly message?: string },
+>({ caller, links }: Use, failures: readonly Failure[]): Promise<readonly Failure[]> {
+  const own = await links.among(failures.filter(({ path }) => mayUse(caller, path)));
+  return own.map((each) =>
+    each.message === undefined ? each : { ...each, message: textFor(caller, each.message) },
+  );
 }
 
 function rootsOf({ path, paths }: JobSpec): readonly string[] {

@@ -1,5 +1,6 @@
 /** The mounts as one caller may use them. Lists show those that contain or lie below its paths. */
 import { mayUse, partsOf } from '../../access/principal.ts';
+import { textFor } from '../../access/shown-text.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type {
   MountAnswer,
@@ -22,7 +23,16 @@ export class CallerMounts implements MountService {
   async list(): Promise<MountList> {
     const { caller } = this.#use;
     const list = await this.#mounts.list();
-    return { ...list, mounts: list.mounts.filter(({ path }) => partsOf(caller, path).length > 0) };
+    const mounts = list.mounts
+      .filter(({ path }) => partsOf(caller, path).length > 0)
+      .map((mount) => ({
+        ...mount,
+        // The reason is the error of the last request to the store, whoever caused it.
+        peers: mount.peers.map((peer) =>
+          peer.reason === undefined ? peer : { ...peer, reason: textFor(caller, peer.reason) },
+        ),
+      }));
+    return { ...list, mounts };
   }
 
   async add(path: string, settings: SentSettings): Promise<MountAnswer> {

@@ -3,8 +3,10 @@
  * is told without their names.
  */
 import { mayUse } from '../../access/principal.ts';
+import { textFor } from '../../access/shown-text.ts';
 import type { LoadPlan, PlannedEviction } from '../../job/report/load-plan.ts';
 import type { PlanService } from '../services.ts';
+import { failuresFor, shownSpec, specFor } from './caller-jobs.ts';
 import { requirePath, type Use } from './use.ts';
 
 export function plansFor(plans: PlanService, use: Use): PlanService {
@@ -15,10 +17,14 @@ export function plansFor(plans: PlanService, use: Use): PlanService {
   };
   return {
     plan: async (spec, withinMs, signal) => {
-      for (const path of spec.paths ?? [spec.path]) mayLoad(path);
-      const plan = await plans.plan(spec, withinMs, signal, mayLoad);
-      const evictions = plan.evictions.map((each) => withoutNames(each, use));
-      return { ...plan, evictions } satisfies LoadPlan;
+      const plan = await plans.plan(await specFor(use, spec), withinMs, signal, mayLoad);
+      return {
+        ...plan,
+        spec: shownSpec(plan.spec),
+        warnings: plan.warnings.map((warning) => textFor(caller, warning)),
+        failedFiles: await failuresFor(use, plan.failedFiles),
+        evictions: plan.evictions.map((each) => withoutNames(each, use)),
+      } satisfies LoadPlan;
     },
   };
 }

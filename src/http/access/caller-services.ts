@@ -3,10 +3,11 @@
  * changes is noted. Routes have no other way to files, jobs, caches and the cluster.
  */
 import { mayUse } from '../../access/principal.ts';
+import { messageFor, textFor } from '../../access/shown-text.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { ClusterEvent } from '../../cluster/cluster-events.ts';
 import type { CheckResult, DoctorService } from '../doctor-service.ts';
-import type { ClusterService, EventService, HttpServices } from '../services.ts';
+import type { AuditService, ClusterService, EventService, HttpServices } from '../services.ts';
 import type { SupportService } from '../support-service.ts';
 import { CallerCache } from './caller-cache.ts';
 import { batchesFor, CallerFiles, directoriesFor } from './caller-files.ts';
@@ -15,7 +16,10 @@ import { CallerMounts } from './caller-mounts.ts';
 import { plansFor } from './caller-plans.ts';
 import type { Use } from './use.ts';
 
-export type CallerServices = Omit<HttpServices, 'limits' | 'health' | 'metrics' | 'waits'>;
+export type CallerServices = Omit<
+  HttpServices,
+  'limits' | 'health' | 'metrics' | 'waits' | 'resolveLinks'
+>;
 
 export function servicesFor(services: CallerServices, use: Use): CallerServices {
   return {
@@ -23,11 +27,11 @@ export function servicesFor(services: CallerServices, use: Use): CallerServices 
     plans: plansFor(services.plans, use),
     files: new CallerFiles(services.files, use),
     directories: directoriesFor(services.directories, use),
-    batches: batchesFor(services.batches, use),
+    batches: batchesFor(services, use),
     cache: new CallerCache(services.cache, use),
     cluster: notedCluster(services.cluster, use),
     mounts: new CallerMounts(services.mounts, use),
-    audit: services.audit,
+    audit: auditFor(services.audit, use),
     events: eventsFor(services.events, use),
     history: services.history,
     doctor: doctorFor(services.doctor, use),
@@ -38,12 +42,18 @@ export function servicesFor(services: CallerServices, use: Use): CallerServices 
 /** A caller with paths of its own hears of these paths, and of members. */
 function eventsFor(events: EventService, { caller }: Use): EventService {
   if (caller.paths === undefined) return events;
+  const shown = (event: ClusterEvent): ClusterEvent => {
+    const { failure } = (event.value ?? {}) as { readonly failure?: { readonly message: string } };
+    return failure
+      ? { ...event, value: { ...event.value, failure: messageFor(caller, failure) } }
+      : event;
+  };
   return {
     since: (after) => {
       const page = events.since(after);
       const seen = ({ paths = [] }: ClusterEvent): boolean =>
         paths.every((path) => mayUse(caller, path));
-      return { ...page, events: page.events.filter(seen) };
+      return { ...page, events: page.events.filter(seen).map(shown) };
     },
     untilNewer: (number, signal) => events.untilNewer(number, signal),
     get isClosed() {
@@ -52,17 +62,41 @@ function eventsFor(events: EventService, { caller }: Use): EventService {
   };
 }
 
+/** A caller with paths of its own sees its own changes, and those of these paths and of members. */
+function auditFor(audit: AuditService, { caller }: Use): AuditService {
+  if (caller.paths === undefined) return audit;
+  return {
+    note: (entry) => {
+      audit.note(entry);
+    },
+    view: async () => {
+      const view = await audit.view();
+      const entries = view.entries.filter(
+        ({ who, action, subject }) =>
+          who === caller.name ||
+          action === 'transfer' ||
+          action === 'remove' ||
+          mayUse(caller, subject),
+      );
+      return { ...view, entries };
+    },
+  };
+}
+
 /** A caller with paths of its own is told of these mounts only. */
 function doctorFor(doctor: DoctorService, { caller }: Use): DoctorService {
   if (caller.paths === undefined) return doctor;
-  const isSeen = ({ path }: CheckResult): boolean => path === undefined || mayUse(caller, path);
+  const shown = (checks: readonly CheckResult[]): readonly CheckResult[] =>
+    checks
+      .filter(({ path }) => path === undefined || mayUse(caller, path))
+      .map((check) => ({ ...check, text: textFor(caller, check.text) }));
   return {
     run: async () => {
       const { cluster, peers, ...rest } = await doctor.run();
       return {
         ...rest,
-        cluster: cluster.filter(isSeen),
-        peers: peers.map((peer) => ({ ...peer, checks: peer.checks.filter(isSeen) })),
+        cluster: shown(cluster),
+        peers: peers.map((peer) => ({ ...peer, checks: shown(peer.checks) })),
       };
     },
   };

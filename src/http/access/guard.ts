@@ -1,11 +1,13 @@
 /** Finds out who sent a request, and refuses it if the caller's role is too small for the route. */
 import type { Middleware } from 'koa';
+import { LinkRights } from '../../access/link-rights.ts';
 import { ANYONE, NOBODY, type Principal } from '../../access/principal.ts';
 import { includesRole, type Role } from '../../access/role.ts';
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { operationOf as loadOperationOf } from '../alluxio/load-request.ts';
 import type { HttpContext, HttpRouter, HttpState } from '../context.ts';
+import type { HttpServices } from '../services.ts';
 import { servicesFor, type CallerServices } from './caller-services.ts';
 import { roleOfRoute, type RouteRole } from './route-roles.ts';
 
@@ -28,11 +30,11 @@ export const OPEN: Callers = {
 const CHALLENGE = 'Bearer realm="ringload"';
 
 /**
- * Sets `ctx.state.caller` and `ctx.state.services`. It refuses nothing: some routes are open to everybody.
+ * Sets `caller`, `links` and `services` of `ctx.state`. It refuses nothing: some routes are open to everybody.
  */
 export function findCaller(
   callers: Callers,
-  services: CallerServices,
+  services: CallerServices & Pick<HttpServices, 'resolveLinks'>,
   clock: Clock,
 ): Middleware<HttpState> {
   return async (ctx, next) => {
@@ -41,8 +43,11 @@ export function findCaller(
     else if (token !== undefined) ctx.state.caller = callers.find(token);
     const caller = ctx.state.caller ?? NOBODY;
     const from = ctx.req.socket.remoteAddress ?? '';
+    const links = new LinkRights(caller, services.resolveLinks);
+    ctx.state.links = links;
     ctx.state.services = servicesFor(services, {
       caller,
+      links,
       note: (change) => {
         services.audit.note({ atMs: clock.wallMs(), who: caller.name, from, ...change });
       },

@@ -1,10 +1,12 @@
 /** One request's use of the services: who sent it, and what is noted of its changes. */
+import type { LinkRights } from '../../access/link-rights.ts';
 import { mayUse, type Principal } from '../../access/principal.ts';
 import type { AuditEntry } from '../../access/audit.ts';
 import { RingloadError } from '../../base/errors.ts';
 
 export interface Use {
   readonly caller: Principal;
+  readonly links: LinkRights;
   /** Notes a change that was made. */
   readonly note: (change: Pick<AuditEntry, 'action' | 'subject' | 'details'>) => void;
 }

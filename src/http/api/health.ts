@@ -1,4 +1,6 @@
 /** Routes for orchestrators and monitoring: health, readiness, metrics, version. */
+import { NOBODY } from '../../access/principal.ts';
+import { textFor } from '../../access/shown-text.ts';
 import { invalidArgument } from '../../base/errors.ts';
 import { quoted } from '../../job/spec/canonical-path.ts';
 import type { HttpDeps, HttpRouter } from '../context.ts';
@@ -17,8 +19,10 @@ export function mountHealth(router: HttpRouter, deps: HttpDeps): void {
 
   router.get('/readyz', (ctx) => {
     const purpose = purposeOf(ctx.state.query.get('check'));
-    const reasons = health.notReadyReasons(purpose);
-    const warnings = health.warnings();
+    // Everybody may ask, and the reason of a broken access file may quote a path.
+    const shown = (text: string): string => textFor(ctx.state.caller ?? NOBODY, text);
+    const reasons = health.notReadyReasons(purpose).map(shown);
+    const warnings = health.warnings().map(shown);
     if (reasons.length === 0) {
       replyJson(ctx, { status: 'ready', check: purpose, reasons, warnings });
       return;

@@ -46,6 +46,10 @@ const fileRecord = {
   sizeBytes: count,
   version: text,
   mtimeMs: count,
+  linkTarget: {
+    ...text,
+    description: 'file:// only: the path that symbolic links lead to; empty without a link',
+  },
   segmentSizeBytes: count,
   segmented: flag,
   replicaCount: count,
@@ -346,12 +350,13 @@ export const SCHEMAS = {
   TransferRequest: object({ to: id }),
   Transferred: object({ to: id }),
   Removed: object({ removed: id }),
-  FileRecord: object(fileRecord, 'loadedBy', 'afterFree', 'attributes'),
+  FileRecord: object(fileRecord, 'loadedBy', 'afterFree', 'attributes', 'linkTarget'),
   FileStat: object(
     { ...fileRecord, source: { type: 'string', enum: ['catalog', 'ufs'] } },
     'loadedBy',
     'afterFree',
     'attributes',
+    'linkTarget',
   ),
   FileList: object(
     { files: listOf(ref('FileRecord')), next: text, unanswered: listOf(id) },

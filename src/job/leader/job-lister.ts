@@ -135,7 +135,8 @@ export class JobLister {
       this.#insist(async () => {
         const begins = after === undefined && pausePoint('job.list.begin');
         if (begins) await begins;
-        const request = { root, ...page, namesUnlisted: true };
+        const { linksWithin } = this.#options.spec;
+        const request = { root, ...page, namesUnlisted: true, ...(linksWithin && { linksWithin }) };
         if (this.#storeFailure) return this.#listCached(request);
         const listed = await this.#options.stores.storeOf(root).list(request, signal);
         failpoint('job.list.received');

@@ -5,7 +5,8 @@
  * change between them, files would be missed or counted twice.
  */
 import { invalidArgument, RingloadError } from '../../base/errors.ts';
-import type { RangeRequest, UnderStore } from '../../ufs/under-store.ts';
+import { isWithinLimit } from '../../ufs/browse.ts';
+import type { LinkLimit, RangeRequest, UnderStore } from '../../ufs/under-store.ts';
 import { PathLines } from '../spec/path-lines.ts';
 import { PathList } from '../spec/path-list.ts';
 import { INDEX_MAX_BYTES, type IndexPin } from '../spec/spec.ts';
@@ -49,8 +50,13 @@ export async function pinIndex(
   store: UnderStore,
   path: string,
   signal: AbortSignal,
+  limit: LinkLimit = {},
 ): Promise<IndexPin> {
-  const { version, sizeBytes } = await store.stat(path, signal);
+  const object = await store.stat(path, signal);
+  if (!isWithinLimit(object, limit)) {
+    throw new RingloadError('forbidden', `index file ${path} is a link to the paths of others`);
+  }
+  const { version, sizeBytes } = object;
   if (sizeBytes === 0) throw refused(path, 'is empty');
   if (sizeBytes > INDEX_MAX_BYTES) {
     throw refused(path, `has ${sizeBytes} bytes: at most ${INDEX_MAX_BYTES} are read`);

@@ -6,6 +6,7 @@ import type { JobId } from '../../base/ids.ts';
 import { withAttributes } from '../../base/object-attributes.ts';
 import {
   isSameContent,
+  withLinkTarget,
   type FileCatalog,
   type FileRecord,
   type HeldRecord,
@@ -89,7 +90,7 @@ function changeOf(
   if (reload) return { record: attributed(record, attributes), isNew: true };
   const { replicaCount } = record;
   const more = known.replicaCount < replicaCount ? withReplicas(known, record) : known;
-  const stored = attributed(more, attributes);
+  const stored = withLinkTarget(attributed(more, attributes), record.linkTarget);
   return { record: stored, isNew: stored !== known };
 }
 

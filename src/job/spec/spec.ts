@@ -11,6 +11,11 @@ export interface JobSpec {
   readonly paths?: readonly string[];
   /** Set when `path` is an index file: the version of that file, which lists the paths to load. */
   readonly index?: IndexPin;
+  /**
+   * Symbolic links that lead outside these paths are left out: the `file://` paths of the principal that
+   * submitted the job. Clients neither send nor see it. Absent: no limit.
+   */
+  readonly linksWithin?: readonly string[] | undefined;
   /** An alias for look-ups of the job. */
   readonly alias?: string;
   /** Copies on so many distinct peers. At least 1. */

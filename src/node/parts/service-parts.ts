@@ -1,5 +1,6 @@
 /** Opens the services that clients use over HTTP: files, jobs, the cluster, health and metrics. */
 import { randomUUID } from 'node:crypto';
+import { linkResolver } from '../../access/link-rights.ts';
 import { jobId as asJobId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { KnownNames } from '../../cached/known-names.ts';
@@ -130,6 +131,7 @@ export function openServices(context: Context): Services {
       facts: context.facts,
       clock: local.clock,
     }),
+    resolveLinks: linkResolver(local.stores, local.clock),
     health,
     metrics,
     limits: {

@@ -129,6 +129,8 @@ export class CachedPathService {
       {
         path: request.path,
         ...(request.asksStore && { store }),
+        linksWithin: request.linksWithin,
+        shows: request.shows,
         network: this.#asNetwork(),
         placement: ring.readPlacement(),
         segmentSizeBytes,

@@ -15,14 +15,26 @@ export class NodeDirectoryService implements DirectoryService {
     this.#names = names;
   }
 
-  async children({ path, after, limit, isRecursive }: ChildrenRequest): Promise<ChildrenPage> {
+  async children({
+    path,
+    after,
+    limit,
+    isRecursive,
+    linksWithin,
+  }: ChildrenRequest): Promise<ChildrenPage> {
     const store = this.#stores.storeOf(path);
     const mount = this.#stores.mounts
       .filter((each) => isAtOrBelow(each, path))
       .reduce((inner, each) => (each.length > inner.length ? each : inner));
     const prefix = `${path}/`;
     const delimiter = isRecursive === true ? '' : '/';
-    const request = { prefix, delimiter, limit, ...(after !== undefined && { after }) };
+    const request = {
+      prefix,
+      delimiter,
+      limit,
+      linksWithin,
+      ...(after !== undefined && { after }),
+    };
     const page = await browseMount({ store, mount, names: this.#names }, request);
     const last = [page.objects.at(-1)?.path ?? '', page.groups.at(-1) ?? ''];
     const next = page.cursor ?? last.reduce((a, b) => (compareUtf8(a, b) < 0 ? b : a));

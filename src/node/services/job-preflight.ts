@@ -51,7 +51,7 @@ export class JobPreflight {
     }
     if (spec.index) {
       const index = await withTimeout(clock, PREFLIGHT_TIMEOUT_MS, (signal) =>
-        pinIndex(store, spec.path, signal),
+        pinIndex(store, spec.path, signal, spec),
       );
       return { ...spec, index };
     }
@@ -59,7 +59,10 @@ export class JobPreflight {
     if (spec.paths) return spec;
     try {
       const page = await withTimeout(clock, PREFLIGHT_TIMEOUT_MS, (signal) =>
-        store.list({ root: spec.path, limit: 1, namesUnlisted: true }, signal),
+        store.list(
+          { root: spec.path, limit: 1, namesUnlisted: true, linksWithin: spec.linksWithin },
+          signal,
+        ),
       );
       const isMount = stores.mounts.includes(spec.path);
       if (page.objects.length > 0 || page.unlisted || !page.done || isMount) return spec;

@@ -43,7 +43,12 @@ export async function* objectsOf(
     check: (line) => unfitRoot(line, stores),
     isKeyed: () => false,
     listPage: (root, { after, limit }) =>
-      stores.storeOf(root).list({ root, limit, ...(after !== undefined && { after }) }, signal),
+      stores
+        .storeOf(root)
+        .list(
+          { root, limit, linksWithin: spec.linksWithin, ...(after !== undefined && { after }) },
+          signal,
+        ),
     rest: () => Promise.resolve(),
   });
   yield* sortedObjects((after) => pages.next(after, PAGE_MAX_COUNT));

@@ -153,6 +153,7 @@ export class World {
         verify: async (ref, { repair }) => answer(() => this.#verify(ref, repair)),
       },
       plans: this.plans,
+      resolveLinks: (path) => Promise.resolve(path),
       waits: new FakeWaits(() => this.jobs),
       cluster: {
         view: async () => answer(() => this.#view()),

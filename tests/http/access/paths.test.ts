@@ -1,5 +1,6 @@
 /** A caller with paths of its own, over real sockets: refusals, and lists without the paths of others. */
 import test from 'ava';
+import { peerId } from '../../../src/base/ids.ts';
 import type { WorkerServices } from '../../../src/http/alluxio/worker/services.ts';
 import { fileIdOf } from '../../../src/http/alluxio/worker/file-id.ts';
 import { openApiDocument } from '../../../src/http/api/openapi.ts';
@@ -275,4 +276,22 @@ test('audit: names who changed what, and only what changed', async (t) => {
     ],
   );
   t.true(entries.every(({ who, from }) => who === 'owner' && from === '127.0.0.1'));
+});
+
+test('paths: the reason why a shared mount fails names no file of others', async (t) => {
+  const services = fakeServices();
+  const reason = 'cannot read s3://b/other/x: ECONNRESET';
+  const peers = [
+    {
+      id: peerId('aaaaaaaa-0000-4000-8000-000000000000'),
+      source: 'cluster',
+      reachable: false,
+      reason,
+    },
+  ] as const;
+  const mounts = [{ path: 's3://b', source: 'cluster', peers }] as const;
+  services.mounts.list = () => Promise.resolve({ mounts, unanswered: [] });
+  await using server = await TestServer.start({ callers }, services);
+  t.true((await new Client(server, 'keeper').call('GET', '/v1/mounts')).text.includes(reason));
+  t.regex((await new Client(server, 'owner').call('GET', '/v1/mounts')).text, /"cannot read … /);
 });

@@ -82,7 +82,7 @@ async function submit(
   } catch (thrown) {
     const error = toRingloadError(thrown);
     if (NO_ANSWER.has(error.code)) throw thrown;
-    const reason = problemOf(thrown, ctx.state.requestId).detail;
+    const reason = problemOf(thrown, ctx.state).detail;
     const message = `Failed to submit load job ${path}: ${reason}`;
     return { success: false, jobId: 'NONE', path, message };
   }

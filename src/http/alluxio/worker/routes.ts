@@ -30,7 +30,15 @@ export function mountWorkerRoutes(
 ): void {
   const ids = new KnownIds(files, worker.mounts, () => deps.clock.nowMs());
   const directoryFor = (ctx: HttpContext): Directory =>
-    new Directory(ctx.state.services.files, worker, ctx.state.caller ?? NOBODY);
+    new Directory(
+      ctx.state.services.files,
+      {
+        ...worker,
+        list: async (request) =>
+          worker.list({ ...request, ...(await ctx.state.links.limit([request.root])) }),
+      },
+      ctx.state.caller ?? NOBODY,
+    );
   const reader = new RequestReader(worker, ids);
   const pages = new PageRanges(worker.pageSizeBytes, deps);
 

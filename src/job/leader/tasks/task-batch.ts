@@ -26,13 +26,14 @@ export function buildBatch(context: BatchContext, { tasks }: OwnerBatch): TaskBa
   const positionOf = (file: PassFile): number => {
     const known = positions.get(file);
     if (known !== undefined) return known;
-    const { path, version, sizeBytes, mtimeMs } = file.object;
+    const { path, version, sizeBytes, mtimeMs, linkTarget } = file.object;
     const position =
       files.push({
         path,
         version,
         sizeBytes,
         mtimeMs,
+        ...(linkTarget !== undefined && { linkTarget }),
         ...(file.check && { sum: file.check.algorithm }),
         ...(file.isRefetched && { isRefetched: true }),
       }) - 1;
