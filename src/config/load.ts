@@ -7,6 +7,7 @@
 import { type Environment, CONFIG_PATH_ENV, envValue, readEnvLayer } from './sources/env-source.ts';
 import { findConfigFile, readConfigFile, standardPaths } from './sources/files.ts';
 import { configPathFlag, type Flags, readFlagLayer } from './sources/flag-source.ts';
+import { sizedDirectories, takePercentages } from './disk-shares.ts';
 import { expandHomePaths } from './home-paths.ts';
 import { describeIssue, keyOf, listFaults } from './faults.ts';
 import { configInvalid, type Layer, mergeLayers, type SourceResult } from './sources/layer.ts';
@@ -64,7 +65,10 @@ export async function loadConfig(sources: ConfigSources = {}): Promise<LoadedCon
     envValue(env, 'HOME'),
   );
 
-  const parsed = parse(merged);
+  const { layer, percentages } = takePercentages(merged);
+  const parsed = parse(layer);
+  const { cache, peer } = parsed;
+  cache.directories = await sizedDirectories({ ...cache, ...peer }, percentages);
   const secrets = await readSecrets(parsed);
   const config = complete(parsed);
   check(config, secrets, merged);

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
 import { parse } from 'yaml';
+import { loadConfig } from '../../src/config/load.ts';
 import { METRIC_PREFIX, METRIC_TABLE } from '../../src/obs/metric-table.ts';
 import { Metrics } from '../../src/obs/metrics.ts';
 import { requires } from '../support/requires.ts';
@@ -41,6 +42,15 @@ test('deploy: a new peer has each series whose increase an alert watches, with 0
   t.teardown(() => metrics.close());
   const lines = (await metrics.render()).split('\n');
   for (const [, series = ''] of watched) t.true(lines.includes(`${series} 0`), series);
+});
+
+test('deploy: the chart gives the cache a share of its volume that a peer accepts', async (t) => {
+  const helpers = await readFile('deploy/kubernetes/ringload/templates/_helpers.tpl', 'utf8');
+  const [, size = ''] = /"capacityBytes" "([^"]+)"/.exec(helpers) ?? [];
+  t.regex(size, /%$/);
+  await using folder = await tempFolder('chart');
+  const env = { RINGLOAD_CACHE_DIRECTORIES: `${folder.path}=${size}` };
+  await t.notThrowsAsync(loadConfig({ env, searchPaths: [] }));
 });
 
 test('deploy: the manual knows each alert', async (t) => {

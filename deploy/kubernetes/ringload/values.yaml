@@ -14,7 +14,17 @@ replicas: 3
 clusterDomain: cluster.local
 
 storage:
-  # Of each peer; the cache takes it but for 2 GiB.
+  # The volume of each peer. The cache takes what its file system has, less room for log and catalogue:
+  # about 90 of 100 GiB on ext4.
+  #
+  # Kubernetes refuses a `helm upgrade` that changes this in a StatefulSet. To grow the volumes of the
+  # release `ringload`, with a class that has allowVolumeExpansion:
+  #   1. kubectl patch pvc data-ringload-0 -p '{"spec":{"resources":{"requests":{"storage":"200Gi"}}}}'
+  #      for each peer, and wait until `kubectl get pvc` shows the size or its condition is
+  #      FileSystemResizePending.
+  #   2. kubectl delete statefulset ringload --cascade=orphan      (the pods keep running)
+  #   3. helm upgrade ringload CHART --reuse-values --set storage.sizeGiB=200
+  # The peers then restart one by one and take the new room. A volume cannot shrink.
   sizeGiB: 100
   # Empty: the default class. Local disks are the fastest.
   className: ''

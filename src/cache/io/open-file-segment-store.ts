@@ -41,7 +41,12 @@ export interface FileSegmentStoreOptions {
    * The cache directories, each on its own disk. The capacity is rounded down to whole regions; at
    * least two are needed.
    */
-  readonly directories: readonly { readonly path: string; readonly capacityBytes: number }[];
+  readonly directories: readonly {
+    readonly path: string;
+    readonly capacityBytes: number;
+    /** Bytes of the disk that new regions leave free for others. Default 0. */
+    readonly keptFreeBytes?: number;
+  }[];
   /** A multiple of 4096 between 64 KiB and 1 GiB. Default 256 MiB. No segment may be larger. */
   readonly regionSizeBytes?: number;
   readonly clock: Clock;
@@ -93,13 +98,13 @@ export async function openFileSegmentStore(
     0,
   );
   const board = new RegionBoard(regionCount);
-  const directories = options.directories.map(({ path, capacityBytes }, index) => {
+  const directories = options.directories.map(({ path, capacityBytes, keptFreeBytes }, index) => {
     const own = newRegions(regions.length, index, { capacityBytes, regionSizeBytes });
     regions.push(...own);
     return new CacheDirectory({
       index,
       set: new RegionSet(own),
-      files: new RegionFiles({ directoryPath: resolve(path), disk, pool, crc32c }),
+      files: new RegionFiles({ directoryPath: resolve(path), disk, pool, crc32c, keptFreeBytes }),
       table,
       board,
       clock: options.clock,

@@ -30,17 +30,18 @@ const TIB = 1024 * GIB;
 const CACHE_DIRECTORY = z.strictObject({
   path: z.string().min(1),
   capacityBytes: bytesValue(16 * MIB, 1024 * TIB),
+  maxBytes: bytesValue(16 * MIB, 1024 * TIB).exactOptional(),
 });
 
 export const cache = z.strictObject({
   directories: list({
     description:
-      'Directories for cached segments, one per disk, each with the most bytes that it may use.',
+      'Directories for cached segments, one per disk, each with the most that it may use (`capacityBytes`): a size, or a percentage of its disk such as 90%. A percentage is measured at the start, and leaves room for the log and the catalogue even at 100%. In a configuration file, `maxBytes` sets an upper limit for it.',
     flag: 'cache-dir',
     item: CACHE_DIRECTORY,
     maxCount: 64,
     placeholder: 'path=size',
-    range: 'up to 64, each of 16MiB to 1PiB',
+    range: 'up to 64, each of 16MiB to 1PiB, or up to 100%',
     defaultText: '<peer.dataDir>/cache=10GiB',
     parseItem: parseCacheDirectory,
     formatItem: formatCacheDirectory,

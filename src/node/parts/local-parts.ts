@@ -15,6 +15,7 @@ import { SharedRecords } from '../../cache/index/shared-records.ts';
 import type { FileSegmentStore } from '../../cache/io/file-segment-store.ts';
 import { lockLevel } from '../../cache/io/catalogue/open-level.ts';
 import { openFileSegmentStore } from '../../cache/io/open-file-segment-store.ts';
+import { keptFreeBytes } from '../../config/disk-shares.ts';
 import { openFileLimit } from '../../config/system-limits.ts';
 import { Bandwidth } from '../../data/bandwidth.ts';
 import { DemandCount } from '../../data/demand-count.ts';
@@ -120,7 +121,12 @@ export async function openLocalParts(
   await lockCacheDirectories(paths, closer, logger);
   const demands = new DemandCount();
   const store = await openFileSegmentStore({
-    directories,
+    directories: await Promise.all(
+      directories.map(async (each) => ({
+        ...each,
+        keptFreeBytes: await keptFreeBytes(each.path, dataDir),
+      })),
+    ),
     regionSizeBytes,
     openFileMaxCount: descriptors.regionFiles,
     // Why: pinned segments must not be evicted before the rules are known again.

@@ -158,3 +158,18 @@ test('disk room: nothing is stored while there is no room for records', async (t
   await storeBytes(store, keyOf(1), bytesOf(1, SEGMENT_BYTES));
   await store.close();
 });
+
+test('disk room: regions leave the room that is kept for the data directory', async (t) => {
+  await using folder = await temporaryFolder();
+  const directories = [
+    { path: folder.path, capacityBytes: 9 * REGION_BYTES, keptFreeBytes: 2 * REGION_BYTES },
+  ];
+  const store = await openSmallStore(folder.path, {
+    disk: diskFor(5),
+    clock: new ManualClock(),
+    directories,
+  });
+  t.is(store.usage().capacityBytes, 2 * REGION_BYTES);
+  t.like(store.usage().directories[0]?.shortage, { neededBytes: 11 * REGION_BYTES });
+  await store.close();
+});

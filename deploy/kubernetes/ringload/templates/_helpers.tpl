@@ -26,8 +26,9 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- define "ringload.settings" -}}
 {{- $peer := dict "host" "0.0.0.0" "dataPort" 19998 "drainMs" "5s" -}}
 {{- $cluster := dict "secretFile" "/etc/ringload/cluster/secret" -}}
-{{- $capacity := printf "%dGiB" (sub (int .Values.storage.sizeGiB) 2) -}}
-{{- $cache := dict "directories" (list (dict "path" "/var/lib/ringload/cache" "capacityBytes" $capacity)) -}}
+{{- /* The limit is for classes whose volumes share the disk of the node, such as local-path. */ -}}
+{{- $limit := printf "%dGiB" (sub (int .Values.storage.sizeGiB) 2) -}}
+{{- $cache := dict "directories" (list (dict "path" "/var/lib/ringload/cache" "capacityBytes" "100%" "maxBytes" $limit)) -}}
 {{- $all := dict "peer" $peer "cluster" $cluster "cache" $cache -}}
 {{- if .Values.secrets.access -}}
 {{- $_ := set $all "access" (dict "file" "/etc/ringload/access/access.yaml") -}}

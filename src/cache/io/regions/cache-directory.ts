@@ -80,7 +80,7 @@ export class CacheDirectory implements CommitTarget {
     this.table = parts.table;
     this.logger = parts.logger;
     const { clock, demands, files, set, logger, onChange } = parts;
-    this.room = new DiskRoom({ set, freeBytes: () => files.freeBytes(), clock, logger, onChange });
+    this.room = new DiskRoom({ set, files, clock, logger, onChange });
     this.commits = new GroupCommit(this, demands && { clock, demands });
   }
 

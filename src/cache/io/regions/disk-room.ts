@@ -11,7 +11,7 @@ import type { DiskShortage } from '../../../base/disk-shortage.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { Region } from '../../regions/region.ts';
 import type { RegionSet } from '../../regions/region-set.ts';
-import { roomFor } from './region-files.ts';
+import type { RegionFiles } from './region-files.ts';
 
 const LOOK_INTERVAL_MS = 1000;
 /**
@@ -31,8 +31,7 @@ const STREAK_GAP_MS = 10_000;
 
 export interface DiskRoomParts {
   readonly set: RegionSet;
-  /** @throws errors of the system */
-  readonly freeBytes: () => Promise<number>;
+  readonly files: Pick<RegionFiles, 'freeBytes' | 'roomFor'>;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Called when space may have become free. */
@@ -122,7 +121,7 @@ export class DiskRoom {
 
   async #look(): Promise<void> {
     // Without an answer there is no reason to keep regions back: the disk refuses what does not fit.
-    this.#freeBytes = await this.#parts.freeBytes().catch(() => Number.MAX_SAFE_INTEGER);
+    this.#freeBytes = await this.#parts.files.freeBytes().catch(() => Number.MAX_SAFE_INTEGER);
     if (this.#freeBytes >= WRITE_ROOM_BYTES) this.#refusesWrites = false;
   }
 
@@ -148,7 +147,7 @@ export class DiskRoom {
   #roomFor(regionCount: number): number {
     return regionCount === 0
       ? 0
-      : roomFor(regionCount * this.#regionSizeBytes, this.#regionSizeBytes);
+      : this.#parts.files.roomFor(regionCount * this.#regionSizeBytes, this.#regionSizeBytes);
   }
 }
 

@@ -29,22 +29,30 @@ const FILE_NAME = /^region-(\d{5,})\.(dat|idx|sum)$/;
  */
 const SPARE_SHARE = 1 / 8;
 
-/** Free bytes that the disk must have before `missingBytes` are added to region files. */
-export function roomFor(missingBytes: number, regionSizeBytes: number): number {
-  return missingBytes + regionSizeBytes * SPARE_SHARE;
-}
-
 export class RegionFiles {
   readonly directoryPath: string;
   readonly #disk: Disk;
   readonly #pool: FilePool;
   readonly #crc32c: Crc32c;
+  readonly #keptFreeBytes: number;
 
-  constructor(parts: { directoryPath: string; disk: Disk; pool: FilePool; crc32c: Crc32c }) {
+  constructor(parts: {
+    directoryPath: string;
+    disk: Disk;
+    pool: FilePool;
+    crc32c: Crc32c;
+    keptFreeBytes?: number | undefined;
+  }) {
     this.directoryPath = parts.directoryPath;
     this.#disk = parts.disk;
     this.#pool = parts.pool;
     this.#crc32c = parts.crc32c;
+    this.#keptFreeBytes = parts.keptFreeBytes ?? 0;
+  }
+
+  /** Free bytes that the disk must have before `missingBytes` are added to region files. */
+  roomFor(missingBytes: number, regionSizeBytes: number): number {
+    return missingBytes + Math.max(this.#keptFreeBytes, regionSizeBytes * SPARE_SHARE);
   }
 
   dataPath(region: { readonly id: number }): string {
@@ -106,7 +114,7 @@ export class RegionFiles {
 
   async #allocate(region: Region, allocatedBytes: number): Promise<string> {
     const path = this.dataPath(region);
-    const neededBytes = roomFor(region.sizeBytes - allocatedBytes, region.sizeBytes);
+    const neededBytes = this.roomFor(region.sizeBytes - allocatedBytes, region.sizeBytes);
     // Already true here, so that the region is not shelved meanwhile.
     region.isAllocated = true;
     try {
