@@ -36,15 +36,10 @@ const OTHER_PROGRAMS = {
       'under-store-seaweedfs',
     ],
   },
-  'all clients': {
-    seconds: 150,
-    programs: ['s3-clients', 'alluxio-clients', 'hub-clients', 'fuse'],
-    files: ['alluxio-clients', 'hub-clients', 's3-clients'],
-  },
-  'Python and PyTorch': {
-    seconds: 400,
-    programs: ['python-readers', 'torch'],
-    files: ['python-package', 'python-page', 'python-torch'],
+  PyTorch: {
+    seconds: 300,
+    programs: ['python-package', 'torch'],
+    files: ['python-torch'],
   },
   'what operators install': {
     seconds: 300,
@@ -57,7 +52,8 @@ const OTHER_PROGRAMS = {
     files: ['disk-failures', 'disk-power-cut', 'scarce', 'time'],
   },
 };
-const named = new Set(Object.values(OTHER_PROGRAMS).flatMap(({ files }) => files));
+const IN_CI = ['alluxio-clients', 'hub-clients', 'python-package', 'python-page', 's3-clients'];
+const named = new Set([...IN_CI, ...Object.values(OTHER_PROGRAMS).flatMap(({ files }) => files)]);
 const others = readdirSync('tests/extended')
   .filter((name) => name.endsWith('.test.ts') && !name.startsWith('netns-'))
   .map((name) => name.slice(0, -'.test.ts'.length))
@@ -96,16 +92,6 @@ await runParts(
       command: withPrograms(programs, extended(files)),
       seconds,
     })),
-    {
-      name: 'trust between network namespaces',
-      command: withPrograms(['nftables'], suite('netns', 'extended/netns-trust')),
-      seconds: 90,
-    },
-    {
-      name: 'alerts',
-      command: withPrograms(['promtool'], suite('unit', 'tooling/deploy')),
-      seconds: 10,
-    },
     {
       name: 'faults without lane threads',
       command: ['env', 'FAULT_LANES=off', ...npm('test:fault')],

@@ -1,31 +1,39 @@
 /**
- * `.ci/run`: the README's test command first, then what needs other programs, root or more time. The
- * last parts run only where they end within a quarter of an hour. No host works on it for longer than
- * three quarters. What does not fit is left out by name.
+ * `.ci/run`: the README's test command first, then what needs other programs, root or more time.
+ * Every part is needed: one that cannot run, or skips a test, has failed.
  *
- * Everything else that can be tested, the last parts included, is in `npm run campaign`.
+ * Everything else that can be tested is in `npm run campaign`.
  */
 import { runParts } from './parts.mjs';
 import { npm, suite, withPrograms } from './part-commands.mjs';
 
-const LIMIT_S = 45 * 60;
-const USUAL_S = 15 * 60;
+const LIMIT_S = 85 * 60;
 
 const namespaces = (name) => withPrograms(['nftables'], suite('netns', `extended/netns-${name}`));
 const clients = (programs, names) =>
   withPrograms(programs, suite('extended', ...names.map((name) => `extended/${name}`)));
 
 // Two parts run at a time. The one that mostly waits runs beside the one that only computes.
-const NEEDED = [
-  { name: 'npm cit', command: ['npm', 'cit'], seconds: 190 },
+const PARTS = [
+  { name: 'npm cit', command: ['npm', 'cit'], seconds: 190, maySkip: true },
   { name: 'network namespaces', command: namespaces('partition'), seconds: 170 },
   { name: 'checks', command: npm('check'), seconds: 170 },
   { name: 'more fault stories', command: suite('fault-more'), seconds: 260 },
+  { name: 'stories of operation', command: suite('fault-operation'), seconds: 160 },
+  { name: 'trust between network namespaces', command: namespaces('trust'), seconds: 90 },
+  {
+    name: 'clients of the hub, and the Python package',
+    command: clients(
+      ['hub-clients', 'python-readers'],
+      ['hub-clients', 'python-package', 'python-page'],
+    ),
+    seconds: 100,
+  },
   { name: 'beside the released build', command: npm('test:released'), seconds: 80 },
   { name: 'more unit tests', command: suite('unit-more'), seconds: 130 },
   {
     name: 'foreign clients',
-    command: clients(['s3-clients commands', 'alluxio-clients'], ['s3-clients', 'alluxio-clients']),
+    command: clients(['s3-clients', 'fuse', 'alluxio-clients'], ['s3-clients', 'alluxio-clients']),
     seconds: 90,
   },
   { name: 'installed as people install', command: npm('test:package'), seconds: 50 },
@@ -33,6 +41,14 @@ const NEEDED = [
     name: 'the console in a browser',
     command: withPrograms(['chromium'], suite('console')),
     seconds: 45,
+  },
+  {
+    name: 'what npm cit skips without other programs',
+    command: withPrograms(
+      ['promtool', 'unit-tools'],
+      suite('unit', 'tooling/deploy', 'cache/io/preallocator'),
+    ),
+    seconds: 20,
   },
   {
     name: 'simulated clusters',
@@ -46,14 +62,4 @@ const NEEDED = [
   },
 ];
 
-const WHERE_TIME_IS_LEFT = [
-  { name: 'stories of operation', command: suite('fault-operation'), seconds: 130 },
-  { name: 'trust between network namespaces', command: namespaces('trust'), seconds: 90 },
-  {
-    name: 'clients of the hub, and the Python package',
-    command: clients(['hub-clients small', 'python-package'], ['hub-clients', 'python-package']),
-    seconds: 70,
-  },
-].map((part) => ({ ...part, untilS: USUAL_S }));
-
-await runParts([...NEEDED, ...WHERE_TIME_IS_LEFT], { limitS: LIMIT_S, atOnceCount: 2 });
+await runParts(PARTS, { limitS: LIMIT_S, atOnceCount: 2, areAllNeeded: true });

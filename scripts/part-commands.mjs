@@ -10,11 +10,10 @@ export const suite = (config, ...paths) => [
 ];
 
 /**
- * The command after `tests/extended/install-NAME.sh` for each name; a name may have arguments behind
- * it. An installer that cannot do its work says SKIPPED, and the tests that need it are skipped by
- * name.
+ * The command after `tests/extended/install-NAME.sh` for each name. An installer that cannot do its
+ * work says SKIPPED, and the tests that need it are skipped by name.
  */
 export function withPrograms(names, command) {
-  const installs = names.map((name) => `tests/extended/install-${name.replace(/ |$/, '.sh$&')}`);
+  const installs = names.map((name) => `tests/extended/install-${name}.sh`);
   return ['bash', '-c', [...installs, command.join(' ')].join(' && ')];
 }

@@ -3,7 +3,8 @@
  * important first.
  *
  * Each part says how long it takes on two quiet cores. What the finished parts took tells how much
- * slower this host is; a part that would not end in time is left out by name. A part that ends badly
+ * slower this host is; a part that would not end in time is left out by name. Where all parts are
+ * needed, none is left out, and one that skips a test or is cut off has failed. A part that ends badly
  * does not keep the next from running.
  */
 import { spawn } from 'node:child_process';
@@ -15,7 +16,7 @@ import { addTally, close, emptyTally } from './steps.mjs';
  * @property {string[]} command ends with the plain closing line `N passed, N failed`
  * @property {number} seconds on two quiet cores, beside the parts that run with it
  * @property {boolean} [isTimed] takes that long on every host
- * @property {number} [untilS] it is left out unless it is likely to end so many seconds after the start
+ * @property {boolean} [maySkip] where all parts are needed: a later part runs the tests that it skips
  */
 
 const CLOSING_LINE = /^(\d+) passed, (\d+) failed(?:, (\d+) skipped)?$/gm;
@@ -33,8 +34,12 @@ const STUCK_FACTOR = 3;
  * @param {number} [options.elapsedS] how many of them have passed
  * @param {number} [options.atOnceCount] parts that run at a time, after the first one has run alone.
  *   Default 1.
+ * @param {boolean} [options.areAllNeeded]
  */
-export async function runParts(parts, { limitS, elapsedS = 0, atOnceCount = 1 }) {
+export async function runParts(
+  parts,
+  { limitS, elapsedS = 0, atOnceCount = 1, areAllNeeded = false },
+) {
   const startMs = performance.now() - elapsedS * 1000;
   const passedS = () => (performance.now() - startMs) / 1000;
   const tally = emptyTally();
@@ -45,11 +50,10 @@ export async function runParts(parts, { limitS, elapsedS = 0, atOnceCount = 1 })
     const slowness = part.isTimed ? 1 : Math.max(1, statedS > 0 ? takenS / statedS : 1);
     const neededS = part.seconds * slowness * RESERVE;
     const leftS = Math.max(0, limitS - passedS());
-    const roomS = Math.max(0, Math.min(leftS, (part.untilS ?? Infinity) - passedS()));
-    if (neededS > roomS) {
+    if (neededS > leftS && !areAllNeeded) {
       tally.skipped++;
       tally.skips.push(
-        `${part.name}: takes about ${neededS.toFixed(0)} s here, ${roomS.toFixed(0)} s are left`,
+        `${part.name}: takes about ${neededS.toFixed(0)} s here, ${leftS.toFixed(0)} s are left`,
       );
       return;
     }
@@ -58,7 +62,7 @@ export async function runParts(parts, { limitS, elapsedS = 0, atOnceCount = 1 })
       statedS += part.seconds;
       takenS += result.seconds;
     }
-    addTally(tally, result.tally);
+    addTally(tally, areAllNeeded && !part.maySkip ? withoutSkips(result.tally) : result.tally);
     lines.push(`${result.seconds.toFixed(0).padStart(5)} s  ${part.name}`);
   };
   // An exit ends all parts that run.
@@ -73,6 +77,12 @@ export async function runParts(parts, { limitS, elapsedS = 0, atOnceCount = 1 })
   console.log(`\nParts, ${(passedS() / 60).toFixed(1)} minutes together:`);
   for (const line of lines) console.log(`  ${line}`);
   close(tally);
+}
+
+/** The tally of a needed part: what has not run has failed. */
+function withoutSkips({ passed, failed, skipped, failures, skips }) {
+  const notRun = skips.map((skip) => `not run: ${skip}`);
+  return { ...emptyTally(), passed, failed: failed + skipped, failures: [...failures, ...notRun] };
 }
 
 /** Shows the output of a part while it runs, or, beside another one, when it has ended. */

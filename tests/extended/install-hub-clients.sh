@@ -1,13 +1,11 @@
 #!/usr/bin/env bash
 # Installs the clients of the Hugging Face hub from PyPI into .cache/hub-clients. Prints SKIPPED with
-# the reason, and still exits 0, where that is impossible: their tests are then declared skipped. With
-# the argument `small` it installs huggingface_hub alone.
+# the reason, and still exits 0, where that is impossible: their tests are then declared skipped.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 home=.cache/hub-clients
-packages=(huggingface_hub==2.8.0)
-[ "${1:-}" = small ] || packages+=(transformers==5.27.1 safetensors==0.8.0 numpy==2.4.6)
+packages=(huggingface_hub==2.8.0 transformers==5.27.1 safetensors==0.8.0 numpy==2.4.6)
 
 skip() {
   printf 'SKIPPED %s: %s\n' "${packages[*]}" "$1"

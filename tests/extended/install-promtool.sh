@@ -13,7 +13,7 @@ if [ ! -x "$home/promtool" ]; then
   rm -rf "$home"
   mkdir -p "$home"
   cd "$home"
-  apt-get update >/dev/null 2>&1 && apt-get download prometheus >/dev/null 2>&1 ||
+  in_turn apt-get update >/dev/null 2>&1 && apt-get download prometheus >/dev/null 2>&1 ||
     skip promtool 'apt-get download prometheus failed'
   dpkg-deb --fsys-tarfile prometheus_*.deb | tar --extract --strip-components 3 ./usr/bin/promtool
   rm prometheus_*.deb

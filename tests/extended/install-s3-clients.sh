@@ -2,7 +2,7 @@
 # Installs clients of S3 from PyPI and npm into .cache/s3-clients, and what ceph/s3-tests needs.
 # Those that ask for another boto3 than the rest get a place of their own. Prints SKIPPED with the
 # reason, and still exits 0, for what cannot be installed: the tests that need it are then declared
-# skipped. With the argument `commands` it installs the command lines alone.
+# skipped.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
@@ -28,11 +28,6 @@ into() {
     skip "$*" "pip install failed: $(tail -n 1 <<<"$log")"
   fi
 }
-
-if [ "${1:-}" = commands ]; then
-  into .cache/s3-clients "${tools[@]}"
-  exit 0
-fi
 
 if command -v python3 >/dev/null; then
   into .cache/s3-clients "${tools[@]}" "${suite[@]}"

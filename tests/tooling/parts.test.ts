@@ -8,7 +8,7 @@ interface Part {
   /** A line of JavaScript. */
   readonly does: string;
   readonly seconds?: number;
-  readonly untilS?: number;
+  readonly maySkip?: boolean;
 }
 
 interface Run {
@@ -22,13 +22,15 @@ const says = (line: string): string => `console.log(${JSON.stringify(line)})`;
 /** Runs parts as `.ci/run` and the campaign do. */
 async function runParts(
   parts: readonly Part[],
-  time: { limitS: number; elapsedS?: number; atOnceCount?: number } = { limitS: 1000 },
+  time: { limitS: number; elapsedS?: number; atOnceCount?: number; areAllNeeded?: boolean } = {
+    limitS: 1000,
+  },
 ): Promise<Run> {
-  const asPart = ({ name, does, seconds = 1, untilS }: Part): object => ({
+  const asPart = ({ name, does, seconds = 1, maySkip }: Part): object => ({
     name,
     command: [process.execPath, '-e', does],
     seconds,
-    untilS,
+    maySkip,
   });
   const module = JSON.stringify(pathToFileURL('scripts/parts.mjs').href);
   const script = `import { runParts } from ${module};
@@ -81,17 +83,18 @@ test('parts: no closing line, or a bad end behind a good one, is a failure', asy
   t.regex(run.stdout, /✘ bad end: ended with 3\n/);
 });
 
-test('parts: a part with a time of its own is left out while others still run', async (t) => {
+test('parts: where all are needed, none is left out, and a skipped test has failed', async (t) => {
   const run = await runParts(
     [
-      { name: 'late', does: says('1 passed, 0 failed'), seconds: 100, untilS: 700 },
-      { name: 'in time', does: says('2 passed, 0 failed'), seconds: 100, untilS: 900 },
-      { name: 'needed', does: says('4 passed, 0 failed'), seconds: 100 },
+      { name: 'first', does: says('1 passed, 0 failed, 1 skipped'), maySkip: true },
+      { name: 'long', does: says('2 passed, 0 failed'), seconds: 5000 },
+      { name: 'no tool', does: says('4 passed, 0 failed, 3 skipped') },
     ],
-    { limitS: 2000, elapsedS: 600 },
+    { limitS: 1000, areAllNeeded: true },
   );
-  t.is(run.lastLine, '6 passed, 0 failed, 1 skipped');
-  t.regex(run.stdout, /- late: takes about 130 s here, \d+ s are left\n/);
+  t.is(run.lastLine, '7 passed, 3 failed, 1 skipped');
+  t.is(run.code, 1);
+  t.regex(run.stdout, /✘ not run: no tool: 3/);
 });
 
 test('parts: what does not fit into the time is left out by name, what fits still runs', async (t) => {

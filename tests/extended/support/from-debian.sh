@@ -7,6 +7,9 @@ skip() {
   exit 0
 }
 
+# in_turn COMMAND…: apt-get fails beside another apt-get, and parts of the checks run side by side.
+in_turn() { flock --close /var/lib/apt "$@"; }
+
 # from_debian NAME PACKAGE…: installs unless `is_installed` says that everything is there, and then
 # says so with what `version` prints. The installer defines both functions.
 from_debian() {
@@ -19,7 +22,7 @@ from_debian() {
   [ "$(id -u)" -eq 0 ] || skip "$name" 'apt-get needs root'
   command -v apt-get >/dev/null || skip "$name" 'this is not Debian: there is no apt-get'
   export DEBIAN_FRONTEND=noninteractive
-  { apt-get update && apt-get install -y --no-install-recommends "$@"; } >/dev/null 2>&1 ||
+  { in_turn apt-get update && in_turn apt-get install -y --no-install-recommends "$@"; } >/dev/null 2>&1 ||
     skip "$name" "apt-get install $* failed"
   is_installed || skip "$name" 'the packages do not bring what is needed'
   printf 'installed %s: %s\n' "$name" "$(version)"

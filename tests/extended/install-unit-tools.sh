@@ -1,0 +1,11 @@
+#!/usr/bin/env bash
+# Installs from Debian what the unit tests need that `npm cit` skips on a host without it: BusyBox,
+# systemd-analyze and the system's Python.
+set -euo pipefail
+# shellcheck source=support/from-debian.sh
+source "$(dirname "${BASH_SOURCE[0]}")/support/from-debian.sh"
+
+is_installed() { all_there busybox systemd-analyze /usr/bin/python3; }
+version() { systemd-analyze --version | head -n 1; }
+
+from_debian 'busybox, systemd and python3' busybox systemd python3
