@@ -62,13 +62,16 @@ export async function listFiles(
   const byPath = new Map<string, FileRecord>();
   for (const record of pages.flat())
     if (isFreed?.(record) !== true) byPath.set(record.path, record);
-  const merged = [...byPath.values()].sort((a, b) => comparePaths(a.path, b.path));
+  // A full page may have freed records. What its peer has behind it is not known yet.
+  const [end] = pages.flatMap((page) => page[limit - 1]?.path ?? []).sort(comparePaths);
+  const merged = [...byPath.values()]
+    .filter(({ path }) => end === undefined || comparePaths(path, end) <= 0)
+    .sort((a, b) => comparePaths(a.path, b.path));
   const files = merged.slice(0, limit);
-  const last = files.at(-1);
-  const more = merged.length > files.length || pages.some((page) => page.length >= limit);
+  const next = merged.length > limit ? files.at(-1)?.path : end;
   return {
     files,
-    ...(more && last && { next: last.path }),
+    ...(next !== undefined && { next }),
     ...(unanswered.length > 0 && { unanswered }),
   };
 }
