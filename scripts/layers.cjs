@@ -116,6 +116,7 @@ const GROUPS = {
       'types:cluster',
       'cluster/cluster-events.ts',
       'cluster/job-identity.ts',
+      'cluster/rule-book.ts',
       ...FORMS,
       'cache/segment-store.ts',
       'job/spec/canonical-path.ts',

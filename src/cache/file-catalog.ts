@@ -69,6 +69,14 @@ export interface HeldRecord {
   readonly isNew: boolean;
 }
 
+export interface ScanRequest {
+  readonly root: string;
+  readonly after?: string;
+  readonly limit: number;
+  /** Leaves out the records that this pass holds. */
+  readonly notHeldBy?: JobId;
+}
+
 export interface FileCatalog {
   get(path: string): Promise<FileRecord | undefined>;
   /** The records of these files, in the same order. */
@@ -91,7 +99,7 @@ export interface FileCatalog {
    * Records at `root` and below `root/` whose paths are greater than `after`, in the order of their
    * UTF-8 bytes.
    */
-  scan(request: { root: string; after?: string; limit: number }): Promise<readonly FileRecord[]>;
+  scan(request: ScanRequest): Promise<readonly FileRecord[]>;
   count(): Promise<number>;
   close(): Promise<void>;
 }

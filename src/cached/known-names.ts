@@ -1,7 +1,7 @@
 /**
  * Listings while an under store is away. The names below a path are known if its newest load has
- * SUCCEEDED, has filtered nothing out, and every file that it counted still has its record in the
- * cluster. Then no request needs the store to learn which files exist.
+ * SUCCEEDED, has filtered nothing out, every file that it counted still has its record on a reachable
+ * peer, and no client has written there since. Then no request needs the store to learn which files exist.
  */
 import type { Clock } from '../base/clock.ts';
 import { RingloadError, toRingloadError, type ErrorCode } from '../base/errors.ts';
@@ -23,8 +23,13 @@ export interface KnownNamesOptions {
   }) => Promise<{
     readonly files: readonly FileRecord[];
     readonly next?: string;
-    readonly unanswered?: readonly PeerId[];
   }>;
+  /** The members that `list` asks. */
+  readonly reachable: () => readonly PeerId[];
+  /** Whether a client has written at or below the path since the load listed it. */
+  readonly isOutdated: (load: JobRecord, path: string) => boolean;
+  /** Learns of the writes that this peer has missed. */
+  readonly askForWrites: () => Promise<void>;
   /** Whether a cached answer may be given for a path although the store cannot be asked. */
   readonly mayTell: (path: string) => boolean;
   readonly clock: Clock;
@@ -45,7 +50,8 @@ const AWAY_CODES: readonly ErrorCode[] = ['ufs_unavailable', 'ufs_throttled', 'd
 
 interface Count {
   readonly job: JobRecord;
-  readonly lastFree: number;
+  /** The newest free, and the reachable members. */
+  readonly view: string;
   readonly atMs: number;
   readonly isComplete: Promise<boolean>;
 }
@@ -128,20 +134,25 @@ export class KnownNames {
     if (!this.#options.mayTell(path)) return false;
     const load = this.#newestLoad(path);
     if (!load) return false;
-    const atMs = this.#options.clock.nowMs();
-    const { lastFree } = this.#options.state();
-    const kept = this.#counts.get(load.root);
-    const isSame = kept?.job === load.job && kept.lastFree === lastFree;
+    return (await this.#counted(load)) && !this.#options.isOutdated(load.job, path);
+  }
+
+  #counted({ job, root }: { readonly job: JobRecord; readonly root: string }): Promise<boolean> {
+    const { clock, state, reachable } = this.#options;
+    const atMs = clock.nowMs();
+    const view = [state().lastFree, ...reachable()].join(' ');
+    const kept = this.#counts.get(root);
+    const isSame = kept?.job === job && kept.view === view;
     if (isSame && atMs - kept.atMs < COUNT_KEPT_MS) return kept.isComplete;
-    const isComplete = this.#isComplete(load.job).catch(() => false);
-    this.#counts.set(load.root, { job: load.job, lastFree, atMs, isComplete });
+    const isComplete = this.#isComplete(job).catch(() => false);
+    this.#counts.set(root, { job, view, atMs, isComplete });
     return isComplete;
   }
 
   #newestLoad(path: string): { readonly job: JobRecord; readonly root: string } | undefined {
     let newest: { readonly job: JobRecord; readonly root: string } | undefined;
     for (const job of this.#options.state().jobs.values()) {
-      // A load that runs has its verdict to come. What it changes shows in the count.
+      // Skip running loads. The count of records detects their changes.
       if (job.spec.index !== undefined || isActiveState(job.state)) continue;
       const roots = rootsOf(job.spec);
       const root =
@@ -157,6 +168,7 @@ export class KnownNames {
   async #isComplete({ state, spec, checkpoint }: JobRecord): Promise<boolean> {
     const { listedFiles = 0, filteredFiles = 0, failedFiles = 0 } = checkpoint?.counters ?? {};
     if (state !== 'SUCCEEDED' || filteredFiles > 0 || failedFiles > 0) return false;
+    await this.#options.askForWrites();
     let count = 0;
     for (const root of rootsOf(spec)) {
       for (let after: string | undefined; ;) {
@@ -165,7 +177,7 @@ export class KnownNames {
           limit: PAGE_MAX_COUNT,
           ...(after !== undefined && { after }),
         });
-        // Records that a reader caused do not make up for lost ones.
+        // Count only records written by loads: others could hide a missing file.
         count += page.files.filter(({ loadedBy }) => loadedBy !== undefined).length;
         if (page.next === undefined || count > listedFiles) break;
         after = page.next;

@@ -44,6 +44,10 @@ function fields(status: JobStatus): (Field | false)[] {
     ['elapsed', formatDuration(status.elapsedMs)],
     ['options', optionsText(status)],
     ['files', filesText(status)],
+    counters.removedFiles > 0 && [
+      'removed',
+      `${plural(counters.removedFiles, 'file')} that the store has deleted`,
+    ],
     ['bytes', bytesText(status)],
     speed !== undefined && ['throughput', formatRate(speed)],
     !spec.metadataOnly && ['stored', `${formatSize(counters.replicaBytes)} in ${copies}`],
@@ -80,6 +84,8 @@ function optionsText({ spec }: JobStatus): string {
     ...(spec.metadataOnly ? ['metadata only'] : []),
     ...(spec.verify ? ['verify'] : []),
     ...(spec.partialListing ? ['partial listing'] : []),
+    ...(spec.keepDeleted ? ['keep deleted'] : []),
+    ...(spec.evenPinned ? ['even pinned'] : []),
     ...(bandwidth === undefined ? [] : [`at most ${formatRate(bandwidth)} per peer`]),
     ...(spec.fileFilterRegex === undefined
       ? []

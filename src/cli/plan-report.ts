@@ -33,6 +33,10 @@ function fields(plan: LoadPlan): (Field | false)[] {
     ['fits', fits ? 'yes' : 'no'],
     ...warnings.map((warning): Field => [fits ? 'note' : 'reason', printable(warning)]),
     ['files', filesText(plan)],
+    counters.removedFiles > 0 && [
+      'removed',
+      `${plural(counters.removedFiles, 'file')} that the store has deleted`,
+    ],
     ...filtered.map(({ filter, files, bytes }): Field => {
       return [
         'left out',

@@ -58,6 +58,17 @@ export interface RecordedFailure {
   readonly message: string;
 }
 
+/** Files that the under store does not have any more, and that a load has left in the caches. */
+export interface KeptFiles {
+  readonly pinned: number;
+  /** A filter of the load leaves them out. */
+  readonly filtered: number;
+  /** The evidence that they were deleted is weak. */
+  readonly unsure: number;
+  /** Members that did not respond. They remove deleted files when they are back. */
+  readonly unreached: readonly PeerId[];
+}
+
 /** What a new leader needs to continue the job. All files up to `cursor` are settled. */
 export interface JobCheckpoint {
   readonly pass: number;
@@ -76,6 +87,8 @@ export interface JobCheckpoint {
   readonly failures: readonly RecordedFailure[];
   /** Failures of the previous pass, shown with its counters. */
   readonly lastPassFailures?: readonly RecordedFailure[];
+  /** Only with the verdict, and only if the load has looked for deleted files. */
+  readonly kept?: KeptFiles;
 }
 
 export interface JobRecord<Spec extends RecordedSpec = RecordedSpec> {

@@ -4,6 +4,7 @@
  * same field, the one with the longest path wins. Quotas are the exception: all of them apply.
  */
 import type { PathRule } from '../base/path-rule.ts';
+import { isAtOrBelow } from '../ufs/path.ts';
 
 export type Effective = Omit<PathRule, 'path' | 'quotaBytes'>;
 
@@ -47,6 +48,13 @@ export class RuleBook {
     return merged;
   }
 
+  /** Whether the path, or anything below it, is pinned. */
+  pinsAnyOf(path: string): boolean {
+    const isBelow = (rule: PathRule): boolean =>
+      rule.pinned === true && isAtOrBelow(path, rule.path);
+    return this.effective(path).pinned === true || this.rules.some(isBelow);
+  }
+
   /** All quotas that apply to the path, innermost first. */
   quotasOf(path: string): readonly Quota[] {
     return [...this.#above(path)].flatMap(({ path: own, quotaBytes }) =>
@@ -61,6 +69,11 @@ export class RuleBook {
       if (rule) yield rule;
     }
   }
+}
+
+/** The rules without the pins that loads have set for a time: only an admin lifts these. */
+export function adminPinsOf(rules: Iterable<PathRule>): RuleBook {
+  return new RuleBook([...rules].filter(({ keepUntilMs }) => keepUntilMs === undefined));
 }
 
 /** `path` and the directories above it, up to the bucket. */

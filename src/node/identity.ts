@@ -7,7 +7,7 @@
  * claim the same id, the cluster knows which one started later.
  */
 import { randomUUID } from 'node:crypto';
-import { mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { RingloadError } from '../base/errors.ts';
@@ -21,6 +21,7 @@ import {
   type PeerId,
   type RaftId,
 } from '../base/ids.ts';
+import { replaceFile } from './replace-file.ts';
 
 const FORMAT = 2;
 
@@ -68,7 +69,7 @@ export function raftFolder(dataDir: string): string {
 export async function writeIdentity(dataDir: string, identity: Identity): Promise<void> {
   const path = pathIn(dataDir);
   try {
-    await replaceFile(dataDir, identity);
+    await replaceFile(path, textOf(identity));
   } catch (error) {
     const { message, code = '' } = error as NodeJS.ErrnoException;
     throw new RingloadError('data_dir_io', `write ${path}: ${message}`, {
@@ -94,30 +95,16 @@ export async function forgetCluster(dataDir: string): Promise<void> {
   await writeIdentity(dataDir, { peerId: id, generation });
 }
 
-async function replaceFile(dataDir: string, identity: Identity): Promise<void> {
-  const path = pathIn(dataDir);
-  const file = await open(`${path}.tmp`, 'w', 0o600);
-  try {
-    const { agreed, ...rest } = identity;
-    const content = {
-      format: FORMAT,
-      checksum: checksumOf(identity),
-      ...rest,
-      // Why a checksum of its own: the other one is that of versions without this field.
-      ...(agreed && { agreed: { ...agreed, checksum: checksumOfFounding(agreed) } }),
-    };
-    await file.writeFile(`${JSON.stringify(content, undefined, 2)}\n`);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
-  await rename(`${path}.tmp`, path);
-  const directory = await open(dataDir, 'r');
-  try {
-    await directory.sync();
-  } finally {
-    await directory.close();
-  }
+function textOf(identity: Identity): string {
+  const { agreed, ...rest } = identity;
+  const content = {
+    format: FORMAT,
+    checksum: checksumOf(identity),
+    ...rest,
+    // Why a checksum of its own: the other one is that of versions without this field.
+    ...(agreed && { agreed: { ...agreed, checksum: checksumOfFounding(agreed) } }),
+  };
+  return `${JSON.stringify(content, undefined, 2)}\n`;
 }
 
 async function readIdentity(dataDir: string): Promise<Identity | undefined> {

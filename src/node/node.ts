@@ -27,7 +27,7 @@ import { forgetCluster } from './identity.ts';
 import type { NodeOptions } from './node-options.ts';
 import { ReadLink } from './links/read-link.ts';
 import { openRepairParts } from './parts/repair-parts.ts';
-import { KnownNames } from '../cached/known-names.ts';
+import { openNames } from './parts/name-parts.ts';
 import type { ReplicatedState } from '../member/replicated-state.ts';
 import { openServices } from './parts/service-parts.ts';
 import { openS3 } from './ports/s3-port.ts';
@@ -101,19 +101,25 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     closer,
     logger,
   });
-  // The reader of files is opened behind the parts that use the names.
-  const names = new KnownNames({
-    state: () => cluster.state.current,
-    list: (request) => files.list(request),
-    mayTell: (path) => files.mayTrustCaches(path),
-    clock: local.clock,
-    onBrowse: () => {
-      options.metrics.count('s3_cached_listings_total', {});
-    },
+  const { names, writtenNames } = await openNames({
+    ...options,
+    local,
+    cluster,
+    files: () => files,
+    logger,
   });
-  const { coordinator, times, isPlacementInOrder } = openJobParts({
+  const { coordinator, times, caches, isPlacementInOrder } = openJobParts({
     local,
     names,
+    removal: {
+      readers: {
+        forget: (path) => {
+          files.forget(path);
+        },
+        readThroughBelow: (root) => files.readThroughBelow(root),
+      },
+      listAt: (peer, request) => readLink.listAt(peer, request),
+    },
     cluster,
     repair,
     config,
@@ -136,6 +142,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     facts,
     coordinator,
     times,
+    caches,
     isPlacementInOrder,
     readLink,
     names,
@@ -145,7 +152,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     closer,
     logger,
   });
-  const news = openWriteNotifier({ local, cluster, files, written, closer, logger });
+  const news = openWriteNotifier({ local, cluster, files, written, writtenNames, closer, logger });
   const s3Endpoint = await openS3({
     ...options,
     local,

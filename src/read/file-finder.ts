@@ -130,7 +130,12 @@ export class FileFinder {
     return this.#unlessFreed(record) !== undefined && isHome(here, record, here.self);
   }
 
-  /** A client wrote the file: the remembered version is no longer valid. */
+  /** The files at or below `root` that this peer has lately looked up in the store, in no order. */
+  readThroughBelow(root: string): FileRecord[] {
+    return this.#heads.below(root).map((object) => this.#fromStore(object));
+  }
+
+  /** The file was written or deleted: the remembered version is no longer valid. */
   forget(path: string): void {
     this.#options.shared?.forget(path);
     this.#heads.forget(path);

@@ -72,6 +72,14 @@ export class HeadCache {
     return this.#entries.get(path)?.object !== undefined;
   }
 
+  /** The remembered objects at or below `root`. */
+  below(root: string): UfsObject[] {
+    const found: UfsObject[] = [];
+    for (const [path, { object }] of this.#entries)
+      if (object && isAtOrBelow(root, path)) found.push(object);
+    return found;
+  }
+
   forget(path: string): void {
     this.#keep(path, { askedMs: this.#clock.nowMs(), isForgotten: true });
   }

@@ -65,6 +65,11 @@ export interface ListRequest extends LinkLimit {
    * on behind it. Absent: the call fails there.
    */
   readonly namesUnlisted?: boolean;
+  /**
+   * True: an empty page is taken as proof that the root was deleted. A store that has reason to doubt
+   * this names the root as unlisted.
+   */
+  readonly provesAbsence?: boolean;
 }
 
 /** A path that a listing covers but cannot list, with the reason. */

@@ -58,6 +58,9 @@ test('link rights: a listing from the caches names nothing behind a foreign link
         ...(first && second && { next: first.path }),
       });
     },
+    reachable: () => [],
+    isOutdated: () => false,
+    askForWrites: () => Promise.resolve(),
     mayTell: () => true,
     clock: systemClock,
   });

@@ -1,12 +1,13 @@
 import { longestFirst } from '../../scripts/longest-first.mjs';
 import fault from './fault.js';
 
-/** Stories of what operators do and meet, the longest first. `.ci/run` has them where time is left. */
+/** Stories of what operators do and meet, the longest first. */
 export const OF_OPERATION = [
   'trust',
   'founding',
   'drawn-store',
   'growth',
+  'deleted',
   'plan',
   'large-cache',
   'doctor',

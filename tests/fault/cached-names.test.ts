@@ -9,6 +9,9 @@ let stage: Stage;
 
 test.before(async () => {
   stage = await Stage.open({
+    mountsAt: (endpoint) => [
+      `s3://origin/ck,endpoint=${endpoint},credentials=anonymous,writes=through`,
+    ],
     env: {
       RINGLOAD_UFS_RETRY_MAX_COUNT: 0,
       RINGLOAD_UFS_REQUEST_TIMEOUT_MS: 3_000,
@@ -102,7 +105,7 @@ test.serial(
     const id = await cluster.submit({ path, replicas: 2 });
     const status = await cluster.waitForState(id, 'SUCCEEDED');
     t.like(status.counters, { listedFiles: 2, skippedFiles: 2, uncomparedFiles: 2 });
-    t.regex(status.warning ?? '', /2 cached files could not be compared/);
+    t.regex(status.warning ?? '', /2 cached files could not be compared.*cache free/);
     // The store may have got files that the caches do not know.
     const unknown = await cluster.submit({ path: `${path}/new` });
     const { failure } = await cluster.waitForState(unknown, 'FAILED');
@@ -113,5 +116,61 @@ test.serial(
       'SUCCEEDED',
     );
     t.is(later.warning, undefined);
+  },
+);
+
+test.serial('names: a written file is never denied while the store is away', async (t) => {
+  const { origin, cluster } = stage;
+  await stage.restore();
+  const path = 's3://origin/ck';
+  for (const key of ['ck/data/a', 'ck/run/1']) origin.objects.put(key, 100);
+  await cluster.waitForState(await cluster.submit({ path, replicas: 3 }), 'SUCCEEDED');
+  const [writer, other, absent] = cluster.peers as [Peer, Peer, Peer];
+  await absent.kill();
+  origin.script({
+    when: ({ method }) => method === 'PUT',
+    action: { kind: 'status', status: 200, headers: { etag: '"2"' } },
+  });
+  t.is((await fetch(`${writer.s3Url}/origin/ck/run/2`, { method: 'PUT', body: '2' })).status, 200);
+  origin.objects.put('ck/run/2', 1);
+  const expectNotDenied = async (peer: Peer): Promise<void> => {
+    t.is(await head(peer, 'ck/run/2'), 503);
+    t.is((await list(peer, 'prefix=ck/run/')).status, 503);
+    t.is((await list(peer, 'prefix=ck/&delimiter=/')).status, 503);
+    await expectKnown(t, peer, 'prefix=ck/data/', ['ck/data/a']);
+  };
+  origin.script({ action: { kind: 'status', status: 500 } });
+  await expectNotDenied(other);
+
+  // No peer has the write in its memory, and one was never told.
+  for (const peer of [writer, other]) await peer.kill();
+  await Promise.all(cluster.peers.map((peer) => peer.start()));
+  await stage.restore();
+  origin.script({ action: { kind: 'status', status: 500 } });
+  for (const peer of [absent, writer]) await expectNotDenied(peer);
+
+  origin.script();
+  await cluster.waitForState(await cluster.submit({ path, replicas: 3 }), 'SUCCEEDED');
+  origin.script({ action: { kind: 'status', status: 500 } });
+  await expectKnown(t, await cluster.waitForLeader(), 'prefix=ck/run/', ['ck/run/1', 'ck/run/2']);
+});
+
+test.serial(
+  'names: a listing fails when the only peer with some of the names is gone',
+  async (t) => {
+    const { origin, cluster } = stage;
+    await stage.restore();
+    const keys = Array.from({ length: 30 }, (_, n) => `single/${String(10 + n)}`);
+    for (const key of keys) origin.objects.put(key, 0);
+    await cluster.waitForState(await cluster.submit({ path: 's3://origin/single' }), 'SUCCEEDED');
+    const leader = await cluster.waitForLeader();
+    origin.script({ action: { kind: 'status', status: 500 } });
+    await expectKnown(t, leader, 'prefix=single/', keys);
+    await cluster.peers.find((peer) => peer !== leader)?.kill();
+    await cluster.waitFor(
+      async () => (await leader.api.cluster()).members.some(({ state }) => state !== 'up'),
+      'the leader to miss the peer',
+    );
+    t.is((await list(leader, 'prefix=single/')).status, 503);
   },
 );

@@ -17,6 +17,7 @@ export function loadPlan(spec: JobSpec, overrides: Partial<LoadPlan> = {}): Load
       skippedFiles: 1,
       failedFiles: 0,
       filteredFiles: 0,
+      removedFiles: 0,
       listedBytes: 10,
       loadedBytes: 6,
       skippedBytes: 4,

@@ -75,6 +75,8 @@ export interface SubmitRequest {
   readonly metadataOnly?: boolean;
   readonly verify?: boolean;
   readonly keep?: string;
+  readonly keepDeleted?: boolean;
+  readonly evenPinned?: boolean;
   readonly partialListing?: boolean;
   readonly fileFilterRegex?: string;
   readonly include?: readonly string[];

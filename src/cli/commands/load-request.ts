@@ -48,6 +48,11 @@ const SUBMIT_OPTIONS: readonly OptionSpec[] = [
   { flags: '--metadata-only', description: 'load only the metadata of files, not their data' },
   { flags: '--skip-if-exists', description: 'skip files that are fully cached' },
   { flags: '--reload', description: 'fetch all files again, even if the same version is cached' },
+  { flags: '--keep-deleted', description: 'leave files in the caches that the store has deleted' },
+  {
+    flags: '--even-pinned',
+    description: 'remove deleted files that an admin has pinned, too (role admin)',
+  },
   {
     flags: '--file-filter-regx <regex>',
     description: 'load only files whose name matches fully (RE2 syntax)',
@@ -202,6 +207,8 @@ function submitRequest(input: CommandInput): SubmitRequest {
     ...(input.flag('metadataOnly') ? { metadataOnly: true } : {}),
     ...(input.flag('verify') ? { verify: true } : {}),
     ...(input.flag('partialListing') ? { partialListing: true } : {}),
+    ...(input.flag('keepDeleted') ? { keepDeleted: true } : {}),
+    ...(input.flag('evenPinned') ? { evenPinned: true } : {}),
     ...(fileFilterRegex === undefined ? {} : { fileFilterRegex }),
     ...(bandwidth === undefined ? {} : { bandwidth }),
     ...(batchSize === undefined ? {} : { batchSize }),

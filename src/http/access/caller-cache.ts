@@ -2,8 +2,9 @@
 import { mayUse } from '../../access/principal.ts';
 import type { PathRule } from '../../base/path-rule.ts';
 import type { FreeStatus } from '../../cached/report.ts';
+import { adminPinsOf } from '../../cluster/rule-book.ts';
 import type { CacheService, CheckRequest, FreeRequest } from '../services.ts';
-import { requirePath, type Use } from './use.ts';
+import { requireAdmin, requirePath, type Use } from './use.ts';
 
 export class CallerCache implements CacheService {
   readonly #cache: CacheService;
@@ -15,14 +16,14 @@ export class CallerCache implements CacheService {
   }
 
   free(request: FreeRequest, signal: AbortSignal): ReturnType<CacheService['free']> {
-    requirePath(this.#use, request.path);
+    this.#requireFree(request);
     const events = this.#cache.free(request, signal);
     this.#noteFree(request);
     return events;
   }
 
   submitFree(request: FreeRequest): FreeStatus {
-    requirePath(this.#use, request.path);
+    this.#requireFree(request);
     const status = this.#cache.submitFree(request);
     this.#noteFree(request);
     return status;
@@ -74,6 +75,13 @@ export class CallerCache implements CacheService {
     const rule = await this.#cache.setRule(path, changes);
     this.#use.note({ action: 'rule', subject: path, details: JSON.stringify(changes) });
     return rule;
+  }
+
+  /** The role load may free what loads have pinned for a time, but not what an admin has pinned. */
+  #requireFree({ path, evenPinned }: FreeRequest): void {
+    requirePath(this.#use, path);
+    if (!evenPinned || !adminPinsOf(this.#cache.rules()).pinsAnyOf(path)) return;
+    requireAdmin(this.#use, `free what an admin has pinned of ${path}`);
   }
 
   #noteFree({ path, evenPinned }: FreeRequest): void {

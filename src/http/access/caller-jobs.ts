@@ -16,7 +16,7 @@ import {
 import type { JobSpec } from '../../job/spec/spec.ts';
 import type { VerifyEvent } from '../../verify/report.ts';
 import type { JobService } from '../services.ts';
-import { requirePath, type Use } from './use.ts';
+import { requireAdmin, requirePath, type Use } from './use.ts';
 
 const TASK_PATH = /UfsPath=(.*?), ShardingKey=/s;
 
@@ -31,6 +31,7 @@ export class CallerJobs implements JobService {
 
   async submit(spec: JobSpec): ReturnType<JobService['submit']> {
     const roots = rootsOf(spec);
+    if (spec.evenPinned) requireAdmin(this.#use, 'load with evenPinned');
     const answer = await this.#jobs.submit(await specFor(this.#use, spec), this.#mayLoad());
     if (answer.outcome !== 'already-running') {
       const more = roots.length > 1 ? ` and ${String(roots.length - 1)} more` : '';

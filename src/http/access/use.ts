@@ -11,6 +11,13 @@ export interface Use {
   readonly note: (change: Pick<AuditEntry, 'action' | 'subject' | 'details'>) => void;
 }
 
+/** @throws forbidden unless the caller is an admin */
+export function requireAdmin({ caller }: Pick<Use, 'caller'>, what: string): void {
+  if (caller.role === 'admin') return;
+  const message = `${caller.name} may not ${what}: that needs the role admin, not ${caller.role}`;
+  throw new RingloadError('forbidden', message);
+}
+
 /** @throws forbidden for a path that the caller may not use */
 export function requirePath({ caller }: Pick<Use, 'caller'>, path: string): void {
   if (mayUse(caller, path)) return;

@@ -61,8 +61,10 @@ export function loadPlan(spec: Schema): Schema {
           counts(
             ...['listedFiles', 'loadedFiles', 'skippedFiles', 'failedFiles', 'filteredFiles'],
             ...['listedBytes', 'loadedBytes', 'skippedBytes', 'failedBytes', 'replicaBytes'],
-            ...['ufsBytes', 'copiedBytes'],
+            ...['ufsBytes', 'copiedBytes', 'removedFiles'],
           ),
+          // Peers of earlier versions do not send it.
+          'removedFiles',
         ),
         description: 'what the counters of the job will be',
       },

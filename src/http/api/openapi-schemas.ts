@@ -81,6 +81,8 @@ const jobSpec = object(
     metadataOnly: flag,
     verify: flag,
     partialListing: flag,
+    keepDeleted: flag,
+    evenPinned: flag,
     fileFilterRegex: text,
     include: listOf(text),
     exclude: listOf(text),
@@ -93,7 +95,7 @@ const jobSpec = object(
     batchSize: count,
   },
   ...['paths', 'index', 'alias', 'include', 'exclude', 'minSizeBytes', 'maxSizeBytes'],
-  ...['modifiedAfterMs', 'modifiedBeforeMs', 'priority'],
+  ...['modifiedAfterMs', 'modifiedBeforeMs', 'priority', 'keepDeleted', 'evenPinned'],
   'fileFilterRegex',
   'bandwidthBps',
 );
@@ -214,6 +216,16 @@ export const SCHEMAS = {
         description:
           'how long the paths are not evicted, from now on, such as 3d; not with `index`',
       },
+      keepDeleted: {
+        ...flag,
+        default: false,
+        description: 'files that the store has deleted stay in the caches',
+      },
+      evenPinned: {
+        ...flag,
+        default: false,
+        description: 'removes deleted files that an admin has pinned, too; needs the role admin',
+      },
       bandwidth: { ...size, description: 'bytes per second per peer; 0 is unlimited' },
       batchSize: { type: 'integer', minimum: 1, maximum: JOB_LIMITS.batchMaxSize, default: 200 },
     },
@@ -252,11 +264,11 @@ export const SCHEMAS = {
       ...['listedFiles', 'loadedFiles', 'skippedFiles', 'failedFiles', 'filteredFiles'],
       ...['listedBytes', 'loadedBytes', 'skippedBytes', 'failedBytes', 'replicaBytes'],
       ...['replicaFiles', 'relayedBytes', 'ufsBytes', 'copiedBytes'],
-      ...['checkedFiles', 'uncheckedFiles', 'uncomparedFiles'],
+      ...['checkedFiles', 'uncheckedFiles', 'uncomparedFiles', 'removedFiles'],
       ...['taskCount', 'failedTaskCount', 'retriedTaskCount', 'movedTaskCount'],
     ),
-    // Peers of earlier versions do not send it.
-    'uncomparedFiles',
+    // Peers of earlier versions do not send them.
+    ...['uncomparedFiles', 'removedFiles'],
   ),
   JobStatus: jobStatus,
   LoadPlan: loadPlan(ref('JobSpec')),

@@ -42,6 +42,7 @@ export function addCounters(target: MutableCounters, delta: JobCounters): void {
   target.checkedFiles += delta.checkedFiles;
   target.uncheckedFiles += delta.uncheckedFiles;
   target.uncomparedFiles += delta.uncomparedFiles;
+  target.removedFiles += delta.removedFiles;
   target.taskCount += delta.taskCount;
   target.failedTaskCount += delta.failedTaskCount;
   target.retriedTaskCount += delta.retriedTaskCount;
@@ -52,6 +53,7 @@ export function addCounters(target: MutableCounters, delta: JobCounters): void {
 const WORK_NAMES = [
   'checkedFiles',
   'uncheckedFiles',
+  'removedFiles',
   'taskCount',
   'failedTaskCount',
   'retriedTaskCount',

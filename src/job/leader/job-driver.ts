@@ -7,18 +7,26 @@ import { RingloadError, toRingloadError, toWireError } from '../../base/errors.t
 import type { Clock, Timer } from '../../base/clock.ts';
 import { failpoint, pausePoint } from '../../base/failpoint.ts';
 import type { PeerId } from '../../base/ids.ts';
+import { invariant } from '../../base/invariant.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Random } from '../../base/random.ts';
 import type { Command } from '../../cluster/commands.ts';
 import type { FreeRecord } from '../../cluster/frees.ts';
 import type { ObjectChecksum, UfsObject, UnderStore, UnderStores } from '../../ufs/under-store.ts';
 import { ATTEMPT_MAX_COUNT, Attempts } from './attempts.ts';
+import { type Caches, DeletedFiles } from './deleted-files.ts';
 import { type CachedObjects, JobLister } from './job-lister.ts';
 import { JobRun } from './job-run.ts';
 import type { RunStart, RunView } from './run-contract.ts';
 import type { FailedFile } from '../report/job-status.ts';
 import type { Placement } from '../placement.ts';
-import type { DiscardedFile, OwnerTransport, ResultFrame, TaskBatch } from '../protocol.ts';
+import {
+  type DiscardedFile,
+  leaseOf,
+  type OwnerTransport,
+  type ResultFrame,
+  type TaskBatch,
+} from '../protocol.ts';
 import { hasOneRoot } from '../listing/roots.ts';
 import type { RunEffect, RunEvent } from './run-events.ts';
 import { TaskSignals } from '../task-signals.ts';
@@ -40,6 +48,8 @@ export interface DriverOptions {
   readonly logger: Logger;
   /** What former loads have left in the caches. Absent: the store has to answer. */
   readonly cached?: CachedObjects;
+  /** Where files that the store has deleted are removed. Absent: they stay. */
+  readonly caches?: Caches;
   /** Called when peers that are not the owners hold copies, which repair has to move later. */
   readonly onDisplaced?: () => void;
   /** Called when the driver stops without a verdict: it was deposed, or its own state is broken. */
@@ -59,7 +69,8 @@ export class JobDriver {
 
   constructor(options: DriverOptions) {
     this.#options = options;
-    this.#run = new JobRun(options.start);
+    const removesDeleted = options.caches !== undefined && options.start.spec.keepDeleted !== true;
+    this.#run = new JobRun({ ...options.start, removesDeleted });
     this.#lastFree = options.start.lastFree ?? 0;
     const { clock, random, logger, stores, cached, start } = options;
     this.#attempts = new Attempts({ clock, random, limits: start.limits });
@@ -171,6 +182,9 @@ export class JobDriver {
       case 'recall':
         this.#options.owners.recall(effect.to, effect.recall);
         return;
+      case 'remove-deleted':
+        await this.#signals.runAbortable((signal) => this.#removeDeleted(signal));
+        return;
       case 'ask-inventory':
         await this.#askInventory(effect);
         return;
@@ -196,9 +210,37 @@ export class JobDriver {
     try {
       this.#dispatch({ kind: 'page', page: await this.#lister.next(after, limit) });
     } catch (thrown) {
-      // Any other error is an internal fault, not a failure of the under store.
-      if (!(thrown instanceof RingloadError)) throw thrown;
-      this.#dispatch({ kind: 'list-failed', error: toWireError(thrown) });
+      this.#listFailed(thrown);
+    }
+  }
+
+  #listFailed(thrown: unknown): void {
+    // Any other error is an internal fault, not a failure of the under store.
+    if (!(thrown instanceof RingloadError)) throw thrown;
+    this.#dispatch({ kind: 'list-failed', error: toWireError(thrown) });
+  }
+
+  async #removeDeleted(signal: AbortSignal): Promise<void> {
+    const { caches, start, stores, logger } = this.#options;
+    invariant(caches !== undefined, 'a run that removes deleted files has caches');
+    try {
+      const deleted = new DeletedFiles({
+        spec: start.spec,
+        roots: await this.#lister.roots(),
+        stores,
+        caches,
+        holder: leaseOf(this.#run.passRef),
+        onRemoved: (count) => {
+          this.#dispatch({ kind: 'removed', count });
+        },
+        attempts: this.#attempts,
+        signal,
+        logger,
+      });
+      const kept = await deleted.run((after, limit) => this.#lister.next(after, limit));
+      this.#dispatch({ kind: 'removal-ended', kept });
+    } catch (thrown) {
+      this.#listFailed(thrown);
     }
   }
 

@@ -42,7 +42,7 @@ export interface CachedObjects {
 export class JobLister {
   readonly #options: JobListerOptions;
   #pages: PageSource | undefined;
-  /** The roots of a job that has several. Undefined until they are known. */
+  /** Undefined until they are known. */
   #roots: PathList | undefined;
   /** Why the store cannot be asked: the names come from the caches from here on. */
   #storeFailure: RingloadError | undefined;
@@ -59,15 +59,21 @@ export class JobLister {
     return this.#roots === undefined || touches(this.#roots, path);
   }
 
+  /** @throws RingloadError when the index file cannot be read */
+  async roots(): Promise<PathList> {
+    const { stores, spec, signals } = this.#options;
+    return (this.#roots ??= await signals.runAbortable((signal) =>
+      this.#insist(() => rootsOf(spec, stores, signal), signal),
+    ));
+  }
+
   /**
    * The next page.
    * @throws RingloadError when the store fails for good, too many attempts have failed, or nothing
    * exists at or below the only path.
    */
   async next(after: string | undefined, limit: number): Promise<ListPage> {
-    this.#pages ??= await this.#options.signals.runAbortable((signal) =>
-      this.#pagesOfRoots(signal),
-    );
+    this.#pages ??= this.#pagesOfRoots(await this.roots());
     const page = await this.#pages.next(after, limit);
     if (after === undefined) this.#checkExists(page);
     return page;
@@ -96,10 +102,8 @@ export class JobLister {
     });
   }
 
-  async #pagesOfRoots(signal: AbortSignal): Promise<PageSource> {
-    const { stores, spec, clock } = this.#options;
-    const list = await this.#insist(() => rootsOf(spec, stores, signal), signal);
-    this.#roots = list;
+  #pagesOfRoots(list: PathList): PageSource {
+    const { stores, clock } = this.#options;
     return new RootPages({
       list,
       check: (line) => unfitRoot(line, stores),

@@ -3,10 +3,11 @@
  * the verdict.
  *
  * Pure: `handle(event, nowMs)` returns the effects to perform and never waits. A pass lists the
- * path once and settles every file. After the pass, the owners' inventories must equal what the
- * owners acknowledged in it, and the ring must not have changed. If they differ, or if the job
- * asked for verification, another pass lists again and loads what is missing. A resident segment
- * costs one look-up there. The verdict has the counters of the last pass.
+ * path once and settles every file. After the pass, files that the store has deleted are removed from
+ * the caches. Then the owners' inventories must equal what the owners acknowledged in the pass, and
+ * the ring must not have changed. If they differ, or if the job asked for verification, another pass
+ * lists again and loads what is missing. A resident segment costs one look-up there. The verdict has
+ * the counters of the last pass.
  *
  * A free may delete files of the job until the cluster has agreed that the job SUCCEEDED. When a
  * free comes between the comparison and that agreement, the owners count again.
@@ -14,7 +15,12 @@
 import { RingloadError, toWireError, type WireError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { invariant, unreachable } from '../../base/invariant.ts';
-import { type JobCheckpoint, NO_EPOCH, type PeerTally } from '../../cluster/job-record.ts';
+import {
+  type JobCheckpoint,
+  type KeptFiles,
+  NO_EPOCH,
+  type PeerTally,
+} from '../../cluster/job-record.ts';
 import { buildCheckpoint, finalCheckpoint } from './checkpoint.ts';
 import { InventoryComparison, type InventoryRound } from './inventory-comparison.ts';
 import {
@@ -36,7 +42,7 @@ import type { RunLimits, RunStart, RunView } from './run-contract.ts';
 import { isWireError, type RunEffect, type RunEvent } from './run-events.ts';
 
 /** `succeeded`: the verdict is not committed yet, and is refused when a free comes first. */
-type Phase = 'loading' | 'comparing' | 'succeeded' | 'failed';
+type Phase = 'loading' | 'removing' | 'comparing' | 'succeeded' | 'failed';
 
 const NOTHING_REPORTED: PeerTally = { generation: 0, previous: ZERO_TALLY, current: ZERO_TALLY };
 const NOBODY: ReadonlySet<PeerId> = new Set();
@@ -62,6 +68,8 @@ export class JobRun implements RunView {
   /** Owners were replaced during the pass: some copies are on peers that stood in for them. */
   #hasPassStandIns = false;
   #lastPassCounters: Readonly<Record<string, number>> | undefined;
+  /** What the removal after this pass has left. */
+  #kept: KeptFiles | undefined;
   readonly #comparison: InventoryComparison;
   readonly #tallies: Map<PeerId, PeerTally>;
   /** Objects that did not match their checksums in this run, by path and version. */
@@ -98,7 +106,8 @@ export class JobRun implements RunView {
   }
 
   get state(): 'RUNNING' | 'VERIFYING' {
-    return this.#passNumber > 1 || this.#phase === 'comparing' ? 'VERIFYING' : 'RUNNING';
+    const isPassOver = this.#phase === 'removing' || this.#phase === 'comparing';
+    return this.#passNumber > 1 || isPassOver ? 'VERIFYING' : 'RUNNING';
   }
   get pass(): number {
     return this.#passNumber;
@@ -206,6 +215,13 @@ export class JobRun implements RunView {
         return;
       case 'checkpointed':
         this.#checkpointPending = false;
+        return;
+      case 'removed':
+        this.#pass.window.settled.removedFiles += event.count;
+        return;
+      case 'removal-ended':
+        this.#kept = event.kept;
+        this.#beginComparison();
         return;
       case 'freed':
         // The cluster refuses the SUCCEEDED that was sent before this free.
@@ -336,6 +352,16 @@ export class JobRun implements RunView {
       this.#nextPass();
       return;
     }
+    // Names that came from the caches say nothing about what the store has deleted.
+    if (this.#start.removesDeleted !== true || this.#pass.window.settled.uncomparedFiles > 0) {
+      this.#beginComparison();
+      return;
+    }
+    this.#phase = 'removing';
+    this.#emit({ kind: 'remove-deleted' });
+  }
+
+  #beginComparison(): void {
     this.#phase = 'comparing';
     this.#comparison.startOver();
   }
@@ -346,6 +372,7 @@ export class JobRun implements RunView {
     this.#passNumber += 1;
     this.#passEpoch = this.#placement.epoch;
     this.#hasPassStandIns = false;
+    this.#kept = undefined;
     this.#incidents.startPass();
     this.#pass = this.#openPass({
       window: new FileWindow({ counters: workOf(settled), expected: {}, cursor: undefined }),
@@ -419,7 +446,8 @@ export class JobRun implements RunView {
   #finish(verdict: { state: 'SUCCEEDED' | 'FAILED'; failure?: WireError; digest?: string }): void {
     if (this.#isFinished()) return;
     const current = this.#currentCheckpoint(this.#passEpoch);
-    const checkpoint = finalCheckpoint(current, this.counters);
+    const kept = this.#kept;
+    const checkpoint = { ...finalCheckpoint(current, this.counters), ...(kept && { kept }) };
     const { missed } = this.#placement;
     if (missed) this.#emit({ kind: 'displaced', missed: [...missed] });
     this.#emit({ kind: 'finish', ...verdict, checkpoint, afterFree: this.#comparison.lastFree });

@@ -11,6 +11,7 @@ import type {
   JobStatus,
   PeerRow,
 } from '../report/job-status.ts';
+import { FREE_ADVICE, keptFileWarnings } from '../report/kept-files.ts';
 import { noMatchWarning } from '../report/no-match.ts';
 import type { JobSpec } from '../spec/spec.ts';
 
@@ -43,14 +44,17 @@ export function viewJob(
   // Why not while it runs: a file that matches may still be listed.
   const noMatch =
     record.state === 'SUCCEEDED' ? noMatchWarning(record.spec as JobSpec, counters) : undefined;
-  const warning = noMatch ?? warningOf(counters, failures);
+  const warnings = [
+    noMatch ?? warningOf(counters, failures) ?? [],
+    removalWarnings(record, context.state),
+  ].flat();
   return {
     id: record.id,
     spec: brief ? briefly(record.spec as JobSpec) : (record.spec as JobSpec),
     state:
       run && record.state !== 'STOPPED' && isActiveState(record.state) ? run.state : record.state,
     ...(context.queuePlace !== undefined && { queuePlace: context.queuePlace }),
-    ...(warning !== undefined && { warning }),
+    ...(warnings.length > 0 && { warning: warnings.join('; ') }),
     ...(record.failure && { failure: record.failure }),
     createdAtMs: record.createdAtMs,
     ...(record.endedAtMs !== undefined && { endedAtMs: record.endedAtMs }),
@@ -100,12 +104,25 @@ function warningOf(
   failures: readonly FailedFile[],
 ): string | undefined {
   if (uncomparedFiles > 0) {
-    return `the store did not answer: ${uncomparedFiles} cached files could not be compared with it`;
+    return `the store did not answer: ${uncomparedFiles} cached files could not be compared with it, and no deleted file was removed: ${FREE_ADVICE}`;
   }
   if (failedFiles < WARNED_MIN_COUNT || failedFiles < WARNED_SHARE * listedFiles) return undefined;
   const missing = failures.filter(({ code }) => code === 'ufs_not_found').length;
   if (missing < WARNED_SHARE * failures.length) return undefined;
   return `nearly all paths do not exist: ${failedFiles} of ${listedFiles}`;
+}
+
+/** Says why files that the store has deleted may still be cached. */
+function removalWarnings(
+  { spec, failure, checkpoint }: JobRecord,
+  { members }: ClusterState,
+): string[] {
+  if (checkpoint?.kept) {
+    return keptFileWarnings(checkpoint.kept, (peer) => members.get(peer)?.address ?? peer);
+  }
+  const hasListingFailed = failure?.code.startsWith('ufs_') === true && !checkpoint?.listingDone;
+  if (!hasListingFailed || (spec as JobSpec).keepDeleted) return [];
+  return [`the listing was empty or incomplete, so no deleted file was removed: ${FREE_ADVICE}`];
 }
 
 /** Shortens a long list of paths, because a list of jobs is one answer. */

@@ -39,6 +39,8 @@ export interface RunStart {
   readonly placement: Placement;
   readonly limits: RunLimits;
   readonly random: Random;
+  /** Whether files that the store has deleted are removed after a pass. Default false. */
+  readonly removesDeleted?: boolean;
   /** Number of the newest free that affects the job. Default 0. */
   readonly lastFree?: number;
   /** Higher than the id of every earlier task in this run and term. Default 1. */

@@ -4,7 +4,7 @@
  */
 import type { WireError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
-import type { JobCheckpoint } from '../../cluster/job-record.ts';
+import type { JobCheckpoint, KeptFiles } from '../../cluster/job-record.ts';
 import type { ObjectChecksum, UfsObject } from '../../ufs/under-store.ts';
 import type { FailedFile } from '../report/job-status.ts';
 import type { JobPage } from '../listing/root-pages.ts';
@@ -51,6 +51,9 @@ export type RunEvent =
       readonly reply: InventoryReply | WireError;
     }
   | { readonly kind: 'checkpointed' }
+  /** So many more deleted files were removed from the caches. */
+  | { readonly kind: 'removed'; readonly count: number }
+  | { readonly kind: 'removal-ended'; readonly kept: KeptFiles }
   /** The cluster agreed on frees up to this number. `touches`: they may cover files of the job. */
   | { readonly kind: 'freed'; readonly number: number; readonly touches: boolean }
   | { readonly kind: 'tick' };
@@ -63,6 +66,8 @@ export type RunEffect =
   | { readonly kind: 'send'; readonly to: PeerId; readonly batch: TaskBatch }
   /** Best effort: the owner shall drop these tasks and answer them as cancelled. */
   | { readonly kind: 'recall'; readonly to: PeerId; readonly recall: TaskRecall }
+  /** Answered by `removed` any number of times, then by `removal-ended`. */
+  | { readonly kind: 'remove-deleted' }
   /** The owner answers only after it has deleted what frees up to this number cover. */
   | { readonly kind: 'ask-inventory'; readonly to: PeerId; readonly afterFree: number }
   /** State for the next leader. Answered by `checkpointed`. */

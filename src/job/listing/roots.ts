@@ -1,11 +1,12 @@
 /** The roots that a job loads: its path, its paths, or the lines of its index file. */
 import { RingloadError, toRingloadError, toWireError, type WireError } from '../../base/errors.ts';
+import { pathsUpwards } from '../../cluster/rule-book.ts';
 import { isAtOrBelow } from '../../ufs/path.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
 import { checkRootPath } from '../spec/canonical-path.ts';
 import { readIndex } from './index-file.ts';
 import { PathList } from '../spec/path-list.ts';
-import type { JobSpec } from '../spec/spec.ts';
+import { JOB_LIMITS, type JobSpec } from '../spec/spec.ts';
 
 /** Whether the job has one root, which is its path. */
 export function hasOneRoot({ paths, index }: JobSpec): boolean {
@@ -52,8 +53,33 @@ export function touches(roots: PathList, path: string): boolean {
 
 /** Whether the path is one of the roots, or lies below one. */
 export function isWithin(roots: PathList, path: string): boolean {
-  for (let end = path.length; end > 0; end = path.lastIndexOf('/', end - 1)) {
-    if (roots.has(path.slice(0, end))) return true;
+  return rootOf(roots, path) !== undefined;
+}
+
+/** The outermost root that is the path, or lies above it. */
+export function rootOf(roots: PathList, path: string): string | undefined {
+  return pathsUpwards(path).findLast((above) => roots.has(above));
+}
+
+/**
+ * Paths that contain all roots, none below another: the roots themselves, or, for a long list, their
+ * common directory in each bucket.
+ */
+export function directoriesOf(roots: PathList, stores: UnderStores): string[] {
+  const few: string[] = [];
+  for (const root of roots.after()) if (few.push(root) > JOB_LIMITS.pathsMaxCount) break;
+  if (few.length <= JOB_LIMITS.pathsMaxCount) {
+    return few.filter((root) => !unfitRoot(root, stores) && rootOf(roots, root) === root);
   }
-  return false;
+  const buckets = new Set(stores.mounts.flatMap((mount) => pathsUpwards(mount).slice(-1)));
+  return [...buckets].flatMap((bucket) => {
+    if (roots.has(bucket)) return bucket;
+    const [first] = roots.after(`${bucket}/`);
+    if (first === undefined || !isAtOrBelow(bucket, first)) return [];
+    const isCommon = (directory: string): boolean => {
+      const [next] = roots.after(`${directory}/\u{10ffff}`);
+      return next === undefined || !isAtOrBelow(bucket, next);
+    };
+    return pathsUpwards(first).slice(1).find(isCommon) ?? bucket;
+  });
 }

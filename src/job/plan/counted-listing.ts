@@ -20,15 +20,17 @@ export interface ListingOptions {
 
 export class CountedListing {
   requestCount = 0;
+  /** Their listings are counted. */
+  readonly stores: UnderStores;
   readonly #signals = new TaskSignals();
   readonly #lister: JobLister;
 
   /** @throws path_not_mounted */
   constructor(spec: JobSpec, { stores, clock, random, logger, limits }: ListingOptions) {
-    const counted = wrapStores(stores, (store) => this.#count(store));
+    this.stores = wrapStores(stores, (store) => this.#count(store));
     this.#lister = new JobLister({
       spec,
-      stores: counted,
+      stores: this.stores,
       attempts: new Attempts({ clock, random, limits }),
       signals: this.#signals,
       clock,
@@ -38,6 +40,10 @@ export class CountedListing {
 
   next(after: string | undefined, limit: number): ReturnType<JobLister['next']> {
     return this.#lister.next(after, limit);
+  }
+
+  roots(): ReturnType<JobLister['roots']> {
+    return this.#lister.roots();
   }
 
   stop(reason: Error): void {

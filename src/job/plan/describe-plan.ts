@@ -4,6 +4,7 @@ import type { PeerId } from '../../base/ids.ts';
 import type { ClusterState } from '../../cluster/cluster-state.ts';
 import { lackOfCapacity, lackOfPeers } from '../leader/feasibility.ts';
 import type { Placement } from '../placement.ts';
+import { keptFileWarnings } from '../report/kept-files.ts';
 import type { LoadPlan, PlannedCounters, PlannedPeer } from '../report/load-plan.ts';
 import { noMatchWarning } from '../report/no-match.ts';
 import type { JobSpec } from '../spec/spec.ts';
@@ -13,6 +14,7 @@ import type { FilterCount } from './filter-count.ts';
 import { FolderSums } from './folder-sums.ts';
 import type { PlannedOwners } from './planned-owners.ts';
 import type { PassOutcome } from './planned-pass.ts';
+import type { PlannedRemoval } from './planned-removal.ts';
 import type { PlannedOutcome } from './protocol.ts';
 
 export interface PlannedCluster {
@@ -30,6 +32,7 @@ export interface Findings {
   readonly peers: ReadonlyMap<PeerId, PlannedOutcome | undefined>;
   readonly listing: Pick<CountedListing, 'requestCount'>;
   readonly filters: Pick<FilterCount, 'counts'>;
+  readonly removal: Pick<PlannedRemoval, 'removedFiles' | 'kept' | 'isCut'>;
 }
 
 export function describePlan(found: Findings, options: PlannedCluster): LoadPlan {
@@ -42,6 +45,7 @@ export function describePlan(found: Findings, options: PlannedCluster): LoadPlan
     skippedFiles: passed.skippedFiles,
     failedFiles: passed.failedFiles,
     filteredFiles: passed.filteredFiles,
+    removedFiles: found.removal.removedFiles,
     listedBytes: passed.listedBytes,
     loadedBytes: passed.loadedBytes,
     skippedBytes: passed.skippedBytes,
@@ -121,7 +125,7 @@ function obstaclesOf(
 
 /** What else a user should know. */
 function remarksOf(
-  { spec, outcome, peers }: Findings,
+  { spec, outcome, peers, removal }: Findings,
   { state, placement }: PlannedCluster,
 ): string[] {
   const nameOf = (id: PeerId): string => state.members.get(id)?.address ?? id;
@@ -132,6 +136,10 @@ function remarksOf(
     const upTo = outcome.cursor === undefined ? 'nothing' : `the files up to ${outcome.cursor}`;
     remarks.push(`the plan covers ${upTo}: its time was over before the end of the listing`);
   }
+  if (outcome.isWhole && removal.isCut) {
+    remarks.push('the load may remove more files: the time was over before all were counted');
+  }
+  if (removal.kept) remarks.push(...keptFileWarnings({ ...removal.kept, unreached: [] }, nameOf));
   if (outcome.missedPeers.length > 0) {
     const names = outcome.missedPeers.map(nameOf).join(', ');
     remarks.push(`${names} does not answer: other peers stand in for it`);

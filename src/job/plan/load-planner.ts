@@ -4,6 +4,7 @@
  */
 import { toRingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
+import type { Caches } from '../leader/deleted-files.ts';
 import type { RunLimits } from '../leader/run-contract.ts';
 import type { LoadPlan } from '../report/load-plan.ts';
 import type { JobSpec } from '../spec/spec.ts';
@@ -12,11 +13,14 @@ import { describePlan, type PlannedCluster } from './describe-plan.ts';
 import { FilterCount } from './filter-count.ts';
 import { PlannedOwners } from './planned-owners.ts';
 import { PlannedPass } from './planned-pass.ts';
+import { PlannedRemoval } from './planned-removal.ts';
 import type { PlannedOutcome, PlanTransport } from './protocol.ts';
 
 export interface LoadPlannerOptions extends ListingOptions, PlannedCluster {
   readonly owners: PlanTransport;
   readonly limits: RunLimits;
+  /** Absent: deleted files are not counted. */
+  readonly caches?: Caches | undefined;
 }
 
 /**
@@ -34,6 +38,7 @@ export async function planLoad(
   const listing = new CountedListing(spec, options);
   const filters = new FilterCount(spec);
   const owners = new PlannedOwners(options.owners);
+  const removal = new PlannedRemoval(spec, listing, options);
   const pass = new PlannedPass({
     // With too few peers the rest of the figures is still worth knowing.
     spec: { ...spec, replicaCount: Math.min(spec.replicaCount, placement.reachableCount) },
@@ -41,29 +46,37 @@ export async function planLoad(
     placement,
     limits,
     random,
-    list: (after, limit) => listing.next(after, limit),
+    list: async (after, limit) => {
+      const page = await listing.next(after, limit);
+      await removal.passOver(page);
+      return page;
+    },
     ask: (to, batch) => owners.ask(to, batch),
   });
+  const cut = (): void => {
+    pass.cut();
+    removal.cut();
+  };
   const onAbort = (): void => {
     listing.stop(toRingloadError(signal.reason));
-    pass.cut();
+    cut();
   };
   signal.addEventListener('abort', onAbort, { once: true });
-  const timer = clock.setTimer(withinMs, () => {
-    pass.cut();
-  });
+  const timer = clock.setTimer(withinMs, cut);
   try {
     signal.throwIfAborted();
     const outcome = await pass.run();
+    if (outcome.isWhole) await removal.finish();
     signal.throwIfAborted();
     const peers = await outcomes(options, owners);
-    return describePlan({ spec, outcome, owners, peers, listing, filters }, options);
+    return describePlan({ spec, outcome, owners, peers, listing, filters, removal }, options);
   } catch (thrown) {
     for (const peer of owners.sums.keys()) options.owners.drop(peer);
     throw thrown;
   } finally {
     timer.cancel();
     signal.removeEventListener('abort', onAbort);
+    removal.cut();
     listing.stop(new Error('the plan has ended'));
   }
 }

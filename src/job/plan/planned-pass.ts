@@ -114,7 +114,10 @@ export class PlannedPass {
   }
 
   #pump(): void {
+    // It counts as running, so that a cut from within waits for the batches that it sends.
+    this.#runningCount += 1;
     this.#pass.pump(0);
+    this.#runningCount -= 1;
     if (this.#runningCount === 0 && !this.#pass.isSettled && !this.#isCut) this.#replaceSilent();
     this.#endIfOver();
   }

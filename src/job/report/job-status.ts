@@ -53,6 +53,8 @@ export interface JobCounters {
   readonly uncheckedFiles: number;
   /** Files that were found in the caches and not compared with the store, which did not answer. */
   readonly uncomparedFiles: number;
+  /** Files that the store has deleted, and that were removed from the caches. They are not listed. */
+  readonly removedFiles: number;
   readonly taskCount: number;
   readonly failedTaskCount: number;
   readonly retriedTaskCount: number;
@@ -78,6 +80,7 @@ export const ZERO_COUNTERS: JobCounters = {
   checkedFiles: 0,
   uncheckedFiles: 0,
   uncomparedFiles: 0,
+  removedFiles: 0,
   taskCount: 0,
   failedTaskCount: 0,
   retriedTaskCount: 0,

@@ -11,6 +11,7 @@ export type PlannedCounters = Pick<
   | 'skippedFiles'
   | 'failedFiles'
   | 'filteredFiles'
+  | 'removedFiles'
   | 'listedBytes'
   | 'loadedBytes'
   | 'skippedBytes'

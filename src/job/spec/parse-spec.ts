@@ -45,6 +45,7 @@ export function parseJobSpec(
     metadataOnly: fields.boolean('metadataOnly') ?? JOB_DEFAULTS.metadataOnly,
     verify: fields.boolean('verify') ?? JOB_DEFAULTS.verify,
     partialListing: fields.boolean('partialListing') ?? JOB_DEFAULTS.partialListing,
+    ...deletionOptions(fields),
     ...given('fileFilterRegex', fileFilterRegex),
     ...pathFilters(fields),
     ...given('priority', fields.priority()),
@@ -87,6 +88,15 @@ function pathFilters(fields: SpecFields): Partial<JobSpec> {
     ...given('modifiedAfterMs', modifiedAfterMs),
     ...given('modifiedBeforeMs', modifiedBeforeMs),
   };
+}
+
+function deletionOptions(fields: SpecFields): Pick<JobSpec, 'keepDeleted' | 'evenPinned'> {
+  const keepDeleted = fields.boolean('keepDeleted') === true;
+  const evenPinned = fields.boolean('evenPinned') === true;
+  if (keepDeleted && evenPinned) {
+    throw invalidArgument('keepDeleted and evenPinned are both true: they exclude each other');
+  }
+  return { ...(keepDeleted && { keepDeleted }), ...(evenPinned && { evenPinned }) };
 }
 
 function skipOptions(

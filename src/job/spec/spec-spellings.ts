@@ -24,6 +24,8 @@ const SPELLINGS = {
   modifiedBefore: ['modifiedBefore', 'modifiedBeforeMs', 'modified-before'],
   priority: ['priority'],
   keep: ['keep', 'keepMs'],
+  keepDeleted: ['keepDeleted', 'keep-deleted'],
+  evenPinned: ['evenPinned', 'even-pinned'],
 } as const;
 
 export type SpecField = keyof typeof SPELLINGS;

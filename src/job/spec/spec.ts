@@ -33,6 +33,10 @@ export interface JobSpec {
   readonly metadataOnly: boolean;
   /** Re-read and check every segment after the load, and load what is missing. */
   readonly verify: boolean;
+  /** Files that the under store has deleted stay in the caches. */
+  readonly keepDeleted?: true;
+  /** Deleted files are removed even where an admin has pinned them. */
+  readonly evenPinned?: true;
   /** Start before the listing ends; the total stays unknown until then. */
   readonly partialListing: boolean;
   /** RE2 pattern that a file's last path component must match fully. */

@@ -13,6 +13,7 @@ import { toRingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { FileCatalog } from '../../cache/file-catalog.ts';
+import type { WrittenNames } from '../../cached/written-names.ts';
 import type { PeerNetwork } from '../../peer/peer-network.ts';
 import type { WrittenPaths } from '../../read/written-paths.ts';
 import type { WriteNotice, WriteNotices } from '../../s3/writes/object-writes.ts';
@@ -47,6 +48,7 @@ export interface WriteNotifierOptions {
   readonly network: PeerNetwork;
   readonly members: () => readonly PeerId[];
   readonly written: WrittenPaths;
+  readonly names: Pick<WrittenNames, 'written'>;
   readonly catalog: Pick<FileCatalog, 'getAll' | 'deleteAll'>;
   /** Whether a running job may load the file; its records then stay until the job has ended. */
   readonly isInUse: (path: string) => boolean;
@@ -154,12 +156,14 @@ export class WriteNotifier implements WriteNotices {
   }
 
   async #ended({ write, paths, mayHaveChanged }: End): Promise<void> {
-    const { written, isInUse } = this.#options;
+    const { written, names, isInUse } = this.#options;
     for (const path of paths) {
       written.end(path, write, mayHaveChanged);
       if (mayHaveChanged) this.#forget(path);
     }
-    if (mayHaveChanged) await this.#deleteRecords(paths.filter((path) => !isInUse(path)));
+    if (!mayHaveChanged) return;
+    const unused = paths.filter((path) => !isInUse(path));
+    await Promise.all([names.written(paths), this.#deleteRecords(unused)]);
   }
 
   #forget(path: string): void {

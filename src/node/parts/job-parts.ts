@@ -12,6 +12,7 @@ import { Coordinator } from '../../job/leader/coordinator.ts';
 import { Executor, type ExecutorLimits } from '../../job/owner/executor.ts';
 import type { FailureSink } from '../../job/leader/job-driver.ts';
 import type { CachedObjects } from '../../job/leader/job-lister.ts';
+import { MissedRemovals } from '../../job/leader/missed-removals.ts';
 import type { RunLimits } from '../../job/leader/run-contract.ts';
 import { RunTimes } from '../../job/leader/run-times.ts';
 import type { Metrics } from '../../obs/metrics.ts';
@@ -21,6 +22,7 @@ import { LeaderDuties } from '../../member/leader-duties.ts';
 import { Leadership } from '../../member/leadership.ts';
 import type { LocalParts } from './local-parts.ts';
 import { OwnerLink } from '../links/owner-link.ts';
+import { RemovalLink, type RemovalLinkOptions } from '../links/removal-link.ts';
 import type { RepairParts } from './repair-parts.ts';
 
 interface Context {
@@ -40,6 +42,8 @@ interface Context {
   readonly repair: RepairParts;
   /** What loads go on with while a store is away. */
   readonly names?: CachedObjects;
+  /** What loads need to remove deleted files. Absent: these stay. */
+  readonly removal?: Pick<RemovalLinkOptions, 'readers' | 'listAt'>;
   readonly config: Pick<RingloadConfig, 'liveness' | 'raft' | 'load'>;
   readonly limits: { readonly run: RunLimits; readonly owner: ExecutorLimits };
   readonly failuresOf: (jobId: JobId) => FailureSink;
@@ -51,6 +55,7 @@ interface Context {
 export function openJobParts(context: Context): {
   readonly coordinator: Coordinator;
   readonly times: RunTimes;
+  readonly caches: RemovalLink | undefined;
   /** Whether every segment lies on its owners. Only the leader knows it. */
   readonly isPlacementInOrder: () => boolean;
 } {
@@ -69,9 +74,11 @@ export function openJobParts(context: Context): {
   const link = new OwnerLink(self, network, () => cluster.frees.lastFree);
   link.answerAttributeRequests(local.loader);
   const executor = openExecutor(context, link);
+  const caches = openRemoval(context, link);
   const coordinator = new Coordinator({
     stores: local.stores,
     ...(context.names && { cached: context.names }),
+    ...(caches && { caches }),
     owners: link,
     commit,
     failuresOf: context.failuresOf,
@@ -119,7 +126,31 @@ export function openJobParts(context: Context): {
     },
   });
   closer.add('leadership', () => leadership.close());
-  return { coordinator, times, isPlacementInOrder: () => duties.isPlacementInOrder() };
+  return { coordinator, times, caches, isPlacementInOrder: () => duties.isPlacementInOrder() };
+}
+
+function openRemoval(
+  { local, cluster, removal, limits, closer, logger }: Context,
+  link: OwnerLink,
+): RemovalLink | undefined {
+  if (!removal) return undefined;
+  const discard: OwnerLink['discard'] = (peer, file) => link.discard(peer, file);
+  const caches = new RemovalLink({ ...local, ...cluster, ...removal, discard });
+  const missed = new MissedRemovals({
+    ...local,
+    self: cluster.self,
+    generation: local.identity.generation,
+    state: () => cluster.state.current,
+    caches,
+    limits: limits.run,
+    random: local.random(),
+    logger,
+  });
+  cluster.state.onChange(() => {
+    missed.check();
+  });
+  closer.add('missed removals', () => missed.close());
+  return caches;
 }
 
 function countFiles(metrics: Context['metrics'], counters: Readonly<Record<string, number>>): void {

@@ -1,6 +1,7 @@
 /** Opens what plans of loads need: this peer's answers as an owner, and the service that asks all. */
 import type { Logger } from '../../base/logger.ts';
 import type { RingloadConfig } from '../../config/schema/schema.ts';
+import type { Caches } from '../../job/leader/deleted-files.ts';
 import { PlannedTasks } from '../../job/owner/planned-tasks.ts';
 import type { Closer } from '../closer.ts';
 import { runLimits } from '../limits.ts';
@@ -15,6 +16,8 @@ interface Context {
   readonly local: Pick<LocalParts, 'clock' | 'random' | 'store' | 'catalog' | 'stores'>;
   readonly cluster: ClusterParts;
   readonly readLink: ReadLink;
+  readonly caches: Caches | undefined;
+  readonly isCached: (path: string) => Promise<boolean>;
   readonly isPlacementInOrder: () => boolean;
   readonly rules: RulesInForce;
   readonly config: Pick<RingloadConfig, 'load' | 'cache'>;
@@ -32,6 +35,8 @@ export function openPlans(context: Context): NodePlanService {
     link: new PlanLink({ ...context, ...cluster, tasks }),
     limits: runLimits(config.load),
     stores: local.stores,
+    caches: context.caches,
+    isCached: context.isCached,
     isSkipped: (path) => rules.freshnessOf(path) === 'skip',
     segmentMaxBytes: config.cache.regionSizeBytes,
     clock: local.clock,

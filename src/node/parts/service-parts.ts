@@ -7,6 +7,7 @@ import type { KnownNames } from '../../cached/known-names.ts';
 import { createHttpApp } from '../../http/app.ts';
 import type { HttpServices } from '../../http/services.ts';
 import type { Coordinator } from '../../job/leader/coordinator.ts';
+import type { Caches } from '../../job/leader/deleted-files.ts';
 import type { RunTimes } from '../../job/leader/run-times.ts';
 import { failureListPath } from '../../job/leader/io/failure-file.ts';
 import type { WrittenPaths } from '../../read/written-paths.ts';
@@ -20,6 +21,7 @@ import { openDoctor } from './doctor-parts.ts';
 import type { ClusterParts } from './form-cluster.ts';
 import type { SecondCluster } from '../../member/entering/second-cluster.ts';
 import { NodeHealthService } from '../services/health-service.ts';
+import type { PreflightOptions } from '../services/job-preflight.ts';
 import { NodeJobService } from '../services/job-service.ts';
 import { NodeDirectoryService } from '../services/directory-service.ts';
 import { directoryHealth } from '../services/directory-health.ts';
@@ -49,6 +51,7 @@ type Context = NodeOptions & {
   readonly cluster: ClusterParts & { readonly rest: RestPort; readonly second: SecondCluster };
   readonly coordinator: Coordinator;
   readonly times: RunTimes;
+  readonly caches: Caches | undefined;
   readonly isPlacementInOrder: () => boolean;
   readonly repair: RepairParts;
   readonly readLink: ReadLink;
@@ -102,9 +105,11 @@ export function openServices(context: Context): Services {
     troubles: context.troubles,
     secondCluster: () => cluster.second.obstacle(),
   });
+  const isCached = async (root: string): Promise<boolean> =>
+    (await files.list({ root, limit: 1 })).files.length > 0;
   const services: HttpServices = {
-    jobs: openJobService(context, rules),
-    plans: openPlans({ ...context, rules, config: context.loaded.config }),
+    jobs: openJobService({ ...context, isCached }, rules),
+    plans: openPlans({ ...context, rules, isCached, config: context.loaded.config }),
     waits,
     cluster: clusterService,
     files: {
@@ -176,7 +181,10 @@ export function openServices(context: Context): Services {
   return { ...reads, services };
 }
 
-function openJobService(context: Context, rules: RulesInForce): NodeJobService {
+function openJobService(
+  context: Context & Required<Pick<PreflightOptions, 'isCached'>>,
+  rules: RulesInForce,
+): NodeJobService {
   const { local, cluster, coordinator, times, readLink, repair } = context;
   const { config } = context.loaded;
   const verifier = new VerifyService({
@@ -190,6 +198,7 @@ function openJobService(context: Context, rules: RulesInForce): NodeJobService {
   return new NodeJobService({
     ...cluster,
     isSkipped: (path) => rules.freshnessOf(path) === 'skip',
+    isCached: context.isCached,
     verifier,
     coordinator,
     times,

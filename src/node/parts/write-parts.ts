@@ -5,6 +5,7 @@
 import { withTimeout } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
+import type { WrittenNames } from '../../cached/written-names.ts';
 import { isActiveState, type JobRecord } from '../../cluster/job-record.ts';
 import { RootSet } from '../../cluster/root-set.ts';
 import type { FileReader } from '../../read/file-reader.ts';
@@ -21,6 +22,7 @@ interface Context {
   readonly cluster: ClusterParts;
   readonly files: FileReader;
   readonly written: WrittenPaths;
+  readonly writtenNames: WrittenNames;
   readonly closer: Closer;
   readonly logger: Logger;
 }
@@ -44,6 +46,7 @@ export function openWriteNotifier(context: Context): WriteNotifier {
     written,
     catalog,
     versionAtStore,
+    names: context.writtenNames,
     clock,
     logger,
     startId: String(identity.generation),

@@ -1,14 +1,10 @@
 /** Checks a load before it is submitted or planned, while its user still waits for the answer. */
 import { withTimeout, type Clock } from '../../base/clock.ts';
-import {
-  fromWireError,
-  invalidArgument,
-  RingloadError,
-  toRingloadError,
-} from '../../base/errors.ts';
+import { invalidArgument, RingloadError, toRingloadError } from '../../base/errors.ts';
 import { pinIndex } from '../../job/listing/index-file.ts';
 import { nothingAt } from '../../job/listing/root-pages.ts';
 import { rootsOf } from '../../job/listing/roots.ts';
+import { FREE_ADVICE } from '../../job/report/kept-files.ts';
 import { haveExpired } from '../../job/retry-policy.ts';
 import type { JobSpec } from '../../job/spec/spec.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
@@ -21,6 +17,8 @@ export interface PreflightOptions {
   readonly clock: Clock;
   /** Whether a rule forbids caching the path. Default: there are no rules. */
   readonly isSkipped?: (path: string) => boolean;
+  /** Whether the caches have a file at or below the path. Default: they have none. */
+  readonly isCached?: (path: string) => Promise<boolean>;
   /** Largest segment: a segment must fit into one region of the cache. */
   readonly segmentMaxBytes: number;
 }
@@ -74,7 +72,10 @@ export class JobPreflight {
       if (haveExpired(error)) return spec;
       throw error;
     }
-    throw fromWireError(nothingAt(spec.path));
+    const { code, message } = nothingAt(spec.path);
+    const isCached = await this.#options.isCached?.(spec.path).catch(() => false);
+    const advice = `; its files stay cached, because an empty listing proves no deletion: ${FREE_ADVICE}`;
+    throw new RingloadError(code, isCached === true ? message + advice : message);
   }
 
   /**

@@ -7,6 +7,7 @@ import { isActiveState } from '../../cluster/job-record.ts';
 import { isSameLoad } from '../../cluster/job-identity.ts';
 import type { ClusterState } from '../../cluster/cluster-state.ts';
 import type { PlanService } from '../../http/services.ts';
+import type { Caches } from '../../job/leader/deleted-files.ts';
 import type { RunLimits } from '../../job/leader/run-contract.ts';
 import { planLoad } from '../../job/plan/load-planner.ts';
 import type { LoadPlan } from '../../job/report/load-plan.ts';
@@ -19,6 +20,7 @@ export interface PlanServiceOptions extends PreflightOptions {
   readonly state: () => ClusterState;
   readonly ring: Pick<RingView, 'placement'>;
   readonly link: PlanLink;
+  readonly caches: Caches | undefined;
   readonly limits: RunLimits;
   readonly clock: Clock;
   readonly random: Random;

@@ -11,6 +11,7 @@ const OWN = 's3://b/own';
 const callers = callersWith(
   { name: 'owner', role: 'admin', paths: [OWN, 's3://b/too/deep'] },
   { name: 'keeper', role: 'admin' },
+  { name: 'loader', role: 'load' },
 );
 
 interface Schema {
@@ -248,6 +249,30 @@ test('paths: on the worker port, directories lead to the own paths', async (t) =
   t.is(info.status, 200);
   t.false(info.text.includes('hush'));
   t.false(info.text.includes('s3://c'));
+});
+
+test('pins: the role load frees what a load has pinned, and nothing that an admin has', async (t) => {
+  const services = servicesWithFiles();
+  services.cache.rules = () => [
+    { path: 's3://b/own', pinned: true },
+    { path: 's3://b/own/1', pinned: true, keepUntilMs: 1 },
+    { path: 's3://b/own/2', pinned: false },
+    { path: 's3://b/too', pinned: true, keepUntilMs: 1 },
+  ];
+  await using server = await TestServer.start({ callers }, services);
+  const post = (token: string, target: string, path: string, evenPinned = true) =>
+    new Client(server, token).call('POST', target, { path: `s3://b${path}`, evenPinned });
+  for (const path of ['', '/own', '/own/1', '/own/3']) {
+    const { status, text } = await post('loader', '/v1/cache/free', path);
+    t.is(status, 403, path);
+    t.regex(text, /needs the role admin/);
+    t.is((await post('loader', '/v1/cache/free', path, false)).status, 200);
+    t.is((await post('keeper', '/v1/cache/free', path)).status, 200);
+  }
+  for (const path of ['/too', '/own/2'])
+    t.is((await post('loader', '/v1/cache/free', path)).status, 200);
+  t.is((await post('loader', '/v1/jobs', '/own')).status, 403);
+  t.true((await post('keeper', '/v1/jobs', '/own')).status < 300);
 });
 
 test('audit: names who changed what, and only what changed', async (t) => {

@@ -20,6 +20,7 @@ import {
   type FileRecord,
   type HeldRecord,
   type RecordInventory,
+  type ScanRequest,
 } from '../../file-catalog.ts';
 import type { SharedRecords } from '../../index/shared-records.ts';
 import { compareUtf8 } from '../../utf8-order.ts';
@@ -40,12 +41,6 @@ import { openEntry, sealEntry } from './sealed-entry.ts';
 /** Number of entries that an inventory reads at once. */
 const INVENTORY_PAGE_COUNT = 1000;
 const MEND_INTERVAL_MS = 1_000;
-
-interface ScanRequest {
-  readonly root: string;
-  readonly after?: string;
-  readonly limit: number;
-}
 
 interface PlannedChange {
   readonly operations: readonly Operation[];
@@ -206,16 +201,19 @@ export class LevelFileCatalog implements FileCatalog {
 
   /**
    * Returns fewer than `limit` entries only at the end of the range: it reads further entries in
-   * place of damaged ones.
+   * place of damaged and held ones.
    */
   async #scan(request: ScanRequest): Promise<readonly Entry[]> {
-    const { root, limit } = request;
+    const { root, limit, notHeldBy } = request;
+    const isWanted = (entry: Entry | undefined): entry is Entry =>
+      entry !== undefined &&
+      (notHeldBy === undefined || entry.heldBy?.includes(notHeldBy) !== true);
     const { exact, prefix } = catalogRange(root);
     const after = request.after === undefined ? undefined : FILE + request.after;
     const found: Entry[] = [];
     if (exact !== undefined && (after === undefined || isAfter(FILE + exact, after))) {
       const [entry] = await this.#attempt('scan the file catalog', () => this.#read([exact]));
-      if (entry) found.push(entry);
+      if (isWanted(entry)) found.push(entry);
     }
     const first = FILE + prefix;
     const lt = endOfPrefix(first);
@@ -223,13 +221,13 @@ export class LevelFileCatalog implements FileCatalog {
     if (after !== undefined && !isAfter(first, after)) start = { gt: after };
     while (found.length < limit) {
       if ('gt' in start && !isAfter(lt, start.gt)) break;
-      const range = { ...start, lt, limit: limit - found.length };
+      const range = { ...start, lt, limit };
       const page = await this.#attempt('scan the file catalog', () =>
         this.#level.iterator(range).all(),
       );
       for (const [key, sealed] of page) {
         const entry = this.#open(key.slice(FILE.length), sealed);
-        if (entry) found.push(entry);
+        if (isWanted(entry)) found.push(entry);
       }
       const last = page.at(-1)?.[0];
       if (last === undefined || page.length < range.limit) break;

@@ -240,7 +240,11 @@ export class FileUnderStore implements UnderStore {
     const { root, after, limit, namesUnlisted = false } = request;
     const place = await this.#findRoot(root, request, scope);
     const stats = place && (await statsAt(place, scope));
-    if (!place || !stats) return { objects: [], done: true };
+    if (!place || !stats) {
+      const isDoubted = request.provesAbsence === true && !(await this.#folder.lacks(root, scope));
+      const error = { code: 'ufs_not_found', message: 'its directory may not be mounted' } as const;
+      return { objects: [], done: true, ...(isDoubted && { unlisted: [{ path: root, error }] }) };
+    }
     if (stats.isFile()) {
       const isPassed = after !== undefined && comparePaths(after, root) >= 0;
       const object = describe(root, stats, this.#folder.pathOf(place));

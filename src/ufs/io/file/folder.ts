@@ -9,7 +9,15 @@
  * Locations are real paths: absolute, without links, as latin1 strings with one character for each byte.
  */
 import type { BigIntStats } from 'node:fs';
-import { constants, lstat, open, readlink, realpath, type FileHandle } from 'node:fs/promises';
+import {
+  constants,
+  lstat,
+  open,
+  opendir,
+  readlink,
+  realpath,
+  type FileHandle,
+} from 'node:fs/promises';
 import { RingloadError } from '../../../base/errors.ts';
 import type { Scope } from '../../cancel.ts';
 import { isAtOrBelow, parsePath } from '../../path.ts';
@@ -74,6 +82,30 @@ export class MountedFolder {
       end = path.lastIndexOf('/', end - 1);
     }
     return path;
+  }
+
+  /**
+   * For a path that does not exist: whether the nearest directory above it has other entries. An empty
+   * directory, or a link to nothing, is what remains of a file system that is not mounted.
+   */
+  async lacks(path: string, scope: Scope): Promise<boolean> {
+    const mount = await this.findMount(scope);
+    const below = this.nameBelow(path);
+    if (mount === undefined || below === undefined) return false;
+    let location = mount + below;
+    const exists = (): Promise<unknown> =>
+      scope.race(lstat(bytesOf(location))).catch(unlessMissing);
+    while (location !== mount && !(await exists())) {
+      location = location.slice(0, location.lastIndexOf('/'));
+    }
+    const opening = opendir(bytesOf(location), { bufferSize: 1 });
+    const first = opening.then((directory) => directory.read().finally(() => directory.close()));
+    try {
+      return (await scope.race(first)) !== null;
+    } catch (thrown) {
+      // A file has taken the place of a directory.
+      return (thrown as NodeJS.ErrnoException).code === 'ENOTDIR';
+    }
   }
 
   /**

@@ -1,0 +1,124 @@
+/** Finds and removes deleted files on all members for a load, and does this peer's part of that. */
+import { toRingloadError } from '../../base/errors.ts';
+import type { JobId, PeerId } from '../../base/ids.ts';
+import type { FileCatalog, FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
+import { segmentKeyOf, type SegmentStore } from '../../cache/segment-store.ts';
+import { adminPinsOf, type RuleBook } from '../../cluster/rule-book.ts';
+import type { CachedFile, Caches } from '../../job/leader/deleted-files.ts';
+import type { FileReader } from '../../read/file-reader.ts';
+import { comparePaths } from '../../ufs/path.ts';
+import { MergedCatalogue } from '../../verify/merged-catalogue.ts';
+import type { ClusterParts } from '../parts/form-cluster.ts';
+import type { OwnerLink } from './owner-link.ts';
+import type { ReadLink } from './read-link.ts';
+
+const CANDIDATES = 'deleted.candidates';
+const REMOVE = 'deleted.remove';
+/** A peer may have to read the records of ten million files to find one candidate. */
+const DEADLINE_MS = 600_000;
+/** Segments that are dropped at a time, so that one sync covers many. */
+const DROP_MAX_COUNT = 256;
+
+export interface RemovalLinkOptions extends Pick<
+  ClusterParts,
+  'self' | 'network' | 'ring' | 'state'
+> {
+  readonly catalog: FileCatalog;
+  readonly store: Pick<SegmentStore, 'drop'>;
+  readonly readers: Pick<FileReader, 'forget' | 'readThroughBelow'>;
+  /** For peers of version 0.1.0, which know only these two slower requests. */
+  readonly listAt: ReadLink['listAt'];
+  readonly discard: OwnerLink['discard'];
+}
+
+export class RemovalLink implements Caches {
+  readonly #options: RemovalLinkOptions;
+  #pins: { readonly rules: unknown; readonly book: RuleBook } | undefined;
+
+  constructor(options: RemovalLinkOptions) {
+    this.#options = options;
+    options.network.onRequest(CANDIDATES, (_from, request) =>
+      this.#candidatesHere(request as ScanRequest),
+    );
+    options.network.onRequest(REMOVE, async (_from, records) => {
+      await this.#removeHere(records as readonly FileRecord[]);
+      return null;
+    });
+  }
+
+  async *files(
+    roots: readonly string[],
+    { notHeldBy, unreached }: { notHeldBy: JobId | undefined; unreached: Set<PeerId> },
+  ): AsyncGenerator<CachedFile> {
+    const { self, network, ring, listAt } = this.#options;
+    const scan = async (peer: PeerId, asked: ScanRequest): Promise<readonly FileRecord[]> => {
+      const request = { ...asked, ...(notHeldBy !== undefined && { notHeldBy }) };
+      if (peer === self) return this.#candidatesHere(request);
+      const found = network.request(peer, CANDIDATES, request, DEADLINE_MS);
+      return (await found.catch(ifOlder(() => listAt(peer, asked)))) as readonly FileRecord[];
+    };
+    const merged = new MergedCatalogue(roots, { scan }, ring.readPlacement());
+    yield* merged.files();
+    for (const peer of merged.unread) unreached.add(peer);
+  }
+
+  async remove(records: readonly FileRecord[], unreached: Set<PeerId>): Promise<void> {
+    const { self, network, ring, discard } = this.#options;
+    const removeAt = async (peer: PeerId): Promise<unknown> => {
+      if (peer === self) return this.#removeHere(records);
+      const oneByOne = async (): Promise<void> => {
+        for (const record of records) await discard(peer, record);
+      };
+      return network.request(peer, REMOVE, records, DEADLINE_MS).catch(ifOlder(oneByOne));
+    };
+    // Twice, because a peer that was quick may have got a record back from one that was not.
+    for (let round = 0; round < 2; round += 1) {
+      const { members, isReachable } = ring.readPlacement();
+      for (const peer of members) if (!isReachable(peer)) unreached.add(peer);
+      await Promise.all(
+        members.filter(isReachable).map((peer) => removeAt(peer).catch(() => unreached.add(peer))),
+      );
+    }
+  }
+
+  adminPins(): RuleBook {
+    const { rules } = this.#options.state.current;
+    if (this.#pins?.rules !== rules) this.#pins = { rules, book: adminPinsOf(rules.values()) };
+    return this.#pins.book;
+  }
+
+  /** Records, and the files that were read through this peer without a load: these have no record. */
+  async #candidatesHere(request: ScanRequest): Promise<readonly FileRecord[]> {
+    const { catalog, readers } = this.#options;
+    const { root, after = '', limit } = request;
+    const read = readers.readThroughBelow(root).filter(({ path }) => comparePaths(path, after) > 0);
+    const all = [...read, ...(await catalog.scan(request))];
+    const byPath = new Map(all.map((record) => [record.path, record]));
+    return [...byPath.values()].sort((a, b) => comparePaths(a.path, b.path)).slice(0, limit);
+  }
+
+  /** The records go first, so that no repair restores the segments. Another version stays. */
+  async #removeHere(records: readonly FileRecord[]): Promise<void> {
+    const { catalog, store, readers } = this.#options;
+    const known = await catalog.getAll(records.map(({ path }) => path));
+    const same = records.filter(({ version }, at) => known[at]?.version === version);
+    await catalog.deleteAll(same.map(({ path }) => path));
+    const drops: Promise<boolean>[] = [];
+    for (const record of records) {
+      readers.forget(record.path);
+      for (let index = 0; index * record.segmentSizeBytes < record.sizeBytes; index += 1) {
+        drops.push(store.drop(segmentKeyOf(record, index)));
+        if (drops.length === DROP_MAX_COUNT) await Promise.all(drops.splice(0));
+      }
+    }
+    await Promise.all(drops);
+  }
+}
+
+/** For `catch`: does it in another way if the peer does not know the request. */
+function ifOlder(instead: () => Promise<unknown>): (thrown: unknown) => Promise<unknown> {
+  return (thrown) => {
+    if (toRingloadError(thrown).code !== 'method_not_allowed') throw thrown;
+    return instead();
+  };
+}

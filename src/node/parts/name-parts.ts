@@ -1,0 +1,81 @@
+/** Opens the names that the caches know, with the notes of writes: their file, and their exchange. */
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { toRingloadError } from '../../base/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import { KnownNames } from '../../cached/known-names.ts';
+import { type WriteNote, WrittenNames } from '../../cached/written-names.ts';
+import type { FileReader } from '../../read/file-reader.ts';
+import type { NodeOptions } from '../node-options.ts';
+import { replaceFile } from '../replace-file.ts';
+import type { ClusterParts } from './form-cluster.ts';
+import type { LocalParts } from './local-parts.ts';
+
+const NOTES = 'write.notes';
+const DEADLINE_MS = 3000;
+const FORMAT = 1;
+
+interface Context extends Pick<NodeOptions, 'loaded' | 'metrics'> {
+  readonly local: Pick<LocalParts, 'clock'>;
+  readonly cluster: ClusterParts;
+  /** The reader of files is opened after the parts that use the names. */
+  readonly files: () => FileReader;
+  readonly logger: Logger;
+}
+
+export async function openNames(
+  context: Context,
+): Promise<{ readonly names: KnownNames; readonly writtenNames: WrittenNames }> {
+  const { local, cluster, files, metrics, logger } = context;
+  const { self, network, ring } = cluster;
+  const state = () => cluster.state.current;
+  const path = join(context.loaded.config.peer.dataDir, 'written-names.json');
+  const warn = (message: string, thrown: unknown): void => {
+    logger.warn(message, { file: path, reason: toRingloadError(thrown).message });
+  };
+  const writtenNames = new WrittenNames({
+    state,
+    stored: await readNotes(path).catch((thrown: unknown) => {
+      if ((thrown as NodeJS.ErrnoException).code !== 'ENOENT')
+        warn('the notes of writes cannot be read: those of other peers are used', thrown);
+      return [];
+    }),
+    save: (notes) =>
+      replaceFile(path, JSON.stringify({ format: FORMAT, notes })).catch((thrown: unknown) => {
+        warn('the notes of writes are not stored', thrown);
+      }),
+  });
+  network.onRequest(NOTES, () => Promise.resolve(writtenNames.notes));
+  const reachable = () => {
+    const { members, isReachable } = ring.readPlacement();
+    return members.filter(isReachable);
+  };
+  const names = new KnownNames({
+    state,
+    reachable,
+    list: (request) => files().list(request),
+    mayTell: (path) => files().mayTrustCaches(path),
+    isOutdated: (load, path) => writtenNames.outdates(load, path),
+    askForWrites: async () => {
+      const others = reachable().filter((peer) => peer !== self);
+      // Peers of version 0.1.0 have no notes, and refuse the request.
+      const asked = others.map((peer) =>
+        network.request(peer, NOTES, null, DEADLINE_MS).catch(() => []),
+      );
+      await writtenNames.add((await Promise.all(asked)).flat() as WriteNote[]);
+    },
+    clock: local.clock,
+    onBrowse: () => {
+      metrics.count('s3_cached_listings_total', {});
+    },
+  });
+  return { names, writtenNames };
+}
+
+async function readNotes(path: string): Promise<readonly WriteNote[]> {
+  const { format, notes } = JSON.parse(await readFile(path, 'utf8')) as Record<string, unknown>;
+  const isNote = (note: unknown): note is WriteNote =>
+    Array.isArray(note) && typeof note[0] === 'string' && typeof note[1] === 'number';
+  if (format === FORMAT && Array.isArray(notes) && notes.every(isNote)) return notes;
+  throw new Error(`it is not in format ${String(FORMAT)}`);
+}
