@@ -1,14 +1,17 @@
 /**
  * Reads a list of paths, one per line, in the forms in which people and programs save such lists:
  *
- * - UTF-8, or UTF-16 with a byte order mark; lines end with LF or CRLF;
- * - blank lines and lines that begin with `#` are ignored, and so is a first line that is a header;
- * - blanks and one `/` at the end of a line are removed, and so is everything behind a tab, behind a
- *   path in double quotes, or behind the comma or semicolon that separates the columns of the header;
+ * - UTF-8, or UTF-16 with a byte order mark; lines end with LF, CRLF or CR;
+ * - blank lines, lines that begin with `#` and the fences of Markdown are ignored;
+ * - what stands above the first path is a title or a header, unless it looks like a mistyped path;
+ * - the list may be a table. Columns end at a tab, and at the separator that `sep=` or the header has.
+ *   Cells in double quotes may have separators and line breaks. The paths are in the first column, or
+ *   else in the only one that has paths;
+ * - blanks around a path and one `/` at its end are removed;
  * - an absolute path of a file system means `file://`.
  *
- * Lines that leave the bucket out, such as those of `aws s3 ls`, are refused, because the bucket cannot
- * be known.
+ * Without a header a comma behind a path belongs to the path, because keys may have commas. Lines that
+ * leave the bucket out, such as those of `aws s3 ls`, are refused, because the bucket cannot be known.
  */
 import { invalidArgument, type RingloadError } from '../../base/errors.ts';
 import { encodingOf } from '../../base/text/saved-text.ts';
@@ -17,9 +20,33 @@ import { asS3Path } from './other-spellings.ts';
 
 /** What `aws s3 ls` and `s5cmd ls` print before the key: date, time and size, or a mark of directories. */
 const LISTED =
-  /^(?:\d{4}[-/]\d\d[-/]\d\d[ T]\d\d:\d\d:\d\d +[\d.]+(?: Bytes| ?[KMGTPE](?:iB)?)?| *(?:DIR|PRE)) +/;
-const QUOTED = /^"((?:[^"]|"")+)"(?:[,;\t ]|$)/;
+  /^(?:\d{4}[-/]\d\d[-/]\d\d[ T]\d\d:\d\d:\d\d +[\d.]+(?: Bytes| ?[KMGTPE](?:iB)?)?|DIR|PRE) +/;
+const PATH = /^(?:\/|(?!https?:)[a-z][a-z0-9+.-]*:\/\/)/i;
+/** One word with a slash, which is no date: `bucket/key`, `s3:/bucket`. */
+const MISTYPED = /^(?=.*[a-z])[^\s/]*\/\S*$/i;
+/** `key: value`, as exports have it above their tables. */
+const PROPERTY = /^"?[^,;\t"]*:"?(?:[\s,;]|$)/;
+const FENCE = /^\s*(?:```|~~~)/;
+const SEPARATOR_LINE = /^"?sep=(.)"?[,;\t ]*$/i;
+const SEPARATORS = ['\t', ',', ';', '|'];
 const NOT_UTF8 = '\ufffd';
+/** The rest of a longer line is dropped. */
+const LINE_MAX_LENGTH = 1024 * 1024;
+/** Most lines above the first path, and most lines of one row. */
+const HELD_MAX_COUNT = 100;
+
+/** One line, or the lines of one row. */
+interface Line {
+  readonly text: string;
+  readonly number: number;
+}
+
+interface Table {
+  readonly separator: string;
+  /** Of the paths, from 0. */
+  readonly column: number;
+  readonly header: readonly string[];
+}
 
 export class PathLines {
   readonly #name: string;
@@ -28,9 +55,18 @@ export class PathLines {
   #decoder: InstanceType<typeof TextDecoder> | undefined;
   #start: Uint8Array = new Uint8Array();
   #rest = '';
+  #endedWithCr = false;
   #lineCount = 0;
-  /** Between the columns of a header. */
-  #separator = '\t';
+  /** The lines of a row whose quoted cell has not ended yet. */
+  #open: Line[] = [];
+  /** The rows above the first path. */
+  #above: Line[] = [];
+  /** The last of them, if it may be a header. */
+  #header = '';
+  /** From a line `sep=;`. */
+  #declared: string | undefined;
+  /** Undefined until the first path. */
+  #table: Table | undefined;
 
   /**
    * @param name the name of the list in messages.
@@ -61,6 +97,8 @@ export class PathLines {
   end(): void {
     if (!this.#decoder) this.#begin(this.#start);
     this.#cut(`${this.#decoder?.decode() ?? ''}\n`);
+    while (this.#open.length > 0) this.#giveUpQuote();
+    if (!this.#table) this.#giveUpHeader();
   }
 
   #begin(start: Uint8Array): void {
@@ -69,45 +107,199 @@ export class PathLines {
   }
 
   #cut(text: string): void {
-    const lines = text.split('\n');
+    if (text === '') return;
+    const lines = (this.#endedWithCr ? text.replace(/^\n/, '') : text).split(/\r\n?|\n/);
+    this.#endedWithCr = text.endsWith('\r');
     const last = lines.pop() ?? '';
     for (const line of lines) {
-      this.#lineCount += 1;
-      const root = this.#rootOf(shortened(this.#rest + line));
-      if (root !== undefined) this.#onRoot(root, this.#lineCount);
+      this.#line({ text: this.#rest + line, number: ++this.#lineCount });
       this.#rest = '';
     }
-    this.#rest = shortened(this.#rest + last);
+    if (this.#rest.length < LINE_MAX_LENGTH) this.#rest += last;
   }
 
-  /** Undefined for a line that names no path. */
-  #rootOf(line: string): string | undefined {
-    if (line.startsWith('#')) return undefined;
-    if (line.includes(NOT_UTF8)) throw this.#refused('is not UTF-8 text');
-    const quoted = QUOTED.exec(line)?.[1]?.replaceAll('""', '"');
-    const text = (quoted ?? line.split('\t', 1)[0]?.split(this.#separator, 1)[0] ?? '').trimEnd();
-    if (text === '') return undefined;
-    // `find .` begins its lines with `./`.
-    const key = text.replace(LISTED, '').replace(/^\.\//, '');
-    if (key !== text && !key.includes('://')) {
-      throw this.#refused(`'${key}' has no bucket: write s3://bucket/${key}`);
+  /** Joins the lines of a row that has a line break in a quoted cell. */
+  #line(line: Line): void {
+    const [first = line] = this.#open;
+    if (first === line && (line.text.startsWith('#') || !line.text.includes('"'))) {
+      this.#row(line);
+      return;
     }
-    if (key.startsWith('/')) return withoutSlash(`file://${key}`);
-    if (this.#lineCount > 1 || /[:/]/.test(key)) return withoutSlash(asS3Path(key));
-    this.#separator = /[,;]/.exec(line)?.[0] ?? this.#separator;
+    this.#open.push(line);
+    const text = this.#open.map((each) => each.text).join('\n');
+    const separator = this.#table?.separator ?? this.#separatorOf(text);
+    const { quote } = cellsOf(text, separator);
+    // Files with tabs often have quotes that mean nothing. They must not swallow the next row.
+    const isNextRow =
+      first !== line && separator === '\t' && line.text.includes('\t') && hasPath(line.text, '\t');
+    const isLong = this.#open.length > HELD_MAX_COUNT || text.length > LINE_MAX_LENGTH;
+    if (quote === 'stray' || isNextRow || isLong) this.#giveUpQuote();
+    else if (quote !== 'open') {
+      this.#open = [];
+      this.#row({ text, number: first.number });
+    }
+  }
+
+  /** The quote in the first open line is an ordinary character, and the lines behind it are rows. */
+  #giveUpQuote(): void {
+    const [first, ...others] = this.#open;
+    this.#open = [];
+    if (first) this.#row(first);
+    for (const line of others) this.#line(line);
+  }
+
+  #row(row: Line): void {
+    const { text } = row;
+    if (text.startsWith('#')) return;
+    if (FENCE.test(text)) {
+      this.#header = '';
+      return;
+    }
+    const table = (this.#table ??= this.#tableAt(row));
+    if (!table) {
+      if (this.#above.length > HELD_MAX_COUNT) this.#giveUpHeader();
+      return;
+    }
+    const { cells } = cellsOf(text, table.separator);
+    const cell = cells[table.column];
+    if (table.column > 0) this.#checkColumns(table, cells, row);
+    if (cell !== undefined && cell !== '') this.#onRoot(this.#rootOf(cell, row), row.number);
+  }
+
+  /** The table whose first path is in this row. Undefined if the row stands above the paths. */
+  #tableAt(row: Line): Table | undefined {
+    const { text } = row;
+    if (/^[\s,;"]*$/.test(text)) return undefined;
+    const declared = SEPARATOR_LINE.exec(text)?.[1];
+    this.#declared ??= declared;
+    const separator = this.#separatorOf(text);
+    const { cells } = cellsOf(text, separator);
+    const column = cells.findIndex(isPath);
+    const isProperty = column !== 0 && PROPERTY.test(text);
+    const isFirst = !isProperty && (column >= 0 || looksLikePath(cells[0] ?? ''));
+    if (isFirst) {
+      const header = cellsOf(this.#header, separator).cells;
+      return { separator, column: Math.max(0, column), header };
+    }
+    if (declared === undefined) this.#above.push(row);
+    this.#header = isProperty || declared !== undefined ? '' : text;
     return undefined;
   }
 
-  #refused(rule: string): RingloadError {
-    return invalidArgument(`${this.#name} line ${String(this.#lineCount)}: ${rule}`);
+  /** What separates the columns if this row is the first one with a path. */
+  #separatorOf(text: string): string {
+    if (this.#declared !== undefined) return this.#declared;
+    const inHeader = separatorsIn(this.#header);
+    const inRow = separatorsIn(text);
+    const isBarePath = !text.startsWith('"') && isPath(text);
+    const fitting = (each: string): boolean => inRow.includes(each) && hasPath(text, each);
+    return (
+      inHeader.find(fitting) ??
+      (isBarePath ? inHeader[0] : (inRow.find(fitting) ?? inRow[0])) ??
+      '\t'
+    );
+  }
+
+  /** No path has come, so only the first row was a header. The others are passed on, and refused. */
+  #giveUpHeader(): void {
+    const [header, ...rows] = this.#above;
+    this.#above = [];
+    this.#table = { separator: separatorsIn(header?.text ?? '')[0] ?? '\t', column: 0, header: [] };
+    if (header && (/[:/]/.test(header.text) || header.text.includes(NOT_UTF8))) this.#row(header);
+    for (const row of rows) this.#row(row);
+  }
+
+  #checkColumns({ column, header }: Table, cells: readonly string[], row: Line): void {
+    const named = (at: number): string =>
+      header[at] ? `${at + 1} ('${header[at]}')` : `${at + 1}`;
+    const other = cells.findIndex((cell, at) => at !== column && isPath(cell));
+    if (other >= 0) {
+      const both = [column, other].sort((a, b) => a - b).map(named);
+      const rule = `the columns ${both.join(' and ')} both have paths: make the one to load the first column`;
+      throw this.#refused(row, rule);
+    }
+    if (cells.length <= column && cells.some((cell) => cell !== '')) {
+      throw this.#refused(row, `has no column ${named(column)}, in which the paths are`);
+    }
+  }
+
+  #rootOf(cell: string, row: Line): string {
+    if (cell.includes(NOT_UTF8)) throw this.#refused(row, 'is not UTF-8 text');
+    const key = keyOf(cell);
+    if (key !== cell && !key.includes('://')) {
+      throw this.#refused(row, `'${key}' has no bucket: write s3://bucket/${key}`);
+    }
+    const path = key.startsWith('/') ? `file://${key}` : asS3Path(key);
+    return shortened(path.length > 1 && path.endsWith('/') ? path.slice(0, -1) : path);
+  }
+
+  #refused({ number }: Line, rule: string): RingloadError {
+    return invalidArgument(`${this.#name} line ${String(number)}: ${rule}`);
   }
 }
 
-function withoutSlash(path: string): string {
-  return path.length > 1 && path.endsWith('/') ? path.slice(0, -1) : path;
+/** Without what listings print before a path. `find .` begins its lines with `./`. */
+function keyOf(cell: string): string {
+  return cell.replace(LISTED, '').replace(/^\.\//, '');
 }
 
-/** Cuts a line that is too long for a path, but leaves it long enough to be refused as too long. */
+function isPath(cell: string): boolean {
+  return PATH.test(asS3Path(keyOf(cell.trimStart())));
+}
+
+function looksLikePath(cell: string): boolean {
+  return keyOf(cell) !== cell || MISTYPED.test(cell.slice(0, JOB_LIMITS.pathMaxBytes));
+}
+
+function hasPath(row: string, separator: string): boolean {
+  return cellsOf(row, separator).cells.some(isPath);
+}
+
+/** The separators outside quotes: a tab first, the others in their order. */
+function separatorsIn(row: string): string[] {
+  const bare = row.replaceAll(/"[^"]*"/g, '');
+  const placeOf = (each: string): number => (each === '\t' ? -1 : bare.indexOf(each));
+  return SEPARATORS.filter((each) => bare.includes(each)).sort((a, b) => placeOf(a) - placeOf(b));
+}
+
+/**
+ * The cells of a row, without blanks around them. `quote` tells of a cell that begins with a quote and
+ * does not end with one: it is `open` if more lines may end it. Such a cell is taken as it is.
+ */
+function cellsOf(row: string, separator: string): { cells: string[]; quote?: 'open' | 'stray' } {
+  const cells: string[] = [];
+  let quote: 'open' | 'stray' | undefined;
+  const endOf = (from: number): number => {
+    let end = from;
+    while (end < row.length && row[end] !== separator && row[end] !== '\t') end++;
+    return end;
+  };
+  for (let at = 0; at <= row.length;) {
+    while (row[at] === ' ') at++;
+    const isQuoted = row[at] === '"' && quote !== 'open';
+    const close = isQuoted ? closingQuote(row, at) : -1;
+    const behind = row[close + 1] ?? separator;
+    // A path in quotes may be followed by anything, behind a blank or a comma.
+    const mayEnd = at === 0 ? `${separator}\t ,;` : `${separator}\t `;
+    const isClosed = close >= 0 && mayEnd.includes(behind);
+    if (isQuoted && !isClosed) quote ??= close < 0 ? 'open' : 'stray';
+    const end = endOf(isClosed ? close + 1 : at);
+    cells.push(
+      (isClosed ? row.slice(at + 1, close).replaceAll('""', '"') : row.slice(at, end)).trim(),
+    );
+    at = end + 1;
+  }
+  return { cells, ...(quote && { quote }) };
+}
+
+/** Two quotes in a row stand for one within the cell. -1: the cell has no end. */
+function closingQuote(row: string, open: number): number {
+  let at = row.indexOf('"', open + 1);
+  while (at >= 0 && row[at + 1] === '"') at = row.indexOf('"', at + 2);
+  return at;
+}
+
+/** Cuts a text that is too long for a path, but leaves it long enough to be refused as too long. */
 function shortened(line: string): string {
   const maxLength = JOB_LIMITS.pathMaxBytes + 2;
   if (line.length <= maxLength) return line;
