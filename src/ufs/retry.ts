@@ -18,9 +18,10 @@ export interface Failure {
    * - `soon`: a new connection may help.
    * - `later`: the store asks to slow down.
    * - `corrected`: the cause was our signature (clock or credentials), and it is corrected now.
+   * - `moved`: the request went to the wrong region, and the next one goes to the right one.
    * - `never`: another attempt cannot help.
    */
-  readonly again: 'soon' | 'later' | 'corrected' | 'never';
+  readonly again: 'soon' | 'later' | 'corrected' | 'moved' | 'never';
 }
 
 /** The budget that all calls to one store share: a retry takes one token, a success adds a tenth. */
@@ -58,6 +59,7 @@ export class RetryLoop {
   readonly #policy: RetryPolicy;
   #count = 0;
   #wasCorrected = false;
+  #wasMoved = false;
 
   constructor(policy: RetryPolicy) {
     this.#policy = policy;
@@ -70,6 +72,11 @@ export class RetryLoop {
   async waitOrThrow(failure: Failure, signal: StopSignal): Promise<void> {
     const { clock, random, retryMaxCount, retryDelayMs, retryDelayMaxMs } = this.#policy;
     throwIfCancelled(signal);
+    // The first change of region is no retry: it is followed at once, also where no retry is allowed.
+    if (failure.again === 'moved' && !this.#wasMoved) {
+      this.#wasMoved = true;
+      return;
+    }
     if (failure.again === 'later') this.#policy.onThrottled?.();
     if (failure.again === 'never' || this.#count >= retryMaxCount || !this.#mayRetry(failure)) {
       throw failure.error;

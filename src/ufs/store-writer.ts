@@ -34,8 +34,10 @@ export interface PartRequest extends UploadTarget, Omit<PutRequest, 'path'> {
 
 export interface CompleteRequest extends UploadTarget {
   readonly parts: readonly { readonly partNumber: number; readonly etag: string }[];
-  /** The conditions of the write. */
+  /** The conditions of the write, and the size and checksum that the object must have. */
   readonly fields: readonly WriteField[];
+  /** Called when the store has sent its headers, which may be long before it has joined the parts. */
+  readonly onHead?: (head: WriteAnswer) => void;
 }
 
 export interface PartPage {

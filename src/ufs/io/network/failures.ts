@@ -29,8 +29,6 @@ export interface StoreDialect {
   /** By the error code of the store. Answers without one are judged by their status. */
   readonly byCode: Readonly<Record<string, Verdict>>;
   readonly byStatus: Readonly<Record<number, Verdict>>;
-  /** More to tell with the error. */
-  readonly detailsOf?: (error: ServiceError, verdict: Verdict) => Readonly<Record<string, string>>;
 }
 
 /** The port of an endpoint speaks another scheme. Its message says which one. */
@@ -117,7 +115,7 @@ function serviceFailure(
   foreign: ServiceError,
   status: number,
   action: string,
-  { byCode, byStatus, detailsOf }: StoreDialect,
+  { byCode, byStatus }: StoreDialect,
 ): Failure {
   const s3Code = tokenOf(foreign.Code) ?? tokenOf(foreign.name) ?? 'Unknown';
   const requestId = tokenOf(foreign.$metadata?.requestId);
@@ -130,7 +128,6 @@ function serviceFailure(
   const details = {
     status,
     s3Code,
-    ...detailsOf?.(foreign, verdict),
     ...(requestId !== undefined && { requestId }),
     ...(verdict.isBucketGone && { bucket: true }),
     ...(verdict.isFinal && { final: true }),

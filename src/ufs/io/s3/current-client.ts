@@ -2,14 +2,20 @@
  * The SDK client that the calls to one mount use. It is replaced when the store names another region,
  * and when the store refuses the credentials, because they may have been rotated. All calls share one
  * retry budget.
+ *
+ * A wrong region is corrected in the cases in which botocore corrects it. The right one is taken from
+ * the refusal, or else from the response to HeadBucket. Only the name of the region is taken: the
+ * address that a redirect names is never contacted.
  */
-import type { S3Client } from '@aws-sdk/client-s3';
+import { HeadBucketCommand, type S3Client } from '@aws-sdk/client-s3';
 
+import { withTimeout } from '../../../base/clock.ts';
+import { parsePath } from '../../path.ts';
 import type { MountConfig, UfsLimits } from '../../mounts.ts';
 import { RetryBudget, RetryLoop, type Failure } from '../../retry.ts';
 import type { UnderStoreDependencies } from '../dependencies.ts';
 import { createS3Client } from './client.ts';
-import { classifyS3Failure } from './errors.ts';
+import { classifyS3Failure, mayBeWrongRegion, regionIn, statusOf } from './errors.ts';
 import { createSockets, type StoreNetwork, type StoreSockets } from '../network/sockets.ts';
 
 const BYTES_PER_EXTRA_RETRY = 16 * 1024 * 1024;
@@ -19,6 +25,15 @@ const BYTES_PER_EXTRA_RETRY = 16 * 1024 * 1024;
  */
 const RENEWAL_INTERVAL_MS = 1_000;
 const SOURCE_INTERVAL_MS = 5_000;
+/** How long the response to HeadBucket is used for further refusals. */
+const PROBE_KEPT_MS = 10_000;
+
+/** The response to HeadBucket. */
+interface Probe {
+  /** Undefined: the store is unreachable. */
+  readonly status: number | undefined;
+  readonly region: string | undefined;
+}
 
 export class CurrentClient {
   readonly #mount: MountConfig;
@@ -29,6 +44,11 @@ export class CurrentClient {
   #client: S3Client;
   /** The region that the store has named. Undefined: that of the mount. */
   #region: string | undefined;
+  /** True if the store has responded to a request without a complaint about its region. */
+  #isRegionKnown = false;
+  #probe: { readonly atMs: number; readonly found: Promise<Probe> } | undefined;
+  /** What {@link #region} was when a client was created. */
+  readonly #regionsOfClients = new WeakMap<S3Client, string | undefined>();
   #renewedAtMs: number | undefined;
   /** True if the store has accepted the current credentials. */
   #isTaken = false;
@@ -78,14 +98,26 @@ export class CurrentClient {
   succeeded(): void {
     this.#budget.succeeded();
     this.#isTaken = true;
+    this.#isRegionKnown = true;
+  }
+
+  /** Call it before a request that cannot be sent twice. It asks the store at most until it responds. */
+  async learnRegion(): Promise<void> {
+    if (this.#isRegionKnown) return;
+    const { client } = this;
+    const { status, region } = await this.#headBucket();
+    if (status === undefined || status >= 500) return;
+    const isRefused = status >= 300 && status <= 400;
+    if (isRefused && region !== undefined) await this.#moveTo(region, client);
+    this.#isRegionKnown = true;
   }
 
   /** What an error means for a call. `client` is the one that made it. */
-  failureOf(thrown: unknown, action: string, client: S3Client): Failure {
+  async failureOf(thrown: unknown, action: string, client: S3Client): Promise<Failure> {
     const failure = classifyS3Failure(thrown, action);
-    const { region } = failure.error.details;
-    if (typeof region === 'string') {
-      return this.#moveTo(region, client) ? { ...failure, again: 'corrected' } : failure;
+    if (mayBeWrongRegion(thrown, failure)) {
+      const region = regionIn(thrown) ?? (await this.#headBucket()).region;
+      if (await this.#moveTo(region, client)) return { ...failure, again: 'moved' };
     }
     if (failure.error.code !== 'ufs_credentials' || failure.again !== 'never') return failure;
     const isRefused = failure.error.details['s3Code'] !== undefined;
@@ -97,9 +129,11 @@ export class CurrentClient {
    * Creates a client for the region that the store has named. Returns true if another attempt may
    * succeed: a store that names the region of the refused request cannot be satisfied.
    */
-  #moveTo(region: string, client: S3Client): boolean {
-    if (client !== this.#client) return true;
-    if (region === this.#region) return false;
+  async #moveTo(region: string | undefined, client: S3Client): Promise<boolean> {
+    const used = await client.config.region();
+    // Another call has moved meanwhile.
+    if (this.#regionsOfClients.get(client) !== this.#region) return true;
+    if (region === undefined || region === used) return false;
     this.#region = region;
     this.#client = this.#createClient();
     const { path } = this.#mount;
@@ -108,6 +142,26 @@ export class CurrentClient {
       region,
     });
     return true;
+  }
+
+  /** One request for all calls that are refused at about the same time. Never rejects. */
+  #headBucket(): Promise<Probe> {
+    const { clock } = this.#dependencies;
+    const atMs = clock.nowMs();
+    if (this.#probe && atMs - this.#probe.atMs < PROBE_KEPT_MS) return this.#probe.found;
+    const command = new HeadBucketCommand({ Bucket: parsePath(this.#mount.path).authority });
+    const found = withTimeout(clock, this.#limits.requestTimeoutMs, (abortSignal) =>
+      this.#client.send(command, { abortSignal }),
+    ).then(
+      ({ BucketRegion }): Probe => ({ status: 200, region: regionIn({ Region: BucketRegion }) }),
+      (thrown: unknown): Probe => {
+        const status = statusOf(thrown);
+        if (status === undefined) this.#probe = undefined;
+        return { status, region: regionIn(thrown) };
+      },
+    );
+    this.#probe = { atMs, found };
+    return found;
   }
 
   /**
@@ -130,6 +184,8 @@ export class CurrentClient {
   #createClient(): S3Client {
     const region = this.#region ?? this.#mount.region;
     const mount = { ...this.#mount, ...(region !== undefined && { region }) };
-    return createS3Client(mount, this.#limits, this.#sockets, this.#dependencies);
+    const client = createS3Client(mount, this.#limits, this.#sockets, this.#dependencies);
+    this.#regionsOfClients.set(client, this.#region);
+    return client;
   }
 }

@@ -88,7 +88,7 @@ export class S3Direct {
         return true;
       } catch (thrown) {
         if (signal.aborted || isOurs(thrown)) throw thrown;
-        const failure = this.#parts.current.failureOf(thrown, `read ${request.path}`, client);
+        const failure = await this.#parts.current.failureOf(thrown, `read ${request.path}`, client);
         retries ??= this.#parts.current.retriesFor(request.length);
         await retries.waitOrThrow(failure, signal);
       }

@@ -40,6 +40,8 @@ const BY_S3_CODE: Readonly<Record<string, Verdict>> = {
   RequestExpired: { ...CREDENTIALS, again: 'corrected', hint: 'the clocks differ' },
   AuthorizationHeaderMalformed: WRONG_REGION,
   PermanentRedirect: WRONG_REGION,
+  // From regions that an account has to opt in to.
+  IllegalLocationConstraintException: WRONG_REGION,
   SlowDown: THROTTLED,
   ServiceUnavailable: THROTTLED,
   Throttling: THROTTLED,
@@ -61,7 +63,6 @@ const S3: StoreDialect = {
   byCode: BY_S3_CODE,
   // Answers to HEAD have no body, so their status decides.
   byStatus: { 301: WRONG_REGION },
-  detailsOf: (error, { code }) => (code === 'config_invalid' ? regionOf(error) : {}),
 };
 
 /**
@@ -72,10 +73,28 @@ export function classifyS3Failure(thrown: unknown, action: string): Failure {
   return classifyFailure(thrown, action, S3);
 }
 
+/** An error of the SDK. `isOfHead`: it explains why a HEAD was refused. */
+type Refusal = ServiceError & { readonly Region?: unknown; readonly isOfHead?: true };
+
+/**
+ * Whether a wrong region may be the cause of an error. The status 400 alone has many causes: it counts
+ * for HEAD, whose response has no error code, and where the response names a region.
+ */
+export function mayBeWrongRegion(thrown: unknown, { error }: Failure): boolean {
+  const { status } = error.details;
+  if (typeof status !== 'number') return false;
+  if (error.code === 'config_invalid' || [301, 302, 307].includes(status)) return true;
+  return status === 400 && ((thrown as Refusal).isOfHead ?? regionIn(thrown) !== undefined);
+}
+
 /** The region that the store names for the bucket, in a header or in the error document. */
-function regionOf(error: ServiceError & { readonly Region?: unknown }): {
-  readonly region?: string;
-} {
-  const region = error.$response?.headers?.['x-amz-bucket-region'] ?? error.Region;
-  return typeof region === 'string' && REGION.test(region) ? { region } : {};
+export function regionIn(thrown: unknown): string | undefined {
+  const { $response, Region } = thrown as Refusal;
+  const region = $response?.headers?.['x-amz-bucket-region'] ?? Region;
+  return typeof region === 'string' && REGION.test(region) ? region : undefined;
+}
+
+/** The HTTP status of an error of the SDK. Undefined if there was no response. */
+export function statusOf(thrown: unknown): number | undefined {
+  return (thrown as { $metadata?: { httpStatusCode?: number } }).$metadata?.httpStatusCode;
 }

@@ -7,6 +7,7 @@ import {
   type HeadObjectCommandOutput,
   type S3Client,
 } from '@aws-sdk/client-s3';
+import { statusOf } from './errors.ts';
 
 /**
  * Answers to HEAD have no error code. If the status alone does not explain the refusal, a GET of one
@@ -31,12 +32,9 @@ export async function headObject(
       const { Body: body } = await client.send(command, { abortSignal: signal });
       (body as Readable).destroy();
     } catch (explained) {
-      throw statusOf(explained) === status ? explained : thrown;
+      const reason = statusOf(explained) === status ? explained : thrown;
+      throw Object.assign(reason as Error, { isOfHead: true });
     }
     return head();
   }
-}
-
-function statusOf(thrown: unknown): number | undefined {
-  return (thrown as { $metadata?: { httpStatusCode?: number } }).$metadata?.httpStatusCode;
 }

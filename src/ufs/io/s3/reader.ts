@@ -47,7 +47,7 @@ export class S3Reader {
           return;
         } catch (thrown) {
           throwIfCancelled(scope.signal);
-          const failure = this.#parts.current.failureOf(thrown, scope.action, client);
+          const failure = await this.#parts.current.failureOf(thrown, scope.action, client);
           // All bytes were received, so nothing is left to resume: the body itself was wrong.
           if (progress.receivedBytes >= request.length) throw failure.error;
           await retries.waitOrThrow(failure, scope.signal);

@@ -156,7 +156,7 @@ export class S3UnderStore implements UnderStore {
       } catch (thrown) {
         throwIfCancelled(signal);
         throwIfCancelled(this.#closing.signal);
-        await retries.waitOrThrow(current.failureOf(thrown, action, client), signal);
+        await retries.waitOrThrow(await current.failureOf(thrown, action, client), signal);
       } finally {
         scope.release();
       }

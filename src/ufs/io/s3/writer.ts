@@ -99,34 +99,33 @@ export class S3Writer implements StoreWriter, UploadWriter {
     return this.#send({ action, body, fields, command }, signal);
   }
 
-  async complete(
-    { path, uploadId, parts, fields }: CompleteRequest,
-    signal: AbortSignal,
-  ): Promise<WriteAnswer> {
-    const command = new CompleteMultipartUploadCommand({
-      ...targetOf(path),
-      UploadId: uploadId,
-      MultipartUpload: {
-        Parts: parts.map(({ partNumber, etag }) => ({ PartNumber: partNumber, ETag: etag })),
-      },
-    });
-    addFields(command, fields);
-    const told = answeredFieldsOf(command);
+  complete(request: CompleteRequest, signal: AbortSignal): Promise<WriteAnswer> {
+    const { path, uploadId, parts, fields, onHead } = request;
     const action = `complete the upload of ${path}`;
-    const { client } = this.#parts.current;
-    const scope = this.#scope(action, signal);
-    try {
-      scope.limit(this.#parts.dependencies.clock, COMPLETE_TIMEOUT_MS);
-      const sent = client.send(command, { abortSignal: scope.signal });
-      const { ETag: etag } = await scope.race(sent);
-      // The store sends its headers before the upload is complete, so the ETag is in the body.
-      return { fields: [...told(), ...(etag === undefined ? [] : [['etag', etag] as const])] };
-    } catch (thrown) {
-      throwIfCancelled(scope.signal);
-      throw this.#parts.current.failureOf(thrown, action, client).error;
-    } finally {
-      scope.release();
-    }
+    const Parts = parts.map(({ partNumber, etag }) => ({ PartNumber: partNumber, ETag: etag }));
+    const input = { ...targetOf(path), UploadId: uploadId, MultipartUpload: { Parts } };
+    return this.#tried(
+      action,
+      { retryMaxCount: 0, isResendable: true },
+      signal,
+      async (client, scope) => {
+        const command = new CompleteMultipartUploadCommand(input);
+        addFields(command, fields);
+        const told = answeredFieldsOf(command, onHead);
+        scope.limit(this.#parts.dependencies.clock, COMPLETE_TIMEOUT_MS);
+        const { ETag: etag, Key: key } = await scope.race(
+          client.send(command, { abortSignal: scope.signal }),
+        );
+        // The store sends its headers before the upload is complete, so only the body tells the result.
+        if (etag === undefined && key === undefined && !told().some(([name]) => name === 'etag')) {
+          throw new RingloadError(
+            'ufs_bad_response',
+            `cannot ${action}: the response has no result`,
+          );
+        }
+        return { fields: [...told(), ...(etag === undefined ? [] : [['etag', etag] as const])] };
+      },
+    );
   }
 
   async abort({ path, uploadId }: UploadTarget, signal: AbortSignal): Promise<void> {
@@ -163,16 +162,33 @@ export class S3Writer implements StoreWriter, UploadWriter {
   async #send(sending: Sending, signal: AbortSignal): Promise<WriteAnswer> {
     const { action, body, fields } = sending;
     const isAsked = fields.some(([name]) => name === 'if-match' || name === 'if-none-match');
-    const canRepeat = body instanceof Uint8Array && !isAsked;
-    const retries = this.#parts.current.retries(canRepeat ? this.#parts.limits.retryMaxCount : 0);
+    const isResendable = body instanceof Uint8Array;
+    const retryMaxCount = isResendable && !isAsked ? this.#parts.limits.retryMaxCount : 0;
+    if (!isResendable) await this.#parts.current.learnRegion();
+    return this.#tried(action, { retryMaxCount, isResendable }, signal, (client, scope) =>
+      this.#attempt(client, sending, scope),
+    );
+  }
+
+  /** A request that the store refuses for its region has changed nothing, so it needs no retry count. */
+  async #tried(
+    action: string,
+    { retryMaxCount, isResendable }: { retryMaxCount: number; isResendable: boolean },
+    signal: AbortSignal,
+    attempt: (client: S3Client, scope: Scope) => Promise<WriteAnswer>,
+  ): Promise<WriteAnswer> {
+    const { current } = this.#parts;
+    const retries = current.retries(retryMaxCount);
     for (;;) {
-      const { client } = this.#parts.current;
+      const { client } = current;
       const scope = this.#scope(action, signal);
       try {
-        return await this.#attempt(client, sending, scope);
+        return await attempt(client, scope);
       } catch (thrown) {
         throwIfCancelled(scope.signal);
-        await retries.waitOrThrow(this.#parts.current.failureOf(thrown, action, client), signal);
+        const failure = await current.failureOf(thrown, action, client);
+        if (!isResendable && failure.again === 'moved') throw failure.error;
+        await retries.waitOrThrow(failure, signal);
       } finally {
         scope.release();
       }
@@ -259,13 +275,17 @@ function addFields(command: Stacked, fields: readonly WriteField[]): void {
 }
 
 /** Returns a function that gives the fields of the answer. Call it after the command was answered. */
-function answeredFieldsOf(command: Stacked): () => readonly WriteField[] {
+function answeredFieldsOf(
+  command: Stacked,
+  onHead?: CompleteRequest['onHead'],
+): () => readonly WriteField[] {
   let told: readonly WriteField[] = [];
   const middleware = (next: Next) => async (args: Pick<Exchange, 'request'>) => {
     const result = await next(args);
     told = Object.entries(result.response.headers)
       .map(([name, value]): WriteField => [name.toLowerCase(), value])
       .filter(([name]) => ANSWERED_FIELDS.test(name));
+    onHead?.({ fields: told });
     return result;
   };
   command.middlewareStack.add(middleware, {

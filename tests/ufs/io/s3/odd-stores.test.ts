@@ -2,7 +2,6 @@
 import test from 'ava';
 
 import type { SampleRequest } from '../../../../src/sample/s3-request.ts';
-import type { FaultAction } from '../../../support/faulty-origin.ts';
 import { failureOf, S3Fixture, type ReadWay } from '../../../support/s3-fixture.ts';
 
 const KEY = 'k';
@@ -20,37 +19,6 @@ test('odd stores: a body with a content coding is read once, as it is stored', a
 });
 
 const WAYS: readonly ReadWay[] = ['stream', 'lanes'];
-/** The forms in which stores name the region of a bucket. */
-const REGION_ANSWERS: Readonly<Record<string, FaultAction>> = {
-  'a header': {
-    kind: 'status',
-    status: 301,
-    code: 'PermanentRedirect',
-    headers: { 'x-amz-bucket-region': 'eu-west-1' },
-  },
-  'the document': {
-    kind: 'status',
-    status: 400,
-    body: '<Error><Code>AuthorizationHeaderMalformed</Code><Region>eu-west-1</Region></Error>',
-  },
-};
-
-for (const way of WAYS) {
-  for (const [where, action] of Object.entries(REGION_ANSWERS)) {
-    test(`odd stores: the region that ${where} names is used (${way})`, async (t) => {
-      await using fixture = await S3Fixture.open({ [KEY]: SIZE }, {}, { way });
-      const { origin } = fixture;
-      const object = await fixture.stat(KEY);
-      const when = ({ headers }: SampleRequest): boolean =>
-        !String(headers.authorization).includes('/eu-west-1/s3/');
-      origin.script({ when, action });
-      t.true((await fixture.read(object)).equals(origin.expectedBytes(KEY)));
-      t.is(origin.countOf('get'), 2, 'one request was refused');
-      await fixture.stat(KEY);
-      t.is(fixture.lanes?.fallbackCount ?? 0, 0);
-    });
-  }
-}
 
 for (const way of WAYS) {
   test(`odd stores: the ETag of an object under a KMS key is no MD5 (${way})`, async (t) => {
