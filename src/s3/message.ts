@@ -32,8 +32,18 @@ export interface S3Answer {
    * close it.
    */
   readonly body?: Uint8Array | OpenRange;
+  /** Present if `body` is only the beginning: blanks follow, and then these bytes. Never rejects. */
+  readonly rest?: Promise<Uint8Array>;
   /** The object, if further requests for it may be answered by serving threads. */
   readonly standing?: MarkedObject;
+}
+
+/** An XML document that may take longer than a client waits in silence. */
+export interface LongAnswer {
+  /** Rejects with an S3Error. */
+  readonly pending: Promise<S3Answer>;
+  /** The headers that are known so far. */
+  earlyHeaders(): readonly Field[];
 }
 
 /**

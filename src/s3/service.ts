@@ -8,7 +8,7 @@
 import { linkResolver, LinkRights } from '../access/link-rights.ts';
 import { ANYONE, mayUse, NOBODY, type Principal } from '../access/principal.ts';
 import { textFor } from '../access/shown-text.ts';
-import type { Clock } from '../base/clock.ts';
+import type { Clock, Timer } from '../base/clock.ts';
 import { toRingloadError } from '../base/errors.ts';
 import { WorkLimit } from '../base/work-limit.ts';
 import type { Logger } from '../base/logger.ts';
@@ -16,7 +16,14 @@ import { principalOf, type Authenticator, type Call } from './authenticator.ts';
 import { browseMount, type NamesOfCaches } from '../ufs/browse.ts';
 import type { UnderStores } from '../ufs/under-store.ts';
 import { bucketFor, bucketsOf, pathOf, type Bucket } from './buckets.ts';
-import { commonHeaders, HeaderMap, type S3Answer, type S3Request, xmlAnswer } from './message.ts';
+import {
+  commonHeaders,
+  HeaderMap,
+  type LongAnswer,
+  type S3Answer,
+  type S3Request,
+  xmlAnswer,
+} from './message.ts';
 import { answerObject, type ObjectSource } from './objects.ts';
 import { type Browse, listObjects } from './listing.ts';
 import {
@@ -29,7 +36,7 @@ import {
 import { S3Error, toS3Error, type Field } from './s3-error.ts';
 import { bucketOfHost, parseTarget, queryValue } from './target.ts';
 import type { ObjectWrites } from './writes/object-writes.ts';
-import { bucketsXml, errorXml, locationXml } from './xml.ts';
+import { bucketsXml, errorXml, locationXml, XML_HEAD } from './xml.ts';
 
 export interface S3ServiceOptions {
   readonly objects: ObjectSource;
@@ -51,6 +58,8 @@ export interface S3ServiceOptions {
 const LISTING_MAX_COUNT = 16;
 /** Of a listing that was made from the caches, because the store is away. */
 const FROM_CACHE: Field = ['x-ringload-listing', 'cached'];
+/** A long answer is begun after this time. Until then an error still gets its own status. */
+const SILENCE_MAX_MS = 3_000;
 const OWNER = { id: 'ringload', displayName: 'ringload' };
 
 export class S3Service {
@@ -77,7 +86,10 @@ export class S3Service {
       const { method, body, via, resumed } = request;
       const caller = this.#options.authenticator.authenticate({ method, target, headers });
       principal = principalOf(caller);
-      const answer = await this.#route({ method, target, headers, caller, body, via, resumed });
+      const routed = await this.#route({ method, target, headers, caller, body, via, resumed });
+      const refuse = (thrown: unknown): S3Answer =>
+        this.#refuse(thrown, request, requestId, principal);
+      const answer = 'pending' in routed ? await this.#inTime(routed, refuse) : routed;
       return { ...answer, headers: [...commonHeaders(requestId), ...answer.headers] };
     } catch (thrown) {
       return this.#refuse(thrown, request, requestId, principal);
@@ -91,7 +103,30 @@ export class S3Service {
     return this.#refuse(thrown, request, this.#options.newRequestId(), principal);
   }
 
-  async #route(call: Call): Promise<S3Answer> {
+  /**
+   * The whole answer if it is ready soon. Otherwise, as in S3, the status 200 and the XML declaration;
+   * the document follows, and it is an error document if the request fails.
+   */
+  async #inTime(long: LongAnswer, refuse: (thrown: unknown) => S3Answer): Promise<S3Answer> {
+    let timer: Timer | undefined;
+    const late = new Promise<undefined>((resolve) => {
+      timer = this.#options.clock.setTimer(SILENCE_MAX_MS, () => {
+        resolve(undefined);
+      });
+    });
+    const whole = await Promise.race([long.pending, late]).finally(() => timer?.cancel());
+    if (whole) return whole;
+    return {
+      status: 200,
+      headers: [...long.earlyHeaders(), ['content-type', 'application/xml']],
+      body: Buffer.from(XML_HEAD),
+      rest: long.pending
+        .catch(refuse)
+        .then(({ body }) => (body as Uint8Array).subarray(XML_HEAD.length)),
+    };
+  }
+
+  async #route(call: Call): Promise<S3Answer | LongAnswer> {
     const { method, target } = call;
     const isWrite = method === 'PUT' || method === 'POST' || method === 'DELETE';
     if (method !== 'GET' && method !== 'HEAD' && !isWrite) throw notAllowed();

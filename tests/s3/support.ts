@@ -46,6 +46,8 @@ export interface S3WorldOptions {
   readonly region?: string;
   /** The mounts take writes. */
   readonly writable?: boolean;
+  /** Writes go to these stores, and not to the one in memory. */
+  readonly writtenStores?: UnderStores;
   /** How long a body may stand still. */
   readonly bodyStallMs?: number;
 }
@@ -76,6 +78,8 @@ export class S3World implements AsyncDisposable {
   wallMs = Date.now();
   /** Set: stats of the under store fail with it. */
   fault: Error | undefined;
+  /** Has the timers of the endpoint. */
+  readonly clock = new ManualClock();
   readonly authenticator: Authenticator;
   readonly service: S3Service;
   #server: AnswerServer | undefined;
@@ -124,12 +128,16 @@ export class S3World implements AsyncDisposable {
         hasParts: (path) => path.startsWith('s3://'),
         part: ({ path }, number) => Promise.resolve(this.parts.get(path)?.[number - 1]),
       },
-      writes: new ObjectWrites({ stores, notices: this.#notices(), newSum: newRunningSum }),
+      writes: new ObjectWrites({
+        stores: options.writtenStores ?? stores,
+        notices: this.#notices(),
+        newSum: newRunningSum,
+      }),
       authenticator: this.authenticator,
       region: region ?? 'us-east-1',
       domain: 's3.example',
       newRequestId: () => 'REQUEST',
-      clock: new ManualClock(),
+      clock: this.clock,
       logger: silentLogger,
     });
   }

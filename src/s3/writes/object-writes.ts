@@ -9,16 +9,22 @@ import { createHash } from 'node:crypto';
 import { mayUse } from '../../access/principal.ts';
 import { includesRole } from '../../access/role.ts';
 import { isAtOrBelow } from '../../ufs/path.ts';
-import type { StoreWriter, UploadWriter, WriteAnswer } from '../../ufs/store-writer.ts';
+import type {
+  StoreWriter,
+  UploadTarget,
+  UploadWriter,
+  WriteAnswer,
+} from '../../ufs/store-writer.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
 import { pathOf, type Bucket } from '../buckets.ts';
 import { principalOf, type Call } from '../authenticator.ts';
-import { type S3Answer, xmlAnswer } from '../message.ts';
+import { type LongAnswer, type S3Answer, xmlAnswer } from '../message.ts';
 import { partNumberFrom, refuseSubResources, refuseVersionId } from '../parameters.ts';
+import { checkObjectChecksum } from './object-checksum.ts';
 import { Payload, type PayloadParts } from './payload.ts';
 import { type Field, isRefusal, S3Error, toWriteError } from '../s3-error.ts';
 import { queryValue } from '../target.ts';
-import { conditionFields, digestFields, objectFields } from './write-fields.ts';
+import { conditionFields, digestFields, objectFields, sizeFields } from './write-fields.ts';
 import {
   completeXml,
   deletedXml,
@@ -74,7 +80,7 @@ export class ObjectWrites {
   }
 
   /** @throws S3Error */
-  async answer(call: Call, bucket: Bucket): Promise<S3Answer> {
+  async answer(call: Call, bucket: Bucket): Promise<S3Answer | LongAnswer> {
     try {
       if (call.target.key === '') return await this.#bucket(call, bucket);
       return await this.#object(call, this.#subject(call, bucket, call.target.key));
@@ -101,7 +107,7 @@ export class ObjectWrites {
     }
   }
 
-  async #object(call: Call, subject: Subject): Promise<S3Answer> {
+  async #object(call: Call, subject: Subject): Promise<S3Answer | LongAnswer> {
     const { method, target } = call;
     const uploadId = queryValue(target, 'uploadId');
     if (method === 'PUT' && uploadId !== undefined) return this.#putPart(call, subject, uploadId);
@@ -154,16 +160,50 @@ export class ObjectWrites {
     return written(await uploads.putPart(part, this.#signal), payload);
   }
 
-  async #complete(call: Call, subject: Subject, uploadId: string): Promise<S3Answer> {
+  async #complete(call: Call, subject: Subject, uploadId: string): Promise<LongAnswer> {
     const { path, name, writer } = subject;
-    const fields = conditionFields(call.headers);
+    const { headers } = call;
+    const asked = [...conditionFields(headers), ...sizeFields(headers)];
     const uploads = uploadsOf(writer);
-    const parts = readComplete(await this.#payload(call).collect(DOCUMENT_MAX_BYTES));
-    const complete = () => uploads.complete({ path, uploadId, parts, fields }, this.#signal);
-    const answer = await this.#noticed([path], undefined, complete);
-    const told = answer.fields.filter(([field]) => field !== 'etag');
-    const { status, headers, body } = xmlAnswer(200, completeXml(name, etagOf(answer)));
-    return { status, headers: [...told, ...headers], ...(body && { body }) };
+    const parts = readComplete(await this.#payload(call, true).collect(DOCUMENT_MAX_BYTES));
+    const sizes = () => this.#sizesOfParts(uploads, { path, uploadId });
+    const { newSum } = this.#options;
+    const fields = [...asked, ...(await checkObjectChecksum({ headers, parts, sizes, newSum }))];
+    let early: WriteAnswer = { fields: [] };
+    const onHead = (head: WriteAnswer): void => {
+      early = head;
+    };
+    const complete = () =>
+      uploads.complete({ path, uploadId, parts, fields, onHead }, this.#signal);
+    const pending = this.#noticed([path], undefined, complete).then(
+      (answer): S3Answer => {
+        const document = xmlAnswer(200, completeXml(name, etagOf(answer)));
+        return { ...document, headers: [...withoutEtag(answer), ...document.headers] };
+      },
+      (thrown: unknown) => {
+        throw toWriteError(thrown);
+      },
+    );
+    return { pending, earlyHeaders: () => withoutEtag(early) };
+  }
+
+  /** Empty if the store refuses: the keys of a mount may allow uploads, but not their listing. */
+  async #sizesOfParts(uploads: UploadWriter, target: UploadTarget): Promise<Map<number, number>> {
+    const sizes = new Map<number, number>();
+    try {
+      for (let after = 0; ;) {
+        const page = await uploads.parts(
+          { ...target, after, limit: PARTS_MAX_COUNT },
+          this.#signal,
+        );
+        for (const { partNumber, sizeBytes } of page.parts) sizes.set(partNumber, sizeBytes);
+        if (page.next === undefined || page.next <= after) return sizes;
+        after = page.next;
+      }
+    } catch (thrown) {
+      if (isRefusal(thrown)) return new Map();
+      throw thrown;
+    }
   }
 
   async #delete({ headers }: Call, { path, writer }: Subject): Promise<S3Answer> {
@@ -262,9 +302,9 @@ export class ObjectWrites {
     }
   }
 
-  #payload({ headers, caller, body }: Call): Payload {
+  #payload({ headers, caller, body }: Call, isCompletion = false): Payload {
     const { newSum } = this.#options;
-    const payload = new Payload({ headers, caller, body, newSum });
+    const payload = new Payload({ headers, caller, body, newSum, isCompletion });
     if (payload.sizeBytes > OBJECT_MAX_BYTES) throw new S3Error('EntityTooLarge');
     return payload;
   }
@@ -346,6 +386,10 @@ function refused(mount: string): S3Error {
     `The mount ${mount} refuses writes. To pass writes on to the under store, set its option writes=through: --mount ${mount},writes=through.`,
     { headers: [['allow', 'GET, HEAD']] },
   );
+}
+
+function withoutEtag({ fields }: WriteAnswer): Field[] {
+  return fields.filter(([name]) => name !== 'etag');
 }
 
 function etagOf({ fields }: WriteAnswer): string {

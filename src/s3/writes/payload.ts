@@ -25,6 +25,8 @@ export interface PayloadParts {
   readonly caller: Caller;
   readonly body: AsyncIterable<Uint8Array> | undefined;
   readonly newSum: (name: ChecksumName) => RunningSum;
+  /** True if a checksum in the headers is that of an object, and not of this body. */
+  readonly isCompletion?: boolean;
 }
 
 const HEX_SHA256 = /^[0-9a-f]{64}$/;
@@ -51,7 +53,7 @@ export class Payload {
     const isChunked = form.startsWith('STREAMING-');
     this.sizeBytes = sizeOf(headers, isChunked);
     const trailerNames = trailerNamesOf(headers, form);
-    const declared = checksumOf(headers, trailerNames);
+    const declared = checksumOf(parts.isCompletion === true ? undefined : headers, trailerNames);
     this.#sum = declared && { name: declared.name, running: newSum(declared.name) };
     this.#expected = declared?.expected;
     this.#sha256 = HEX_SHA256.test(form)
@@ -158,13 +160,13 @@ function trailerNamesOf(headers: HeaderMap, form: string): string[] {
 }
 
 /** @throws S3Error if there is more than one checksum, or its algorithm is unknown */
-function checksumOf(
-  headers: HeaderMap,
+export function checksumOf(
+  headers: HeaderMap | undefined,
   trailerNames: readonly string[],
 ): { readonly name: ChecksumName; readonly expected: string | undefined } | undefined {
   const isSum = (name: string): boolean =>
     name.startsWith(PREFIX) && !/-(?:algorithm|type|mode)$/.test(name);
-  const inHeaders = [...headers.names()].filter(isSum);
+  const inHeaders = [...(headers?.names() ?? [])].filter(isSum);
   const all = [...inHeaders, ...trailerNames.filter(isSum)];
   const [first] = all;
   if (first === undefined) return undefined;
@@ -173,7 +175,7 @@ function checksumOf(
   }
   const name = CHECKSUM_NAMES.find((known) => first === `${PREFIX}${known}`);
   if (!name) throw new S3Error('NotImplemented', `Checksums of the kind ${first} are not known.`);
-  const expected = inHeaders.length > 0 ? headers.find(first) : undefined;
+  const expected = inHeaders.length > 0 ? headers?.find(first) : undefined;
   return { name, expected };
 }
 

@@ -68,6 +68,13 @@ export function digestFields(headers: HeaderMap): Field[] {
   throw new S3Error('InvalidDigest');
 }
 
+/** The size that a client expects its completed upload to have. @throws S3Error */
+export function sizeFields(headers: HeaderMap): Field[] {
+  const name = 'x-amz-mp-object-size';
+  const size = headers.find(name);
+  return size === undefined ? [] : [[name, plain(name, size)]];
+}
+
 /** The content encoding of the object. `aws-chunked` describes only the request, so it is removed. */
 function encodingOf(headers: HeaderMap): string {
   const codings = headers.get('content-encoding').split(',');

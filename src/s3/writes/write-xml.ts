@@ -3,6 +3,7 @@ import type { PartPage } from '../../ufs/store-writer.ts';
 import { PART_MAX_NUMBER, partNumberFrom } from '../parameters.ts';
 import { S3Error } from '../s3-error.ts';
 import { element, timeOf, XML_HEAD, XML_NAMESPACE } from '../xml.ts';
+import { CHECKSUM_NAMES, type ChecksumName } from './payload.ts';
 import { childText, readXml } from './xml-reader.ts';
 
 export const DELETE_MAX_COUNT = 1_000;
@@ -20,6 +21,14 @@ export interface DeleteOrder {
 export interface DeleteOutcome {
   readonly key: string;
   readonly error?: S3Error;
+}
+
+/** A part as CompleteMultipartUpload names it. */
+export interface ListedPart {
+  readonly partNumber: number;
+  readonly etag: string;
+  /** In base64. */
+  readonly checksums: Readonly<Partial<Record<ChecksumName, string>>>;
 }
 
 interface ObjectName {
@@ -47,9 +56,7 @@ export function readDelete(document: Uint8Array): DeleteOrder {
 }
 
 /** @throws S3Error */
-export function readComplete(
-  document: Uint8Array,
-): { readonly partNumber: number; readonly etag: string }[] {
+export function readComplete(document: Uint8Array): ListedPart[] {
   const root = readXml(document, COMPLETE_ELEMENT_MAX_COUNT);
   const parts = root.children.filter(({ name }) => name === 'Part');
   const isCounted = parts.length > 0 && parts.length <= PART_MAX_NUMBER;
@@ -61,7 +68,12 @@ export function readComplete(
     if (etag === '' || /[^\x21-\x7e]/.test(etag)) throw new S3Error('InvalidPart');
     if (partNumber <= before) throw new S3Error('InvalidPartOrder');
     before = partNumber;
-    return { partNumber, etag };
+    const checksums: Partial<Record<ChecksumName, string>> = {};
+    for (const name of CHECKSUM_NAMES) {
+      const sum = childText(part, `Checksum${name.toUpperCase()}`)?.trim() ?? '';
+      if (sum !== '') checksums[name] = sum;
+    }
+    return { partNumber, etag, checksums };
   });
 }
 

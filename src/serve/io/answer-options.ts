@@ -28,6 +28,11 @@ export interface ThreadAnswer {
   /** With `content-length` where there is a body. */
   readonly headers: readonly Field[];
   readonly body?: Uint8Array | { readonly length: number; readonly pieces: PieceFlow };
+  /**
+   * Present if `body` is only the beginning, of an unknown length: blanks follow, so that the client
+   * waits on, and then these bytes. Never rejects.
+   */
+  readonly rest?: Promise<Uint8Array>;
 }
 
 export interface ShortAnswer extends ThreadAnswer {

@@ -189,7 +189,11 @@ export class AnswerThread {
     const answer = await this.#options.answer(request);
     const ranged = answer.body && 'pieces' in answer.body ? answer.body : undefined;
     if (ranged && ranged.length > 0) await this.#sendRange(call, answer, ranged);
-    else if (!call.isOver) this.#post(id, answer);
+    else if (answer.rest) {
+      if (!call.isOver) this.#thread.post({ kind: 'begin', id, answer: plainOf(answer) });
+      const bytes = await answer.rest;
+      if (!call.isOver) this.#thread.post({ kind: 'finish', id, bytes });
+    } else if (!call.isOver) this.#post(id, answer);
     if (ranged?.length === 0) await ranged.pieces.return();
   }
 

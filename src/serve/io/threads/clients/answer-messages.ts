@@ -70,6 +70,9 @@ export type SentPiece =
 
 export type ToAnswering =
   | { readonly kind: 'answer'; readonly id: number; readonly answer: PlainAnswer }
+  /** The beginning of an answer. Blanks follow it until `finish` brings the rest. */
+  | { readonly kind: 'begin'; readonly id: number; readonly answer: PlainAnswer }
+  | { readonly kind: 'finish'; readonly id: number; readonly bytes: Uint8Array }
   /** `head`: comes with the first piece, and says how long the body is. */
   | {
       readonly kind: 'piece';

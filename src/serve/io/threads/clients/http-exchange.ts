@@ -30,6 +30,9 @@ const WINDOW_BYTES = 1024 * 1024;
 /** Most bytes of an unwanted body that are thrown away before the client is cut off. */
 const UNWANTED_MAX_BYTES = 64 * 1024 * 1024;
 
+const BLANK = Buffer.from(' ');
+const BLANK_INTERVAL_MS = 1_000;
+
 type RangeHead = PlainAnswer & { readonly length: number };
 
 export class HttpExchange implements Outlet {
@@ -84,6 +87,13 @@ export class HttpExchange implements Outlet {
     switch (message.kind) {
       case 'answer':
         this.#answer(message.answer);
+        break;
+      case 'begin':
+        this.#begin(message.answer);
+        break;
+      case 'finish':
+        this.#stop?.();
+        this.#response.end(message.bytes);
         break;
       case 'piece':
         if (message.head) this.#head = message.head;
@@ -181,6 +191,17 @@ export class HttpExchange implements Outlet {
     if (body) response.write(body, ignore);
     request.once('end', () => response.end());
     request.resume();
+  }
+
+  #begin({ status, headers, body = BLANK }: PlainAnswer): void {
+    const response = this.#response;
+    this.#watch();
+    response.writeHead(status, headers as string[]);
+    response.write(body, ignore);
+    const blanks = setInterval(() => response.write(BLANK, ignore), BLANK_INTERVAL_MS);
+    this.#stop = () => {
+      clearInterval(blanks);
+    };
   }
 
   #send(piece: SentPiece): void {
