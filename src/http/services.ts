@@ -101,6 +101,12 @@ export interface MemberView {
   readonly capacityBytes?: number;
   /** Bytes that it uses. Absent for a member that does not tell it. */
   readonly usedBytes?: number;
+  /** URL of its REST port. Absent for a member that does not tell it. */
+  readonly restEndpoint?: string;
+  /** URL of its S3 port. Absent for a member that does not tell it, or whose port is closed. */
+  readonly s3Endpoint?: string;
+  /** Whether its S3 port takes requests without a signature. */
+  readonly s3Anonymous?: boolean;
 }
 
 /** The progress of one member in restoring placement after a change of the ring. */

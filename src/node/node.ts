@@ -80,12 +80,14 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
   const access = openAccess({ ...options, clock: opened.clock, closer, logger });
   const troubles = (): string[] => [access, certificate].flatMap(({ trouble }) => trouble ?? []);
   const cluster = await openClusterParts({ ...options, local: opened, closer, logger });
+  const s3: { endpoint?: string | undefined } = {};
   const { stores, facts } = openMountParts({
     ...options,
     local: opened,
     cluster,
     access,
     troubles,
+    s3Endpoint: () => s3.endpoint,
     logger,
   });
   const local = { ...opened, stores };
@@ -153,7 +155,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     logger,
   });
   const news = openWriteNotifier({ local, cluster, files, written, writtenNames, closer, logger });
-  const s3Endpoint = await openS3({
+  s3.endpoint = await openS3({
     ...options,
     local,
     cluster,
@@ -198,7 +200,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     clusterId: membership.clusterId,
     restAddress: announcement.address,
     dataEndpoint: announcement.dataEndpoint,
-    ...(s3Endpoint !== undefined && { s3Endpoint }),
+    ...(s3.endpoint !== undefined && { s3Endpoint: s3.endpoint }),
     ...(workerAddress !== undefined && { workerAddress }),
     failed: Promise.race([consensus.failed, announcer.overtaken, cluster.duplicateId.found]),
     removed: Promise.race([removalOf(local.identity.peerId, state), cluster.duplicateId.left]),

@@ -297,8 +297,12 @@ export const SCHEMAS = {
             startedAtMs: count,
             capacityBytes: { ...count, description: 'bytes that its cache may use' },
             usedBytes: { ...count, description: 'bytes that its cache uses' },
+            restEndpoint: { ...text, description: 'URL of its REST port' },
+            s3Endpoint: { ...text, description: 'URL of its S3 port, if that is open' },
+            s3Anonymous: { ...flag, description: 'whether that port takes unsigned requests' },
           },
           ...['reachable', 'version', 'startedAtMs', 'capacityBytes', 'usedBytes'],
+          ...['restEndpoint', 's3Endpoint', 's3Anonymous'],
         ),
       ),
       repair: listOf(

@@ -5,6 +5,7 @@
 import type { PeerId } from '../../base/ids.ts';
 import type { CacheUsage } from '../../cache/segment-store.ts';
 import type { MountRecord } from '../../cluster/mount-record.ts';
+import type { MemberView } from '../../http/services.ts';
 import type { PeerNetwork } from '../../peer/peer-network.ts';
 
 const FACTS = 'peer.facts';
@@ -27,6 +28,8 @@ export interface PeerFacts {
   readonly mounts: readonly MountFacts[];
   /** Bytes that the cache may use, and uses. Absent in answers of older peers. */
   readonly cache?: Pick<CacheUsage, 'capacityBytes' | 'usedBytes'>;
+  /** Where clients reach the peer. Absent in answers of older peers. */
+  readonly endpoints?: Pick<MemberView, 'restEndpoint' | 's3Endpoint' | 's3Anonymous'>;
   /** Directories that fail or have no room, each with a phrase that says so. */
   readonly troubles: readonly string[];
 }

@@ -4,6 +4,7 @@
  */
 import type { Logger } from '../../base/logger.ts';
 import { sharedSettings } from '../../config/shared-settings.ts';
+import { allowsAnonymousS3, isWildcard } from '../../config/trust.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
 import type { AccessWatch } from '../access/access-watch.ts';
 import { PeerFactsLink, type MountFacts, type PeerFacts } from '../links/peer-facts.ts';
@@ -26,6 +27,8 @@ type Context = NodeOptions & {
   readonly access: AccessWatch;
   /** Besides those of disks and stores. */
   readonly troubles: () => readonly string[];
+  /** `http://host:port` that the S3 port listens on; undefined while it is closed. */
+  readonly s3Endpoint: () => string | undefined;
   readonly logger: Logger;
 };
 
@@ -60,9 +63,10 @@ export function openMountParts(context: Context): MountParts {
 }
 
 function ownFacts(
-  { version, loaded, local, access, troubles }: Context,
+  context: Context,
   endpoints: EndpointWatch,
 ): (asksStores: boolean) => Promise<PeerFacts> {
+  const { version, loaded, local, access, troubles } = context;
   const { mounted, health, clock, store } = local;
   const { dataDir } = loaded.config.peer;
   const startedAtMs = clock.wallMs();
@@ -93,7 +97,27 @@ function ownFacts(
       settings: { ...settings, ...principals },
       mounts,
       cache: { capacityBytes, usedBytes },
+      endpoints: clientEndpoints(context),
       troubles: [...ofDisks, ...troubles()],
     };
+  };
+}
+
+/** With the host that this peer announces in place of a wildcard, and `https` where TLS is required. */
+function clientEndpoints({
+  loaded: { config, secrets },
+  cluster,
+  s3Endpoint,
+}: Context): NonNullable<PeerFacts['endpoints']> {
+  const scheme = config.tls.required ? 'https' : 'http';
+  const restEndpoint = `${scheme}://${cluster.announcement.address}`;
+  const listening = s3Endpoint();
+  if (listening === undefined) return { restEndpoint };
+  const s3 = new URL(listening);
+  if (isWildcard(config.s3.host)) s3.hostname = new URL(restEndpoint).hostname;
+  return {
+    restEndpoint,
+    s3Endpoint: `${scheme}://${s3.host}`,
+    s3Anonymous: allowsAnonymousS3(config, secrets),
   };
 }

@@ -201,10 +201,10 @@ export class NodeClusterService implements ClusterService {
   }
 }
 
-function toldBy(
-  facts: PeerFacts | undefined,
-): Pick<MemberView, 'version' | 'startedAtMs' | 'capacityBytes' | 'usedBytes'> {
-  return facts ? { version: facts.version, startedAtMs: facts.startedAtMs, ...facts.cache } : {};
+function toldBy(facts: PeerFacts | undefined): Partial<MemberView> {
+  if (!facts) return {};
+  const { version, startedAtMs, cache, endpoints } = facts;
+  return { version, startedAtMs, ...cache, ...endpoints };
 }
 
 function troublesOf({ troubles, mounts }: PeerFacts): readonly string[] {
