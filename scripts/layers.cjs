@@ -191,6 +191,7 @@ const GROUPS = {
       'http/services.ts',
       'http/support-service.ts',
       'job/spec/glob.ts',
+      's3/buckets.ts',
     ],
     packages: ['commander'],
   },

@@ -34,6 +34,21 @@ export function formatDuration(durationMs: number): string {
   return `${Math.floor(minutes / 1440)}d${pad(Math.floor(minutes / 60) % 24)}h`;
 }
 
+/** `3s to 8s`, `up to 4s`, `about 2m10s`, `less than 1s` */
+export function formatDurationRange(minMs: number, maxMs: number): string {
+  if (maxMs < 1000) return 'less than 1s';
+  const [min, max] = [formatDuration(minMs), formatDuration(maxMs)];
+  if (minMs < 1000) return `up to ${max}`;
+  return min === max ? `about ${max}` : `${min} to ${max}`;
+}
+
+/** `3.00 MiB of 525 MiB`; `all but 12 B of 525 MiB` where rounding would make a part look whole. */
+export function formatPartOf(partBytes: number, wholeBytes: number): string {
+  const [part, whole] = [formatSize(partBytes), formatSize(wholeBytes)];
+  const looksWhole = part === whole && partBytes < wholeBytes;
+  return `${looksWhole ? `all but ${formatSize(wholeBytes - partBytes)}` : part} of ${whole}`;
+}
+
 /** RFC 3339 in UTC; `-` for 0 and for times that a date cannot represent. */
 export function formatTime(wallMs: number): string {
   if (!Number.isFinite(wallMs) || wallMs <= 0 || wallMs > 8.64e15) return '-';

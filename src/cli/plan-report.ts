@@ -4,7 +4,7 @@ import {
   type Field,
   fieldLines,
   formatCount,
-  formatDuration,
+  formatDurationRange,
   formatSize,
   plural,
   printable,
@@ -72,8 +72,7 @@ function requestsText({ storeRequests: { list, head, get } }: LoadPlan): string 
 
 function timeText({ minMs, maxMs, jobs }: NonNullable<LoadPlan['time']>): string {
   const loads = jobs === 1 ? 'the last load' : `the last ${formatCount(jobs)} loads`;
-  const range = minMs < 1000 ? 'up to' : `${formatDuration(minMs)} to`;
-  return `${range} ${formatDuration(maxMs)}, judging by ${loads}`;
+  return `${formatDurationRange(minMs, maxMs)}, judging by ${loads}`;
 }
 
 function peerTable(peers: readonly PlannedPeer[]): string[] {

@@ -17,6 +17,8 @@ export interface TerminalOptions {
   readonly env: NodeJS.ProcessEnv;
 }
 
+const CLEAR_LINE = '\r\u001b[K';
+
 export class Terminal {
   quiet = false;
   colorAllowed: boolean;
@@ -26,6 +28,7 @@ export class Terminal {
   readonly #closed = new AbortController();
   #failure: RingloadError | undefined;
   #stderrGone = false;
+  #hasDrawnLine = false;
 
   constructor({ stdout, stderr, env }: TerminalOptions) {
     this.#stdout = stdout;
@@ -47,6 +50,11 @@ export class Terminal {
   /** Whether stderr is a terminal that can rewrite its last line. */
   get isInteractive(): boolean {
     return this.#stderr.isTTY === true && !this.#dumb && !this.quiet;
+  }
+
+  /** Whether results go to a person, and not to a program or a file. */
+  get isStdoutScreen(): boolean {
+    return this.#stdout.isTTY === true;
   }
 
   get stderrColumns(): number {
@@ -79,17 +87,19 @@ export class Terminal {
 
   /** Writes additional information, which `--quiet` suppresses. */
   message(text: string): void {
-    if (!this.quiet) this.#toStderr(`${text}\n`);
+    if (!this.quiet) this.error(text);
   }
 
   /** Writes the reason of a failure, also with `--quiet`. */
   error(text: string): void {
+    this.draw('');
     this.#toStderr(`${text}\n`);
   }
 
-  /** Writes raw text for the line that is being rewritten. */
+  /** Replaces the line that is being rewritten; an empty text removes it, and so does any message. */
   draw(text: string): void {
-    this.#toStderr(text);
+    if (text !== '' || this.#hasDrawnLine) this.#toStderr(`${CLEAR_LINE}${text}`);
+    this.#hasDrawnLine = text !== '';
   }
 
   #toStderr(text: string): void {

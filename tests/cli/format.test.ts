@@ -2,6 +2,8 @@ import test from 'ava';
 import {
   formatCount,
   formatDuration,
+  formatDurationRange,
+  formatPartOf,
   formatPercent,
   formatSize,
   formatTime,
@@ -78,4 +80,23 @@ test('tableLines: columns line up, no blanks at line ends', (t) => {
     ),
     ['A            NUMBER  Z', 'long one          7', 'x         1,000,000  end'],
   );
+});
+
+test('formatDurationRange: no range of 0ms, and none with equal ends', (t) => {
+  t.deepEqual(
+    [
+      formatDurationRange(0, 0),
+      formatDurationRange(400, 3000),
+      formatDurationRange(2900, 3100),
+      formatDurationRange(3000, 8000),
+    ],
+    ['less than 1s', 'up to 3s', 'about 3s', '3s to 8s'],
+  );
+});
+
+test('formatPartOf: a part never reads like the whole', (t) => {
+  const whole = 525 * 1024 ** 2;
+  t.is(formatPartOf(whole - 12, whole), 'all but 12 B of 525 MiB');
+  t.is(formatPartOf(whole, whole), '525 MiB of 525 MiB');
+  t.is(formatPartOf(1024, whole), '1.00 KiB of 525 MiB');
 });

@@ -29,6 +29,8 @@ export interface LoadRequest {
   readonly verbose: boolean;
   /** Only tell what the load would do. */
   readonly isPlan?: boolean;
+  /** Print the whole report also on a terminal. */
+  readonly hasDetails?: boolean;
 }
 
 const SUBMIT_OPTIONS: readonly OptionSpec[] = [
@@ -82,6 +84,10 @@ export const OWN_LOAD_OPTIONS: readonly OptionSpec[] = [
     flags: '--keep <duration>',
     description: 'evict nothing below the paths for this long, such as 3d',
   },
+  {
+    flags: '--details',
+    description: 'on a terminal, end with the whole report, not with a few lines',
+  },
   { flags: '-d, --no-wait', description: 'print the id of the job and do not wait' },
   {
     flags: '--plan',
@@ -122,6 +128,7 @@ export async function parseOwnLoad(input: CommandInput): Promise<LoadRequest> {
     format: 'TEXT',
     verbose: false,
     isPlan: input.flag('plan'),
+    hasDetails: input.flag('details'),
   };
 }
 

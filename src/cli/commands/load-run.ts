@@ -12,6 +12,7 @@ import type { CliContext } from '../context.ts';
 import { printable } from '../format.ts';
 import { failureLine, jobExitCode } from '../job-outcome.ts';
 import { jobReportLines } from '../job-report.ts';
+import { loadSummaryLines } from '../load-summary.ts';
 import { planReportLines } from '../plan-report.ts';
 import { ProgressReporter } from '../progress/reporter.ts';
 import { waitForJob } from '../wait.ts';
@@ -59,7 +60,8 @@ export async function runOwnLoad(context: CliContext, request: LoadRequest): Pro
       return 0;
     }
     context.terminal.message(`${OUTCOME_WORDS[answer.outcome]} ${path}, job ${answer.jobId}`);
-    return waitAndReport(context, client, answer.jobId, request.waitMaxMs);
+    const { waitMaxMs, hasDetails = false } = request;
+    return waitAndReport(context, client, answer.jobId, { waitMaxMs, mayBeShort: !hasDetails });
   });
 }
 
@@ -105,7 +107,9 @@ async function submit(
     );
   }
   if (!request.wait) return 0;
-  const exitCode = await waitAndReport(context, client, answer.jobId, request.waitMaxMs);
+  const exitCode = await waitAndReport(context, client, answer.jobId, {
+    waitMaxMs: request.waitMaxMs,
+  });
   return exitCode === 0 ? 0 : ALLUXIO_FAILURE_EXIT_CODE;
 }
 
@@ -168,6 +172,12 @@ async function stop(
   return stopped ? 0 : 1;
 }
 
+interface ReportOptions {
+  readonly waitMaxMs?: number | undefined;
+  /** Whether a job that succeeds ends with a few lines on a terminal. */
+  readonly mayBeShort?: boolean;
+}
+
 /**
  * Shows progress until the job has ended, then prints the final report.
  * @returns the exit code, see {@link jobExitCode}
@@ -176,7 +186,7 @@ export async function waitAndReport(
   context: CliContext,
   client: RingloadClient,
   jobId: string,
-  waitMaxMs?: number,
+  { waitMaxMs, mayBeShort = false }: ReportOptions = {},
 ): Promise<number> {
   const reporter = new ProgressReporter(context.terminal);
   let status: JobStatus;
@@ -193,8 +203,12 @@ export async function waitAndReport(
     throw new WaitEnded(toRingloadError(thrown), hint);
   }
   reporter.clear();
-  await context.print(status, () => jobReportLines(status));
   const exitCode = jobExitCode(status);
+  const isShort = mayBeShort && exitCode === 0 && context.terminal.isStdoutScreen && !context.json;
+  const lines = isShort
+    ? await loadSummaryLines(status, client, context.peerFlag)
+    : jobReportLines(status);
+  await context.print(status, () => lines);
   // Without --quiet the report is enough.
   if (exitCode !== 0 && context.terminal.quiet) {
     context.terminal.error(`ringload: ${failureLine(status)}`);

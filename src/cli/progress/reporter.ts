@@ -11,13 +11,13 @@ import { RateMeter } from './rate-meter.ts';
 import { averageRates, type ProgressView, progressView } from './view.ts';
 
 export const PLAIN_INTERVAL_MS = 10_000;
-const CLEAR_LINE = '\r\u001b[K';
 
 /** Output of a reporter: the terminal in the program, a list in tests. */
 export interface ProgressSink {
   readonly isInteractive: boolean;
   readonly stderrColumns: number;
   readonly colorAllowed: boolean;
+  /** Replaces the last line; an empty text removes it. */
   draw(text: string): void;
   message(text: string): void;
 }
@@ -27,7 +27,8 @@ export class ProgressReporter {
   readonly #bytes = new RateMeter();
   readonly #files = new RateMeter();
   #frame = 0;
-  #hasLine = false;
+  /** The last warning that was printed, without its figures: these grow with every update. */
+  #warned = '';
   #lastStatus: JobStatus | undefined;
   #lastPlainMs = Number.NEGATIVE_INFINITY;
   #lastState = '';
@@ -42,7 +43,12 @@ export class ProgressReporter {
     this.#bytes.add(nowMs, loadedBytes);
     this.#files.add(nowMs, loadedFiles);
     this.#lastStatus = status;
-    this.#show(status, nowMs, status.stale ? 'no leader' : printable(status.warning ?? ''));
+    const warning = printable(status.warning ?? '');
+    const { isInteractive } = this.#sink;
+    // The report of a job that has ended shows its warning.
+    if (isInteractive && isActive(status.state)) this.#warn(warning);
+    const note = isInteractive ? '' : warning;
+    this.#show(status, nowMs, status.stale ? 'no leader' : note);
   }
 
   /** Shows that no peer answers at the moment, with the last known figures. */
@@ -52,9 +58,15 @@ export class ProgressReporter {
 
   /** Removes the bar from the screen; the next update draws it again. */
   clear(): void {
-    if (!this.#hasLine) return;
-    this.#sink.draw(CLEAR_LINE);
-    this.#hasLine = false;
+    this.#sink.draw('');
+  }
+
+  /** A warning is too long for the line of the bar, so it gets a line above it. */
+  #warn(warning: string): void {
+    const words = warning.replace(/\d+/g, '');
+    if (warning === '' || words === this.#warned) return;
+    this.#warned = words;
+    this.#sink.message(`warning: ${warning}`);
   }
 
   #show(status: JobStatus, nowMs: number, note: string): void {
@@ -72,8 +84,7 @@ export class ProgressReporter {
       color: this.#sink.colorAllowed,
       frame: this.#frame++,
     });
-    this.#sink.draw(`${CLEAR_LINE}${bar}`);
-    this.#hasLine = true;
+    this.#sink.draw(bar);
   }
 
   #printPlain(view: ProgressView, nowMs: number): void {

@@ -22,6 +22,14 @@ export interface ProgressRates {
   readonly filesPerSecond: number | undefined;
 }
 
+/**
+ * At its start a load has finished only its smallest files, so its rate is far too low. There is no
+ * estimate in the first seconds, and until the load has settled only one that reaches not far ahead.
+ */
+const ETA_AFTER_MS = 2000;
+const ETA_EARLY_MAX_FACTOR = 10;
+const SETTLED_MS = 30_000;
+
 export function progressView(status: JobStatus, rates: ProgressRates, note = ''): ProgressView {
   const { counters, spec } = status;
   const doneBytes = counters.loadedBytes + counters.skippedBytes + counters.failedBytes;
@@ -83,5 +91,10 @@ function etaOf(status: JobStatus, left: number, perSecond: number | undefined): 
   if (!isActive(status.state)) return '';
   if (!status.listingDone) return 'listing';
   if (perSecond === undefined || !(perSecond > 0) || left <= 0) return 'ETA -';
-  return `ETA ${formatDuration(Math.ceil(left / perSecond) * 1000)}`;
+  const leftMs = Math.ceil(left / perSecond) * 1000;
+  const { elapsedMs } = status;
+  const isFounded =
+    elapsedMs >= SETTLED_MS ||
+    (elapsedMs >= ETA_AFTER_MS && leftMs <= ETA_EARLY_MAX_FACTOR * elapsedMs);
+  return `ETA ${isFounded ? formatDuration(leftMs) : '-'}`;
 }

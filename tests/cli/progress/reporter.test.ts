@@ -1,5 +1,7 @@
+import { PassThrough } from 'node:stream';
 import test from 'ava';
 import { PLAIN_INTERVAL_MS, ProgressReporter } from '../../../src/cli/progress/reporter.ts';
+import { Terminal } from '../../../src/cli/terminal.ts';
 import { type JobStatus, ZERO_COUNTERS } from '../../../src/job/report/job-status.ts';
 import { specOf, statusOf } from '../support/world.ts';
 
@@ -28,6 +30,7 @@ class Sink {
 function loaded(mib: number, overrides: Partial<JobStatus> = {}): JobStatus {
   return statusOf(1, 's3://b/p', {
     listingDone: true,
+    elapsedMs: 10_000,
     counters: {
       ...ZERO_COUNTERS,
       listedFiles: 100,
@@ -54,18 +57,17 @@ test('reporter: without a screen a line every ten seconds, and at once when the 
   t.is(PLAIN_INTERVAL_MS, 10_000);
 });
 
-test('reporter: on a screen one line is rewritten, and cleared once', (t) => {
+test('reporter: on a screen one line is rewritten, and removed at the end', (t) => {
   const sink = new Sink(true);
   const reporter = new ProgressReporter(sink);
   reporter.update(loaded(10), 0);
   sink.stderrColumns = 30;
   reporter.update(loaded(20), 1000);
   reporter.clear();
-  reporter.clear();
   t.deepEqual(sink.drawn, [
-    '\r\u001b[KRUNNING [==>                       ] 10%  10.0 MiB/100 MiB  10/100 files  ETA -',
-    '\r\u001b[KRUNNING 20%  20.0 MiB/100 MiB',
-    '\r\u001b[K',
+    'RUNNING [==>                       ] 10%  10.0 MiB/100 MiB  10/100 files  ETA -',
+    'RUNNING 20%  20.0 MiB/100 MiB',
+    '',
   ]);
   t.deepEqual(sink.lines, []);
 });
@@ -119,4 +121,41 @@ test('reporter: 100% is shown only for a job that succeeded', (t) => {
     sink.lines.map((line) => /\d+%/.exec(line)?.[0]),
     ['99%', '99%', '100%'],
   );
+});
+
+test('reporter: the first small files of a large load give no estimate', (t) => {
+  const sink = new Sink(true);
+  const reporter = new ProgressReporter(sink);
+  const etas = (
+    [
+      [0, 0],
+      [0.001, 200],
+      [0.002, 3000],
+      [20, 4000],
+    ] as const
+  ).map(([mib, elapsedMs]) => {
+    reporter.update(loaded(mib, { elapsedMs }), elapsedMs);
+    return /ETA \S+/.exec(sink.drawn.at(-1) ?? '')?.[0];
+  });
+  t.deepEqual(etas, ['ETA -', 'ETA -', 'ETA -', 'ETA 16s']);
+});
+
+test('reporter: warnings and notices get lines of their own, and the bar goes on below them', (t) => {
+  const stderr = Object.assign(new PassThrough(), { isTTY: true, columns: 30 });
+  const terminal = new Terminal({ stdout: new PassThrough(), stderr, env: { NO_COLOR: '1' } });
+  const reporter = new ProgressReporter(terminal);
+  reporter.update(loaded(10), 0);
+  reporter.update(loaded(20, { warning: '100 paths do not exist' }), 1000);
+  reporter.update(loaded(30, { warning: '200 paths do not exist' }), 2000);
+  terminal.message('ringload: a peer is unreachable');
+  reporter.update(loaded(40), 3000);
+  // What stays on the screen of each line is what follows its last erasure.
+  const screen = String(stderr.read())
+    .split('\n')
+    .map((line) => line.split('\r\u001b[K').at(-1));
+  t.deepEqual(screen, [
+    'warning: 100 paths do not exist',
+    'ringload: a peer is unreachable',
+    'RUNNING 40%  40.0 MiB/100 MiB',
+  ]);
 });

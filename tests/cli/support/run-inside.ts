@@ -7,9 +7,10 @@ import type { CliOptions } from './run-cli.ts';
 
 export async function runInside(
   words: readonly string[],
-  { env = {} }: CliOptions = {},
+  { env = {}, isScreen = false }: CliOptions & { readonly isScreen?: boolean } = {},
 ): Promise<{ stdout: string; bytes: Buffer; stderr: string; exitCode: number }> {
   const [stdout, stderr] = [new PassThrough(), new PassThrough()];
+  for (const stream of [stdout, stderr]) Object.assign(stream, { isTTY: isScreen });
   const texts = Promise.all([buffer(stdout), text(stderr)]);
   const exitCode = await runCli(words, { stdout, stderr, env: { ...SUITE_CLIENT, ...env } });
   stdout.end();

@@ -1,0 +1,102 @@
+/** The end of a load that succeeded, for a terminal: what is there, how long it took, how to read it. */
+import type { JobStatus } from '../job/report/job-status.ts';
+import { bucketsOf } from '../s3/buckets.ts';
+import type { RingloadClient } from './client/client.ts';
+import {
+  type Field,
+  fieldLines,
+  formatDuration,
+  formatRate,
+  formatSize,
+  plural,
+  printable,
+} from './format.ts';
+import { loadedText } from './job-report.ts';
+import { averageRates } from './progress/view.ts';
+import { hubEndpointOf, servingMembers } from './reader-addresses.ts';
+
+/** @param peerFlag for the commands that it suggests */
+export async function loadSummaryLines(
+  status: JobStatus,
+  client: RingloadClient,
+  peerFlag: string,
+): Promise<string[]> {
+  const { id, spec, counters, warning } = status;
+  const files = counters.loadedFiles + counters.skippedFiles;
+  const isReadable = files > 0 && !spec.metadataOnly;
+  const fields: (Field | false)[] = [
+    warning !== undefined && ['warning', printable(warning)],
+    ['took', tookText(status)],
+    files > 0 &&
+      counters.filteredFiles > 0 && [
+        'left out',
+        `${plural(counters.filteredFiles, 'file')}, by filters`,
+      ],
+    isReadable && ['read it', printable(await readCommand(status, client, peerFlag))],
+    ['details', `ringload job status ${id}${peerFlag}`],
+  ];
+  return [headline(status, files), ...fieldLines(fields).map((line) => `  ${line}`)];
+}
+
+function headline({ spec, counters }: JobStatus, files: number): string {
+  const name = printable(loadedText(spec));
+  if (files === 0) return `Nothing was loaded from ${name}`;
+  if (spec.metadataOnly) return `The metadata of ${name} is cached: ${plural(files, 'file')}`;
+  const size = formatSize(counters.loadedBytes + counters.skippedBytes);
+  const copies = spec.replicaCount > 1 ? `, ${plural(spec.replicaCount, 'copy', 'copies')}` : '';
+  return `${name} is cached: ${plural(files, 'file')}, ${size}${copies}`;
+}
+
+function tookText(status: JobStatus): string {
+  const { loadedFiles, skippedFiles } = status.counters;
+  const { bytesPerSecond } = averageRates(status);
+  const rate = bytesPerSecond === undefined ? '' : ` at ${formatRate(bytesPerSecond)}`;
+  const took = `${formatDuration(status.elapsedMs)}${rate}`;
+  if (skippedFiles === 0) return took;
+  const cached =
+    loadedFiles === 0 ? 'everything was' : plural(skippedFiles, 'file was', 'files were');
+  return `${took}; ${cached} cached already`;
+}
+
+async function readCommand(
+  status: JobStatus,
+  client: RingloadClient,
+  peerFlag: string,
+): Promise<string> {
+  // Why ignored: the load has succeeded, and Ringload's own command needs no address.
+  const usual = await usualReadCommand(status, client).catch(() => undefined);
+  const { path, index } = status.spec;
+  return usual ?? `ringload get -r ${index ? 'PATH' : shellWord(path)} DIRECTORY${peerFlag}`;
+}
+
+/** With the client that people use for this kind of path; undefined when the peer serves none. */
+async function usualReadCommand(
+  { spec, counters }: JobStatus,
+  client: RingloadClient,
+): Promise<string | undefined> {
+  const [member] = servingMembers(await client.cluster());
+  if (member && spec.path.startsWith('hf://')) return `export HF_ENDPOINT=${hubEndpointOf(member)}`;
+  if (member?.s3Endpoint === undefined) return undefined;
+  const options = `--endpoint-url ${member.s3Endpoint}${member.s3Anonymous ? ' --no-sign-request' : ''}`;
+  // An index file is not among the files that it lists.
+  if (spec.index) return `aws s3 ls ${options}`;
+  const path = await s3PathOf(spec.path, client);
+  // Without a slash, `ls` shows a file, or the name of a directory.
+  const slash = counters.listedFiles > (spec.paths?.length ?? 1) ? '/' : '';
+  return path && `aws s3 ls ${shellWord(`${path}${slash}`)} ${options}`;
+}
+
+/** The name of a path at the S3 port; undefined when no bucket there has it. */
+async function s3PathOf(path: string, client: RingloadClient): Promise<string | undefined> {
+  if (path.startsWith('s3://')) return path;
+  const { mounts } = await client.mounts.list();
+  for (const bucket of bucketsOf(mounts.map((mount) => mount.path)).values()) {
+    const mount = bucket.mounts.find(({ base }) => `${path}/`.startsWith(base));
+    if (mount) return `s3://${bucket.name}${path.slice(mount.path.length)}`;
+  }
+  return undefined;
+}
+
+function shellWord(text: string): string {
+  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
+}
