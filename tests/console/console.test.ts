@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import test from 'ava';
 import type { Page, Route } from 'playwright-core';
 import { hashOf } from '../../src/access/access-list.ts';
+import { runInside } from '../cli/support/run-inside.ts';
 import { Stage } from '../fault/stage.ts';
 import { requires } from '../support/requires.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
@@ -138,6 +139,44 @@ declare('console: errors say what is wrong and what helps', async (t) => {
   stage.origin.script();
   await page.getByRole('button', { name: 'Load the failed files again' }).click();
   await page.getByText('done', { exact: true }).waitFor();
+});
+
+declare('console: the address for S3 clients is copied, and a peer answers there', async (t) => {
+  const page = await enter(stage.cluster.peers[0]!.api.url);
+  await page.context().grantPermissions(['clipboard-read', 'clipboard-write']);
+  const row = page.locator('.reader-row', { hasText: 'with a key pair' });
+  await row.getByRole('button', { name: 'Copy' }).click();
+  await row.getByRole('button', { name: 'Copied' }).waitFor();
+  const copied = String(await page.evaluate('navigator.clipboard.readText()'));
+  const response = await fetch(copied.replace('AWS_ENDPOINT_URL=', ''));
+  t.regex(await response.text(), /<Code>AccessDenied</);
+});
+
+declare('console: what is not cached is not called well, whole or there', async (t) => {
+  const page = await enter(stage.cluster.peers[0]!.api.url);
+  stage.origin.objects.put('nearly/large', 2 * 1024 ** 2);
+  stage.origin.objects.put('nearly/small', 12);
+  await page.getByRole('link', { name: 'Loads' }).click();
+  await page.getByRole('link', { name: 'New load' }).click();
+  await page.getByLabel('Path').fill('s3://origin/nearly');
+  await page.getByText('Only some files').click();
+  const only = page.locator('.load-form details input').first();
+  await only.fill('.json');
+  await page.getByText('Nothing will be loaded').waitFor();
+  await page.getByText(/^no file matches the filters/).waitFor();
+  await only.fill('');
+  await page.getByRole('button', { name: 'Start the load' }).click();
+  await page.getByText('done', { exact: true }).waitFor();
+  await page.getByRole('link', { name: 'See the data' }).click();
+  await page.getByText('All 2.00 MiB are cached').waitFor();
+
+  const free = ['cache', 'free', 's3://origin/nearly/small', '--peer', page.url().split('/')[2]!];
+  t.is((await runInside(free, { env: { RINGLOAD_TOKEN: TOKEN } })).exitCode, 0);
+  await page.reload();
+  await page.getByText('Cached: all but 12 B of 2.00 MiB').waitFor();
+  await page.getByRole('link', { name: 'Cluster' }).click();
+  await page.getByText(/^Not fully cached any more: .*origin\/nearly/).waitFor();
+  t.regex((await page.getByRole('heading', { level: 1 }).textContent()) ?? '', /to look at$/);
 });
 
 declare('console: names stay text, and nothing leaves the page', async (t) => {

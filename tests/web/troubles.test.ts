@@ -1,6 +1,8 @@
 import test from 'ava';
 import { peerId } from '../../src/base/ids.ts';
 import type { ClusterView, MemberView } from '../../src/http/services.ts';
+import { ZERO_COUNTERS } from '../../src/job/report/job-status.ts';
+import { JOB_DEFAULTS } from '../../src/job/spec/spec.ts';
 import { troublesOf } from '../../web/words/troubles.ts';
 
 function view(
@@ -60,5 +62,27 @@ test('troubles: what several peers say in the same words is told once', (t) => {
   t.deepEqual(
     troubles.map(({ title }) => title),
     ['host-1:19999 and host-2:19999 have a problem'],
+  );
+});
+
+test('troubles: data that is missing and loads with failures count, in a cluster that is in order', (t) => {
+  const job = (path: string, failedFiles: number) => ({
+    spec: { ...JOB_DEFAULTS, path },
+    counters: { ...ZERO_COUNTERS, failedFiles },
+  });
+  const troubles = troublesOf(view([{}]), {
+    running: [job('s3://b/good', 0), job('s3://b/bad', 2)],
+    incomplete: [
+      { path: 's3://b/evicted', state: 'SUCCEEDED' },
+      { path: 's3://b/failed', state: 'FAILED' },
+    ],
+  });
+  t.deepEqual(
+    troubles.map(({ weight, title }) => `${weight}: ${title}`),
+    [
+      'warn: The load of s3://b/bad has a problem',
+      'warn: The last load failed: s3://b/failed',
+      'warn: Not fully cached any more: s3://b/evicted',
+    ],
   );
 });

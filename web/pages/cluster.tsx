@@ -7,25 +7,33 @@ import type { ClusterView } from '../../src/http/services.ts';
 import { DataVerdict, Loaded } from '../parts/loaded.tsx';
 import { Members } from '../parts/members.tsx';
 import { Problem } from '../parts/problem.tsx';
+import { Readers } from '../parts/readers.tsx';
 import { Ring } from '../parts/ring.tsx';
 import { RunningLoads } from '../parts/running-loads.tsx';
 import { Waiting } from '../parts/waiting.tsx';
 import { TroubleList } from '../parts/trouble-list.tsx';
 import { useCell } from '../state/cell.ts';
 import { link } from '../state/book.ts';
-import { cluster } from '../state/polled.ts';
+import { active, cluster } from '../state/polled.ts';
+import { isAtOrBelow, presence, shareThere } from '../state/presence.ts';
 import { rates } from '../state/rates.ts';
 import { troublesOf, type Trouble } from '../words/troubles.ts';
 
 export function ClusterPage(): JSX.Element {
   const { value: view, error } = useCell(cluster);
   const { peers: inflow } = useCell(rates);
+  const running = useCell(active).value?.jobs ?? [];
+  const incomplete = useCell(presence)
+    .filter((loaded) => loaded.report !== undefined && shareThere(loaded) < 1)
+    // A load that runs again brings back what is missing.
+    .filter(({ path }) => !running.some(({ spec }) => isAtOrBelow(spec.path, path)))
+    .map(({ path, job }) => ({ path, state: job.state }));
   const [chosen, choose] = useState<string | undefined>(undefined);
   const isLost = useCell(link).lostSinceMs !== undefined;
   // The frame of the page says why.
   if (!view && isLost) return <></>;
   if (!view) return error ? <Problem error={error} /> : <Waiting />;
-  const troubles = troublesOf(view);
+  const troubles = troublesOf(view, { incomplete, running });
   return (
     <>
       {!isLost && (
@@ -40,6 +48,7 @@ export function ClusterPage(): JSX.Element {
         <Members view={view} inflow={inflow} chosen={chosen} onChoose={choose} />
       </section>
       <Loaded />
+      <Readers view={view} />
     </>
   );
 }

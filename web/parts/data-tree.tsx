@@ -1,7 +1,7 @@
 /** A directory: what is in it, how large it is, how much of it the caches hold. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { formatCount, formatSize, plural } from '../../src/cli/format.ts';
+import { formatCount, formatPartOf, formatSize, plural } from '../../src/cli/format.ts';
 import type { CheckReport } from '../../src/cached/report.ts';
 import type { ChildrenPage } from '../../src/http/services.ts';
 import { useCell } from '../state/cell.ts';
@@ -57,7 +57,8 @@ function Summary({
       </p>
     );
   }
-  const { sizeBytes, residentBytes, files, replicaBytes, states, storeError } = report;
+  const { sizeBytes, residentBytes, files, residentFiles, replicaBytes, states, storeError } =
+    report;
   const copies = replicaBytes.filter((bytes) => bytes >= sizeBytes).length;
   const isWhole = residentBytes >= sizeBytes && files > 0;
   return (
@@ -68,12 +69,11 @@ function Summary({
             <Icon name="good" /> All {formatSize(sizeBytes)} are cached
           </span>
         ) : (
-          <strong>
-            {formatSize(residentBytes)} of {formatSize(sizeBytes)} are cached
-          </strong>
+          <strong>Cached: {formatPartOf(residentBytes, sizeBytes)}</strong>
         )}
         <span class="soft">
           {plural(files, 'file')}
+          {residentFiles < files && `, ${formatCount(files - residentFiles)} not fully cached`}
           {copies > 1 && `, in ${copies} copies`}
           {states.outdated > 0 && `, ${formatCount(states.outdated)} changed in the store`}
           {states.gone > 0 && `, ${formatCount(states.gone)} gone from the store`}

@@ -1,6 +1,6 @@
 /** Is my data there? What was loaded, and how much of it the caches still hold. */
 import type { JSX } from 'preact';
-import { formatSize, plural } from '../../src/cli/format.ts';
+import { formatSize } from '../../src/cli/format.ts';
 import { book } from '../state/book.ts';
 import { useCell } from '../state/cell.ts';
 import { isAtOrBelow, presence, shareThere, type LoadedPath } from '../state/presence.ts';
@@ -9,23 +9,17 @@ import { ago } from '../words/time.ts';
 import { Bar } from './bar.tsx';
 import { Icon } from './icon.tsx';
 
-/** One line for all paths that were looked at. */
+/** One line if all paths that were looked at are complete. The others are troubles. */
 export function DataVerdict(): JSX.Element | null {
   const seen = useCell(presence).filter(({ report }) => report !== undefined);
-  if (seen.length === 0) return null;
-  const incomplete = seen.filter((loaded) => shareThere(loaded) < 1);
+  if (seen.length === 0 || seen.some((loaded) => shareThere(loaded) < 1)) return null;
   const isInner = ({ path }: LoadedPath): boolean =>
     seen.some((other) => other.path !== path && isAtOrBelow(other.path, path));
   const outer = seen.filter((loaded) => !isInner(loaded));
   const size = formatSize(outer.reduce((sum, { report }) => sum + (report?.sizeBytes ?? 0), 0));
-  return incomplete.length === 0 ? (
+  return (
     <p class="data-verdict is-good">
       <Icon name="good" /> All loaded data is there: {size}
-    </p>
-  ) : (
-    <p class="data-verdict is-warn">
-      <Icon name="bad" /> {incomplete.length} of {plural(seen.length, 'loaded path')}{' '}
-      {incomplete.length === 1 ? 'is' : 'are'} not complete any more
     </p>
   );
 }

@@ -1,12 +1,11 @@
 /** The plan of a load: does it fit, what comes, from where, at whose cost. */
 import type { JSX } from 'preact';
-import { formatCount, formatSize, plural } from '../../src/cli/format.ts';
+import { formatCount, formatDurationRange, formatSize, plural } from '../../src/cli/format.ts';
 import type { LoadPlan, PlannedPeer } from '../../src/job/report/load-plan.ts';
 import { useCell } from '../state/cell.ts';
 import type { usePlan } from '../state/plan.ts';
 import { cluster } from '../state/polled.ts';
 import { byAddress } from '../words/names.ts';
-import { lasting } from '../words/time.ts';
 import { Bar } from './bar.tsx';
 import { hueOf } from './hue.ts';
 import { Icon } from './icon.tsx';
@@ -36,20 +35,13 @@ export function PlanView({
 function Planned({ plan }: { readonly plan: LoadPlan }): JSX.Element {
   const { counters, storeRequests, time, warnings, evictions, filtered } = plan;
   const requests = storeRequests.list + storeRequests.head + storeRequests.get;
-  const nothing = counters.loadedBytes === 0 && counters.loadedFiles === 0;
-  const weight = plan.fits ? (nothing ? 'good' : 'note') : 'bad';
+  const [weight, verdict] = verdictOf(plan);
   return (
     <>
       <div class={`banner ${weight}`}>
-        <Icon name={plan.fits ? 'good' : 'bad'} />
+        <Icon name={weight === 'warn' || weight === 'bad' ? 'bad' : 'good'} />
         <div>
-          <strong>
-            {!plan.fits
-              ? 'It does not fit'
-              : nothing
-                ? 'Everything is there already'
-                : `It fits: ${formatSize(counters.loadedBytes)} will be loaded`}
-          </strong>
+          <strong>{verdict}</strong>
           {warnings.map((warning) => (
             <p key={warning}>{warning}</p>
           ))}
@@ -65,7 +57,7 @@ function Planned({ plan }: { readonly plan: LoadPlan }): JSX.Element {
           {counters.skippedFiles > 0 && `${formatCount(counters.skippedFiles)} are there`}
         </Figure>
         {time && (
-          <Figure name="takes" value={rangeOf(time)}>
+          <Figure name="takes" value={formatDurationRange(time.minMs, time.maxMs)}>
             {`as ${plural(time.jobs, 'load')} before`}
           </Figure>
         )}
@@ -98,8 +90,15 @@ function Planned({ plan }: { readonly plan: LoadPlan }): JSX.Element {
   );
 }
 
-function rangeOf({ minMs, maxMs }: NonNullable<LoadPlan['time']>): string {
-  return `${minMs < 1000 ? 'up' : lasting(minMs)} to ${lasting(Math.max(1000, maxMs))}`;
+function verdictOf({
+  fits,
+  counters,
+}: LoadPlan): readonly ['good' | 'note' | 'warn' | 'bad', string] {
+  if (!fits) return ['bad', 'It does not fit'];
+  if (counters.loadedFiles > 0)
+    return ['note', `It fits: ${formatSize(counters.loadedBytes)} will be loaded`];
+  const isThere = counters.skippedFiles > 0 && counters.failedFiles === 0;
+  return isThere ? ['good', 'Everything is there already'] : ['warn', 'Nothing will be loaded'];
 }
 
 function Figure({

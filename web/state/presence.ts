@@ -110,6 +110,9 @@ function newestByPath(jobs: readonly BookJob[]): readonly (readonly [string, Boo
   for (const job of jobs) {
     // Which paths an index file lists is not known here.
     if ((job.state !== 'SUCCEEDED' && job.state !== 'FAILED') || job.index) continue;
+    // Filters that matched no file, or a load of metadata: there is no data to look for.
+    const { loadedBytes, skippedBytes } = job.counters ?? {};
+    if (job.state === 'SUCCEEDED' && loadedBytes === 0 && skippedBytes === 0) continue;
     for (const path of job.paths ?? [job.path]) {
       if (![...found.keys()].some((other) => isAtOrBelow(other, path))) found.set(path, job);
     }

@@ -5,6 +5,7 @@
 import { plural } from '../../src/cli/format.ts';
 import { formatSize } from '../../src/base/units.ts';
 import type { ClusterView, MemberView } from '../../src/http/services.ts';
+import type { JobState, JobStatus } from '../../src/job/report/job-status.ts';
 import { sentenceOf } from './sentence.ts';
 
 export interface Trouble {
@@ -25,7 +26,16 @@ export function standingOf(member: MemberView, view: ClusterView): Standing {
   return isLost ? 'unreachable' : member.state;
 }
 
-export function troublesOf(view: ClusterView): readonly Trouble[] {
+/** What the first page shows beside the members. */
+export interface Work {
+  /** Loaded paths of which a part is not in the caches, with the state of their newest load. */
+  readonly incomplete: readonly { readonly path: string; readonly state: JobState }[];
+  readonly running: readonly Pick<JobStatus, 'spec' | 'counters' | 'warning' | 'missedPeers'>[];
+}
+
+const NO_WORK: Work = { incomplete: [], running: [] };
+
+export function troublesOf(view: ClusterView, work = NO_WORK): readonly Trouble[] {
   const all = [
     ...quorumTroubles(view),
     ...memberTroubles(view),
@@ -35,6 +45,8 @@ export function troublesOf(view: ClusterView): readonly Trouble[] {
     ...accessTroubles(view),
     ...differenceTroubles(view),
     ...versionTroubles(view),
+    ...runningTroubles(work),
+    ...dataTroubles(work),
   ];
   const order = ['bad', 'warn', 'note'];
   return all.sort((a, b) => order.indexOf(a.weight) - order.indexOf(b.weight));
@@ -174,6 +186,38 @@ function versionTroubles({ members }: ClusterView): readonly Trouble[] {
       title: 'The peers run different versions',
       text: `${[...versions].sort().join(' and ')} work together. New abilities wait until all peers have them.`,
     },
+  ];
+}
+
+function runningTroubles({ running }: Work): readonly Trouble[] {
+  return running.flatMap(
+    ({ spec, counters: { failedFiles }, warning, missedPeers = [] }): Trouble[] => {
+      const texts = [
+        ...(failedFiles > 0 ? [`${plural(failedFiles, 'file')} failed so far`] : []),
+        ...(missedPeers.length > 0 ? [`it gets no response from ${namesOf(missedPeers)}`] : []),
+        ...(warning === undefined ? [] : [warning]),
+      ];
+      if (texts.length === 0) return [];
+      const text = texts.map((each) => sentenceOf(each)).join(' ');
+      return [{ weight: 'warn', title: `The load of ${spec.path} has a problem`, text }];
+    },
+  );
+}
+
+function dataTroubles({ incomplete }: Work): readonly Trouble[] {
+  const troubleOf = (state: JobState, title: string, text: string): Trouble[] => {
+    const paths = incomplete.filter((each) => each.state === state).map(({ path }) => path);
+    return paths.length === 0
+      ? []
+      : [{ weight: 'warn', title: `${title}: ${namesOf(paths)}`, text }];
+  };
+  return [
+    ...troubleOf('FAILED', 'The last load failed', 'Its page under Loads has the causes.'),
+    ...troubleOf(
+      'SUCCEEDED',
+      'Not fully cached any more',
+      'Files were evicted or freed, or their peer is unreachable. Readers get them from the under store; a load brings them back.',
+    ),
   ];
 }
 

@@ -1,0 +1,84 @@
+/** The addresses that readers need, as the variables that their clients take. */
+import type { JSX } from 'preact';
+import { useRef, useState } from 'preact/hooks';
+import { hubEndpointOf, restEndpointOf, servingMembers } from '../../src/cli/reader-addresses.ts';
+import type { ClusterView } from '../../src/http/services.ts';
+import { book } from '../state/book.ts';
+import { useCell } from '../state/cell.ts';
+
+/** Clients learn the other members from any of these. */
+const PEERS_MAX_COUNT = 3;
+
+export function Readers({ view }: { readonly view: ClusterView }): JSX.Element | null {
+  const hasHub = useCell(book).mountPaths.some((path) => path.startsWith('hf://'));
+  const members = servingMembers(view);
+  const [first] = members;
+  if (!first) return null;
+  const s3 = members.find(({ s3Endpoint }) => s3Endpoint !== undefined);
+  const peers = members.slice(0, PEERS_MAX_COUNT).map(restEndpointOf).join(',');
+  return (
+    <section class="loaded" aria-labelledby="readers-title">
+      <div class="section-head">
+        <h2 id="readers-title">Read it</h2>
+      </div>
+      <ul class="card rows">
+        {s3?.s3Endpoint !== undefined && (
+          <Address
+            clients="S3 clients"
+            note={`path style, ${s3.s3Anonymous ? 'no signature needed' : 'with a key pair of the cluster'}`}
+            text={`AWS_ENDPOINT_URL=${s3.s3Endpoint}`}
+          />
+        )}
+        <Address clients="Python and ringload" text={`RINGLOAD_PEER=${peers}`} />
+        {hasHub && (
+          <Address clients="Hugging Face clients" text={`HF_ENDPOINT=${hubEndpointOf(first)}`} />
+        )}
+      </ul>
+    </section>
+  );
+}
+
+function Address({
+  clients,
+  note,
+  text,
+}: {
+  readonly clients: string;
+  readonly note?: string;
+  readonly text: string;
+}): JSX.Element {
+  const code = useRef<HTMLElement>(null);
+  const [label, setLabel] = useState('Copy');
+  const copy = async (): Promise<void> => {
+    try {
+      await navigator.clipboard.writeText(text);
+      setLabel('Copied');
+    } catch {
+      // Browsers give the clipboard only to pages from https or localhost.
+      if (code.current) getSelection()?.selectAllChildren(code.current);
+      setLabel('Press Ctrl+C');
+    }
+  };
+  return (
+    <li class="reader-row">
+      <span>
+        {clients}
+        {note !== undefined && <small class="soft">{note}</small>}
+      </span>
+      <code class="command" ref={code}>
+        {text}
+      </code>
+      <button
+        type="button"
+        class="quiet"
+        aria-live="polite"
+        onClick={() => void copy()}
+        onBlur={() => {
+          setLabel('Copy');
+        }}
+      >
+        {label}
+      </button>
+    </li>
+  );
+}
