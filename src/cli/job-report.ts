@@ -44,10 +44,7 @@ function fields(status: JobStatus): (Field | false)[] {
     ['elapsed', formatDuration(status.elapsedMs)],
     ['options', optionsText(status)],
     ['files', filesText(status)],
-    counters.removedFiles > 0 && [
-      'removed',
-      `${plural(counters.removedFiles, 'file')} that the store has deleted`,
-    ],
+    removedField(counters),
     ['bytes', bytesText(status)],
     speed !== undefined && ['throughput', formatRate(speed)],
     !spec.metadataOnly && ['stored', `${formatSize(counters.replicaBytes)} in ${copies}`],
@@ -60,6 +57,10 @@ function fields(status: JobStatus): (Field | false)[] {
     status.warning !== undefined && ['warning', printable(status.warning)],
     status.stale && ['note', 'from a checkpoint: no leader can confirm this at the moment'],
   ];
+}
+
+export function removedField({ removedFiles }: Pick<JobCounters, 'removedFiles'>): Field | false {
+  return removedFiles > 0 && ['removed', `${plural(removedFiles, 'file')} that the store has deleted`];
 }
 
 /** A short description of what a job loads. */

@@ -11,7 +11,7 @@ import {
   plural,
   printable,
 } from './format.ts';
-import { loadedText } from './job-report.ts';
+import { loadedText, removedField } from './job-report.ts';
 import { averageRates } from './progress/view.ts';
 import { hubEndpointOf, servingMembers } from './reader-addresses.ts';
 
@@ -27,6 +27,7 @@ export async function loadSummaryLines(
   const fields: (Field | false)[] = [
     warning !== undefined && ['warning', printable(warning)],
     ['took', tookText(status)],
+    removedField(counters),
     files > 0 &&
       counters.filteredFiles > 0 && [
         'left out',

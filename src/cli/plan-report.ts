@@ -10,7 +10,7 @@ import {
   printable,
   tableLines,
 } from './format.ts';
-import { loadedText } from './job-report.ts';
+import { loadedText, removedField } from './job-report.ts';
 
 const EVICTIONS_SHOWN_MAX = 20;
 const FAILED_SHOWN_MAX = 20;
@@ -33,10 +33,7 @@ function fields(plan: LoadPlan): (Field | false)[] {
     ['fits', fits ? 'yes' : 'no'],
     ...warnings.map((warning): Field => [fits ? 'note' : 'reason', printable(warning)]),
     ['files', filesText(plan)],
-    counters.removedFiles > 0 && [
-      'removed',
-      `${plural(counters.removedFiles, 'file')} that the store has deleted`,
-    ],
+    removedField(counters),
     ...filtered.map(({ filter, files, bytes }): Field => {
       return [
         'left out',

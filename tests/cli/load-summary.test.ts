@@ -12,6 +12,7 @@ const COUNTERS = {
   listedFiles: 12,
   loadedFiles: 10,
   skippedFiles: 2,
+  removedFiles: 1,
   loadedBytes: 30 * MIB,
   skippedBytes: 6 * MIB,
 };
@@ -47,6 +48,7 @@ test('load on a terminal: ends with what is there, how long it took and how to r
   t.deepEqual((await printed(['load', 's3://b/my data', '--replicas', '2'])).split('\n'), [
     's3://b/my data is cached: 12 files, 36.0 MiB, 2 copies',
     '  took     3s at 10.0 MiB/s; 2 files were cached already',
+    '  removed  1 file that the store has deleted',
     "  read it  aws s3 ls 's3://b/my data/' --endpoint-url http://a:29998 --no-sign-request",
     `  details  ringload job status ${jobNumber(1)}`,
     '',

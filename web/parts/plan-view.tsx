@@ -64,6 +64,11 @@ function Planned({ plan }: { readonly plan: LoadPlan }): JSX.Element {
         <Figure name="from the store" value={formatSize(counters.ufsBytes)}>
           {plural(requests, 'request')}
         </Figure>
+        {counters.removedFiles > 0 && (
+          <Figure name="to remove" value={formatCount(counters.removedFiles)}>
+            deleted in the store
+          </Figure>
+        )}
         {filtered.map(({ filter, files, bytes }) => (
           <Figure key={filter} name={`left out by ${filter}`} value={formatSize(bytes)}>
             {plural(files, 'file')}
@@ -93,12 +98,15 @@ function Planned({ plan }: { readonly plan: LoadPlan }): JSX.Element {
 function verdictOf({
   fits,
   counters,
+  warnings,
 }: LoadPlan): readonly ['good' | 'note' | 'warn' | 'bad', string] {
   if (!fits) return ['bad', 'It does not fit'];
   if (counters.loadedFiles > 0)
     return ['note', `It fits: ${formatSize(counters.loadedBytes)} will be loaded`];
   const isThere = counters.skippedFiles > 0 && counters.failedFiles === 0;
-  return isThere ? ['good', 'Everything is there already'] : ['warn', 'Nothing will be loaded'];
+  return isThere
+    ? [warnings.length > 0 ? 'warn' : 'good', 'Everything is there already']
+    : ['warn', 'Nothing will be loaded'];
 }
 
 function Figure({

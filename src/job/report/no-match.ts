@@ -47,7 +47,6 @@ function conditionsOf(spec: JobSpec): string[] {
   const { include, exclude, fileFilterRegex, minSizeBytes, maxSizeBytes } = spec;
   const { modifiedAfterMs, modifiedBeforeMs } = spec;
   const globs = (all: readonly string[]): string => all.map((glob) => `'${glob}'`).join(', ');
-  const time = (wallMs: number): string => new Date(wallMs).toISOString();
   return [
     include && `include ${globs(include)}`,
     exclude && `exclude ${globs(exclude)}`,
@@ -55,7 +54,7 @@ function conditionsOf(spec: JobSpec): string[] {
       `the regex '${fileFilterRegex}' (it has to match a whole name)`,
     minSizeBytes !== undefined && `the minimum size of ${formatSize(minSizeBytes)}`,
     maxSizeBytes !== undefined && `the maximum size of ${formatSize(maxSizeBytes)}`,
-    modifiedAfterMs !== undefined && `modified after ${time(modifiedAfterMs)}`,
-    modifiedBeforeMs !== undefined && `modified before ${time(modifiedBeforeMs)}`,
+    (modifiedAfterMs ?? modifiedBeforeMs) !== undefined &&
+      'the limits for the time of modification',
   ].filter((condition) => typeof condition === 'string');
 }
