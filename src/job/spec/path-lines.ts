@@ -4,7 +4,7 @@
  * - UTF-8, or UTF-16 with a byte order mark; lines end with LF, CRLF or CR;
  * - blank lines, lines that begin with `#` and the fences of Markdown are ignored;
  * - what stands above the first path is a title or a header, unless it looks like a mistyped path;
- * - the list may be a table. Columns end at a tab, and at the separator that `sep=` or the header has.
+ * - the list may be a table. Its separator is a tab, or the one that `sep=` or the header has.
  *   Cells in double quotes may have separators and line breaks. The paths are in the first column, or
  *   else in the only one that has paths;
  * - blanks around a path and one `/` at its end are removed;
@@ -161,7 +161,8 @@ export class PathLines {
       return;
     }
     const { cells } = cellsOf(text, table.separator);
-    const cell = cells[table.column];
+    const isBare = table.column === 0 && !text.startsWith('"');
+    const cell = isBare ? cells[0]?.split('\t', 1)[0]?.trimEnd() : cells[table.column];
     if (table.column > 0) this.#checkColumns(table, cells, row);
     if (cell !== undefined && cell !== '') this.#onRoot(this.#rootOf(cell, row), row.number);
   }
@@ -270,9 +271,8 @@ function cellsOf(row: string, separator: string): { cells: string[]; quote?: 'op
   const cells: string[] = [];
   let quote: 'open' | 'stray' | undefined;
   const endOf = (from: number): number => {
-    let end = from;
-    while (end < row.length && row[end] !== separator && row[end] !== '\t') end++;
-    return end;
+    const end = row.indexOf(separator, from);
+    return end < 0 ? row.length : end;
   };
   for (let at = 0; at <= row.length;) {
     while (row[at] === ' ') at++;

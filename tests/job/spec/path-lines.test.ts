@@ -29,6 +29,8 @@ const FORMS: Readonly<Record<string, string>> = {
   'paths in the last column and no header': '1,5;cat;A\n2;dog;"B"\n',
   'a comma in a header with semicolons': 'size, bytes;path\n1,5;A\n2;B\n',
   'a comma in a header with tabs': 'label, short\tpath\nx,y\tA\nz\tB\n',
+  'a tab in a cell before the path': 'label,path\nx\ty,A\nz,B\n',
+  'a tab behind a path': 'path,size\nA\tx,1\nB,2\n',
   'addresses in other columns': 'url,path\nhttps://example.org/1,A\nhttps://example.org/2,B\n',
   'line breaks in a cell behind the path': 'path,note\nA,"one\n\n# two ""2""\ns3://b/not"\nB,x\n',
   'line breaks in a cell before the path': 'note,path\n"one\ntwo",A\n"x\ny",B\n',
