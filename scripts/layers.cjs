@@ -101,7 +101,11 @@ const GROUPS = {
       'peer/handshake/refusal.ts',
     ],
   },
-  access: { core: true, imports: ['base', 'ufs/path.ts'], packages: ['yaml'] },
+  access: {
+    core: true,
+    imports: ['base', 'ufs/path.ts', 'ufs/under-store.ts'],
+    packages: ['yaml'],
+  },
   config: { imports: ['base', 'access', 'tls'], packages: ['zod', 'yaml'] },
   // Any Node module: it reads the files of certificates, and looks at them again.
   tls: { imports: ['base'], packages: [] },
@@ -124,6 +128,7 @@ const GROUPS = {
       'job/spec/spec-spellings.ts',
       'ufs/hub-path.ts',
       'ufs/under-store.ts',
+      'ufs/browse.ts',
     ],
     packages: ['koa', '@koa/router'],
   },

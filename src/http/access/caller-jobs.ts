@@ -101,11 +101,12 @@ export class CallerJobs implements JobService {
     if (!this.#isLimited) return status;
     const { caller } = this.#use;
     const { failure, warning } = status;
+    const isConfined = job.spec.linksWithin?.every((path) => mayUse(caller, path));
     return {
       ...status,
       ...(failure && { failure: messageFor(caller, failure) }),
       ...(warning !== undefined && { warning: textFor(caller, warning) }),
-      failedFiles: await failuresFor(this.#use, status.failedFiles),
+      failedFiles: await failuresFor(this.#use, status.failedFiles, isConfined),
       recentFailedTasks: await this.#shownIncidents(status.recentFailedTasks),
       recentRetryingTasks: await this.#shownIncidents(status.recentRetryingTasks),
     };
@@ -171,11 +172,19 @@ export function shownSpec({ linksWithin: _, ...spec }: JobSpec): JobSpec {
   return spec;
 }
 
-/** The job of another principal may have followed links or the lines of an index file to any file. */
+/**
+ * The job of another principal may have followed links or the lines of an index file to any file.
+ * @param isConfined the job has followed no link out of the caller's paths
+ */
 export async function failuresFor<
   Failure extends Pick<FailedFile, 'path'> & { readonly message?: string },
->({ caller, links }: Use, failures: readonly Failure[]): Promise<readonly Failure[]> {
-  const own = await links.among(failures.filter(({ path }) => mayUse(caller, path)));
+>(
+  { caller, links }: Use,
+  failures: readonly Failure[],
+  isConfined = false,
+): Promise<readonly Failure[]> {
+  const named = failures.filter(({ path }) => mayUse(caller, path));
+  const own = isConfined ? named : await links.among(named);
   return own.map((each) =>
     each.message === undefined ? each : { ...each, message: textFor(caller, each.message) },
   );

@@ -22,7 +22,7 @@ export function plansFor(plans: PlanService, use: Use): PlanService {
         ...plan,
         spec: shownSpec(plan.spec),
         warnings: plan.warnings.map((warning) => textFor(caller, warning)),
-        failedFiles: await failuresFor(use, plan.failedFiles),
+        failedFiles: await failuresFor(use, plan.failedFiles, true),
         evictions: plan.evictions.map((each) => withoutNames(each, use)),
       } satisfies LoadPlan;
     },
