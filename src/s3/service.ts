@@ -118,7 +118,12 @@ export class S3Service {
     if (whole) return whole;
     return {
       status: 200,
-      headers: [...long.earlyHeaders(), ['content-type', 'application/xml']],
+      // Without the last field, nginx would hold the blanks back.
+      headers: [
+        ...long.earlyHeaders(),
+        ['content-type', 'application/xml'],
+        ['x-accel-buffering', 'no'],
+      ],
       body: Buffer.from(XML_HEAD),
       rest: long.pending
         .catch(refuse)

@@ -163,7 +163,10 @@ test('complete upload: the client gets blanks while the store joins the parts', 
   await uploadParts(chain, 'crc32');
   chain.world.clock.advance(3_000);
   const [incoming] = (await once(outgoing, 'response')) as [IncomingMessage];
-  t.like(incoming, { statusCode: 200, headers: { 'x-amz-version-id': 'seven' } });
+  t.like(incoming, {
+    statusCode: 200,
+    headers: { 'x-amz-version-id': 'seven', 'x-accel-buffering': 'no' },
+  });
   let text = '';
   incoming.on('data', (chunk: Buffer) => (text += chunk.toString()));
   await waitFor(() => text.startsWith(`${DECLARATION}  `), { what: 'two blanks' });
