@@ -103,7 +103,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     closer,
     logger,
   });
-  const { names, writtenNames } = await openNames({
+  const { names, writtenNames } = openNames({
     ...options,
     local,
     cluster,

@@ -9,6 +9,9 @@ import { waitFor } from '../support/wait-for.ts';
 import { errorOf } from './support/fakes.ts';
 import { ready, startNode, type TestNode } from './support/test-node.ts';
 
+/** The tests run at once in one thread, so each lasts as long as all. Their waits have deadlines. */
+const ALL_TESTS_MS = 300_000;
+
 const DEADLINE_MS = 30_000;
 
 async function putFiles(folder: TempFolder, count: number): Promise<string> {
@@ -59,7 +62,7 @@ test('nodes: one that drains serves on, and is not ready', async (t) => {
 });
 
 test('nodes: found, join, load, read through one another, come back', async (t) => {
-  t.timeout(120_000);
+  t.timeout(ALL_TESTS_MS);
   await using folder = await tempFolder('nodes');
   const mount = await putFiles(folder, 6);
   await using a = await startIn(folder, 'a');
@@ -106,7 +109,7 @@ test('nodes: found, join, load, read through one another, come back', async (t) 
 });
 
 test('node: a directory that is in use is refused, and nothing in it is touched', async (t) => {
-  t.timeout(60_000);
+  t.timeout(ALL_TESTS_MS);
   await using folder = await tempFolder('nodes');
   await using node = await startIn(folder, 'a');
   await ready(node);
@@ -117,7 +120,7 @@ test('node: a directory that is in use is refused, and nothing in it is touched'
 });
 
 test('node: a member of one cluster is not taken into another', async (t) => {
-  t.timeout(60_000);
+  t.timeout(ALL_TESTS_MS);
   await using folder = await tempFolder('nodes');
   const first = await startIn(folder, 'a');
   await ready(first);
@@ -130,7 +133,7 @@ test('node: a member of one cluster is not taken into another', async (t) => {
 });
 
 test('node: a port that is taken is named, and the directory is free again', async (t) => {
-  t.timeout(60_000);
+  t.timeout(ALL_TESTS_MS);
   await using folder = await tempFolder('nodes');
   await using node = await startIn(folder, 'a');
   const port = node.node.restAddress.split(':')[1] ?? '';
@@ -163,7 +166,7 @@ test('node: a mount of a directory bucket is refused, and the alternatives are n
 });
 
 test('node: waiting to join ends when it is told to', async (t) => {
-  t.timeout(60_000);
+  t.timeout(ALL_TESTS_MS);
   await using folder = await tempFolder('nodes');
   const giveUp = new AbortController();
   const starting = startNode({
@@ -179,7 +182,7 @@ test('node: waiting to join ends when it is told to', async (t) => {
 });
 
 test('node: a founder that ended before its log was begun founds the same cluster', async (t) => {
-  t.timeout(60_000);
+  t.timeout(ALL_TESTS_MS);
   await using folder = await tempFolder('nodes');
   const first = await startIn(folder, 'a');
   await first[Symbol.asyncDispose]();
@@ -190,7 +193,7 @@ test('node: a founder that ended before its log was begun founds the same cluste
 });
 
 test('node: a joiner that ended before it heard of any member is found by them', async (t) => {
-  t.timeout(90_000);
+  t.timeout(ALL_TESTS_MS);
   await using folder = await tempFolder('nodes');
   const a = await startIn(folder, 'a');
   await ready(a);
@@ -212,7 +215,7 @@ test('node: a joiner that ended before it heard of any member is found by them',
 });
 
 test('node: a raft log that is gone is damage, not a new member', async (t) => {
-  t.timeout(60_000);
+  t.timeout(ALL_TESTS_MS);
   await using folder = await tempFolder('nodes');
   const first = await startIn(folder, 'a');
   await ready(first);

@@ -1,5 +1,5 @@
 /** Opens the names that the caches know, with the notes of writes: their file, and their exchange. */
-import { readFile } from 'node:fs/promises';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { toRingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -23,9 +23,10 @@ interface Context extends Pick<NodeOptions, 'loaded' | 'metrics'> {
   readonly logger: Logger;
 }
 
-export async function openNames(
-  context: Context,
-): Promise<{ readonly names: KnownNames; readonly writtenNames: WrittenNames }> {
+export function openNames(context: Context): {
+  readonly names: KnownNames;
+  readonly writtenNames: WrittenNames;
+} {
   const { local, cluster, files, metrics, logger } = context;
   const { self, network, ring } = cluster;
   const state = () => cluster.state.current;
@@ -35,11 +36,7 @@ export async function openNames(
   };
   const writtenNames = new WrittenNames({
     state,
-    stored: await readNotes(path).catch((thrown: unknown) => {
-      if ((thrown as NodeJS.ErrnoException).code !== 'ENOENT')
-        warn('the notes of writes cannot be read: those of other peers are used', thrown);
-      return [];
-    }),
+    stored: readNotes(path, warn),
     save: (notes) =>
       replaceFile(path, JSON.stringify({ format: FORMAT, notes })).catch((thrown: unknown) => {
         warn('the notes of writes are not stored', thrown);
@@ -72,10 +69,18 @@ export async function openNames(
   return { names, writtenNames };
 }
 
-async function readNotes(path: string): Promise<readonly WriteNote[]> {
-  const { format, notes } = JSON.parse(await readFile(path, 'utf8')) as Record<string, unknown>;
-  const isNote = (note: unknown): note is WriteNote =>
-    Array.isArray(note) && typeof note[0] === 'string' && typeof note[1] === 'number';
-  if (format === FORMAT && Array.isArray(notes) && notes.every(isNote)) return notes;
-  throw new Error(`it is not in format ${String(FORMAT)}`);
+function readNotes(path: string, warn: (message: string, thrown: unknown) => void): WriteNote[] {
+  try {
+    const { format, notes } = JSON.parse(readFileSync(path, 'utf8')) as Record<string, unknown>;
+    if (format === FORMAT && Array.isArray(notes) && notes.every(isNote)) return notes;
+    throw new Error(`it is not in format ${String(FORMAT)}`);
+  } catch (thrown) {
+    if ((thrown as NodeJS.ErrnoException).code !== 'ENOENT')
+      warn('the notes of writes cannot be read: those of other peers are used', thrown);
+    return [];
+  }
+}
+
+function isNote(note: unknown): note is WriteNote {
+  return Array.isArray(note) && typeof note[0] === 'string' && typeof note[1] === 'number';
 }

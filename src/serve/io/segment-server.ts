@@ -52,6 +52,8 @@ export interface SegmentServerOptions {
   readonly hot?: HotMemory;
   /** A reader that takes no bytes for this time is cut off. Default a minute. */
   readonly writeStallMs?: number;
+  /** A fill that stands still for this time is not followed: the follower has other sources. Default 5 s. */
+  readonly followStallMs?: number;
   /** Absent: connections without TLS only. */
   readonly tls?: TlsPort | undefined;
   /** Called for each connection that the gate refused. */
@@ -87,7 +89,7 @@ class SegmentAnswers {
   constructor(options: SegmentServerOptions) {
     this.#options = options;
     const { host, bounds, openFileMaxCount, hot = hotMemory(0), logger } = options;
-    const { writeStallMs = WRITE_STALL_MAX_MS } = options;
+    const { writeStallMs = WRITE_STALL_MAX_MS, followStallMs = 5000 } = options;
     const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js';
     this.#thread = new ServingThread({
       what: 'data endpoint',
@@ -102,6 +104,7 @@ class SegmentAnswers {
         openFileMaxCount,
         hot,
         writeStallMs,
+        followStallMs,
         tls: options.tls,
       }),
       hear: (message) => {

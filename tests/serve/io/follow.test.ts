@@ -94,7 +94,11 @@ interface Peer {
   stop(): Promise<void>;
 }
 
-async function startPeer(t: ExecutionContext, origin: Origin): Promise<Peer> {
+async function startPeer(
+  t: ExecutionContext,
+  origin: Origin,
+  followStallMs = DEADLINE_MS,
+): Promise<Peer> {
   const folder = await tempFolder('follow');
   const store = await openFileSegmentStore({
     directories: [{ path: folder.path, capacityBytes: 64 * MIB }],
@@ -133,6 +137,7 @@ async function startPeer(t: ExecutionContext, origin: Origin): Promise<Peer> {
     onFollowed: (bytes) => followed.push(bytes),
     bounds: { limit: 1e6, refuseFrom: 1e6, dropFrom: 1e6 },
     openFileMaxCount: 8,
+    followStallMs,
     onRefused: () => undefined,
   });
   let isStopped = false;
@@ -176,12 +181,12 @@ interface Stage {
 }
 
 /** The source has begun to fetch, and may be followed. */
-async function begin(t: ExecutionContext): Promise<Stage> {
+async function begin(t: ExecutionContext, followStallMs?: number): Promise<Stage> {
   const origin = await Origin.start();
   t.teardown(() => {
     origin.close();
   });
-  const [source, copier] = [await startPeer(t, origin), await startPeer(t, origin)];
+  const [source, copier] = [await startPeer(t, origin, followStallMs), await startPeer(t, origin)];
   const stop = new AbortController();
   let fetched: Promise<unknown> = Promise.resolve();
   await new Promise<void>((begun) => {
@@ -238,6 +243,7 @@ test('follow: bytes are given on as they come, and nothing counts before the fil
   };
   origin.send(0, HALF);
   const copied = copier.loader.load(followRequest(source.port), NEVER);
+  copied.catch(() => undefined);
   const client = new Client(source.port);
   await waitFor(() => source.followerCount === 2 && client.byteCount > HALF - MIB, {
     what: 'two that follow, and half of it at one',
@@ -295,6 +301,17 @@ test('follow: a fill that comes to nothing leaves nothing anywhere', async (t) =
     await t.throwsAsync(fetched, { any: true }, what);
     t.is(await source.store.lookup(KEY), undefined, what);
   }
+});
+
+test('follow: a fill that stands still loses its followers, and goes on', async (t) => {
+  const { origin, source, copier, fetched } = await begin(t, 100);
+  origin.send(0, HALF);
+  const copied = copier.loader.load(followRequest(source.port), NEVER);
+  const { code } = await t.throwsAsync(copied, { instanceOf: RingloadError });
+  t.true(code === 'not_found' || code === 'peer_unreachable', code);
+  origin.send(HALF, LENGTH);
+  await fetched;
+  t.truthy(await source.store.lookup(KEY));
 });
 
 test('follow: who is slow reads from the disk, and holds nobody up', async (t) => {

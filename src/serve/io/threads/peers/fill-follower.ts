@@ -17,6 +17,7 @@ import type { Turns } from '../sending/serving-turns.ts';
 
 export interface FollowerParts extends SenderParts {
   readonly nowMs: () => number;
+  readonly followStallMs: number;
 }
 
 export interface FollowedRange {
@@ -39,8 +40,6 @@ interface Piece {
   readonly blockCount: number;
 }
 
-/** A fill that stands still for this time is not followed any longer: the follower has other sources. */
-const STALL_MAX_MS = 5000;
 const LOOK_MS = 1000;
 
 export class FillFollower {
@@ -130,7 +129,7 @@ export class FillFollower {
         const piece = this.#fromRing(seenBlocks) ?? (await this.#fromDisk());
         if (piece) return piece;
       }
-      if (this.#parts.nowMs() - this.#progressMs > STALL_MAX_MS) return undefined;
+      if (this.#parts.nowMs() - this.#progressMs > this.#parts.followStallMs) return undefined;
       await this.#trail.changed(seenBlocks, LOOK_MS);
     }
     return undefined;
@@ -252,7 +251,7 @@ export class FillFollower {
   /** Or until that has taken too long. */
   #untilJudged(): Promise<void> {
     return new Promise((resolve) => {
-      const timer = setTimeout(resolve, STALL_MAX_MS);
+      const timer = setTimeout(resolve, this.#parts.followStallMs);
       this.#wake = () => {
         clearTimeout(timer);
         resolve();

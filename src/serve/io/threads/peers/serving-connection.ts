@@ -32,6 +32,7 @@ const UNKNOWN_BODY = JSON.stringify(toWireError(UNKNOWN));
 export interface ConnectionParts extends SenderParts {
   readonly turns: Pick<ServingTurns, 'readers' | 'copies'>;
   readonly writeStallMs: number;
+  readonly followStallMs: number;
   readonly nowMs: () => number;
   readonly own: OwnSegments;
   readonly newId: () => number;

@@ -20,6 +20,8 @@ export interface ServingOptions {
   readonly hot: HotMemory;
   /** A reader that takes no bytes for this time is cut off. */
   readonly writeStallMs: number;
+  /** A fill that stands still for this time is not followed any longer. */
+  readonly followStallMs: number;
   /** Absent: connections without TLS only. */
   readonly tls?: TlsPort | undefined;
 }

@@ -42,6 +42,7 @@ export function servePeers(
     hot: new HotBlocks(options.hot),
     turns: new ServingTurns(setImmediate),
     writeStallMs: options.writeStallMs,
+    followStallMs: options.followStallMs,
     nowMs,
     newId: () => ++lastId,
     tell,

@@ -163,6 +163,7 @@ async function stageOf(t: ExecutionContext) {
       own: new OwnSegments(undefined),
       turns: { copies, readers: { ...readers, take } },
       writeStallMs: 60_000,
+      followStallMs: 60_000,
       nowMs: () => performance.now(),
       newId: () => ++askedCount,
       tell: (message) => {
