@@ -11,9 +11,15 @@ from typing import Any
 import pytest
 from conftest import BUCKET, put
 
+import ringload
 from ringload.torch import FileDataset, FileStream
 
 DIRECTORY = f"{BUCKET}/small/2"
+
+
+@pytest.fixture(scope="module", autouse=True)
+def loaded() -> None:
+    ringload.load(DIRECTORY, replicas=2).wait(timeout=60, progress=False)
 
 
 def path_of(path: str, data: bytes) -> str:

@@ -135,7 +135,7 @@ def _entries(page: dict[str, Any]) -> list[Info]:
 def _page(peers: Peers, path: str, **query: object) -> dict[str, Any]:
     # The peer removes one slash at the end, and a name may end with another one: "a/" of "a//b".
     page: dict[str, Any] = peers.call(
-        "GET", "/v1/files/children", {"path": f"{full_path(path)}/", **query}
+        "GET", "/v1/files/children", {"path": f"{full_path(path)}/", **query}, is_new=True
     )
     return page
 
@@ -143,22 +143,16 @@ def _page(peers: Peers, path: str, **query: object) -> dict[str, Any]:
 def _pages(peers: Peers, path: str, **query: object) -> Iterator[dict[str, Any]]:
     try:
         page = _page(peers, path, **query)
-    except NotFoundError as error:
-        if error.code != "ufs_not_found":
-            raise _cut_short(path, error) from error
+    except NotFoundError:
         return
     yield page
     while "next" in page:
         try:
             page = _page(peers, path, **query, after=page["next"])
         except NotFoundError as error:
-            raise _cut_short(path, error) from error
+            # No FileNotFoundError, which callers take for an empty directory.
+            raise RingloadError(f"cannot list all of {path}: {error}", error.code) from error
         yield page
-
-
-def _cut_short(path: str, error: NotFoundError) -> RingloadError:
-    """Not a ``FileNotFoundError``, which callers take for an empty directory."""
-    return RingloadError(f"cannot list {full_path(path)}: {error}", error.code)
 
 
 def _is_directory(peers: Peers, path: str) -> bool:
@@ -185,7 +179,8 @@ def _is_directory(peers: Peers, path: str) -> bool:
 
 def _mounts_at(peers: Peers, path: str) -> list[str]:
     """The mounts at and below a path."""
-    mounts = [short_path(each["path"]) for each in peers.call("GET", "/v1/mounts")["mounts"]]
+    listed = peers.call("GET", "/v1/mounts", is_new=True)["mounts"]
+    mounts = [short_path(each["path"]) for each in listed]
     return [each for each in mounts if path == "" or f"{each}/".startswith(f"{path}/")]
 
 

@@ -28,7 +28,7 @@ READ_TIMEOUT_S = 120.0
 #: Answers after which another peer, or the same one later, may do better.
 TEMPORARY = frozenset({429, 502, 503, 504})
 #: What peers answer that do not know a route.
-UNKNOWN = frozenset({404, 405})
+UNKNOWN = frozenset({"not_found", "method_not_allowed"})
 #: The largest request body, until a peer tells its own limit.
 BODY_MAX_BYTES = 1 << 20
 ROUNDS = 4
@@ -89,9 +89,10 @@ class Peers:
         query: Mapping[str, object] | None = None,
         body: object = None,
         peers: Sequence[str] = (),
+        is_new: bool = False,
     ) -> Any:
-        """The JSON that a peer answers. ``peers`` are asked first, as in :meth:`open`."""
-        return self._json(*self.open(method, target, query, body, peers))
+        """The JSON that a peer answers. The arguments are those of :meth:`open`."""
+        return self._json(*self.open(method, target, query, body, peers, is_new=is_new))
 
     def _json(self, peer: str, response: urllib3.BaseHTTPResponse) -> Any:
         try:
@@ -145,7 +146,10 @@ class Peers:
                 if response.status < 300:
                     return peer, response
                 failure = _refusal(peer, response)
-                if response.status not in (UNKNOWN | TEMPORARY if is_new else TEMPORARY):
+                if is_new and failure.code in UNKNOWN:
+                    # No FileNotFoundError: it says nothing about a file.
+                    failure = RingloadError(f"{peer} is too old for {target}", failure.code)
+                elif response.status not in TEMPORARY:
                     raise failure
             if is_final:
                 break
