@@ -27,9 +27,9 @@ const PARTS = [
       ['hub-clients', 'python-readers'],
       ['hub-clients', 'python-package', 'python-page'],
     ),
-    seconds: 100,
+    seconds: 160,
   },
-  { name: 'beside the released build', command: npm('test:released'), seconds: 80 },
+  { name: 'beside the released build', command: npm('test:released'), seconds: 150 },
   { name: 'more unit tests', command: suite('unit-more'), seconds: 130 },
   {
     name: 'foreign clients',

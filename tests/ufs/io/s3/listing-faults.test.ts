@@ -12,7 +12,8 @@ import { comparePaths } from '../../../../src/ufs/path.ts';
 import { listAll } from '../../../conformance/under-store.ts';
 import { FaultyOrigin, type FaultAction } from '../../../support/faulty-origin.ts';
 import { failureOf, S3Fixture, SHORT_LIMITS } from '../../../support/s3-fixture.ts';
-import { fastClock, ufsDependencies } from '../../../support/ufs-dependencies.ts';
+import { ManualClock } from '../../../support/memory/manual-clock.ts';
+import { ufsDependencies } from '../../../support/ufs-dependencies.ts';
 
 const KEYS = Array.from({ length: 25 }, (_, i) => `d/${String(i).padStart(3, '0')}`);
 const SIZES = Object.fromEntries(KEYS.map((key, i) => [key, i]));
@@ -267,17 +268,16 @@ for (const action of [
 }
 
 test.serial('s3 listing: a page that takes 30 s is waited for', async (t) => {
-  // A clock that is a hundred times as fast: half a minute is 300 ms, the default deadline 600 ms.
   const { listTimeoutMs } = UFS_DEFAULT_LIMITS;
-  await using fixture = await S3Fixture.open(
-    SIZES,
-    { limits: { listTimeoutMs } },
-    {
-      clock: fastClock(100),
-    },
-  );
-  fixture.origin.script({ operation: 'list', action: { kind: 'delay', delayMs: 300 } });
+  const clock = new ManualClock();
+  await using fixture = await S3Fixture.open(SIZES, { limits: { listTimeoutMs } }, { clock });
+  const edit = (page: string): string => {
+    clock.advance(30_000);
+    return page;
+  };
+  fixture.origin.script({ operation: 'list', action: { kind: 'edit', edit } });
   t.is((await listAll(fixture.store, `${fixture.root}/d`, 1_000)).length, KEYS.length);
+  t.is(clock.nowMs(), 60_000);
   t.is(fixture.origin.countOf('list'), 2);
 });
 
