@@ -17,7 +17,7 @@ const NEEDS_OWN_THREAD = anyOf(
   /'node:(?:v8|worker_threads)'|globalThis|failpoint|configureGlobal/,
   /process\.(?!execPath|pid|cwd|env\[)\w|process\.env\[.*\] = |delete process\./,
   /\bt\.timeout\(|(?:test|serial)\.(?:before|after)/,
-  /^(?:const .* = )?await /,
+  /^(?:const [^=]* = (?:[\w.]+\()*)?await /,
 );
 /** Timers, sockets and other processes. */
 const USES_REAL_TIME = anyOf(

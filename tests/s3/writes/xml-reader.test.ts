@@ -34,8 +34,8 @@ test('xml: parts come in order, by numbers that there are', (t) => {
   const complete = (...parts: string[]): Buffer =>
     Buffer.from(`<CompleteMultipartUpload>${parts.join('')}</CompleteMultipartUpload>`);
   t.deepEqual(readComplete(complete(part('1'), part('10000', '&quot;b&quot;'))), [
-    { partNumber: 1, etag: '"a"' },
-    { partNumber: 10_000, etag: '"b"' },
+    { partNumber: 1, etag: '"a"', checksums: { crc32: 'x' } },
+    { partNumber: 10_000, etag: '"b"', checksums: { crc32: 'x' } },
   ]);
   for (const [parts, code] of [
     [[], 'MalformedXML'],
