@@ -36,6 +36,7 @@ def test_a_directory_stands_for_its_files(work: str) -> None:
     data: FileDataset[bytes] = FileDataset(f"s3://{work}/")
     assert data.paths == [f"s3://{work}/{name}" for name in ("a/1", "b", "c")]
     assert [data[index] for index in range(len(data))] == [b"a/1", b"b", b"c"]
+    assert (data[1:9], data[::-2], data[5:]) == ([b"b", b"c"], [b"c", b"a/1"], [])
     assert list(FileStream(work, seed=None)) == [b"a/1", b"b", b"c"]
     with pytest.raises(FileNotFoundError, match="none"):
         FileDataset(f"{work}/none")
@@ -63,6 +64,21 @@ def test_an_epoch_resumes_where_it_stopped(taken: int) -> None:
     resumed.set_epoch(4)
     stream.set_epoch(4)
     assert list(resumed) == list(stream) != whole
+
+
+def test_an_unused_iterator_leaves_the_state() -> None:
+    stream, resumed = stream_of(), stream_of()
+    whole = list(stream)
+    at_end = stream.state_dict()
+    next(iter(stream))
+    resumed.load_state_dict(stream.state_dict())
+    iter(resumed)
+    assert list(resumed) == whole[1:]
+    assert list(resumed) == whole
+    # StatefulDataLoader drops the iterator of an epoch that is over, and begins the next one.
+    resumed.load_state_dict(at_end)
+    iter(resumed)
+    assert list(resumed) == whole
 
 
 @pytest.mark.parametrize(

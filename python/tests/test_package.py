@@ -75,6 +75,16 @@ def test_requests_are_split_by_the_limits_of_the_peers(expected: Expected) -> No
     assert b"".join(ringload.read_many(wanted[:500], peer=peers)) == whole[:500]
 
 
+def test_a_part_is_a_slice_of_its_file(expected: Expected) -> None:
+    whole = expected("small/0/0001")
+    size = len(whole)
+    parts = [(3, 0), (size - 1, 5), (size, 0), (size, 5), (size + 9, 5)]
+    wanted: list[Wanted] = [(PATHS[1], offset, length) for offset, length in parts]
+    *found, missing = ringload.read_many([*wanted, (f"{BUCKET}/none", 0, 0)], errors="return")
+    assert found == [whole[offset : offset + length] for offset, length in parts]
+    assert isinstance(missing, FileNotFoundError)
+
+
 def test_text_is_not_taken_for_a_list() -> None:
     with pytest.raises(TypeError, match="small"):
         ringload.read_many(f"{BUCKET}/small")

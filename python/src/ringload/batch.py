@@ -14,6 +14,7 @@ import urllib3
 
 from ringload.errors import ChangedError, RingloadError
 from ringload.frames import Frames
+from ringload.listing import file_info
 from ringload.paths import full_path
 from ringload.peers import Peers
 
@@ -63,6 +64,8 @@ def read_many(
 ) -> list[bytes] | list[bytes | RingloadError]:
     """The bytes of these files, in the same order. Parts of one file are of one version.
 
+    A part has the bytes that ``data[offset:offset + length]`` would have.
+
     :param errors: ``raise`` raises the error of the first file that cannot be read, ``return``
         puts errors in the places of their files
     """
@@ -87,12 +90,32 @@ def read_versions(
     paths = [file if isinstance(file, str) else str(file["path"]) for file in files]
     counts = Counter(paths)
     found: list[bytes | RingloadError] = []
-    for path, (head, result) in zip(paths, _read(peers, files, paths), strict=True):
-        # Most heads need not be parsed.
-        if (counts[path] > 1 or path in versions) and isinstance(result, bytes):
-            version = json.loads(head)["version"]
-            if versions.setdefault(path, version) != version:
-                result = ChangedError(f"{path} has changed while its parts were read")
+    sizes: dict[str, int] = {}
+
+    def keep_version(path: str, version: str) -> None:
+        if versions.setdefault(path, version) != version:
+            raise ChangedError(f"{path} has changed while its parts were read")
+
+    def size_of(path: str) -> int:
+        if path not in sizes:
+            info = file_info(peers, path)
+            keep_version(path, info["version"])
+            sizes[path] = info["size"]
+        return sizes[path]
+
+    for each, path, (head, result) in zip(wanted, paths, _read(peers, files, paths), strict=True):
+        offset, length = (0, None) if isinstance(each, str) else each[1:]
+        try:
+            if isinstance(result, bytes):
+                # Most heads need not be parsed.
+                if counts[path] > 1 or path in versions:
+                    keep_version(path, json.loads(head)["version"])
+                result = b"" if length == 0 else result
+            # A part behind the end is empty, unless the file was replaced by a shorter one.
+            elif result.code == "range_not_satisfiable" and size_of(path) <= offset:
+                result = b""
+        except RingloadError as error:
+            result = error
         found.append(result)
     return found
 
@@ -210,4 +233,5 @@ def _file_of(wanted: Wanted) -> File:
         return full_path(wanted)
     path, offset, length = wanted
     part: dict[str, object] = {"path": full_path(path), "offset": offset}
-    return part if length is None else {**part, "length": length}
+    # Peers refuse the length 0, and the file has to exist all the same.
+    return part if length is None else {**part, "length": length or 1}

@@ -332,13 +332,6 @@ class RingloadFileSystem(AbstractFileSystem):  # type: ignore[misc]
         found = read_versions(self.peers, list(wanted.values()), versions)
         for index, result in zip(wanted, found, strict=True):
             results[index] = result
-            # A part behind the end is empty, unless the file was replaced by a shorter one.
-            if isinstance(result, RingloadError) and result.code == "range_not_satisfiable":
-                try:
-                    if size_of(names[index]) <= wanted[index][1]:  # type: ignore[operator]
-                        results[index] = b""
-                except OSError as error:
-                    results[index] = error
         for each in results:
             if on_error == "raise" and isinstance(each, OSError):
                 raise each

@@ -9,7 +9,7 @@ import hashlib
 import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from importlib.util import find_spec
-from typing import TYPE_CHECKING, Any, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, overload
 
 from ringload.batch import batches, read_many
 from ringload.errors import NotFoundError
@@ -67,7 +67,13 @@ class FileDataset(Dataset[Item], Generic[Item]):
     def __len__(self) -> int:
         return len(self.paths)
 
-    def __getitem__(self, index: int) -> Item:
+    @overload
+    def __getitem__(self, index: int) -> Item: ...
+    @overload
+    def __getitem__(self, index: slice) -> list[Item]: ...
+    def __getitem__(self, index: int | slice) -> Item | list[Item]:
+        if isinstance(index, slice):
+            return self.__getitems__(range(len(self))[index])
         return self.__getitems__([index])[0]
 
     def __getitems__(self, indexes: Sequence[int]) -> list[Item]:
@@ -116,7 +122,7 @@ class FileStream(IterableDataset[Item], Generic[Item]):
         self._digest = ""
         #: The epoch of the last iteration in this process, and how many items it has given.
         self._at: dict[str, int] | None = None
-        #: The loaded state, until an iteration goes on from it.
+        #: The loaded state, until an iteration from it is asked for an item.
         self._resumed: Mapping[str, Any] | None = None
 
     def set_epoch(self, epoch: int) -> None:
@@ -189,14 +195,19 @@ class FileStream(IterableDataset[Item], Generic[Item]):
             self._check(self._resumed)
         else:
             self._at = None
-        self._at = at = self._at or self._start()
-        self._resumed = None
+        self._at = at = dict(self._at or self._start())
         self._shared[IN_WORKERS] = int(worker is not None)
         number, count = (worker.id, worker.num_workers) if worker else (0, 1)
         share = share_of(self.paths, self.rank, self.world_size, self.seed, at["epoch"])
-        return self._items(share[number::count][at["position"] :], at)
+        rest = share[number::count][at["position"] :]
+        if not rest:
+            # A loader that knows that the epoch is over never advances this iterator.
+            self._resumed = None
+        return self._items(rest, at, self._resumed)
 
-    def _items(self, paths: Sequence[str], at: dict[str, int]) -> Iterator[Item]:
+    def _items(self, paths: Sequence[str], at: dict[str, int], resumed: object) -> Iterator[Item]:
+        if resumed is not None and resumed is self._resumed:
+            self._at, self._resumed = at, None
         files = (data for batch in batches(paths, self.size, peer=self._peers) for data in batch)
         for path, data in zip(paths, files, strict=True):
             item = self.transform(path, data)
