@@ -11,7 +11,7 @@ export interface PutRequest {
   readonly sizeBytes: number;
   /**
    * Yields exactly `sizeBytes` bytes, or fails. After a failure nothing of the body may stay in the
-   * store. An empty body is always a `Uint8Array`.
+   * store, and a RingloadError of the body is thrown as it is. An empty body is always a `Uint8Array`.
    */
   readonly body: Uint8Array | AsyncIterable<Uint8Array>;
   readonly fields: readonly WriteField[];
@@ -46,6 +46,8 @@ export interface PartPage {
     readonly etag: string;
     readonly sizeBytes: number;
     readonly mtimeMs: number;
+    /** In base64, by the name of the algorithm in lower case. Only those that the store lists. */
+    readonly checksums?: Readonly<Record<string, string | undefined>>;
   }[];
   /** Pass it as `after` to get the next page. Absent on the last page. */
   readonly next?: number;

@@ -6,18 +6,24 @@
  * part was checked against its own checksum when it passed a peer, and clients list those checksums in
  * the request. The checksum of the object is computed from them. Where that cannot be done, it is passed
  * on to the store.
+ *
+ * Peers do not remember the checksums of parts. Those of the request are compared with the ones that the
+ * store lists, and are trusted where it lists none.
  */
 import { carrySum, COMBINABLE_SUMS, type CombinableSum } from '../../base/checksums/crc-combine.ts';
+import type { PartPage } from '../../ufs/store-writer.ts';
 import type { HeaderMap } from '../message.ts';
 import { type Field, S3Error } from '../s3-error.ts';
 import { checksumOf, type PayloadParts } from './payload.ts';
 import type { ListedPart } from './write-xml.ts';
 
+export type StoredPart = PartPage['parts'][number];
+
 export interface Completion {
   readonly headers: HeaderMap;
   readonly parts: readonly ListedPart[];
-  /** Bytes by the number of the part. Empty if the store does not list the parts. */
-  readonly sizes: () => Promise<ReadonlyMap<number, number>>;
+  /** Empty if the store does not list the parts. */
+  readonly stored: () => Promise<readonly StoredPart[]>;
   readonly newSum: PayloadParts['newSum'];
 }
 
@@ -25,6 +31,7 @@ export interface Completion {
 export async function checkObjectChecksum(completion: Completion): Promise<Field[]> {
   const { headers, parts, newSum } = completion;
   const { name, expected } = checksumOf(headers, []) ?? {};
+  const stored = await compareParts(completion);
   if (name === undefined || expected === undefined) return [];
   const field = `x-amz-checksum-${name}`;
   const [, value, count] = /^([A-Za-z0-9+/]+={0,2})(?:-(\d+))?$/.exec(expected) ?? [];
@@ -41,7 +48,7 @@ export async function checkObjectChecksum(completion: Completion): Promise<Field
   }
   const crc = COMBINABLE_SUMS.find((each) => each === name);
   if (crc !== undefined && type !== 'COMPOSITE' && count === undefined) {
-    const whole = isEachListed ? await combined(crc, sums, completion) : undefined;
+    const whole = isEachListed ? combined(crc, sums, stored) : undefined;
     if (whole === undefined) return [[field, expected]];
     if (whole === numberOf(value)) return [];
   } else if (!isEachListed) {
@@ -50,18 +57,40 @@ export async function checkObjectChecksum(completion: Completion): Promise<Field
   throw new S3Error('BadDigest', `The ${name} you specified did not match that of the parts.`);
 }
 
+/**
+ * What the store has of each part of the request. A store may list every upload of a part number, so the
+ * ETag decides. Empty if the request lists no checksum. @throws S3Error if a checksum differs
+ */
+async function compareParts({ parts, stored }: Completion): Promise<(StoredPart | undefined)[]> {
+  if (parts.every(({ checksums }) => Object.keys(checksums).length === 0)) return [];
+  const keyOf = ({ partNumber, etag }: ListedPart | StoredPart): string =>
+    `${partNumber} ${etag.replaceAll('"', '')}`;
+  const byKey = new Map((await stored()).map((part) => [keyOf(part), part]));
+  return parts.map((part) => {
+    const found = byKey.get(keyOf(part));
+    for (const [name, sum] of Object.entries(part.checksums)) {
+      const actual = found?.checksums?.[name] ?? '';
+      if (actual === '' || actual === sum) continue;
+      throw new S3Error(
+        'InvalidPart',
+        `Part ${part.partNumber} has the ${name} ${actual}, not ${sum}.`,
+      );
+    }
+    return found;
+  });
+}
+
 /** The CRC of all parts in a row. Undefined if the size of one is unknown. */
-async function combined(
+function combined(
   crc: CombinableSum,
   sums: readonly string[],
-  { parts, sizes }: Completion,
-): Promise<bigint | undefined> {
-  const known = parts.length > 1 ? await sizes() : undefined;
+  stored: readonly (StoredPart | undefined)[],
+): bigint | undefined {
   let whole = 0n;
-  for (const [index, { partNumber }] of parts.entries()) {
-    const sizeBytes = index === 0 ? 0 : known?.get(partNumber);
+  for (const [index, sum] of sums.entries()) {
+    const sizeBytes = index === 0 ? 0 : stored[index]?.sizeBytes;
     if (sizeBytes === undefined) return undefined;
-    whole = carrySum(crc, whole, sizeBytes) ^ numberOf(sums[index] ?? '');
+    whole = carrySum(crc, whole, sizeBytes) ^ numberOf(sum);
   }
   return whole;
 }

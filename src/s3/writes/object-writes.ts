@@ -8,6 +8,7 @@
 import { createHash } from 'node:crypto';
 import { mayUse } from '../../access/principal.ts';
 import { includesRole } from '../../access/role.ts';
+import { RingloadError } from '../../base/errors.ts';
 import { isAtOrBelow } from '../../ufs/path.ts';
 import type {
   StoreWriter,
@@ -20,7 +21,7 @@ import { pathOf, type Bucket } from '../buckets.ts';
 import { principalOf, type Call } from '../authenticator.ts';
 import { type LongAnswer, type S3Answer, xmlAnswer } from '../message.ts';
 import { partNumberFrom, refuseSubResources, refuseVersionId } from '../parameters.ts';
-import { checkObjectChecksum } from './object-checksum.ts';
+import { checkObjectChecksum, type StoredPart } from './object-checksum.ts';
 import { Payload, type PayloadParts } from './payload.ts';
 import { type Field, isRefusal, S3Error, toWriteError } from '../s3-error.ts';
 import { queryValue } from '../target.ts';
@@ -166,9 +167,9 @@ export class ObjectWrites {
     const asked = [...conditionFields(headers), ...sizeFields(headers)];
     const uploads = uploadsOf(writer);
     const parts = readComplete(await this.#payload(call, true).collect(DOCUMENT_MAX_BYTES));
-    const sizes = () => this.#sizesOfParts(uploads, { path, uploadId });
+    const stored = () => this.#storedParts(uploads, { path, uploadId });
     const { newSum } = this.#options;
-    const fields = [...asked, ...(await checkObjectChecksum({ headers, parts, sizes, newSum }))];
+    const fields = [...asked, ...(await checkObjectChecksum({ headers, parts, stored, newSum }))];
     let early: WriteAnswer = { fields: [] };
     const onHead = (head: WriteAnswer): void => {
       early = head;
@@ -188,20 +189,20 @@ export class ObjectWrites {
   }
 
   /** Empty if the store refuses: the keys of a mount may allow uploads, but not their listing. */
-  async #sizesOfParts(uploads: UploadWriter, target: UploadTarget): Promise<Map<number, number>> {
-    const sizes = new Map<number, number>();
+  async #storedParts(uploads: UploadWriter, target: UploadTarget): Promise<StoredPart[]> {
+    const parts: StoredPart[] = [];
     try {
       for (let after = 0; ;) {
         const page = await uploads.parts(
           { ...target, after, limit: PARTS_MAX_COUNT },
           this.#signal,
         );
-        for (const { partNumber, sizeBytes } of page.parts) sizes.set(partNumber, sizeBytes);
-        if (page.next === undefined || page.next <= after) return sizes;
+        parts.push(...page.parts);
+        if (page.next === undefined || page.next <= after) return parts;
         after = page.next;
       }
     } catch (thrown) {
-      if (isRefusal(thrown)) return new Map();
+      if (isRefusal(thrown)) return [];
       throw thrown;
     }
   }
@@ -347,9 +348,19 @@ async function bodyOf(payload: Payload): Promise<{
   readonly checksum: readonly Field[];
 }> {
   const isSmall = payload.sizeBytes <= SMALL_BODY_BYTES;
-  const body = isSmall ? await payload.collect(SMALL_BODY_BYTES) : payload.pieces();
+  const body = isSmall ? await payload.collect(SMALL_BODY_BYTES) : piecesForStore(payload);
   const checksum = payload.checksum();
   return { body, checksum: checksum ? [checksum] : [] };
+}
+
+/** A writer would take an error of the body for a failure of its store, unless it is a RingloadError. */
+async function* piecesForStore(payload: Payload): AsyncGenerator<Uint8Array> {
+  try {
+    yield* payload.pieces();
+  } catch (thrown) {
+    const cause = toWriteError(thrown);
+    throw new RingloadError('invalid_argument', cause.message, { cause });
+  }
 }
 
 function written(answer: WriteAnswer, payload: Payload): S3Answer {

@@ -5,6 +5,7 @@ import {
   CompleteMultipartUploadCommand,
   type CompleteMultipartUploadCommandInput,
   type CompleteMultipartUploadCommandOutput,
+  PutObjectCommand,
   S3Client,
   UploadPartCommand,
 } from '@aws-sdk/client-s3';
@@ -40,6 +41,7 @@ interface Chain extends AsyncDisposable {
 async function openChain({
   join = (response: ServerResponse): unknown => response.end(RESULT),
   listsParts = true,
+  listsChecksums = false,
 } = {}): Promise<Chain> {
   const scripted = await startScriptedStore(({ method, url }, response) => {
     if (method === 'POST') join(response);
@@ -48,9 +50,14 @@ async function openChain({
     else {
       // One part on each page.
       const number = Number(url.searchParams.get('part-number-marker')) + 1;
-      const part = `<PartNumber>${number}</PartNumber><Size>${PARTS[number - 1]!.length}</Size>`;
+      const bytes = PARTS[number - 1]!;
+      const sum = listsChecksums ? `<ChecksumCRC32>${sumOf('crc32', [bytes])}</ChecksumCRC32>` : '';
+      const listed = (etag: string, size: number, rest = ''): string =>
+        `<Part><PartNumber>${number}</PartNumber><ETag>${etag}</ETag><Size>${size}</Size>${rest}</Part>`;
+      // SeaweedFS also lists the uploads of a part that a later one has replaced.
+      const parts = listed('"old"', 1) + listed('part', bytes.length, sum) + listed('"older"', 2);
       const more = `<IsTruncated>${number < PARTS.length}</IsTruncated>`;
-      response.end(`<ListPartsResult>${more}<Part>${part}</Part></ListPartsResult>`);
+      response.end(`<ListPartsResult>${more}${parts}</ListPartsResult>`);
     }
   });
   const writtenStores = { mounts: ['s3://b'], storeOf: () => scripted.store };
@@ -137,6 +144,35 @@ test('complete upload: the store gets the size, and a checksum that a peer canno
       'x-amz-mp-object-size': '36',
     });
   }
+});
+
+test('complete upload: the checksum of a part is compared with the one that the store lists', async (t) => {
+  await using chain = await openChain({ listsChecksums: true });
+  const listing = (bytes: Buffer): Partial<CompleteMultipartUploadCommandInput> => ({
+    MultipartUpload: {
+      Parts: [{ PartNumber: 1, ETag: '"part"', ChecksumCRC32: sumOf('crc32', [bytes]) }],
+    },
+  });
+  await t.throwsAsync(chain.complete(listing(PARTS[1]!)), {
+    name: 'InvalidPart',
+    message: /^Part 1 /,
+  });
+  t.is(chain.completions().length, 0);
+  await t.notThrowsAsync(chain.complete(listing(PARTS[0]!)));
+});
+
+test('write to S3: a streamed body with a wrong checksum is the fault of the client', async (t) => {
+  await using chain = await openChain();
+  const input = { ...UPLOAD, Body: Buffer.alloc(1024 * 1024 + 1), ChecksumCRC32: 'AAAAAA==' };
+  await t.throwsAsync(chain.client.send(new PutObjectCommand(input)), { name: 'BadDigest' });
+  const part = new UploadPartCommand({ ...input, PartNumber: 1 });
+  await t.throwsAsync(chain.client.send(part), { name: 'BadDigest' });
+});
+
+test('write to S3: a key that the store has as a directory is refused for good', async (t) => {
+  const refusal = '<Error><Code>ExistingObjectIsDirectory</Code></Error>';
+  await using chain = await openChain({ join: (response) => response.writeHead(409).end(refusal) });
+  await t.throwsAsync(chain.complete(ONE_PART), { name: 'InvalidArgument' });
 });
 
 /** A store that sends its head at once. The test ends the response. */

@@ -23,6 +23,7 @@ const CODES: Readonly<Record<string, ErrorCode>> = {
   ENAMETOOLONG: 'ufs_not_found',
   EACCES: 'ufs_forbidden',
   EPERM: 'ufs_forbidden',
+  EROFS: 'ufs_forbidden',
   ELOOP: 'ufs_forbidden',
 };
 

@@ -53,6 +53,9 @@ const BY_S3_CODE: Readonly<Record<string, Verdict>> = {
   InternalError: UNAVAILABLE,
   RequestTimeout: UNAVAILABLE,
   OperationAborted: UNAVAILABLE,
+  // SeaweedFS sends these with the status 409, which otherwise asks for a retry.
+  ExistingObjectIsDirectory: { code: 'invalid_argument', again: 'never' },
+  ExistingObjectIsFile: { code: 'invalid_argument', again: 'never' },
   KeyTooLongError: { code: 'invalid_argument', again: 'never' },
 };
 

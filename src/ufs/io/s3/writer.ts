@@ -154,6 +154,13 @@ export class S3Writer implements StoreWriter, UploadWriter {
       etag: part.ETag ?? '',
       sizeBytes: part.Size ?? 0,
       mtimeMs: part.LastModified?.getTime() ?? 0,
+      checksums: {
+        crc32: part.ChecksumCRC32,
+        crc32c: part.ChecksumCRC32C,
+        crc64nvme: part.ChecksumCRC64NVME,
+        sha1: part.ChecksumSHA1,
+        sha256: part.ChecksumSHA256,
+      },
     }));
     const last = parts.at(-1);
     return { parts, ...(output.IsTruncated && last && { next: last.partNumber }) };
