@@ -89,6 +89,8 @@ export interface JobCheckpoint {
   readonly lastPassFailures?: readonly RecordedFailure[];
   /** Only with the verdict, and only if the load has looked for deleted files. */
   readonly kept?: KeptFiles;
+  /** Only with the verdict: the index file has paths that were not loaded. */
+  readonly listWarning?: string;
 }
 
 export interface JobRecord<Spec extends RecordedSpec = RecordedSpec> {

@@ -186,6 +186,10 @@ test.serial('load: an index file in the under store is named, a local one is rea
     minSizeBytes: 1024,
     modifiedAfterMs: Date.UTC(2026, 0, 31),
   });
+  await writeFile(list, 'image,mask\ns3://b/i,s3://b/m\n');
+  const partial = await run('load', '--index-file', list, '-d');
+  t.is(partial.exitCode, 0);
+  t.regex(partial.stderr, /line 2: only column 1 \('image'\) is loaded, but column 2 \('mask'\)/);
   await writeFile(list, Array.from({ length: 1001 }, (_, n) => `s3://b/${n}\n`).join(''));
   const refused = await run('load', '--index-file', list, '-d');
   t.is(refused.exitCode, 2);

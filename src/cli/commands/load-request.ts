@@ -22,6 +22,8 @@ export interface LoadRequest {
    */
   readonly path: string;
   readonly source: LoadSource;
+  /** Says that a local list has paths that are not loaded. */
+  readonly warning?: string | undefined;
   readonly submit: SubmitRequest;
   readonly wait: boolean;
   readonly waitMaxMs?: number;
@@ -117,8 +119,9 @@ export async function parseOwnLoad(input: CommandInput): Promise<LoadRequest> {
   }
   const keep = input.text('keep');
   const submit = { ...submitRequest(input), ...(keep !== undefined && { keep }) };
-  const { source, name } = await sourceOf(input, input.args);
+  const { source, name, warning } = await sourceOf(input, input.args);
   return {
+    warning,
     operation: 'submit',
     path: name,
     source,
@@ -142,8 +145,9 @@ export async function parseAlluxioLoad(input: CommandInput): Promise<LoadRequest
   }
   const submit = submitRequest(input);
   paths.forEach(refuseWildcard);
-  const { source, name } = await sourceOf(input, paths);
+  const { source, name, warning } = await sourceOf(input, paths);
   return {
+    warning,
     operation,
     path: name,
     source,

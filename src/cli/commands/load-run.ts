@@ -29,6 +29,7 @@ const FAILURE_WORDS: Readonly<Record<LoadOperation, string>> = {
 
 /** `job load`, `fs load`: Alluxio's texts and exit codes. */
 export async function runAlluxioLoad(context: CliContext, request: LoadRequest): Promise<number> {
+  warnOfList(context, request);
   // Why outside `try`: a malformed peer address is a usage error, not a failed load.
   const client = await context.openClient();
   try {
@@ -47,10 +48,15 @@ export async function runAlluxioLoad(context: CliContext, request: LoadRequest):
   }
 }
 
+function warnOfList({ terminal }: CliContext, { warning }: LoadRequest): void {
+  if (warning !== undefined) terminal.error(`ringload: warning: ${printable(warning)}`);
+}
+
 const OPERATIONS = { submit, progress, stop } as const;
 
 /** `load`: submits and waits, with Ringload's own texts and exit codes. */
 export async function runOwnLoad(context: CliContext, request: LoadRequest): Promise<number> {
+  warnOfList(context, request);
   return context.withClient(async (client) => {
     if (request.isPlan) return printPlan(context, client, request);
     const answer = await client.submit(request.submit);

@@ -16,6 +16,8 @@ export interface NamedSource {
   readonly source: LoadSource;
   /** The name for messages. */
   readonly name: string;
+  /** Says that a local list has paths that are not loaded. */
+  readonly warning?: string | undefined;
 }
 
 const STDIN = '-';
@@ -42,9 +44,9 @@ export async function sourceOf(
     const index = withoutSlash(file);
     return { source: { index }, name: index };
   }
-  const listed = await pathsIn(file);
+  const { listed, warning } = await pathsIn(file);
   if (listed.length === 0) throw invalidArgument(`${nameOf(file)} contains no path`);
-  return named(listed);
+  return { ...named(listed), warning };
 }
 
 function named(given: readonly string[]): NamedSource {
@@ -63,7 +65,9 @@ function named(given: readonly string[]): NamedSource {
 }
 
 /** Reads the paths of a local list. @throws invalid_argument with the limit and an alternative. */
-async function pathsIn(file: string): Promise<readonly string[]> {
+async function pathsIn(
+  file: string,
+): Promise<{ readonly listed: readonly string[]; readonly warning: string | undefined }> {
   const paths: string[] = [];
   let byteCount = 0;
   const lines = new PathLines(nameOf(file), (root, line) => {
@@ -87,7 +91,7 @@ async function pathsIn(file: string): Promise<readonly string[]> {
     if (thrown instanceof RingloadError) throw thrown;
     throw invalidArgument(`cannot read ${nameOf(file)}: ${systemWords(thrown)}`);
   }
-  return paths;
+  return { listed: paths, warning: lines.warning };
 }
 
 function tooMany(file: string): RingloadError {

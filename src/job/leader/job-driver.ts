@@ -200,9 +200,17 @@ export class JobDriver {
       case 'checkpoint':
         await this.#checkpoint(effect);
         return;
-      case 'finish':
-        await this.#signals.runAbortable((signal) => this.#finish(effect, signal));
+      case 'finish': {
+        const { warning } = this.#lister;
+        const checkpoint = {
+          ...effect.checkpoint,
+          ...(warning !== undefined && { listWarning: warning }),
+        };
+        await this.#signals.runAbortable((signal) =>
+          this.#finish({ ...effect, checkpoint }, signal),
+        );
         return;
+      }
     }
   }
 

@@ -46,12 +46,18 @@ export class JobLister {
   #roots: PathList | undefined;
   /** Why the store cannot be asked: the names come from the caches from here on. */
   #storeFailure: RingloadError | undefined;
+  #warning: string | undefined;
 
   /** @throws path_not_mounted when the job has one path and it lies outside all mounts. */
   constructor(options: JobListerOptions) {
     this.#options = options;
     const { spec } = options;
     if (hasOneRoot(spec)) this.#pages = this.#pagesOfRoot(spec.path);
+  }
+
+  /** Says that the index file has paths that are not loaded. Undefined until the file was read. */
+  get warning(): string | undefined {
+    return this.#warning;
   }
 
   /** Whether the path may contain or be a file of the job. */
@@ -62,8 +68,11 @@ export class JobLister {
   /** @throws RingloadError when the index file cannot be read */
   async roots(): Promise<PathList> {
     const { stores, spec, signals } = this.#options;
+    const onWarning = (warning: string): void => {
+      this.#warning = warning;
+    };
     return (this.#roots ??= await signals.runAbortable((signal) =>
-      this.#insist(() => rootsOf(spec, stores, signal), signal),
+      this.#insist(() => rootsOf(spec, stores, { signal, onWarning }), signal),
     ));
   }
 

@@ -46,6 +46,7 @@ export function viewJob(
     record.state === 'SUCCEEDED' ? noMatchWarning(record.spec as JobSpec, counters) : undefined;
   const warnings = [
     noMatch ?? warningOf(counters, failures) ?? [],
+    record.checkpoint?.listWarning ?? [],
     removalWarnings(record, context.state),
   ].flat();
   return {

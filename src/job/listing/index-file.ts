@@ -11,15 +11,21 @@ import { PathLines } from '../spec/path-lines.ts';
 import { PathList } from '../spec/path-list.ts';
 import { INDEX_MAX_BYTES, type IndexPin } from '../spec/spec.ts';
 
+export interface IndexReading {
+  readonly signal: AbortSignal;
+  /** Called if the list has paths that are not loaded. */
+  readonly onWarning?: (warning: string) => void;
+}
+
 /**
  * @throws ufs_*: ufs_changed when the file has another version now, ufs_bad_response when it ends
- * early; invalid_argument for a line that cannot be a path.
+ * early; invalid_argument for a line that cannot be a path, and for a list without any.
  */
 export async function readIndex(
   store: UnderStore,
   path: string,
   { version, sizeBytes }: IndexPin,
-  signal: AbortSignal,
+  { signal, onWarning }: IndexReading,
 ): Promise<PathList> {
   const list = new PathList();
   const lines = new PathLines(`index file ${path}`, (root) => {
@@ -39,6 +45,8 @@ export async function readIndex(
     throw new RingloadError('ufs_bad_response', message);
   }
   lines.end();
+  if (list.after().next().done === true) throw refused(path, 'contains no path');
+  if (lines.warning !== undefined) onWarning?.(lines.warning);
   return list;
 }
 

@@ -4,7 +4,7 @@ import { pathsUpwards } from '../../cluster/rule-book.ts';
 import { isAtOrBelow } from '../../ufs/path.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
 import { checkRootPath } from '../spec/canonical-path.ts';
-import { readIndex } from './index-file.ts';
+import { type IndexReading, readIndex } from './index-file.ts';
 import { PathList } from '../spec/path-list.ts';
 import { JOB_LIMITS, type JobSpec } from '../spec/spec.ts';
 
@@ -17,11 +17,11 @@ export function hasOneRoot({ paths, index }: JobSpec): boolean {
 export async function rootsOf(
   { path, paths, index }: JobSpec,
   stores: UnderStores,
-  signal: AbortSignal,
+  reading: IndexReading,
 ): Promise<PathList> {
   if (index === undefined) return PathList.of(paths ?? [path]);
   try {
-    return await readIndex(stores.storeOf(path), path, index, signal);
+    return await readIndex(stores.storeOf(path), path, index, reading);
   } catch (thrown) {
     const error = toRingloadError(thrown);
     if (error.code !== 'ufs_changed') throw error;

@@ -42,6 +42,10 @@ export class CountedListing {
     return this.#lister.next(after, limit);
   }
 
+  get warning(): string | undefined {
+    return this.#lister.warning;
+  }
+
   roots(): ReturnType<JobLister['roots']> {
     return this.#lister.roots();
   }

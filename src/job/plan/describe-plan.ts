@@ -30,7 +30,7 @@ export interface Findings {
   readonly outcome: PassOutcome;
   readonly owners: PlannedOwners;
   readonly peers: ReadonlyMap<PeerId, PlannedOutcome | undefined>;
-  readonly listing: Pick<CountedListing, 'requestCount'>;
+  readonly listing: Pick<CountedListing, 'requestCount' | 'warning'>;
   readonly filters: Pick<FilterCount, 'counts'>;
   readonly removal: Pick<PlannedRemoval, 'removedFiles' | 'kept' | 'isCut'>;
 }
@@ -125,13 +125,14 @@ function obstaclesOf(
 
 /** What else a user should know. */
 function remarksOf(
-  { spec, outcome, peers, removal }: Findings,
+  { spec, outcome, peers, removal, listing }: Findings,
   { state, placement }: PlannedCluster,
 ): string[] {
   const nameOf = (id: PeerId): string => state.members.get(id)?.address ?? id;
   const remarks: string[] = [];
   const noMatch = outcome.isWhole ? noMatchWarning(spec, outcome.counters) : undefined;
   if (noMatch !== undefined) remarks.push(noMatch);
+  if (listing.warning !== undefined) remarks.push(listing.warning);
   if (!outcome.isWhole) {
     const upTo = outcome.cursor === undefined ? 'nothing' : `the files up to ${outcome.cursor}`;
     remarks.push(`the plan covers ${upTo}: its time was over before the end of the listing`);

@@ -1,12 +1,13 @@
 /**
  * Reads a list of paths, one per line, in the forms in which people and programs save such lists:
  *
- * - UTF-8, or UTF-16 with a byte order mark; lines end with LF, CRLF or CR;
- * - blank lines, lines that begin with `#` and the fences of Markdown are ignored;
+ * - UTF-8 or UTF-16; lines end with LF, CRLF or CR;
+ * - blank lines, lines that begin with `#` and the fences of Markdown are ignored. But a row whose path
+ *   is in a later column may begin with `#`;
  * - what stands above the first path is a title or a header, unless it looks like a mistyped path;
  * - the list may be a table. Its separator is a tab, or the one that `sep=` or the header has.
  *   Cells in double quotes may have separators and line breaks. The paths are in the first column, or
- *   else in the only one that has paths;
+ *   else in the only one that has paths. Further paths behind a first column cause a warning;
  * - blanks around a path and one `/` at its end are removed;
  * - an absolute path of a file system means `file://`.
  *
@@ -30,10 +31,13 @@ const FENCE = /^\s*(?:```|~~~)/;
 const SEPARATOR_LINE = /^"?sep=(.)"?[,;\t ]*$/i;
 const SEPARATORS = ['\t', ',', ';', '|'];
 const NOT_UTF8 = '\ufffd';
+const UTF16_AS_UTF8 = /\0[^\0]\0/;
 /** The rest of a longer line is dropped. */
 const LINE_MAX_LENGTH = 1024 * 1024;
 /** Most lines above the first path, and most lines of one row. */
 const HELD_MAX_COUNT = 100;
+/** Of a column's title in a message. */
+const TITLE_MAX_LENGTH = 100;
 
 /** One line, or the lines of one row. */
 interface Line {
@@ -67,6 +71,7 @@ export class PathLines {
   #declared: string | undefined;
   /** Undefined until the first path. */
   #table: Table | undefined;
+  #warning: string | undefined;
 
   /**
    * @param name the name of the list in messages.
@@ -76,6 +81,11 @@ export class PathLines {
   constructor(name: string, onRoot: (root: string, line: number) => void) {
     this.#name = name;
     this.#onRoot = onRoot;
+  }
+
+  /** Names the first column whose paths were left out. */
+  get warning(): string | undefined {
+    return this.#warning;
   }
 
   /** @throws invalid_argument with the number of the line and the rule. */
@@ -150,7 +160,13 @@ export class PathLines {
 
   #row(row: Line): void {
     const { text } = row;
-    if (text.startsWith('#')) return;
+    if (UTF16_AS_UTF8.test(text)) {
+      throw this.#refused(
+        row,
+        'looks like UTF-16 without a byte order mark: save the list as UTF-8',
+      );
+    }
+    if (this.#isComment(text)) return;
     if (FENCE.test(text)) {
       this.#header = '';
       return;
@@ -164,7 +180,23 @@ export class PathLines {
     const isBare = table.column === 0 && !text.startsWith('"');
     const cell = isBare ? cells[0]?.split('\t', 1)[0]?.trimEnd() : cells[table.column];
     if (table.column > 0) this.#checkColumns(table, cells, row);
+    else this.#warning ??= this.#warningOf(table, cells, row);
     if (cell !== undefined && cell !== '') this.#onRoot(this.#rootOf(cell, row), row.number);
+  }
+
+  /** A colour or `#N/A` in the first cell does not make a row a comment. A path behind the `#` does. */
+  #isComment(text: string): boolean {
+    if (!text.startsWith('#')) return false;
+    const table = this.#table;
+    if (isPath(text.slice(1)) || table?.column === 0) return true;
+    if (table) {
+      const cell = cellsOf(text, table.separator).cells[table.column] ?? '';
+      return !isPath(cell) && !looksLikePath(cell);
+    }
+    // `#` is also the title of a column of row numbers.
+    if (/^#[,;]/.test(text)) return false;
+    const isRow = (separator: string): boolean => hasPath(text, separator);
+    return PROPERTY.test(text) || !separatorsIn(this.#header).some(isRow);
   }
 
   /** The table whose first path is in this row. Undefined if the row stands above the paths. */
@@ -210,9 +242,15 @@ export class PathLines {
     for (const row of rows) this.#row(row);
   }
 
+  /** A list with a path in its first column is never refused for what its other columns have. */
+  #warningOf({ header }: Table, cells: readonly string[], { number }: Line): string | undefined {
+    const other = cells.findIndex((cell, at) => at > 0 && isPath(cell));
+    if (other < 0) return undefined;
+    return `${this.#name} line ${String(number)}: only column ${columnName(header, 0)} is loaded, but column ${columnName(header, other)} has paths too: give each path a line of its own to load them all`;
+  }
+
   #checkColumns({ column, header }: Table, cells: readonly string[], row: Line): void {
-    const named = (at: number): string =>
-      header[at] ? `${at + 1} ('${header[at]}')` : `${at + 1}`;
+    const named = (at: number): string => columnName(header, at);
     const other = cells.findIndex((cell, at) => at !== column && isPath(cell));
     if (other >= 0) {
       const both = [column, other].sort((a, b) => a - b).map(named);
@@ -237,6 +275,11 @@ export class PathLines {
   #refused({ number }: Line, rule: string): RingloadError {
     return invalidArgument(`${this.#name} line ${String(number)}: ${rule}`);
   }
+}
+
+function columnName(header: readonly string[], at: number): string {
+  const title = header[at]?.slice(0, TITLE_MAX_LENGTH);
+  return title ? `${at + 1} ('${title}')` : `${at + 1}`;
 }
 
 /** Without what listings print before a path. `find .` begins its lines with `./`. */

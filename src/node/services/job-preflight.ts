@@ -86,7 +86,7 @@ export class JobPreflight {
     if (!spec.index) return;
     const { clock, stores } = this.#options;
     const roots = await withTimeout(clock, INDEX_TIMEOUT_MS, (signal) =>
-      rootsOf(spec, stores, signal),
+      rootsOf(spec, stores, { signal }),
     );
     for (const root of roots.after()) mayLoad(root);
   }

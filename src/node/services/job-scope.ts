@@ -22,7 +22,7 @@ export async function scopeOf(
   signal: AbortSignal,
 ): Promise<JobScope> {
   if (hasOneRoot(spec)) return { roots: [spec.path], holds: () => true };
-  const list = await rootsOf(spec, stores, signal);
+  const list = await rootsOf(spec, stores, { signal });
   const { mounts } = stores;
   const roots = mounts.filter(
     (mount) => !mounts.some((other) => other !== mount && isAtOrBelow(other, mount)),
@@ -39,7 +39,7 @@ export async function* objectsOf(
   signal: AbortSignal,
 ): AsyncGenerator<UfsObject> {
   const pages = new RootPages({
-    list: await rootsOf(spec, stores, signal),
+    list: await rootsOf(spec, stores, { signal }),
     check: (line) => unfitRoot(line, stores),
     isKeyed: () => false,
     listPage: (root, { after, limit }) =>

@@ -10,7 +10,7 @@ async function linesOf(bytes: Uint8Array): Promise<string[]> {
   const store = new MemoryUnderStore();
   store.put(INDEX, bytes);
   const pin = await pinIndex(store, INDEX, SIGNAL);
-  return [...(await readIndex(store, INDEX, pin, SIGNAL)).after()];
+  return [...(await readIndex(store, INDEX, pin, { signal: SIGNAL })).after()];
 }
 
 test('index file: lines, blank ones, remarks, carriage returns and slashes at the end', async (t) => {
@@ -60,7 +60,9 @@ test('index file: another version than the pinned one is not read', async (t) =>
   store.put(INDEX, new TextEncoder().encode('s3://b/a\n'));
   const pin = await pinIndex(store, INDEX, SIGNAL);
   store.put(INDEX, new TextEncoder().encode('s3://b/c\n'));
-  t.like(await t.throwsAsync(readIndex(store, INDEX, pin, SIGNAL)), { code: 'ufs_changed' });
+  t.like(await t.throwsAsync(readIndex(store, INDEX, pin, { signal: SIGNAL })), {
+    code: 'ufs_changed',
+  });
 });
 
 test('index file: one that ends early is no list', async (t) => {
@@ -71,7 +73,7 @@ test('index file: one that ends early is no list', async (t) => {
     await Promise.resolve();
     yield new TextEncoder().encode('s3://b/a\n');
   };
-  t.like(await t.throwsAsync(readIndex(store, INDEX, pin, SIGNAL)), {
+  t.like(await t.throwsAsync(readIndex(store, INDEX, pin, { signal: SIGNAL })), {
     code: 'ufs_bad_response',
     message: `index file ${INDEX} ended after 9 of 18 bytes`,
   });
@@ -123,4 +125,10 @@ test('index file: what can be read in two ways is refused with its line', async 
     await messageOf(Buffer.from('s3://b/a\ns3://b/caf\xe9', 'latin1')),
     `index file ${INDEX} line 2: is not UTF-8 text`,
   );
+});
+
+test('index file: a header alone is no list', async (t) => {
+  await t.throwsAsync(linesOf(Buffer.from('path\n')), {
+    message: `index file ${INDEX} contains no path`,
+  });
 });

@@ -39,6 +39,9 @@ const FORMS: Readonly<Record<string, string>> = {
   'a quote that never ends': 'path,note\nA,"one\nB,two\n',
   'a quote that ends within a cell': 'path,note\nA,"one\nB,"two"\n',
   'a long cell before the path': `note,path\n${'x'.repeat(5000)},A\nx,B\n`,
+  'first cells that begin with #': 'colour,path\n#ff0000,A\n# a remark, and more\n#N/A,B\n',
+  'a column of row numbers': '#,path\n#1,A\n#2,B\n',
+  'rows that are commented out': 'path,mask\n#s3://b/x,s3://b/y\nA,\n#old,s3://b/z\nB,\n',
   'a fence of Markdown': 'Here is the list, as promised:\n\n```text\nA\nB\n```\n',
   'a table of Markdown': '| label | path |\n|---|---|\n| cat | A |\n| dog | B |\n',
 };
@@ -51,6 +54,8 @@ for (const [name, form] of Object.entries(FORMS)) {
     for (const end of ['\n', '\r\n', '\r']) {
       const saved = text.replaceAll('\n', end);
       t.deepEqual(read(Buffer.from(saved), 1), read(Buffer.from(text)));
+      t.deepEqual(read(Buffer.from(saved, 'utf16le'), 3), read(Buffer.from(text)));
+      t.deepEqual(read(Buffer.from(saved, 'utf16le').swap16()), read(Buffer.from(text)));
       t.deepEqual(read(Buffer.from(`\ufeff${saved}`, 'utf16le'), 3), read(Buffer.from(text)));
     }
   });
@@ -80,4 +85,8 @@ test('path lines: what was meant as a path is passed on, to be refused', (t) => 
   t.deepEqual(pathsIn('path\ns3:/b/a\ns3://b/c\nd'), ['s3:/b/a', 's3://b/c', 'd']);
   t.deepEqual(pathsIn('name,size\na.jpg,1\nb.jpg,2'), ['a.jpg', 'b.jpg']);
   t.is(pathsIn(`name\n${'a.jpg\n'.repeat(500)}s3://b/c`).length, 501);
+});
+
+test('path lines: UTF-16 that its first character does not show is refused by name', (t) => {
+  t.throws(() => read(Buffer.from('路径\ns3://b/a', 'utf16le')), { message: /line 2: .*UTF-16/ });
 });
