@@ -1,6 +1,7 @@
 /** A `file://` mount through a whole node: what a load and a listing of the S3 endpoint hold. */
 import { execFile } from 'node:child_process';
-import { link, mkdir, symlink, writeFile } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { link, mkdir, rename, rmdir, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
@@ -11,8 +12,8 @@ import { ready, startNode, type TestNode } from './support/test-node.ts';
 
 const run = promisify(execFile);
 
-async function load({ api }: TestNode, path: string): Promise<JobStatus> {
-  const { jobId } = await api.submit({ path });
+async function load({ api }: TestNode, source: string | { index: string }): Promise<JobStatus> {
+  const { jobId } = await api.submit(typeof source === 'string' ? { path: source } : source);
   return waitFor(
     async () => {
       const status = await api.job(jobId);
@@ -105,4 +106,75 @@ test('file mount: a tree deeper than a path may be fails alone', async (t) => {
   } finally {
     await run('rm', ['-rf', join(mount, 'names/deep')]);
   }
+});
+
+for (const left of ['nothing', 'an empty directory']) {
+  test(`file mount: one that is gone and leaves ${left} is unreachable`, async (t) => {
+    t.timeout(120_000);
+    await using folder = await tempFolder('file-mount');
+    const mount = join(folder.path, 'data');
+    await using peer = await startNode({
+      dataDir: join(folder.path, 'peer'),
+      mount,
+      env: { RINGLOAD_UFS_MOUNTS: `file://${mount},writes=through` },
+    });
+    await ready(peer);
+    const statusOf = async (key: string, init: RequestInit = {}): Promise<number> =>
+      (await fetch(`${peer.node.s3Endpoint}/data/${key}`, init)).status;
+    const health = async (): Promise<string> =>
+      JSON.stringify(await peer.api.json('GET', '/v1/mounts'));
+    t.deepEqual(await list(peer, ''), { status: 200, keys: [] });
+    t.is(await statusOf('first', { method: 'PUT', body: 'a' }), 200);
+    await mkdir(join(mount, 'full'));
+    await writeFile(join(mount, 'full/a'), 'a');
+    await writeFile(join(mount, 'uncached'), 'b');
+    t.is((await load(peer, `file://${mount}/full`)).state, 'SUCCEEDED');
+
+    await rename(mount, `${mount}.away`);
+    if (left !== 'nothing') await mkdir(mount);
+    t.deepEqual(await list(peer, 'prefix=full/'), { status: 200, keys: ['full/a'] });
+    t.like(await list(peer, ''), { status: 503 });
+    t.regex(await health(), /"reachable":false.*the directory of/);
+    t.is(await statusOf('uncached'), 503);
+    t.is(await statusOf('full/none'), 404);
+    t.is(await statusOf('full/a'), 200);
+    if (left === 'nothing') {
+      t.is(await statusOf('new', { method: 'PUT', body: 'c' }), 503);
+      t.false(existsSync(mount));
+    } else await rmdir(mount);
+
+    await rename(`${mount}.away`, mount);
+    t.is(await statusOf('uncached'), 200);
+    t.notRegex(await health(), /"reachable":false/);
+  });
+}
+
+test('file mount: a wrong checksum of a streamed body is the fault of the client', async (t) => {
+  await using folder = await tempFolder('file-mount');
+  const mount = join(folder.path, 'data');
+  const env = { RINGLOAD_UFS_MOUNTS: `file://${mount},writes=through` };
+  await using peer = await startNode({ dataDir: join(folder.path, 'peer'), mount, env });
+  await ready(peer);
+  const response = await fetch(`${peer.node.s3Endpoint}/data/a`, {
+    method: 'PUT',
+    body: Buffer.alloc(1024 * 1024 + 1),
+    headers: { 'x-amz-checksum-crc32': 'AAAAAA==' },
+  });
+  t.regex(await response.text(), /<Code>BadDigest</);
+});
+
+test('file mount: an index file with paths in a second column loads with a warning', async (t) => {
+  t.timeout(120_000);
+  await using folder = await tempFolder('file-mount');
+  const mount = join(folder.path, 'data');
+  await using peer = await startNode({ dataDir: join(folder.path, 'peer'), mount });
+  await ready(peer);
+  await writeFile(join(mount, 'image'), 'i');
+  await writeFile(join(mount, 'list'), `image,mask\n${mount}/image,${mount}/mask\n`);
+  const source = { index: `file://${mount}/list` };
+  const { state, warning = '' } = await load(peer, source);
+  t.is(state, 'SUCCEEDED');
+  t.regex(warning, /line 2: only column 1 \('image'\) is loaded, but column 2 \('mask'\)/);
+  await writeFile(join(mount, 'list'), 'image,mask\n');
+  t.regex((await load(peer, source)).failure?.message ?? '', /contains no path/);
 });

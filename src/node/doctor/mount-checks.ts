@@ -89,7 +89,7 @@ async function tryStore(
     .sort((one, other) => other.sizeBytes - one.sizeBytes);
   if (objects.length === 0 && path.startsWith('file://')) {
     const remedy = 'check the path, and that its file system is mounted on this host';
-    return [note(MOUNT, `${path}: the directory is missing or has no files`, remedy)];
+    return [note(MOUNT, `${path}: the directory has no files`, remedy)];
   }
   if (!object) return [ok(MOUNT, `${listed}, has no file to read at its start`)];
   progress.step = 'read';

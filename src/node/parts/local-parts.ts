@@ -71,6 +71,8 @@ export interface OpenedLocalParts extends LocalParts {
   readonly mounted: LiveMounts;
   readonly health: MountHealth;
   readonly hosts: InodeLink;
+  /** Whether the caches have a file at or below the path. It is replaced when the cluster can be asked. */
+  readonly caches: { have: (path: string) => Promise<boolean> };
   /** Options for reading from other peers. */
   readonly peerReads: PeerAccess;
   readonly bandwidth: Bandwidth;
@@ -141,8 +143,10 @@ export async function openLocalParts(
   const throttled: OpenedLocalParts['throttled'] = { tell: () => void slowDown.complain() };
   const health = new MountHealth(systemClock);
   const hosts = new InodeLink();
+  const caches: OpenedLocalParts['caches'] = { have: () => Promise.resolve(false) };
   const stores = await openMounts(options, closer, health, {
     hosts,
+    isCached: (path) => caches.have(path),
     socketMaxCount: descriptors.underStore,
     onThrottled: () => {
       throttled.tell();
@@ -222,6 +226,7 @@ export async function openLocalParts(
     mounted: stores,
     health,
     hosts,
+    caches,
     client,
     mutes,
     loader,

@@ -5,7 +5,7 @@ import type { MountHealth } from '../mounts/mount-health.ts';
 import type { Closer } from '../closer.ts';
 import type { NodeOptions } from '../node-options.ts';
 import { systemClock, systemRandom } from '../system.ts';
-import type { OtherHosts } from '../../ufs/io/dependencies.ts';
+import type { UnderStoreDependencies } from '../../ufs/io/dependencies.ts';
 import { openUnderStore } from '../../ufs/io/open-under-stores.ts';
 import { tellNetwork } from '../../ufs/io/network/tell-network.ts';
 import { meterStore } from './metered-stores.ts';
@@ -15,7 +15,9 @@ export async function openMounts(
   { loaded, logger, env, metrics }: NodeOptions,
   closer: Closer,
   health: MountHealth,
-  options: { readonly socketMaxCount: number; readonly onThrottled: () => void; readonly hosts: OtherHosts },
+  options: Required<Pick<UnderStoreDependencies, 'onThrottled' | 'hosts' | 'isCached'>> & {
+    readonly socketMaxCount: number;
+  },
 ): Promise<LiveMounts> {
   const { ufs, peer } = loaded.config;
   let isNetworkTold = false;
@@ -27,6 +29,7 @@ export async function openMounts(
         clock: systemClock,
         onThrottled: options.onThrottled,
         hosts: options.hosts,
+        isCached: options.isCached,
         random: systemRandom(),
         logger,
         env: env([mount]),

@@ -107,6 +107,7 @@ export function openServices(context: Context): Services {
   });
   const isCached = async (root: string): Promise<boolean> =>
     (await files.list({ root, limit: 1 })).files.length > 0;
+  local.caches.have = isCached;
   const services: HttpServices = {
     jobs: openJobService({ ...context, isCached }, rules),
     plans: openPlans({ ...context, rules, isCached, config: context.loaded.config }),

@@ -36,6 +36,8 @@ export interface UnderStoreDependencies {
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Absent: there are no other peers. */
   readonly hosts?: OtherHosts;
+  /** Whether the caches have a file at or below the path. Absent: they have none. */
+  readonly isCached?: (path: string) => Promise<boolean>;
   /** Resolves the host names of S3 endpoints. Default: the DNS look-up of the system. */
   readonly lookup?: LookupFunction;
 }

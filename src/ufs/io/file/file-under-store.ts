@@ -95,14 +95,24 @@ export class FileUnderStore implements UnderStore {
   }
 
   list(request: ListRequest, signal: AbortSignal): Promise<ListPage> {
-    return this.#page(`list ${request.root}`, signal, (scope) => this.#list(request, scope));
+    return this.#page(`list ${request.root}`, signal, async (scope) => {
+      const page = await this.#list(request, scope);
+      // A load has its own rule for an empty listing: it keeps what is cached, and warns.
+      const isLoad = request.namesUnlisted === true;
+      if (page.objects.length === 0 && !isLoad) await this.#requireMounted(scope);
+      return page;
+    });
   }
 
   browse(request: BrowseRequest, signal: AbortSignal): Promise<BrowsePage> {
     if (request.delimiter !== '/' && request.delimiter !== '') {
       return browseByList((list) => this.list(list, signal), request);
     }
-    return this.#page(`browse ${request.prefix}`, signal, (scope) => this.#browse(request, scope));
+    return this.#page(`browse ${request.prefix}`, signal, async (scope) => {
+      const page = await this.#browse(request, scope);
+      if (page.objects.length + page.groups.length === 0) await this.#requireMounted(scope);
+      return page;
+    });
   }
 
   stat(path: string, signal: AbortSignal): Promise<UfsObject> {
@@ -232,8 +242,14 @@ export class FileUnderStore implements UnderStore {
 
   async #open(path: string, scope: Scope): ReturnType<typeof openFile> {
     const place = await this.#folder.find(path, scope);
-    if (!place) throw new RingloadError('ufs_not_found', `${path} does not exist`);
-    return openFile(path, place, scope);
+    if (place) return openFile(path, place, scope);
+    await this.#requireMounted(scope);
+    throw new RingloadError('ufs_not_found', `${path} does not exist`);
+  }
+
+  async #requireMounted(scope: Scope): Promise<void> {
+    const { isCached } = this.#dependencies;
+    if (isCached) await this.#folder.requireMounted(isCached, scope);
   }
 
   async #list(request: ListRequest, scope: Scope): Promise<ListPage> {

@@ -54,13 +54,13 @@ export class MountedFolder {
   }
 
   /**
-   * Undefined if the mount or the path does not exist.
-   * @throws path_not_mounted; ufs_forbidden if a link leads outside the mount
+   * Undefined if the path does not exist.
+   * @throws path_not_mounted; ufs_forbidden if a link leads outside the mount; as `findMount`
    */
   async find(path: string, scope: Scope): Promise<Place | undefined> {
     const below = this.nameBelow(path);
     const mount = await this.findMount(scope);
-    if (mount === undefined || below === undefined) return undefined;
+    if (below === undefined) return undefined;
     const location = await scope.race(resolved(mount + below)).catch(unlessMissing);
     if (location === undefined) return undefined;
     if (!isWithin(mount, location)) {
@@ -76,7 +76,7 @@ export class MountedFolder {
 
   /** As `UnderStore.resolve`: the part of the path that exists is resolved, and the rest is kept. */
   async resolve(path: string, scope: Scope): Promise<string> {
-    for (let end = path.length; end > this.#mountPath.length; ) {
+    for (let end = path.length; end > this.#mountPath.length;) {
       const place = await this.find(path.slice(0, end), scope).catch(unlessUnreadable);
       if (place) return this.pathOf(place) + path.slice(end);
       end = path.lastIndexOf('/', end - 1);
@@ -91,17 +91,15 @@ export class MountedFolder {
   async lacks(path: string, scope: Scope): Promise<boolean> {
     const mount = await this.findMount(scope);
     const below = this.nameBelow(path);
-    if (mount === undefined || below === undefined) return false;
+    if (below === undefined) return false;
     let location = mount + below;
     const exists = (): Promise<unknown> =>
       scope.race(lstat(bytesOf(location))).catch(unlessMissing);
     while (location !== mount && !(await exists())) {
       location = location.slice(0, location.lastIndexOf('/'));
     }
-    const opening = opendir(bytesOf(location), { bufferSize: 1 });
-    const first = opening.then((directory) => directory.read().finally(() => directory.close()));
     try {
-      return (await scope.race(first)) !== null;
+      return !(await scope.race(isEmpty(location)));
     } catch (thrown) {
       // A file has taken the place of a directory.
       return (thrown as NodeJS.ErrnoException).code === 'ENOTDIR';
@@ -120,12 +118,28 @@ export class MountedFolder {
     return nameOfKey(latin1(path.slice(this.#mountPath.length)));
   }
 
-  /** The location of the mounted directory. Undefined if it does not exist. */
-  async findMount(scope: Scope): Promise<string | undefined> {
+  /**
+   * Call it before "nothing is there" is reported. A file system that is not mounted leaves an empty
+   * directory behind, and only files in the caches tell that apart from a mount without files.
+   * @throws ufs_unavailable
+   */
+  async requireMounted(isCached: (path: string) => Promise<boolean>, scope: Scope): Promise<void> {
+    const mount = await this.findMount(scope);
+    if (!(await scope.race(isEmpty(mount)).catch(() => false))) return;
+    if (!(await scope.race(isCached(this.#mountPath)))) return;
+    throw new RingloadError(
+      'ufs_unavailable',
+      `cannot ${scope.action}: the directory of ${this.#mountPath} is empty although files of it are cached: mount its file system, or run ringload cache free if they were deleted`,
+    );
+  }
+
+  /** The location of the mounted directory. @throws ufs_unavailable if it does not exist */
+  async findMount(scope: Scope): Promise<string> {
     const name = nameOfKey(latin1(`/${parsePath(this.#mountPath).key}`));
-    if (name === undefined) return undefined;
-    const location = await scope.race(resolved(name)).catch(unlessMissing);
-    return location === '/' ? '' : location;
+    const location = name && (await scope.race(resolved(name)).catch(unlessMissing));
+    if (location !== undefined) return location === '/' ? '' : location;
+    const message = `cannot ${scope.action}: the directory of ${this.#mountPath} does not exist`;
+    throw new RingloadError('ufs_unavailable', message);
   }
 
   /**
@@ -205,7 +219,8 @@ export async function openFile(
     }
     // Linux marks the location of an open file that was deleted or replaced.
     const isThere = opened === undefined || opened === `${location} (deleted)`;
-    if (stats.isFile()) return { file, stats, place: { location: isThere ? location : opened, mount } };
+    if (stats.isFile())
+      return { file, stats, place: { location: isThere ? location : opened, mount } };
     throw new RingloadError('ufs_not_found', `${path} is not a regular file`);
   } catch (thrown) {
     release(file);
@@ -226,6 +241,11 @@ function locationOf(file: FileHandle): Promise<string | undefined> {
 /** The location that a path leads to; all links are followed. */
 export function resolved(location: string): Promise<string> {
   return realpath(bytesOf(location), 'latin1');
+}
+
+async function isEmpty(location: string): Promise<boolean> {
+  const directory = await opendir(bytesOf(location), { bufferSize: 1 });
+  return (await directory.read().finally(() => directory.close())) === null;
 }
 
 function isWithin(mount: string, location: string): boolean {

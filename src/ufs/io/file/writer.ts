@@ -178,7 +178,6 @@ export class FileWriter implements StoreWriter {
       throw refused(`cannot write ${path}: the prefix ${UNFINISHED_PREFIX} is reserved`);
     }
     const mount = await this.#folder.findMount(scope);
-    if (mount === undefined) throw new RingloadError('ufs_not_found', 'the mount does not exist');
     return { mount, directory: mount + below.slice(0, slash), name };
   }
 

@@ -110,7 +110,7 @@ for (const [how, change] of [
   });
 }
 
-test('file store: a mount that does not exist lists nothing', async (t) => {
+test('file store: a directory that does not exist lists nothing', async (t) => {
   await using folder = await Folder.open();
   const root = `${folder.root}/absent`;
   t.deepEqual(await folder.store.list({ root, limit: 5 }, never), { objects: [], done: true });
