@@ -26,7 +26,7 @@ export interface KnownNamesOptions {
   }>;
   /** The members that `list` asks. */
   readonly reachable: () => readonly PeerId[];
-  /** Whether a client has written at or below the path since the load listed it. */
+  /** Whether a client may have written at or below the path since the load listed it. */
   readonly isOutdated: (load: JobRecord, path: string) => boolean;
   /** Learns of the writes that this peer has missed. */
   readonly askForWrites: () => Promise<void>;

@@ -6,6 +6,7 @@
  * that load and all earlier ones; no clock of this peer is involved. Notes are bounded: when there are too
  * many, those of the fullest directory become one note of the directory.
  */
+import type { FileRecord } from '../cache/file-catalog.ts';
 import type { ClusterState } from '../cluster/cluster-state.ts';
 import { type JobRecord, rootsOf } from '../cluster/job-record.ts';
 import { RootSet } from '../cluster/root-set.ts';
@@ -68,6 +69,12 @@ export class WrittenNames {
       this.#covers(path, createdAtMs) ||
       this.notes.some(([noted, atMs]) => atMs >= createdAtMs && isAtOrBelow(path, noted))
     );
+  }
+
+  /** Whether the record comes from a load that no write to its file has outdated. */
+  isLoadedSince({ path, loadedBy }: FileRecord): boolean {
+    const load = loadedBy && this.#options.state().jobs.get(loadedBy);
+    return !!load && !load.spec.index && !this.#covers(path, load.createdAtMs);
   }
 
   #covers(path: string, atMs: number): boolean {

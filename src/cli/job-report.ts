@@ -60,7 +60,9 @@ function fields(status: JobStatus): (Field | false)[] {
 }
 
 export function removedField({ removedFiles }: Pick<JobCounters, 'removedFiles'>): Field | false {
-  return removedFiles > 0 && ['removed', `${plural(removedFiles, 'file')} that the store has deleted`];
+  return (
+    removedFiles > 0 && ['removed', `${plural(removedFiles, 'file')} that the store has deleted`]
+  );
 }
 
 /** A short description of what a job loads. */

@@ -45,7 +45,7 @@ function headline({ spec, counters }: JobStatus, files: number): string {
   if (spec.metadataOnly) return `The metadata of ${name} is cached: ${plural(files, 'file')}`;
   const size = formatSize(counters.loadedBytes + counters.skippedBytes);
   const copies = spec.replicaCount > 1 ? `, ${plural(spec.replicaCount, 'copy', 'copies')}` : '';
-  return `${name} is cached: ${plural(files, 'file')}, ${size}${copies}`;
+  return `${name} ${spec.paths ? 'are' : 'is'} cached: ${plural(files, 'file')}, ${size}${copies}`;
 }
 
 function tookText(status: JobStatus): string {

@@ -65,6 +65,8 @@ export interface KeptFiles {
   readonly filtered: number;
   /** The evidence that they were deleted is weak. */
   readonly unsure: number;
+  /** One path for each of the three reasons. */
+  readonly examples: Readonly<Partial<Record<'pinned' | 'filtered' | 'unsure', string>>>;
   /** Members that did not respond. They remove deleted files when they are back. */
   readonly unreached: readonly PeerId[];
 }

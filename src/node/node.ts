@@ -91,7 +91,15 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     logger,
   });
   const local = { ...opened, stores };
+  const { names, writtenNames } = openNames({
+    ...options,
+    local,
+    cluster,
+    files: () => files,
+    logger,
+  });
   const written = new WrittenPaths(local.clock, local.shared);
+  written.isLoadedSince = (record) => writtenNames.isLoadedSince(record);
   const readLink = new ReadLink({ ...local, ...cluster, written });
   local.loader.drainingEndpoints = () =>
     cluster.ring.drainingPeers().flatMap((peer) => cluster.endpointOf(peer) ?? []);
@@ -101,13 +109,6 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     readLink,
     isRestOpen: isRestOpen(config, secrets),
     closer,
-    logger,
-  });
-  const { names, writtenNames } = openNames({
-    ...options,
-    local,
-    cluster,
-    files: () => files,
     logger,
   });
   const { coordinator, times, caches, isPlacementInOrder } = openJobParts({
@@ -154,7 +155,16 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     closer,
     logger,
   });
-  const news = openWriteNotifier({ local, cluster, files, written, writtenNames, closer, logger });
+  const news = openWriteNotifier({
+    dataDir: config.peer.dataDir,
+    local,
+    cluster,
+    files,
+    written,
+    writtenNames,
+    closer,
+    logger,
+  });
   s3.endpoint = await openS3({
     ...options,
     local,

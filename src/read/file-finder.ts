@@ -8,6 +8,7 @@
  */
 import { hashOfText, type Mark } from '../base/shared-memory/change-marks.ts';
 import { withTimeout, type Clock } from '../base/clock.ts';
+import { toRingloadError } from '../base/errors.ts';
 import type { ObjectAttributes } from '../base/object-attributes.ts';
 import type { Freshness } from '../base/path-rule.ts';
 import { withLinkTarget, type FileCatalog, type FileRecord } from '../cache/file-catalog.ts';
@@ -47,7 +48,7 @@ export interface FileFinderOptions {
   /** Is told to forget files that are not to be answered with their records any more. */
   readonly shared?: SharedRecords;
   /** Paths that clients write through peers. Absent: no writes. */
-  readonly written?: Pick<WrittenPaths, 'stateOf'>;
+  readonly written?: Pick<WrittenPaths, 'stateOf' | 'trusts'>;
 }
 
 export interface FoundFile extends FileRecord {
@@ -101,7 +102,7 @@ export class FileFinder {
     const written = this.#options.written?.stateOf(path);
     if (written === 'open') return this.#validate(path, record, 0);
     if (typeof said === 'object') return this.#validate(path, record, said.revalidateAfterMs);
-    if (written) return this.#validate(path, record, this.#options.metadataMaxAgeMs ?? 0);
+    if (written) return this.#validateWritten(path, record);
     // Where the rule says that files never change, the first answer of the store is valid for ever.
     const maxAgeMs = said === 'immutable' ? Infinity : (this.#options.metadataMaxAgeMs ?? 0);
     const found = await this.#statImmutable(path, record, maxAgeMs);
@@ -162,6 +163,16 @@ export class FileFinder {
       // The cached part can still be read while the store cannot be asked.
       if (cached) return cached;
       throw thrown;
+    }
+  }
+
+  async #validateWritten(path: string, record: FileRecord | undefined): Promise<FoundFile> {
+    const { metadataMaxAgeMs = 0, written } = this.#options;
+    try {
+      return await this.#validate(path, record, metadataMaxAgeMs);
+    } catch (thrown) {
+      if (!record || !toRingloadError(thrown).retryable || !written?.trusts(record)) throw thrown;
+      return { ...record, source: 'catalog' };
     }
   }
 

@@ -4,9 +4,10 @@
  * While a path is being written, each read asks the under store for its version. After the write
  * this peer forgets what it knew, and the path stays noted for a while: a load that listed the path
  * before the write may still record the old version. Such a record counts only if the store still
- * has that version.
+ * has that version. While the store is unreachable, the record of a later load counts.
  */
 import type { Clock } from '../base/clock.ts';
+import type { FileRecord } from '../cache/file-catalog.ts';
 import type { SharedRecords } from '../cache/index/shared-records.ts';
 
 /** `open`: a write is under way. `noted`: a write ended a short time ago. */
@@ -22,6 +23,8 @@ interface Note {
 const NOTE_MAX_COUNT = 100_000;
 
 export class WrittenPaths {
+  /** Whether a record comes from a load that began after the last write. Default: none does. */
+  isLoadedSince: (record: FileRecord) => boolean = () => false;
   readonly #clock: Pick<Clock, 'nowMs'>;
   readonly #noteMaxCount: number;
   readonly #shared: Pick<SharedRecords, 'reserve' | 'release'> | undefined;
@@ -43,6 +46,12 @@ export class WrittenPaths {
     const note = this.#notes.get(path);
     if (!note) return undefined;
     return note.writes.size > 0 ? 'open' : 'noted';
+  }
+
+  /** Whether the record may be served if the store cannot confirm it. */
+  trusts(record: FileRecord): boolean {
+    const state = this.stateOf(record.path);
+    return state === undefined || (state === 'noted' && this.isLoadedSince(record));
   }
 
   begin(path: string, write: string): void {

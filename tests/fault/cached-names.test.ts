@@ -144,7 +144,13 @@ test.serial('names: a written file is never denied while the store is away', asy
 
   // No peer has the write in its memory, and one was never told.
   for (const peer of [writer, other]) await peer.kill();
-  await Promise.all(cluster.peers.map((peer) => peer.start()));
+  await absent.start();
+  await cluster.waitFor(async () => {
+    const status = await head(absent, 'ck/data/a').catch(() => 0);
+    return status === 200;
+  }, 'the peer to serve alone');
+  t.is(await head(absent, 'ck/run/2'), 503);
+  await Promise.all([writer, other].map((peer) => peer.start()));
   await stage.restore();
   origin.script({ action: { kind: 'status', status: 500 } });
   for (const peer of [absent, writer]) await expectNotDenied(peer);
@@ -172,5 +178,49 @@ test.serial(
       'the leader to miss the peer',
     );
     t.is((await list(leader, 'prefix=single/')).status, 503);
+  },
+);
+
+test.serial(
+  'writes: a member that was down learns of them, also from a restarted writer',
+  async (t) => {
+    const { origin, cluster } = stage;
+    await stage.restore();
+    const path = 's3://origin/ck/late';
+    for (const key of ['ck/late/gone', 'ck/late/stays']) origin.objects.put(key, 100);
+    await cluster.waitForState(await cluster.submit({ path, replicas: 3 }), 'SUCCEEDED');
+    const [writer, , absent] = cluster.peers as [Peer, Peer, Peer];
+    await absent.kill();
+    origin.script({
+      when: ({ method }) => method === 'DELETE',
+      action: { kind: 'status', status: 204 },
+    });
+    t.is((await fetch(`${writer.s3Url}/origin/ck/late/gone`, { method: 'DELETE' })).status, 204);
+    origin.objects.delete('ck/late/gone');
+    await writer.restart();
+    await stage.restore();
+    await cluster.waitFor(async () => {
+      const statuses = await Promise.all(cluster.peers.map((peer) => head(peer, 'ck/late/gone')));
+      return statuses.every((status) => status === 404);
+    }, 'all peers to forget the file');
+  },
+);
+
+test.serial(
+  'writes: a file that is loaded after its write is served without the store',
+  async (t) => {
+    const { origin, cluster } = stage;
+    await stage.restore();
+    origin.script({
+      when: ({ method }) => method === 'PUT',
+      action: { kind: 'status', status: 200, headers: { etag: '"1"' } },
+    });
+    const url = `${cluster.peers[0]?.s3Url}/origin/ck/fresh`;
+    t.is((await fetch(url, { method: 'PUT', body: '1' })).status, 200);
+    origin.objects.put('ck/fresh', 1);
+    const id = await cluster.submit({ path: 's3://origin/ck/fresh' });
+    await cluster.waitForState(id, 'SUCCEEDED');
+    origin.script({ action: { kind: 'status', status: 500 } });
+    for (const peer of cluster.peers) t.is(await head(peer, 'ck/fresh'), 200);
   },
 );

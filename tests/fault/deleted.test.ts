@@ -20,7 +20,9 @@ test.before(async () => {
     env: { RINGLOAD_UFS_RETRY_MAX_COUNT: 0 },
   });
 });
-test.serial.beforeEach(() => stage.restore());
+test.serial.beforeEach(async () => {
+  await stage.restore();
+});
 test.after.always(async () => {
   await stage[Symbol.asyncDispose]();
   await folder[Symbol.asyncDispose]();
@@ -133,8 +135,7 @@ test.serial('deleted: many go in batches, and a file that stays costs no request
   t.is(await listsOf({}), plain);
   t.true((await listsOf({ replicas: 1 })) <= 2 * plain, 'second copies are cleared by a listing');
   remove(...keys.filter((_, n) => n % 16 > 0));
-  const plan = await somePeer().api.json<LoadPlan>('POST', '/v1/plan', { path });
-  t.is(plan.counters.removedFiles, 300);
+  t.regex((await cli('load', path, '--plan')).stdout, /^removed +300 files/m);
   t.is((await load(path)).counters.removedFiles, 300);
   t.is((await cached(path)).length, 20);
 });
@@ -160,7 +161,10 @@ test.serial("deleted: an admin's pin keeps it, the pin of a load does not", asyn
   const plan = await somePeer().api.json<LoadPlan>('POST', '/v1/plan', { path });
   const { counters, warning = '' } = await load(path);
   t.is(counters.removedFiles, 1);
-  t.regex(warning, /^1 deleted file stays cached under an admin's pin.*--even-pinned/);
+  t.regex(
+    warning,
+    /^1 deleted file \(\S+admin\/a\) stays cached under an admin's pin.*--even-pinned/,
+  );
   t.deepEqual(plan.warnings, [warning]);
   t.deepEqual(await cached(path), ['admin/a', 'c']);
   t.is((await cli('load', path, '--even-pinned')).exitCode, 0);
@@ -174,7 +178,7 @@ test.serial('deleted: what a filter leaves out stays, with a warning', async (t)
   remove('filter/a.bin', 'filter/c.txt');
   const { counters, warning = '' } = await load(path, { include: ['*.bin'] });
   t.is(counters.removedFiles, 1);
-  t.regex(warning, /^1 deleted file stays cached, left out by a filter.*cache free/);
+  t.regex(warning, /^1 deleted file \(\S+c.txt\) stays cached outside the filters.*cache free/);
   t.deepEqual(await cached(path), ['b.bin', 'c.txt', 'd.txt']);
 });
 
@@ -244,7 +248,7 @@ test.serial('deleted: on file://, an empty directory or a dead link proves nothi
   await rename(at('far'), at('away'));
   const { counters, warning = '' } = await load(path);
   t.is(counters.removedFiles, 2);
-  t.regex(warning, /^2 possibly deleted files stay cached.*cache free/);
+  t.regex(warning, /^2 possibly deleted files \(such as .*\) stay cached.*cache free/);
   t.deepEqual(await cached(path), ['link/1', 'nfs/deep/1', 'two']);
 });
 
@@ -260,7 +264,7 @@ test.serial('deleted: a peer that was down removes what only it knew', async (t)
   remove(...keys);
   const { counters, warning = '' } = await load(path, { replicas: 1 });
   t.true(counters.removedFiles < keys.length, 'some records are on the absent peer alone');
-  t.true(warning.includes(`removed on ${absent.advertisedAddress} when`), warning);
+  t.true(warning.includes(`${absent.advertisedAddress} was unreachable`), warning);
   await stage.restore();
   await cluster.waitFor(async () => (await cached(path)).length === 1, 'the removal');
   t.deepEqual(await cached(path), ['stays']);

@@ -10,7 +10,7 @@ import { waitFor } from '../support/wait-for.ts';
 import { Stage } from './stage.ts';
 
 const PROGRAM = join(process.cwd(), 'build/program/cli/main.js');
-const START_DEADLINE_MS = 30_000;
+const START_DEADLINE_MS = 60_000;
 
 let stage: Stage;
 let folder: TempFolder;

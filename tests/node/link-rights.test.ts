@@ -186,8 +186,10 @@ test.serial('link rights: a link to the files of others is followed at no door',
   await expectNothingOfB(t);
   await expectOwnFiles(t);
   const { reads, s3 } = doorsOf(peers[0]!);
-  for (const { status } of await reads('A/link/missing'))
-    t.is(status, 403, 'no name can be guessed');
+  await symlink('../B/missing', join(share, 'A/dead'));
+  for (const key of ['A/link/missing', 'A/dead', 'A/dead/x'])
+    for (const { status } of await reads(key)) t.is(status, 403, `${key}: no name can be guessed`);
+  await rm(join(share, 'A/dead'));
   for (const key of ['A/link/salaries-0', 'A/link/missing/x'])
     t.is((await s3(`/share/${key}`, 'DELETE')).status, 403);
   t.is((await s3('/share/A/link/new', 'PUT')).status, 403);

@@ -181,7 +181,9 @@ function Figures({ job }: { readonly job: JobStatus }): JSX.Element {
     ...(counters.filteredFiles > 0
       ? [['left out', formatCount(counters.filteredFiles), 'by filters'] as const]
       : []),
-    ...(counters.removedFiles > 0 ? [['removed', formatCount(counters.removedFiles), 'deleted in the store'] as const] : []),
+    ...(counters.removedFiles > 0
+      ? [['removed', formatCount(counters.removedFiles), 'deleted in the store'] as const]
+      : []),
     ['stored', formatSize(counters.replicaBytes), 'all copies'],
     ['from the store', `${least}${formatSize(counters.ufsBytes)}`, onceOf(amplification)],
     ['between peers', `${least}${formatSize(counters.copiedBytes)}`],

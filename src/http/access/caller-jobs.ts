@@ -31,7 +31,6 @@ export class CallerJobs implements JobService {
 
   async submit(spec: JobSpec): ReturnType<JobService['submit']> {
     const roots = rootsOf(spec);
-    if (spec.evenPinned) requireAdmin(this.#use, 'load with evenPinned');
     const answer = await this.#jobs.submit(await specFor(this.#use, spec), this.#mayLoad());
     if (answer.outcome !== 'already-running') {
       const more = roots.length > 1 ? ` and ${String(roots.length - 1)} more` : '';
@@ -162,6 +161,7 @@ export class CallerJobs implements JobService {
 export async function specFor(use: Use, spec: JobSpec): Promise<JobSpec> {
   const roots = rootsOf(spec);
   for (const path of roots) requirePath(use, path);
+  if (spec.evenPinned) requireAdmin(use, 'load with evenPinned');
   for (const path of roots) await use.links.require({ path });
   // An index file may list any path of the caller.
   return { ...spec, ...(await use.links.limit(spec.index ? undefined : roots)) };

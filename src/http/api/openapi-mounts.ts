@@ -72,7 +72,10 @@ export const MOUNT_SCHEMAS = {
     waitingFor,
   }),
   MountList: object({
-    mounts: { type: 'array', items: object({ path, ...settings, inodes, source, peers }, ...names, 'inodes') },
+    mounts: {
+      type: 'array',
+      items: object({ path, ...settings, inodes, source, peers }, ...names, 'inodes'),
+    },
     unanswered: { type: 'array', items: id },
   }),
 } satisfies Readonly<Record<string, Schema>>;

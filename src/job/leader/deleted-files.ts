@@ -77,6 +77,7 @@ export class DeletedFiles {
   readonly #source: AsyncIterator<CachedFile>;
   readonly #candidates = new Fifo<CachedFile>();
   readonly #kept = { pinned: 0, filtered: 0, unsure: 0 };
+  readonly #examples: Record<string, string> = {};
   readonly #unreached = new Set<PeerId>();
   /** Candidates that no page has cleared. */
   #batch: CachedFile[] = [];
@@ -124,7 +125,7 @@ export class DeletedFiles {
   async finish(): Promise<KeptFiles> {
     await this.#settleWhile(() => true, new Set());
     await this.#settleBatch();
-    return { ...this.#kept, unreached: [...this.#unreached] };
+    return { ...this.#kept, examples: this.#examples, unreached: [...this.#unreached] };
   }
 
   /** Whether at least so many candidates are left. */
@@ -158,8 +159,8 @@ export class DeletedFiles {
         const evidence = await this.#evidenceOf(file.path);
         if (evidence === 'present') continue;
         const reason = evidence === 'weak' ? 'unsure' : this.#reasonToKeep(file);
-        if (reason) this.#kept[reason] += 1;
-        else deleted.push(file);
+        if (!reason) deleted.push(file);
+        else if (this.#kept[reason]++ === 0) this.#examples[reason] = file.path;
       }
     };
     await Promise.all(Array.from({ length: PARALLEL_COUNT }, work));

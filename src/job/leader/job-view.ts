@@ -119,7 +119,14 @@ function removalWarnings(
   { members }: ClusterState,
 ): string[] {
   if (checkpoint?.kept) {
-    return keptFileWarnings(checkpoint.kept, (peer) => members.get(peer)?.address ?? peer);
+    const { skippedFiles, removedFiles } = countersFrom(checkpoint.counters);
+    // Without files of earlier loads there is no sign that anything was deleted.
+    const unreached = skippedFiles + removedFiles > 0 ? checkpoint.kept.unreached : [];
+    const late = unreached.map(
+      (peer) =>
+        `${members.get(peer)?.address ?? peer} was unreachable: if it has deleted files, it removes them when it is back`,
+    );
+    return [...keptFileWarnings(checkpoint.kept), ...late];
   }
   const hasListingFailed = failure?.code.startsWith('ufs_') === true && !checkpoint?.listingDone;
   if (!hasListingFailed || (spec as JobSpec).keepDeleted) return [];

@@ -140,7 +140,7 @@ function remarksOf(
   if (outcome.isWhole && removal.isCut) {
     remarks.push('the load may remove more files: the time was over before all were counted');
   }
-  if (removal.kept) remarks.push(...keptFileWarnings({ ...removal.kept, unreached: [] }, nameOf));
+  if (removal.kept) remarks.push(...keptFileWarnings(removal.kept));
   if (outcome.missedPeers.length > 0) {
     const names = outcome.missedPeers.map(nameOf).join(', ');
     remarks.push(`${names} does not answer: other peers stand in for it`);

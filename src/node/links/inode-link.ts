@@ -32,7 +32,9 @@ export class InodeLink implements OtherHosts {
       network
         .links()
         .filter(({ connected }) => connected)
-        .map(({ peerId }) => network.request(peerId, INODES, question, DEADLINE_MS).catch(() => null)),
+        .map(({ peerId }) =>
+          network.request(peerId, INODES, question, DEADLINE_MS).catch(() => null),
+        ),
     );
     return responses.filter((response) => typeof response === 'string');
   }

@@ -40,7 +40,7 @@ export interface ReadLinkOptions {
   readonly loader: Pick<SegmentLoader, 'isLoading'>;
   readonly client: PeerSegments;
   /** Default: no client writes through peers. */
-  readonly written?: Pick<WrittenPaths, 'stateOf'>;
+  readonly written?: Pick<WrittenPaths, 'trusts'>;
   /**
    * Endpoints that did not answer lately, which loads skip. They are told when an endpoint answers
    * again.
@@ -65,7 +65,7 @@ export class ReadLink implements ReadNetwork {
       const record = await catalog.get(path);
       // Why: the requesting peer may have dropped its own note of the write already, and would
       // trust an outdated record.
-      return record && options.written?.stateOf(path) === undefined ? record : null;
+      return record && options.written?.trusts(record) !== false ? record : null;
     });
     network.onRequest(SCAN, (_from, payload) => {
       const request = payload as { root: string; after?: string; limit: number };

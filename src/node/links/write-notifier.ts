@@ -5,8 +5,7 @@
  *
  * A member that cannot be reached is told when its link is back; until then it serves what it has.
  * Then all other peers forget the written paths once more, because the member may have sent them
- * old records. The waiting messages are kept in memory only: they are lost if the writing peer
- * restarts before the member is back.
+ * old records. The waiting messages outlive a restart of the writing peer.
  */
 import type { Clock, Timer } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
@@ -17,7 +16,7 @@ import type { WrittenNames } from '../../cached/written-names.ts';
 import type { PeerNetwork } from '../../peer/peer-network.ts';
 import type { WrittenPaths } from '../../read/written-paths.ts';
 import type { WriteNotice, WriteNotices } from '../../s3/writes/object-writes.ts';
-import { UnsentWrites } from './unsent-writes.ts';
+import { type UnsentJournal, UnsentWrites } from './unsent-writes.ts';
 
 const BEGIN = 'write.begin';
 const END = 'write.end';
@@ -49,6 +48,7 @@ export interface WriteNotifierOptions {
   readonly members: () => readonly PeerId[];
   readonly written: WrittenPaths;
   readonly names: Pick<WrittenNames, 'written'>;
+  readonly journal: UnsentJournal;
   readonly catalog: Pick<FileCatalog, 'getAll' | 'deleteAll'>;
   /** Whether a running job may load the file; its records then stay until the job has ended. */
   readonly isInUse: (path: string) => boolean;
@@ -72,7 +72,7 @@ export class WriteNotifier implements WriteNotices {
   constructor(options: WriteNotifierOptions) {
     const { network, logger } = options;
     this.#options = options;
-    this.#untold = new UnsentWrites(logger);
+    this.#untold = new UnsentWrites(options.journal, logger);
     network.onRequest(BEGIN, async (_from, payload) => {
       this.#begun(payload as Begin);
       return null;
@@ -87,6 +87,8 @@ export class WriteNotifier implements WriteNotices {
       if (connected) void this.#tellUntold(peerId);
       else void this.#lost(peerId);
     });
+    // Links may be open already, and the journal may have writes for them.
+    for (const peer of options.members()) void this.#tellUntold(peer);
     this.#sweepLater();
   }
 
@@ -120,7 +122,7 @@ export class WriteNotifier implements WriteNotices {
     const missed = await this.#tellAll(END, ended);
     await here;
     for (const peer of missed) {
-      if (ended.mayHaveChanged || !untold.includes(peer)) this.#untold.add(peer, ended.paths);
+      if (ended.mayHaveChanged || !untold.includes(peer)) await this.#untold.add(peer, ended.paths);
     }
   }
 
@@ -187,19 +189,13 @@ export class WriteNotifier implements WriteNotices {
     }
   }
 
-  async #tellUntold(peer: PeerId): Promise<void> {
-    const parts = this.#untold.take(peer, PATHS_MAX_COUNT);
-    for (let paths = parts.shift(); paths; paths = parts.shift()) {
+  #tellUntold(peer: PeerId): Promise<void> {
+    return this.#untold.send(peer, PATHS_MAX_COUNT, async (paths) => {
       const ended = { write: ALL_WRITES, paths, mayHaveChanged: true };
-      try {
-        await this.#tell(peer, END, ended);
-      } catch {
-        this.#untold.add(peer, [...paths, ...parts.flat()]);
-        return;
-      }
+      await this.#tell(peer, END, ended);
       // Why: the member may have sent its old records to other peers.
       await this.#end(ended);
-    }
+    });
   }
 
   #closeWritesOf(peer: PeerId, paths: readonly string[]): void {
@@ -230,7 +226,8 @@ export class WriteNotifier implements WriteNotices {
   async #settle(): Promise<void> {
     const { written, isInUse, members } = this.#options;
     const present = new Set(members());
-    this.#untold.keepOnly(present);
+    // A peer that has not read its log yet knows no member.
+    if (present.size > 0) await this.#untold.keepOnly(present);
     for (const peer of present) await this.#tellUntold(peer);
     const resting = written.restingFor(NOTE_MS).filter((path) => !isInUse(path));
     for (const path of resting.slice(0, SETTLED_MAX_COUNT)) {

@@ -6,6 +6,7 @@ import type { Logger } from '../../base/logger.ts';
 import { KnownNames } from '../../cached/known-names.ts';
 import { type WriteNote, WrittenNames } from '../../cached/written-names.ts';
 import type { FileReader } from '../../read/file-reader.ts';
+import { isAtOrBelow } from '../../ufs/path.ts';
 import type { NodeOptions } from '../node-options.ts';
 import { replaceFile } from '../replace-file.ts';
 import type { ClusterParts } from './form-cluster.ts';
@@ -16,7 +17,7 @@ const DEADLINE_MS = 3000;
 const FORMAT = 1;
 
 interface Context extends Pick<NodeOptions, 'loaded' | 'metrics'> {
-  readonly local: Pick<LocalParts, 'clock'>;
+  readonly local: Pick<LocalParts, 'clock' | 'stores'>;
   readonly cluster: ClusterParts;
   /** The reader of files is opened after the parts that use the names. */
   readonly files: () => FileReader;
@@ -47,12 +48,20 @@ export function openNames(context: Context): {
     const { members, isReachable } = ring.readPlacement();
     return members.filter(isReachable);
   };
+  // A minority may have missed a write, and cannot learn of it.
+  const mayHaveMissedWrites = (path: string): boolean =>
+    2 * reachable().length <= ring.readPlacement().members.length &&
+    local.stores.mounts.some(
+      (mount) =>
+        (isAtOrBelow(mount, path) || isAtOrBelow(path, mount)) &&
+        local.stores.storeOf(mount).writer,
+    );
   const names = new KnownNames({
     state,
     reachable,
     list: (request) => files().list(request),
     mayTell: (path) => files().mayTrustCaches(path),
-    isOutdated: (load, path) => writtenNames.outdates(load, path),
+    isOutdated: (load, path) => writtenNames.outdates(load, path) || mayHaveMissedWrites(path),
     askForWrites: async () => {
       const others = reachable().filter((peer) => peer !== self);
       // Peers of version 0.1.0 have no notes, and refuse the request.

@@ -13,6 +13,7 @@ import type { WrittenPaths } from '../../read/written-paths.ts';
 import type { Closer } from '../closer.ts';
 import type { ClusterParts } from './form-cluster.ts';
 import type { LocalParts } from './local-parts.ts';
+import { openUnsentJournal } from '../links/unsent-journal.ts';
 import { WriteNotifier } from '../links/write-notifier.ts';
 
 const STAT_TIMEOUT_MS = 20_000;
@@ -23,6 +24,7 @@ interface Context {
   readonly files: FileReader;
   readonly written: WrittenPaths;
   readonly writtenNames: WrittenNames;
+  readonly dataDir: string;
   readonly closer: Closer;
   readonly logger: Logger;
 }
@@ -47,6 +49,7 @@ export function openWriteNotifier(context: Context): WriteNotifier {
     catalog,
     versionAtStore,
     names: context.writtenNames,
+    journal: openUnsentJournal(context.dataDir, logger),
     clock,
     logger,
     startId: String(identity.generation),

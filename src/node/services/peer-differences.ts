@@ -38,8 +38,8 @@ function valuesOf({ settings, mounts }: PeerFacts): Map<string, string> {
 
 /** What decides which bytes clients get. How a peer reaches the store may differ. */
 function rulesOf({ freshness, writes, responseChecksums, inodes }: MountRecord): string {
-  const rules = Object.entries({ freshness, writes, responseChecksums, inodes }).flatMap(([name, value]) =>
-    typeof value === 'string' ? [`${name}=${value}`] : [],
+  const rules = Object.entries({ freshness, writes, responseChecksums, inodes }).flatMap(
+    ([name, value]) => (typeof value === 'string' ? [`${name}=${value}`] : []),
   );
   return rules.length === 0 ? 'default settings' : rules.join(' ');
 }

@@ -324,6 +324,8 @@ export class RunWorld {
           this.give({ kind: 'discarded', path: effect.file.path });
         });
         return;
+      case 'remove-deleted':
+        throw new Error('the runs of this world keep deleted files');
       case 'send':
         this.#send(run, effect.to, effect.batch);
         return;

@@ -94,6 +94,7 @@ class World {
     const news = new WriteNotifier({
       ...{ self: id, startId: '1', network: this.#network(id), written, catalog, clock },
       members: () => NAMES,
+      journal: { stored: [], append: () => Promise.resolve(), replace: () => Promise.resolve() },
       names: { written: () => Promise.resolve() },
       isInUse: (path) => this.loaded.has(path),
       versionAtStore: async (path) =>

@@ -18,6 +18,7 @@ import {
   realpath,
   type FileHandle,
 } from 'node:fs/promises';
+import { posix } from 'node:path';
 import { RingloadError } from '../../../base/errors.ts';
 import type { Scope } from '../../cancel.ts';
 import { isAtOrBelow, parsePath } from '../../path.ts';
@@ -45,6 +46,9 @@ export type Target =
 export const LEADS_OUTSIDE = 'a symbolic link that leads outside the mount is not followed';
 export const LEADS_TO_OTHERS =
   'a symbolic link that leads outside the paths of the principal is not followed';
+
+/** Links that are followed in one path, as in Linux. */
+const LINK_MAX_COUNT = 40;
 
 export class MountedFolder {
   readonly #mountPath: string;
@@ -75,13 +79,34 @@ export class MountedFolder {
   }
 
   /** As `UnderStore.resolve`: the part of the path that exists is resolved, and the rest is kept. */
-  async resolve(path: string, scope: Scope): Promise<string> {
-    for (let end = path.length; end > this.#mountPath.length;) {
+  async resolve(path: string, scope: Scope, linkCount = 0): Promise<string> {
+    for (let end = path.length; end >= this.#mountPath.length;) {
       const place = await this.find(path.slice(0, end), scope).catch(unlessUnreadable);
-      if (place) return this.pathOf(place) + path.slice(end);
+      if (place) {
+        const rest = path.slice(end);
+        const next = linkCount < LINK_MAX_COUNT && (await this.#behindDeadLink(place, rest, scope));
+        return next ? this.resolve(next, scope, linkCount + 1) : this.pathOf(place) + rest;
+      }
       end = path.lastIndexOf('/', end - 1);
     }
     return path;
+  }
+
+  /**
+   * Where `rest` leads from a directory if its first name is a link to nothing. Else a caller could tell
+   * whether the target exists. @throws ufs_forbidden if the link leads outside the mount
+   */
+  async #behindDeadLink(place: Place, rest: string, scope: Scope): Promise<string | undefined> {
+    const [first = ''] = /^\/[^/]+/.exec(rest) ?? [];
+    const name = nameOfKey(latin1(first));
+    if (!name) return undefined;
+    const reading = readlink(bytesOf(place.location + name), 'latin1').catch(() => undefined);
+    const text = await scope.race(reading);
+    if (text === undefined) return undefined;
+    const location = posix.resolve(place.location || '/', text);
+    if (isWithin(place.mount, location))
+      return this.pathOf({ ...place, location }) + rest.slice(first.length);
+    throw new RingloadError('ufs_forbidden', `cannot ${scope.action}: ${LEADS_OUTSIDE}`);
   }
 
   /**

@@ -78,7 +78,10 @@ export class FileVersions {
       isAlike && !this.#ignoresInodes
         ? '; only the inode differs: if the file was not replaced, set inodes=ignore for the mount'
         : '';
-    throw changed(opened.path, `it is version ${this.#versionOf(opened)} now, not ${version}${hint}`);
+    throw changed(
+      opened.path,
+      `it is version ${this.#versionOf(opened)} now, not ${version}${hint}`,
+    );
   }
 
   /** Whether a comparison may still change the versions. */
