@@ -13,6 +13,10 @@ export class TaskSignals {
     return this.#reason !== undefined;
   }
 
+  throwIfAborted(): void {
+    if (this.#reason) throw this.#reason;
+  }
+
   /**
    * The signal of one piece of work, which has to call {@link end}. After a call of `abort`, new
    * signals are aborted from the start.

@@ -85,6 +85,7 @@ test.serial('fencing: a leader that slept past two elections changes nothing', a
   const before = await load.isUnderWay();
   const refusedBefore = await refusedBy(others);
   await using watch = new LeaderWatch(stage.cluster);
+  await stage.cluster.waitFor(() => watch.sampleCount > 0, 'the watch to know the term');
   sleeper.failpoints.arm(HELD_ORDERS);
   await stage.cluster.waitFor(
     () =>

@@ -26,6 +26,7 @@ import { directoriesOf, rootOf } from '../listing/roots.ts';
 import { compileFilters, type FileFilter } from '../spec/file-filter.ts';
 import type { PathList } from '../spec/path-list.ts';
 import type { JobSpec } from '../spec/spec.ts';
+import type { TaskSignals } from '../task-signals.ts';
 import type { Attempts } from './attempts.ts';
 
 export interface CachedFile {
@@ -59,7 +60,8 @@ export interface DeletedFilesOptions {
   readonly holder?: JobId;
   readonly onRemoved: (count: number) => void;
   readonly attempts: Attempts;
-  readonly signal: AbortSignal;
+  /** Their abort ends the work. */
+  readonly signals: TaskSignals;
   readonly logger: Logger;
 }
 
@@ -121,7 +123,7 @@ export class DeletedFiles {
     await this.#settleWhile((path) => comparePaths(path, last) <= 0, listed);
   }
 
-  /** Settles the remaining candidates. @throws the reason of the signal */
+  /** Settles the remaining candidates. @throws the reason of an abort */
   async finish(): Promise<KeptFiles> {
     await this.#settleWhile(() => true, new Set());
     await this.#settleBatch();
@@ -131,7 +133,7 @@ export class DeletedFiles {
   /** Whether at least so many candidates are left. */
   async #has(count: number): Promise<boolean> {
     while (this.#candidates.length < count) {
-      this.#options.signal.throwIfAborted();
+      this.#options.signals.throwIfAborted();
       const next = await this.#source.next();
       if (next.done === true) return false;
       if (rootOf(this.#options.roots, next.value.path)) this.#candidates.push(next.value);
@@ -150,7 +152,7 @@ export class DeletedFiles {
   }
 
   async #settleBatch(): Promise<void> {
-    const { caches, holder, onRemoved, signal } = this.#options;
+    const { caches, holder, onRemoved, signals } = this.#options;
     const waiting = this.#batch.values();
     this.#batch = [];
     const deleted: CachedFile[] = [];
@@ -164,7 +166,7 @@ export class DeletedFiles {
       }
     };
     await Promise.all(Array.from({ length: PARALLEL_COUNT }, work));
-    signal.throwIfAborted();
+    signals.throwIfAborted();
     if (deleted.length === 0) return;
     if (holder !== undefined) await caches.remove(deleted.flatMap(versionsOf), this.#unreached);
     onRemoved(deleted.length);
@@ -197,8 +199,12 @@ export class DeletedFiles {
   }
 
   /** Undefined if the store refuses the request, or fails. */
-  async #list(request: ListRequest): Promise<ListPage | undefined> {
-    const { stores, attempts, signal } = this.#options;
+  #list(request: ListRequest): Promise<ListPage | undefined> {
+    return this.#options.signals.runAbortable((signal) => this.#insist(request, signal));
+  }
+
+  async #insist(request: ListRequest, signal: AbortSignal): Promise<ListPage | undefined> {
+    const { stores, attempts } = this.#options;
     const isWorthwhile = attempts.patience();
     for (let attempt = 1; !this.#storeFailure; attempt += 1) {
       try {
@@ -214,8 +220,8 @@ export class DeletedFiles {
   }
 
   #storeFailed(thrown: unknown): void {
-    const { signal, logger } = this.#options;
-    signal.throwIfAborted();
+    const { signals, logger } = this.#options;
+    signals.throwIfAborted();
     if (this.#storeFailure) return;
     const { code, message } = (this.#storeFailure = toRingloadError(thrown));
     logger.warn('deleted files are not removed: the store failed', { code, reason: message });

@@ -183,7 +183,7 @@ export class JobDriver {
         this.#options.owners.recall(effect.to, effect.recall);
         return;
       case 'remove-deleted':
-        await this.#signals.runAbortable((signal) => this.#removeDeleted(signal));
+        await this.#removeDeleted();
         return;
       case 'ask-inventory':
         await this.#askInventory(effect);
@@ -228,7 +228,7 @@ export class JobDriver {
     this.#dispatch({ kind: 'list-failed', error: toWireError(thrown) });
   }
 
-  async #removeDeleted(signal: AbortSignal): Promise<void> {
+  async #removeDeleted(): Promise<void> {
     const { caches, start, stores, logger } = this.#options;
     invariant(caches !== undefined, 'a run that removes deleted files has caches');
     try {
@@ -242,7 +242,7 @@ export class JobDriver {
           this.#dispatch({ kind: 'removed', count });
         },
         attempts: this.#attempts,
-        signal,
+        signals: this.#signals,
         logger,
       });
       const kept = await deleted.run((after, limit) => this.#lister.next(after, limit));

@@ -61,7 +61,7 @@ export class MissedRemovals {
     const { state, clock, logger } = this.#options;
     while (!signal.aborted && newestJobOf(state(), job.spec)?.id === job.id) {
       try {
-        await this.#remove(job, signal);
+        await this.#remove(job);
         return;
       } catch (thrown) {
         const { code, message, retryable } = toRingloadError(thrown);
@@ -73,14 +73,15 @@ export class MissedRemovals {
     }
   }
 
-  async #remove(job: JobRecord, signal: AbortSignal): Promise<void> {
+  async #remove(job: JobRecord): Promise<void> {
     const { id: jobId, run, term, checkpoint } = job;
     const parts = {
       ...this.#options,
       spec: job.spec as JobSpec,
       attempts: new Attempts(this.#options),
+      signals: this.#signals,
     };
-    const lister = new JobLister({ ...parts, signals: this.#signals });
+    const lister = new JobLister(parts);
     const deleted = new DeletedFiles({
       ...parts,
       roots: await lister.roots(),
@@ -88,7 +89,6 @@ export class MissedRemovals {
       onRemoved: (count) => {
         parts.logger.info('removed files that the store has deleted', { job: jobId, count });
       },
-      signal,
     });
     await deleted.run((after, limit) => lister.next(after, limit));
     if (deleted.storeFailure) throw deleted.storeFailure;

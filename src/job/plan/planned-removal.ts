@@ -4,13 +4,14 @@ import type { ListPage } from '../../ufs/under-store.ts';
 import { Attempts } from '../leader/attempts.ts';
 import { type Caches, DeletedFiles } from '../leader/deleted-files.ts';
 import type { JobSpec } from '../spec/spec.ts';
+import { TaskSignals } from '../task-signals.ts';
 import type { CountedListing, ListingOptions } from './counted-listing.ts';
 
 export class PlannedRemoval {
   removedFiles = 0;
   /** Undefined if the load removes nothing, and until all files are counted. */
   kept: KeptFiles | undefined;
-  readonly #stop = new AbortController();
+  readonly #signals = new TaskSignals();
   readonly #open: (() => Promise<DeletedFiles>) | undefined;
   #deleted: Promise<DeletedFiles> | undefined;
 
@@ -31,7 +32,7 @@ export class PlannedRemoval {
           this.removedFiles += count;
         },
         attempts: new Attempts(options),
-        signal: this.#stop.signal,
+        signals: this.#signals,
         logger,
       });
   }
@@ -50,7 +51,7 @@ export class PlannedRemoval {
   }
 
   cut(): void {
-    this.#stop.abort(new Error('the time of the plan is over'));
+    this.#signals.abort(new Error('the time of the plan is over'));
   }
 
   async #unlessCut<T>(work: (deleted: DeletedFiles) => Promise<T>): Promise<T | undefined> {
@@ -58,7 +59,7 @@ export class PlannedRemoval {
     try {
       return await work(await (this.#deleted ??= this.#open()));
     } catch (thrown) {
-      if (this.#stop.signal.aborted) return undefined;
+      if (this.#signals.isAborted) return undefined;
       throw thrown;
     }
   }

@@ -239,6 +239,15 @@ export class SimPeer {
     const repair = openRepairParts({ local, cluster, readLink, closer, logger });
     const { coordinator, times } = openJobParts({
       ...{ local, cluster, repair, closer, logger },
+      removal: {
+        readers: {
+          forget: (path) => {
+            running.services?.reader.forget(path);
+          },
+          readThroughBelow: (root) => running.services?.reader.readThroughBelow(root) ?? [],
+        },
+        listAt: (peer, request) => readLink.listAt(peer, request),
+      },
       config: config.config,
       limits: { run: config.run, owner: config.owner },
       failuresOf: () => ({ append: () => undefined }),

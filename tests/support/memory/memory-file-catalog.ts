@@ -8,6 +8,7 @@ import {
   type FileRecord,
   type HeldRecord,
   type RecordInventory,
+  type ScanRequest,
 } from '../../../src/cache/file-catalog.ts';
 import { compareUtf8 } from '../../../src/cache/utf8-order.ts';
 
@@ -68,7 +69,7 @@ export class MemoryFileCatalog implements FileCatalog {
     return Promise.resolve();
   }
 
-  scan(request: { root: string; after?: string; limit: number }): Promise<readonly FileRecord[]> {
+  scan(request: ScanRequest): Promise<readonly FileRecord[]> {
     const { exact, prefix } = catalogRange(request.root);
     this.#sortedPaths ??= [...this.#records.keys()].sort(compareUtf8);
     const { after } = request;
@@ -80,7 +81,8 @@ export class MemoryFileCatalog implements FileCatalog {
       if (path === undefined) break;
       const record = this.#records.get(path);
       const isCovered = path === exact || path.startsWith(prefix);
-      if (record && isCovered && path !== after) found.push(record);
+      const isHeld = request.notHeldBy && this.#holders.get(path)?.includes(request.notHeldBy);
+      if (record && isCovered && path !== after && !isHeld) found.push(record);
       // The first path outside the range is not the end: `root!` is sorted between `root` and the
       // paths below `root/`.
       if (!isCovered && compareUtf8(path, prefix) > 0) break;
