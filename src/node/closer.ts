@@ -1,34 +1,59 @@
-/** Closes the parts of a peer in the reverse order of their start, each within a deadline. */
+/**
+ * Closes the parts of a peer in the reverse order of their start, each within a deadline. A port waits
+ * for its open responses while one of them makes progress, up to a timeout for all ports together.
+ */
 import { toRingloadError } from '../base/errors.ts';
+import type { Grace } from '../base/http/progress.ts';
 import type { Logger } from '../base/logger.ts';
 
 const PART_DEADLINE_MS = 10_000;
-/**
- * Time for open answers at all ports together. Process managers often kill a process 10 s after
- * they have asked it to stop.
- */
-const GRACE_MS = 5000;
+/** A port stops waiting when its responses have made no progress for this time since the stop began. */
+const STALL_MS = 5000;
 /** Shortest time for one port: it still accepts requests while other ports are being closed. */
 const GRACE_MIN_MS = 1000;
 
+type Close = () => Promise<void> | void;
+
 export class Closer {
   readonly #logger: Logger;
-  readonly #parts: { readonly name: string; readonly close: () => Promise<void> | void }[] = [];
+  readonly #timeoutMs: number;
+  readonly #parts: { readonly name: string; readonly close: Close; readonly deadlineMs: number }[] =
+    [];
   #closing: Promise<void> | undefined;
   #closingSinceMs = 0;
 
-  constructor(logger: Logger) {
+  /** @param timeoutMs for the responses of all ports together */
+  constructor(logger: Logger, timeoutMs = STALL_MS) {
     this.#logger = logger;
+    this.#timeoutMs = timeoutMs;
   }
 
-  add(name: string, close: () => Promise<void> | void): void {
-    this.#parts.push({ name, close });
+  add(name: string, close: Close): void {
+    this.#parts.push({ name, close, deadlineMs: PART_DEADLINE_MS });
   }
 
-  /** How long the next part may wait for its open answers. */
-  graceMs(): number {
-    const passedMs = performance.now() - this.#closingSinceMs;
-    return Math.max(GRACE_MIN_MS, GRACE_MS - passedMs);
+  /** Adds a part that waits with a {@link newGrace}. */
+  addPort(name: string, close: Close): void {
+    this.#parts.push({ name, close, deadlineMs: this.#timeoutMs + PART_DEADLINE_MS });
+  }
+
+  /** For one port. */
+  newGrace(): Grace {
+    let progressMs = 0;
+    const endMs = (): number => {
+      const sinceMs = this.#closingSinceMs;
+      return Math.min(Math.max(sinceMs, progressMs) + STALL_MS, sinceMs + this.#timeoutMs);
+    };
+    return {
+      onProgress: () => {
+        progressMs = performance.now();
+      },
+      wait: async (done) => {
+        let leftMs = GRACE_MIN_MS;
+        while (leftMs > 0 && !(await endsWithin(done, leftMs)))
+          leftMs = endMs() - performance.now();
+      },
+    };
   }
 
   /** Closes all parts once. A part that fails or hangs does not prevent the others from closing. */
@@ -40,9 +65,10 @@ export class Closer {
   async #closeAll(): Promise<void> {
     this.#closingSinceMs = performance.now();
     for (let part = this.#parts.pop(); part; part = this.#parts.pop()) {
-      const { name, close } = part;
+      const { name, close, deadlineMs } = part;
       try {
-        await withDeadline(Promise.resolve(close()));
+        const isClosed = await endsWithin(Promise.resolve(close()), deadlineMs);
+        if (!isClosed) throw new Error(`still open after ${String(deadlineMs)} ms`);
       } catch (error) {
         this.#logger.warn('part not closed cleanly', {
           part: name,
@@ -53,15 +79,13 @@ export class Closer {
   }
 }
 
-async function withDeadline(closed: Promise<void>): Promise<void> {
+async function endsWithin(work: Promise<void>, timeoutMs: number): Promise<boolean> {
   let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<never>((_resolve, reject) => {
-    timer = setTimeout(() => {
-      reject(new Error(`still open after ${String(PART_DEADLINE_MS)} ms`));
-    }, PART_DEADLINE_MS);
+  const late = new Promise<boolean>((resolve) => {
+    timer = setTimeout(resolve, timeoutMs, false);
   });
   try {
-    await Promise.race([closed, late]);
+    return await Promise.race([work.then(() => true), late]);
   } finally {
     clearTimeout(timer);
   }

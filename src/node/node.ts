@@ -63,7 +63,7 @@ export interface Node extends AsyncDisposable {
 
 /** @throws when this peer cannot start; all opened parts are closed again. */
 export async function createNode(options: NodeOptions): Promise<Node> {
-  const closer = new Closer(options.logger);
+  const closer = new Closer(options.logger, options.loaded.config.peer.stopTimeoutMs);
   try {
     return await start(options, closer);
   } catch (error) {

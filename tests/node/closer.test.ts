@@ -57,17 +57,19 @@ test('closer: a part that hangs is given up after its deadline', async (t) => {
   t.is(logger.lines[0]?.fields?.['part'], 'hangs');
 });
 
-test('closer: parts share the time for answers under way, and each has some', async (t) => {
-  const closer = new Closer(new RecordingLogger());
-  const graces: number[] = [];
-  for (const name of ['last', 'first']) {
-    closer.add(name, async () => {
-      graces.push(closer.graceMs());
-      await delay(50);
-    });
-  }
+test('closer: ports share the timeout, which ends responses that make progress, and each has some time', async (t) => {
+  const logger = new RecordingLogger();
+  const closer = new Closer(logger, 0);
+  const outcomes: string[] = [];
+  const [short, endless] = [closer.newGrace(), closer.newGrace()];
+  closer.addPort('last', async () => {
+    await short.wait(delay(50).then(() => void outcomes.push('finished')));
+    outcomes.push('closed');
+  });
+  const timer = setInterval(endless.onProgress, 50);
+  closer.addPort('first', () => endless.wait(new Promise(() => undefined)));
   await closer.close();
-  const [first = 0, last = 0] = graces;
-  t.true(first <= 5000 && last <= first - 45 && last >= 1000);
-  t.log(`${first}, then ${last} ms`);
+  clearInterval(timer);
+  t.deepEqual(outcomes, ['finished', 'closed']);
+  t.deepEqual(logger.lines, []);
 });

@@ -4,6 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
+import { fixedGrace } from '../support/fixed-grace.ts';
 import { ManualClock } from '../support/memory/manual-clock.ts';
 import { RingloadError } from '../../src/base/errors.ts';
 import { peerId } from '../../src/base/ids.ts';
@@ -172,6 +173,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
   async #listen(shortMaxMs: number): Promise<void> {
     const { service, reader, store, shared, served } = this;
     this.#server = await startAnswerServer({
+      grace: fixedGrace(1000),
       ...PATIENT_SERVER,
       answer: async (request) => {
         this.askedCount++;
@@ -251,7 +253,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#server?.close(1000);
+    await this.#server?.close();
     await this.store.close();
     await this.catalog.close();
     await this.#folder[Symbol.asyncDispose]();

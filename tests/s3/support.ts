@@ -226,7 +226,7 @@ export class S3World implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#server?.close(0);
+    await this.#server?.close();
   }
 }
 

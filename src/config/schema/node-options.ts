@@ -69,6 +69,13 @@ export const peer = z.strictObject({
     min: 0,
     max: 10 * MINUTE_MS,
   }),
+  stopTimeoutMs: durationMs({
+    description:
+      'Longest time, after `peer.drainMs`, for which a stopping peer waits for responses that make progress. Keep the sum of both 15 s below the time after which the process manager kills the peer.',
+    default: 40_000,
+    min: 0,
+    max: 60 * MINUTE_MS,
+  }),
   restPort: integer({
     description: 'Port of the REST API and of the links between peers; 0 selects a free port.',
     flag: 'rest-port',

@@ -102,9 +102,9 @@ async function openRestPort(context: Context, network: WsPeerNetwork): Promise<R
     },
   });
   network.attach(rest.server);
-  const close = createServerCloser(rest.server, () => context.closer.graceMs());
+  const close = createServerCloser(rest.server, context.closer.newGrace());
   await listen(rest.server, peer.host, peer.restPort);
-  context.closer.add('REST port', close);
+  context.closer.addPort('REST port', close);
   return rest;
 }
 

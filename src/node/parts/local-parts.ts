@@ -210,12 +210,13 @@ export async function openLocalParts(
     bounds: descriptors.peerGate,
     openFileMaxCount: Math.ceil(descriptors.servedFiles / 2),
     hot: hot.data,
+    grace: closer.newGrace(),
     onRefused: () => {
       metrics.count('connections_refused_total', { port: 'data' });
     },
     logger,
   });
-  closer.add('data endpoint', () => dataServer.close());
+  closer.addPort('data endpoint', () => dataServer.close());
   return {
     clock: systemClock,
     random: systemRandom,

@@ -2,6 +2,9 @@
 import type { Server, ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { RingloadError } from '../../base/errors.ts';
+import { SocketProgress, type Grace } from '../../base/http/progress.ts';
+
+const PROGRESS_CHECK_MS = 500;
 
 /** @throws address_in_use with host and port. */
 export function listen(server: Server, host: string, port: number): Promise<void> {
@@ -39,32 +42,36 @@ export function portOf(server: Server): number {
 }
 
 /**
- * Stops accepting connections and waits for open answers, at most `graceMs`. Links between peers
+ * Stops accepting connections and waits for open responses as long as `grace` allows. Links between peers
  * are sockets of the same server; it does not wait for them.
  * @returns a function that closes the server. Call `createServerCloser` once, before the server listens.
  */
-export function createServerCloser(server: Server, graceMs: () => number): () => Promise<void> {
+export function createServerCloser(server: Server, grace: Grace): () => Promise<void> {
   const open = new Set<ServerResponse>();
-  let onEmpty = (): void => undefined;
-  server.on('request', (_request, response: ServerResponse) => {
+  const progress = new SocketProgress();
+  let checking: NodeJS.Timeout | undefined;
+  let onEmpty: (() => void) | undefined;
+  const check = (): void => {
+    // A live stream repeats its last line for ever, which is no progress.
+    const finite = [...open].filter((response) => !response.hasHeader('x-accel-buffering'));
+    if (progress.check(finite.flatMap(({ socket }) => socket ?? []))) grace.onProgress();
+    if (open.size > 0) return;
+    clearInterval(checking);
+    checking = undefined;
+  };
+  server.prependListener('request', (_request, response: ServerResponse) => {
+    if (onEmpty) response.shouldKeepAlive = false;
+    checking ??= setInterval(check, PROGRESS_CHECK_MS).unref();
     open.add(response);
     response.once('close', () => {
       open.delete(response);
-      if (open.size === 0) onEmpty();
+      if (open.size === 0) onEmpty?.();
     });
   });
   return async () => {
     server.close();
     server.closeIdleConnections();
-    if (open.size > 0) {
-      await new Promise<void>((resolve) => {
-        const timer = setTimeout(resolve, graceMs());
-        onEmpty = () => {
-          clearTimeout(timer);
-          resolve();
-        };
-      });
-    }
+    if (open.size > 0) await grace.wait(new Promise((resolve) => (onEmpty = resolve)));
     server.closeAllConnections();
   };
 }

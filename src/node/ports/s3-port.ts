@@ -67,6 +67,7 @@ export async function openS3(context: Context): Promise<string | undefined> {
     host,
     port,
     what: 'S3 endpoint',
+    grace: closer.newGrace(),
     logger,
     answer: async (request) => {
       const answer = await service.answer(request);
@@ -114,7 +115,7 @@ export async function openS3(context: Context): Promise<string | undefined> {
     },
   });
   tellThreads(context, server, authenticator);
-  closer.add('S3 port', () => server.close(closer.graceMs()));
+  closer.addPort('S3 port', () => server.close());
   const shown = host.includes(':') ? `[${host}]` : host;
   return `http://${shown}:${String(server.port)}`;
 }

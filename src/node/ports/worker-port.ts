@@ -71,9 +71,9 @@ export async function openWorkerPort(context: Context): Promise<string | undefin
   });
   const answer = app.callback();
   server.on('request', (request, response) => void answer(request, response));
-  const close = createServerCloser(server, () => closer.graceMs());
+  const close = createServerCloser(server, closer.newGrace());
   await listen(server, peer.host, worker.port);
-  closer.add('worker port', close);
+  closer.addPort('worker port', close);
   const shown = peer.host.includes(':') ? `[${peer.host}]` : peer.host;
   return `http://${shown}:${String(portOf(server))}`;
 }

@@ -1,6 +1,7 @@
 /** Options of a server that answers clients, and the requests and answers that it passes on. */
 import type { RingloadError } from '../../base/errors.ts';
 import type { GateBounds } from '../../base/descriptors.ts';
+import type { Grace } from '../../base/http/progress.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { TlsPort } from '../../base/tls-files.ts';
 import type { HeldReads, PieceFlow } from '../../data/pieces.ts';
@@ -74,6 +75,8 @@ export interface AnswerServerOptions {
   readonly requestTimeoutMs: number;
   /** A client that takes no bytes for this time is cut off. Default a minute. */
   readonly writeStallMs?: number;
+  /** Absent: `close` cuts open responses at once. */
+  readonly grace?: Grace;
   /** Absent: connections without TLS only. */
   readonly tls?: TlsPort | undefined;
   /** Called for each connection that the gate refused. */

@@ -14,8 +14,8 @@ export interface AnswerServer {
   readonly port: number;
   /** Tells the thread's protocol something, also when the thread is started again. Plain values. */
   tell(news: unknown): void;
-  /** Accepts no new requests, and waits for running ones, `graceMs` at most. */
-  close(graceMs: number): Promise<void>;
+  /** Accepts no new requests, and waits for running ones as long as `grace` allows. */
+  close(): Promise<void>;
 }
 
 /** @throws address_in_use */
@@ -27,7 +27,7 @@ export async function startAnswerServer(options: AnswerServerOptions): Promise<A
     tell: (news) => {
       threads.tell(news);
     },
-    close: (graceMs) => threads.close(graceMs),
+    close: () => threads.close(),
   };
 }
 
@@ -55,9 +55,9 @@ class AnswerThreads {
     for (const thread of this.#threads) thread.tell(news);
   }
 
-  async close(graceMs: number): Promise<void> {
+  async close(): Promise<void> {
     this.#isClosed = true;
-    await Promise.all(this.#threads.map((thread) => thread.close(graceMs)));
+    await Promise.all(this.#threads.map((thread) => thread.close()));
   }
 
   #add(): AnswerThread {
@@ -92,7 +92,7 @@ class AnswerThreads {
     } catch (thrown) {
       // The running threads go on, and no further thread is started.
       this.#complain(thrown);
-      await thread.close(0);
+      await thread.close();
     }
   }
 

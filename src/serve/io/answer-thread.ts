@@ -61,7 +61,6 @@ export class AnswerThread {
   readonly #thread: ServingThread<ToAnswering, FromAnswering>;
   readonly #reads: ThreadReads;
   readonly #calls = new Map<number, Call>();
-  #onClosed: () => void = () => undefined;
   #news: unknown;
 
   constructor(options: AnswerServerOptions, ties: ThreadTies) {
@@ -107,6 +106,7 @@ export class AnswerThread {
       onLost: () => {
         this.#lost();
       },
+      grace: options.grace,
       logger,
     });
     this.#reads = new ThreadReads(token, (message) => {
@@ -129,16 +129,8 @@ export class AnswerThread {
     this.#thread.post({ kind: 'news', news });
   }
 
-  async close(graceMs: number): Promise<void> {
-    await new Promise<void>((resolve) => {
-      const timer = setTimeout(resolve, graceMs);
-      this.#onClosed = () => {
-        clearTimeout(timer);
-        resolve();
-      };
-      this.#thread.post({ kind: 'close' });
-    });
-    await this.#thread.close();
+  close(): Promise<void> {
+    return this.#thread.close();
   }
 
   #hear(message: FromAnswering): void {
@@ -166,9 +158,6 @@ export class AnswerThread {
         break;
       case 'read':
         this.#options.onOwnReads?.(message.reads);
-        break;
-      case 'closed':
-        this.#onClosed();
         break;
       default:
         this.#reads.hear(message);
@@ -315,7 +304,6 @@ export class AnswerThread {
     this.#share?.onLost?.();
     for (const id of [...this.#calls.keys()]) this.#over(id);
     this.#reads.lost();
-    this.#onClosed();
   }
 }
 

@@ -9,6 +9,7 @@
 import { timingSafeEqual } from 'node:crypto';
 import type { GateBounds } from '../../base/descriptors.ts';
 import { RingloadError, toRingloadError, toWireError } from '../../base/errors.ts';
+import type { Grace } from '../../base/http/progress.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { TlsPort } from '../../base/tls-files.ts';
 import type { PlacedSegment, SegmentKey } from '../../cache/segment-store.ts';
@@ -52,6 +53,8 @@ export interface SegmentServerOptions {
   readonly hot?: HotMemory;
   /** A reader that takes no bytes for this time is cut off. Default a minute. */
   readonly writeStallMs?: number;
+  /** Absent: `close` cuts open responses at once. */
+  readonly grace?: Grace;
   /** A fill that stands still for this time is not followed: the follower has other sources. Default 5 s. */
   readonly followStallMs?: number;
   /** Absent: connections without TLS only. */
@@ -115,6 +118,7 @@ class SegmentAnswers {
         options.onThreadLost?.();
         for (const id of [...this.#asked.keys()]) this.#release(id);
       },
+      grace: options.grace,
       logger,
     });
   }

@@ -4,12 +4,22 @@
  */
 import { Worker } from 'node:worker_threads';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import type { Grace } from '../../base/http/progress.ts';
 import type { Logger } from '../../base/logger.ts';
 
 /** Messages that every serving thread sends about its port. */
 export type ThreadNews =
   | { readonly kind: 'listening'; readonly port: number; readonly fd?: number }
-  | { readonly kind: 'deaf'; readonly systemCode: string; readonly message: string };
+  | { readonly kind: 'deaf'; readonly systemCode: string; readonly message: string }
+  /** A response has sent or received bytes. Sent about once a second. */
+  | { readonly kind: 'progress' }
+  /** After {@link CloseOrder}: the last response has ended. */
+  | { readonly kind: 'closed' };
+
+/** The thread is to accept no further requests. */
+export interface CloseOrder {
+  readonly kind: 'close';
+}
 
 export interface ServingThreadOptions<From> {
   /** For logs and errors: `data endpoint`. */
@@ -20,6 +30,8 @@ export interface ServingThreadOptions<From> {
   readonly hear: (message: From) => void;
   /** The thread has ended, and its requests with it. */
   readonly onLost: () => void;
+  /** Absent: `close` cuts open responses at once. */
+  readonly grace?: Grace | undefined;
   readonly logger: Logger;
 }
 
@@ -31,10 +43,11 @@ const YOUNG_GENERATION_MB = 16;
 export class ServingThread<To, From extends { readonly kind: string }> {
   readonly #options: ServingThreadOptions<From>;
   #worker: Worker | undefined;
-  #messages: To[] = [];
+  #messages: (To | CloseOrder)[] = [];
   #listenerFd: number | undefined;
   #restart: NodeJS.Timeout | undefined;
   #isClosed = false;
+  #onClosed: () => void = () => undefined;
 
   constructor(options: ServingThreadOptions<From>) {
     this.#options = options;
@@ -42,7 +55,7 @@ export class ServingThread<To, From extends { readonly kind: string }> {
 
   /** Resolves with the port when it listens. @throws address_in_use */
   start(port: number): Promise<number> {
-    const { what, file, workerData, hear, logger } = this.#options;
+    const { what, file, workerData, hear, grace, logger } = this.#options;
     const resourceLimits = { maxYoungGenerationSizeMb: YOUNG_GENERATION_MB };
     const worker = new Worker(file, { workerData: workerData(port), resourceLimits, name: what });
     this.#worker = worker;
@@ -52,7 +65,9 @@ export class ServingThread<To, From extends { readonly kind: string }> {
         for (const message of messages) {
           if (isListening(message)) resolve((boundPort = this.#heard(message)));
           else if (isDeaf(message)) reject(asListenError(what, port, message));
-          else hear(message);
+          else if (message.kind === 'progress') grace?.onProgress();
+          else if (message.kind === 'closed') this.#onClosed();
+          else hear(message as From);
         }
       });
       worker.once('error', (error) => {
@@ -71,7 +86,7 @@ export class ServingThread<To, From extends { readonly kind: string }> {
     return this.#listenerFd;
   }
 
-  post(message: To): void {
+  post(message: To | CloseOrder): void {
     if (this.#messages.length === 0) {
       queueMicrotask(() => {
         this.#worker?.postMessage(this.#messages);
@@ -84,6 +99,10 @@ export class ServingThread<To, From extends { readonly kind: string }> {
   async close(): Promise<void> {
     this.#isClosed = true;
     clearTimeout(this.#restart);
+    if (this.#worker) {
+      this.post({ kind: 'close' });
+      await this.#options.grace?.wait(new Promise((resolve) => (this.#onClosed = resolve)));
+    }
     await this.#worker?.terminate();
     this.#options.onLost();
   }
@@ -98,6 +117,7 @@ export class ServingThread<To, From extends { readonly kind: string }> {
     if (this.#worker !== worker) return;
     this.#worker = undefined;
     this.#listenerFd = undefined;
+    this.#onClosed();
     if (this.#isClosed) return;
     this.#options.onLost();
     if (port === 0) return;

@@ -4,12 +4,13 @@ import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import test from 'ava';
 import { createServerCloser, listen, portOf } from '../../../src/node/ports/listen.ts';
+import { fixedGrace } from '../../support/fixed-grace.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { errorOf } from '../support/fakes.ts';
 
 async function open(graceMs: number): Promise<{ server: Server; close: () => Promise<void> }> {
   const server = createServer();
-  const close = createServerCloser(server, () => graceMs);
+  const close = createServerCloser(server, fixedGrace(graceMs));
   await listen(server, '127.0.0.1', 0);
   return { server, close };
 }
@@ -70,4 +71,21 @@ test('close: connections that are only kept alive are not waited for', async (t)
   await waitFor(() => Object.keys(agent.freeSockets).length === 0, { what: 'the socket to end' });
   agent.destroy();
   t.pass();
+});
+
+test('close: a response that sends bytes makes progress, and a live stream does not', async (t) => {
+  const progressed = new Set<string>();
+  for (const kind of ['live', 'download']) {
+    const server = createServer((_request, response) => {
+      if (kind === 'live') response.setHeader('X-Accel-Buffering', 'no');
+      const timer = setInterval(() => response.write('more'), 20);
+      response.once('close', () => clearInterval(timer));
+    });
+    const onProgress = (): void => void progressed.add(kind);
+    t.teardown(createServerCloser(server, { ...fixedGrace(0), onProgress }));
+    await listen(server, '127.0.0.1', 0);
+    (await ask(server)).on('error', () => undefined).resume();
+  }
+  await waitFor(() => progressed.has('download'), { what: 'progress' });
+  t.deepEqual([...progressed], ['download']);
 });

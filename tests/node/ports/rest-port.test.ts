@@ -6,6 +6,7 @@ import type { GateBounds } from '../../../src/base/descriptors.ts';
 import { descriptorShares } from '../../../src/node/ports/descriptor-shares.ts';
 import { createServerCloser, listen, portOf } from '../../../src/node/ports/listen.ts';
 import { RestPort } from '../../../src/node/ports/rest-port.ts';
+import { fixedGrace } from '../../support/fixed-grace.ts';
 
 const LIMIT = 256;
 
@@ -18,7 +19,7 @@ async function open(t: ExecutionContext, bounds: Partial<GateBounds>): Promise<R
     onRefused: () => undefined,
   });
   await listen(port.server, '127.0.0.1', 0);
-  t.teardown(createServerCloser(port.server, () => 0));
+  t.teardown(createServerCloser(port.server, fixedGrace(0)));
   return port;
 }
 

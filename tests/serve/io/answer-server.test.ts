@@ -18,6 +18,7 @@ import type {
 import { startAnswerServer, type AnswerServer } from '../../../src/serve/io/answer-server.ts';
 import { startSegmentServer } from '../../../src/serve/io/segment-server.ts';
 import { beginPiece, type HeldReads, type Piece, type Pieces } from '../../../src/data/pieces.ts';
+import { fixedGrace } from '../../support/fixed-grace.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { BLOCK, OFFSET, segmentFile } from '../../data/io/segment-file.ts';
 import { keyOf } from '../../data/support.ts';
@@ -106,11 +107,12 @@ async function start(
     headersTimeoutMs: 5000,
     requestTimeoutMs: 60_000,
     onRefused: () => told.push('refused'),
+    grace: fixedGrace(2000),
     logger: silentLogger,
     ...options,
   });
   t.teardown(async () => {
-    await server.close(2000);
+    await server.close();
     await peerServer.close();
     if (stage.heldCount !== 0) throw new Error(`${stage.heldCount} segments were not given back`);
     await Promise.all([file, peerFile].map((each) => each[Symbol.asyncDispose]()));
@@ -550,10 +552,10 @@ test('answers: connections beyond the bounds are told so', async (t) => {
 });
 
 test('answers: closing waits for what is under way', async (t) => {
-  const stage = await start(t);
+  const stage = await start(t, { grace: fixedGrace(60_000) });
   stage.answer = ranges(here(stage));
   const answer = await get(stage, 0, LENGTH);
-  const closing = stage.server.close(60_000);
+  const closing = stage.server.close();
   const body = Buffer.from(await answer.arrayBuffer());
   t.true(body.equals(stage.bytes));
   await closing;

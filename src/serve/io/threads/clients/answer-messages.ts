@@ -96,9 +96,7 @@ export type ToAnswering =
   /** For the protocol that the thread speaks, see `AnswerServer.tell`. */
   | { readonly kind: 'news'; readonly news: unknown }
   /** The answer of the peer is not needed any more. */
-  | { readonly kind: 'drop'; readonly heldId: number }
-  /** Take nothing new, and end when everything under way has ended. */
-  | { readonly kind: 'close' };
+  | { readonly kind: 'drop'; readonly heldId: number };
 
 export type FromAnswering =
   /** One more thread would help. */
@@ -126,8 +124,7 @@ export type FromAnswering =
   | { readonly kind: 'opened'; readonly heldId: number; readonly lengthBytes: number }
   | { readonly kind: 'refused'; readonly heldId: number; readonly error: WireError }
   /** Reads that the thread answered by itself. */
-  | { readonly kind: 'read'; readonly reads: OwnReads }
-  | { readonly kind: 'closed' };
+  | { readonly kind: 'read'; readonly reads: OwnReads };
 
 export interface PieceEnd {
   readonly sentBytes: number;

@@ -10,9 +10,10 @@ import { parentPort } from 'node:worker_threads';
 import { DescriptorGate } from '../../../../base/descriptors.ts';
 import { toRingloadError, toWireError } from '../../../../base/errors.ts';
 import { sendLastAnswer, type UnreadClient } from '../../../../base/http/last-answer.ts';
+import { SocketProgress } from '../../../../base/http/progress.ts';
 import { SilentClients } from '../../../../base/http/silent-clients.ts';
 import { ReadBudget } from '../../../../cache/read-budget.ts';
-import type { ThreadNews } from '../../serving-thread.ts';
+import type { CloseOrder, ThreadNews } from '../../serving-thread.ts';
 import { SHORT_RANGE_TIMEOUT_MS } from '../../../../data/io/data-endpoint.ts';
 import { PeerConnections } from '../../../../data/io/peer-connections.ts';
 import type { PeerRead } from '../../../../data/io/peer-read.ts';
@@ -57,6 +58,8 @@ export class Answering {
   /** Gives a connection to `node:http`. */
   readonly #readAsHttp: (socket: Socket) => void;
   readonly #connections = new Set<PlainConnection>();
+  readonly #sockets = new Set<Socket>();
+  readonly #progress = new SocketProgress();
   #messages: (FromAnswering | ThreadNews)[] = [];
   /** Requests that arrived in this turn of the event loop. */
   #taken: { readonly head: RequestHead; readonly response: PlainResponse }[] = [];
@@ -154,7 +157,7 @@ export class Answering {
     setInterval(() => {
       this.#parts.hot.age();
     }, HOT_AGE_MS).unref();
-    parentPort?.on('message', (heard: readonly ToAnswering[]) => {
+    parentPort?.on('message', (heard: readonly (ToAnswering | CloseOrder)[]) => {
       for (const message of heard) this.#hear(message);
     });
   }
@@ -168,7 +171,10 @@ export class Answering {
       for (const connection of this.#connections) connection.check(now);
       if (this.#port.look(this.#connections)) this.#tell({ kind: 'busy' });
       const isIdle = this.#connections.size + this.#underWay === 0;
-      if (isIdle || ++lookCount % LOOKS_PER_READS === 0) this.#tellReads();
+      if (isIdle || ++lookCount % LOOKS_PER_READS === 0) {
+        this.#tellReads();
+        if (this.#progress.check(this.#sockets)) this.#tell({ kind: 'progress' });
+      }
       if (!isIdle) return;
       clearInterval(this.#looking);
       this.#looking = undefined;
@@ -198,6 +204,8 @@ export class Answering {
   }
 
   #readPlain(socket: Socket): void {
+    this.#sockets.add(socket);
+    socket.once('close', () => this.#sockets.delete(socket));
     const connection: PlainConnection = new PlainConnection(socket, {
       headersTimeoutMs: this.#options.headersTimeoutMs,
       nowMs,
@@ -270,7 +278,7 @@ export class Answering {
     this.#ownExchanges.run(response, own, forward);
   }
 
-  #hear(message: ToAnswering): void {
+  #hear(message: ToAnswering | CloseOrder): void {
     switch (message.kind) {
       case 'open':
         void this.#open(message);

@@ -58,6 +58,7 @@ export class ServingConnection {
   #isCopy = false;
   #headSinceMs: number | undefined;
   #isEnding = false;
+  #isFinishing = false;
 
   constructor(socket: Socket, parts: ConnectionParts, refusal?: RingloadError) {
     this.#socket = socket;
@@ -83,6 +84,13 @@ export class ServingConnection {
 
   close(): void {
     this.#socket.destroy();
+  }
+
+  /** Closes the connection after the response that is under way. */
+  finish(): void {
+    this.#isFinishing = true;
+    this.#keepAlive = false;
+    if (this.#id === undefined) this.#afterAnswer();
   }
 
   /** What the main thread says to the request. */
@@ -322,7 +330,8 @@ export class ServingConnection {
   #afterAnswer(): void {
     if (!this.#keepAlive) {
       this.#isEnding = true;
-      this.#socket.end();
+      if (this.#isFinishing) this.#socket.destroySoon();
+      else this.#socket.end();
       return;
     }
     this.#socket.setTimeout(IDLE_MAX_MS);

@@ -6,8 +6,9 @@ import { createServer, type AddressInfo, type Socket } from 'node:net';
 import { parentPort } from 'node:worker_threads';
 import { DescriptorGate } from '../../../../base/descriptors.ts';
 import { RingloadError } from '../../../../base/errors.ts';
+import { SocketProgress } from '../../../../base/http/progress.ts';
 import { ReadBudget } from '../../../../cache/read-budget.ts';
-import type { ThreadNews } from '../../serving-thread.ts';
+import type { CloseOrder, ThreadNews } from '../../serving-thread.ts';
 import { NICENESS, lowerPriority } from '../../../../data/io/thread-priority.ts';
 import { ConnectionForms } from '../../../../tls/connection-forms.ts';
 import { HOT_AGE_MS, HotBlocks } from '../sending/hot-blocks.ts';
@@ -30,9 +31,11 @@ export function servePeers(
   const { own = new OwnSegments(), files = new SourceFiles(options.openFileMaxCount, nowMs) } =
     given;
   const gate = new DescriptorGate(options.bounds);
-  const connections = new Set<ServingConnection>();
+  const connections = new Map<Socket, ServingConnection>();
+  const progress = new SocketProgress();
   const asking = new Map<number, ServingConnection>();
   let lastId = 0;
+  let isClosing = false;
   let watching: NodeJS.Timeout | undefined;
   const parts = {
     own,
@@ -57,25 +60,34 @@ export function servePeers(
     watching ??= setInterval(() => {
       const entries = own.takeReads();
       if (entries.length > 0) tell({ kind: 'read', entries });
+      if (progress.check(connections.keys())) tell({ kind: 'progress' });
       if (connections.size > 0) return;
       clearInterval(watching);
       watching = undefined;
     }, READS_MS).unref();
   };
 
+  const endIfDone = (): void => {
+    if (isClosing && connections.size === 0) tell({ kind: 'closed' });
+  };
+
   const serve = (socket: Socket, isRefused: boolean): void => {
     const refusal = isRefused ? new RingloadError('overloaded', gate.reason) : undefined;
     const connection = new ServingConnection(socket, parts, refusal);
-    connections.add(connection);
+    connections.set(socket, connection);
     watch();
-    socket.once('close', () => connections.delete(connection));
+    socket.once('close', () => {
+      connections.delete(socket);
+      endIfDone();
+    });
+    if (isClosing) connection.finish();
   };
   const forms = new ConnectionForms(options.tls, serve, 'peers');
   const server = createServer({ noDelay: true }, (socket) => {
     const verdict = gate.enter(socket);
     if (verdict !== 'use') {
       tell({ kind: 'turned-away' });
-      for (const connection of connections) if (connection.isIdle) connection.close();
+      for (const connection of connections.values()) if (connection.isIdle) connection.close();
     }
     if (verdict === 'drop') {
       socket.destroy();
@@ -93,8 +105,18 @@ export function servePeers(
     tell({ kind: 'listening', port: (server.address() as AddressInfo).port });
   });
 
-  parentPort?.on('message', (answers: readonly ToServing[]) => {
-    for (const answer of answers) asking.get(answer.id)?.hear(answer);
+  const close = (): void => {
+    isClosing = true;
+    server.close();
+    for (const connection of connections.values()) connection.finish();
+    endIfDone();
+  };
+
+  parentPort?.on('message', (orders: readonly (ToServing | CloseOrder)[]) => {
+    for (const order of orders) {
+      if (order.kind === 'close') close();
+      else asking.get(order.id)?.hear(order);
+    }
   });
 
   setInterval(() => {

@@ -6,6 +6,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { silentLogger } from '../../../../../src/base/logger.ts';
 import { type Random, randomInt, SeededRandom } from '../../../../../src/base/random.ts';
+import { fixedGrace } from '../../../../support/fixed-grace.ts';
 import { waitFor } from '../../../../support/wait-for.ts';
 import type {
   AnswerServerOptions,
@@ -39,6 +40,7 @@ async function start(
   options: Partial<AnswerServerOptions> = {},
 ): Promise<number> {
   const server = await startAnswerServer({
+    grace: fixedGrace(2000),
     ...{ host: '127.0.0.1', port: 0, what: 'test endpoint', logger: silentLogger },
     answer: answerAll(),
     failed: () => ({ status: 500, headers: [] }),
@@ -52,7 +54,7 @@ async function start(
     onRefused: () => undefined,
     ...options,
   });
-  t.teardown(() => server.close(2000));
+  t.teardown(() => server.close());
   return server.port;
 }
 
