@@ -38,7 +38,7 @@ const OTHER_PROGRAMS = {
   },
   PyTorch: {
     seconds: 300,
-    programs: ['python-package', 'torch'],
+    programs: ['python-readers', 'torch', 'seaweedfs'],
     files: ['python-torch'],
   },
   'what operators install': {

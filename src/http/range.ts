@@ -28,7 +28,7 @@ export interface Preconditions {
 
 /** Evaluates conditions in the order of RFC 9110 §13.2.2. An empty text means that there is none. */
 export function checkPreconditions(
-  record: FileRecord,
+  record: Pick<FileRecord, 'version' | 'mtimeMs'>,
   conditions: Preconditions,
 ): 'go-on' | 'not-modified' | 'failed' {
   const { ifMatch, ifNoneMatch, ifUnmodifiedSince, ifModifiedSince } = conditions;

@@ -85,7 +85,7 @@ export async function answerObject(source: ObjectSource, call: ObjectCall): Prom
 }
 
 /** @throws S3Error unless the object that is read has this version id */
-function checkVersionId(asked: string, attributes: ObjectAttributes = []): void {
+export function checkVersionId(asked: string, attributes: ObjectAttributes = []): void {
   const [, id] = attributes.find(([name]) => name === 'x-amz-version-id') ?? [];
   if (id === asked) return;
   const why =
@@ -162,14 +162,23 @@ function markedObjectOf(
   return mark && attributes ? { standing: { found: { ...found, mark }, attributes } } : {};
 }
 
+/** Checks the four conditions of a read. @param prefix of the names of their headers */
+export function verdictOf(
+  record: Parameters<typeof checkPreconditions>[0],
+  headers: HeaderMap,
+  prefix = '',
+): ReturnType<typeof checkPreconditions> {
+  return checkPreconditions(record, {
+    ifMatch: withQuotes(headers.get(`${prefix}if-match`)),
+    ifNoneMatch: withQuotes(headers.get(`${prefix}if-none-match`)),
+    ifUnmodifiedSince: headers.get(`${prefix}if-unmodified-since`),
+    ifModifiedSince: headers.get(`${prefix}if-modified-since`),
+  });
+}
+
 /** The answer 304 if a condition asks for it. @throws S3Error (412) if a condition is not met */
 function refusalOf(record: FileRecord, headers: HeaderMap): S3Answer | undefined {
-  const verdict = checkPreconditions(record, {
-    ifMatch: withQuotes(headers.get('if-match')),
-    ifNoneMatch: withQuotes(headers.get('if-none-match')),
-    ifUnmodifiedSince: headers.get('if-unmodified-since'),
-    ifModifiedSince: headers.get('if-modified-since'),
-  });
+  const verdict = verdictOf(record, headers);
   if (verdict === 'go-on') return undefined;
   if (verdict === 'failed') {
     const name = headers.get('if-match') === '' ? 'If-Unmodified-Since' : 'If-Match';

@@ -20,6 +20,25 @@ export interface PutRequest {
 /** Header fields of the store's answer: the new `etag` (with its quotes) and others. */
 export interface WriteAnswer {
   readonly fields: readonly WriteField[];
+  /** The time of the new object or part, if the store has named it. */
+  readonly mtimeMs?: number;
+}
+
+/** The bytes that a copy takes. The store refuses any other version with ufs_changed. */
+export interface CopiedRange {
+  /** In the same mount as the target. */
+  readonly path: string;
+  readonly version: string;
+  /** Only for parts. Undefined: the whole object. */
+  readonly range: { readonly offset: number; readonly length: number } | undefined;
+}
+
+export interface CopyRequest extends Pick<PutRequest, 'path' | 'fields'> {
+  readonly source: CopiedRange;
+}
+
+export interface PartCopyRequest extends UploadTarget, Pick<PartRequest, 'partNumber'> {
+  readonly source: CopiedRange;
 }
 
 export interface UploadTarget {
@@ -57,6 +76,8 @@ export interface PartPage {
 export interface UploadWriter {
   create(path: string, fields: readonly WriteField[], signal: AbortSignal): Promise<string>;
   putPart(request: PartRequest, signal: AbortSignal): Promise<WriteAnswer>;
+  /** Absent if the store cannot copy by itself. */
+  copyPart?(request: PartCopyRequest, signal: AbortSignal): Promise<WriteAnswer>;
   complete(request: CompleteRequest, signal: AbortSignal): Promise<WriteAnswer>;
   abort(target: UploadTarget, signal: AbortSignal): Promise<void>;
   parts(
@@ -75,6 +96,8 @@ export interface StoreWriter {
    * part of the new bytes. @throws ufs_*; ufs_changed if a condition is not met
    */
   put(request: PutRequest, signal: AbortSignal): Promise<WriteAnswer>;
+  /** As `put`, with the bytes of another object. Absent if the store cannot copy by itself. */
+  copy?(request: CopyRequest, signal: AbortSignal): Promise<WriteAnswer>;
   /** Succeeds also if the object does not exist. */
   delete(path: string, signal: AbortSignal): Promise<WriteAnswer>;
   /** Absent if the store does not support multipart uploads. */

@@ -4,6 +4,7 @@
  */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
+import { mkdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { readableBytes } from '../../src/sample/contents/readable.ts';
@@ -13,6 +14,7 @@ import { cleanEnvironment } from '../support/child.ts';
 import { Cluster } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { tempFolder } from '../support/temp-folder.ts';
+import { writeCheckpoints } from './support/checkpoints.ts';
 
 const HOME = resolve('.cache/python-package');
 const PYTHON = join(HOME, 'bin/python');
@@ -35,8 +37,13 @@ requires(missing)('python page: every example runs', async (t) => {
     objects: demoObjects(),
     contentOf: readableBytes,
   });
+  const checkpoints = join(folder.path, 'checkpoints');
+  await mkdir(checkpoints);
   await using cluster = await Cluster.start({
-    mounts: [`s3://demo,endpoint=${store.endpoint},credentials=anonymous`],
+    mounts: [
+      `s3://demo,endpoint=${store.endpoint},credentials=anonymous`,
+      `file://${checkpoints},writes=through`,
+    ],
   });
   const [first] = cluster.peers;
   const endpoint = first?.s3Url ?? '';
@@ -65,3 +72,26 @@ requires(missing)('python page: every example runs', async (t) => {
   );
   t.true(outcomes.length >= 12);
 });
+
+requires(missing)(
+  'python page: s3fs and boto3 write checkpoints to file:// and s3://',
+  async (t) => {
+    t.timeout(300_000);
+    await using folder = await tempFolder('checkpoints');
+    const mounts = [];
+    for (const name of ['files', 'objects']) {
+      await mkdir(join(folder.path, name));
+      mounts.push(`file://${join(folder.path, name)},writes=through`);
+    }
+    await using store = await Cluster.start({ peers: 1, mounts });
+    t.is(await writeCheckpoints(store, 'files'), 'right');
+    // That peer is the S3 store of another one.
+    await using cluster = await Cluster.start({
+      peers: 1,
+      mounts: [
+        `s3://objects,endpoint=${store.peers[0]?.s3Url},credentials=anonymous,writes=through`,
+      ],
+    });
+    t.is(await writeCheckpoints(cluster, 'objects'), 'right');
+  },
+);

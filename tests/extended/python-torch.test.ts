@@ -1,7 +1,15 @@
-/** Data sets of the Python package in PyTorch's own loaders. `install-torch.sh` installs both. */
+/**
+ * Data sets of the Python package in PyTorch's own loaders, and the checkpoints of docs/PYTHON.md.
+ * `install-torch.sh` installs the package and PyTorch.
+ */
 import { existsSync, readdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { mkdir } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
+import { Cluster } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
+import { seaweedFsMissing, startSeaweedFs } from '../support/seaweedfs.ts';
+import { tempFolder } from '../support/temp-folder.ts';
+import { writeCheckpoints } from './support/checkpoints.ts';
 import { PACKAGE_HOME, runPythonTests } from './support/python-tests.ts';
 
 const libraries = join(PACKAGE_HOME, 'lib');
@@ -11,10 +19,38 @@ const hasTorch =
     existsSync(join(libraries, version, 'site-packages/torch')),
   );
 
-requires(hasTorch ? undefined : 'torch: run tests/extended/install-torch.sh')(
+const missing = hasTorch ? undefined : 'torch: run tests/extended/install-torch.sh';
+const readersMissing = existsSync(join(PACKAGE_HOME, 'readers'))
+  ? undefined
+  : 's3fs: run tests/extended/install-python-readers.sh';
+
+requires(missing)(
   'python package: loaders of PyTorch with several workers and ranks',
   async (t) => {
     t.timeout(540_000);
     await runPythonTests(t, 'torch_loaders.py');
+  },
+);
+
+requires(missing ?? readersMissing ?? seaweedFsMissing())(
+  'checkpoints: PyTorch saves and resumes on s3:// and file://',
+  async (t) => {
+    t.timeout(540_000);
+    await using folder = await tempFolder('torch-checkpoints');
+    const files = join(folder.path, 'files');
+    await mkdir(files);
+    const store = await startSeaweedFs();
+    t.teardown(() => store.stop());
+    await using cluster = await Cluster.start({
+      mounts: [
+        `file://${files},writes=through`,
+        `s3://${store.bucket},endpoint=${store.endpoint},credentials=env:STORE_ID:STORE_SECRET,writes=through`,
+      ],
+      env: { STORE_ID: store.accessKeyId, STORE_SECRET: store.secretAccessKey },
+    });
+    for (const bucket of ['files', store.bucket]) {
+      t.is(await writeCheckpoints(cluster, bucket), 'right');
+      t.is(await writeCheckpoints(cluster, bucket, resolve('docs/PYTHON.md')), 'right');
+    }
   },
 );

@@ -9,9 +9,11 @@ import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import {
+  CopyObjectCommand,
   DeleteObjectCommand,
   DeleteObjectsCommand,
   GetObjectCommand,
+  HeadObjectCommand,
   PutObjectCommand,
   S3Client,
 } from '@aws-sdk/client-s3';
@@ -147,6 +149,43 @@ for (const { program, put, remove } of TOOLS) {
     },
   );
 }
+
+requires(missing)(
+  'writes: a copy replaces a loaded object on all peers, with the metadata that was asked for',
+  async (t) => {
+    t.timeout(120_000);
+    const [client] = clients as [S3Client];
+    const target = { Bucket: store.bucket, Key: 'copies/target' };
+    await client.send(new PutObjectCommand({ ...target, Body: 'before' }));
+    await cluster.waitForState(
+      await cluster.submit({ path: at('copies'), replicas: 2 }),
+      'SUCCEEDED',
+    );
+    for (const Key of ['plain', 'a b+c', '100%25', 'é?versionId=1#&', "(it's)*!"]) {
+      const Body = randomBytes(100_000);
+      await client.send(new PutObjectCommand({ ...target, Key, Body, Metadata: { of: 'source' } }));
+      const CopySource = `${store.bucket}/${encodeURIComponent(Key)}`;
+      for (const [MetadataDirective, of] of [
+        ['COPY', 'source'],
+        ['REPLACE', 'request'],
+      ] as const) {
+        const { CopyObjectResult } = await client.send(
+          new CopyObjectCommand({
+            ...target,
+            CopySource,
+            MetadataDirective,
+            Metadata: { of: 'request' },
+          }),
+        );
+        t.deepEqual(new Set(await sumsOf(target.Key)), new Set([sha256(Body)]), Key);
+        t.like(await clients[1]!.send(new HeadObjectCommand(target)), {
+          ETag: CopyObjectResult?.ETag,
+          Metadata: { of },
+        });
+      }
+    }
+  },
+);
 
 requires(missing)(
   'writes: what was loaded is replaced on all peers, by whichever it comes',

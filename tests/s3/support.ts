@@ -33,7 +33,7 @@ export interface Reply {
 /** Writes where nobody has to hear of them. */
 export function unheardWrites(stores: UnderStores): ObjectWrites {
   const notices = { begin: async () => ({ end: () => Promise.resolve() }) };
-  return new ObjectWrites({ stores, notices, newSum: newRunningSum });
+  return new ObjectWrites({ stores, notices, newSum: newRunningSum, clock: new ManualClock() });
 }
 
 export interface S3WorldOptions {
@@ -132,6 +132,7 @@ export class S3World implements AsyncDisposable {
         stores: options.writtenStores ?? stores,
         notices: this.#notices(),
         newSum: newRunningSum,
+        clock: this.clock,
       }),
       authenticator: this.authenticator,
       region: region ?? 'us-east-1',

@@ -72,7 +72,9 @@ type Time = <T>(op: UfsOperation, call: () => Promise<T>) => Promise<T>;
 
 function meterWriter(writer: StoreWriter, time: Time): StoreWriter {
   const { uploads } = writer;
+  const copy = writer.copy?.bind(writer);
   return {
+    ...(copy && { copy: (request, signal) => time('write', () => copy(request, signal)) }),
     put: (request, signal) => time('write', () => writer.put(request, signal)),
     delete: (path, signal) => time('delete', () => writer.delete(path, signal)),
     ...(uploads && { uploads: meterUploads(uploads, time) }),
@@ -80,7 +82,11 @@ function meterWriter(writer: StoreWriter, time: Time): StoreWriter {
 }
 
 function meterUploads(uploads: UploadWriter, time: Time): UploadWriter {
+  const copyPart = uploads.copyPart?.bind(uploads);
   return {
+    ...(copyPart && {
+      copyPart: (request, signal) => time('write', () => copyPart(request, signal)),
+    }),
     create: (path, fields, signal) => time('write', () => uploads.create(path, fields, signal)),
     putPart: (request, signal) => time('write', () => uploads.putPart(request, signal)),
     complete: (request, signal) => time('write', () => uploads.complete(request, signal)),

@@ -217,7 +217,7 @@ function createService(context: Context, authenticator: Authenticator): S3Servic
     stores,
     objects: openObjects(context),
     names,
-    writes: new ObjectWrites({ stores, notices: news, newSum: newRunningSum }),
+    writes: new ObjectWrites({ stores, notices: news, newSum: newRunningSum, clock: local.clock }),
     authenticator,
     region: region === '' ? DEFAULT_REGION : region,
     domain,

@@ -8,6 +8,7 @@
 import { createHash } from 'node:crypto';
 import { mayUse } from '../../access/principal.ts';
 import { includesRole } from '../../access/role.ts';
+import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { isAtOrBelow } from '../../ufs/path.ts';
 import type {
@@ -21,13 +22,21 @@ import { pathOf, type Bucket } from '../buckets.ts';
 import { principalOf, type Call } from '../authenticator.ts';
 import { type LongAnswer, type S3Answer, xmlAnswer } from '../message.ts';
 import { partNumberFrom, refuseSubResources, refuseVersionId } from '../parameters.ts';
+import { COPY_SOURCE, CopySource, OBJECT_MAX_BYTES } from './copy-source.ts';
 import { checkObjectChecksum, type StoredPart } from './object-checksum.ts';
 import { Payload, type PayloadParts } from './payload.ts';
 import { type Field, isRefusal, S3Error, toWriteError } from '../s3-error.ts';
 import { queryValue } from '../target.ts';
-import { conditionFields, digestFields, objectFields, sizeFields } from './write-fields.ts';
+import {
+  conditionFields,
+  copyFields,
+  digestFields,
+  objectFields,
+  sizeFields,
+} from './write-fields.ts';
 import {
   completeXml,
+  copyXml,
   deletedXml,
   type DeleteOutcome,
   partsXml,
@@ -51,10 +60,9 @@ export interface ObjectWritesOptions {
   readonly stores: UnderStores;
   readonly notices: WriteNotices;
   readonly newSum: PayloadParts['newSum'];
+  readonly clock: Clock;
 }
 
-/** The largest object that S3 accepts in one request. */
-const OBJECT_MAX_BYTES = 5 * 1024 ** 3;
 /**
  * Bodies up to this size are read into memory first. Then the checksum can be sent to the store as a
  * header, even if the client sends it after the body.
@@ -111,7 +119,12 @@ export class ObjectWrites {
   async #object(call: Call, subject: Subject): Promise<S3Answer | LongAnswer> {
     const { method, target } = call;
     const uploadId = queryValue(target, 'uploadId');
-    if (method === 'PUT' && uploadId !== undefined) return this.#putPart(call, subject, uploadId);
+    const isCopy = isCopyCall(call);
+    if (method === 'PUT' && uploadId !== undefined) {
+      return isCopy
+        ? this.#copyPart(call, subject, uploadId)
+        : this.#putPart(call, subject, uploadId);
+    }
     if (method === 'POST' && uploadId !== undefined) return this.#complete(call, subject, uploadId);
     if (method === 'DELETE' && uploadId !== undefined) {
       await uploadsOf(subject.writer).abort({ path: subject.path, uploadId }, this.#signal);
@@ -125,7 +138,7 @@ export class ObjectWrites {
     }
     refuseSubResources(target);
     refuseVersionId(target);
-    if (method === 'PUT') return this.#put(call, subject);
+    if (method === 'PUT') return isCopy ? this.#copy(call, subject) : this.#put(call, subject);
     if (method === 'DELETE') return this.#delete(call, subject);
     throw new S3Error('MethodNotAllowed');
   }
@@ -149,9 +162,6 @@ export class ObjectWrites {
   async #putPart(call: Call, { path, writer }: Subject, uploadId: string): Promise<S3Answer> {
     const { headers, target } = call;
     const partNumber = partNumberFrom(queryValue(target, 'partNumber'));
-    if (headers.find('x-amz-copy-source') !== undefined) {
-      throw new S3Error('NotImplemented', 'Parts cannot be copied from other objects.');
-    }
     const uploads = uploadsOf(writer);
     const fields = digestFields(headers);
     const payload = this.#payload(call);
@@ -159,6 +169,52 @@ export class ObjectWrites {
     const { sizeBytes } = payload;
     const part = { path, uploadId, partNumber, sizeBytes, body, fields };
     return written(await uploads.putPart(part, this.#signal), payload);
+  }
+
+  async #copy(call: Call, { path, writer }: Subject): Promise<LongAnswer> {
+    const signal = this.#signal;
+    const from = await CopySource.find(call, this.#options, signal);
+    const { inStore, withBody } = copyFields(call.headers, from.object, path);
+    const copy = () =>
+      from.copy(
+        {
+          writer,
+          inStore: (source) => writer.copy?.({ path, source, fields: inStore }, signal),
+          fromBody: (body) => writer.put({ path, ...body, fields: withBody() }, signal),
+        },
+        signal,
+      );
+    return this.#copied('CopyObjectResult', from, this.#noticed([path], undefined, copy));
+  }
+
+  async #copyPart(call: Call, { path, writer }: Subject, uploadId: string): Promise<LongAnswer> {
+    const signal = this.#signal;
+    const part = {
+      path,
+      uploadId,
+      partNumber: partNumberFrom(queryValue(call.target, 'partNumber')),
+    };
+    const uploads = uploadsOf(writer);
+    const from = await CopySource.find(call, this.#options, signal);
+    const copying = from.copy(
+      {
+        writer,
+        inStore: (source) => uploads.copyPart?.({ ...part, source }, signal),
+        fromBody: (body) => uploads.putPart({ ...part, ...body, fields: [] }, signal),
+      },
+      signal,
+    );
+    return this.#copied('CopyPartResult', from, copying);
+  }
+
+  #copied(
+    root: Parameters<typeof copyXml>[0],
+    { fields }: CopySource,
+    copying: Promise<WriteAnswer>,
+  ): LongAnswer {
+    const xmlOf = (answer: WriteAnswer): string =>
+      copyXml(root, etagOf(answer), answer.mtimeMs ?? this.#options.clock.wallMs());
+    return { pending: resultOf(copying, xmlOf, fields), earlyHeaders: () => fields };
   }
 
   async #complete(call: Call, subject: Subject, uploadId: string): Promise<LongAnswer> {
@@ -176,14 +232,8 @@ export class ObjectWrites {
     };
     const complete = () =>
       uploads.complete({ path, uploadId, parts, fields, onHead }, this.#signal);
-    const pending = this.#noticed([path], undefined, complete).then(
-      (answer): S3Answer => {
-        const document = xmlAnswer(200, completeXml(name, etagOf(answer)));
-        return { ...document, headers: [...withoutEtag(answer), ...document.headers] };
-      },
-      (thrown: unknown) => {
-        throw toWriteError(thrown);
-      },
+    const pending = resultOf(this.#noticed([path], undefined, complete), (answer) =>
+      completeXml(name, etagOf(answer)),
     );
     return { pending, earlyHeaders: () => withoutEtag(early) };
   }
@@ -361,6 +411,26 @@ async function* piecesForStore(payload: Payload): AsyncGenerator<Uint8Array> {
     const cause = toWriteError(thrown);
     throw new RingloadError('invalid_argument', cause.message, { cause });
   }
+}
+
+/** @throws S3Error where a copy would be taken for another request, such as a write of no bytes */
+function isCopyCall({ method, headers, target }: Call): boolean {
+  const isCopy = headers.find(COPY_SOURCE) !== undefined;
+  if (queryValue(target, COPY_SOURCE) === undefined && (method === 'PUT' || !isCopy)) return isCopy;
+  throw new S3Error('NotImplemented', `${COPY_SOURCE} is supported only as a header of a PUT.`);
+}
+
+/** The response to a write whose ETag comes in a document. */
+async function resultOf(
+  writing: Promise<WriteAnswer>,
+  xmlOf: (answer: WriteAnswer) => string,
+  more: readonly Field[] = [],
+): Promise<S3Answer> {
+  const answer = await writing.catch((thrown: unknown) => {
+    throw toWriteError(thrown);
+  });
+  const document = xmlAnswer(200, xmlOf(answer));
+  return { ...document, headers: [...more, ...withoutEtag(answer), ...document.headers] };
 }
 
 function written(answer: WriteAnswer, payload: Payload): S3Answer {

@@ -1,5 +1,6 @@
 /** Selects the header fields of a write that are passed on to the under store. */
-import type { HeaderMap } from '../message.ts';
+import type { UfsObject } from '../../ufs/under-store.ts';
+import { HeaderMap } from '../message.ts';
 import { S3Error, type Field } from '../s3-error.ts';
 
 const NAMES = new Set([
@@ -23,17 +24,27 @@ const PREFIXES = [
  * Headers that are refused: they ask for something that is not implemented, or (with customer keys for
  * encryption) for an object that the peers could not read.
  */
-const REFUSED = /^x-amz-(?:server-side-encryption-customer-.*|write-offset-bytes|copy-source.*)$/;
+const REFUSED =
+  /^x-amz-(?:(?:copy-source-)?server-side-encryption-customer-.*|write-offset-bytes)$/;
+/** What a copy takes from its source, unless the client replaces it. */
+const METADATA =
+  /^(?:cache-control|content-(?:disposition|encoding|language|type)|expires|x-amz-meta-.*)$/;
+/** Headers that change an object which is copied onto itself. */
+const CHANGES = /^x-amz-(?:storage-class|website-redirect-location|server-side-encryption.*)$/;
 const DEFAULT_TYPE = 'binary/octet-stream';
 const MD5 = /^[A-Za-z0-9+/]{22}==$/;
 
+/** @throws S3Error */
+export function refuseUnsupported(headers: HeaderMap): void {
+  const name = [...headers.names()].find((known) => REFUSED.test(known));
+  if (name) throw new S3Error('NotImplemented', `The header ${name} is not implemented.`);
+}
+
 /** The attributes of the new object. @throws S3Error */
 export function objectFields(headers: HeaderMap): Field[] {
+  refuseUnsupported(headers);
   const fields: Field[] = [];
   for (const name of headers.names()) {
-    if (REFUSED.test(name)) {
-      throw new S3Error('NotImplemented', `The header ${name} is not implemented.`);
-    }
     if (!NAMES.has(name) && !PREFIXES.some((prefix) => name.startsWith(prefix))) continue;
     fields.push([name, plain(name, headers.get(name))]);
   }
@@ -41,6 +52,49 @@ export function objectFields(headers: HeaderMap): Field[] {
   if (encoding !== '') fields.push(['content-encoding', plain('content-encoding', encoding)]);
   if (headers.find('content-type') === undefined) fields.push(['content-type', DEFAULT_TYPE]);
   return fields;
+}
+
+/**
+ * Attributes and conditions of a copy to `path`: for a store that copies by itself, and for one that gets
+ * the bytes. @throws S3Error
+ */
+export function copyFields(
+  headers: HeaderMap,
+  source: UfsObject,
+  path: string,
+): { readonly inStore: Field[]; readonly withBody: () => Field[] } {
+  const metadata = directiveOf(headers, 'x-amz-metadata-directive');
+  const tagging = directiveOf(headers, 'x-amz-tagging-directive');
+  const keepsMetadata = metadata[1] === 'COPY';
+  const own = [...objectFields(headers), ...conditionFields(headers)].filter(
+    ([name]) =>
+      !(keepsMetadata && METADATA.test(name)) &&
+      !(tagging[1] === 'COPY' && name === 'x-amz-tagging'),
+  );
+  if (headers.find('x-amz-copy-source-range') !== undefined) {
+    throw new S3Error('InvalidArgument', 'x-amz-copy-source-range is only for parts of an upload.');
+  }
+  if (source.path === path && keepsMetadata && !own.some(([name]) => CHANGES.test(name))) {
+    throw new S3Error(
+      'InvalidRequest',
+      'A copy of an object onto itself must change its metadata, storage class, redirect or encryption.',
+    );
+  }
+  const kept = new HeaderMap((source.attributes ?? []).filter(([name]) => METADATA.test(name)));
+  return {
+    inStore: [...own, metadata, tagging],
+    withBody: () => (keepsMetadata ? [...own, ...objectFields(kept)] : own),
+  };
+}
+
+/** @throws S3Error */
+function directiveOf(headers: HeaderMap, name: string): Field {
+  const value = headers.find(name) ?? 'COPY';
+  if (value === 'COPY' || value === 'REPLACE') return [name, value];
+  throw new S3Error(
+    'InvalidArgument',
+    `${name} must be COPY or REPLACE, not ${value.slice(0, 80)}`,
+  );
 }
 
 /** The conditions of the write. @throws S3Error for conditions that S3 does not support either */

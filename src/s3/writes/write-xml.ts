@@ -93,6 +93,14 @@ export function completeXml(name: ObjectName, etag: string): string {
   ]);
 }
 
+export function copyXml(
+  root: 'CopyObjectResult' | 'CopyPartResult',
+  etag: string,
+  mtimeMs: number,
+): string {
+  return document(root, [element('LastModified', timeOf(mtimeMs)), element('ETag', etag)]);
+}
+
 export function partsXml(
   name: ObjectName,
   asked: { readonly uploadId: string; readonly after: number; readonly limit: number },

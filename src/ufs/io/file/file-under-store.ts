@@ -88,6 +88,7 @@ export class FileUnderStore implements UnderStore {
     this.writer = new FileWriter(this.#folder, {
       clock,
       random,
+      logger,
       limits: this.#limits,
       versions: this.#versions,
       closing,

@@ -30,6 +30,9 @@ export function bytesOf(location: string): Buffer {
   return Buffer.from(location === '' ? '/' : location, 'latin1');
 }
 
+/** The names of unfinished files and uploads begin with this. They are neither listed nor read. */
+export const UNFINISHED_PREFIX = '.ringload-unfinished-';
+
 /** What a path leads to. */
 export interface Place {
   readonly location: string;
@@ -70,6 +73,7 @@ export class MountedFolder {
     if (!isWithin(mount, location)) {
       throw new RingloadError('ufs_forbidden', `cannot ${scope.action}: ${LEADS_OUTSIDE}`);
     }
+    if (location.includes(`/${UNFINISHED_PREFIX}`, mount.length)) return undefined;
     return { location, mount };
   }
 
@@ -281,6 +285,22 @@ function isWithin(mount: string, location: string): boolean {
 export function unlessMissing(thrown: unknown): undefined {
   if (classed(thrown, 'find it').code === 'ufs_not_found') return undefined;
   throw thrown;
+}
+
+/** For `catch`: false if something exists there already. */
+export function unlessThere(thrown: unknown): false {
+  if ((thrown as NodeJS.ErrnoException).code === 'EEXIST') return false;
+  throw thrown;
+}
+
+/** Syncs a directory: only then are new and removed names in it durable. */
+export async function sync(directory: string): Promise<void> {
+  const handle = await open(bytesOf(directory), 'r');
+  try {
+    await handle.sync();
+  } finally {
+    await handle.close();
+  }
 }
 
 /** For `catch`: undefined if the system denies the access. */

@@ -12,7 +12,7 @@
  */
 import type { Dirent } from 'node:fs';
 import { lstat, opendir } from 'node:fs/promises';
-import { bytesOf, LEADS_TO_OTHERS, targetOf, unlessMissing } from './folder.ts';
+import { bytesOf, LEADS_TO_OTHERS, targetOf, UNFINISHED_PREFIX, unlessMissing } from './folder.ts';
 import { keyOfName, nameOfKey } from './names.ts';
 
 /** Most names taken from one directory at a time. */
@@ -285,9 +285,6 @@ export class FileWalk {
     return resolved;
   }
 }
-
-/** The names of unfinished files begin with this. Listings leave them out. */
-export const UNFINISHED_PREFIX = '.ringload-unfinished-';
 
 /** Where the entry of a directory with this key is. */
 function locationOf(directory: string, key: string): string {

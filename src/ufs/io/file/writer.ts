@@ -11,19 +11,30 @@ import type { BigIntStats } from 'node:fs';
 import { link, lstat, mkdir, open, rename, unlink, type FileHandle } from 'node:fs/promises';
 import type { Clock } from '../../../base/clock.ts';
 import { RingloadError } from '../../../base/errors.ts';
+import type { Logger } from '../../../base/logger.ts';
 import { randomInt, type Random } from '../../../base/random.ts';
 import { Scope, throwIfCancelled } from '../../cancel.ts';
 import type { UfsLimits } from '../../mounts.ts';
 import type { PutRequest, StoreWriter, WriteAnswer, WriteField } from '../../store-writer.ts';
 import { classed, describe } from './facts.ts';
-import { bytesOf, resolved, targetOf, unlessMissing, type MountedFolder } from './folder.ts';
+import {
+  bytesOf,
+  resolved,
+  sync,
+  targetOf,
+  UNFINISHED_PREFIX,
+  unlessMissing,
+  unlessThere,
+  type MountedFolder,
+} from './folder.ts';
 import { keyOfName, textOf } from './names.ts';
+import { FileUploads } from './uploads.ts';
 import type { FileVersions } from './versions.ts';
-import { UNFINISHED_PREFIX } from './walk.ts';
 
 export interface FileWriterParts {
   readonly clock: Clock;
   readonly random: Random;
+  readonly logger: Logger;
   readonly limits: UfsLimits;
   readonly versions: FileVersions;
   readonly closing: AbortSignal;
@@ -39,29 +50,26 @@ interface Target {
 const IN_THE_WAY = new Set(['ENOTDIR', 'EEXIST', 'EISDIR', 'ENOTEMPTY', 'ENAMETOOLONG']);
 
 export class FileWriter implements StoreWriter {
+  readonly uploads: FileUploads;
   readonly #folder: MountedFolder;
   readonly #parts: FileWriterParts;
 
   constructor(folder: MountedFolder, parts: FileWriterParts) {
     this.#folder = folder;
     this.#parts = parts;
+    this.uploads = new FileUploads({
+      ...parts,
+      folder,
+      timeoutMs: parts.limits.listTimeoutMs,
+      run: (action, signal, work) => this.#run(action, signal, work),
+      check: (path, scope) => this.#find(path, scope),
+      fill: (location, request, scope) => this.#fill(location, request, scope),
+      put: (request, scope, onBegin) => this.#put(request, scope, onBegin),
+    });
   }
 
   put(request: PutRequest, signal: AbortSignal): Promise<WriteAnswer> {
-    const { path, fields } = request;
-    return this.#run(`write ${path}`, signal, async (scope) => {
-      const isNew = isForNew(fields);
-      const place = await this.#placeFor(path, scope);
-      const unfinished = `${place.directory}/${UNFINISHED_PREFIX}${this.#newName()}`;
-      try {
-        const written = describe(path, await this.#fill(unfinished, request, scope), path);
-        await this.#putInPlace(unfinished, place, isNew);
-        const [{ version } = written] = await this.#parts.versions.agreed([written]);
-        return { fields: [['etag', `"${version}"`]] };
-      } finally {
-        await unlink(bytesOf(unfinished)).catch(() => undefined);
-      }
-    });
+    return this.#run(`write ${request.path}`, signal, (scope) => this.#put(request, scope));
   }
 
   delete(path: string, signal: AbortSignal): Promise<WriteAnswer> {
@@ -72,6 +80,26 @@ export class FileWriter implements StoreWriter {
       await sync(place.directory);
       return { fields: [] };
     });
+  }
+
+  async #put(
+    request: PutRequest,
+    scope: Scope,
+    onBegin?: (location: string) => Promise<void>,
+  ): Promise<WriteAnswer> {
+    const { path, fields } = request;
+    const isNew = isForNew(fields);
+    const place = await this.#placeFor(path, scope);
+    const unfinished = `${place.directory}/${UNFINISHED_PREFIX}${this.#newName()}`;
+    await onBegin?.(unfinished);
+    try {
+      const written = describe(path, await this.#fill(unfinished, request, scope), path);
+      await this.#putInPlace(unfinished, place, isNew);
+      const [{ version } = written] = await this.#parts.versions.agreed([written]);
+      return { fields: [['etag', `"${version}"`]], mtimeMs: written.mtimeMs };
+    } finally {
+      await unlink(bytesOf(unfinished)).catch(() => undefined);
+    }
   }
 
   async #run<T>(
@@ -174,7 +202,7 @@ export class FileWriter implements StoreWriter {
     }
     const slash = below.lastIndexOf('/');
     const name = below.slice(slash + 1);
-    if (name.startsWith(UNFINISHED_PREFIX)) {
+    if (below.includes(`/${UNFINISHED_PREFIX}`)) {
       throw refused(`cannot write ${path}: the prefix ${UNFINISHED_PREFIX} is reserved`);
     }
     const mount = await this.#folder.findMount(scope);
@@ -232,16 +260,6 @@ async function writeAll(file: FileHandle, bytes: Uint8Array): Promise<void> {
   }
 }
 
-/** Syncs a directory: only then are new and removed names in it durable. */
-async function sync(directory: string): Promise<void> {
-  const handle = await open(bytesOf(directory), 'r');
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
-}
-
 function refused(message: string): RingloadError {
   return new RingloadError('invalid_argument', message, { details: { status: 400 } });
 }
@@ -250,9 +268,4 @@ function throughLink(path: string): RingloadError {
   return new RingloadError('ufs_forbidden', `${path} is reached through a symbolic link`, {
     details: { status: 403 },
   });
-}
-
-function unlessThere(thrown: unknown): false {
-  if ((thrown as NodeJS.ErrnoException).code === 'EEXIST') return false;
-  throw thrown;
 }

@@ -1,5 +1,5 @@
 /**
- * Writes into S3 through the SDK: whole objects, multipart uploads and deletes.
+ * Writes into S3 through the SDK: whole objects, multipart uploads, copies and deletes.
  *
  * A body that is streamed cannot be sent again. So a write is retried only if its body is in memory and
  * it has no condition on the existing object. The deadlines cover the time in which the store accepts
@@ -10,17 +10,23 @@ import { Readable } from 'node:stream';
 import {
   AbortMultipartUploadCommand,
   CompleteMultipartUploadCommand,
+  CopyObjectCommand,
   CreateMultipartUploadCommand,
   DeleteObjectCommand,
   ListPartsCommand,
   PutObjectCommand,
   UploadPartCommand,
+  UploadPartCopyCommand,
+  type CopyPartResult,
   type S3Client,
 } from '@aws-sdk/client-s3';
 import { RingloadError } from '../../../base/errors.ts';
 import { Scope, throwIfCancelled } from '../../cancel.ts';
 import type {
   CompleteRequest,
+  CopiedRange,
+  CopyRequest,
+  PartCopyRequest,
   PartPage,
   PartRequest,
   PutRequest,
@@ -31,9 +37,9 @@ import type {
   WriteField,
 } from '../../store-writer.ts';
 import type { S3Parts } from './s3-parts.ts';
-import { targetOf } from './version.ts';
+import { conditionHeader, targetOf } from './version.ts';
 
-/** A store joins the parts before it answers. For a large object that takes minutes. */
+/** A store joins parts and makes copies before it answers. For a large object that takes minutes. */
 const COMPLETE_TIMEOUT_MS = 600_000;
 
 type BodyCommand = PutObjectCommand | UploadPartCommand;
@@ -61,6 +67,38 @@ export class S3Writer implements StoreWriter, UploadWriter {
     const target = { ...targetOf(path), ContentLength: sizeBytes };
     const command = (Body: Uint8Array | Readable) => new PutObjectCommand({ ...target, Body });
     return this.#send({ action: `write ${path}`, body, fields, command }, signal);
+  }
+
+  copy({ path, source, fields }: CopyRequest, signal: AbortSignal): Promise<WriteAnswer> {
+    const input = { ...targetOf(path), CopySource: copySourceOf(source) };
+    const action = `copy ${source.path} to ${path}`;
+    return this.#copy({ action, source, fields }, signal, async (client, prepare, abortSignal) => {
+      const command = new CopyObjectCommand(input);
+      prepare(command);
+      return (await client.send(command, { abortSignal })).CopyObjectResult;
+    });
+  }
+
+  copyPart(request: PartCopyRequest, signal: AbortSignal): Promise<WriteAnswer> {
+    const { path, uploadId, partNumber, source } = request;
+    const { range } = source;
+    const input = {
+      ...targetOf(path),
+      UploadId: uploadId,
+      PartNumber: partNumber,
+      CopySource: copySourceOf(source),
+      CopySourceRange: range && `bytes=${range.offset}-${range.offset + range.length - 1}`,
+    };
+    const action = `copy ${source.path} to part ${partNumber} of ${path}`;
+    return this.#copy(
+      { action, source, fields: [] },
+      signal,
+      async (client, prepare, abortSignal) => {
+        const command = new UploadPartCopyCommand(input);
+        prepare(command);
+        return (await client.send(command, { abortSignal })).CopyPartResult;
+      },
+    );
   }
 
   async delete(path: string, signal: AbortSignal): Promise<WriteAnswer> {
@@ -166,6 +204,45 @@ export class S3Writer implements StoreWriter, UploadWriter {
     return { parts, ...(output.IsTruncated && last && { next: last.partNumber }) };
   }
 
+  /** The SDK throws an error document that comes behind the status 200. */
+  #copy(
+    { action, source, fields }: Omit<CopyRequest, 'path'> & { readonly action: string },
+    signal: AbortSignal,
+    send: (
+      client: S3Client,
+      prepare: (command: Stacked) => void,
+      signal: AbortSignal,
+    ) => Promise<CopyPartResult | undefined>,
+  ): Promise<WriteAnswer> {
+    const pin = Object.entries(conditionHeader(source.version)).map(([name, value]): WriteField => [
+      `x-amz-copy-source-${name}`,
+      value,
+    ]);
+    return this.#tried(
+      action,
+      { retryMaxCount: 0, isResendable: true },
+      signal,
+      async (client, scope) => {
+        let told = (): readonly WriteField[] => [];
+        const prepare = (command: Stacked): void => {
+          addFields(command, [...fields, ...pin]);
+          told = answeredFieldsOf(command);
+        };
+        scope.limit(this.#parts.dependencies.clock, COMPLETE_TIMEOUT_MS);
+        const { ETag: etag, LastModified: time } =
+          (await scope.race(send(client, prepare, scope.signal))) ?? {};
+        if (etag === undefined) {
+          throw new RingloadError(
+            'ufs_bad_response',
+            `cannot ${action}: the response has no result`,
+          );
+        }
+        const others = told().filter(([name]) => name !== 'etag');
+        return { fields: [...others, ['etag', etag]], ...(time && { mtimeMs: time.getTime() }) };
+      },
+    );
+  }
+
   async #send(sending: Sending, signal: AbortSignal): Promise<WriteAnswer> {
     const { action, body, fields } = sending;
     const isAsked = fields.some(([name]) => name === 'if-match' || name === 'if-none-match');
@@ -252,6 +329,12 @@ export class S3Writer implements StoreWriter, UploadWriter {
     setMaxListeners(0, signal);
     return new Scope(action, [signal, closing]);
   }
+}
+
+/** The SDK sends this header as it is given. */
+function copySourceOf({ path }: CopiedRange): string {
+  const { Bucket, Key } = targetOf(path);
+  return `${Bucket}/${Key.split('/').map(encodeURIComponent).join('/')}`;
 }
 
 /** The part of an SDK command that accepts middleware. */
