@@ -14,7 +14,7 @@ import { waitFor } from '../../support/wait-for.ts';
 import { KEY_ID, LAST_MODIFIED, S3World, SECRET } from '../support.ts';
 
 const TEXT = '0123456789';
-const RESULT = `<LastModified>2026-02-01T00:00:00.000Z</LastModified><ETag>"new"</ETag>`;
+const RESULT = `<LastModified>2026-02-01T00:00:00.000Z</LastModified><ETag>new</ETag>`;
 
 interface Setting extends AsyncDisposable {
   readonly world: S3World;

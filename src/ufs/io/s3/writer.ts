@@ -238,7 +238,9 @@ export class S3Writer implements StoreWriter, UploadWriter {
           );
         }
         const others = told().filter(([name]) => name !== 'etag');
-        return { fields: [...others, ['etag', etag]], ...(time && { mtimeMs: time.getTime() }) };
+        // SeaweedFS leaves out the quotes here.
+        const quoted = etag.endsWith('"') ? etag : `"${etag}"`;
+        return { fields: [...others, ['etag', quoted]], ...(time && { mtimeMs: time.getTime() }) };
       },
     );
   }
