@@ -7,8 +7,14 @@ import type { Grace } from '../base/http/progress.ts';
 import type { Logger } from '../base/logger.ts';
 
 const PART_DEADLINE_MS = 10_000;
-/** A port stops waiting when its responses have made no progress for this time since the stop began. */
+/** Time for responses that stood still when the stop began. */
 const STALL_MS = 5000;
+/** Progress is reported late, so reports in this first time may be about bytes from before the stop. */
+const REPORT_DELAY_MS = 2000;
+/** Longest pause after such progress. curl with a rate limit pauses for 5 s between its reads. */
+const FIRST_PAUSE_MAX_MS = 6000;
+/** Longest pause of responses that have made progress during the stop. */
+const PAUSE_MAX_MS = 10_000;
 /** Shortest time for one port: it still accepts requests while other ports are being closed. */
 const GRACE_MIN_MS = 1000;
 
@@ -39,10 +45,12 @@ export class Closer {
 
   /** For one port. */
   newGrace(): Grace {
-    let progressMs = 0;
+    let progressMs = -Infinity;
     const endMs = (): number => {
       const sinceMs = this.#closingSinceMs;
-      return Math.min(Math.max(sinceMs, progressMs) + STALL_MS, sinceMs + this.#timeoutMs);
+      const pauseMs = progressMs > sinceMs + REPORT_DELAY_MS ? PAUSE_MAX_MS : FIRST_PAUSE_MAX_MS;
+      const stalledMs = Math.max(sinceMs + STALL_MS, progressMs + pauseMs);
+      return Math.min(stalledMs, sinceMs + this.#timeoutMs);
     };
     return {
       onProgress: () => {

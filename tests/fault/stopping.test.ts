@@ -60,16 +60,17 @@ test('stopping: downloads at the S3 and REST ports finish, and those that stand 
     `${peer.restUrl}/v1/files/content?path=${encodeURIComponent(pathOf(key))}`,
   ];
   for (const url of urls) {
-    const [moving, still] = await Promise.all([begin(url), begin(url)]);
-    // The limit is far below the timeout of the peer.
-    const [sum, exit] = await Promise.all([readSlowly(moving), peer.stop(60_000)]);
+    const [sum, exit] = await Promise.all([readSlowly(await begin(url)), peer.stop(60_000)]);
     t.is(sum, stage.origin.expectedSha256(key), url);
     t.deepEqual(exit, { code: 0, signal: null }, peer.logs());
-    await t.throwsAsync(still.toArray());
-    t.notRegex(peer.logs(), /not closed cleanly/);
     await peer.start();
     await peer.waitReady();
   }
+  const still = await Promise.all(urls.map(begin));
+  // This limit is far below the timeout of the peer.
+  t.deepEqual(await peer.stop(60_000), { code: 0, signal: null }, peer.logs());
+  for (const response of still) await t.throwsAsync(response.toArray());
+  t.notRegex(peer.logs(), /not closed cleanly/);
 });
 
 test('stopping: a download through another peer finishes without the under store', async (t) => {

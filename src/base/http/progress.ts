@@ -17,7 +17,7 @@ interface CountingSocket {
 export class SocketProgress {
   #counts = new Map<CountingSocket, number>();
 
-  /** Whether a socket that the last call had too has sent or received bytes since then. */
+  /** Whether a socket has sent or received bytes since the last call. All bytes of a new socket count. */
   check(sockets: Iterable<CountingSocket>): boolean {
     const before = this.#counts;
     this.#counts = new Map();
@@ -25,7 +25,7 @@ export class SocketProgress {
     for (const socket of sockets) {
       const count = socket.bytesRead + socket.bytesWritten;
       this.#counts.set(socket, count);
-      if (count > (before.get(socket) ?? count)) hasMoved = true;
+      if (count > (before.get(socket) ?? 0)) hasMoved = true;
     }
     return hasMoved;
   }

@@ -53,7 +53,9 @@ export function createServerCloser(server: Server, grace: Grace): () => Promise<
   let onEmpty: (() => void) | undefined;
   const check = (): void => {
     // A live stream repeats its last line for ever, which is no progress.
-    const finite = [...open].filter((response) => !response.hasHeader('x-accel-buffering'));
+    const finite = [...open].filter(
+      (response) => response.headersSent && !response.hasHeader('x-accel-buffering'),
+    );
     if (progress.check(finite.flatMap(({ socket }) => socket ?? []))) grace.onProgress();
     if (open.size > 0) return;
     clearInterval(checking);

@@ -11,7 +11,7 @@ import type { Logger } from '../../base/logger.ts';
 export type ThreadNews =
   | { readonly kind: 'listening'; readonly port: number; readonly fd?: number }
   | { readonly kind: 'deaf'; readonly systemCode: string; readonly message: string }
-  /** A response has sent or received bytes. Sent about once a second. */
+  /** A response has sent or received bytes. Sent up to four times a second. */
   | { readonly kind: 'progress' }
   /** After {@link CloseOrder}: the last response has ended. */
   | { readonly kind: 'closed' };

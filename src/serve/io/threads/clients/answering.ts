@@ -171,9 +171,10 @@ export class Answering {
       for (const connection of this.#connections) connection.check(now);
       if (this.#port.look(this.#connections)) this.#tell({ kind: 'busy' });
       const isIdle = this.#connections.size + this.#underWay === 0;
-      if (isIdle || ++lookCount % LOOKS_PER_READS === 0) {
-        this.#tellReads();
-        if (this.#progress.check(this.#sockets)) this.#tell({ kind: 'progress' });
+      const isDue = isIdle || ++lookCount % LOOKS_PER_READS === 0;
+      if (isDue) this.#tellReads();
+      if ((isDue || this.#isClosing) && this.#progress.check(this.#sockets)) {
+        this.#tell({ kind: 'progress' });
       }
       if (!isIdle) return;
       clearInterval(this.#looking);
