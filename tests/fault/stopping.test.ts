@@ -1,12 +1,11 @@
-/** Peers get SIGTERM while clients download: at each port, responses that make progress may finish. */
+/** A peer gets SIGTERM while clients download: responses that make progress may finish. */
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
 import test from 'ava';
 import { MIB } from '../../src/base/units.ts';
-import type { Peer } from '../support/peer-process.ts';
-import { metricOf, pathOf } from './expect.ts';
+import { pathOf } from './expect.ts';
 import { Stage } from './stage.ts';
 
 /** More than the sockets hold, and than a slow client reads in {@link SLOW_MS}. */
@@ -35,25 +34,15 @@ async function readSlowly(response: IncomingMessage): Promise<string> {
   return hash.digest('hex');
 }
 
-async function openStage(peers: number): Promise<{ stage: Stage; key: string }> {
-  const stage = await Stage.open({
-    peers,
-    env: {
-      RINGLOAD_PEER_STOP_TIMEOUT_MS: '10m',
-      RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: SIZE_BYTES,
-      RINGLOAD_CACHE_REGION_SIZE_BYTES: '64MiB',
-    },
-    cacheCapacity: '768MiB',
+test('stopping: downloads at the S3 and REST ports finish, and those that stand still are cut', async (t) => {
+  await using stage = await Stage.open({
+    peers: 1,
+    env: { RINGLOAD_PEER_STOP_TIMEOUT_MS: '10m', RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: 4 * MIB },
+    cacheCapacity: '256MiB',
   });
   const data = stage.addFiles({ count: 1, sizeBytes: SIZE_BYTES });
   await (await stage.load(data, { replicas: 1 })).succeeds();
-  return { stage, key: data.keys[0] ?? '' };
-}
-
-test('stopping: downloads at the S3 and REST ports finish, and those that stand still are cut', async (t) => {
-  const opened = await openStage(1);
-  await using stage = opened.stage;
-  const { key } = opened;
+  const [key = ''] = data.keys;
   const peer = stage.cluster.peers[0]!;
   const urls = [
     `${peer.s3Url}/origin/${key}`,
@@ -71,19 +60,4 @@ test('stopping: downloads at the S3 and REST ports finish, and those that stand 
   t.deepEqual(await peer.stop(60_000), { code: 0, signal: null }, peer.logs());
   for (const response of still) await t.throwsAsync(response.toArray());
   t.notRegex(peer.logs(), /not closed cleanly/);
-});
-
-test('stopping: a download through another peer finishes without the under store', async (t) => {
-  const opened = await openStage(2);
-  await using stage = opened.stage;
-  const { key } = opened;
-  const fetchCount = stage.origin.countOf('get');
-  const [first, second] = stage.cluster.peers as [Peer, Peer];
-  const isAtFirst = (await metricOf(first, 'ringload_ufs_bytes_total')) > 0;
-  const [owner, other] = isAtFirst ? [first, second] : [second, first];
-  const response = await begin(`${other.s3Url}/origin/${key}`);
-  const [sum, exit] = await Promise.all([readSlowly(response), owner.stop(60_000)]);
-  t.is(sum, stage.origin.expectedSha256(key));
-  t.deepEqual(exit, { code: 0, signal: null });
-  t.is(stage.origin.countOf('get'), fetchCount);
 });

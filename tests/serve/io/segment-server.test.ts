@@ -5,6 +5,7 @@ import { connect, type Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { RingloadError } from '../../../src/base/errors.ts';
+import type { Grace } from '../../../src/base/http/progress.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
 import { startSegmentServer } from '../../../src/serve/io/segment-server.ts';
 import { HotFigures, hotMemory, type HotMemory } from '../../../src/serve/hot-memory.ts';
@@ -20,6 +21,7 @@ const LENGTH = 256 * BLOCK + 1234;
 
 interface Stage {
   readonly port: number;
+  readonly close: () => Promise<void>;
   readonly path: string;
   readonly bytes: Buffer;
   readonly told: string[];
@@ -34,11 +36,11 @@ async function start(
   t: ExecutionContext,
   writeStallMs?: number,
   token?: string,
-  hot?: HotMemory,
+  { hot, grace }: { hot?: HotMemory; grace?: Grace } = {},
 ): Promise<Stage> {
   const file = await segmentFile('segment-server', LENGTH);
   const { path, bytes, blockCrc32c } = file;
-  const stage: Omit<Stage, 'port'> = {
+  const stage: Omit<Stage, 'port' | 'close'> = {
     path,
     bytes,
     told: [],
@@ -73,6 +75,7 @@ async function start(
     openFileMaxCount: 8,
     ...(writeStallMs !== undefined && { writeStallMs }),
     ...(hot && { hot }),
+    ...(grace && { grace }),
     onRefused: () => undefined,
     logger: silentLogger,
   });
@@ -81,7 +84,7 @@ async function start(
     if (stage.held !== 0) throw new Error(`${stage.held} segments were not given back`);
     await file[Symbol.asyncDispose]();
   });
-  return Object.assign(stage, { port: server.port });
+  return Object.assign(stage, { port: server.port, close: () => server.close() });
 }
 
 const targetOf = (offset: number, length?: number): string =>
@@ -212,7 +215,7 @@ test('data endpoint: a file that is too short, and one that is gone', async (t) 
 
 test('data endpoint: what readers ask for again comes from memory, what copies ask for does not', async (t) => {
   const memory = hotMemory(64 * 1024 ** 2);
-  const stage = await start(t, undefined, undefined, memory);
+  const stage = await start(t, undefined, undefined, { hot: memory });
   const copy = { 'x-ringload-purpose': 'copy' };
   for (let n = 0; n <= READS_PER_ADMISSION; n++)
     await (await get(stage, 0, 5 * BLOCK, copy)).arrayBuffer();
@@ -291,4 +294,24 @@ test('data endpoint: who leaves takes the opening with it, and gives the segment
   await waitFor(() => stage.held > 0, { what: 'the reader to be served' });
   served.destroy();
   await allGivenBack(stage);
+});
+
+test('data endpoint: closing lets a response finish, and waits for no idle connection', async (t) => {
+  let hasProgressed = false;
+  const grace: Grace = { onProgress: () => (hasProgressed = true), wait: (done) => done };
+  const stage = await start(t, undefined, undefined, { grace });
+  const idle = connect(stage.port, '127.0.0.1').resume();
+  await once(idle, 'connect');
+  const held = new Promise<() => void>((onHeld) => {
+    stage.before = () => new Promise((resolve) => onHeld(resolve));
+  });
+  const response = get(stage, 0, LENGTH);
+  const release = await held;
+  await waitFor(() => hasProgressed, { what: 'the report of the request' });
+  const closed = stage.close();
+  await once(idle, 'close');
+  await t.throwsAsync(get(stage, 0, 1));
+  release();
+  t.true(Buffer.from(await (await response).arrayBuffer()).equals(stage.bytes));
+  await closed;
 });
