@@ -93,6 +93,14 @@ await runParts(
       seconds,
     })),
     {
+      name: 'every S3 client reads 5 GiB',
+      command: withPrograms(
+        ['s3-clients', 'fuse'],
+        ['env', 'S3_CLIENTS_HUGE=all', ...extended(['s3-clients'])],
+      ),
+      seconds: 400,
+    },
+    {
       name: 'faults without lane threads',
       command: ['env', 'FAULT_LANES=off', ...npm('test:fault')],
       seconds: 240,

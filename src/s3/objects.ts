@@ -284,7 +284,8 @@ async function partOf(
 ): Promise<(ByteRange & { readonly partCount?: number }) | undefined> {
   if (partNumber === undefined) return undefined;
   // An object that was not written by a multipart upload has one part: the whole object.
-  if (!/-\d+$/.test(found.version) || !source.hasParts(found.path)) {
+  // So has an empty one: the AWS CRT asks for its first part, which no store can place.
+  if (found.sizeBytes === 0 || !/-\d+$/.test(found.version) || !source.hasParts(found.path)) {
     if (partNumber > 1) throw new S3Error('InvalidPartNumber');
     return { offset: 0, length: found.sizeBytes };
   }

@@ -37,10 +37,8 @@ test.after.always(async () => {
 });
 
 /** Up to a minute each: the quickest is enough, unless `S3_CLIENTS_HUGE=all`. */
-const streamMissing = (name: string): string | undefined =>
-  name === 's3torchconnector' || process.env['S3_CLIENTS_HUGE'] === 'all'
-    ? undefined
-    : 'S3_CLIENTS_HUGE=all';
+const readsHuge = (name: string): boolean =>
+  name === 's3torchconnector' || process.env['S3_CLIENTS_HUGE'] === 'all';
 
 const sumOf = (data: Uint8Array): string => createHash('sha256').update(data).digest('hex');
 const fileSum = async (path: string): Promise<string> => sumOf(await readFile(path));
@@ -131,7 +129,8 @@ for (const client of COMMANDS) {
     const printed = await run(client.tail(HUGE, to));
     t.is(existsSync(to) ? await fileSum(to) : sumOf(printed), tailSum(HUGE));
   });
-  requires(clientMissing(name, program) ?? streamMissing(name))(
+  if (!readsHuge(name)) continue;
+  requires(clientMissing(name, program))(
     `clients: ${name} reads 5 GiB and a byte from end to end`,
     async (t) => {
       t.timeout(300_000);
@@ -219,8 +218,8 @@ for (const { name, command, needs, isWholeOnly, refuses = [] } of LIBRARIES) {
     for (const key of wrong) t.log(`${key}: ${JSON.stringify(answer.objects[key])}`);
     t.deepEqual(wrong, refuses);
   });
-  if (isWholeOnly || name === 's3fs') continue;
-  requires(clientMissing(name, needs) ?? streamMissing(name))(
+  if (isWholeOnly || name === 's3fs' || !readsHuge(name)) continue;
+  requires(clientMissing(name, needs))(
     `clients: ${name} reads 5 GiB and a byte from end to end`,
     async (t) => {
       t.timeout(300_000);
