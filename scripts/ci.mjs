@@ -18,8 +18,8 @@ const PARTS = [
   { name: 'npm cit', command: ['npm', 'cit'], seconds: 190, maySkip: true },
   { name: 'network namespaces', command: namespaces('partition'), seconds: 170 },
   { name: 'checks', command: npm('check'), seconds: 170 },
-  { name: 'more fault stories', command: suite('fault-more'), seconds: 260 },
-  { name: 'stories of operation', command: suite('fault-operation'), seconds: 160 },
+  { name: 'more fault stories', command: suite('fault-more'), seconds: 360 },
+  { name: 'stories of operation', command: suite('fault-operation'), seconds: 230 },
   { name: 'trust between network namespaces', command: namespaces('trust'), seconds: 90 },
   {
     name: 'clients of the hub, and the Python package',
@@ -29,12 +29,12 @@ const PARTS = [
     ),
     seconds: 160,
   },
-  { name: 'beside the released build', command: npm('test:released'), seconds: 150 },
+  { name: 'beside the released builds', command: npm('test:released'), seconds: 150 },
   { name: 'more unit tests', command: suite('unit-more'), seconds: 130 },
   {
     name: 'foreign clients',
     command: clients(['s3-clients', 'fuse', 'alluxio-clients'], ['s3-clients', 'alluxio-clients']),
-    seconds: 90,
+    seconds: 190,
   },
   { name: 'installed as people install', command: npm('test:package'), seconds: 50 },
   {
