@@ -50,7 +50,7 @@ def put(path: str, data: bytes = b"x") -> None:
 @pytest.fixture
 def work() -> str:
     """A directory of the bucket ``scratch`` that does not exist yet."""
-    return f"scratch/work/{uuid.uuid4().hex}"
+    return f"scratch/runs/{uuid.uuid4().hex}"
 
 
 @pytest.fixture

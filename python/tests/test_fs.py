@@ -205,7 +205,7 @@ def test_the_root_leads_to_the_mounts(fs: RingloadFileSystem) -> None:
     for root in ("", "/", "ringload://"):
         assert fs.ls(root, detail=False) == tops and fs.isdir(root)
     assert all(fs.isdir(top) for top in tops)
-    assert fs.ls("scratch", detail=False) == ["scratch/deep", "scratch/work"]
+    assert fs.ls("scratch", detail=False) == ["scratch/deep", "scratch/runs"]
     assert fs.ls("scratch/deep", detail=False) == ["scratch/deep/outage"]
     assert fs.glob("ori*") == ["origin"]
     with pytest.raises(ringload.RingloadError, match="elsewhere"):

@@ -64,7 +64,7 @@ async function startChangingStores(): Promise<
   return {
     // A peer avoids a store for some seconds after it has failed, so outages have their own mount.
     mounts: [
-      ...['work', 'deep/outage'].map(
+      ...['runs', 'deep/outage'].map(
         (prefix) => `s3://scratch/${prefix},endpoint=${store.endpoint},credentials=anonymous`,
       ),
       `hf://org,endpoint=${hub.url},credentials=anonymous`,
