@@ -97,6 +97,7 @@ function sample(key: string): string | undefined {
     'load.windowBytes': '512MiB',
     'cache.regionSizeBytes': '128MiB',
     'lanes.directIo': 'off',
+    'cache.sendfile': 'off',
     'http.queryMaxBytes': '4KiB',
     'access.metrics': 'token',
     's3.host': '127.0.0.3',

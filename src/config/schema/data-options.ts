@@ -60,6 +60,12 @@ export const cache = z.strictObject({
     min: 0,
     max: 1024 * TIB,
   }),
+  sendfile: choice({
+    description:
+      'Whether the peer uses system calls that Node lacks, such as `sendfile`, to send cached bytes: auto (on Linux, if the optional package `koffi` loads), off (every byte is copied to its socket).',
+    values: ['auto', 'off'],
+    default: 'auto',
+  }),
   hotCopiesBytes: bytes({
     description:
       'Most bytes of extra copies. A peer keeps a copy of a segment that other peers own while its readers request the segment repeatedly; 0: none.',

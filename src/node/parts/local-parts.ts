@@ -31,6 +31,7 @@ import type { Closer } from '../closer.ts';
 import { dataTokens } from '../links/data-token.ts';
 import { dataThread } from '../ports/data-port.ts';
 import { descriptorShares, type DescriptorShares } from '../ports/descriptor-shares.ts';
+import { allowKernel } from '../../serve/io/kernel.ts';
 import { tlsOf } from '../../config/tls.ts';
 import { DrainAwareLoader } from './draining.ts';
 import { startIdentity, type Identity } from '../identity.ts';
@@ -185,6 +186,7 @@ export async function openLocalParts(
       if (from === 'ufs') metrics.count('ufs_bytes_total', {}, receivedBytes);
     },
   });
+  allowKernel(config.cache.sendfile === 'auto');
   const hot = hotMemories(config.cache);
   metrics.watch({ hot: () => memoryFigures(hot) });
   const segments = store.shareWithThread();

@@ -1,0 +1,22 @@
+import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs';
+import { constants } from 'node:os';
+import test from 'ava';
+import { kernel } from '../../../src/serve/io/kernel.ts';
+
+const O_CLOEXEC = 0o2000000;
+const onLinux = process.platform === 'linux' ? test : test.skip;
+
+onLinux('a copied descriptor outlives the first one, and no child process inherits it', (t) => {
+  const first = openSync(process.execPath, 'r');
+  const { ino } = fstatSync(first);
+  const copy = kernel()?.dup(first) ?? -1;
+  closeSync(first);
+  t.is(fstatSync(copy).ino, ino);
+  const flags = /flags:\s*(\d+)/.exec(readFileSync(`/proc/self/fdinfo/${copy}`, 'utf8'))?.[1];
+  t.is(Number.parseInt(flags ?? '', 8) & O_CLOEXEC, O_CLOEXEC);
+  t.is(kernel()?.close(copy), 0);
+});
+
+onLinux('a system call that fails returns the negative errno', (t) => {
+  t.is(kernel()?.dup(-1), -constants.errno.EBADF);
+});
