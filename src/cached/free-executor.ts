@@ -6,6 +6,7 @@
  * Invariant: nothing is deleted before the cluster knows the current start of this peer. Until
  * then, the peer's own log may lack the entry that says that it has already deleted.
  */
+import { BoundedMap } from '../base/bounded-map.ts';
 import { sleep, withTimeout, type Clock } from '../base/clock.ts';
 import { toRingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
@@ -39,7 +40,7 @@ const AMOUNTS_MAX_COUNT = 1000;
 export class FreeExecutor {
   readonly #options: FreeExecutorOptions;
   readonly #stop = new AbortController();
-  readonly #amounts = new Map<number, FreedAmounts>();
+  readonly #amounts = new BoundedMap<number, FreedAmounts>(AMOUNTS_MAX_COUNT);
   readonly #waiting = new Set<() => void>();
   #running = false;
 
@@ -138,8 +139,5 @@ export class FreeExecutor {
       records: (known?.records ?? 0) + amounts.records,
       freed: plus(freed, amounts.freed),
     });
-    const oldest = this.#amounts.keys().next().value;
-    if (this.#amounts.size > AMOUNTS_MAX_COUNT && oldest !== undefined)
-      this.#amounts.delete(oldest);
   }
 }

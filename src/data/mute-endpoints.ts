@@ -5,6 +5,7 @@
  * An entry ends when the peer answers anything. After the pause one request is let through as a
  * test; the other fills go on skipping the endpoint until the test has its answer.
  */
+import { BoundedMap } from '../base/bounded-map.ts';
 import type { Clock } from '../base/clock.ts';
 import { RingloadError } from '../base/errors.ts';
 
@@ -17,7 +18,7 @@ export class MuteEndpoints {
   readonly #clock: Clock;
   readonly #restMs: number;
   /** When the next test request is let through. */
-  readonly #untilMs = new Map<string, number>();
+  readonly #untilMs = new BoundedMap<string, number>(MAX_COUNT);
 
   /** @param options.waitMs the time-out of a request to an endpoint */
   constructor(options: { clock: Clock; waitMs: number }) {
@@ -47,9 +48,6 @@ export class MuteEndpoints {
   }
 
   #rest(endpoint: string): void {
-    this.#untilMs.delete(endpoint);
     this.#untilMs.set(endpoint, this.#clock.nowMs() + this.#restMs);
-    const oldest = this.#untilMs.keys().next().value;
-    if (this.#untilMs.size > MAX_COUNT && oldest !== undefined) this.#untilMs.delete(oldest);
   }
 }

@@ -4,6 +4,7 @@
  *
  * Invariant: a segment counts as loaded only after its commit: complete, checked and durable.
  */
+import { BoundedMap } from '../base/bounded-map.ts';
 import type { StopSignal } from '../base/stop-signal.ts';
 import type { CombinableSum } from '../base/checksums/crc-combine.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
@@ -115,7 +116,7 @@ export class SegmentLoader {
   /** Fills that other peers may follow, by segment name. */
   readonly #trails = new Map<string, FillTrail>();
   /** Attributes of objects whose fills were followed a moment ago, by segment name. */
-  readonly #told = new Map<string, ObjectAttributes>();
+  readonly #told = new BoundedMap<string, ObjectAttributes>(TOLD_MAX_COUNT);
   /** Segments that were stored so far. */
   #commitCount = 0;
 
@@ -177,8 +178,6 @@ export class SegmentLoader {
 
   #note(key: SegmentKey, attributes: ObjectAttributes): void {
     this.#told.set(segmentName(key), attributes);
-    const oldest = this.#told.keys().next().value;
-    if (this.#told.size > TOLD_MAX_COUNT && oldest !== undefined) this.#told.delete(oldest);
   }
 
   /**

@@ -4,19 +4,16 @@
  * hash is forgotten first. If two segments have the same shortened hash, one of them skips its
  * trial; nothing else happens.
  */
+import { BoundedMap } from '../../base/bounded-map.ts';
 import { shortHash, type KeyHash } from './key-hash.ts';
 
 const ENTRY_MAX_COUNT = 100_000;
 
 export class EvictedTrials {
-  readonly #names = new Set<number>();
+  readonly #names = new BoundedMap<number, true>(ENTRY_MAX_COUNT);
 
   add(hash: KeyHash): void {
-    const name = shortHash(hash);
-    this.#names.delete(name);
-    this.#names.add(name);
-    const oldest = this.#names.values().next().value;
-    if (this.#names.size > ENTRY_MAX_COUNT && oldest !== undefined) this.#names.delete(oldest);
+    this.#names.set(shortHash(hash), true);
   }
 
   /** Removes the hash. True when it was on the list. */

@@ -154,7 +154,7 @@ export class SharedSegments {
   #checksumsOf(key: SegmentKey, hash: KeyHash, found: Found): Uint32Array | undefined {
     const { slot, recordOffset } = found;
     const name = `${slot}:${this.#board.generationOf(slot)}:${recordOffset}`;
-    const known = this.#records.get(name);
+    const known = this.#records.use(name);
     if (known) return known.blockCrc32c;
     try {
       const body = this.#readBody(hash, found);

@@ -438,7 +438,7 @@ export class FileSegmentStore implements SegmentStore {
   async #loadBody(copy: SegmentCopy): Promise<SegmentBody | undefined> {
     const { region, directory, location, hash } = copy;
     const name = recordName(region, location.recordOffset);
-    const known = this.#parts.records.get(name);
+    const known = this.#parts.records.use(name);
     if (known) return known;
     const record = await directory.attempt(`read a record of region ${region.id}`, () =>
       directory.files.readRecord(region, location.recordOffset),

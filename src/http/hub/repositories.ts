@@ -3,6 +3,7 @@
  * that have the layout `PREFIX/org/name/file` (datasets: `PREFIX/datasets/org/name/file`).
  */
 import { createHash } from 'node:crypto';
+import { BoundedMap } from '../../base/bounded-map.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { HUB_INDEX_FILE, type HubFile, type HubIndex, type HubKind } from '../../ufs/hub-path.ts';
 import type { FileService } from '../services.ts';
@@ -26,8 +27,8 @@ export interface RepositoryName {
 
 export class HubRepositories {
   readonly #prefix: string;
-  /** Parsed indexes by path and version. The one that was used last is the last one. */
-  readonly #indexes = new Map<string, HubIndex>();
+  /** Parsed indexes by path and version. */
+  readonly #indexes = new BoundedMap<string, HubIndex>(INDEX_KEPT_MAX_COUNT);
 
   /** @param prefix of repositories outside `hf://`; empty: there are none */
   constructor(prefix: string) {
@@ -72,21 +73,13 @@ export class HubRepositories {
     const path = `${root}/${HUB_INDEX_FILE}`;
     const { version } = await files.stat(path);
     const key = `${path}\n${version}`;
-    const known = this.#indexes.get(key);
-    if (known) {
-      this.#indexes.delete(key);
-      this.#indexes.set(key, known);
-      return known;
-    }
+    const known = this.#indexes.use(key);
+    if (known) return known;
     const chunks: Uint8Array[] = [];
     const { body } = await files.read(path);
     for await (const chunk of body) chunks.push(Uint8Array.from(chunk));
     const index = JSON.parse(Buffer.concat(chunks).toString()) as HubIndex;
     this.#indexes.set(key, index);
-    const [oldest] = this.#indexes.keys();
-    if (this.#indexes.size > INDEX_KEPT_MAX_COUNT && oldest !== undefined) {
-      this.#indexes.delete(oldest);
-    }
     return index;
   }
 }

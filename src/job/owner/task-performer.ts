@@ -5,6 +5,7 @@
  * Invariant: a segment or record that is reported as stored is durable and leased, so it is not
  * evicted before the verdict.
  */
+import { BoundedMap } from '../../base/bounded-map.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import { formatSum, type CombinableSum } from '../../base/checksums/crc-combine.ts';
 import { invalidArgument, RingloadError } from '../../base/errors.ts';
@@ -66,7 +67,7 @@ const LOAD_MAX_COUNT = 3;
 
 export class TaskPerformer {
   readonly #options: PerformerOptions;
-  readonly #tallies = new Map<JobId, Mutable<TallyCounts>>();
+  readonly #tallies = new BoundedMap<JobId, Mutable<TallyCounts>>(TALLY_MAX_COUNT);
   readonly #records: RecordWriter;
 
   constructor(options: PerformerOptions) {
@@ -218,11 +219,8 @@ export class TaskPerformer {
     let tally = this.#tallies.get(jobId);
     if (!tally) {
       tally = { segmentCount: 0, storedBytes: 0, ufsBytes: 0, copiedBytes: 0 };
-      this.#tallies.set(jobId, tally);
       // The totals stay after the leases are released, because a resumed job continues with them.
-      const oldest = this.#tallies.keys().next().value;
-      if (this.#tallies.size > TALLY_MAX_COUNT && oldest !== undefined)
-        this.#tallies.delete(oldest);
+      this.#tallies.set(jobId, tally);
     }
     return tally;
   }

@@ -5,6 +5,7 @@
  * Invariant: a remembered record equals the one in the database. A record that was read before or
  * during a change is not remembered.
  */
+import { BoundedMap } from '../../../base/bounded-map.ts';
 import type { FileRecord } from '../../file-catalog.ts';
 import type { SharedRecords } from '../../index/shared-records.ts';
 
@@ -12,7 +13,7 @@ const MAX_COUNT = 4096;
 
 export class RecentRecords {
   readonly #shared: SharedRecords | undefined;
-  readonly #records = new Map<string, FileRecord>();
+  readonly #records = new BoundedMap<string, FileRecord>(MAX_COUNT);
   #changeCount = 0;
   #changingCount = 0;
 
@@ -32,8 +33,6 @@ export class RecentRecords {
 
   remember(moment: number, path: string, record: FileRecord): void {
     if (moment !== this.#changeCount || this.#changingCount > 0) return;
-    const oldest = this.#records.keys().next().value;
-    if (this.#records.size >= MAX_COUNT && oldest !== undefined) this.#records.delete(oldest);
     this.#records.set(path, record);
   }
 

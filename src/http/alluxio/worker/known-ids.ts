@@ -3,6 +3,7 @@
  * this peer are kept. If an id is unknown, the ids of all files in the catalogues of the cluster are
  * computed.
  */
+import { BoundedMap } from '../../../base/bounded-map.ts';
 import type { FileService } from '../../services.ts';
 import { fileIdOf } from './file-id.ts';
 
@@ -15,7 +16,7 @@ export class KnownIds {
   readonly #files: FileService;
   readonly #mounts: () => readonly string[];
   readonly #nowMs: () => number;
-  readonly #paths = new Map<string, string>();
+  readonly #paths = new BoundedMap<string, string>(KNOWN_MAX_COUNT);
   #lookedMs = -Infinity;
   #looking: Promise<void> | undefined;
 
@@ -26,13 +27,7 @@ export class KnownIds {
   }
 
   remember(path: string): void {
-    const id = fileIdOf(path);
-    this.#paths.delete(id);
-    this.#paths.set(id, path);
-    for (const oldest of this.#paths.keys()) {
-      if (this.#paths.size <= KNOWN_MAX_COUNT) return;
-      this.#paths.delete(oldest);
-    }
+    this.#paths.set(fileIdOf(path), path);
   }
 
   async pathOf(id: string): Promise<string | undefined> {

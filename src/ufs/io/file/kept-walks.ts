@@ -2,6 +2,7 @@
  * Directory walks that are kept between the pages of a listing, so that the next page need not read the
  * directories again. A walk is taken once: a second request for the same page needs a new walk.
  */
+import { BoundedMap } from '../../../base/bounded-map.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { FileWalk } from './walk.ts';
 
@@ -11,7 +12,9 @@ const KEEP_MS = 120_000;
 
 export class KeptWalks {
   readonly #clock: Clock;
-  readonly #walks = new Map<string, { readonly walk: FileWalk; readonly sinceMs: number }>();
+  readonly #walks = new BoundedMap<string, { readonly walk: FileWalk; readonly sinceMs: number }>(
+    WALK_MAX_COUNT,
+  );
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -38,7 +41,7 @@ export class KeptWalks {
   #dropOld(): void {
     const oldestMs = this.#clock.nowMs() - KEEP_MS;
     for (const [key, { sinceMs }] of this.#walks) {
-      if (this.#walks.size <= WALK_MAX_COUNT && sinceMs >= oldestMs) break;
+      if (sinceMs >= oldestMs) break;
       this.#walks.delete(key);
     }
   }

@@ -4,6 +4,7 @@
  */
 import * as z from 'zod';
 
+import { BoundedMap } from '../../../base/bounded-map.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import type { Scope } from '../../cancel.ts';
@@ -42,8 +43,10 @@ export interface SnapshotEntry {
 export class Snapshots {
   readonly #client: HubClient;
   readonly #clock: Clock;
-  /** By root. The one that was used last is the last one. */
-  readonly #kept = new Map<string, { readonly snapshot: Snapshot; readonly atMs: number }>();
+  /** By root. */
+  readonly #kept = new BoundedMap<string, { readonly snapshot: Snapshot; readonly atMs: number }>(
+    KEPT_MAX_COUNT,
+  );
 
   constructor(client: HubClient, clock: Clock) {
     this.#client = client;
@@ -58,12 +61,7 @@ export class Snapshots {
     const ageMs = kept ? this.#clock.nowMs() - kept.atMs : Infinity;
     if (kept && (isPinned || (!isFresh && ageMs < BRANCH_KEPT_MS))) return kept.snapshot;
     const snapshot = await this.#fetch(repository, scope, kept?.snapshot);
-    this.#kept.delete(root);
     this.#kept.set(root, { snapshot, atMs: this.#clock.nowMs() });
-    for (const oldest of this.#kept.keys()) {
-      if (this.#kept.size <= KEPT_MAX_COUNT) break;
-      this.#kept.delete(oldest);
-    }
     return snapshot;
   }
 

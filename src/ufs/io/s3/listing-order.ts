@@ -11,6 +11,7 @@
  * has been listed. So another peer can continue a listing. Without a token for the cursor, the peer
  * lists from the beginning until it finds the key.
  */
+import { BoundedMap } from '../../../base/bounded-map.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { comparePaths } from '../../path.ts';
 
@@ -70,7 +71,7 @@ export class ListingOrder {
   /** The first entry of the last listing that began at its start. */
   #begin: { readonly name: string; readonly path: string } | undefined;
   /** By listing and cursor. Only for a store with its own order. */
-  readonly #places = new Map<string, Place>();
+  readonly #places = new BoundedMap<string, Place>(PLACE_MAX_COUNT);
 
   /** @param onOwnOrder called once, when the store turns out to have its own order. */
   constructor(onOwnOrder: () => void) {
@@ -128,7 +129,7 @@ export class ListingOrder {
     const left = { entries: place.entries.slice(limit), rest: place.rest };
     const last = entries.at(-1);
     const done = left.entries.length === 0 && !left.rest;
-    if (last && !done) this.#keep(keyOf(listing, last.path), left);
+    if (last && !done) this.#places.set(keyOf(listing, last.path), left);
     return { entries, done, hasOwnOrder: true };
   }
 
@@ -145,16 +146,6 @@ export class ListingOrder {
       // The token may have expired. The next attempt looks for the key.
       this.#places.delete(key);
       throw thrown;
-    }
-  }
-
-  #keep(key: string, place: Place): void {
-    this.#places.delete(key);
-    this.#places.set(key, place);
-    if (this.#places.size <= PLACE_MAX_COUNT) return;
-    for (const oldest of this.#places.keys()) {
-      this.#places.delete(oldest);
-      return;
     }
   }
 }
