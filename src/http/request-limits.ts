@@ -13,7 +13,7 @@ import type { FileService, HttpServices, JobService } from './services.ts';
 const ANSWER_MAX_COUNT = 8;
 /** A stream reads catalogues and the under store for as long as its path has files. */
 const STREAM_MAX_COUNT = 16;
-/** Each reads ahead of its client: see `src/read/gatherer.ts`. */
+/** Each reads ahead of its client: see `src/files/gatherer.ts`. */
 const BATCH_MAX_COUNT = 256;
 /** Least limit of {@link HeldBytes}. */
 const HELD_MAX_BYTES = 64 * 1024 * 1024;

@@ -4,7 +4,7 @@ import { isOnRing, isPresent } from '../cluster/member.ts';
 import type { ClusterState } from '../cluster/cluster-state.ts';
 import type { Placement } from '../job/placement.ts';
 import type { FirstOwners } from './first-owners.ts';
-import type { ReadPlacement } from '../read/read-network.ts';
+import type { ReadPlacement } from '../files/read-network.ts';
 import type { RepairPlacement } from '../repair/repair-network.ts';
 import { placementKey } from '../ring/keys.ts';
 import { Ring } from '../ring/ring.ts';

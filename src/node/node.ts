@@ -10,7 +10,7 @@ import { sleep } from '../base/clock.ts';
 import type { ClusterId, PeerId } from '../base/ids.ts';
 import { isRestOpen } from '../config/trust.ts';
 import { FailureFile } from '../job/leader/io/failure-file.ts';
-import { WrittenPaths } from '../read/written-paths.ts';
+import { WrittenPaths } from '../files/written-paths.ts';
 import { Announcer } from '../member/announcer.ts';
 import type { Home } from '../member/entering/home-calls.ts';
 import { holdsNothing } from '../member/entering/second-cluster.ts';

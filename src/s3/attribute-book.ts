@@ -8,7 +8,7 @@
  */
 import { withTimeout, type Clock } from '../base/clock.ts';
 import type { ObjectAttributes } from '../base/object-attributes.ts';
-import type { FoundFile } from '../read/file-finder.ts';
+import type { FoundFile } from '../files/file-finder.ts';
 import type { UfsObject } from '../ufs/under-store.ts';
 
 export interface AttributeBookOptions {

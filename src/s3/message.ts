@@ -5,8 +5,8 @@
 import { randomBytes } from 'node:crypto';
 import type { ObjectAttributes } from '../base/object-attributes.ts';
 import type { HeldReads } from '../data/pieces.ts';
-import type { MarkedFile } from '../read/file-finder.ts';
-import type { OpenRange } from '../read/file-reader.ts';
+import type { MarkedFile } from '../files/file-finder.ts';
+import type { OpenRange } from '../files/file-reader.ts';
 import type { Resumed } from '../serve/own-answers.ts';
 import type { Field } from './s3-error.ts';
 

@@ -14,10 +14,15 @@ import {
   type ByteRange,
   type RangeSpec,
 } from '../base/http/byte-range.ts';
-import { checkPreconditions, entityTagOf, ifRangeHolds, lastModifiedOf } from '../http/range.ts';
+import {
+  checkPreconditions,
+  entityTagOf,
+  ifRangeHolds,
+  lastModifiedOf,
+} from '../base/http/conditions.ts';
 import type { HeldReads } from '../data/pieces.ts';
-import type { FoundFile, MarkedFile } from '../read/file-finder.ts';
-import type { OpenRange } from '../read/file-reader.ts';
+import type { FoundFile, MarkedFile } from '../files/file-finder.ts';
+import type { OpenRange } from '../files/file-reader.ts';
 import type { Resumed } from '../serve/own-answers.ts';
 import type { ObjectPart } from '../ufs/under-store.ts';
 import { tellsChecksums } from './attribute-book.ts';

@@ -6,7 +6,7 @@ import {
   entityTagOf,
   ifRangeHolds,
   lastModifiedOf,
-} from '../../src/http/range.ts';
+} from '../../src/base/http/conditions.ts';
 
 const record = (change: Partial<FileRecord> = {}): FileRecord => ({
   path: 's3://b/f',

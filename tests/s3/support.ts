@@ -15,7 +15,7 @@ import { S3Service } from '../../src/s3/service.ts';
 import { ObjectWrites, type WriteNotices } from '../../src/s3/writes/object-writes.ts';
 import { MountTable } from '../../src/ufs/mounts.ts';
 import type { ObjectPart, UfsObject, UnderStores } from '../../src/ufs/under-store.ts';
-import { ReadWorld } from '../read/support.ts';
+import { ReadWorld } from '../files/support.ts';
 
 export const KEY_ID = 'RINGLOADKEY';
 export const SECRET = 'canary-secret/with+signs';

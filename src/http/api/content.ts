@@ -15,7 +15,12 @@ import {
   type ByteRange,
   type RangeSpec,
 } from '../../base/http/byte-range.ts';
-import { checkPreconditions, entityTagOf, ifRangeHolds, lastModifiedOf } from '../range.ts';
+import {
+  checkPreconditions,
+  entityTagOf,
+  ifRangeHolds,
+  lastModifiedOf,
+} from '../../base/http/conditions.ts';
 import type { FileRange } from '../services.ts';
 import { streamBody } from '../stream-body.ts';
 

@@ -11,9 +11,9 @@ import { beginPiece, type Piece, type PieceWatch } from '../../data/pieces.ts';
 import type { SegmentLoader } from '../../data/segment-loader.ts';
 import type { SegmentRequest } from '../../data/segment-request.ts';
 import type { PeerNetwork } from '../../peer/peer-network.ts';
-import type { ReadNetwork } from '../../read/read-network.ts';
-import type { HomeAnswer } from '../../read/short-reads.ts';
-import type { WrittenPaths } from '../../read/written-paths.ts';
+import type { ReadNetwork } from '../../files/read-network.ts';
+import type { HomeAnswer } from '../../files/short-reads.ts';
+import type { WrittenPaths } from '../../files/written-paths.ts';
 
 const RECORD = 'catalog.get';
 const SCAN = 'catalog.scan';

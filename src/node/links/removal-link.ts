@@ -5,7 +5,7 @@ import type { FileCatalog, FileRecord, ScanRequest } from '../../cache/file-cata
 import { segmentKeyOf, type SegmentStore } from '../../cache/segment-store.ts';
 import { adminPinsOf, type RuleBook } from '../../cluster/rule-book.ts';
 import type { CachedFile, Caches } from '../../job/leader/deleted-files.ts';
-import type { FileReader } from '../../read/file-reader.ts';
+import type { FileReader } from '../../files/file-reader.ts';
 import { comparePaths } from '../../ufs/path.ts';
 import { MergedCatalogue } from '../../verify/merged-catalogue.ts';
 import type { ClusterParts } from '../parts/form-cluster.ts';

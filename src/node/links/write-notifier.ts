@@ -14,7 +14,7 @@ import type { Logger } from '../../base/logger.ts';
 import type { FileCatalog } from '../../cache/file-catalog.ts';
 import type { WrittenNames } from '../../cached/written-names.ts';
 import type { PeerNetwork } from '../../peer/peer-network.ts';
-import type { WrittenPaths } from '../../read/written-paths.ts';
+import type { WrittenPaths } from '../../files/written-paths.ts';
 import type { WriteNotice, WriteNotices } from '../../s3/writes/object-writes.ts';
 import { type UnsentJournal, UnsentWrites } from './unsent-writes.ts';
 

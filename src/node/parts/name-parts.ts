@@ -5,7 +5,7 @@ import { toRingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { KnownNames } from '../../cached/known-names.ts';
 import { type WriteNote, WrittenNames } from '../../cached/written-names.ts';
-import type { FileReader } from '../../read/file-reader.ts';
+import type { FileReader } from '../../files/file-reader.ts';
 import { isAtOrBelow } from '../../ufs/path.ts';
 import type { NodeOptions } from '../node-options.ts';
 import { replaceFile } from '../replace-file.ts';

@@ -10,7 +10,7 @@ import type { Coordinator } from '../../job/leader/coordinator.ts';
 import type { Caches } from '../../job/leader/deleted-files.ts';
 import type { RunTimes } from '../../job/leader/run-times.ts';
 import { failureListPath } from '../../job/leader/io/failure-file.ts';
-import type { WrittenPaths } from '../../read/written-paths.ts';
+import type { WrittenPaths } from '../../files/written-paths.ts';
 import { NodeCacheService } from '../services/cache-service.ts';
 import type { AccessWatch } from '../access/access-watch.ts';
 import { restCallers } from '../access/rest-callers.ts';

@@ -12,8 +12,8 @@ import type { FileRecord } from '../../../src/cache/file-catalog.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
 import { WriteNotifier } from '../../../src/node/links/write-notifier.ts';
 import type { LinkStatus, PeerNetwork, RequestHandler } from '../../../src/peer/peer-network.ts';
-import { FileReader } from '../../../src/read/file-reader.ts';
-import { WrittenPaths } from '../../../src/read/written-paths.ts';
+import { FileReader } from '../../../src/files/file-reader.ts';
+import { WrittenPaths } from '../../../src/files/written-paths.ts';
 import { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
 import { SEED } from '../../support/seed.ts';
 

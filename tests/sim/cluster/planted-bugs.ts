@@ -10,7 +10,7 @@ import { Executor } from '../../../src/job/owner/executor.ts';
 import { FileWindow } from '../../../src/job/leader/file-window.ts';
 import { InventoryRound } from '../../../src/job/leader/inventory-comparison.ts';
 import { FileSegmentStore } from '../../../src/cache/io/file-segment-store.ts';
-import { HeadCache } from '../../../src/read/head-cache.ts';
+import { HeadCache } from '../../../src/files/head-cache.ts';
 import { FreeExecutor } from '../../../src/cached/free-executor.ts';
 import { Proposer } from '../../../src/member/proposer.ts';
 import { Repairer } from '../../../src/repair/repairer.ts';

@@ -9,9 +9,9 @@ import type { ReadLink } from '../../../src/node/links/read-link.ts';
 import type { RepairParts } from '../../../src/node/parts/repair-parts.ts';
 import { NodeCacheService } from '../../../src/node/services/cache-service.ts';
 import { RulesInForce } from '../../../src/node/rules/rules-in-force.ts';
-import { FileReader } from '../../../src/read/file-reader.ts';
-import { SegmentSources } from '../../../src/read/segment-sources.ts';
-import { SourceChoice } from '../../../src/read/source-choice.ts';
+import { FileReader } from '../../../src/files/file-reader.ts';
+import { SegmentSources } from '../../../src/files/segment-sources.ts';
+import { SourceChoice } from '../../../src/files/source-choice.ts';
 import type { SimConfig } from './sim-config.ts';
 
 export interface ReadingParts {

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { ManualClock } from '../support/memory/manual-clock.ts';
 import { RingloadError, toRingloadError, type ErrorCode } from '../../src/base/errors.ts';
-import { Opening, WayQueue, type Way } from '../../src/read/opening.ts';
+import { Opening, WayQueue, type Way } from '../../src/files/opening.ts';
 import { settle } from '../data/support.ts';
 
 class Door {

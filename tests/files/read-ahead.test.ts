@@ -1,7 +1,7 @@
 import test from 'ava';
 import type { FileRecord } from '../../src/cache/file-catalog.ts';
-import { AheadBudget, ReadAhead } from '../../src/read/read-ahead.ts';
-import { slicesOf } from '../../src/read/segment-slice.ts';
+import { AheadBudget, ReadAhead } from '../../src/files/read-ahead.ts';
+import { slicesOf } from '../../src/files/segment-slice.ts';
 
 const SEGMENT_BYTES = 100;
 const RECORD: FileRecord = {

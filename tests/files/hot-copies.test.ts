@@ -3,8 +3,8 @@ import { ManualClock } from '../support/memory/manual-clock.ts';
 import { RingloadError } from '../../src/base/errors.ts';
 import { silentLogger } from '../../src/base/logger.ts';
 import { randomInt, SeededRandom } from '../../src/base/random.ts';
-import { HotCopies } from '../../src/read/hot-copies.ts';
-import { segmentLengthOf, type SegmentSlice } from '../../src/read/segment-slice.ts';
+import { HotCopies } from '../../src/files/hot-copies.ts';
+import { segmentLengthOf, type SegmentSlice } from '../../src/files/segment-slice.ts';
 import { settle } from '../data/support.ts';
 import { seeds } from '../support/seed.ts';
 

@@ -5,7 +5,7 @@ import {
   SHORT_MAX_BYTES,
   type GatheredRange,
   type GathererOptions,
-} from '../../src/read/gatherer.ts';
+} from '../../src/files/gatherer.ts';
 
 const KIB = 1024;
 

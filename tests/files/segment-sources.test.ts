@@ -4,7 +4,7 @@ import { RingloadError, type ErrorCode } from '../../src/base/errors.ts';
 import { jobId, peerId, type PeerId } from '../../src/base/ids.ts';
 import { SeededRandom } from '../../src/base/random.ts';
 import { Gate, settle } from '../data/support.ts';
-import type { SegmentSlice } from '../../src/read/segment-slice.ts';
+import type { SegmentSlice } from '../../src/files/segment-slice.ts';
 import { TrialWorld } from './trial-world.ts';
 import { bytesOf, collect, PATH, ReadWorld, SEGMENT, segmentKey } from './support.ts';
 

@@ -13,11 +13,11 @@ import { Checksummer } from '../../src/data/io/checksummer.ts';
 import type { DataPlane } from '../../src/data/data-plane.ts';
 import { beginPiece, type HeldReads, type Piece } from '../../src/data/pieces.ts';
 import { SegmentLoader } from '../../src/data/segment-loader.ts';
-import { FileReader, type FileReaderOptions } from '../../src/read/file-reader.ts';
-import type { ReadNetwork } from '../../src/read/read-network.ts';
+import { FileReader, type FileReaderOptions } from '../../src/files/file-reader.ts';
+import type { ReadNetwork } from '../../src/files/read-network.ts';
 import { openSegment } from '../../src/node/parts/open-segment.ts';
-import { SegmentSources } from '../../src/read/segment-sources.ts';
-import { SourceChoice } from '../../src/read/source-choice.ts';
+import { SegmentSources } from '../../src/files/segment-sources.ts';
+import { SourceChoice } from '../../src/files/source-choice.ts';
 import { MemoryUnderStore } from '../support/memory/memory-under-store.ts';
 import { newMutes, newStore } from '../data/support.ts';
 

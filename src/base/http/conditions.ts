@@ -1,6 +1,11 @@
 /** Evaluates conditional headers (RFC 9110 §13), and makes the headers that they compare with. */
-import type { FileRecord } from '../cache/file-catalog.ts';
 import { httpDate } from './http-date.ts';
+
+/** The part of a file's record that conditions are about. */
+interface FileRecord {
+  readonly version: string;
+  readonly mtimeMs: number;
+}
 
 /** The last time that `Date` knows. */
 const LAST_DATE_MS = 8.64e15;
@@ -28,7 +33,7 @@ export interface Preconditions {
 
 /** Evaluates conditions in the order of RFC 9110 §13.2.2. An empty text means that there is none. */
 export function checkPreconditions(
-  record: Pick<FileRecord, 'version' | 'mtimeMs'>,
+  record: FileRecord,
   conditions: Preconditions,
 ): 'go-on' | 'not-modified' | 'failed' {
   const { ifMatch, ifNoneMatch, ifUnmodifiedSince, ifModifiedSince } = conditions;
