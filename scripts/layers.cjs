@@ -32,7 +32,8 @@ const GROUPS = {
   ring: { core: true, imports: ['base'], packages: ['hashring'] },
   raft: { core: true, imports: ['base'], packages: ['@coaty/consensus.raft'] },
   cache: { core: true, imports: ['base'] },
-  ufs: { core: true, imports: ['base'] },
+  wire: { core: true, imports: ['base', 'tls'] },
+  ufs: { core: true, imports: ['base', 'wire'], ioOf: ['wire'] },
   data: {
     core: true,
     imports: [
@@ -42,11 +43,9 @@ const GROUPS = {
       'cache/read-budget.ts',
       'ufs/under-store.ts',
       'ufs/wrap-stores.ts',
-      'ufs/io/network/authorities.ts',
-      'ufs/io/network/tunnel.ts',
-      'tls',
+      'wire',
     ],
-    ioOf: ['ufs'],
+    ioOf: ['wire'],
   },
   serve: {
     core: true,
@@ -57,8 +56,9 @@ const GROUPS = {
       'cache/read-budget.ts',
       'cache/segment-store.ts',
       'tls',
+      'wire',
     ],
-    ioOf: ['data'],
+    ioOf: ['data', 'wire'],
   },
   cluster: { core: true, imports: ['base', 'ring', 'types:ufs', 'ufs/path.ts'] },
   job: {

@@ -8,8 +8,9 @@
 import type { StopSignal } from '../base/stop-signal.ts';
 import type { CombinableSum } from '../base/checksums/crc-combine.ts';
 import type { WireError } from '../base/errors.ts';
-import type { TlsFiles } from '../base/tls-files.ts';
 import type { ObjectAttributes } from '../base/object-attributes.ts';
+import type { Endpoint } from '../wire/endpoint.ts';
+import type { ResponseHead } from '../wire/http-head.ts';
 import type { StoreWriter } from './store-writer.ts';
 
 /** One version of one object in an under store. */
@@ -223,36 +224,8 @@ export interface DirectRequest {
   readonly tailHeader?: string;
 }
 
-export interface HttpProxy {
-  readonly host: string;
-  readonly port: number;
-  /** Whether the proxy itself is reached over TLS. */
-  readonly isTls: boolean;
-  /** Value of the header Proxy-Authorization. */
-  readonly authorization?: string;
-  /** `http://proxy:3128`, without credentials. */
-  readonly name: string;
-}
-
-export interface DirectEndpoint {
-  /** An IP address. The under store resolves host names, because it checks the addresses. */
-  readonly address: string;
-  readonly port: number;
-  /**
-   * Present for TLS. The certificate must be valid for `serverName`, and may come from an authority in
-   * one of the files.
-   */
-  readonly tls?: {
-    readonly serverName: string;
-    readonly authorityFiles?: readonly string[];
-    /** The endpoint is another peer, which is shown the certificate of this one. */
-    readonly peer?: TlsFiles;
-  };
-  /**
-   * Present if `address` and `port` belong to a proxy that has to open a connection to `target`, which
-   * is `host:port`. TLS then begins behind the proxy.
-   */
-  readonly tunnel?: { readonly proxy: HttpProxy; readonly target: string };
+/** Its address is an IP address: the under store resolves host names, because it checks them. */
+export interface DirectEndpoint extends Endpoint {
   /** Most connections to this endpoint. Absent: the usual limit. */
   readonly laneMaxCount?: number;
 }
@@ -269,12 +242,6 @@ export interface AnswerWatch {
   readonly bodyTimeoutMs: number;
 }
 
-export interface AnswerHead {
-  readonly status: number;
-  /** By lower-case name. If a header is repeated, the last value counts. */
-  readonly headers: Readonly<Record<string, string>>;
-}
-
 /** The result of one request for a range. */
 export type MoveOutcome =
   /**
@@ -283,12 +250,12 @@ export type MoveOutcome =
    */
   | {
       readonly kind: 'moved';
-      readonly head: AnswerHead;
+      readonly head: ResponseHead;
       readonly sum?: ObjectChecksum;
       readonly tail?: string;
     }
   /** The answer does not contain the range: it is an error, or its length is wrong. */
-  | { readonly kind: 'answered'; readonly head: AnswerHead; readonly body: string }
+  | { readonly kind: 'answered'; readonly head: ResponseHead; readonly body: string }
   /** The connection failed. The first `keptBytes` of the whole range were received and are kept. */
   | { readonly kind: 'broken'; readonly systemCode: string; readonly keptBytes: number }
   /** The data plane cannot read the answer: it is chunked, compressed or not HTTP/1.1. */

@@ -1,14 +1,11 @@
 /**
- * What every client of another peer's data endpoint shares: the request, the meaning of an answer,
- * and the time-outs.
- *
- * There are two clients. `peer-connections.ts` reads ranges for readers. `lanes/peer-copy.ts`
- * copies segments into the cache: a lane thread receives the bytes into page-aligned buffers and
- * writes those to the disk, so copies use the sockets and buffers of lanes.
+ * What the users of another peer's data endpoint share: the request, the meaning of a response, and
+ * the timeouts. `peer-connections.ts` reads ranges for readers; `lanes/peer-copy.ts` copies segments
+ * into the cache, with the connections and buffers of a lane thread.
  */
 import { fromWireError, RingloadError, type WireError } from '../../base/errors.ts';
 import type { TlsFiles } from '../../base/tls-files.ts';
-import type { AnswerHead } from '../../ufs/under-store.ts';
+import type { ResponseHead } from '../../wire/http-head.ts';
 import {
   COPY_PURPOSE,
   CRC_HEADER,
@@ -82,7 +79,7 @@ export function formatDataRequest({ endpoint, target, token, isAhead }: DataRequ
  * @throws the error that the peer answered; peer_unreachable when the body names none
  */
 export function judgeDataAnswer(
-  { status, headers }: AnswerHead,
+  { status, headers }: ResponseHead,
   errorBody: string,
   endpoint: string,
 ): number {

@@ -3,6 +3,8 @@
  * shared out among readers.
  */
 import { RingloadError } from '../../base/errors.ts';
+import { peerEndpoint } from '../../wire/endpoint.ts';
+import { ConnectionPool } from '../../wire/io/connection-pool.ts';
 import { formatSegmentRequest, type SegmentRequest } from '../segment-request.ts';
 import { ConnectionShare, type Lease } from './connection-share.ts';
 import {
@@ -12,7 +14,7 @@ import {
   judgeDataAnswer,
   type PeerTimeouts,
 } from './data-endpoint.ts';
-import { PeerConnection, type Answered } from './peer-connection.ts';
+import type { HttpConnection, HttpResponse } from '../../wire/io/http-connection.ts';
 import { PeerRead, type OpenedAnswer, type PeerReadParts } from './peer-read.ts';
 
 export interface PeerConnectionsOptions extends PeerTimeouts {
@@ -30,11 +32,13 @@ export interface PeerOrder {
 }
 
 export interface TakenConnection {
-  readonly connection: PeerConnection;
+  readonly connection: HttpConnection;
   readonly lease: Lease;
 }
 
-/** Shorter than data endpoints keep an idle connection (30 s): a request meets few closed ones. */
+/** A short body comes with its head in one read. */
+const SCRATCH = { firstBytes: 80 * 1024, collectedMaxBytes: 256 * 1024 };
+/** Data endpoints keep an idle connection for 30 s. */
 const IDLE_MAX_MS = 20_000;
 const IDLE_MAX_COUNT = 16;
 /** How often stalled bodies and idle connections are looked for. */
@@ -44,11 +48,8 @@ export class PeerConnections {
   readonly #options: PeerConnectionsOptions;
   readonly #parts: PeerReadParts;
   readonly #share: ConnectionShare;
-  /** By endpoint, the most recently used last. */
-  readonly #idle = new Map<string, { connection: PeerConnection; sinceMs: number }[]>();
+  readonly #pool: ConnectionPool;
   readonly #reads = new Set<PeerRead>();
-  /** Connections in use and idle ones. */
-  #openCount = 0;
   #checking: NodeJS.Timeout | undefined;
 
   constructor(options: PeerConnectionsOptions, parts: PeerReadParts) {
@@ -56,6 +57,13 @@ export class PeerConnections {
     this.#parts = parts;
     const { socketMaxCount: maxCount, headTimeoutMs: waitMaxMs } = options;
     this.#share = new ConnectionShare({ maxCount, waitMaxMs });
+    this.#pool = new ConnectionPool({
+      ...SCRATCH,
+      maxCount,
+      idleMaxCount: Math.min(IDLE_MAX_COUNT, Math.ceil(maxCount / 8)),
+      idleMaxMs: IDLE_MAX_MS,
+      nowMs: parts.nowMs,
+    });
   }
 
   /**
@@ -101,7 +109,7 @@ export class PeerConnections {
    */
   take(endpoint: string): TakenConnection | undefined {
     const lease = this.#share.leaseNow(endpoint);
-    return lease && { lease, connection: this.#takeIdle(endpoint) ?? this.#connect(endpoint) };
+    return lease && { lease, connection: this.#pool.takeIdle(endpoint) ?? this.#connect(endpoint) };
   }
 
   /** Its answer was read to the end. */
@@ -114,9 +122,7 @@ export class PeerConnections {
   close(): void {
     const reason = new RingloadError('peer_unreachable', 'the connections to peers were closed');
     for (const read of this.#reads) read.fail(reason);
-    for (const idle of [...this.#idle.values()]) {
-      for (const { connection } of idle) connection.close(reason.message);
-    }
+    this.#pool.closeIdle(0);
   }
 
   /** Runs while there is anything to look at, so that an idle thread sleeps. */
@@ -125,7 +131,7 @@ export class PeerConnections {
       afterArrivals(() => {
         this.#check();
       });
-      if (this.#reads.size + this.#idle.size > 0) return;
+      if (this.#reads.size + this.#pool.idleCount() > 0) return;
       clearInterval(this.#checking);
       this.#checking = undefined;
     }, CHECK_MS).unref();
@@ -134,10 +140,7 @@ export class PeerConnections {
   #check(): void {
     const nowMs = this.#parts.nowMs();
     for (const read of this.#reads) read.check(nowMs);
-    for (const idle of [...this.#idle.values()]) {
-      const unused = idle.filter(({ sinceMs }) => nowMs - sinceMs > IDLE_MAX_MS);
-      for (const { connection } of unused) connection.close('it was idle for too long');
-    }
+    this.#pool.closeIdle();
   }
 
   async #ask(order: PeerOrder, signal: AbortSignal, onAsked?: () => void): Promise<OpenedAnswer> {
@@ -161,8 +164,8 @@ export class PeerConnections {
   async #exchange(
     order: PeerOrder,
     signal: AbortSignal,
-  ): Promise<{ connection: PeerConnection; answered: Answered }> {
-    const kept = this.#takeIdle(order.endpoint);
+  ): Promise<{ connection: HttpConnection; answered: HttpResponse }> {
+    const kept = this.#pool.takeIdle(order.endpoint);
     if (kept) {
       try {
         return { connection: kept, answered: await this.#askOver(kept, order, signal) };
@@ -177,10 +180,10 @@ export class PeerConnections {
 
   /** Closes the connection when it throws. @throws deadline_exceeded, or why the connection ended */
   async #askOver(
-    connection: PeerConnection,
+    connection: HttpConnection,
     { endpoint, request, token, isAhead }: PeerOrder,
     signal: AbortSignal,
-  ): Promise<Answered> {
+  ): Promise<HttpResponse> {
     const { headTimeoutMs } = this.#options;
     const connectMs = connectTimeoutMs(this.#options);
     let lateness: RingloadError | undefined;
@@ -209,7 +212,7 @@ export class PeerConnections {
     signal.addEventListener('abort', cancel, { once: true });
     try {
       const target = formatSegmentRequest(request);
-      return await connection.ask(
+      return await connection.request(
         formatDataRequest({ endpoint, target, token, isAhead: isAhead === true }),
       );
     } catch (thrown) {
@@ -222,48 +225,13 @@ export class PeerConnections {
     }
   }
 
-  #takeIdle(endpoint: string): PeerConnection | undefined {
-    const idle = this.#idle.get(endpoint);
-    const last = idle?.pop();
-    if (idle?.length === 0) this.#idle.delete(endpoint);
-    return last?.connection;
+  #connect(endpoint: string): HttpConnection {
+    return this.#pool.open(endpoint, peerEndpoint(endpoint, this.#options.tls));
   }
 
-  #connect(endpoint: string): PeerConnection {
-    // Idle connections to other peers count, and must not keep a new one from opening.
-    if (this.#openCount >= this.#options.socketMaxCount) {
-      const [idle] = this.#idle.values();
-      idle?.[0]?.connection.close('its descriptor is needed for another peer');
-    }
-    this.#openCount++;
-    const onClosed = (): void => {
-      this.#openCount--;
-      this.#forgetClosed(endpoint);
-    };
-    return new PeerConnection(endpoint, onClosed, this.#options.tls);
-  }
-
-  #keep(connection: PeerConnection): void {
-    connection.rest();
-    const idle = this.#idle.get(connection.endpoint) ?? [];
-    if (!connection.mayReuse || idle.length >= this.#idleMaxCount) {
-      connection.close('enough idle connections are kept');
-      return;
-    }
-    idle.push({ connection, sinceMs: this.#parts.nowMs() });
-    this.#idle.set(connection.endpoint, idle);
+  #keep(connection: HttpConnection): void {
+    this.#pool.giveBack(connection);
     this.#watch();
-  }
-
-  get #idleMaxCount(): number {
-    return Math.min(IDLE_MAX_COUNT, Math.ceil(this.#options.socketMaxCount / 8));
-  }
-
-  #forgetClosed(endpoint: string): void {
-    const idle = this.#idle.get(endpoint);
-    const open = idle?.filter(({ connection }) => !connection.isClosed) ?? [];
-    if (open.length > 0) this.#idle.set(endpoint, open);
-    else this.#idle.delete(endpoint);
   }
 }
 

@@ -9,7 +9,7 @@
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { ReadBudget } from '../../cache/read-budget.ts';
 import type { Lease } from './connection-share.ts';
-import type { BodyTaker, PeerConnection } from './peer-connection.ts';
+import type { BodyTaker, HttpConnection } from '../../wire/io/http-connection.ts';
 
 export interface PeerReadParts {
   /** Memory to receive into; `take` returns at least `byteCount` bytes. */
@@ -32,7 +32,7 @@ export interface Outlet {
 
 /** An answer whose head was judged good. Of its body, only `first` was read. */
 export interface OpenedAnswer {
-  readonly connection: PeerConnection;
+  readonly connection: HttpConnection;
   readonly lease: Lease;
   readonly lengthBytes: number;
   /** CRC32C of the whole segment, as its holder knows it. */

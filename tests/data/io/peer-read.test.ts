@@ -1,6 +1,6 @@
 import test from 'ava';
 import { ReadBudget } from '../../../src/cache/read-budget.ts';
-import type { PeerConnection } from '../../../src/data/io/peer-connection.ts';
+import type { HttpConnection } from '../../../src/wire/io/http-connection.ts';
 import { PeerRead, type OpenedAnswer } from '../../../src/data/io/peer-read.ts';
 import { SendBuffers } from '../../../src/serve/io/threads/sending/send-buffers.ts';
 
@@ -11,7 +11,7 @@ test('peer read: all that came with the head is sent on, also while slow readers
   room.take(64 * KIB * KIB);
   const first = Buffer.alloc(79 * KIB, 'what came with the head; ');
   const opened: OpenedAnswer = {
-    connection: { endpoint: 'http://127.0.0.1:1' } as PeerConnection,
+    connection: { endpoint: 'http://127.0.0.1:1' } as HttpConnection,
     lease: {
       rest: () => undefined,
       resume: () => true,

@@ -1,26 +1,29 @@
 /**
- * One request and its answer, without the socket: tells where to put the next bytes, and interprets
- * them.
+ * One order on one connection: sends its request, watches its timeouts, and paces its body.
  *
  * When the head announces exactly the missing bytes, the body goes straight to the target. The
- * caller checks version and range before the segment becomes visible. Any other answer ends the
+ * caller checks version and range before the segment becomes visible. Any other response ends the
  * exchange.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { CombinableSum } from '../../../base/checksums/crc-combine.ts';
-import type { AnswerHead } from '../../../ufs/under-store.ts';
+import { HEAD_MAX_BYTES, type ResponseHead } from '../../../wire/http-head.ts';
+import type {
+  BodyTaker,
+  ConnectionError,
+  HttpConnection,
+  HttpResponse,
+  ResponseHandler,
+  ScratchSizes,
+} from '../../../wire/io/http-connection.ts';
 import type { BandwidthBuckets, BucketShare } from '../../bandwidth-buckets.ts';
 import type { DemandPause } from './demand-pause.ts';
 import type { LaneNews, LaneOrder, LaneReport } from './lane-orders.ts';
-import { headLength } from '../http-head.ts';
-import { HEAD_MAX_BYTES, parseHead, type ParsedHead } from '../response-head.ts';
 import { BatchSink } from './batch-sink.ts';
 import { TargetSink, type BodySink, type SinkParts } from './target-sink.ts';
 
-type State = 'head' | 'body' | 'tail' | 'answer' | 'over';
-type GoodHead = Extract<ParsedHead, { kind: 'head' }>;
-
-const NO_BYTES = Buffer.alloc(0);
+/** `other`: the response does not have the range. */
+type State = 'connect' | 'head' | 'body' | 'tail' | 'other' | 'over';
 
 export interface ExchangeParts extends SinkParts {
   readonly bandwidth: BandwidthBuckets;
@@ -32,7 +35,13 @@ export interface ExchangeParts extends SinkParts {
 /** Most bytes behind a range: a checksum needs few. */
 const TAIL_MAX_BYTES = 64;
 
-export class Exchange {
+/** No error of a store is longer than a head may be. */
+export const LANE_SCRATCH: ScratchSizes = {
+  firstBytes: HEAD_MAX_BYTES,
+  collectedMaxBytes: HEAD_MAX_BYTES,
+};
+
+export class Exchange implements ResponseHandler, BodyTaker {
   readonly order: LaneOrder;
   /** Resolves with the report. No write to the target is under way then. */
   readonly report: Promise<LaneReport>;
@@ -40,17 +49,18 @@ export class Exchange {
   readonly #sink: BodySink;
   /** The same sink, where the body is one range. */
   readonly #range: TargetSink | undefined;
-  readonly #scratch: Buffer;
+  readonly #connection: HttpConnection;
+  readonly #onFree: () => void;
   #resolve!: (report: LaneReport | Promise<LaneReport>) => void;
-  #state: State = 'head';
-  #scratchUsed = 0;
-  #head: GoodHead | undefined;
-  #mayReuse = false;
+  #state: State = 'connect';
+  #head: ResponseHead | undefined;
   #isMiddleTold = false;
-  /** Bytes that follow the range in this answer. */
+  /** Bytes that follow the range in this response. */
   #tailBytes = 0;
+  #tail = '';
   /** Bytes of an object that were received and do not go to the target. They count as received. */
   #unusedBytes = 0;
+  /** When the exchange began; later, when its request was sent. */
   #sentMs: number;
   #windowMs: number;
   #windowBytes = 0;
@@ -58,11 +68,17 @@ export class Exchange {
   #restCount = 0;
   #isPrefetch: boolean;
 
-  /** @param scratch the lane's buffer for heads, at least `HEAD_MAX_BYTES` long */
-  constructor(order: LaneOrder, scratch: Buffer, parts: ExchangeParts) {
+  /** @param onFree called when the exchange has ended: the connection is closed, or may be used again */
+  constructor(
+    order: LaneOrder,
+    connection: HttpConnection,
+    parts: ExchangeParts,
+    onFree: () => void,
+  ) {
     this.order = order;
     this.#isPrefetch = order.isPrefetch;
-    this.#scratch = scratch;
+    this.#connection = connection;
+    this.#onFree = onFree;
     this.#parts = parts;
     const { target } = order;
     this.#range = 'path' in target ? new TargetSink(target, order.start, parts) : undefined;
@@ -72,63 +88,65 @@ export class Exchange {
     this.#sentMs = parts.nowMs();
     this.#windowMs = this.#sentMs;
     this.report = new Promise((resolve) => (this.#resolve = resolve));
+    connection.begin(order.request.head, this);
   }
 
   get isOver(): boolean {
     return this.#state === 'over';
   }
 
-  /** Whether the connection may take another request: exactly this answer was received. */
-  get mayReuse(): boolean {
-    return this.#mayReuse;
-  }
-
-  /** Whether no byte of the answer was received. */
-  get isUntouched(): boolean {
-    return this.#state === 'head' && this.#scratchUsed === 0;
-  }
-
-  /** The buffer for the next bytes from the socket. */
-  get room(): Buffer {
-    return this.#state === 'body' ? this.#sink.room : this.#scratch.subarray(this.#scratchUsed);
-  }
-
-  /**
-   * `byteCount` bytes were read into {@link room}.
-   * @returns a promise to pause receiving until it resolves
-   */
-  received(byteCount: number): Promise<void> | undefined {
-    this.#windowBytes += byteCount;
-    if (this.#state === 'body') return this.#tookBody(byteCount, this.#sink.received(byteCount));
-    const before = this.#scratchUsed;
-    this.#scratchUsed += byteCount;
-    if (this.#state === 'head') return this.#takeHead(before);
-    if (this.#state === 'tail') this.#takeTail();
-    else this.#takeAnswer();
-    return undefined;
-  }
-
-  /** The connection is open and the request was written. */
-  sent(): void {
+  onSent(): void {
+    this.#state = 'head';
     this.#sentMs = this.#parts.nowMs();
   }
 
-  /** Ends the exchange when it exceeds a time-out. @returns true when it did */
-  check(nowMs: number): boolean {
-    if (this.#restCount > 0) return false;
-    const { headTimeoutMs, windowMs, minBytesPerWindow, bodyTimeoutMs } = this.order.watch;
-    if (this.#state === 'head') {
-      if (nowMs - this.#sentMs < headTimeoutMs) return false;
-    } else {
-      if (nowMs - this.#windowMs < windowMs) return false;
-      const missing = this.#sink.missingBytes + this.#tailBytes;
-      const isSlow = this.#windowBytes < Math.min(minBytesPerWindow, missing + this.#windowBytes);
-      this.#waitedMs += nowMs - this.#windowMs;
-      this.#windowMs = nowMs;
-      this.#windowBytes = 0;
-      if (!isSlow && this.#waitedMs < bodyTimeoutMs) return false;
+  streams(head: ResponseHead, bodyBytes: number): boolean {
+    this.#head = head;
+    this.#tailBytes = this.#tailOf(head);
+    const isGood = head.status === 200 || head.status === 206;
+    this.#state = isGood && this.#sink.takes(bodyBytes - this.#tailBytes) ? 'body' : 'other';
+    return this.#state === 'body' || bodyBytes > LANE_SCRATCH.collectedMaxBytes;
+  }
+
+  resolve({ head, bodyBytes, rest }: HttpResponse): void {
+    if (this.#state === 'body') {
+      this.#beginBody(head, rest, bodyBytes - this.#tailBytes);
+      return;
     }
-    this.broke('ETIMEDOUT');
+    this.#countUnused(rest.length);
+    const isCollected = bodyBytes <= LANE_SCRATCH.collectedMaxBytes;
+    const body = isCollected ? rest.toString() : '';
+    this.#end((facts) => Promise.resolve({ ...facts, kind: 'answered', head, body }), isCollected);
+  }
+
+  reject({ isUnfit, message, code, bodyBytes }: ConnectionError): void {
+    this.#countUnused(bodyBytes);
+    if (isUnfit) this.#end((facts) => Promise.resolve({ ...facts, kind: 'unfit', why: message }));
+    else this.broke(message, code);
+  }
+
+  room(): Buffer | undefined {
+    return this.#state === 'body' ? this.#sink.room : undefined;
+  }
+
+  took(bytes: Buffer): boolean {
+    const byteCount = bytes.length;
+    this.#windowBytes += byteCount;
+    if (this.#state === 'body') return this.#tookBody(byteCount, this.#sink.received(byteCount));
+    return this.#takeTail(bytes);
+  }
+
+  broke(_reason: string, systemCode: string): void {
+    this.#end(async (facts) => {
+      const keptBytes = await this.#sink.stop();
+      return { ...facts, kind: 'broken', systemCode, keptBytes, ...this.#sink.facts(keptBytes) };
+    });
+  }
+
+  /** Ends the exchange when it exceeds a timeout. @returns true when it did */
+  check(nowMs: number): boolean {
+    if (this.#restCount > 0 || !this.#isLate(nowMs)) return false;
+    this.#connection.close('a timeout has passed', 'ETIMEDOUT');
     return true;
   }
 
@@ -143,113 +161,89 @@ export class Exchange {
     if (!this.isOver) this.#range?.follow(trail);
   }
 
-  /** Starts a new window: time in which receiving was paused does not count. */
-  resumed(): void {
-    this.#windowMs = this.#parts.nowMs();
-    this.#windowBytes = 0;
-  }
-
-  /** The connection failed or ended. */
-  broke(systemCode: string): void {
-    if (this.#state === 'over') return;
-    this.#end(async (facts) => {
-      const keptBytes = await this.#sink.stop();
-      return {
-        ...facts,
-        kind: 'broken',
-        systemCode,
-        keptBytes,
-        ...this.#sink.facts(keptBytes),
-      };
-    });
-  }
-
   cancel(): void {
-    if (this.#state === 'over') return;
     this.#end(async (facts) => {
       await this.#sink.stop();
       return { ...facts, kind: 'cancelled' };
     });
   }
 
-  #takeHead(before: number): Promise<void> | undefined {
-    const filled = this.#scratch.subarray(0, this.#scratchUsed);
-    const length = headLength(filled, before);
-    if (length < 0) {
-      if (this.#scratchUsed >= HEAD_MAX_BYTES) this.#endUnfit('the head is too large');
-      return undefined;
+  #isLate(nowMs: number): boolean {
+    const { watch } = this.order;
+    if (this.#state === 'connect') return nowMs - this.#sentMs >= watch.connectTimeoutMs;
+    if (this.#state === 'head' || this.#state === 'other') {
+      return nowMs - this.#sentMs >= watch.headTimeoutMs;
     }
-    const parsed = parseHead(filled.toString('latin1', 0, length - 4));
-    if (parsed.kind === 'unfit') {
-      this.#unusedBytes = filled.length - length;
-      this.#endUnfit(parsed.why);
-      return undefined;
-    }
-    this.#head = parsed;
-    const rest = filled.subarray(length);
-    this.resumed();
-    this.#windowBytes = rest.length;
-    const { status } = parsed.head;
-    const tailBytes = this.#tailOf(parsed);
-    const bodyBytes = parsed.bodyBytes - tailBytes;
-    if ((status === 200 || status === 206) && this.#sink.takes(bodyBytes)) {
-      this.#tailBytes = tailBytes;
-      return this.#beginBody(parsed, rest, bodyBytes);
-    }
-    this.#beginAnswer(rest);
-    return undefined;
+    if (this.isOver || nowMs - this.#windowMs < watch.windowMs) return false;
+    const wantedBytes = this.#sink.missingBytes + this.#tailBytes + this.#windowBytes;
+    const isSlow = this.#windowBytes < Math.min(watch.minBytesPerWindow, wantedBytes);
+    this.#waitedMs += nowMs - this.#windowMs;
+    this.#windowMs = nowMs;
+    this.#windowBytes = 0;
+    return isSlow || this.#waitedMs >= watch.bodyTimeoutMs;
   }
 
-  /** Only an answer to a request with `tailHeader` may have a tail. */
-  #tailOf({ head }: GoodHead): number {
+  /** The body of an error belongs to no object. */
+  #countUnused(byteCount: number): void {
+    if ((this.#head?.status ?? 200) < 300) this.#unusedBytes = byteCount;
+  }
+
+  /** Only a response to a request with `tailHeader` may have a tail. */
+  #tailOf(head: ResponseHead): number {
     const { tailHeader } = this.order.request;
     const text = tailHeader === undefined ? '' : (head.headers[tailHeader] ?? '');
     return /^\d{1,2}$/.test(text) ? Math.min(Number(text), TAIL_MAX_BYTES) : 0;
   }
 
-  #beginBody({ head }: GoodHead, rest: Buffer, bodyBytes: number): Promise<void> | undefined {
-    this.#state = 'body';
-    const { headers } = head;
+  #beginBody({ headers }: ResponseHead, rest: Buffer, bodyBytes: number): void {
+    this.#windowMs = this.#parts.nowMs();
+    this.#windowBytes = rest.length;
     const isWhole = this.order.start === 0 && headers['content-range'] === undefined;
     const algorithm = this.order.sum ?? (isWhole ? sumToCompute(headers) : undefined);
     if (algorithm !== undefined && this.order.start === 0) this.#range?.computeSum(algorithm);
     const body = rest.subarray(0, bodyBytes);
     if (this.order.tellsBegin === true) this.#parts.tell({ kind: 'begun', id: this.order.id });
-    if (bodyBytes > 0 && body.length === 0) return undefined;
-    return this.#tookBody(body.length, this.#sink.copy(body), rest.subarray(bodyBytes));
+    const isWanted =
+      (bodyBytes > 0 && body.length === 0) ||
+      this.#tookBody(body.length, this.#sink.copy(body), rest.subarray(bodyBytes));
+    if (!this.isOver) this.#connection.flow(this, isWanted);
   }
 
-  /** @param behind bytes after the body that arrived together with the head */
-  #tookBody(
-    byteCount: number,
-    busy: Promise<void> | undefined,
-    behind: Buffer = NO_BYTES,
-  ): Promise<void> | undefined {
-    if (this.#sink.isFull) {
-      const { buckets } = this.order;
-      if (buckets) this.#parts.bandwidth.charge(buckets, byteCount);
-      this.#state = 'tail';
-      behind.copy(this.#scratch);
-      this.#scratchUsed = behind.length;
-      this.#takeTail();
-      return undefined;
-    }
+  /**
+   * @param behind bytes after the body that arrived together with the head
+   * @returns whether to read on
+   */
+  #tookBody(byteCount: number, busy: Promise<void> | undefined, behind?: Buffer): boolean {
     const { buckets, tellsMiddle, id } = this.order;
+    const restMs = buckets ? this.#parts.bandwidth.charge(buckets, byteCount) : 0;
+    if (this.#sink.isFull) {
+      this.#state = 'tail';
+      return this.#takeTail(behind);
+    }
     if (tellsMiddle === true && !this.#isMiddleTold) {
       this.#isMiddleTold = true;
       this.#parts.tell({ kind: 'middle', id });
     }
-    const restMs = buckets ? this.#parts.bandwidth.charge(buckets, byteCount) : 0;
     const isPaused = this.#isPrefetch && this.#parts.pause.isOn;
-    if (restMs <= 0 && !isPaused) return busy;
+    if (restMs <= 0 && !isPaused) return this.#pauseUntil(busy);
     const rested = this.#rest(async () => {
       if (isPaused) await this.#parts.pause.rest(() => this.isOver || !this.#isPrefetch);
       if (buckets) await this.#pay(buckets, restMs);
     });
-    return busy ? busy.then(() => rested) : rested;
+    return this.#pauseUntil(busy ? busy.then(() => rested) : rested);
   }
 
-  /** No time-out counts while receiving is paused. */
+  /** Time in which receiving was paused does not count: a new window begins after it. */
+  #pauseUntil(ready: Promise<void> | undefined): boolean {
+    void ready?.then(() => {
+      this.#windowMs = this.#parts.nowMs();
+      this.#windowBytes = 0;
+      if (!this.isOver) this.#connection.resume();
+    });
+    return ready === undefined;
+  }
+
+  /** No timeout counts while receiving is paused. */
   async #rest(whatFor: () => Promise<void>): Promise<void> {
     this.#restCount++;
     await whatFor();
@@ -264,55 +258,24 @@ export class Exchange {
     }
   }
 
-  #takeTail(): void {
-    if (this.#scratchUsed < this.#tailBytes) return;
-    this.#mayReuse = this.#scratchUsed === this.#tailBytes && (this.#head?.keepAlive ?? false);
-    this.#endMoved();
-  }
-
-  #endMoved(): void {
-    const head = this.#head?.head;
-    if (!head) return;
-    const tail = this.#scratch.toString('latin1', 0, this.#tailBytes);
+  #takeTail(bytes: Buffer | undefined): true {
+    if (bytes?.length) this.#tail += bytes.toString('latin1');
+    const head = this.#head;
+    if (!head || this.#tail.length < this.#tailBytes) return true;
+    const tail = this.#tail.slice(0, this.#tailBytes);
     this.#end(async (facts) => {
       await this.#sink.finish();
       return { kind: 'moved', head, ...this.#sink.facts(), ...facts, ...(tail && { tail }) };
-    });
+    }, tail === this.#tail);
+    return true;
   }
 
-  /** Moves the bytes after the head to the front of the scratch buffer. */
-  #beginAnswer(rest: Buffer): void {
-    this.#state = 'answer';
-    rest.copy(this.#scratch);
-    this.#scratchUsed = rest.length;
-    this.#takeAnswer();
-  }
-
-  #takeAnswer(): void {
-    if (!this.#head) return;
-    const { head, bodyBytes } = this.#head;
-    // The body of an error belongs to no object.
-    if (head.status < 300) this.#unusedBytes = this.#scratchUsed;
-    if (bodyBytes > this.#scratch.length) {
-      // No error of a store is that long.
-      this.#endAnswered('');
-      return;
-    }
-    if (this.#scratchUsed < bodyBytes) return;
-    this.#mayReuse = this.#scratchUsed === bodyBytes && this.#head.keepAlive;
-    this.#endAnswered(this.#scratch.toString('utf8', 0, bodyBytes));
-  }
-
-  #endAnswered(body: string): void {
-    const head = this.#head?.head;
-    if (head) this.#end((facts) => Promise.resolve({ ...facts, kind: 'answered', head, body }));
-  }
-
-  #endUnfit(why: string): void {
-    this.#end((facts) => Promise.resolve({ ...facts, kind: 'unfit', why }));
-  }
-
-  #end(conclude: (facts: { id: number; receivedBytes: number }) => Promise<LaneReport>): void {
+  /** @param isComplete exactly this response was received: the connection may take another request */
+  #end(
+    conclude: (facts: { id: number; receivedBytes: number }) => Promise<LaneReport>,
+    isComplete = false,
+  ): void {
+    if (this.isOver) return;
     this.#state = 'over';
     const receivedBytes = this.#sink.receivedBytes + this.#unusedBytes;
     const facts = { id: this.order.id, receivedBytes };
@@ -322,11 +285,13 @@ export class Exchange {
         return { ...facts, kind: 'unwritten', systemCode: code ?? 'EIO', message };
       }),
     );
+    if (!isComplete) this.#connection.close('the exchange has ended');
+    this.#onFree();
   }
 }
 
 /** The checksum that the head announces, besides CRC32C, which is computed anyway. */
-function sumToCompute(headers: AnswerHead['headers']): CombinableSum | undefined {
+function sumToCompute(headers: ResponseHead['headers']): CombinableSum | undefined {
   if (headers['x-amz-checksum-type'] === 'COMPOSITE') return undefined;
   if ('x-amz-checksum-crc32c' in headers) return undefined;
   if ('x-amz-checksum-crc32' in headers) return 'crc32';

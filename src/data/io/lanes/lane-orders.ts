@@ -1,11 +1,7 @@
 /** Messages between the main thread and a lane thread. Plain values: they are cloned. */
 import type { CombinableSum } from '../../../base/checksums/crc-combine.ts';
-import type {
-  AnswerHead,
-  AnswerWatch,
-  DirectRequest,
-  ObjectChecksum,
-} from '../../../ufs/under-store.ts';
+import type { AnswerWatch, DirectRequest, ObjectChecksum } from '../../../ufs/under-store.ts';
+import type { ResponseHead } from '../../../wire/http-head.ts';
 import type { BucketShare } from '../../bandwidth-buckets.ts';
 
 /** Order to send one request and to receive its answer into a part of a file. */
@@ -87,12 +83,12 @@ export type LaneReport =
   | (Received &
       BatchReport & {
         readonly kind: 'moved';
-        readonly head: AnswerHead;
+        readonly head: ResponseHead;
         readonly blocks: BlockRun;
         readonly sum?: ObjectChecksum;
         readonly tail?: string;
       })
-  | (Received & { readonly kind: 'answered'; readonly head: AnswerHead; readonly body: string })
+  | (Received & { readonly kind: 'answered'; readonly head: ResponseHead; readonly body: string })
   | (Received &
       BatchReport & {
         readonly kind: 'broken';

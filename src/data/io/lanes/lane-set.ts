@@ -1,17 +1,16 @@
 /**
- * The lanes to one endpoint: assigns orders to connections, and keeps the orders that wait for one.
+ * The lanes to one endpoint: assigns orders to connections, and keeps the orders that wait for one. A
+ * lane is a connection that carries an order.
  */
 import { isOutOfDescriptors } from '../../../base/descriptors.ts';
 import type { DirectEndpoint } from '../../../ufs/under-store.ts';
+import type { ConnectionPool } from '../../../wire/io/connection-pool.ts';
+import type { HttpConnection } from '../../../wire/io/http-connection.ts';
 import { Exchange, type ExchangeParts } from './exchange.ts';
-import { Lane } from './lane.ts';
 import type { LaneLimit } from './lane-limit.ts';
 import type { LaneOrder, LaneReport } from './lane-orders.ts';
-import type { LaneHolder, LaneRoom } from './lane-room.ts';
 import { LARGE_BUFFER_BYTES } from './page-buffers.ts';
 
-/** Object stores close idle connections after 10 to 60 s. */
-const IDLE_MAX_MS = 8000;
 /** While the system refuses new sockets, an order is tried again for so long. */
 const PATIENCE_MS = 30_000;
 /**
@@ -26,35 +25,32 @@ interface Waiting {
   readonly sinceMs: number;
 }
 
-interface IdleLane {
-  readonly lane: Lane;
-  readonly sinceMs: number;
+export interface LaneSetParts extends ExchangeParts {
+  /** The connections of the thread. */
+  readonly pool: ConnectionPool;
 }
 
-export class LaneSet implements LaneHolder {
+export class LaneSet {
+  readonly #name: string;
   readonly #endpoint: DirectEndpoint;
   readonly #limit: LaneLimit;
-  readonly #parts: ExchangeParts & { readonly room: LaneRoom };
+  readonly #parts: LaneSetParts;
   readonly #waiting: Waiting[] = [];
-  /** With the bytes that the order of each may leave in buffers when it gives the lane back. */
-  readonly #busy = new Map<Lane, number>();
+  /** By id of the order. */
+  readonly #busy = new Map<number, Exchange>();
   /** Of orders that have given their lane back and have no report yet. */
   #unwrittenBytes = 0;
-  /** The most recently used lane last. */
-  #idle: IdleLane[] = [];
 
-  constructor(
-    endpoint: DirectEndpoint,
-    limit: LaneLimit,
-    parts: ExchangeParts & { readonly room: LaneRoom },
-  ) {
+  /** @param name of the endpoint in the pool */
+  constructor(name: string, endpoint: DirectEndpoint, limit: LaneLimit, parts: LaneSetParts) {
+    this.#name = name;
     this.#endpoint = endpoint;
     this.#limit = limit;
     this.#parts = parts;
   }
 
   get isUnused(): boolean {
-    return this.#busy.size === 0 && this.#idle.length === 0 && this.#waiting.length === 0;
+    return this.#busy.size + this.#waiting.length + this.#parts.pool.idleCount(this.#name) === 0;
   }
 
   run(order: LaneOrder, report: (report: LaneReport) => void): void {
@@ -62,12 +58,9 @@ export class LaneSet implements LaneHolder {
     this.startWaiting();
   }
 
-  /** @returns whether the order was in this set */
-  cancel(id: number): boolean {
-    const waiting = this.#take(id);
-    if (!waiting) return [...this.#busy.keys()].some((lane) => lane.cancel(id));
-    waiting.report({ kind: 'cancelled', id, receivedBytes: 0 });
-    return true;
+  cancel(id: number): void {
+    this.#take(id)?.report({ kind: 'cancelled', id, receivedBytes: 0 });
+    this.#busy.get(id)?.cancel();
   }
 
   /** Removes an order that waits for a lane. @returns whether there was one */
@@ -75,42 +68,25 @@ export class LaneSet implements LaneHolder {
     return this.#take(id) !== undefined;
   }
 
-  /**
-   * A reader waits for that order, which has a lane already. @returns whether it was in this set
-   */
-  hurry(id: number): boolean {
-    return [...this.#busy.keys()].some((lane) => lane.hurry(id));
-  }
-
-  /** Other peers follow that order from now on. @returns whether it has a lane in this set */
-  follow(id: number, trail: SharedArrayBuffer): boolean {
-    return [...this.#busy.keys()].some((lane) => lane.follow(id, trail));
+  /** Undefined when the order has no lane in this set. */
+  exchangeOf(id: number): Exchange | undefined {
+    return this.#busy.get(id);
   }
 
   /** To be called a few times a second. */
   check(nowMs: number): void {
-    for (const lane of [...this.#busy.keys()]) lane.check(nowMs);
-    const old = this.#idle.filter(({ sinceMs }) => nowMs - sinceMs >= IDLE_MAX_MS);
-    this.#idle = this.#idle.filter(({ sinceMs }) => nowMs - sinceMs < IDLE_MAX_MS);
-    for (const { lane } of old) lane.close('ECONNRESET');
+    for (const exchange of [...this.#busy.values()]) exchange.check(nowMs);
     this.#limit.round(nowMs, this.#waiting.length > 0);
     this.startWaiting();
   }
 
   startWaiting(): void {
+    const { pool } = this.#parts;
     while (this.#waiting.length > 0 && this.#busy.size < this.#limit.value) {
-      if (this.#unwrittenBytes >= UNWRITTEN_MAX_BYTES) return;
-      const lane = this.#idle.pop()?.lane ?? this.#open();
-      const next = lane && this.#waiting.shift();
-      if (!next) return;
-      this.#start(next, lane);
+      if (this.#unwrittenBytes >= UNWRITTEN_MAX_BYTES || !pool.hasRoom()) return;
+      const next = this.#waiting.shift();
+      if (next) this.#start(next, pool.takeIdle(this.#name));
     }
-  }
-
-  closeIdle(): boolean {
-    const idle = this.#idle.shift();
-    idle?.lane.close('ECONNRESET');
-    return idle !== undefined;
   }
 
   #take(id: number): Waiting | undefined {
@@ -118,28 +94,23 @@ export class LaneSet implements LaneHolder {
     return at < 0 ? undefined : this.#waiting.splice(at, 1)[0];
   }
 
-  /** Undefined when the thread has as many lanes as it may. */
-  #open(): Lane | undefined {
-    if (!this.#parts.room.take()) return undefined;
-    return new Lane(this.#endpoint, {
-      onFree: (lane) => {
-        this.#freed(lane);
-      },
-    });
-  }
-
-  #start(waiting: Waiting, lane: Lane): void {
+  #start(waiting: Waiting, idle?: HttpConnection): void {
     const { order, report } = waiting;
-    const exchange = new Exchange(order, lane.scratch, this.#parts);
-    const isReused = lane.carriedCount > 0;
+    const { pool } = this.#parts;
+    const connection = idle ?? pool.open(this.#name, this.#endpoint);
     const bufferedBytes = bufferedBytesOf(order);
-    this.#busy.set(lane, bufferedBytes);
-    lane.carry(exchange, this.#parts.nowMs());
+    const exchange = new Exchange(order, connection, this.#parts, () => {
+      this.#unwrittenBytes += bufferedBytes;
+      this.#busy.delete(order.id);
+      pool.giveBack(connection);
+      this.startWaiting();
+    });
+    this.#busy.set(order.id, exchange);
     void exchange.report.then((outcome) => {
       this.#unwrittenBytes -= bufferedBytes;
-      // The server may close an idle connection at the moment when it is used again.
-      if (outcome.kind === 'broken' && isReused && exchange.isUntouched) {
-        this.#retry(waiting);
+      if (outcome.kind === 'broken' && connection.mayBeStale) {
+        if (pool.hasRoom()) this.#start(waiting);
+        else this.#waiting.unshift(waiting);
         return;
       }
       const nowMs = this.#parts.nowMs();
@@ -154,22 +125,6 @@ export class LaneSet implements LaneHolder {
       report(outcome);
       this.startWaiting();
     });
-  }
-
-  #retry(waiting: Waiting): void {
-    const lane = this.#open();
-    if (lane) this.#start(waiting, lane);
-    else this.#waiting.unshift(waiting);
-  }
-
-  #freed(lane: Lane): void {
-    this.#unwrittenBytes += this.#busy.get(lane) ?? 0;
-    this.#busy.delete(lane);
-    if (lane.isClosed) {
-      this.#idle = this.#idle.filter((idle) => idle.lane !== lane);
-      this.#parts.room.giveBack();
-    } else this.#idle.push({ lane, sinceMs: this.#parts.nowMs() });
-    this.startWaiting();
   }
 }
 

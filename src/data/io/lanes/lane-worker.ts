@@ -5,24 +5,36 @@
  */
 import { parentPort, workerData } from 'node:worker_threads';
 import type { DirectEndpoint } from '../../../ufs/under-store.ts';
+import { ConnectionPool } from '../../../wire/io/connection-pool.ts';
 import { BandwidthBuckets } from '../../bandwidth-buckets.ts';
 import { NICENESS, lowerPriority } from '../thread-priority.ts';
 import { DemandCount } from '../../demand-count.ts';
 import { WriteTurns } from '../../write-turns.ts';
 import { DemandPause } from './demand-pause.ts';
+import { LANE_SCRATCH } from './exchange.ts';
 import { LaneLimit } from './lane-limit.ts';
 import type { FromLanes, LaneCrew, LaneRequest, LaneThreadOptions } from './lane-orders.ts';
-import { LaneRoom } from './lane-room.ts';
 import { LaneSet } from './lane-set.ts';
 import { PageBuffers } from './page-buffers.ts';
 import { TargetFiles } from './target-files.ts';
 
 const CHECK_MS = 250;
+/** Object stores close idle connections after 10 to 60 s. */
+const IDLE_MAX_MS = 8000;
 
 const options = workerData as LaneThreadOptions & { readonly crew: LaneCrew };
 lowerPriority(NICENESS[options.crew]);
 const sets = new Map<string, LaneSet>();
-const room = new LaneRoom(options.socketMaxCount, () => sets.values());
+const pool = new ConnectionPool({
+  ...LANE_SCRATCH,
+  maxCount: options.socketMaxCount,
+  idleMaxCount: Infinity,
+  idleMaxMs: IDLE_MAX_MS,
+  nowMs: () => performance.now(),
+  onRoom: () => {
+    for (const set of sets.values()) set.startWaiting();
+  },
+});
 const pause = new DemandPause(new DemandCount(options.demands), () => performance.now());
 const turns = new WriteTurns(() => pause.isOn, options.writeMaxCount);
 const parts = {
@@ -34,6 +46,7 @@ const parts = {
   ),
   bandwidth: new BandwidthBuckets(options.bandwidth),
   pause,
+  pool,
   nowMs: () => performance.now(),
   tell,
 };
@@ -42,13 +55,13 @@ let reports: FromLanes[] = [];
 parentPort?.on('message', (requests: readonly LaneRequest[]) => {
   for (const request of requests) {
     if (request.kind === 'cancel') {
-      [...sets.values()].some((set) => set.cancel(request.id));
+      for (const set of sets.values()) set.cancel(request.id);
     } else if (request.kind === 'hurry') {
       const { id } = request;
       if ([...sets.values()].some((set) => set.recall(id))) tell({ kind: 'recalled', id });
-      else [...sets.values()].some((set) => set.hurry(id));
+      else for (const set of sets.values()) set.exchangeOf(id)?.hurry();
     } else if (request.kind === 'follow') {
-      [...sets.values()].some((set) => set.follow(request.id, request.trail));
+      for (const set of sets.values()) set.exchangeOf(request.id)?.follow(request.trail);
     } else {
       setOf(request.order.request.endpoint).run(request.order, tell);
     }
@@ -57,6 +70,7 @@ parentPort?.on('message', (requests: readonly LaneRequest[]) => {
 
 setInterval(() => {
   const nowMs = parts.nowMs();
+  pool.closeIdle();
   for (const [name, set] of sets) {
     set.check(nowMs);
     if (set.isUnused) sets.delete(name);
@@ -79,7 +93,7 @@ function setOf(endpoint: DirectEndpoint): LaneSet {
   let set = sets.get(name);
   if (!set) {
     const maxCount = Math.min(options.laneMaxCount, endpoint.laneMaxCount ?? Infinity);
-    set = new LaneSet(endpoint, new LaneLimit(maxCount), { ...parts, room });
+    set = new LaneSet(name, endpoint, new LaneLimit(maxCount), parts);
     sets.set(name, set);
   }
   return set;

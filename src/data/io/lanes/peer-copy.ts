@@ -7,6 +7,7 @@ import type {
   MoveOutcome,
   RangeMover,
 } from '../../../ufs/under-store.ts';
+import { peerEndpoint } from '../../../wire/endpoint.ts';
 import { formatSegmentRequest, TAIL_HEADER } from '../../segment-request.ts';
 import type { FillSource } from '../../data-plane.ts';
 import {
@@ -60,15 +61,10 @@ export function requestTo(
   asked: Omit<DataRequest, 'token'>,
   access: PeerAccess,
 ): DirectRequest | undefined {
-  const url = new URL(asked.endpoint);
-  const address = url.hostname.replace(/^\[|\]$/g, '');
-  if (!/^[\d.]+$|:/.test(address)) return undefined;
-  const tls =
-    url.protocol === 'https:' && access.tls
-      ? { tls: { serverName: address, peer: access.tls } }
-      : {};
+  const endpoint = peerEndpoint(asked.endpoint, access.tls);
+  if (!/^[\d.]+$|:/.test(endpoint.address)) return undefined;
   return {
-    endpoint: { address, port: Number(url.port || 80), laneMaxCount: LANE_MAX_COUNT, ...tls },
+    endpoint: { ...endpoint, laneMaxCount: LANE_MAX_COUNT },
     head: formatDataRequest({ ...asked, token: access.token() }),
     tailHeader: TAIL_HEADER,
   };

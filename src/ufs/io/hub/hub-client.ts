@@ -7,11 +7,11 @@ import { request as requestSecure } from 'node:https';
 import { json } from 'node:stream/consumers';
 
 import { RingloadError } from '../../../base/errors.ts';
+import { proxyHeaders } from '../../../wire/endpoint.ts';
 import type { Scope } from '../../cancel.ts';
 import type { UfsLimits } from '../../mounts.ts';
 import type { UnderStoreDependencies } from '../dependencies.ts';
 import type { ServiceError } from '../network/failures.ts';
-import { proxyHeaders } from '../network/proxies.ts';
 import { createSockets, type StoreSockets } from '../network/sockets.ts';
 
 const REDIRECT_MAX_COUNT = 5;

@@ -9,8 +9,8 @@
 import { isOutOfDescriptors } from '../../../base/descriptors.ts';
 import { RingloadError, type ErrorCode } from '../../../base/errors.ts';
 import type { Failure } from '../../retry.ts';
-import { AUTHORITY_VARIABLES } from './authorities.ts';
-import { ProxyRefusal } from './tunnel.ts';
+import { AUTHORITY_VARIABLES } from '../../../wire/io/authorities.ts';
+import { ProxyRefusal } from '../../../wire/io/tunnel.ts';
 
 type Again = Failure['again'];
 

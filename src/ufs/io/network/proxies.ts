@@ -3,14 +3,9 @@
  * too, with the rules of curl. The name in lower case wins. Loopback addresses are never proxied.
  */
 import { BlockList, isIP } from 'node:net';
-import type { HttpProxy } from '../../under-store.ts';
+import type { HttpProxy } from '../../../wire/endpoint.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
-
-/** Headers that a proxy needs from its client. */
-export function proxyHeaders({ authorization }: Pick<HttpProxy, 'authorization'>) {
-  return authorization === undefined ? {} : { 'proxy-authorization': authorization };
-}
 
 export class Proxies {
   /** Variables whose value is no URL of an HTTP proxy. They are ignored. */

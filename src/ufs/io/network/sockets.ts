@@ -7,9 +7,9 @@ import { connect as connectTls } from 'node:tls';
 
 import type { UfsLimits } from '../../mounts.ts';
 import type { UnderStoreDependencies } from '../dependencies.ts';
-import { authorityFilesOf, trustIn } from './authorities.ts';
+import { authorityFilesOf, trustIn } from '../../../wire/io/authorities.ts';
 import { Proxies } from './proxies.ts';
-import { openTunnel } from './tunnel.ts';
+import { openTunnel } from '../../../wire/io/tunnel.ts';
 import { publicLookup } from './address-book.ts';
 
 /** How the endpoints of a mount are reached. */

@@ -1,6 +1,6 @@
 /** Logs at the start how the environment changes the way to S3 endpoints. */
 import type { UnderStoreDependencies } from '../dependencies.ts';
-import { AUTHORITY_VARIABLES, certificatesIn } from './authorities.ts';
+import { AUTHORITY_VARIABLES, certificatesIn } from '../../../wire/io/authorities.ts';
 import { Proxies } from './proxies.ts';
 
 export function tellNetwork({ env, logger }: Pick<UnderStoreDependencies, 'env' | 'logger'>): void {

@@ -11,21 +11,20 @@ import type { GetObjectCommandOutput, S3Client } from '@aws-sdk/client-s3';
 import type { CombinableSum } from '../../../base/checksums/crc-combine.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { attributesIn } from '../../../base/object-attributes.ts';
+import { type HttpProxy, proxyHeaders } from '../../../wire/endpoint.ts';
+import type { ResponseHead } from '../../../wire/http-head.ts';
 import { parsePath } from '../../path.ts';
 import type { RetryLoop } from '../../retry.ts';
 import type {
-  AnswerHead,
   AnswerWatch,
   DirectEndpoint,
   DirectRequest,
-  HttpProxy,
   MoveOutcome,
   ObjectChecksum,
   RangeMover,
   RangeRequest,
 } from '../../under-store.ts';
-import { proxyHeaders } from '../network/proxies.ts';
-import { PROXY_REFUSAL } from '../network/tunnel.ts';
+import { PROXY_REFUSAL } from '../../../wire/io/tunnel.ts';
 import { AddressBook } from '../network/address-book.ts';
 import { attributesOfBody } from './attributes.ts';
 import { checkHead } from './answer-head.ts';
@@ -158,7 +157,7 @@ export class S3Direct {
    * Corrects the clock offset of the SDK client from the Date header, as the SDK does after its own
    * answers. Both the SDK and this class sign with this offset.
    */
-  #correctClock(client: S3Client, { headers }: AnswerHead): void {
+  #correctClock(client: S3Client, { headers }: ResponseHead): void {
     const { date = '' } = headers;
     if (this.#checked?.date === date && this.#checked.client === client) return;
     const storeMs = Date.parse(date);
@@ -249,7 +248,7 @@ function linesOf(fields: Readonly<Record<string, string>>): string {
 }
 
 /** Converts the headers to the SDK's output type, with the fields that {@link checkHead} needs. */
-function asOutput({ status, headers }: AnswerHead, version: string): GetObjectCommandOutput {
+function asOutput({ status, headers }: ResponseHead, version: string): GetObjectCommandOutput {
   const modified = headers['last-modified'];
   return {
     $metadata: { httpStatusCode: status },
@@ -261,7 +260,7 @@ function asOutput({ status, headers }: AnswerHead, version: string): GetObjectCo
 }
 
 /** Creates the error that the SDK would have thrown for this answer. */
-function serviceError({ status, headers }: AnswerHead, body: string): Error {
+function serviceError({ status, headers }: ResponseHead, body: string): Error {
   const code = /<Code>([A-Za-z0-9.]{1,128})<\/Code>/.exec(body)?.[1];
   return Object.assign(new Error(`HTTP ${status}`), {
     name: code ?? 'Unknown',

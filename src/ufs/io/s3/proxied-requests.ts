@@ -1,8 +1,7 @@
 /** Sends requests of the AWS SDK through the proxies of a mount. */
 import type { S3Client } from '@aws-sdk/client-s3';
 
-import type { HttpProxy } from '../../under-store.ts';
-import { proxyHeaders } from '../network/proxies.ts';
+import { type HttpProxy, proxyHeaders } from '../../../wire/endpoint.ts';
 import { type StoreNetwork, urlOf } from '../network/sockets.ts';
 
 interface SdkRequest {

@@ -6,14 +6,20 @@ import { crc32 } from 'node:zlib';
 import { crc32c } from '@node-rs/crc32';
 import test, { type ExecutionContext } from 'ava';
 import { SeededRandom } from '../../../../src/base/random.ts';
-import { Exchange } from '../../../../src/data/io/lanes/exchange.ts';
+import {
+  Exchange,
+  LANE_SCRATCH,
+  type ExchangeParts,
+} from '../../../../src/data/io/lanes/exchange.ts';
 import type { LaneOrder, LaneReport } from '../../../../src/data/io/lanes/lane-orders.ts';
 import { PageBuffers } from '../../../../src/data/io/lanes/page-buffers.ts';
 import { BandwidthBuckets } from '../../../../src/data/bandwidth-buckets.ts';
 import { DemandCount } from '../../../../src/data/demand-count.ts';
 import { DemandPause } from '../../../../src/data/io/lanes/demand-pause.ts';
-import { HEAD_MAX_BYTES } from '../../../../src/data/io/response-head.ts';
+import { HEAD_MAX_BYTES } from '../../../../src/wire/http-head.ts';
 import { TargetFiles } from '../../../../src/data/io/lanes/target-files.ts';
+import type { ClientSocket, SocketReader } from '../../../../src/wire/io/client-socket.ts';
+import { HttpConnection } from '../../../../src/wire/io/http-connection.ts';
 import { tempFolder } from '../../../support/temp-folder.ts';
 import { sampleOf } from '../../../support/depth.ts';
 import { SEED } from '../../../support/seed.ts';
@@ -23,6 +29,40 @@ const OFFSET = 2 * BLOCK_BYTES;
 
 /** As in a lane, exchanges get buffers that others have used. */
 const BUFFERS = new PageBuffers();
+
+/** An exchange on a connection whose socket is the test. */
+class Staged extends Exchange {
+  readonly connection: HttpConnection;
+  readonly socket: { reader: SocketReader; target: Buffer; onResume: () => void };
+
+  constructor(order: LaneOrder, parts: ExchangeParts) {
+    const socket = { onResume: ignore } as Staged['socket'];
+    const connect = (reader: SocketReader): ClientSocket => {
+      Object.assign(socket, { reader, target: reader.target() });
+      const resume = (): void => {
+        socket.onResume();
+      };
+      return { resume, write: ignore, ref: ignore, unref: ignore, destroy: ignore };
+    };
+    const connection = new HttpConnection('staged', connect, LANE_SCRATCH, ignore);
+    super(order, connection, parts, ignore);
+    this.connection = connection;
+    this.socket = socket;
+    socket.reader.connected();
+  }
+
+  /** The kernel has put bytes into the target. @returns the end of the pause, if one begins */
+  received(byteCount: number): Promise<void> | undefined {
+    const { socket } = this;
+    const isWanted = socket.reader.read(socket.target.subarray(0, byteCount));
+    socket.target = socket.reader.target();
+    return isWanted || this.isOver ? undefined : new Promise((end) => (socket.onResume = end));
+  }
+}
+
+function ignore(): void {
+  // The socket has no other side.
+}
 
 class Stage implements AsyncDisposable {
   nowMs = 0;
@@ -45,7 +85,7 @@ class Stage implements AsyncDisposable {
     return stage;
   }
 
-  exchange(length: number, given: Partial<LaneOrder> = {}): Exchange {
+  exchange(length: number, given: Partial<LaneOrder> = {}): Staged {
     const ownsPages = length >= BLOCK_BYTES;
     const order: LaneOrder = {
       id: 1,
@@ -62,7 +102,7 @@ class Stage implements AsyncDisposable {
       isPrefetch: false,
       ...given,
     };
-    return new Exchange(order, Buffer.alloc(HEAD_MAX_BYTES), {
+    return new Staged(order, {
       buffers: BUFFERS,
       files: this.#files,
       bandwidth: new BandwidthBuckets(),
@@ -89,13 +129,13 @@ class Stage implements AsyncDisposable {
 
 /** Gives `bytes` in pieces of at most `piece(left)`. @returns how many were taken. */
 async function feed(
-  exchange: Exchange,
+  exchange: Staged,
   bytes: Buffer,
   piece: (leftBytes: number) => number = (leftBytes) => leftBytes,
 ): Promise<number> {
   let at = 0;
   while (at < bytes.length && !exchange.isOver) {
-    const { room } = exchange;
+    const room = exchange.socket.target;
     const count = Math.max(1, Math.min(room.length, bytes.length - at, piece(bytes.length - at)));
     bytes.copy(room, 0, at, at + count);
     at += count;
@@ -129,7 +169,7 @@ test('exchange: a short answer cut at every byte gives the same bytes', async (t
     await feed(exchange, bytes.subarray(cut));
     const { blocks } = await reportOf(t, exchange, 'moved');
     t.is(blocks.crc32c[0], crc32c(body));
-    t.true(exchange.mayReuse);
+    t.true(exchange.connection.mayReuse);
     t.true((await stage.written(body.length)).equals(body), `cut at ${cut}`);
   }
 });
@@ -158,7 +198,7 @@ test('exchange: the rest of a range goes behind what is there', async (t) => {
   const body = randomBytes(5 * BLOCK_BYTES + 17);
   const first = stage.exchange(body.length);
   await feed(first, answer(body).subarray(0, 3 * BLOCK_BYTES + 5000));
-  first.broke('ECONNRESET');
+  first.connection.close('the test cuts it');
   const broken = await reportOf(t, first, 'broken');
   t.is(broken.keptBytes % BLOCK_BYTES, 0);
   t.true(broken.keptBytes > 2 * BLOCK_BYTES);
@@ -185,7 +225,7 @@ test('exchange: with a CRC-32 to compare, a broken body is begun anew', async (t
   });
   const half = stage.exchange(body.length);
   await feed(half, bytes.subarray(0, 2 * BLOCK_BYTES));
-  half.broke('ECONNRESET');
+  half.connection.close('the test cuts it');
   t.is((await reportOf(t, half, 'broken')).keptBytes, 0);
 });
 
@@ -195,7 +235,7 @@ test('exchange: errors come with their body, other lengths without', async (t) =
   const refused = stage.exchange(100);
   await feed(refused, answer(error, '503 Slow Down'), () => 3);
   t.like(await reportOf(t, refused, 'answered'), { body: error.toString(), receivedBytes: 0 });
-  t.true(refused.mayReuse);
+  t.true(refused.connection.mayReuse);
 
   const shorter = stage.exchange(100);
   await feed(shorter, answer(randomBytes(99)));
@@ -204,7 +244,7 @@ test('exchange: errors come with their body, other lengths without', async (t) =
   const huge = stage.exchange(100);
   await feed(huge, answer(randomBytes(HEAD_MAX_BYTES + 1), '500 Oops'));
   t.is((await reportOf(t, huge, 'answered')).body, '');
-  t.false(huge.mayReuse);
+  t.false(huge.connection.mayReuse);
 });
 
 test('exchange: a connection with bytes behind the answer is not used again', async (t) => {
@@ -212,7 +252,7 @@ test('exchange: a connection with bytes behind the answer is not used again', as
   const exchange = stage.exchange(10);
   await feed(exchange, Buffer.concat([answer(randomBytes(10)), Buffer.from('HTTP/1.1 200 OK')]));
   await reportOf(t, exchange, 'moved');
-  t.false(exchange.mayReuse);
+  t.false(exchange.connection.mayReuse);
 });
 
 test('exchange: bytes of answers that are given up count as received', async (t) => {
@@ -274,7 +314,7 @@ test('exchange: debt makes it wait, and the watch stand still', async (t) => {
   const buckets = { charged: [0], awaited: [0] };
   const exchange = stage.exchange(100_000, { buckets });
   const bytes = answer(Buffer.alloc(100_000));
-  bytes.copy(exchange.room, 0, 0, 10_000);
+  bytes.copy(exchange.socket.target, 0, 0, 10_000);
   t.truthy(exchange.received(10_000));
   t.false(exchange.check(10_000));
   exchange.cancel();
@@ -338,7 +378,7 @@ test(`exchange: whatever a server sends, what counts as moved is what came (seed
       bytes = spoil(bytes, random);
     const exchange = stage.exchange(body.length);
     await feed(exchange, bytes, (left) => Math.ceil(random.next() * left));
-    exchange.broke('ECONNRESET');
+    exchange.connection.close('the test cuts it');
     const report = await exchange.report;
     kinds.set(report.kind, (kinds.get(report.kind) ?? 0) + 1);
     if (report.kind !== 'moved') continue;
@@ -355,13 +395,13 @@ test(`exchange: whatever a server sends, what counts as moved is what came (seed
 
 /** One piece of a body that is loaded ahead; `isOver` tells whether the next one may be read. */
 function onePiece(stage: Stage): {
-  exchange: Exchange;
+  exchange: Staged;
   goesOn: Promise<void>;
   isOn: () => boolean;
 } {
   const exchange = stage.exchange(4 * BLOCK_BYTES, { isPrefetch: true });
   const bytes = answer(randomBytes(4 * BLOCK_BYTES)).subarray(0, 1000);
-  bytes.copy(exchange.room, 0);
+  bytes.copy(exchange.socket.target, 0);
   let isOn = false;
   const goesOn = Promise.resolve(exchange.received(bytes.length)).then(() => void (isOn = true));
   return { exchange, goesOn, isOn: () => isOn };
@@ -379,7 +419,6 @@ test('exchange: what is loaded ahead rests while a reader waits, and its watch w
   t.false(exchange.check(stage.nowMs), 'nothing came because nothing was read');
   isOver();
   await goesOn;
-  exchange.resumed();
   stage.nowMs = 600;
   t.true(exchange.check(stage.nowMs));
   await reportOf(t, exchange, 'broken');
@@ -396,7 +435,7 @@ test('exchange: what is loaded ahead goes on slowly however many readers wait', 
   t.false(stage.pause.isOn, 'nor does it rest for a fill that waits for somebody else');
   stage.demands.begin();
   t.true(stage.pause.isOn);
-  exchange.broke('ECONNRESET');
+  exchange.connection.close('the test cuts it');
 });
 
 test('exchange: what a reader waits for does not rest, and neither what he begins to wait for', async (t) => {
@@ -404,11 +443,26 @@ test('exchange: what a reader waits for does not rest, and neither what he begin
   stage.demands.begin();
   const wanted = stage.exchange(4 * BLOCK_BYTES);
   const bytes = answer(randomBytes(4 * BLOCK_BYTES)).subarray(0, 1000);
-  bytes.copy(wanted.room, 0);
+  bytes.copy(wanted.socket.target, 0);
   t.is(wanted.received(bytes.length), undefined);
   const { exchange, goesOn } = onePiece(stage);
   exchange.hurry();
   await goesOn;
-  bytes.copy(exchange.room, 0);
+  bytes.copy(exchange.socket.target, 0);
   t.is(exchange.received(10), undefined);
+});
+
+test('exchange: the tail behind a range arrives wherever the response is cut', async (t) => {
+  await using stage = await Stage.open();
+  const body = randomBytes(20);
+  const bytes = answer(Buffer.concat([body, Buffer.from('0123abcd')]), '200 OK', 'tail: 8');
+  const request = { endpoint: { address: '127.0.0.1', port: 1 }, head: '', tailHeader: 'tail' };
+  for (let cut = bytes.length - 30; cut <= bytes.length; cut++) {
+    const exchange = stage.exchange(body.length, { request });
+    await feed(exchange, bytes.subarray(0, cut));
+    await feed(exchange, bytes.subarray(cut), () => 5);
+    t.is((await reportOf(t, exchange, 'moved')).tail, '0123abcd', `cut at ${cut}`);
+    t.true(exchange.connection.mayReuse);
+    t.true((await stage.written(body.length)).equals(body));
+  }
 });

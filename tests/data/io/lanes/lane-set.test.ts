@@ -3,12 +3,13 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import test from 'ava';
 import { BandwidthBuckets } from '../../../../src/data/bandwidth-buckets.ts';
+import { LANE_SCRATCH } from '../../../../src/data/io/lanes/exchange.ts';
 import { LaneLimit } from '../../../../src/data/io/lanes/lane-limit.ts';
 import type { LaneReport } from '../../../../src/data/io/lanes/lane-orders.ts';
-import { LaneRoom } from '../../../../src/data/io/lanes/lane-room.ts';
 import { LaneSet, UNWRITTEN_MAX_BYTES } from '../../../../src/data/io/lanes/lane-set.ts';
 import { PageBuffers } from '../../../../src/data/io/lanes/page-buffers.ts';
 import { TargetFiles } from '../../../../src/data/io/lanes/target-files.ts';
+import { ConnectionPool } from '../../../../src/wire/io/connection-pool.ts';
 import { waitFor } from '../../../support/wait-for.ts';
 
 const LENGTH = 1024 * 1024;
@@ -40,9 +41,11 @@ test('lane set: orders wait while much is unwritten, and go on with the disk', a
   await once(server, 'listening');
   const endpoint = { address: '127.0.0.1', port: (server.address() as AddressInfo).port };
   const files = new HeldFiles('off', 1);
-  const set = new LaneSet(endpoint, new LaneLimit(1), {
+  const limits = { maxCount: 1, idleMaxCount: 1, idleMaxMs: 60_000 };
+  const pool = new ConnectionPool({ ...LANE_SCRATCH, ...limits, nowMs: () => 0 });
+  const set = new LaneSet('store', endpoint, new LaneLimit(1), {
     ...{ files, buffers: new PageBuffers(), bandwidth: new BandwidthBuckets() },
-    ...{ nowMs: () => 0, tell: () => undefined, room: new LaneRoom(1, () => []) },
+    ...{ nowMs: () => 0, tell: () => undefined, pool },
     pause: { isOn: false, rest: () => Promise.resolve() },
   });
   const reports: LaneReport[] = [];

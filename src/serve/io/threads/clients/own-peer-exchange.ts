@@ -7,7 +7,7 @@ import type { ReadBudget } from '../../../../cache/read-budget.ts';
 import type { DistantAnswer, OwnAnswer, OwnHead } from '../../../own-answers.ts';
 import type { ClientResponse } from './client-response.ts';
 import { formatDataRequest } from '../../../../data/io/data-endpoint.ts';
-import { giveBackScratch, type Answered } from '../../../../data/io/peer-connection.ts';
+import { giveBackScratch, type HttpResponse } from '../../../../wire/io/http-connection.ts';
 import type { PeerConnections, TakenConnection } from '../../../../data/io/peer-connections.ts';
 import type { OwnUses } from './own-exchange.ts';
 
@@ -76,7 +76,7 @@ export class OwnPeerExchange {
     if (this.#taken && nowMs - this.#sinceMs > this.#parts.shortMaxMs) this.#failed('slow');
   }
 
-  #answered({ head: { status, headers }, bodyBytes, rest }: Answered): void {
+  #answered({ head: { status, headers }, bodyBytes, rest }: HttpResponse): void {
     const taken = this.#taken;
     if (!taken) return;
     this.#taken = undefined;

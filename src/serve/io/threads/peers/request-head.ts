@@ -7,7 +7,7 @@ import {
   PREVIOUS_TOKEN_HEADER,
   PURPOSE_HEADER,
 } from '../../../../data/segment-request.ts';
-import { headLength, parseField } from '../../../../data/io/http-head.ts';
+import { headLength, parseField } from '../../../../wire/http-head.ts';
 
 export const REQUEST_HEAD_MAX_BYTES = 16 * 1024;
 

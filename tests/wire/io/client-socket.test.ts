@@ -1,7 +1,7 @@
 import { PassThrough } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import test from 'ava';
-import { DecipheredReads } from '../../../src/data/io/deciphered-reads.ts';
+import { DecipheredReads } from '../../../src/wire/io/client-socket.ts';
 
 /** A reader with one buffer that it uses again and again. */
 function open(targetBytes: number, wantsMore: boolean) {
@@ -15,6 +15,7 @@ function open(targetBytes: number, wantsMore: boolean) {
       return wantsMore;
     },
     gathers: () => true,
+    closed: () => pieces.push('(closed)'),
   });
   const send = async (...records: readonly string[]): Promise<void> => {
     await nextTurn();
@@ -46,5 +47,18 @@ test('deciphered reads: the last records are read before others hear of the end'
   const { socket, pieces } = open(8, true);
   const atEnd = new Promise((resolve) => socket.once('end', () => resolve([...pieces])));
   socket.end('last');
-  t.deepEqual(await atEnd, ['last']);
+  t.deepEqual(await atEnd, ['last', '(closed)']);
+});
+
+test('deciphered reads: an end during a pause waits behind the records', async (t) => {
+  const { socket, reads, pieces, send } = open(2, false);
+  socket.end('abcde');
+  await send();
+  // A socket of Node does so when the other side has ended, also while it is paused.
+  socket.read(0);
+  await send();
+  t.true(socket.destroyed);
+  reads.resume();
+  reads.resume();
+  t.deepEqual(pieces, ['ab', 'cd', 'e', '(closed)']);
 });

@@ -3,8 +3,7 @@ import { request as requestPlain, type ClientRequest } from 'node:http';
 import { request as requestSecure, type RequestOptions } from 'node:https';
 import type { LookupFunction, Socket } from 'node:net';
 import type { SecureContext } from 'node:tls';
-import type { HttpProxy } from '../../under-store.ts';
-import { proxyHeaders } from './proxies.ts';
+import { type HttpProxy, proxyHeaders } from '../endpoint.ts';
 
 /** The code of an error if the proxy answered and did not connect. */
 export const PROXY_REFUSAL = 'EPROXY';

@@ -1,6 +1,5 @@
 import test from 'ava';
-import { headLength } from '../../../src/data/io/http-head.ts';
-import { parseHead } from '../../../src/data/io/response-head.ts';
+import { headLength, parseHead } from '../../src/wire/http-head.ts';
 
 const head = (...lines: string[]): string => ['HTTP/1.1 200 OK', ...lines].join('\r\n');
 

@@ -1,0 +1,107 @@
+/**
+ * A strict parser of HTTP/1.1 heads (RFC 9112): their end, their field lines, and the head of a response
+ * whose body has a length. It accepts what object stores and Ringload's peers send. The caller gives
+ * any other head to a complete HTTP library, or refuses it. `Content-Encoding` changes nothing: in S3
+ * it belongs to the object, and the body is the object's bytes as they are stored.
+ */
+
+export interface ResponseHead {
+  readonly status: number;
+  /** By lower-case name. If a header is repeated, the last value counts. */
+  readonly headers: Readonly<Record<string, string>>;
+}
+
+/** A token, a colon, and text without control characters except tab. */
+const FIELD = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+:[\t -~\x80-\xff]*$/;
+const KEPT_LINE_COUNT = 32;
+
+export interface HeadField {
+  /** In lower case. */
+  readonly name: string;
+  readonly value: string;
+}
+
+/** Length of the head with its empty line, or -1 while the head is incomplete. */
+export function headLength(bytes: Buffer, from: number): number {
+  const end = bytes.indexOf('\r\n\r\n', Math.max(0, from - 3), 'latin1');
+  return end < 0 ? -1 : end + 4;
+}
+
+/** Undefined for a malformed line. */
+export function parseField(line: string): HeadField | undefined {
+  if (!FIELD.test(line)) return undefined;
+  const colon = line.indexOf(':');
+  return { name: line.slice(0, colon).toLowerCase(), value: line.slice(colon + 1).trim() };
+}
+
+/**
+ * Reads the field lines of heads that follow one another. Most lines are those of the head before,
+ * in the same place, and are not parsed again. Not for requests: the time of a comparison would tell
+ * of the token before.
+ */
+class FieldLines {
+  readonly #lines: string[] = [];
+  readonly #fields: (HeadField | undefined)[] = [];
+
+  /** As {@link parseField}. @param place number of the line in its head, from 0 */
+  parse(line: string, place: number): HeadField | undefined {
+    if (place >= KEPT_LINE_COUNT) return parseField(line);
+    if (this.#lines[place] !== line) {
+      this.#lines[place] = line;
+      this.#fields[place] = parseField(line);
+    }
+    return this.#fields[place];
+  }
+}
+
+export const HEAD_MAX_BYTES = 16 * 1024;
+
+export type ParsedHead =
+  | {
+      readonly kind: 'head';
+      readonly head: ResponseHead;
+      readonly bodyBytes: number;
+      /** Whether the connection may take another request after the body. */
+      readonly keepAlive: boolean;
+    }
+  /** Perhaps legal HTTP, but not supported here. */
+  | { readonly kind: 'unfit'; readonly why: string };
+
+const STATUS_LINE = /^HTTP\/1\.1 ([1-9]\d\d)(?: [\t -~\x80-\xff]*)?$/;
+const LENGTH = /^\d{1,15}$/;
+const fields = new FieldLines();
+
+/** @param text the head without its empty line, one character per byte. */
+export function parseHead(text: string): ParsedHead {
+  const lines = text.split('\r\n');
+  const status = Number(STATUS_LINE.exec(lines[0] ?? '')?.[1]);
+  if (!(status >= 200)) return unfit('the status line is not HTTP/1.1');
+  const headers: Record<string, string> = {};
+  for (let at = 1; at < lines.length; at++) {
+    const field = fields.parse(lines[at] ?? '', at - 1);
+    if (!field) return unfit('a header line is malformed');
+    const { name, value } = field;
+    if (name === 'content-length' && (headers[name] ?? value) !== value) {
+      return unfit('the answer has two lengths');
+    }
+    headers[name] = value;
+  }
+  return judge(status, headers);
+}
+
+function judge(status: number, headers: ResponseHead['headers']): ParsedHead {
+  if ('transfer-encoding' in headers) return unfit('the body has a transfer encoding');
+  const hasNoBody = status === 204 || status === 304;
+  const length = hasNoBody ? '0' : headers['content-length'];
+  if (length === undefined || !LENGTH.test(length)) return unfit('the body has no length');
+  return {
+    kind: 'head',
+    head: { status, headers },
+    bodyBytes: Number(length),
+    keepAlive: !/(?:^|,)\s*close\s*(?:,|$)/i.test(headers['connection'] ?? ''),
+  };
+}
+
+function unfit(why: string): ParsedHead {
+  return { kind: 'unfit', why };
+}
