@@ -3,6 +3,9 @@
  * for all threads together. The receiving thread charges each piece of a body and pauses while a
  * bucket that it awaits is in debt. Only the main thread refills buckets.
  */
+import { sleep, type Clock } from '../base/clock.ts';
+import type { StopSignal } from '../base/stop-signal.ts';
+
 const SLOT_COUNT = 256;
 const BALANCE_BYTES = BigInt64Array.BYTES_PER_ELEMENT;
 const RATE_BYTES = Float64Array.BYTES_PER_ELEMENT;
@@ -57,6 +60,13 @@ export class BandwidthBuckets {
   charge({ charged, awaited }: BucketShare, bytes: number): number {
     for (const slot of charged) Atomics.sub(this.#balances, slot, BigInt(bytes));
     return this.restMs(awaited);
+  }
+
+  /** Charges received bytes. Resolves when more may be received. */
+  async pass(share: BucketShare, bytes: number, clock: Clock, signal: StopSignal): Promise<void> {
+    for (let ms = this.charge(share, bytes); ms > 0; ms = this.restMs(share.awaited)) {
+      await sleep(clock, ms, signal);
+    }
   }
 
   restMs(awaited: readonly number[]): number {

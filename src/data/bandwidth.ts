@@ -8,7 +8,7 @@
  * have used more than the limit; prefetches wait for both.
  */
 import type { StopSignal } from '../base/stop-signal.ts';
-import { type Clock, sleep, type Timer } from '../base/clock.ts';
+import { type Clock, type Timer } from '../base/clock.ts';
 import { BandwidthBuckets, type BucketShare } from './bandwidth-buckets.ts';
 
 /** An idle bucket saves up the tokens of so many seconds. */
@@ -165,13 +165,7 @@ export class Bandwidth {
     let isDone = false;
     return {
       buckets,
-      pass: async (bytes, signal) => {
-        let restMs = this.#buckets.charge(buckets, bytes);
-        while (restMs > 0) {
-          await sleep(this.#clock, restMs, signal);
-          restMs = this.#buckets.restMs(buckets.awaited);
-        }
-      },
+      pass: (bytes, signal) => this.#buckets.pass(buckets, bytes, this.#clock, signal),
       done: () => {
         if (isDone) return;
         isDone = true;

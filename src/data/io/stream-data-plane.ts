@@ -1,6 +1,6 @@
 /**
- * The data plane on the main thread: it reads asynchronous streams and writes to region files. It
- * does what lanes cannot do.
+ * The data plane for what lanes cannot receive: it reads asynchronous streams and writes to region
+ * files. A peer runs it in the store thread.
  *
  * Each running fill has at most two write buffers of 1 MiB. One is written while the other is
  * filled, and nothing is received faster than it is written.
@@ -22,7 +22,16 @@ import { Checksummer } from './checksummer.ts';
 import { ExtraSum } from './extra-sum.ts';
 
 const WRITE_BUFFER_BYTES = 1024 * 1024;
-const POOLED_BUFFER_MAX_COUNT = 64;
+
+interface WriteBuffers {
+  take(neededBytes: number): Buffer;
+  giveBack(buffer: Buffer): void;
+}
+
+const NEW_BUFFERS: WriteBuffers = {
+  take: (neededBytes) => Buffer.allocUnsafeSlow(neededBytes),
+  giveBack: () => undefined,
+};
 
 interface Progress {
   receivedBytes: number;
@@ -41,8 +50,7 @@ export class StreamDataPlane implements DataPlane {
   readonly #stores: UnderStores;
   readonly #peers: PeerSegments;
   readonly #writer: ExtentWriter;
-  readonly #pool: Buffer[] = [];
-
+  readonly #buffers: WriteBuffers;
   readonly #turns: WriteTurns | undefined;
 
   /** @param options.turns limits writes of prefetched data; absent: no limit */
@@ -51,11 +59,13 @@ export class StreamDataPlane implements DataPlane {
     peers: PeerSegments;
     writer: ExtentWriter;
     turns?: WriteTurns;
+    buffers?: WriteBuffers;
   }) {
     this.#stores = options.stores;
     this.#peers = options.peers;
     this.#writer = options.writer;
     this.#turns = options.turns;
+    this.#buffers = options.buffers ?? NEW_BUFFERS;
   }
 
   async fill(command: FillCommand, stop: StopSignal): Promise<FillResult> {
@@ -147,7 +157,7 @@ export class StreamDataPlane implements DataPlane {
       checksummer.update(bytes);
       progress.sum?.update(bytes);
       writing = this.#write(command, written, bytes).finally(() => {
-        this.#giveBack(full);
+        this.#buffers.giveBack(full);
       });
       // The next `await writing` throws the failure. Without this handler Node would report it as
       // unhandled before that.
@@ -170,7 +180,7 @@ export class StreamDataPlane implements DataPlane {
         await command.admission?.pass(chunk.length, signal);
         for (let at = 0; at < chunk.length;) {
           const part = chunk.subarray(at, at + bufferBytes - used);
-          buffer ??= this.#takeBuffer();
+          buffer ??= this.#buffers.take(bufferBytes);
           buffer.set(part, used);
           used += part.length;
           at += part.length;
@@ -180,7 +190,7 @@ export class StreamDataPlane implements DataPlane {
       if (buffer) await flush(buffer);
       await writing;
     } finally {
-      if (buffer) this.#giveBack(buffer);
+      if (buffer) this.#buffers.giveBack(buffer);
       await writing.catch(() => undefined);
     }
     if (written !== extent.lengthBytes) {
@@ -194,14 +204,6 @@ export class StreamDataPlane implements DataPlane {
   #write({ extent, urgency }: FillCommand, position: number, bytes: Uint8Array): Promise<void> {
     const write = (): Promise<void> => this.#writer.write(extent, position, bytes);
     return this.#turns ? this.#turns.run(write, () => urgency?.isUrgent === false) : write();
-  }
-
-  #takeBuffer(): Buffer {
-    return this.#pool.pop() ?? Buffer.allocUnsafeSlow(WRITE_BUFFER_BYTES);
-  }
-
-  #giveBack(buffer: Buffer): void {
-    if (this.#pool.length < POOLED_BUFFER_MAX_COUNT) this.#pool.push(buffer);
   }
 }
 

@@ -21,6 +21,7 @@ import { Bandwidth } from '../../data/bandwidth.ts';
 import { DemandCount } from '../../data/demand-count.ts';
 import { peerTimeouts, type PeerAccess } from '../../data/io/data-endpoint.ts';
 import { SegmentClient } from '../../data/io/segment-client.ts';
+import type { StoreThread } from '../../data/io/store-thread/store-thread.ts';
 import { startSegmentServer, type SegmentServer } from '../../serve/io/segment-server.ts';
 import { limitStores } from '../../data/limited-stores.ts';
 import { MuteEndpoints } from '../../data/mute-endpoints.ts';
@@ -70,6 +71,7 @@ export interface OpenedLocalParts extends LocalParts {
   readonly descriptors: DescriptorShares;
   /** The mounts behind `stores`. */
   readonly mounted: LiveMounts;
+  readonly storeThread: StoreThread;
   readonly health: MountHealth;
   readonly hosts: InodeLink;
   /** Whether the caches have a file at or below the path. It is replaced when the cluster can be asked. */
@@ -145,35 +147,42 @@ export async function openLocalParts(
   const health = new MountHealth(systemClock);
   const hosts = new InodeLink();
   const caches: OpenedLocalParts['caches'] = { have: () => Promise.resolve(false) };
-  const stores = await openMounts(options, closer, health, {
+  const bandwidth = new Bandwidth(systemClock, ufsLimitBps(config.ufs));
+  const tls = tlsOf(config);
+  const peerLimits = { tls: tls?.files, ...peerTimeouts(config.liveness.downAfterMs) };
+  const { mounted: stores, storeThread } = await openMounts(options, closer, health, {
     hosts,
     isCached: (path) => caches.have(path),
-    socketMaxCount: descriptors.underStore,
+    descriptors,
+    bandwidth,
+    demands,
+    peers: peerLimits,
     onThrottled: () => {
       throttled.tell();
     },
   });
-  const bandwidth = new Bandwidth(systemClock, ufsLimitBps(config.ufs));
   const cluster: LocalParts['cluster'] = { id: identity.membership?.clusterId };
   const token = tokenOf(options, cluster);
   const batches: OpenedLocalParts['batches'] = { areKnownAt: () => false };
-  const tls = tlsOf(config);
-  const peers = { token, tls: tls?.files, ...peerTimeouts(config.liveness.downAfterMs) };
+  const peers = { token, ...peerLimits };
   const client = new SegmentClient({
     ...peers,
-    socketMaxCount: Math.ceil(descriptors.readers / 2),
+    socketMaxCount: Math.ceil(descriptors.readers / 4),
   });
   const limits = { descriptors, bandwidth, slowDown };
   const { plane, expectLoad } = openDataPlane(options, {
     store,
     stores,
-    client,
+    storeThread,
     peers: { ...peers, knowsBatches: (endpoint) => batches.areKnownAt(endpoint) },
     demands,
     closer,
     ...limits,
   });
   closer.add('data plane', () => plane.close());
+  closer.add('client of peers', () => {
+    client.close();
+  });
   const mutes = new MuteEndpoints({ clock: systemClock, waitMs: peers.headTimeoutMs });
   const loader = new DrainAwareLoader({
     store,
@@ -227,6 +236,7 @@ export async function openLocalParts(
     store,
     stores: limitStores(stores, bandwidth),
     mounted: stores,
+    storeThread,
     health,
     hosts,
     caches,

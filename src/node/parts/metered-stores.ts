@@ -9,7 +9,7 @@ import type { UnderStore } from '../../ufs/under-store.ts';
 const GIVEN_UP = new RingloadError('cancelled', 'the reader stopped');
 
 export interface StoreMeter {
-  readonly metrics: Metrics;
+  readonly metrics: Pick<Metrics, 'ufsRequest'>;
   readonly clock: Clock;
   /** Called after each call, with its error if it failed. */
   readonly note: (error?: RingloadError) => void;

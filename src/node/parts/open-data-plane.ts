@@ -9,10 +9,9 @@ import { DirectChoice, probeDirectory } from '../../data/io/lanes/direct-choice.
 import { LaneDataPlane } from '../../data/io/lanes/lane-data-plane.ts';
 import { LaneThreads } from '../../data/io/lanes/lane-threads.ts';
 import type { PeerAccess } from '../../data/io/data-endpoint.ts';
-import { StreamDataPlane } from '../../data/io/stream-data-plane.ts';
+import type { StoreThread } from '../../data/io/store-thread/store-thread.ts';
+import { ThreadDataPlane } from '../../data/io/store-thread/thread-fills.ts';
 import { LimitedDataPlane } from '../../data/limited-data-plane.ts';
-import type { PeerSegments } from '../../data/peer-segments.ts';
-import { AHEAD_WRITE_MAX_COUNT, WriteTurns } from '../../data/write-turns.ts';
 import type { SlowDown } from '../../data/slow-down.ts';
 import type { FileSegmentStore } from '../../cache/io/file-segment-store.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
@@ -24,7 +23,7 @@ import { systemClock } from '../system.ts';
 export interface DataPlaneParts {
   readonly store: FileSegmentStore;
   readonly stores: UnderStores;
-  readonly client: PeerSegments;
+  readonly storeThread: StoreThread;
   readonly peers: PeerAccess;
   readonly descriptors: DescriptorShares;
   readonly bandwidth: Bandwidth;
@@ -46,15 +45,17 @@ const READERS_SOCKET_SHARE = 1 / 4;
  * Creates lanes with streams as their fallback, or streams alone. The same limits apply to both.
  */
 export function openDataPlane(options: NodeOptions, parts: DataPlaneParts): OpenedDataPlane {
-  const { store, stores, client, peers, descriptors, bandwidth, slowDown, closer } = parts;
-  const turns = new WriteTurns(() => parts.demands.value > 0, AHEAD_WRITE_MAX_COUNT);
-  const streams = new StreamDataPlane({ stores, peers: client, writer: store, turns });
+  const { store, stores, storeThread, peers, descriptors, bandwidth, slowDown, closer } = parts;
+  const direct = measureDirectories(options, closer);
+  const streams = new ThreadDataPlane({ thread: storeThread, placer: store, peers, direct });
   const { loaded, logger, metrics } = options;
   const { lanes, ufs } = loaded.config;
   if (lanes.threadCount === 0) {
     return {
       plane: new LimitedDataPlane(streams, bandwidth, slowDown),
-      expectLoad: () => undefined,
+      expectLoad: () => {
+        storeThread.prepare();
+      },
     };
   }
   const { threadCount, directIo } = lanes;
@@ -81,14 +82,17 @@ export function openDataPlane(options: NodeOptions, parts: DataPlaneParts): Open
     stores,
     placer: store,
     peers,
-    direct: measureDirectories(options, closer),
+    direct,
     onFallback: (source) => {
       metrics.count('fill_fallbacks_total', { source });
     },
   });
   return {
     plane: new LimitedDataPlane(plane, bandwidth, slowDown),
-    expectLoad: () => threads.expectLoad(),
+    expectLoad: () => {
+      threads.expectLoad();
+      if (stores.mounts.some((mount) => !stores.storeOf(mount).moveRange)) storeThread.prepare();
+    },
   };
 }
 

@@ -1,4 +1,14 @@
-/** Opens the stores of the mounts that this peer had when it ended, and those of its configuration. */
+/**
+ * Opens the stores of the mounts that this peer had when it ended, and those of its configuration. The
+ * store thread gets the same mounts, and reports to the same metrics, health and back-off.
+ */
+import { fromWireError } from '../../base/errors.ts';
+import { areFailpointsArmed, failpoint } from '../../base/failpoint.ts';
+import type { Bandwidth } from '../../data/bandwidth.ts';
+import type { DemandCount } from '../../data/demand-count.ts';
+import { StoreThread } from '../../data/io/store-thread/store-thread.ts';
+import type { DescriptorShares } from '../ports/descriptor-shares.ts';
+import * as calls from './store-calls.ts';
 import { rememberedMounts } from '../mounts/cluster-mounts.ts';
 import { LiveMounts } from '../mounts/live-mounts.ts';
 import type { MountHealth } from '../mounts/mount-health.ts';
@@ -10,22 +20,61 @@ import { openUnderStore } from '../../ufs/io/open-under-stores.ts';
 import { tellNetwork } from '../../ufs/io/network/tell-network.ts';
 import { meterStore } from './metered-stores.ts';
 
+interface MountParts extends Required<
+  Pick<UnderStoreDependencies, 'onThrottled' | 'hosts' | 'isCached'>
+> {
+  readonly descriptors: DescriptorShares;
+  readonly bandwidth: Bandwidth;
+  readonly demands: DemandCount;
+  readonly peers: Omit<calls.StoreThreadData['peers'], 'socketMaxCount'>;
+}
+
 /** @throws config_invalid */
 export async function openMounts(
   { loaded, logger, env, metrics }: NodeOptions,
   closer: Closer,
   health: MountHealth,
-  options: Required<Pick<UnderStoreDependencies, 'onThrottled' | 'hosts' | 'isCached'>> & {
-    readonly socketMaxCount: number;
-  },
-): Promise<LiveMounts> {
-  const { ufs, peer } = loaded.config;
+  options: MountParts,
+): Promise<{ readonly mounted: LiveMounts; readonly storeThread: StoreThread }> {
+  const { ufs, peer, lanes } = loaded.config;
+  const { descriptors } = options;
+  const socketMaxCount = Math.ceil(descriptors.underStore / 2);
+  const ofCluster = () => mounted.inForce.filter(({ source }) => source === 'cluster');
+  const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js';
+  const thread = new StoreThread({
+    file: new URL(`./store-worker.${extension}`, import.meta.url),
+    workerData: (): calls.StoreThreadData => ({
+      ufs,
+      mounts: ofCluster(),
+      socketMaxCount,
+      peers: { ...options.peers, socketMaxCount: Math.ceil(descriptors.readers / 4) },
+      directIo: lanes.directIo,
+      openFileMaxCount: Math.ceil(descriptors.regionFiles / 4),
+      bandwidth: options.bandwidth.memory,
+      demands: options.demands.memory,
+      hasFailpoints: areFailpointsArmed(),
+    }),
+    logger,
+  });
+  thread.handle(calls.ENV, (mount) => env([mount]));
+  thread.handle(calls.IS_CACHED, options.isCached);
+  thread.on(calls.THROTTLED, options.onThrottled);
+  thread.on(calls.FAILPOINT, failpoint);
+  thread.on(calls.LOG, ({ level, message, fields }) => {
+    logger[level](message, fields);
+  });
+  thread.on(calls.REQUEST, (request) => {
+    metrics.ufsRequest(request);
+  });
+  thread.on(calls.HEALTH, ({ mount, error }) => {
+    health.note(mount, error && fromWireError(error));
+  });
   let isNetworkTold = false;
-  const mounted = new LiveMounts({
+  const mounted: LiveMounts = new LiveMounts({
     ufs,
-    socketMaxCount: options.socketMaxCount,
+    socketMaxCount,
     open: async (mount) => {
-      const dependencies = {
+      const dependencies: UnderStoreDependencies = {
         clock: systemClock,
         onThrottled: options.onThrottled,
         hosts: options.hosts,
@@ -33,6 +82,12 @@ export async function openMounts(
         random: systemRandom(),
         logger,
         env: env([mount]),
+        onMainThread: (name, work) => {
+          thread.handle(calls.storeCall(mount.path, name), (input, { signal }) =>
+            work(input as never, signal),
+          );
+          return work;
+        },
       };
       if (!isNetworkTold && mount.path.startsWith('s3://')) {
         isNetworkTold = true;
@@ -50,10 +105,14 @@ export async function openMounts(
     logger,
   });
   closer.add('under stores', () => mounted.close());
+  closer.add('store thread', () => thread.close());
+  mounted.onChange(() => {
+    thread.notify(calls.MOUNTS, ofCluster());
+  });
   await mounted.use(await rememberedMounts(peer.dataDir, logger));
   health.watch(mounted);
   closer.add('watch of under stores', () => {
     health.close();
   });
-  return mounted;
+  return { mounted, storeThread: thread };
 }

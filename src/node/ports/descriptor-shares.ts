@@ -16,11 +16,11 @@ const SERVING_COUNT = 24;
 export interface DescriptorShares {
   /** Connections of all lane threads together. */
   readonly lanes: number;
-  /** Sockets of one mount outside lanes. */
+  /** Sockets of all mounts outside lanes: half for the main thread, half for the store thread. */
   readonly underStore: number;
   /**
-   * Sockets to data endpoints outside lanes: half for the main thread, half for the thread that
-   * serves S3 clients.
+   * Sockets to data endpoints outside lanes: half for the threads that serve clients, a quarter each
+   * for the main thread and the store thread.
    */
   readonly readers: number;
   /** Region files that stay open in the main thread; lanes may open the same number for writing. */

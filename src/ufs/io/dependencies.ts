@@ -22,6 +22,8 @@ export interface OtherHosts {
   respond(mount: string, response: (question: InodeQuestion) => Promise<string>): void;
 }
 
+export type StoreFunction<Input, Result> = (input: Input, signal?: AbortSignal) => Promise<Result>;
+
 export interface UnderStoreDependencies {
   readonly clock: Clock;
   readonly random: Random;
@@ -38,6 +40,24 @@ export interface UnderStoreDependencies {
   readonly hosts?: OtherHosts;
   /** Whether the caches have a file at or below the path. Absent: they have none. */
   readonly isCached?: (path: string) => Promise<boolean>;
+  /**
+   * A peer opens each store twice: on the main thread, and in the thread that moves the bytes. A store
+   * marks with this each function whose state must exist only once. The returned function always runs
+   * in the instance of the main thread; its input and result are cloned. Absent: there is one instance.
+   */
+  readonly onMainThread?: <Input, Result>(
+    name: string,
+    work: StoreFunction<Input, Result>,
+  ) => StoreFunction<Input, Result>;
   /** Resolves the host names of S3 endpoints. Default: the DNS look-up of the system. */
   readonly lookup?: LookupFunction;
+}
+
+/** See {@link UnderStoreDependencies.onMainThread}. */
+export function onMainThread<Input, Result>(
+  dependencies: Pick<UnderStoreDependencies, 'onMainThread'>,
+  name: string,
+  work: StoreFunction<Input, Result>,
+): StoreFunction<Input, Result> {
+  return dependencies.onMainThread?.(name, work) ?? work;
 }

@@ -15,7 +15,7 @@ function world() {
   const note = (error?: RingloadError): void => {
     notes.push(error?.code);
   };
-  const metered = meterStore(store, { metrics: metrics as Metrics, clock, note });
+  const metered = meterStore(store, { metrics, clock, note });
   return { store, object, clock, seen, notes, metered, signal: new AbortController().signal };
 }
 

@@ -15,15 +15,20 @@ import { createHash } from 'node:crypto';
 import { RingloadError } from '../../../base/errors.ts';
 import type { MountConfig } from '../../mounts.ts';
 import type { RangeRequest, UfsObject } from '../../under-store.ts';
-import type { UnderStoreDependencies } from '../dependencies.ts';
+import { onMainThread, type UnderStoreDependencies } from '../dependencies.ts';
 
 /** Looks at a file now. `isShared`: the file system is known to give all hosts the same inodes. */
 type Look = (path: string) => Promise<{ readonly object: UfsObject; readonly isShared: boolean }>;
+
+type Wanted = Pick<RangeRequest, 'version' | 'sizeBytes'>;
 
 const WITH_INODE = /^[^-]+--?[^-]+-[0-9a-f]+$/;
 const SIZE_AND_TIME = /^[^-]+--?[^-]+/;
 
 export class FileVersions {
+  /** The objects with the versions that hold on all peers. Takes them as `describe` makes them. */
+  readonly agreed: (objects: readonly UfsObject[]) => Promise<readonly UfsObject[]>;
+  readonly #checkOther: (input: Wanted & { readonly opened: UfsObject }) => Promise<void>;
   readonly #mount: string;
   readonly #dependencies: Pick<UnderStoreDependencies, 'hosts' | 'logger'>;
   readonly #look: Look;
@@ -34,7 +39,7 @@ export class FileVersions {
 
   constructor(
     { path, inodes = 'auto' }: Pick<MountConfig, 'path' | 'inodes'>,
-    dependencies: Pick<UnderStoreDependencies, 'hosts' | 'logger'>,
+    dependencies: Pick<UnderStoreDependencies, 'hosts' | 'logger' | 'onMainThread'>,
     look: Look,
   ) {
     this.#mount = path;
@@ -42,14 +47,23 @@ export class FileVersions {
     this.#look = look;
     this.#isAutomatic = inodes === 'auto';
     this.#ignoresInodes = inodes === 'ignore';
+    this.agreed = onMainThread(dependencies, 'versions', (objects) => this.#agreed(objects));
+    this.#checkOther = onMainThread(dependencies, 'check', (input) =>
+      this.#check(input, input.opened),
+    );
     dependencies.hosts?.respond(path, async (question) => {
       if (question.differs) this.#ignoreInodes(question.path);
       return this.#versionOf((await look(question.path)).object);
     });
   }
 
-  /** The objects with the versions that hold on all peers. @param objects as `describe` makes them */
-  async agreed(objects: readonly UfsObject[]): Promise<readonly UfsObject[]> {
+  /** @throws ufs_changed unless the opened file has the requested version */
+  async check({ version, sizeBytes }: Wanted, opened: UfsObject): Promise<void> {
+    if (opened.sizeBytes === sizeBytes && opened.version === version) return;
+    await this.#checkOther({ version, sizeBytes, opened });
+  }
+
+  async #agreed(objects: readonly UfsObject[]): Promise<readonly UfsObject[]> {
     const sample = objects.at(-1);
     if (sample && this.#isOpen) {
       const names = this.#dependencies.hosts?.names() ?? [];
@@ -63,11 +77,9 @@ export class FileVersions {
     return objects.map((object) => ({ ...object, version: withoutInode(object) }));
   }
 
-  /** @throws ufs_changed unless the opened file has the requested version */
-  async check({ version, sizeBytes }: RangeRequest, opened: UfsObject): Promise<void> {
+  async #check({ version, sizeBytes }: Wanted, opened: UfsObject): Promise<void> {
     const isAlike =
       opened.sizeBytes === sizeBytes && sizeAndTime(version) === sizeAndTime(opened.version);
-    if (isAlike && version === opened.version) return;
     const hasInode = WITH_INODE.test(version);
     if (isAlike && this.#isOpen) {
       if (hasInode) await this.#compare(opened);

@@ -18,7 +18,7 @@ import type {
   UfsObject,
   UnderStore,
 } from '../../under-store.ts';
-import type { UnderStoreDependencies } from '../dependencies.ts';
+import { onMainThread, type StoreFunction, type UnderStoreDependencies } from '../dependencies.ts';
 import { classifyFailure, type StoreDialect } from '../network/failures.ts';
 import { watchBody } from '../network/watch-body.ts';
 import { HubClient } from './hub-client.ts';
@@ -30,7 +30,16 @@ const HUB: StoreDialect = { byCode: {}, byStatus: {} };
 
 export const HUB_ENDPOINT = 'https://huggingface.co';
 
+type FileVersion = Pick<RangeRequest, 'path' | 'version' | 'sizeBytes'>;
+
+interface FoundFile {
+  readonly commit: string;
+  readonly entry: SnapshotEntry;
+}
+
 export class HubUnderStore implements UnderStore {
+  /** Runs on the main thread, so that a peer lists a repository only once. */
+  readonly #find: StoreFunction<FileVersion, FoundFile>;
   readonly #limits: UfsLimits;
   readonly #dependencies: UnderStoreDependencies;
   readonly #client: HubClient;
@@ -51,6 +60,9 @@ export class HubUnderStore implements UnderStore {
       dependencies,
     });
     this.#snapshots = new Snapshots(this.#client, clock);
+    this.#find = onMainThread(dependencies, 'find', (file, signal = this.#closing.signal) =>
+      this.#entryOf(file, signal),
+    );
     setMaxListeners(0, this.#closing.signal);
   }
 
@@ -84,8 +96,8 @@ export class HubUnderStore implements UnderStore {
 
   async *readRange(request: RangeRequest, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     checkRange(request);
-    const { path, offset, length } = request;
-    const { snapshot, entry } = await this.#entryOf(request, signal);
+    const { path, version, sizeBytes, offset, length } = request;
+    const { commit, entry } = await this.#find({ path, version, sizeBytes }, signal);
     if (entry.content) {
       yield entry.content.subarray(offset, offset + length);
       return;
@@ -93,7 +105,7 @@ export class HubUnderStore implements UnderStore {
     const { repository, file } = parseHubPath(path);
     const kind = repository.kind === 'datasets' ? '/datasets' : '';
     const name = file.split('/').map(encodeURIComponent).join('/');
-    const target = `${kind}/${repository.id}/resolve/${snapshot.commit}/${name}`;
+    const target = `${kind}/${repository.id}/resolve/${commit}/${name}`;
     const progress = { receivedBytes: 0, waitedMs: 0 };
     const retries = this.#retries();
     for (;;) {
@@ -119,14 +131,15 @@ export class HubUnderStore implements UnderStore {
 
   /** The file in the commit that has this version of it. @throws ufs_changed, ufs_not_found */
   async #entryOf(
-    { path, version, sizeBytes }: RangeRequest,
+    { path, version, sizeBytes }: FileVersion,
     signal: AbortSignal,
-  ): Promise<{ readonly snapshot: Snapshot; readonly entry: SnapshotEntry }> {
+  ): Promise<FoundFile> {
     const { file } = parseHubPath(path);
     for (const isFresh of [false, true]) {
       const snapshot = await this.#snapshot(`read ${path}`, path, signal, isFresh);
       const entry = snapshot.byPath.get(file);
-      if (entry?.version === version && entry.size === sizeBytes) return { snapshot, entry };
+      if (entry?.version === version && entry.size === sizeBytes)
+        return { commit: snapshot.commit, entry };
     }
     throw new RingloadError('ufs_changed', `${path} has no longer the version ${version}`);
   }

@@ -1,0 +1,44 @@
+/** Uploads, copies, loads from streams and reads past the caches, with the share of the main thread. */
+import { parseArgs } from 'node:util';
+import { MIB } from '../src/base/units.ts';
+import { measureTransfers, type TransferCost } from '../tests/support/store-transfers.ts';
+import { DEFAULT_TIMERS } from './support/default-timers.ts';
+import { median } from './support/pairs.ts';
+import { hostLine, printTable } from './support/report.ts';
+
+export const question =
+  'What do transfers outside the lanes cost, and how much of it the main thread?';
+
+export async function run(args: readonly string[]): Promise<void> {
+  const { values } = parseArgs({
+    args: [...args],
+    options: {
+      mib: { type: 'string', default: '256' },
+      rounds: { type: 'string', default: '3' },
+      program: { type: 'string' },
+    },
+  });
+  const { program } = values;
+  const sizeBytes = Number(values.mib) * MIB;
+  const [first = [], ...rounds] = await measureTransfers({
+    sizeBytes,
+    roundCount: 1 + Number(values.rounds),
+    env: DEFAULT_TIMERS,
+    ...(program !== undefined && { program }),
+  });
+  const gb = sizeBytes / 1e9;
+  const rows = first.map(({ name }) => {
+    const costs = rounds.flat().filter((cost) => cost.name === name);
+    const middle = (figure: (cost: TransferCost) => number): number => median(costs.map(figure));
+    return [
+      name,
+      middle(({ seconds }) => (1000 * gb) / seconds).toFixed(0),
+      middle(({ cpuSeconds }) => cpuSeconds / gb).toFixed(2),
+      middle(({ mainSeconds }) => mainSeconds / gb).toFixed(3),
+    ];
+  });
+  printTable([['', 'MB/s', 'CPU-s/GB', 'of the main thread'], ...rows]);
+  console.log(
+    `\n${hostLine()}\none object of ${values.mib} MiB at a time; medians after one round to warm up`,
+  );
+}

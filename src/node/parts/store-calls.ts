@@ -1,0 +1,46 @@
+/** What the store thread is started with, and the calls that connect its stores with the peer. */
+import type { WireError } from '../../base/errors.ts';
+import type { Step } from '../../base/failpoint.ts';
+import type { LogFields } from '../../base/logger.ts';
+import type { MountRecord } from '../../cluster/mount-record.ts';
+import type { UfsConfig } from '../../config/schema/schema.ts';
+import type { Environment } from '../../config/sources/env-source.ts';
+import type { DirectIo } from '../../data/io/lanes/target-files.ts';
+import type { FillParts } from '../../data/io/store-thread/thread-fills.ts';
+import type { CallName } from '../../data/io/store-thread/thread-calls.ts';
+import type { UfsRequest } from '../../obs/metrics.ts';
+import type { MountConfig } from '../../ufs/mounts.ts';
+
+export interface StoreThreadData {
+  readonly ufs: UfsConfig;
+  /** The mounts of the cluster. */
+  readonly mounts: readonly MountRecord[];
+  /** Most sockets of all mounts together. */
+  readonly socketMaxCount: number;
+  readonly peers: FillParts['peers'];
+  readonly directIo: DirectIo;
+  readonly openFileMaxCount: number;
+  readonly bandwidth: SharedArrayBuffer;
+  readonly demands: SharedArrayBuffer;
+  readonly hasFailpoints: boolean;
+}
+
+export const MOUNTS: CallName<readonly MountRecord[]> = 'mounts';
+export const ENV: CallName<MountConfig, Environment> = 'env';
+export const IS_CACHED: CallName<string, boolean> = 'is-cached';
+export const THROTTLED: CallName<undefined> = 'throttled';
+export const FAILPOINT: CallName<Step> = 'failpoint';
+export const LOG: CallName<{
+  readonly level: 'debug' | 'info' | 'warn' | 'error';
+  readonly message: string;
+  readonly fields: LogFields;
+}> = 'log';
+/** A request to a store has ended. */
+export const REQUEST: CallName<UfsRequest> = 'request';
+export const HEALTH: CallName<{ readonly mount: string; readonly error: WireError | undefined }> =
+  'health';
+
+/** The call of a function that the store of a mount keeps on the main thread. */
+export function storeCall<Input, Result>(mount: string, name: string): CallName<Input, Result> {
+  return `${name} ${mount}`;
+}

@@ -1,0 +1,100 @@
+/** The store thread: it opens the mounts once more and handles calls. See `store-thread.ts`. */
+import { parentPort, workerData, type MessagePort } from 'node:worker_threads';
+import { toWireError } from '../../base/errors.ts';
+import { setFailpointHook, type Step } from '../../base/failpoint.ts';
+import { silentLogger, type LogFields, type Logger } from '../../base/logger.ts';
+import { BandwidthBuckets, type BucketShare } from '../../data/bandwidth-buckets.ts';
+import type { Admission } from '../../data/bandwidth.ts';
+import { DemandCount } from '../../data/demand-count.ts';
+import { TargetFiles } from '../../data/io/lanes/target-files.ts';
+import { CLOSE } from '../../data/io/store-thread/store-thread.ts';
+import { PortCalls } from '../../data/io/store-thread/thread-calls.ts';
+import { handleFills } from '../../data/io/store-thread/thread-fills.ts';
+import { lowerPriority, NICENESS } from '../../data/io/thread-priority.ts';
+import { AHEAD_WRITE_MAX_COUNT, WriteTurns } from '../../data/write-turns.ts';
+import { openUnderStore } from '../../ufs/io/open-under-stores.ts';
+import type { MountConfig } from '../../ufs/mounts.ts';
+import type { UnderStore, UnderStores } from '../../ufs/under-store.ts';
+import { LiveMounts } from '../mounts/live-mounts.ts';
+import { systemClock as clock, systemRandom } from '../system.ts';
+import { meterStore } from './metered-stores.ts';
+import * as calls from './store-calls.ts';
+
+const data = workerData as calls.StoreThreadData;
+const main = new PortCalls(parentPort as MessagePort);
+const buckets = new BandwidthBuckets(data.bandwidth);
+const demands = new DemandCount(data.demands);
+// The main thread logs the mounts that cannot be opened.
+const mounted = new LiveMounts({ ...data, open, clock, logger: silentLogger });
+let { mounts } = data;
+let opened: Promise<void> | undefined;
+
+lowerPriority(NICENESS.readers);
+if (data.hasFailpoints) {
+  setFailpointHook((name): undefined => {
+    main.notify(calls.FAILPOINT, name as Step);
+  });
+}
+main.on(calls.MOUNTS, (changed) => {
+  mounts = changed;
+  // Stores that are open follow at once, so that the requests of a removed mount end.
+  if (opened) opened = mounted.use(mounts);
+});
+main.on(CLOSE, () => void mounted.close());
+handleFills(main, {
+  stores,
+  peers: data.peers,
+  files: new TargetFiles(data.directIo, data.openFileMaxCount),
+  turns: new WriteTurns(() => demands.value > 0, AHEAD_WRITE_MAX_COUNT),
+  admissionOf,
+});
+
+async function stores(): Promise<UnderStores> {
+  await (opened ??= mounted.use(mounts));
+  return mounted;
+}
+
+async function open(mount: MountConfig): Promise<UnderStore> {
+  const store = await openUnderStore(mount, {
+    clock,
+    random: systemRandom(),
+    logger: loggerWith({}),
+    env: await main.call(calls.ENV, mount).result,
+    isCached: (path) => main.call(calls.IS_CACHED, path).result,
+    onThrottled: () => {
+      main.notify(calls.THROTTLED, undefined);
+    },
+    onMainThread: (name) => (input, signal) =>
+      main.call(calls.storeCall<unknown, never>(mount.path, name), input, { signal }).result,
+  });
+  return meterStore(store, {
+    clock,
+    metrics: {
+      ufsRequest: (request) => {
+        main.notify(calls.REQUEST, request);
+      },
+    },
+    note: (error) => {
+      main.notify(calls.HEALTH, { mount: mount.path, error: error && toWireError(error) });
+    },
+  });
+}
+
+/** The main thread has admitted the bytes, and ends the admission. */
+function admissionOf(share: BucketShare): Admission {
+  return {
+    buckets: share,
+    pass: (bytes, signal) => buckets.pass(share, bytes, clock, signal),
+    done: () => undefined,
+  };
+}
+
+function loggerWith(common: LogFields): Logger {
+  const at =
+    (level: 'debug' | 'info' | 'warn' | 'error') =>
+    (message: string, fields?: LogFields): void => {
+      main.notify(calls.LOG, { level, message, fields: { ...common, ...fields } });
+    };
+  const child = (more: LogFields): Logger => loggerWith({ ...common, ...more });
+  return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error'), child };
+}
