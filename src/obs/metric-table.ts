@@ -63,6 +63,11 @@ export const METRIC_TABLE = {
     type: 'counter',
     help: 'Bytes sent to S3 clients and other peers from the memory of `cache_memory_bytes`, without reading the disk.',
   },
+  sendfile_enabled: {
+    type: 'gauge',
+    help: '1 if the peer sends from the memory of `cache_memory_bytes` by `sendfile`, 0 if it copies every byte. `ringload doctor` tells why.',
+  },
+  sendfile_bytes_total: { type: 'counter', help: 'Bytes that left by `sendfile`, without a copy.' },
   cache_evictions_total: { type: 'counter', help: 'Segments evicted to free space.' },
   segments_corrupt_total: {
     type: 'counter',

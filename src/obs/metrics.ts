@@ -74,7 +74,12 @@ export interface MetricSources {
     readonly { readonly path: string; readonly isFailed: boolean; readonly isFull: boolean }[]
   >;
   readonly mounts: () => readonly { readonly path: string; readonly isReachable: boolean }[];
-  readonly hot: () => { readonly usedBytes: number; readonly sentBytes: number };
+  readonly hot: () => {
+    readonly usedBytes: number;
+    readonly sentBytes: number;
+    readonly lentBytes: number;
+  };
+  readonly usesSendfile: () => boolean;
   readonly raft: () => {
     readonly term: number;
     readonly role: string;
@@ -232,6 +237,8 @@ export class Metrics {
     });
     this.#gauge('cache_memory_bytes', (gauge) => gauge.set(hot()?.usedBytes ?? 0));
     this.#total('cache_memory_sent_bytes_total', () => hot()?.sentBytes ?? 0);
+    this.#gauge('sendfile_enabled', (gauge) => gauge.set(this.#sources.usesSendfile?.() ? 1 : 0));
+    this.#total('sendfile_bytes_total', () => hot()?.lentBytes ?? 0);
     this.#total('cache_evictions_total', () => cache()?.evictedSegmentCount ?? 0);
     this.#total('segments_corrupt_total', () => cache()?.corruptSegmentCount ?? 0);
   }

@@ -1,11 +1,11 @@
 /**
- * Memory in which serving threads keep blocks that are read again and again: its limit, and two figures
+ * Memory in which serving threads keep blocks that are read again and again: its limit, and three figures
  * of each thread that all other threads can read.
  */
 import { SERVING_THREAD_MAX_COUNT } from './thread-loads.ts';
 
-/** Of one thread: two words of 64 bits. */
-const WORDS = 2;
+/** Of one thread: words of 64 bits. */
+const WORDS = 3;
 const FIGURES_BYTES = 8 * WORDS * SERVING_THREAD_MAX_COUNT;
 
 /** Plain, so that it may be sent to a thread. */
@@ -13,10 +13,12 @@ export interface HotMemory {
   /** Of all threads together. 0: nothing is kept. */
   readonly maxBytes: number;
   readonly figures: SharedArrayBuffer;
+  /** False: the blocks never leave by `sendfile`, so they are kept in buffers. */
+  readonly mayLend: boolean;
 }
 
-export function hotMemory(maxBytes: number): HotMemory {
-  return { maxBytes, figures: new SharedArrayBuffer(FIGURES_BYTES) };
+export function hotMemory(maxBytes: number, mayLend = true): HotMemory {
+  return { maxBytes, figures: new SharedArrayBuffer(FIGURES_BYTES), mayLend };
 }
 
 /** The figures of one thread. */
@@ -44,6 +46,15 @@ export class HotFigures {
 
   set sentBytes(bytes: number) {
     this.#words[1] = bytes;
+  }
+
+  /** The part of them that left by `sendfile`. */
+  get lentBytes(): number {
+    return this.#words[2] ?? 0;
+  }
+
+  set lentBytes(bytes: number) {
+    this.#words[2] = bytes;
   }
 }
 

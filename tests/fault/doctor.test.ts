@@ -127,7 +127,17 @@ test.serial('doctor: nothing is wrong, then a mount without keys is', async (t) 
     return told.exitCode === 0 && told;
   }, 'the doctor to find nothing wrong');
   const subjects = new Set(healthy.checks.map(({ subject }) => subject));
-  const wanted = ['access', 'clock', 'cluster', 'config', 'disk', 'limits', 'mount', 'network'];
+  const wanted = [
+    'access',
+    'clock',
+    'cluster',
+    'config',
+    'disk',
+    'limits',
+    'mount',
+    'network',
+    'sending',
+  ];
   t.deepEqual(
     wanted.filter((subject) => !subjects.has(subject)),
     [],

@@ -278,9 +278,9 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: 'data endpoint: copies are sent before what readers wait for',
     breaks: 'L5',
-    file: 'serve/io/threads/peers/serving-connection.ts',
-    find: 'this.#isCopy ? this.#parts.turns.copies : this.#parts.turns.readers',
-    replace: 'this.#isCopy ? this.#parts.turns.readers : this.#parts.turns.copies',
+    file: 'serve/io/threads/peers/peer-exchange.ts',
+    find: 'this.#request.isCopy ? this.#parts.turns.copies : this.#parts.turns.readers',
+    replace: 'this.#request.isCopy ? this.#parts.turns.readers : this.#parts.turns.copies',
     tests: ['serve/io/threads/peers/serving-turns.test.js'],
   },
   {

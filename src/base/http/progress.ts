@@ -11,6 +11,8 @@ export interface Grace {
 interface CountingSocket {
   readonly bytesRead: number;
   readonly bytesWritten: number;
+  /** Bytes that left by `sendfile`, which Node does not count. */
+  readonly lentBytes?: number;
 }
 
 /** Compares the byte counts of sockets from one call to the next, so that sending pays nothing for it. */
@@ -23,7 +25,7 @@ export class SocketProgress {
     this.#counts = new Map();
     let hasMoved = false;
     for (const socket of sockets) {
-      const count = socket.bytesRead + socket.bytesWritten;
+      const count = socket.bytesRead + socket.bytesWritten + (socket.lentBytes ?? 0);
       this.#counts.set(socket, count);
       if (count > (before.get(socket) ?? 0)) hasMoved = true;
     }

@@ -4,11 +4,12 @@ import type { ClusterService, HealthService } from '../../http/services.ts';
 import { wrong } from '../doctor/check.ts';
 import { checkDisks } from '../doctor/disk-checks.ts';
 import { checkExposure } from '../doctor/exposure-checks.ts';
-import { checkLimits } from '../doctor/limit-checks.ts';
+import { checkLimits, checkSending } from '../doctor/limit-checks.ts';
 import { checkMounts } from '../doctor/mount-checks.ts';
 import type { NodeOptions } from '../node-options.ts';
 import { NodeDoctorService } from '../services/doctor-service.ts';
 import type { ClusterParts } from './form-cluster.ts';
+import { whyCopying } from './hot-memories.ts';
 import type { OpenedLocalParts } from './local-parts.ts';
 
 type Context = Pick<NodeOptions, 'loaded'> & {
@@ -38,6 +39,7 @@ export function openDoctor({ loaded, local, cluster, troubles, services }: Conte
       ['ready', () => Promise.resolve(checkReadiness())],
       ['disk', () => checkDisks({ dataDir, usage: () => store.usage(), clock })],
       ['limits', () => Promise.resolve(checkLimits())],
+      ['sending', () => Promise.resolve([checkSending(whyCopying(local.hot))])],
       [
         'mount',
         () =>

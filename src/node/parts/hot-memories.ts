@@ -4,7 +4,13 @@
  */
 import { memoryLimit } from '../../config/system-limits.ts';
 import type { CacheConfig } from '../../config/schema/schema.ts';
-import { allHotFigures, hotMemory, type HotMemory } from '../../serve/hot-memory.ts';
+import { whyNoKernel } from '../../serve/io/kernel.ts';
+import {
+  allHotFigures,
+  hotMemory,
+  type HotFigures,
+  type HotMemory,
+} from '../../serve/hot-memory.ts';
 
 export interface HotMemories {
   readonly s3: HotMemory;
@@ -14,21 +20,32 @@ export interface HotMemories {
 /** Largest share of the machine's memory; the rest is for readers, loads and the page cache. */
 const MACHINE_SHARE = 1 / 4;
 
-/** @param limitBytes memory of the machine or container */
+/**
+ * @param limitBytes memory of the machine or container
+ * @param hasTls then bytes are encrypted on their way, and `sendfile` is of no use
+ */
 export function hotMemories(
   { memoryBytes }: Pick<CacheConfig, 'memoryBytes'>,
   limitBytes = memoryLimit(),
+  hasTls = false,
 ): HotMemories {
   const bytes = Math.min(memoryBytes, MACHINE_SHARE * limitBytes);
   const each = Math.floor(bytes / 2);
-  return { s3: hotMemory(each), data: hotMemory(each) };
+  return { s3: hotMemory(each, !hasTls), data: hotMemory(each, !hasTls) };
+}
+
+/** Why the peer copies every byte to its socket. Undefined: it uses `sendfile`. */
+export function whyCopying({ s3 }: HotMemories): string | undefined {
+  if (!s3.mayLend) return 'the peer uses TLS';
+  return s3.maxBytes === 0 ? 'cache.memoryBytes is 0' : whyNoKernel();
 }
 
 /** The sums over all threads. */
-export function memoryFigures({ s3, data }: HotMemories): { usedBytes: number; sentBytes: number } {
+export function memoryFigures({ s3, data }: HotMemories): Record<keyof HotFigures, number> {
   const all = [s3, data].flatMap(allHotFigures);
   return {
     usedBytes: all.reduce((sum, { usedBytes }) => sum + usedBytes, 0),
     sentBytes: all.reduce((sum, { sentBytes }) => sum + sentBytes, 0),
+    lentBytes: all.reduce((sum, { lentBytes }) => sum + lentBytes, 0),
   };
 }

@@ -36,7 +36,7 @@ import { allowKernel } from '../../serve/io/kernel.ts';
 import { tlsOf } from '../../config/tls.ts';
 import { DrainAwareLoader } from './draining.ts';
 import { startIdentity, type Identity } from '../identity.ts';
-import { memoryFigures, hotMemories, type HotMemories } from './hot-memories.ts';
+import { memoryFigures, hotMemories, whyCopying, type HotMemories } from './hot-memories.ts';
 import { ufsLimitBps } from '../limits.ts';
 import type { LiveMounts } from '../mounts/live-mounts.ts';
 import { InodeLink } from '../links/inode-link.ts';
@@ -196,8 +196,11 @@ export async function openLocalParts(
     },
   });
   allowKernel(config.cache.sendfile === 'auto');
-  const hot = hotMemories(config.cache);
-  metrics.watch({ hot: () => memoryFigures(hot) });
+  const hot = hotMemories(config.cache, undefined, tls !== undefined);
+  metrics.watch({
+    hot: () => memoryFigures(hot),
+    usesSendfile: () => whyCopying(hot) === undefined,
+  });
   const segments = store.shareWithThread();
   const dataServer = await startSegmentServer({
     thread: dataThread({ records: shared.shared, segments }),

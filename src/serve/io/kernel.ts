@@ -12,17 +12,44 @@ export interface Kernel {
   /** Another descriptor for the same socket or file. Child processes do not inherit it. */
   dup(fd: number): number;
   close(fd: number): number;
+  /** The descriptor of a new file in memory. Child processes do not inherit it. */
+  memoryFile(name: string): number;
+  /** Takes the pages of a range out of a file. */
+  punch(fd: number, position: number, length: number): number;
+  /** Sends text of one byte per character, which waits in the socket for the bytes that follow. */
+  sendMore(socketFd: number, text: string): number;
+  sendfile(socketFd: number, fd: number, position: number, length: number): number;
+  /** Reads as much as the page cache has, and never waits for a disk. */
+  readCached(fd: number, target: Buffer, position: number): number;
+  /** Starts to read a range into the page cache. That may wait for a disk, so the thread pool does it. */
+  readAhead(fd: number, position: number, length: number): Promise<void>;
 }
 
 /** The part of `koffi` that is used here. The package may be missing, and its types with it. */
 interface Koffi {
-  load(path: null): { func(prototype: string): (...args: unknown[]) => number };
+  load(path: null): { func(prototype: string): SystemCall };
+  address(bytes: Buffer): bigint;
   errno(): number;
+}
+
+interface SystemCall {
+  (...args: unknown[]): number;
+  async(...argsAndCallback: unknown[]): void;
 }
 
 /** The constants below have these values on these processors, and `long` has 64 bits. */
 const ARCHITECTURES = ['x64', 'arm64'];
 const F_DUPFD_CLOEXEC = 1030;
+const MFD_CLOEXEC = 1;
+const FALLOC_FL_KEEP_SIZE = 1;
+const FALLOC_FL_PUNCH_HOLE = 2;
+const MSG_NOSIGNAL = 0x4000;
+const MSG_MORE = 0x8000;
+const RWF_NOWAIT = 8;
+const POSIX_FADV_WILLNEED = 3;
+
+/** Of a longer text, one call sends the begin. */
+const TEXT_MAX_BYTES = 16 * 1024;
 
 const SWITCHED_OFF = 'ringload: kernel calls are off';
 
@@ -39,6 +66,12 @@ export function allowKernel(isAllowed: boolean): void {
 export function kernel(): Kernel | undefined {
   loaded ??= load();
   return typeof loaded === 'string' ? undefined : loaded;
+}
+
+/** Why {@link kernel} is undefined. */
+export function whyNoKernel(): string | undefined {
+  loaded ??= load();
+  return typeof loaded === 'string' ? loaded : undefined;
 }
 
 function load(): Kernel | string {
@@ -58,8 +91,37 @@ function declare(koffi: Koffi): Kernel {
   const checked = (result: number): number => (result < 0 ? -koffi.errno() : result);
   const fcntl = libc.func('int fcntl(int, int, long)');
   const close = libc.func('int close(int)');
+  const memfdCreate = libc.func('int memfd_create(const char *, unsigned int)');
+  const fallocate = libc.func('int fallocate(int, int, long, long)');
+  const send = libc.func('long send(int, const void *, size_t, int)');
+  const sendfile = libc.func('long sendfile(int, int, void *, size_t)');
+  const preadv2 = libc.func('long preadv2(int, const void *, int, long, int)');
+  const fadvise = libc.func('int posix_fadvise(int, long, long, int)');
+  const textBytes = Buffer.allocUnsafeSlow(TEXT_MAX_BYTES);
+  /** An `off_t`, or a `struct iovec`. */
+  const words = new BigUint64Array(new ArrayBuffer(16));
   return {
     dup: (fd) => checked(fcntl(fd, F_DUPFD_CLOEXEC, 0)),
     close: (fd) => checked(close(fd)),
+    memoryFile: (name) => checked(memfdCreate(name, MFD_CLOEXEC)),
+    punch: (fd, position, length) =>
+      checked(fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, position, length)),
+    sendMore: (socketFd, text) =>
+      checked(send(socketFd, textBytes, textBytes.write(text, 'latin1'), MSG_MORE | MSG_NOSIGNAL)),
+    sendfile: (socketFd, fd, position, length) => {
+      words[0] = BigInt(position);
+      return checked(sendfile(socketFd, fd, words, length));
+    },
+    readCached: (fd, target, position) => {
+      words[0] = koffi.address(target);
+      words[1] = BigInt(target.length);
+      return checked(preadv2(fd, words, 1, position, RWF_NOWAIT));
+    },
+    readAhead: (fd, position, length) =>
+      new Promise((resolve) => {
+        fadvise.async(fd, position, length, POSIX_FADV_WILLNEED, () => {
+          resolve();
+        });
+      }),
   };
 }

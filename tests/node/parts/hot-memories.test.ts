@@ -18,6 +18,7 @@ test('hot memories: the figures of all threads together', (t) => {
     const figures = new HotFigures(memory);
     figures.usedBytes = 5;
     figures.sentBytes = 7;
+    figures.lentBytes = 3;
   }
-  t.deepEqual(memoryFigures(memories), { usedBytes: 10, sentBytes: 14 });
+  t.deepEqual(memoryFigures(memories), { usedBytes: 10, sentBytes: 14, lentBytes: 6 });
 });

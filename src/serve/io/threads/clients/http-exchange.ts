@@ -13,7 +13,9 @@ import type {
 } from './answer-messages.ts';
 import type { Resumed } from '../../../own-answers.ts';
 import type { ClientResponse, RequestHead } from './client-response.ts';
-import type { Outlet, PeerRead } from '../../../../data/io/peer-read.ts';
+import type { FileBytes } from '../sending/memory-file.ts';
+import type { SendOutlet } from '../sending/sender.ts';
+import type { PeerRead } from '../../../../data/io/peer-read.ts';
 import { RangeSender, type SenderParts } from '../sending/range-sender.ts';
 
 export interface ExchangeParts extends SenderParts {
@@ -35,7 +37,7 @@ const BLANK_INTERVAL_MS = 1_000;
 
 type RangeHead = PlainAnswer & { readonly length: number };
 
-export class HttpExchange implements Outlet {
+export class HttpExchange implements SendOutlet {
   readonly id: number;
   /** The request, where it has a body. */
   readonly #body: IncomingMessage | undefined;
@@ -107,7 +109,11 @@ export class HttpExchange implements Outlet {
     }
   }
 
-  write(bytes: Buffer, done: (error?: Error | null) => void, room?: Buffer): void {
+  get takesFiles(): boolean | undefined {
+    return this.#response.takesFiles;
+  }
+
+  write(bytes: Buffer | FileBytes, done: (error?: Error | null) => void, room?: Buffer): void {
     const response = this.#response;
     const head = this.#head;
     if (!head || this.#isOver) return;
@@ -212,7 +218,7 @@ export class HttpExchange implements Outlet {
   }
 
   #sendPlace(range: Extract<SentPiece, { kind: 'place' }>['range']): void {
-    const sender = new RangeSender(this, { range, head: '' }, this.#parts, (end) => {
+    const sender = new RangeSender(this, { range }, this.#parts, (end) => {
       const { sentBytes } = sender;
       this.#ended(end.kind === 'sent' ? { sentBytes } : { sentBytes, fault: end });
     });

@@ -4,7 +4,8 @@
  * knows other sources, and what to do about damage.
  */
 import type { OwnAnswer, OwnPart, PeerPart, Resumed } from '../../../own-answers.ts';
-import type { Outlet } from '../../../../data/io/peer-read.ts';
+import type { FileBytes } from '../sending/memory-file.ts';
+import type { SendOutlet } from '../sending/sender.ts';
 import type { ClientResponse } from './client-response.ts';
 import { PartRelay, type RelayParts } from './part-relay.ts';
 import { RangeSender, type SenderParts } from '../sending/range-sender.ts';
@@ -18,7 +19,7 @@ export interface OwnUses {
   readonly onOver: () => void;
 }
 
-export class OwnExchange implements Outlet {
+export class OwnExchange implements SendOutlet {
   readonly #response: ClientResponse;
   readonly #answer: OwnAnswer;
   readonly #parts: OwnParts;
@@ -55,7 +56,7 @@ export class OwnExchange implements Outlet {
     response.end();
   }
 
-  write(bytes: Buffer, done: (error?: Error | null) => void, room?: Buffer): void {
+  write(bytes: Buffer | FileBytes, done: (error?: Error | null) => void, room?: Buffer): void {
     const { status, headers, body } = this.#answer;
     const response = this.#response;
     if (this.#sentBytes === 0) {
@@ -68,12 +69,8 @@ export class OwnExchange implements Outlet {
     else response.write(bytes, done);
   }
 
-  cork(): void {
-    this.#response.cork();
-  }
-
-  uncork(): void {
-    this.#response.uncork();
+  get takesFiles(): boolean | undefined {
+    return this.#response.takesFiles;
   }
 
   #send(part: OwnPart | PeerPart): void {
@@ -91,7 +88,7 @@ export class OwnExchange implements Outlet {
 
   #sendOwn(part: OwnPart): void {
     this.#part = part;
-    this.#sender = new RangeSender(this, { range: part.range, head: '' }, this.#parts, (end) => {
+    this.#sender = new RangeSender(this, { range: part.range }, this.#parts, (end) => {
       this.#part = undefined;
       part.close();
       if (end.kind === 'sent') part.onSent();

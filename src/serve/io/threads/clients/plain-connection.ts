@@ -3,6 +3,7 @@
  * request the connection goes to `node:http` for good, with every byte of that request.
  */
 import type { Socket } from 'node:net';
+import { sendFile, takesFiles } from '../sending/socket-files.ts';
 import { type PlainRequest, PLAIN_HEAD_MAX_BYTES, readPlainRequest } from './plain-request.ts';
 import { KEEP_ALIVE_S, PlainResponse, type ResponseOutlet } from './plain-response.ts';
 
@@ -11,8 +12,10 @@ interface ConnectionUses {
   readonly nowMs: () => number;
   readonly keepsAlive: () => boolean;
   readonly onRequest: (request: PlainRequest, response: PlainResponse) => void;
-  /** `node:http` is to read the connection from its next byte on. */
-  readonly onOther: () => void;
+  /** No `node:http` stands behind this port; see {@link readPlainRequest}. */
+  readonly isOnlyParser?: boolean;
+  /** The connection is given up. Its next bytes are these, which begin with another request. */
+  readonly onOther: (bytes: Buffer) => void;
   readonly onClose: () => void;
 }
 
@@ -38,24 +41,7 @@ export class PlainConnection {
   #stallMs = 0;
   #isTimed = false;
   /** Of all its answers: there is one at a time. */
-  readonly #outlet: ResponseOutlet = {
-    write: (pieces, done) => {
-      this.#write(pieces, done);
-    },
-    cork: () => {
-      this.#socket.cork();
-    },
-    uncork: () => {
-      this.#socket.uncork();
-    },
-    setTimeout: (ms) => {
-      this.#stallMs = ms;
-      if (this.#isTimed) this.#time(ms);
-    },
-    destroy: () => {
-      this.#socket.destroy();
-    },
-  };
+  readonly #outlet: ResponseOutlet;
   readonly #responseUses = {
     keepsAlive: () => {
       if (this.#isDismissed) this.#isLast = true;
@@ -87,6 +73,22 @@ export class PlainConnection {
     this.#socket = socket;
     this.#uses = uses;
     this.#sinceMs = uses.nowMs();
+    this.#outlet = {
+      write: (pieces, done) => {
+        this.#write(pieces, done);
+      },
+      takesFiles: takesFiles(socket),
+      sendFile: (head, bytes, done) => {
+        sendFile(socket, head, bytes, done);
+      },
+      setTimeout: (ms) => {
+        this.#stallMs = ms;
+        if (this.#isTimed) this.#time(ms);
+      },
+      destroy: () => {
+        socket.destroy();
+      },
+    };
     for (const [event, listener] of Object.entries(this.#listeners)) socket.on(event, listener);
   }
 
@@ -102,8 +104,9 @@ export class PlainConnection {
     this.#isDismissed = true;
   }
 
-  closeIfIdle(): void {
-    if (this.#isUsed && !this.#response && !this.#bytes) this.#socket.destroy();
+  /** @param isEvenNew also if its first request is still to come */
+  closeIfIdle(isEvenNew = false): void {
+    if ((this.#isUsed || isEvenNew) && !this.#response && !this.#bytes) this.#socket.destroy();
   }
 
   /** To be called now and then: a timer for each request would cost more than the request. */
@@ -135,7 +138,7 @@ export class PlainConnection {
   #next(): void {
     const bytes = this.#bytes;
     if (!bytes) return;
-    const request = readPlainRequest(bytes);
+    const request = readPlainRequest(bytes, this.#uses.isOnlyParser);
     if (request === 'more') return;
     if (request === 'other') {
       this.#handOver(bytes);
@@ -143,6 +146,7 @@ export class PlainConnection {
     }
     const { lengthBytes, method } = request;
     this.#bytes = lengthBytes === bytes.length ? undefined : bytes.subarray(lengthBytes);
+    if (request.isLast) this.#isLast = true;
     this.#isUsed = true;
     this.#isActive = true;
     this.#stallMs = 0;
@@ -185,7 +189,7 @@ export class PlainConnection {
     socket.pause();
     socket.unshift(bytes);
     this.#bytes = undefined;
-    this.#uses.onOther();
+    this.#uses.onOther(bytes);
     socket.resume();
   }
 }

@@ -14,6 +14,8 @@ export interface PlainRequest {
   readonly headers: readonly string[];
   /** Of the head, with its empty line. */
   readonly lengthBytes: number;
+  /** Set if the client wants the connection closed after the response. */
+  readonly isLast?: true;
 }
 
 const REQUEST_LINE = /^(GET|HEAD) (\/[!"$-~]*) HTTP\/1\.1\r\n/;
@@ -33,8 +35,15 @@ const TELLING = new Set([
   'upgrade',
 ]);
 
-/** `more`: its head is not whole yet, and what is there may yet become a plain one. */
-export function readPlainRequest(bytes: Buffer): PlainRequest | 'more' | 'other' {
+/**
+ * `more`: its head is not whole yet, and what is there may yet become a plain one.
+ * @param isOnlyParser `other` is refused at this port. So a request may also lack its host, declare an
+ *   empty body, or end its connection.
+ */
+export function readPlainRequest(
+  bytes: Buffer,
+  isOnlyParser = false,
+): PlainRequest | 'more' | 'other' {
   const text = bytes.toString('latin1', 0, PLAIN_HEAD_MAX_BYTES);
   const end = text.indexOf('\r\n\r\n');
   if (end < 0) return mayBecomePlain(text) ? 'more' : 'other';
@@ -42,6 +51,7 @@ export function readPlainRequest(bytes: Buffer): PlainRequest | 'more' | 'other'
   if (!start) return 'other';
   const headers: string[] = [];
   let hostCount = 0;
+  let isLast = false;
   for (FIELD.lastIndex = start[0].length; FIELD.lastIndex < end;) {
     const field = FIELD.exec(text);
     if (!field) return 'other';
@@ -49,15 +59,20 @@ export function readPlainRequest(bytes: Buffer): PlainRequest | 'more' | 'other'
     const value = (field[2] ?? '').trim();
     const known = name.toLowerCase();
     if (known === 'host') hostCount++;
-    else if (TELLING.has(known) && !isKeptAlive(known, value)) return 'other';
+    else if (TELLING.has(known) && !isKeptAlive(known, value)) {
+      const isHarmless = known === 'connection' || (known === 'content-length' && value === '0');
+      if (!isOnlyParser || !isHarmless) return 'other';
+      isLast ||= /(?:^|,)\s*close\s*(?:,|$)/i.test(value);
+    }
     headers.push(name, value);
   }
-  if (hostCount !== 1) return 'other';
+  if (hostCount !== 1 && !isOnlyParser) return 'other';
   return {
     method: start[1] === 'GET' ? 'GET' : 'HEAD',
     target: start[2] ?? '',
     headers,
     lengthBytes: end + 4,
+    ...(isLast && { isLast }),
   };
 }
 

@@ -3,13 +3,14 @@
  * head promises, or its connection ends.
  */
 import { STATUS_CODES } from 'node:http';
+import { FileBytes } from '../sending/memory-file.ts';
 import type { ClientResponse } from './client-response.ts';
 
 /** What is needed of a connection. */
 export interface ResponseOutlet {
   write(pieces: readonly Uint8Array[], done: (error?: Error | null) => void): void;
-  cork(): void;
-  uncork(): void;
+  readonly takesFiles: boolean;
+  sendFile(head: string, bytes: FileBytes, done: (error?: Error | null) => void): void;
   setTimeout(ms: number): void;
   destroy(): void;
 }
@@ -54,15 +55,19 @@ export class PlainResponse implements ClientResponse {
     return this.#head !== undefined;
   }
 
+  get takesFiles(): boolean {
+    return this.socket.takesFiles;
+  }
+
   writeHead(status: number, headers: readonly string[]): void {
     this.#head ??= { status, headers };
   }
 
-  write(bytes: Uint8Array, done: (error?: Error | null) => void): void {
+  write(bytes: Uint8Array | FileBytes, done: (error?: Error | null) => void): void {
     this.#send(bytes, false, done);
   }
 
-  end(bytes?: Uint8Array, done?: () => void): void {
+  end(bytes?: Uint8Array | FileBytes, done?: () => void): void {
     this.#send(bytes, true, (error) => {
       if (error) return;
       done?.();
@@ -74,14 +79,6 @@ export class PlainResponse implements ClientResponse {
 
   useRoom(room: Buffer): void {
     this.#room = room;
-  }
-
-  cork(): void {
-    this.socket.cork();
-  }
-
-  uncork(): void {
-    this.socket.uncork();
   }
 
   writeContinue(): void {
@@ -109,30 +106,25 @@ export class PlainResponse implements ClientResponse {
   }
 
   #send(
-    bytes: Uint8Array | undefined,
+    bytes: Uint8Array | FileBytes | undefined,
     isLast: boolean,
     done: (error?: Error | null) => void,
   ): void {
     if (this.#isOver) return;
     const hasBody = this.#hasBody;
     const body = hasBody && bytes && bytes.length > 0 ? bytes : undefined;
-    let pieces = body ? [body] : [];
-    if (!this.#isHeadSent) {
-      const head = this.#begin(body?.length ?? 0);
-      if (head === undefined) {
-        this.destroy();
-        return;
-      }
-      pieces = this.#withHead(head, body);
-    }
+    const head = this.#isHeadSent ? '' : this.#begin(body?.length ?? 0);
     this.#unsentBytes -= body?.length ?? 0;
     // Why: a client that waits for promised bytes would take the next answer for them.
-    if (this.#unsentBytes < 0 || (isLast && hasBody && this.#unsentBytes > 0)) this.destroy();
-    else this.socket.write(pieces, done);
+    const hasOtherLength = this.#unsentBytes < 0 || (isLast && hasBody && this.#unsentBytes > 0);
+    if (head === undefined || hasOtherLength) this.destroy();
+    else if (body instanceof FileBytes) this.socket.sendFile(head, body, done);
+    else this.socket.write(this.#withHead(head, body), done);
   }
 
   /** In one piece where there is room for that. */
   #withHead(head: string, body: Uint8Array | undefined): Uint8Array[] {
+    if (head === '') return body ? [body] : [];
     const room = this.#room;
     if (!body || !room || room.length < head.length) {
       const bytes = Buffer.from(head, 'latin1');
@@ -151,7 +143,7 @@ export class PlainResponse implements ClientResponse {
   /** Undefined: it cannot be sent. */
   #begin(bodyBytes: number): string | undefined {
     const { status, headers } = this.#head ?? { status: 200, headers: [] };
-    let text = `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? 'unknown'}\r\n`;
+    let text = statusLine(status);
     let lengthBytes: number | undefined;
     let isClosed = false;
     for (let at = 0; at + 1 < headers.length; at += 2) {
@@ -176,6 +168,10 @@ export class PlainResponse implements ClientResponse {
         : 'Connection: close\r\n';
     return `${text}Date: ${dateLine()}\r\n${rest}\r\n`;
   }
+}
+
+export function statusLine(status: number): string {
+  return `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? 'unknown'}\r\n`;
 }
 
 /** By their places in the head: most lines of an answer are those of the answer before. */

@@ -34,8 +34,8 @@ export interface OwnRange {
   /** Absent: there are no bytes to send. */
   readonly range?: ServedRange;
   readonly key?: SegmentKey;
-  /** Header lines of the answer, each with its end. */
-  readonly lines: string;
+  /** Names and values in turn. */
+  readonly headers: readonly string[];
   /** The bytes were sent, or are not wanted any more. */
   readonly close: () => void;
   readonly onSent: () => void;
@@ -43,8 +43,8 @@ export interface OwnRange {
 
 /** A request by path that has to be refused, because the asking peer knows other ways. */
 export interface OwnRefusal {
-  /** Header lines with the record of the file, if it is known. */
-  readonly refusalLines: string;
+  /** The record of the file, if it is known. */
+  readonly refusalHeaders: readonly string[];
 }
 
 /** The request, as it was received. */
@@ -113,38 +113,42 @@ export class OwnSegments {
   #segmentRange({ openSegment }: OwnSources, target: string): OwnRange | undefined {
     const { key, offset, length } = parseSegmentRequest(target);
     const held = openSegment(key);
-    return held && this.#rangeOf(key, held, { from: offset, length, lines: '' });
+    return held && this.#rangeOf(key, held, { from: offset, length, headers: [] });
   }
 
   #fileRange({ openSegment, findRecord }: OwnSources, target: string): OwnRange | OwnRefusal {
     const asked = parseFileRequest(target);
     const found = asked && findRecord(asked.path, asked.view);
-    if (!found) return { refusalLines: '' };
+    if (!found) return { refusalHeaders: [] };
     const { sizeBytes, version, segmentSizeBytes } = found.record;
-    const lines = `${RECORD_HEADER}: ${Buffer.from(found.text).toString('base64url')}\r\n`;
+    const headers = [RECORD_HEADER, Buffer.from(found.text).toString('base64url')];
     const within = asked.range
       ? resolveRange(asked.range, sizeBytes)
       : { offset: 0, length: sizeBytes };
-    const refusal = { refusalLines: lines };
+    const refusal = { refusalHeaders: headers };
     if (!within) return refusal;
-    if (asked.isHead || within.length === 0) return { lines, close: nothing, onSent: nothing };
+    if (asked.isHead || within.length === 0) return { headers, close: nothing, onSent: nothing };
     const index = Math.floor(within.offset / segmentSizeBytes);
     const from = within.offset - index * segmentSizeBytes;
     const isOneSegment = from + within.length <= segmentSizeBytes;
     if (!isOneSegment || within.length > FILE_RANGE_MAX_BYTES) return refusal;
     const key = { path: asked.path, version, segmentSizeBytes, index };
     const held = openSegment(key);
-    return (held && this.#rangeOf(key, held, { from, length: within.length, lines })) ?? refusal;
+    return (held && this.#rangeOf(key, held, { from, length: within.length, headers })) ?? refusal;
   }
 
   /** @param asked.length absent: to the end of the segment */
   #rangeOf(
     key: SegmentKey,
     held: HeldSegment,
-    asked: { readonly from: number; readonly length?: number | undefined; readonly lines: string },
+    asked: {
+      readonly from: number;
+      readonly length?: number | undefined;
+      readonly headers: readonly string[];
+    },
   ): OwnRange | undefined {
     const { path, generation, offset, lengthBytes: segmentBytes, crc32c, blockCrc32c } = held;
-    const { from, length = segmentBytes - from, lines } = asked;
+    const { from, length = segmentBytes - from, headers } = asked;
     if (length < 0 || from + length > segmentBytes) {
       held.close();
       return undefined;
@@ -161,7 +165,7 @@ export class OwnSegments {
         length,
         blocks: blocksFrom(blockCrc32c, from),
       },
-      lines: `${CRC_HEADER}: ${crc32c}\r\n${lines}`,
+      headers: [CRC_HEADER, String(crc32c), ...headers],
       close: held.close,
       onSent: () => {
         this.#entries.push(held.id);

@@ -14,13 +14,18 @@ import { ConnectionForms } from '../../../../tls/connection-forms.ts';
 import { HOT_AGE_MS, HotBlocks } from '../sending/hot-blocks.ts';
 import { OwnSegments } from './own-segments.ts';
 import { SendBuffers } from '../sending/send-buffers.ts';
-import { ServingConnection } from './serving-connection.ts';
+import { PlainConnection } from '../clients/plain-connection.ts';
+import { PeerExchange, peerRequestOf, refuseConnection } from './peer-exchange.ts';
 import type { FromServing, ServingOptions, ToServing } from './serving-messages.ts';
 import { ServingTurns } from '../sending/serving-turns.ts';
 import { SourceFiles } from '../sending/source-files.ts';
 
 /** How often the main thread is told what was read without it. */
 const READS_MS = 1000;
+/** From the first byte of a head to its last. */
+const HEAD_MAX_MS = 10_000;
+/** A refused connection that sends no request is closed after this time. */
+const REFUSED_MAX_MS = 1000;
 
 /** @param given.own absent: the main thread is asked for everything */
 export function servePeers(
@@ -31,9 +36,9 @@ export function servePeers(
   const { own = new OwnSegments(), files = new SourceFiles(options.openFileMaxCount, nowMs) } =
     given;
   const gate = new DescriptorGate(options.bounds);
-  const connections = new Map<Socket, ServingConnection>();
+  const connections = new Map<Socket, PlainConnection>();
   const progress = new SocketProgress();
-  const asking = new Map<number, ServingConnection>();
+  const asking = new Map<number, PeerExchange>();
   let lastId = 0;
   let isClosing = false;
   let watching: NodeJS.Timeout | undefined;
@@ -49,15 +54,13 @@ export function servePeers(
     nowMs,
     newId: () => ++lastId,
     tell,
-    onAsking: (id: number, connection: ServingConnection | undefined) => {
-      if (connection) asking.set(id, connection);
-      else asking.delete(id);
-    },
+    asking,
   };
 
   /** Runs only while there are connections, so that an idle thread sleeps. */
   const watch = (): void => {
     watching ??= setInterval(() => {
+      for (const connection of connections.values()) connection.check(nowMs());
       const entries = own.takeReads();
       if (entries.length > 0) tell({ kind: 'read', entries });
       if (progress.check(connections.keys())) tell({ kind: 'progress' });
@@ -72,22 +75,46 @@ export function servePeers(
   };
 
   const serve = (socket: Socket, isRefused: boolean): void => {
-    const refusal = isRefused ? new RingloadError('overloaded', gate.reason) : undefined;
-    const connection = new ServingConnection(socket, parts, refusal);
-    connections.set(socket, connection);
-    watch();
-    socket.once('close', () => {
+    if (isRefused) {
+      socket.setTimeout(REFUSED_MAX_MS, () => socket.destroy()).on('error', () => undefined);
+      socket.once('data', () => {
+        refuseConnection(socket, new RingloadError('overloaded', gate.reason));
+      });
+      return;
+    }
+    const leave = (): void => {
       connections.delete(socket);
       endIfDone();
+    };
+    const connection = new PlainConnection(socket, {
+      headersTimeoutMs: HEAD_MAX_MS,
+      nowMs,
+      isOnlyParser: true,
+      keepsAlive: () => !isClosing,
+      onRequest: (head, response) => {
+        const request = head.method === 'GET' && peerRequestOf(head);
+        if (request) new PeerExchange(request, response, parts).start();
+        else refuseConnection(socket, errorOf(head.method));
+      },
+      onOther: (bytes) => {
+        leave();
+        refuseConnection(socket, errorOf(METHOD.exec(bytes.toString('latin1'))?.[1]));
+      },
+      onClose: leave,
     });
-    if (isClosing) connection.finish();
+    // A half-open connection counts as closed.
+    socket.once('end', () => socket.destroy());
+    socket.once('finish', () => isClosing && socket.destroy());
+    connections.set(socket, connection);
+    watch();
+    if (isClosing) connection.closeIfIdle(true);
   };
   const forms = new ConnectionForms(options.tls, serve, 'peers');
   const server = createServer({ noDelay: true }, (socket) => {
     const verdict = gate.enter(socket);
     if (verdict !== 'use') {
       tell({ kind: 'turned-away' });
-      for (const connection of connections.values()) if (connection.isIdle) connection.close();
+      for (const connection of connections.values()) connection.closeIfIdle(true);
     }
     if (verdict === 'drop') {
       socket.destroy();
@@ -108,20 +135,29 @@ export function servePeers(
   const close = (): void => {
     isClosing = true;
     server.close();
-    for (const connection of connections.values()) connection.finish();
+    for (const connection of connections.values()) connection.closeIfIdle(true);
     endIfDone();
   };
 
   parentPort?.on('message', (orders: readonly (ToServing | CloseOrder)[]) => {
     for (const order of orders) {
       if (order.kind === 'close') close();
-      else asking.get(order.id)?.hear(order);
+      else asking.get(order.id)?.receive(order);
     }
   });
 
   setInterval(() => {
     parts.hot.age();
   }, HOT_AGE_MS).unref();
+}
+
+const METHOD = /^([A-Z]{1,16}) [!-~]+ HTTP\/1\.1\r\n/;
+
+/** For a request that is not served. */
+function errorOf(method = 'GET'): RingloadError {
+  return method === 'GET'
+    ? new RingloadError('invalid_argument', 'the request is no plain GET of HTTP/1.1')
+    : new RingloadError('method_not_allowed', 'the data endpoint takes GET only');
 }
 
 const nowMs = (): number => performance.now();

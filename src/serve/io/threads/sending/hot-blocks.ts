@@ -1,7 +1,7 @@
 /**
  * What readers ask for again and again, in the memory of the thread that sends it. It was checked
- * when it was read, so that to send it again takes neither a read nor a checksum, which is a quarter
- * of what a range costs otherwise.
+ * when it was read, so that to send it again takes neither a read nor a checksum. The blocks are in a
+ * {@link MemoryFile} where the kernel can send them, and in buffers elsewhere.
  *
  * A block can come in from its second read on: a data set that is read through once leaves
  * nothing behind. What goes is chosen by the clock algorithm (Corbató, 1968), and a block that was not
@@ -13,12 +13,16 @@
 import { CHECKSUM_BLOCK_BYTES } from '../../../../cache/segment-store.ts';
 import { HotFigures, type HotMemory } from '../../../hot-memory.ts';
 import type { ServedRange } from '../../../served-range.ts';
+import { kernel } from '../../kernel.ts';
+import { FileBytes, MemoryFile, SLOT_BYTES } from './memory-file.ts';
 import { SeenOnce } from './seen-once.ts';
 
 /** How often {@link HotBlocks.age} is to be called. */
 export const HOT_AGE_MS = 60_000;
 /** Kept in one piece of memory; relative to the segment. */
-export const HOT_CHUNK_BYTES = 256 * 1024;
+export const HOT_CHUNK_BYTES = SLOT_BYTES;
+/** A file in memory takes whole pages. */
+const PAGE_BYTES = 4096;
 /** What a chunk costs besides its bytes, roughly. */
 const CHUNK_COST_BYTES = 1024;
 /** Chunks that are looked at to make room for one: more would let a reader wait. */
@@ -35,10 +39,12 @@ const IDLE_MAX_AGES = 5;
 interface Chunk {
   readonly file: HotFile;
   readonly position: number;
-  readonly bytes: Buffer;
+  /** A buffer, or the position of a slot in the file. */
+  readonly place: Buffer | number;
+  readonly costBytes: number;
   /** Of each block; those that are not there have none. */
   readonly checksums: (number | undefined)[];
-  /** Among all chunks. */
+  /** Among all chunks; -1: it was dropped. */
   index: number;
   /** Sends under way. */
   pinCount: number;
@@ -57,7 +63,7 @@ interface HotFile {
 
 /** Bytes to be sent; exactly one of both is called afterwards. */
 export interface HotPiece {
-  readonly bytes: Buffer;
+  readonly bytes: Buffer | FileBytes;
   readonly sent: () => void;
   /** The client is gone. */
   readonly lost: () => void;
@@ -71,6 +77,8 @@ export class HotBlocks {
   readonly #seen: SeenOnce;
   /** Read by other threads. */
   readonly #figures: HotFigures;
+  /** Opened for the first chunk. False: there is none. */
+  #memoryFile: MemoryFile | false | undefined;
   #hand = 0;
   #usedBytes = 0;
   #age = 0;
@@ -87,6 +95,7 @@ export class HotBlocks {
     this.#seen = new SeenOnce(memory.maxBytes / CHECKSUM_BLOCK_BYTES);
     this.#figures = new HotFigures(memory, place?.number);
     this.#figures.usedBytes = 0;
+    if (!memory.mayLend) this.#memoryFile = false;
   }
 
   /**
@@ -108,14 +117,22 @@ export class HotBlocks {
     chunk.usedAtAge = this.#age;
     chunk.pinCount++;
     this.#figures.sentBytes += to - (from - start);
+    const { place } = chunk;
+    const bytes =
+      typeof place === 'number'
+        ? new FileBytes(this.#memoryFile as MemoryFile, place + from - start, start + to - from)
+        : place.subarray(from - start, to);
     return {
-      bytes: chunk.bytes.subarray(from - start, to),
+      bytes,
       sent: () => {
         chunk.pinCount--;
+        this.#freeIfUnused(chunk);
       },
       lost: () => {
         chunk.pinCount--;
         chunk.isTorn = true;
+        if (bytes instanceof FileBytes) bytes.isAbandoned = true;
+        this.#freeIfUnused(chunk);
       },
     };
   }
@@ -149,7 +166,8 @@ export class HotBlocks {
     // Why not again: it may be on its way to a client.
     if (chunk.checksums[index] !== undefined) return;
     const first = Math.floor(range.from / CHECKSUM_BLOCK_BYTES);
-    block.copy(chunk.bytes, at);
+    if (typeof chunk.place !== 'number') block.copy(chunk.place, at);
+    else if (!(this.#memoryFile as MemoryFile).write(block, chunk.place + at)) return;
     chunk.checksums[index] = range.blocks[start / CHECKSUM_BLOCK_BYTES - first];
   }
 
@@ -160,12 +178,14 @@ export class HotBlocks {
     const known = file?.chunks.get(position);
     if (!file || known) return known;
     const byteCount = Math.min(HOT_CHUNK_BYTES, range.segmentBytes - start);
-    const room = this.#makeRoom(byteCount);
-    if (!room) return undefined;
+    const place = this.#makeRoom(byteCount);
+    if (place === undefined) return undefined;
+    const pageBytes = typeof place === 'number' ? PAGE_BYTES : 1;
     const chunk: Chunk = {
       file,
       position,
-      bytes: room,
+      place,
+      costBytes: Math.ceil(byteCount / pageBytes) * pageBytes + CHUNK_COST_BYTES,
       checksums: [],
       index: this.#chunks.length,
       pinCount: 0,
@@ -177,7 +197,7 @@ export class HotBlocks {
     this.#files.set(file.path, file);
     file.chunks.set(position, chunk);
     this.#chunks.push(chunk);
-    this.#use(costOf(chunk));
+    this.#use(chunk.costBytes);
     return chunk;
   }
 
@@ -194,9 +214,10 @@ export class HotBlocks {
     return { path, generation, chunks: new Map() };
   }
 
-  #makeRoom(byteCount: number): Buffer | undefined {
+  #makeRoom(byteCount: number): Buffer | number | undefined {
     let spare: Buffer | undefined;
-    const maxBytes = this.#maxBytes() - byteCount - CHUNK_COST_BYTES;
+    const maxBytes =
+      this.#maxBytes() - Math.ceil(byteCount / PAGE_BYTES) * PAGE_BYTES - CHUNK_COST_BYTES;
     for (let looks = 0; this.#usedBytes > maxBytes; looks++) {
       if (looks === LOOK_MAX_COUNT || this.#chunks.length === 0) return undefined;
       if (this.#hand >= this.#chunks.length) this.#hand = 0;
@@ -207,10 +228,26 @@ export class HotBlocks {
         continue;
       }
       this.#drop(chunk);
-      if (!chunk.isTorn && chunk.bytes.length === byteCount) spare = chunk.bytes;
+      const { place, isTorn } = chunk;
+      if (!isTorn && typeof place !== 'number' && place.length === byteCount) spare = place;
     }
+    const slot = this.#allocateSlot();
+    if (slot !== undefined) return slot;
     // Why shared: V8 collects garbage after every few dozen megabytes of other buffers.
     return spare ?? Buffer.from(new SharedArrayBuffer(byteCount));
+  }
+
+  #allocateSlot(): number | undefined {
+    if (this.#memoryFile === undefined) {
+      const calls = kernel();
+      this.#memoryFile = (calls && MemoryFile.open(calls, this.#figures)) ?? false;
+    }
+    return this.#memoryFile ? this.#memoryFile.allocate() : undefined;
+  }
+
+  #freeIfUnused({ place, index, pinCount }: Chunk): void {
+    if (typeof place !== 'number' || index >= 0 || pinCount > 0) return;
+    (this.#memoryFile as MemoryFile).free(place);
   }
 
   #drop(chunk: Chunk): void {
@@ -222,17 +259,15 @@ export class HotBlocks {
       last.index = chunk.index;
       this.#chunks[chunk.index] = last;
     }
-    this.#use(-costOf(chunk));
+    chunk.index = -1;
+    this.#use(-chunk.costBytes);
+    this.#freeIfUnused(chunk);
   }
 
   #use(bytes: number): void {
     this.#usedBytes += bytes;
     this.#figures.usedBytes = this.#usedBytes;
   }
-}
-
-function costOf({ bytes }: Chunk): number {
-  return bytes.length + CHUNK_COST_BYTES;
 }
 
 function nextBlock(at: number): number {

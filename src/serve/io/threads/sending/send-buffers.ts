@@ -13,7 +13,7 @@ const FREE_MAX_COUNT = 32;
 export class SendBuffers {
   readonly #free = new Map<number, Buffer[]>();
 
-  /** Room for a head and so many bytes, at most {@link SEND_MAX_BYTES}. */
+  /** Room for a head and so many bytes. Bytes beyond {@link SEND_MAX_BYTES} use the room for the head. */
   take(bodyBytes: number): Buffer {
     const roomBytes = roomFor(bodyBytes);
     return this.#free.get(roomBytes)?.pop() ?? Buffer.allocUnsafeSlow(roomBytes);
@@ -28,6 +28,6 @@ export class SendBuffers {
 
 function roomFor(bodyBytes: number): number {
   let blocksBytes = CHECKSUM_BLOCK_BYTES;
-  while (blocksBytes < bodyBytes) blocksBytes *= 2;
+  while (blocksBytes < Math.min(bodyBytes, SEND_MAX_BYTES)) blocksBytes *= 2;
   return HEAD_ROOM_BYTES + blocksBytes;
 }

@@ -1,14 +1,17 @@
 /**
  * Files that the serving thread reads, open under a bound.
  *
- * What the kernel has in memory, or a fast disk, is read at once: a trip through the thread pool costs
- * as much as a read of 64 KiB. When reads take long on average, others would wait for them: for a while
- * then, reads go through the pool. Single long ones do not count much, since a thread that waits for a
- * processor looks the same.
+ * What the page cache has is read at once: a trip through the thread pool costs as much as a read of
+ * 64 KiB. Everything else goes through the pool, so that a slow disk stops no other reader of the thread.
+ *
+ * Linux tells which is which (`RWF_NOWAIT`). Without that call, or on a file system that lacks it, the
+ * time of reads decides: when they take long on average, they go through the pool for a while. Single long
+ * ones do not count much, since a thread that waits for a processor looks the same.
  */
 import { closeSync, constants, openSync, read, readSync } from 'node:fs';
-import { freemem } from 'node:os';
+import { constants as system, freemem } from 'node:os';
 import { type OpenFile, OpenFiles } from '../../../../data/io/open-files.ts';
+import { type Kernel, kernel } from '../../kernel.ts';
 import { AROUND_BYTES, ReadAround } from './read-around.ts';
 
 /** Average time of a read: ten times what a copy of a chunk in memory takes. */
@@ -21,21 +24,33 @@ const LONGEST_MS = 2;
 const LAST_SHARE = 1 / 16;
 /** How long reads go through the pool when they are slow. */
 const SLOW_REST_MS = 100;
+/** Of the rest of a range that had to wait for the disk, so much is read ahead. */
+const AHEAD_MAX_BYTES = 4 * 1024 * 1024;
+/** Under way at the same time: the thread pool has reads that clients wait for. */
+const AHEAD_MAX_COUNT = 2;
+
+/** What is wanted next: so many bytes behind a read, or the small objects that lie around it. */
+type Ahead = number | 'neighbours';
 
 export class SourceFiles {
   readonly #files: OpenFiles;
   readonly #nowMs: () => number;
   readonly #around: ReadAround;
+  readonly #kernel: () => Kernel | undefined;
+  /** Files whose file system cannot tell what the page cache has. */
+  readonly #untold = new WeakSet<OpenFile>();
+  #aheadCount = 0;
   /** What lies around an object is read into it, and never looked at. */
   #unused: Buffer | undefined;
   #slowUntilMs = 0;
   #averageMs = 0;
 
-  constructor(openMaxCount: number, nowMs: () => number) {
+  constructor(openMaxCount: number, nowMs: () => number, calls = kernel) {
+    this.#kernel = calls;
     this.#files = new OpenFiles(openMaxCount);
     this.#nowMs = nowMs;
     this.#around = new ReadAround({
-      read: (path, position) => this.#intoPageCache(path, position),
+      read: (path, position) => this.#intoPageCache(path, position, AROUND_BYTES),
       freeBytes,
       nowMs,
     });
@@ -44,21 +59,29 @@ export class SourceFiles {
   /**
    * Fills `target` from `position`; false when the file ends before. Not a promise where it is done
    * at once.
-   * @param isSmall a whole object, or a part of a small one: others like it lie around it
    * @throws what the system says
    */
   read(
     path: string,
     target: Buffer,
     position: number,
-    isSmall = false,
+    ahead: Ahead = 0,
   ): boolean | Promise<boolean> {
     const file = this.#files.use(path, constants.O_RDONLY);
-    const startMs = this.#nowMs();
-    if (file.fd === undefined || startMs < this.#slowUntilMs) {
-      if (isSmall && file.fd !== undefined) this.#around.missed(path, position);
-      return this.#readLater(file, target, position);
+    const cachedBytes = this.#readCached(file, target, position);
+    if (cachedBytes === target.length) {
+      this.#files.release(file);
+      return true;
     }
+    const startMs = this.#nowMs();
+    if (file.fd === undefined || cachedBytes !== undefined || startMs < this.#slowUntilMs) {
+      const reading = this.#readLater(file, target, position, cachedBytes);
+      if (file.fd === undefined) return reading;
+      if (ahead === 'neighbours') this.#around.missed(path, position);
+      else if (ahead > 0) this.#readAhead(path, position + target.length, ahead);
+      return reading;
+    }
+    const isSmall = ahead === 'neighbours';
     try {
       for (let done = 0; done < target.length;) {
         const count = readSync(file.fd, target, done, target.length - done, position + done);
@@ -76,23 +99,48 @@ export class SourceFiles {
 
   /**
    * Reads up to the length of `target`, or to the end of the file, and returns the number of bytes.
-   * Only for a few bytes that are probably in the page cache. @throws what the system says.
+   * Only for a few bytes that are probably in the page cache: of others it may read less.
+   * @throws what the system says
    */
   readNow(path: string, target: Buffer, position: number): number {
     const file = this.#files.use(path, constants.O_RDONLY);
     const own = file.fd === undefined ? openSync(path, constants.O_RDONLY) : undefined;
     try {
-      return readSync(own ?? file.fd ?? -1, target, 0, target.length, position);
+      return (
+        this.#readCached(file, target, position) ??
+        readSync(own ?? file.fd ?? -1, target, 0, target.length, position)
+      );
     } finally {
       if (own !== undefined) closeSync(own);
       this.#files.release(file);
     }
   }
 
-  async #intoPageCache(path: string, position: number): Promise<void> {
+  /** How many bytes the page cache had; undefined: the system does not tell. */
+  #readCached(file: OpenFile, target: Buffer, position: number): number | undefined {
+    if (file.fd === undefined || this.#untold.has(file)) return undefined;
+    const count = this.#kernel()?.readCached(file.fd, target, position);
+    if (count === undefined || count >= 0) return count;
+    // The read in the pool meets every other error again, and reports it.
+    if (count !== -system.errno.EOPNOTSUPP) return 0;
+    this.#untold.add(file);
+    return undefined;
+  }
+
+  #readAhead(path: string, position: number, length: number): void {
+    if (this.#aheadCount >= AHEAD_MAX_COUNT || !this.#kernel()) return;
+    this.#aheadCount++;
+    void this.#intoPageCache(path, position, Math.min(length, AHEAD_MAX_BYTES)).then(() => {
+      this.#aheadCount--;
+    });
+  }
+
+  async #intoPageCache(path: string, position: number, length: number): Promise<void> {
     const file = this.#files.use(path, constants.O_RDONLY);
     try {
-      await readSome(await file.opened, (this.#unused ??= Buffer.alloc(AROUND_BYTES)), position);
+      const fd = await file.opened;
+      await (this.#kernel()?.readAhead(fd, position, length) ??
+        readSome(fd, (this.#unused ??= Buffer.alloc(AROUND_BYTES)), position));
     } catch {
       // Whoever wants the bytes meets the error.
     } finally {
@@ -109,10 +157,15 @@ export class SourceFiles {
     this.#averageMs = SLOW_READ_MS / 2;
   }
 
-  async #readLater(file: OpenFile, target: Buffer, position: number): Promise<boolean> {
+  async #readLater(
+    file: OpenFile,
+    target: Buffer,
+    position: number,
+    doneBytes = 0,
+  ): Promise<boolean> {
     try {
       const fd = await file.opened;
-      for (let done = 0; done < target.length;) {
+      for (let done = doneBytes; done < target.length;) {
         const count = await readSome(fd, target.subarray(done), position + done);
         if (count === 0) return false;
         done += count;

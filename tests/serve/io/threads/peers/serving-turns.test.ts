@@ -8,7 +8,8 @@ import test, { type ExecutionContext } from 'ava';
 import { ReadBudget } from '../../../../../src/cache/read-budget.ts';
 import { CHECKSUM_BLOCK_BYTES } from '../../../../../src/cache/segment-store.ts';
 import { copyFromPeer } from '../../../../../src/data/io/lanes/peer-copy.ts';
-import { parseRequest } from '../../../../../src/serve/io/threads/peers/request-head.ts';
+import { PlainConnection } from '../../../../../src/serve/io/threads/clients/plain-connection.ts';
+import { readPlainRequest } from '../../../../../src/serve/io/threads/clients/plain-request.ts';
 import { hotMemory } from '../../../../../src/serve/hot-memory.ts';
 import { HotBlocks } from '../../../../../src/serve/io/threads/sending/hot-blocks.ts';
 import { OwnSegments } from '../../../../../src/serve/io/threads/peers/own-segments.ts';
@@ -16,7 +17,11 @@ import {
   SEND_MAX_BYTES,
   SendBuffers,
 } from '../../../../../src/serve/io/threads/sending/send-buffers.ts';
-import { ServingConnection } from '../../../../../src/serve/io/threads/peers/serving-connection.ts';
+import {
+  PeerExchange,
+  type PeerExchangeParts,
+  peerRequestOf,
+} from '../../../../../src/serve/io/threads/peers/peer-exchange.ts';
 import { ServingTurns } from '../../../../../src/serve/io/threads/sending/serving-turns.ts';
 import { SourceFiles } from '../../../../../src/serve/io/threads/sending/source-files.ts';
 import type { DirectRequest } from '../../../../../src/ufs/under-store.ts';
@@ -118,10 +123,9 @@ test('serving turns: a copy says so when it is asked for, a reader does not', as
     await copyFromPeer(copy, mover, options, new AbortController().signal);
     const head = asked[0]?.head ?? '';
     t.true(head.endsWith('\r\n\r\n'));
-    const request = parseRequest(head.slice(0, -4));
-    if (request.kind !== 'request') throw new Error(`it is ${request.kind}`);
-    t.is(request.isCopy, isAhead);
-    t.is(request.authorization, 'Bearer token');
+    const request = readPlainRequest(Buffer.from(head, 'latin1'));
+    if (typeof request === 'string') throw new Error(`it is ${request}`);
+    t.like(peerRequestOf(request), { isCopy: isAhead, authorization: 'Bearer token' });
   }
 });
 
@@ -151,11 +155,11 @@ async function stageOf(t: ExecutionContext) {
     ready.readerCount++;
     readers.take(step);
   };
-  const asking = new Map<number, ServingConnection>();
+  const asking = new Map<number, PeerExchange>();
   let askedCount = 0;
   let wantedCount = 0;
   const server = createServer((socket) => {
-    new ServingConnection(socket, {
+    const parts: PeerExchangeParts = {
       files: new SourceFiles(8, () => performance.now()),
       buffers: new SendBuffers(),
       room: new ReadBudget(),
@@ -168,12 +172,21 @@ async function stageOf(t: ExecutionContext) {
       newId: () => ++askedCount,
       tell: (message) => {
         if (message.kind === 'ask')
-          asking.get(message.id)?.hear({ kind: 'serve', id: message.id, range });
+          asking.get(message.id)?.receive({ kind: 'serve', id: message.id, range });
       },
-      onAsking: (id, connection) => {
-        if (connection) asking.set(id, connection);
-        else asking.delete(id);
+      asking,
+    };
+    new PlainConnection(socket, {
+      headersTimeoutMs: 60_000,
+      nowMs: parts.nowMs,
+      isOnlyParser: true,
+      keepsAlive: () => true,
+      onRequest: (head, response) => {
+        const request = peerRequestOf(head);
+        if (request) new PeerExchange(request, response, parts).start();
       },
+      onOther: () => socket.destroy(),
+      onClose: () => undefined,
     });
   });
   server.listen(0, '127.0.0.1');

@@ -8,12 +8,17 @@ import {
   READS_PER_ADMISSION,
   type HotPiece,
 } from '../../../../../src/serve/io/threads/sending/hot-blocks.ts';
+import { FileBytes } from '../../../../../src/serve/io/threads/sending/memory-file.ts';
 import type { ServedRange } from '../../../../../src/serve/served-range.ts';
 import { BLOCK } from '../../../../data/io/segment-file.ts';
 
 const LENGTH = 9 * BLOCK + 1234;
 /** A chunk and what it costs besides. */
 const CHUNK_COST = HOT_CHUNK_BYTES + 1024;
+
+function bytesOf({ bytes }: HotPiece): Buffer {
+  return bytes instanceof FileBytes ? bytes.copy(0, Buffer.alloc(bytes.length)) : bytes;
+}
 
 /** A segment that lies in a file, and the blocks of any part of it. */
 function segmentOf(options: { path?: string; generation?: number; seed?: number } = {}) {
@@ -42,7 +47,7 @@ function segmentOf(options: { path?: string; generation?: number; seed?: number 
       pieces.push(piece);
     }
     for (const { sent } of pieces) sent();
-    return Buffer.concat(pieces.map(({ bytes: part }) => part));
+    return Buffer.concat(pieces.map(bytesOf));
   };
   /** So often that the memory takes it, if it has room. */
   const readOften = (hot: HotBlocks, from: number, length: number): void => {
@@ -157,7 +162,7 @@ test('hot blocks: epochs over what fits end with all of it in memory', (t) => {
 });
 
 test('hot blocks: what is being sent keeps its bytes', (t) => {
-  const hot = new HotBlocks(hotMemory(2 * CHUNK_COST));
+  const hot = new HotBlocks(hotMemory(2 * CHUNK_COST, false));
   const sent = segmentOf({ path: '/sent' });
   sent.readOften(hot, 0, HOT_CHUNK_BYTES);
   const piece = hot.find(sent.rangeOf(0, BLOCK), 0, BLOCK) as HotPiece;
@@ -169,10 +174,19 @@ test('hot blocks: what is being sent keeps its bytes', (t) => {
     const other = segmentOf({ path: `/other-${file}`, seed: file + 1 });
     other.readOften(hot, 0, HOT_CHUNK_BYTES);
   }
-  t.true(piece.bytes.equals(sent.bytes.subarray(0, BLOCK)));
-  t.true(lost.bytes.equals(torn.bytes.subarray(0, BLOCK)), 'nor is what broke off written over');
+  t.true(bytesOf(piece).equals(sent.bytes.subarray(0, BLOCK)));
+  t.true(bytesOf(lost).equals(torn.bytes.subarray(0, BLOCK)), 'nor is what broke off written over');
   t.is(torn.found(hot, 0, BLOCK), undefined, 'which has gone');
   t.truthy(sent.found(hot, 0, BLOCK));
+});
+
+test('hot blocks: what is being sent keeps its bytes when its region is filled anew', (t) => {
+  const hot = new HotBlocks(hotMemory(64 * CHUNK_COST));
+  const old = segmentOf();
+  old.readOften(hot, 0, HOT_CHUNK_BYTES);
+  const piece = hot.find(old.rangeOf(0, BLOCK), 0, BLOCK) as HotPiece;
+  segmentOf({ generation: 2, seed: 1 }).readOften(hot, 0, LENGTH);
+  t.true(bytesOf(piece).equals(old.bytes.subarray(0, BLOCK)));
 });
 
 test('hot blocks: what nobody asks for goes by itself', (t) => {

@@ -1,0 +1,257 @@
+/**
+ * One request at the data port and its response. What this thread does not find by itself, the main
+ * thread decides; see `serving-messages.ts`.
+ */
+import type { Socket } from 'node:net';
+import { RingloadError, toWireError } from '../../../../base/errors.ts';
+import { sendLastAnswer } from '../../../../base/http/last-answer.ts';
+import { isBatchRequest } from '../../../../data/batch-request.ts';
+import { isFileRequest } from '../../../../data/file-request.ts';
+import {
+  COPY_PURPOSE,
+  CRC_HEADER,
+  PREVIOUS_TOKEN_HEADER,
+  PURPOSE_HEADER,
+  TAIL_BYTES,
+  TAIL_HEADER,
+} from '../../../../data/segment-request.ts';
+import type { ServedRange } from '../../../served-range.ts';
+import type { RequestHead } from '../clients/client-response.ts';
+import { type PlainResponse, statusLine } from '../clients/plain-response.ts';
+import type { FileBytes } from '../sending/memory-file.ts';
+import { RangeSender } from '../sending/range-sender.ts';
+import type { SendEnd, Sender, SendOutlet } from '../sending/sender.ts';
+import type { ServingTurns, Turns } from '../sending/serving-turns.ts';
+import { BatchSender, framesBytes } from './batch-sender.ts';
+import { FillFollower, type FollowerParts } from './fill-follower.ts';
+import type { OwnRange, OwnSegments } from './own-segments.ts';
+import type { FollowedFill, FromServing, ToServing } from './serving-messages.ts';
+
+export interface PeerExchangeParts extends FollowerParts {
+  readonly turns: Pick<ServingTurns, 'readers' | 'copies'>;
+  readonly writeStallMs: number;
+  readonly own: OwnSegments;
+  readonly newId: () => number;
+  readonly tell: (message: FromServing) => void;
+  /** The exchanges that the main thread knows of, by their ids. */
+  readonly asking: Map<number, PeerExchange>;
+}
+
+export interface PeerRequest {
+  readonly target: string;
+  /** `Bearer TOKEN`, or `Bearer TOKEN,PREVIOUS` while the secret of the cluster changes. */
+  readonly authorization: string;
+  /** No reader waits for the bytes: they are loaded ahead, or moved. */
+  readonly isCopy: boolean;
+}
+
+/** Made once: an error takes as long as a response. */
+const UNKNOWN = new RingloadError('not_found', 'these bytes are not in one segment here');
+const UNKNOWN_BODY = JSON.stringify(toWireError(UNKNOWN));
+
+/** Undefined: the request has two authorizations. */
+export function peerRequestOf({ target, headers }: RequestHead): PeerRequest | undefined {
+  let token: string | undefined;
+  let previous = '';
+  let isCopy = false;
+  for (let at = 0; at < headers.length; at += 2) {
+    const name = headers[at]?.toLowerCase();
+    const value = headers[at + 1] ?? '';
+    if (name === 'authorization' && token !== undefined) return undefined;
+    if (name === 'authorization') token = value;
+    else if (name === PREVIOUS_TOKEN_HEADER) previous = `,${value}`;
+    else if (name === PURPOSE_HEADER) isCopy = value === COPY_PURPOSE;
+  }
+  return { target, authorization: token === undefined ? '' : token + previous, isCopy };
+}
+
+/** Sends an error as the last response of a connection. */
+export function refuseConnection(socket: Socket, error: RingloadError): void {
+  const body = JSON.stringify(toWireError(error));
+  const fields = `content-type: application/json\r\ncontent-length: ${Buffer.byteLength(body)}`;
+  const text = `${statusLine(error.httpStatus)}${fields}\r\nconnection: close\r\n\r\n${body}`;
+  const refuse = (): void => {
+    sendLastAnswer(socket, text);
+  };
+  socket.on('error', () => undefined).on('data', refuse);
+  refuse();
+}
+
+export class PeerExchange implements SendOutlet {
+  readonly #request: PeerRequest;
+  readonly #response: PlainResponse;
+  readonly #parts: PeerExchangeParts;
+  /** Set when the main thread knows of the request. */
+  #id: number | undefined;
+  #sender: Sender | undefined;
+  /** Gives back what this thread found by itself. */
+  #release: (() => void) | undefined;
+  /** The head waits for the first bytes, so that until then an error can be the response. */
+  #headers: readonly string[] = [];
+  #unsentBytes = 0;
+
+  constructor(request: PeerRequest, response: PlainResponse, parts: PeerExchangeParts) {
+    this.#request = request;
+    this.#response = response;
+    this.#parts = parts;
+  }
+
+  get takesFiles(): boolean {
+    return this.#response.takesFiles;
+  }
+
+  start(): void {
+    this.#response.once('close', () => {
+      this.#over();
+    });
+    if (isBatchRequest(this.#request.target)) {
+      this.#serveBatch();
+      return;
+    }
+    const own = this.#parts.own.find(this.#request);
+    if (!own) this.#ask();
+    else if ('refusalHeaders' in own) this.#refuseUnknown(own.refusalHeaders);
+    else this.#serveOwn(own);
+  }
+
+  /** Takes a message of the main thread about this request. */
+  receive(message: ToServing): void {
+    switch (message.kind) {
+      case 'serve':
+        this.#parts.own.accept(this.#request.authorization);
+        this.#serve(message.id, message.range);
+        break;
+      case 'follow':
+        this.#follow(message.id, message.fill);
+        break;
+      case 'judged':
+        if (this.#sender instanceof FillFollower) {
+          this.#sender.judged(message.crc32c.toString(16).padStart(TAIL_BYTES, '0'));
+        }
+        break;
+      case 'refuse':
+        this.#refuse(message.status, message.body);
+    }
+  }
+
+  write(bytes: Buffer | FileBytes, done: (error?: Error | null) => void, room?: Buffer): void {
+    const response = this.#response;
+    if (!response.headersSent) {
+      response.socket.setTimeout(this.#parts.writeStallMs);
+      response.writeHead(200, this.#headers);
+      if (room) response.useRoom(room);
+    }
+    this.#unsentBytes -= bytes.length;
+    if (this.#unsentBytes === 0) response.end(bytes, done);
+    else response.write(bytes, done);
+  }
+
+  /** A fill may take as long as it has to: the main thread has its deadlines. */
+  #ask(): void {
+    const { asking, newId, tell } = this.#parts;
+    const { target, authorization } = this.#request;
+    this.#id = newId();
+    asking.set(this.#id, this);
+    tell({ kind: 'ask', id: this.#id, target, authorization });
+  }
+
+  /** Leaves damage and errors to the main thread, which drops the copy. */
+  #serveOwn(own: OwnRange): void {
+    if (!own.range) {
+      this.#response.writeHead(200, own.headers);
+      this.#response.end();
+      return;
+    }
+    this.#release = own.close;
+    this.#sendRange(own.range, own.headers, ({ kind }) => {
+      if (kind === 'sent') {
+        own.onSent();
+      } else if (this.#response.headersSent) {
+        if (kind === 'damaged' && own.key) this.#parts.tell({ kind: 'spoilt', key: own.key });
+        this.#response.destroy();
+      } else {
+        this.#release = undefined;
+        own.close();
+        if (isFileRequest(this.#request.target)) this.#refuseUnknown([]);
+        else this.#ask();
+      }
+    });
+  }
+
+  #serveBatch(): void {
+    const segments = this.#parts.own.findBatch(this.#request);
+    if (!segments) {
+      const error = new RingloadError('invalid_argument', 'the request names no segments');
+      this.#refuse(error.httpStatus, JSON.stringify(toWireError(error)));
+      return;
+    }
+    this.#release = () => {
+      for (const segment of segments) segment?.close();
+    };
+    const batch = { segments, turns: this.#turns };
+    const sender = new BatchSender(this, batch, this.#parts, ({ kind }) => {
+      if (kind !== 'sent') this.#response.destroy();
+    });
+    this.#send(sender, framesBytes(segments), []);
+  }
+
+  #serve(id: number, range: ServedRange): void {
+    this.#sendRange(range, [CRC_HEADER, String(range.crc32c)], (end) => {
+      if (end.kind === 'sent') return;
+      this.#parts.tell({ ...end, id });
+      if (this.#response.headersSent) this.#response.destroy();
+    });
+  }
+
+  #follow(id: number, fill: FollowedFill): void {
+    const turns = this.#parts.turns.copies;
+    const follower = new FillFollower(this, { fill, turns }, this.#parts, ({ kind }) => {
+      if (kind === 'sent') this.#parts.tell({ kind: 'followed', id, ...follower.counts });
+      else this.#response.destroy();
+    });
+    this.#send(follower, fill.lengthBytes + TAIL_BYTES, [TAIL_HEADER, String(TAIL_BYTES)]);
+  }
+
+  /** Readers go before copies. */
+  get #turns(): Turns {
+    return this.#request.isCopy ? this.#parts.turns.copies : this.#parts.turns.readers;
+  }
+
+  #sendRange(range: ServedRange, headers: readonly string[], onEnd: (end: SendEnd) => void): void {
+    const wanted = { range, turns: this.#turns, isCopy: this.#request.isCopy };
+    this.#send(new RangeSender(this, wanted, this.#parts, onEnd), range.length, headers);
+  }
+
+  #send(sender: Sender, lengthBytes: number, headers: readonly string[]): void {
+    this.#headers = ['content-length', String(lengthBytes), ...headers];
+    this.#unsentBytes = lengthBytes;
+    this.#sender = sender;
+    sender.start();
+  }
+
+  #refuseUnknown(headers: readonly string[]): void {
+    this.#refuse(UNKNOWN.httpStatus, UNKNOWN_BODY, headers);
+  }
+
+  #refuse(status: number, json: string, headers: readonly string[] = []): void {
+    const response = this.#response;
+    // After the head, a failure can only be shown by cutting the connection.
+    if (response.headersSent) {
+      response.destroy();
+      return;
+    }
+    this.#sender?.stop();
+    response.socket.setTimeout(this.#parts.writeStallMs);
+    response.writeHead(status, ['content-type', 'application/json', ...headers]);
+    response.end(Buffer.from(json));
+  }
+
+  /** The response was sent, or the peer is gone. */
+  #over(): void {
+    this.#sender?.stop();
+    this.#release?.();
+    if (this.#id === undefined) return;
+    this.#parts.asking.delete(this.#id);
+    this.#parts.tell({ kind: 'done', id: this.#id });
+  }
+}
