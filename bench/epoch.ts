@@ -18,7 +18,7 @@ import { Cluster, DEFAULT_PROGRAM } from '../tests/support/cluster.ts';
 import type { Peer } from '../tests/support/peer-process.ts';
 import { waitFor } from '../tests/support/wait-for.ts';
 import { DEFAULT_TIMERS } from './support/default-timers.ts';
-import { fastFolder, isNginxInstalled, startNginx } from './support/nginx.ts';
+import { fastFolder, isNginxInstalled, startNginx, WORKERS_AS_PEER } from './support/nginx.ts';
 import { type PassResult, readOnce } from './support/one-pass.ts';
 import { readNextFrom } from './support/page-cache.ts';
 import { median } from './support/pairs.ts';
@@ -82,7 +82,7 @@ export async function run(args: readonly string[]): Promise<void> {
   try {
     const root = join(folder, 'epoch');
     await writeFiles(root, pairs * count, sizeBytes);
-    await using nginx = await startNginx({ root: folder });
+    await using nginx = await startNginx({ root: folder, workerCount: WORKERS_AS_PEER });
     const program = values.profile === undefined ? DEFAULT_PROGRAM : PROFILED_PROGRAM;
     await using cluster = await loadedCluster(root, program, values);
     const { against } = values;
@@ -97,7 +97,7 @@ export async function run(args: readonly string[]): Promise<void> {
       { name: 'nginx', endpoint: nginx.endpoint, pids: await nginx.pids(), folder },
       ...(other ? contendersOf(other, ` of ${against ?? ''}`) : []),
     ];
-    const contenders = all.filter(({ name }) => values.only === undefined || name === values.only);
+    const contenders = all.filter(({ name }) => values.only?.split(',').includes(name) ?? true);
     const samples = new Map<Contender, Sample[]>(contenders.map((each) => [each, []]));
     for (let pair = 0; pair < pairs; pair++) {
       const names = Array.from({ length: count }, (_, position) => nameOf(pair * count + position));
@@ -116,7 +116,7 @@ export async function run(args: readonly string[]): Promise<void> {
     const sizes = sizeBytes === undefined ? `${MIN_BYTES} to ${MAX_BYTES}` : String(sizeBytes);
     report(samples, values.json, [
       `epoch ${values.epoch}: each of ${count} files of ${sizes} bytes read once, in random order, by ${values.connections} ${values.torch ? 'workers of a DataLoader' : 'connections'}; other files in each round`,
-      `medians of ${pairs} rounds; all read from ${from}; nginx: 2 workers, sendfile`,
+      `medians of ${pairs} rounds; all read from ${from}; nginx: ${WORKERS_AS_PEER} workers, sendfile`,
       'CPU: whole processes, all threads, without the reader; "via another peer": of both peers',
     ]);
   } finally {

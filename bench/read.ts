@@ -3,6 +3,8 @@
  * and what another peer holds; besides, over REST, and what its data endpoint gives to other peers.
  *
  * Each request is for `--size-kib` of one of `--count` objects: all of it, unless `--file-mib` is more.
+ * `--memory` is `cache.memoryBytes` of the peers: with 0, every block has to be checked. `--copy` switches
+ * `sendfile` off.
  */
 import { writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
@@ -15,7 +17,7 @@ import type { Peer } from '../tests/support/peer-process.ts';
 import { tempFolder } from '../tests/support/temp-folder.ts';
 import { waitFor } from '../tests/support/wait-for.ts';
 import { DEFAULT_TIMERS } from './support/default-timers.ts';
-import { isNginxInstalled } from './support/nginx.ts';
+import { isNginxInstalled, WORKERS_AS_PEER } from './support/nginx.ts';
 import { type Origin, ORIGIN_BUCKET, startOrigin } from './support/origin.ts';
 import { median } from './support/pairs.ts';
 import { hostLine, printTable } from './support/report.ts';
@@ -60,9 +62,11 @@ export async function run(args: readonly string[]): Promise<void> {
       'warm-seconds': { type: 'string', default: '10' },
       connections: { type: 'string', default: '16' },
       json: { type: 'boolean', default: false },
+      memory: { type: 'string', default: '' },
       against: { type: 'string' },
       only: { type: 'string' },
       profile: { type: 'string' },
+      copy: { type: 'boolean', default: false },
       tls: { type: 'boolean', default: false },
     },
   });
@@ -72,25 +76,35 @@ export async function run(args: readonly string[]): Promise<void> {
   const count = Number(values.count);
   const rangeBytes = Number(values['size-kib']) * 1024;
   const sizeBytes = Math.max(rangeBytes, Number(values['file-mib']) * MIB);
-  await using origin = await startOrigin({ count, sizeBytes, areSeparate: true, tls: values.tls });
+  await using origin = await startOrigin({
+    count,
+    sizeBytes,
+    areSeparate: true,
+    tls: values.tls,
+    workerCount: WORKERS_AS_PEER,
+  });
   await using folder = await tempFolder('bench');
   // Readers compare speed, and check no certificate; wrk cannot.
   if (values.tls) process.env['NODE_TLS_REJECT_UNAUTHORIZED'] = '0';
-  const secure = values.tls ? await secured(origin, folder.path) : {};
+  const settings = {
+    ...(values.tls && (await secured(origin, folder.path))),
+    RINGLOAD_CACHE_MEMORY_BYTES: values.memory,
+    ...(values.copy && { RINGLOAD_CACHE_SENDFILE: 'off' }),
+  };
   const program = values.profile === undefined ? DEFAULT_PROGRAM : PROFILED_PROGRAM;
-  await using cluster = await loadedCluster(origin, program, secure, values.profile);
+  await using cluster = await loadedCluster(origin, program, settings, values.profile);
   const { against } = values;
   await using other =
     against === undefined
       ? undefined
-      : await loadedCluster(origin, join(resolve(against), 'cli/main.js'), secure);
+      : await loadedCluster(origin, join(resolve(against), 'cli/main.js'), settings);
   const found = await contendersOf(cluster, origin, rangeBytes);
   if (other) found.push(...s3Contenders(other, objectsOf(origin, rangeBytes), ` of ${against}`));
   const all = found.map((contender) => {
     const endpoint = contender.reads.endpoint.replace('http:', values.tls ? 'https:' : 'http:');
     return { ...contender, reads: { ...contender.reads, endpoint } };
   });
-  const contenders = all.filter(({ name }) => values.only === undefined || name === values.only);
+  const contenders = all.filter(({ name }) => values.only?.split(',').includes(name) ?? true);
   const options = {
     rangeBytes,
     connectionCount: Number(values.connections),
@@ -111,7 +125,7 @@ export async function run(args: readonly string[]): Promise<void> {
     samples,
     [
       `${options.connectionCount} connections, ${options.seconds} s each after ${values['warm-seconds']} s that are not measured, random aligned ranges of ${rangeBytes} bytes of ${count} objects of ${sizeBytes} bytes`,
-      `medians of ${values.pairs} rounds; nginx: 2 workers, sendfile; the ratios at the end are of S3 to nginx`,
+      `medians of ${values.pairs} rounds; nginx: ${WORKERS_AS_PEER} workers, sendfile; the ratios at the end are of S3 to nginx`,
       'CPU: whole processes, all threads, without wrk; "via another peer": of both peers',
     ],
     values.json,
@@ -130,7 +144,7 @@ async function secured(origin: Origin, folder: string): Promise<Readonly<Record<
 async function loadedCluster(
   origin: Origin,
   program: string,
-  secure: Readonly<Record<string, string>>,
+  settings: Readonly<Record<string, string>>,
   profileFolder?: string,
 ): Promise<Cluster> {
   const cluster = await Cluster.start({
@@ -139,7 +153,7 @@ async function loadedCluster(
     mounts: [origin.mount],
     env: {
       ...DEFAULT_TIMERS,
-      ...secure,
+      ...settings,
       RINGLOAD_CACHE_REGION_SIZE_BYTES: '',
       RINGLOAD_LOG_LEVEL: 'warn',
       ...(profileFolder !== undefined && { BENCH_PROFILE_FOLDER: resolve(profileFolder) }),

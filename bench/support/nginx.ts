@@ -4,7 +4,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { link, mkdir, mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Child, cleanEnvironment } from '../../tests/support/child.ts';
 import { freePort } from '../../tests/support/free-port.ts';
@@ -37,6 +37,9 @@ const WHOLE = `
           proxy_set_header Connection "";
           proxy_pass http://cached;
         `;
+
+/** As many workers as a peer has threads for clients. */
+export const WORKERS_AS_PEER = Math.min(8, Math.max(1, availableParallelism() - 1));
 
 export interface NginxOptions {
   readonly root: string;

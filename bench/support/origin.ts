@@ -22,6 +22,8 @@ export interface OriginOptions {
   readonly rateMbps?: number;
   /** Default {@link ORIGIN_BUCKET}. */
   readonly bucket?: string;
+  /** Of nginx. Default 2. */
+  readonly workerCount?: number;
 }
 
 export interface Origin extends OriginOptions, AsyncDisposable {
@@ -79,6 +81,7 @@ async function nginxOrigin(options: OriginOptions): Promise<Origin> {
     const authority = tls ? new CertificateAuthority() : undefined;
     nginx = await startNginx({
       root: folder,
+      workerCount: options.workerCount ?? 2,
       ...(rateMbps !== undefined && { rateMbps }),
       forwarded: {
         paths: ['/', `/${bucket}`, `/${bucket}/`],
