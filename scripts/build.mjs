@@ -64,7 +64,7 @@ const withoutChildProcess = {
 };
 /** What imports `require` of Node gets it: bundled packages that are CommonJS expect it. */
 const BANNER =
-  "import { createRequire } from 'node:module';\nconst require = createRequire(import.meta.url);";
+  "import { createRequire as requireAt } from 'node:module';\nconst require = requireAt(import.meta.url);";
 
 const target = process.argv[2] === 'test' ? 'test' : 'build';
 const withTypes = process.argv.includes('types');
