@@ -19,6 +19,7 @@ import { InvariantError } from '../base/invariant.ts';
 import { randomInt } from '../base/random.ts';
 import { Applier } from './applier.ts';
 import type { Consensus, MembershipChange, RaftStatus } from './consensus.ts';
+import { ElectionTimeout } from './election-timeout.ts';
 import { Inbox } from './inbox.ts';
 import type { CoreReady, RaftCore } from './raft-core.ts';
 import { LeaderRequests } from './calls/leader-requests.ts';
@@ -56,6 +57,7 @@ export class RaftDriver implements Consensus {
   readonly #applier: Applier;
   readonly #published: PublishedStatus;
   readonly #ticker: Ticker;
+  readonly #electionTimeout: ElectionTimeout;
   #hardState: HardState;
   #phase: 'new' | 'running' | 'stopped' = 'new';
   #loop: Promise<void> | undefined;
@@ -69,6 +71,7 @@ export class RaftDriver implements Consensus {
     this.#core = core;
     this.#tail = tail;
     this.#hardState = hardState;
+    this.#electionTimeout = new ElectionTimeout(tuning);
     this.#inbox = new Inbox({
       maxQueuedMessages: tuning.maxQueuedMessages,
       maxQueuedBytes: tuning.maxQueuedBytes,
@@ -162,6 +165,7 @@ export class RaftDriver implements Consensus {
     if (isMember(this.#applier.configuration, decoded.from)) {
       this.#lastHeardMs.set(decoded.from, clock.nowMs());
     }
+    this.#electionTimeout.onMessage(decoded, clock.nowMs());
     if (!this.#inbox.addMessage(decoded, message.length)) {
       logger.debug('dropped a raft message: too many are waiting', { from: decoded.from });
     }
@@ -252,10 +256,12 @@ export class RaftDriver implements Consensus {
   #giveInputs(): void {
     const core = this.#core;
     const { earlierTicks, messages, snapshotOutcomes, unreachable, ticks } = this.#inbox.take();
+    this.#setElectionTimeout();
     for (let tick = 0; tick < earlierTicks; tick++) core.tick();
     for (const message of messages) core.step(message);
     for (const { to, delivered } of snapshotOutcomes) core.reportSnapshot(to, delivered);
     for (const id of unreachable) core.reportUnreachable(id);
+    this.#setElectionTimeout();
     for (let tick = 0; tick < ticks; tick++) core.tick();
     if (!core.isLeader) {
       this.#proposals.refuseQueued(core.leaderId);
@@ -276,6 +282,13 @@ export class RaftDriver implements Consensus {
       const context = this.#barriers.nextContext(this.#tuning.electionTicks);
       if (context !== undefined) core.readIndex(context);
     }
+  }
+
+  #setElectionTimeout(): void {
+    const hasLeader = this.#core.leaderId !== undefined;
+    this.#core.setElectionTicks(
+      this.#electionTimeout.ticks(hasLeader, this.#options.clock.nowMs()),
+    );
   }
 
   async #persist(ready: CoreReady): Promise<void> {
@@ -360,6 +373,7 @@ export class RaftDriver implements Consensus {
       this.#requests.leadershipEnded(now.leaderId);
     }
     if (now.leaderId !== undefined) this.#requests.leaderIs(now.leaderId);
+    this.#electionTimeout.onStatus(now, this.#options.clock.nowMs());
     this.#published.publish(now);
   }
 

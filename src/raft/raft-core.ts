@@ -158,7 +158,7 @@ export class RaftCore {
     const raft = this.rawNode.raft;
     raft.resetRandomizedElectionTimeout = () => {
       raft.randomizedElectionTimeout =
-        options.electionTicks + randomInt(options.random, options.electionTicks);
+        raft.electionTimeout + randomInt(options.random, options.electionTicks);
     };
     raft.resetRandomizedElectionTimeout();
   }
@@ -209,6 +209,13 @@ export class RaftCore {
 
   tick(): void {
     this.rawNode.tick();
+  }
+
+  /** Sets the ticks of an election timeout, and of the leader's check of its quorum. */
+  setElectionTicks(ticks: number): void {
+    const { raft } = this.rawNode;
+    raft.randomizedElectionTimeout += ticks - raft.electionTimeout;
+    raft.electionTimeout = ticks;
   }
 
   /** Number of ticks (>= 1) until the first one that causes a heartbeat or an election. */
