@@ -11,7 +11,8 @@
  *
  * An answer may name this very process, because the two ends of a link do not open and close at the same
  * moment. An answer may also name a process that has died: after a power cut the link stays until its
- * timeout. So only a process that is named for longer than that counts as a twin.
+ * timeout. So only a process that one member names for longer than that counts as a twin. The time is
+ * counted in answers, so that a stall of this peer or of the member adds nothing to it.
  */
 import { sleep, type Clock, type Timer } from '../base/clock.ts';
 import { RingloadError } from '../base/errors.ts';
@@ -31,9 +32,19 @@ interface AliveReply {
 }
 
 /** Answers callers with the process to which this peer has a link under the caller's id. */
-export function answerAlive(network: PeerNetwork, hasLeft: (id: PeerId) => boolean): void {
+export function answerAlive(
+  {
+    network,
+    linkTimeoutMs,
+    clock,
+  }: Pick<DuplicateIdOptions, 'network' | 'linkTimeoutMs' | 'clock'>,
+  hasLeft: (id: PeerId) => boolean,
+): void {
   network.onRequest(ALIVE, (from): Promise<AliveReply> => {
-    return Promise.resolve({ instance: network.linkTo(from)?.instance, left: hasLeft(from) });
+    const link = network.linkTo(from);
+    // On a busy host a silent link stays open beyond its timeout.
+    const isLive = clock.nowMs() - (link?.lastHeardMs ?? -Infinity) <= linkTimeoutMs;
+    return Promise.resolve({ instance: isLive ? link?.instance : undefined, left: hasLeft(from) });
   });
 }
 
@@ -55,11 +66,12 @@ export async function refuseDuplicateId(
   options: DuplicateIdOptions,
   signal: AbortSignal,
 ): Promise<void> {
-  const { self, network, clock } = options;
-  const untilMs = clock.nowMs() + patienceMs(options);
-  while (isIdTaken(network, await askUnlinked(options))) {
-    if (clock.nowMs() >= untilMs) throw duplicateIdError(self);
-    await sleep(clock, POLL_MS, signal);
+  let counts: Sightings = new Map();
+  for (;;) {
+    counts = countSightings(options, counts, await askUnlinked(options));
+    if (counts.size === 0) return;
+    if (showsTwin(options, counts, POLL_MS)) throw duplicateIdError(options.self);
+    await sleep(options.clock, POLL_MS, signal);
   }
 }
 
@@ -68,7 +80,7 @@ export class DuplicateIdWatch {
   readonly #options: DuplicateIdOptions;
   #timer: Timer | undefined;
   #closed = false;
-  #sinceMs: number | undefined;
+  #counts: Sightings = new Map();
   #find: (error: RingloadError) => void = () => undefined;
 
   /** Resolves when another process runs under the id of this peer: this process must end. */
@@ -103,37 +115,54 @@ export class DuplicateIdWatch {
   }
 
   async #look(): Promise<void> {
-    const { clock, network, self } = this.#options;
-    const replies = await askUnlinked(this.#options);
-    if (replies.some(({ left }) => left)) this.#leave();
-    if (!isIdTaken(network, replies)) {
-      this.#sinceMs = undefined;
-      return;
-    }
-    const nowMs = clock.nowMs();
-    this.#sinceMs ??= nowMs;
-    if (nowMs - this.#sinceMs >= patienceMs(this.#options)) this.#find(duplicateIdError(self));
+    const options = this.#options;
+    const replies = await askUnlinked(options);
+    if ([...replies.values()].some(({ left }) => left)) this.#leave();
+    this.#counts = countSightings(options, this.#counts, replies);
+    if (showsTwin(options, this.#counts, WATCH_MS)) this.#find(duplicateIdError(options.self));
   }
 }
 
-function isIdTaken(network: PeerNetwork, replies: readonly AliveReply[]): boolean {
-  return replies.some(({ instance }) => instance !== undefined && instance !== network.instance);
+/** For each member that names another process: in how many answers in a row it has done so. */
+type Sightings = ReadonlyMap<PeerId, number>;
+
+function countSightings(
+  { network }: DuplicateIdOptions,
+  before: Sightings,
+  replies: ReadonlyMap<PeerId, AliveReply>,
+): Sightings {
+  const counts = new Map<PeerId, number>();
+  for (const [id, { instance = network.instance }] of replies) {
+    if (instance !== network.instance) counts.set(id, (before.get(id) ?? 0) + 1);
+  }
+  return counts;
 }
 
-function patienceMs({ linkTimeoutMs }: DuplicateIdOptions): number {
-  return 2 * linkTimeoutMs + WATCH_MS;
+function showsTwin(
+  { linkTimeoutMs }: DuplicateIdOptions,
+  counts: Sightings,
+  intervalMs: number,
+): boolean {
+  return [...counts.values()].some(
+    (count) => (count - 1) * intervalMs >= 2 * linkTimeoutMs + WATCH_MS,
+  );
 }
 
 /** The answers of the members that have no link to this process; without those that cannot be reached. */
-async function askUnlinked({ network, others }: DuplicateIdOptions): Promise<AliveReply[]> {
+async function askUnlinked({
+  network,
+  others,
+}: DuplicateIdOptions): Promise<Map<PeerId, AliveReply>> {
   const linked = network.links().filter(({ connected }) => connected);
   const unlinked = others().filter(({ id }) => !linked.some(({ peerId }) => peerId === id));
-  const replies = await Promise.all(
-    unlinked.map(({ address }) =>
-      network.requestAt(address, ALIVE, null, DEADLINE_MS).catch(() => null),
-    ),
+  const replies = new Map<PeerId, AliveReply>();
+  await Promise.all(
+    unlinked.map(async ({ id, address }) => {
+      const reply = await network.requestAt(address, ALIVE, null, DEADLINE_MS).catch(() => null);
+      if (reply !== null) replies.set(id, reply as AliveReply);
+    }),
   );
-  return replies.filter((reply): reply is AliveReply => reply !== null);
+  return replies;
 }
 
 function duplicateIdError(self: PeerId): RingloadError {

@@ -129,10 +129,16 @@ export class LeaderDuties {
   }
 
   async #judgeMembers(nowMs: number): Promise<void> {
-    const { clock, state, commit, logger } = this.#options;
+    const { clock, state, commit, logger, network } = this.#options;
     const heard = this.#lastHeard();
     const now = { nowMs, wallMs: clock.wallMs() };
-    for (const command of this.#judge.judge(state().members.values(), (id) => heard.get(id), now)) {
+    const commands = this.#judge.judge(
+      state().members.values(),
+      (id) => heard.get(id),
+      now,
+      (id) => network.linkTo(id)?.graceMs ?? 0,
+    );
+    for (const command of commands) {
       logger.info('member judged', { member: command.id, verdict: command.verdict });
       await commit(command);
     }

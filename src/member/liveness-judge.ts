@@ -5,6 +5,7 @@
  * The silence of a member is counted from its last frame or from the start of this leadership, whichever
  * was later, so a new leader gives every member the full time. When the leader's own process was stopped
  * for a while, it has to call `restart` before it judges: it could not hear any member meanwhile.
+ * The grace of a link delays a worse verdict, and never leads to a better one.
  */
 import type { PeerId } from '../base/ids.ts';
 import type { CommandOf } from '../cluster/commands.ts';
@@ -42,10 +43,16 @@ export class LivenessJudge {
     members: Iterable<Member>,
     lastHeardMs: (peer: PeerId) => number | undefined,
     now: { readonly nowMs: number; readonly wallMs: number },
+    graceMs: (peer: PeerId) => number = () => 0,
   ): CommandOf<'member.judge'>[] {
     const commands: CommandOf<'member.judge'>[] = [];
     for (const member of members) {
-      const verdict = this.#verdictOn(member, lastHeardMs(member.id), now.nowMs);
+      const verdict = this.#verdictOn(
+        member,
+        lastHeardMs(member.id),
+        now.nowMs,
+        graceMs(member.id),
+      );
       if (verdict === undefined || verdict === member.state) continue;
       const { id, generation } = member;
       commands.push({ kind: 'member.judge', id, generation, verdict, atMs: now.wallMs });
@@ -57,12 +64,15 @@ export class LivenessJudge {
     member: Member,
     heardMs: number | undefined,
     nowMs: number,
+    graceMs: number,
   ): 'up' | 'suspect' | 'down' | undefined {
     const { state } = member;
     if (state !== 'up' && state !== 'suspect' && state !== 'down') return undefined;
     const silentMs = this.silenceMs(member.id, heardMs, nowMs);
-    if (silentMs >= this.#limits.downAfterMs) return 'down';
-    if (silentMs >= this.#limits.suspectAfterMs) return state === 'down' ? 'down' : 'suspect';
+    const { suspectAfterMs, downAfterMs } = this.#limits;
+    if (silentMs >= downAfterMs + graceMs) return 'down';
+    if (silentMs >= suspectAfterMs + graceMs && state === 'up') return 'suspect';
+    if (silentMs >= suspectAfterMs) return undefined;
     // A member that was not heard under this leadership yet keeps its state: it may be alive or not.
     const isHeard = member.id === this.#self || (heardMs !== undefined && heardMs >= this.#sinceMs);
     return isHeard ? 'up' : undefined;

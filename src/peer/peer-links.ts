@@ -25,7 +25,7 @@ import type {
   PeerNetwork,
   RequestHandler,
 } from './peer-network.ts';
-import { diagnosisOf, type LinkDiagnosis, statusOf } from './links/peer-slot.ts';
+import { diagnosisOf, type LinkDiagnosis } from './links/peer-slot.ts';
 import { refusalOf, type RefusalReason } from './handshake/refusal.ts';
 import { LinkSession, type SessionContext } from './links/session.ts';
 import type { Admission, Dialler, Hello, RemotePeer, Wire } from './frames/wire.ts';
@@ -206,12 +206,12 @@ export class PeerLinks implements PeerNetwork, Admission {
   }
 
   links(): readonly LinkStatus[] {
-    return this.#links.slots().map(statusOf);
+    return this.#links.slots().map((slot) => this.#links.statusOf(slot));
   }
 
   linkTo(peer: PeerId): LinkStatus | undefined {
     const slot = this.#links.get(peer);
-    return slot && statusOf(slot);
+    return slot && this.#links.statusOf(slot);
   }
 
   diagnose(): readonly LinkDiagnosis[] {

@@ -16,6 +16,11 @@ export interface LinkStatus {
   readonly connected: boolean;
   /** Monotonic time of the last frame or pong from the peer; undefined before the first. */
   readonly lastHeardMs: number | undefined;
+  /**
+   * Silence that does not count against the peer, because this process or that one has stalled lately.
+   * Absent: none.
+   */
+  readonly graceMs?: number;
   /** Start generation that the peer sent in its handshake. */
   readonly generation: number | undefined;
   /** Identifies the process at the other end; undefined without an open link. */

@@ -11,7 +11,8 @@ import { Stage } from './stage.ts';
 
 /** Orders and checkpoints that are on their way when their leader falls asleep. */
 const HELD_ORDERS = 'job.batch.assigned=pause:300; job.checkpoint.made=pause:300';
-const BLOCK_MS = 5_000;
+/** Longer than an election timeout can grow, and a split vote. */
+const BLOCK_MS = 10_000;
 
 let stage: Stage;
 test.before(async () => {
@@ -108,7 +109,7 @@ test.serial('fencing: a leader that slept past two elections changes nothing', a
   t.true(watch.termGrowth >= 2);
 });
 
-test.serial('fencing: a leader whose event loop stands still for 5 s is replaced', async (t) => {
+test.serial('fencing: a leader whose event loop stands still for 10 s is replaced', async (t) => {
   const data = stage.addFiles({ count: 24 });
   stage.slowReads(100);
   const load = await stage.load(data, { replicas: 2 });

@@ -74,8 +74,24 @@ test('twins: a start beside another process of this id is refused', async (t) =>
 
 test('twins: who is asked tells the process that its link is with', async (t) => {
   const network = new FakeNetwork();
-  answerAlive(network, (id) => id === idOf('gone'));
+  const clock = new ManualClock();
+  answerAlive({ network, clock, linkTimeoutMs: LINK_TIMEOUT_MS }, (id) => id === idOf('gone'));
   network.hear('a', 1, { instance: 'the one that runs' });
   t.like(await network.ask('a', ALIVE, null), { instance: 'the one that runs', left: false });
   t.like(await network.ask('gone', ALIVE, null), { instance: undefined, left: true });
+  clock.advance(2 * LINK_TIMEOUT_MS);
+  t.like(await network.ask('a', ALIVE, null), { instance: undefined }, 'its link is silent');
+});
+
+test('twins: members that name a dead process one after the other do not stop a start', async (t) => {
+  const { clock, network, options } = world(undefined);
+  const names = ['b', 'c', 'd', 'e'];
+  // Each was paused, and reads the last frames of the dead process when its turn comes.
+  network.answerAt = (address) => {
+    const isStale = address === names[Math.floor(clock.nowMs() / LINK_TIMEOUT_MS)];
+    return { instance: isStale ? 'the process before' : undefined, left: false };
+  };
+  const others = () => names.map((name) => ({ id: idOf(name), address: name }));
+  const started = refuseDuplicateId({ ...options, others }, new AbortController().signal);
+  await Promise.all([t.notThrowsAsync(started), pass(clock, 5 * LINK_TIMEOUT_MS)]);
 });

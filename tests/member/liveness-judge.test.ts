@@ -33,6 +33,30 @@ test('judge: silence makes a member suspect, then down, at exactly its limits', 
   t.deepEqual(judgeAt(9000, [memberOf('b', { state: 'down' })], { b: 1000 }), []);
 });
 
+test('judge: grace delays a verdict, and brings no silent member back', (t) => {
+  const judge = new LivenessJudge(idOf('a'), LIMITS);
+  const members = [
+    memberOf('b'),
+    memberOf('c', { state: 'suspect' }),
+    memberOf('d', { state: 'down' }),
+  ];
+  const verdicts = (nowMs: number): string[] =>
+    judge
+      .judge(
+        members,
+        () => 0,
+        { nowMs, wallMs: 0 },
+        () => 400,
+      )
+      .map(({ verdict }) => verdict);
+  t.deepEqual([499, 500, 1399, 1400].map(verdicts), [
+    [],
+    ['suspect'],
+    ['suspect'],
+    ['down', 'down'],
+  ]);
+});
+
 test('judge: a new leader gives everybody the full grace', (t) => {
   const members = [memberOf('b'), memberOf('c')];
   t.deepEqual(judgeAt(10_099, members, { b: 50 }, 10_000), []);

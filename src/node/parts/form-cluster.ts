@@ -94,7 +94,11 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
   const book = new AddressBook(self);
   const { network, announcement } = await ground.openLinks(linkRules(local, state, book));
   const homes = new HomeListener(network);
-  answerAlive(network, (id) => state.current.members.get(id)?.state === 'left');
+  const { linkTimeoutMs } = config.liveness;
+  answerAlive(
+    { network, linkTimeoutMs, clock },
+    (id) => state.current.members.get(id)?.state === 'left',
+  );
   const known = local.identity.membership;
   let membership = known;
   if (membership) {
@@ -131,7 +135,6 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
   closer.add('consensus', () => consensus.stop());
   if (membership.isEntering) await ground.remember(settled(local.identity, membership));
   raftLink.attach(consensus);
-  const { linkTimeoutMs } = config.liveness;
   const duplicateIdOptions = { self, network, others, linkTimeoutMs, clock };
   await refuseDuplicateId(duplicateIdOptions, giveUp);
   const followMembers = (): void => {
@@ -212,8 +215,11 @@ export function linkView(
   return {
     isConnected: (peer) => network.linkTo(peer)?.connected === true,
     wasHeardLately: (peer) => {
-      const heardMs = network.linkTo(peer)?.lastHeardMs;
-      return heardMs !== undefined && clock.nowMs() - heardMs < suspectAfterMs;
+      const link = network.linkTo(peer);
+      if (link?.lastHeardMs === undefined) return false;
+      // Without a link there is no grace: a stall of this process must not bring a dead peer back.
+      const graceMs = link.connected ? (link.graceMs ?? 0) : 0;
+      return clock.nowMs() - link.lastHeardMs < suspectAfterMs + graceMs;
     },
   };
 }

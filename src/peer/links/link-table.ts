@@ -38,7 +38,9 @@ export class LinkTable {
     this.#options = options;
     this.#self = options.self;
     this.#counters = options.context.counters;
-    this.#heartbeat = new Heartbeat(options.context);
+    this.#heartbeat = new Heartbeat(options.context, ({ remote }) =>
+      this.#graceMs(this.#slots.get(remote.id)),
+    );
   }
 
   get(id: PeerId): PeerSlot | undefined {
@@ -47,6 +49,16 @@ export class LinkTable {
 
   slots(): readonly PeerSlot[] {
     return [...this.#slots.values()];
+  }
+
+  statusOf(slot: PeerSlot): LinkStatus {
+    const graceMs = this.#graceMs(slot);
+    return graceMs > 0 ? { ...statusOf(slot), graceMs } : statusOf(slot);
+  }
+
+  #graceMs(slot: PeerSlot | undefined): number {
+    const nowMs = this.#options.context.clock.nowMs();
+    return Math.max(this.#heartbeat.graceMs(nowMs), slot?.patience.extraMs(nowMs) ?? 0);
   }
 
   onChange(listener: (status: LinkStatus) => void): () => void {
@@ -101,7 +113,7 @@ export class LinkTable {
   }
 
   add(id: PeerId, address: string | undefined): PeerSlot {
-    const slot = createSlot(id, address);
+    const slot = createSlot(id, address, this.#options.context.limits.deadAfterMs);
     this.#slots.set(id, slot);
     return slot;
   }
@@ -158,6 +170,9 @@ export class LinkTable {
       onFirstFrame: (heard) => {
         this.#confirm(heard);
       },
+      onDelay: (delayMs, nowMs) => {
+        this.#slots.get(id)?.patience.note(delayMs, nowMs);
+      },
       onEnd: (ended, reason) => {
         this.#sessionEnded(ended, reason);
       },
@@ -212,6 +227,11 @@ export class LinkTable {
     const counters = this.#counters;
     if (slot.generation !== undefined) counters.reconnects++;
     counters.linksOpened++;
+    if (slot.generation === session.remote.generation && slot.lastHeardMs !== undefined) {
+      const { openedMs } = session;
+      const { pingIntervalMs } = this.#options.context.limits;
+      slot.patience.note(openedMs - slot.lastHeardMs - 2 * pingIntervalMs, openedMs);
+    }
     slot.lastFailure = undefined;
     slot.generation = session.remote.generation;
     slot.lastHeardMs = session.lastHeardMs;

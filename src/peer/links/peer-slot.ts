@@ -5,6 +5,7 @@
 import type { Timer } from '../../base/clock.ts';
 import type { RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
+import { Patience } from '../../base/patience.ts';
 import type { LinkStatus } from '../peer-network.ts';
 import type { LinkSession } from './session.ts';
 import type { Dial } from '../frames/wire.ts';
@@ -38,11 +39,13 @@ export interface PeerSlot {
   failuresCount: number;
   lastFailure: RingloadError | undefined;
   lastHeardMs: number | undefined;
+  /** Grows with each silence after which the same process was heard again. */
+  readonly patience: Patience;
   generation: number | undefined;
   usesTls: boolean;
 }
 
-export function createSlot(id: PeerId, address: string | undefined): PeerSlot {
+export function createSlot(id: PeerId, address: string | undefined, timeoutMs: number): PeerSlot {
   return {
     id,
     address,
@@ -54,6 +57,7 @@ export function createSlot(id: PeerId, address: string | undefined): PeerSlot {
     failuresCount: 0,
     lastFailure: undefined,
     lastHeardMs: undefined,
+    patience: new Patience(timeoutMs),
     generation: undefined,
     usesTls: false,
   };

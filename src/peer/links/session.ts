@@ -33,6 +33,8 @@ export interface SessionOptions extends SessionRole {
    * Called before the first frame is handled; the frame shows that the other side uses the link.
    */
   readonly onFirstFrame: (session: LinkSession) => void;
+  /** Called when the other side is heard `delayMs` later than pings allow on a healthy link. */
+  readonly onDelay?: (delayMs: number, nowMs: number) => void;
   readonly onEnd: (session: LinkSession, reason: WireEnd) => void;
 }
 
@@ -104,7 +106,11 @@ export class LinkSession {
         this.#receive(frame);
       },
       onHeard: () => {
-        this.#lastHeardMs = this.#context.clock.nowMs();
+        const nowMs = this.#context.clock.nowMs();
+        // One ping may have been spared.
+        const delayMs = nowMs - this.#lastHeardMs - 2 * this.#context.limits.pingIntervalMs;
+        this.#lastHeardMs = nowMs;
+        if (delayMs > 0) options.onDelay?.(delayMs, nowMs);
       },
       onEnd: (reason) => {
         this.#end(reason);
@@ -186,10 +192,11 @@ export class LinkSession {
    *
    * Silence ends a link only when two checks in a row find it: after a pause of this process,
    * frames that the other side sent meanwhile are still unread.
+   * @param graceMs silence that does not count.
    */
-  overdueAs(nowMs: number): WireEnd | undefined {
+  overdueAs(nowMs: number, graceMs: number): WireEnd | undefined {
     const { deadAfterMs, pingIntervalMs, callMaxMs, drainMaxMs } = this.#context.limits;
-    const silentMs = nowMs - this.#lastHeardMs;
+    const silentMs = nowMs - this.#lastHeardMs - graceMs;
     const suspectedBefore =
       this.#suspectedMs !== undefined && this.#suspectedMs > this.#lastHeardMs;
     if (silentMs > deadAfterMs && suspectedBefore) return 'silent';

@@ -56,6 +56,11 @@ export class ManualClock implements Clock {
     this.#nowMs = untilMs;
   }
 
+  /** Moves the clock and fires no timer, as for a process that stands still. */
+  stall(deltaMs: number): void {
+    this.#nowMs += deltaMs;
+  }
+
   #takeDue(untilMs: number): ManualTimer | undefined {
     this.#timers = this.#timers.filter((timer) => !timer.cancelled);
     let first: ManualTimer | undefined;
