@@ -74,7 +74,7 @@ export class Proposer {
       // Why not less: a timer that fires late must not turn the last attempt into a wrong request.
       const leftMs = Math.max(1, untilMs - clock.nowMs());
       try {
-        return unwrap(await this.#attempt(command, Math.min(ATTEMPT_MAX_MS, leftMs)));
+        return unwrap(await this.#attempt(command, leftMs));
       } catch (thrown) {
         const error = toRingloadError(thrown);
         // The leader itself is too old.
@@ -100,12 +100,14 @@ export class Proposer {
     unwrap(await this.#propose(command, formatNeededBy(command), ATTEMPT_MAX_MS));
   }
 
-  #attempt(command: Command, deadlineMs: number): Promise<CommandResult> {
+  #attempt(command: Command, leftMs: number): Promise<CommandResult> {
     const { leader, self, network } = this.#options;
     const to = leader();
     if (to === undefined) throw new RingloadError('no_leader', 'no leader is known');
     const format = formatNeededBy(command);
-    if (to === self) return this.#propose(command, format, deadlineMs);
+    // Why one long attempt: it ends when the leadership does, and a retry would append a second copy.
+    if (to === self) return this.#propose(command, format, leftMs);
+    const deadlineMs = Math.min(ATTEMPT_MAX_MS, leftMs);
     const answer =
       format === FIRST_FORMAT
         ? network.request(to, PROPOSE, command, deadlineMs)

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { sleep } from '../../src/base/clock.ts';
 import { RingloadError } from '../../src/base/errors.ts';
 import type { PeerId } from '../../src/base/ids.ts';
 import type { Command, CommandOf } from '../../src/cluster/commands.ts';
@@ -46,6 +47,18 @@ test('commit: on the leader it is proposed here, elsewhere at the leader', async
   leader.id = idOf('a');
   a.consensus.onPropose = () => Promise.resolve({ ok: true, value: 'from a' });
   t.is(await world.settle(a.proposer.commit(COMMAND, 5000)), 'from a');
+  await world.close();
+});
+
+test('commit: a leader appends a command once, however slowly it is committed', async (t) => {
+  const { world, b } = await pair();
+  b.consensus.onPropose = async (_command, deadlineMs) => {
+    await sleep(world.clock, Math.min(deadlineMs, 8000));
+    if (deadlineMs < 8000) throw new RingloadError('deadline_exceeded', 'not committed');
+    return { ok: true, value: 'done' };
+  };
+  t.is(await world.settle(b.proposer.commit(COMMAND, 15_000)), 'done');
+  t.is(b.consensus.proposed.length, 1);
   await world.close();
 });
 
