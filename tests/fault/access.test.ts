@@ -7,6 +7,7 @@ import { ROUTE_ROLES } from '../../src/http/access/route-roles.ts';
 import type { AuditView } from '../../src/http/services.ts';
 import type { JobStatus } from '../../src/job/report/job-status.ts';
 import { signed } from '../s3/support.ts';
+import { STEADY } from '../support/cluster.ts';
 import { sha256 } from '../support/faulty-origin.ts';
 import { PeerAnswerError, PeerApi } from '../support/peer-api.ts';
 import type { Peer } from '../support/peer-process.ts';
@@ -50,7 +51,7 @@ test.before(async () => {
   await writeAccess(ops, viewer, trainer);
   stage = await Stage.open({
     token: 'ops',
-    env: { RINGLOAD_ACCESS_FILE: file, RINGLOAD_S3_ANONYMOUS: 'auto' },
+    env: { ...STEADY, RINGLOAD_ACCESS_FILE: file, RINGLOAD_S3_ANONYMOUS: 'auto' },
     mountsAt: () => [`file://${lists}`],
   });
 });

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import test, { type ExecutionContext } from 'ava';
 import { faultOf, type OpenApi, requestsOf, send } from '../http/request-arbitrary.ts';
+import { STEADY } from '../support/cluster.ts';
 import { Child, cleanEnvironment } from '../support/child.ts';
 import { Stage } from './stage.ts';
 import { SUITE_LINES } from '../support/suite-token.ts';
@@ -16,7 +17,7 @@ import { seedOf } from '../support/seed.ts';
 let stage: Stage;
 let path: string;
 test.before(async () => {
-  stage = await Stage.open({ peers: 2, moreMounts: ['nowhere'] });
+  stage = await Stage.open({ peers: 2, moreMounts: ['nowhere'], env: STEADY });
   path = stage.addFiles({ count: 2 }).path;
 });
 test.after.always(async () => {

@@ -1,13 +1,19 @@
 /** A replicated state of many megabytes, and a leader whose commands are not stored by the others. */
+import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
 import test from 'ava';
 import { silentLogger } from '../../src/base/logger.ts';
 import { openFileLogStorage } from '../../src/raft/io/file-log-storage.ts';
 import type { Peer } from '../support/peer-process.ts';
+import { waitForRoles } from './members.ts';
+import { STEADY } from '../support/cluster.ts';
 import { Stage } from './stage.ts';
 
 const MESSAGE_MAX_BYTES = 32 * 1024 * 1024;
 const ENDED_JOBS_MAX_BYTES = 16 * 1024 * 1024;
+const UNCOMMITTED_MAX_BYTES = 2 * 1024 * 1024;
+/** So many of the largest loads are more than that. */
+const LOADS_IN_FULL_LOG = 36;
 
 /** The largest list of paths that one load may name, as request and as spec. */
 function largestList(name: string): readonly string[] {
@@ -46,7 +52,7 @@ async function addEndedJobs({ dataDir }: Peer, count: number): Promise<number> {
 test.serial(
   'growth: a cluster whose state exceeds a message heals, and takes new peers',
   async (t) => {
-    await using stage = await Stage.open({ peers: 1 });
+    await using stage = await Stage.open({ peers: 1, env: STEADY });
     const [peer] = stage.cluster.peers;
     if (!peer) throw new Error('no peer');
     await peer.stop();
@@ -72,38 +78,38 @@ test.serial(
 test.serial('growth: a leader without followers refuses loads when its log is full', async (t) => {
   await using stage = await Stage.open({
     env: {
+      ...STEADY,
       // An election takes minutes, so that the leader goes on leading.
       RINGLOAD_RAFT_ELECTION_TICKS: 1_000,
       RINGLOAD_RAFT_TICK_MS: 300,
+      RINGLOAD_RAFT_MAX_UNCOMMITTED_BYTES: UNCOMMITTED_MAX_BYTES,
       RINGLOAD_LOAD_MAX_RUNNING_JOBS: 1,
     },
   });
+  await waitForRoles(stage, ['voter', 'voter', 'voter']);
   const leader = await stage.cluster.waitForLeader();
   const followers = stage.cluster.peers.filter((peer) => peer !== leader);
   for (const follower of followers) follower.pause();
-  const submit = (name: string): Promise<Response> =>
-    fetch(`${leader.restUrl}/v1/jobs`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json' },
-      body: JSON.stringify({ paths: largestList(name) }),
-    });
-  const answers = await Promise.all(
-    Array.from({ length: 400 }, async (_, at) => {
-      const answer = await submit(`load-${at}`);
-      return {
-        status: answer.status,
-        later: answer.headers.get('retry-after'),
-        text: await answer.text(),
-      };
-    }),
-  );
-  const full = answers.filter(({ text }) =>
-    text.includes('a majority of the voters has not stored'),
-  );
-  t.log(`${full.length} of ${answers.length} loads were refused because the log was full`);
-  t.true(full.length > 0, answers[0]?.text);
-  for (const { status, later } of full) {
-    t.is(status, 503);
-    t.truthy(later);
-  }
+  // Loads go on until the log is full, however long this host takes to append them.
+  const done = new AbortController();
+  setMaxListeners(0, done.signal);
+  let count = 0;
+  const submitUntilRefused = async (): Promise<Response> => {
+    while (count < 3 * LOADS_IN_FULL_LOG) {
+      const response = await fetch(`${leader.restUrl}/v1/jobs`, {
+        method: 'POST',
+        headers: { 'content-type': 'application/json' },
+        body: JSON.stringify({ paths: largestList(`load-${count++}`) }),
+        signal: done.signal,
+      });
+      if ((await response.text()).includes('a majority of the voters has not stored'))
+        return response;
+    }
+    throw new Error(`none of ${count} loads was refused because the log was full`);
+  };
+  const refusal = await Promise.any(Array.from({ length: LOADS_IN_FULL_LOG }, submitUntilRefused));
+  done.abort();
+  for (const peer of stage.cluster.peers) await peer.kill();
+  t.is(refusal.status, 503);
+  t.truthy(refusal.headers.get('retry-after'));
 });

@@ -2,6 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import test from 'ava';
 import type { SampleRequest } from '../../src/sample/s3-request.ts';
+import { STEADY } from '../support/cluster.ts';
 import type { FaultRule, ReceivedRequest } from '../support/faulty-origin.ts';
 import { expectExactAccounting } from './expect.ts';
 import { Stage } from './stage.ts';
@@ -22,7 +23,7 @@ function held(): { readonly rule: FaultRule; readonly release: () => void } {
 test.serial('slow down: while one request is refused, all peers send half as many', async (t) => {
   await using stage = await Stage.open({
     peers: 3,
-    env: { RINGLOAD_LOAD_SLOW_AFTER_MS: 60_000, RINGLOAD_UFS_RETRY_MAX_COUNT: 100 },
+    env: { ...STEADY, RINGLOAD_LOAD_SLOW_AFTER_MS: 60_000, RINGLOAD_UFS_RETRY_MAX_COUNT: 100 },
   });
   const { cluster, origin } = stage;
   const data = stage.addFiles({ count: 60 });

@@ -2,6 +2,7 @@
 import { connect } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import test from 'ava';
+import { STEADY } from '../support/cluster.ts';
 import { sha256 } from '../support/faulty-origin.ts';
 import { pathOf } from './expect.ts';
 import { openCount } from './limited.ts';
@@ -38,6 +39,7 @@ test.before(async () => {
   stage = await Stage.open({
     peers: 2,
     env: {
+      ...STEADY,
       RINGLOAD_HTTP_HEADERS_TIMEOUT_MS: HEADERS_TIMEOUT_MS,
       RINGLOAD_HTTP_REQUEST_TIMEOUT_MS: REQUEST_TIMEOUT_MS,
     },

@@ -35,6 +35,19 @@ const FAST_TIMERS = {
   RINGLOAD_LOG_FORMAT: 'plain',
 } as const;
 
+/**
+ * For stories whose subject is not a silent peer: a process may stand still for seconds, and nothing
+ * follows from it. The links of a killed peer still end at once; a killed leader is replaced in 4 to 8 s.
+ */
+export const STEADY = {
+  RINGLOAD_RAFT_TICK_MS: 100,
+  RINGLOAD_RAFT_ELECTION_TICKS: 40,
+  RINGLOAD_LIVENESS_PING_INTERVAL_MS: 500,
+  RINGLOAD_LIVENESS_LINK_TIMEOUT_MS: 8_000,
+  RINGLOAD_LIVENESS_SUSPECT_AFTER_MS: 8_000,
+  RINGLOAD_LIVENESS_DOWN_AFTER_MS: 12_000,
+} as const;
+
 export interface ClusterOptions {
   /** Default 3. */
   readonly peers?: number;

@@ -228,6 +228,13 @@ export const raft = z.strictObject({
     min: 5,
     max: 1_000_000,
   }),
+  maxUncommittedBytes: bytes({
+    description:
+      'Most bytes of commands that the leader keeps while a majority of the voters has not stored them. It refuses further commands with 503.',
+    default: 64 * MIB,
+    min: 2 * MIB,
+    max: GIB,
+  }),
   maxVoters: integer({
     description: 'Most members with a vote; the others are learners. Must be odd.',
     default: 5,
