@@ -13,13 +13,14 @@ const namespaces = (name) => withPrograms(['nftables'], suite('netns', `extended
 const clients = (programs, names) =>
   withPrograms(programs, suite('extended', ...names.map((name) => `extended/${name}`)));
 
-// Two parts run at a time. The one that mostly waits runs beside the one that only computes.
+// The fault stories keep up to ten peers busy, and the checks two cores: each of them runs alone.
+// Of the other parts, two run at a time.
 const PARTS = [
-  { name: 'npm cit', command: ['npm', 'cit'], seconds: 190, maySkip: true },
+  { name: 'npm cit', command: ['npm', 'cit'], seconds: 190, maySkip: true, isAlone: true },
+  { name: 'checks', command: npm('check'), seconds: 170, isAlone: true },
+  { name: 'more fault stories', command: suite('fault-more'), seconds: 360, isAlone: true },
+  { name: 'stories of operation', command: suite('fault-operation'), seconds: 230, isAlone: true },
   { name: 'network namespaces', command: namespaces('partition'), seconds: 170 },
-  { name: 'checks', command: npm('check'), seconds: 170 },
-  { name: 'more fault stories', command: suite('fault-more'), seconds: 360 },
-  { name: 'stories of operation', command: suite('fault-operation'), seconds: 230 },
   { name: 'trust between network namespaces', command: namespaces('trust'), seconds: 90 },
   {
     name: 'clients of the hub, and the Python package',

@@ -16,6 +16,7 @@ import { addTally, close, emptyTally } from './steps.mjs';
  * @property {string[]} command ends with the plain closing line `N passed, N failed`
  * @property {number} seconds on two quiet cores, beside the parts that run with it
  * @property {boolean} [isTimed] takes that long on every host
+ * @property {boolean} [isAlone] runs before the others, with no part beside it
  * @property {boolean} [maySkip] where all parts are needed: a later part runs the tests that it skips
  */
 
@@ -32,7 +33,7 @@ const STUCK_FACTOR = 3;
  * @param {object} options
  * @param {number} options.limitS seconds for all parts together
  * @param {number} [options.elapsedS] how many of them have passed
- * @param {number} [options.atOnceCount] parts that run at a time, after the first one has run alone.
+ * @param {number} [options.atOnceCount] parts that run at a time, after those that run alone.
  *   Default 1.
  * @param {boolean} [options.areAllNeeded]
  */
@@ -67,8 +68,8 @@ export async function runParts(
   };
   // An exit ends all parts that run.
   for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(130));
-  const [first, ...waiting] = parts;
-  await runIfItFits(first, true);
+  for (const part of parts.filter(({ isAlone }) => isAlone)) await runIfItFits(part, true);
+  const waiting = parts.filter(({ isAlone }) => !isAlone);
   await Promise.all(
     Array.from({ length: atOnceCount }, async () => {
       while (waiting.length > 0) await runIfItFits(waiting.shift(), atOnceCount === 1);

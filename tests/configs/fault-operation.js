@@ -17,5 +17,7 @@ export const OF_OPERATION = [
 export default {
   ...fault,
   files: OF_OPERATION.map((name) => `build/tests/fault/${name}.test.js`),
+  // Several of these compute all the time.
+  concurrency: 2,
   sortTestFiles: longestFirst(OF_OPERATION),
 };

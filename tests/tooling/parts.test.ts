@@ -9,6 +9,7 @@ interface Part {
   readonly does: string;
   readonly seconds?: number;
   readonly maySkip?: boolean;
+  readonly isAlone?: boolean;
 }
 
 interface Run {
@@ -26,11 +27,12 @@ async function runParts(
     limitS: 1000,
   },
 ): Promise<Run> {
-  const asPart = ({ name, does, seconds = 1, maySkip }: Part): object => ({
+  const asPart = ({ name, does, seconds = 1, maySkip, isAlone }: Part): object => ({
     name,
     command: [process.execPath, '-e', does],
     seconds,
     maySkip,
+    isAlone,
   });
   const module = JSON.stringify(pathToFileURL('scripts/parts.mjs').href);
   const script = `import { runParts } from ${module};
@@ -42,6 +44,20 @@ await runParts(${JSON.stringify(parts.map(asPart))}, ${JSON.stringify(time)});`;
     });
   });
 }
+
+test('parts: one that runs alone has ended before any other begins', async (t) => {
+  await using folder = await tempFolder('parts');
+  const mark = JSON.stringify(`${folder.path}/mark`);
+  const passes = says('1 passed, 0 failed');
+  const run = await runParts(
+    [
+      { name: 'other', does: `fs.statSync(${mark}); ${passes}` },
+      { name: 'alone', does: `setTimeout(fs.mkdirSync, 300, ${mark}); ${passes}`, isAlone: true },
+    ],
+    { limitS: 120, atOnceCount: 2 },
+  );
+  t.is(run.lastLine, '2 passed, 0 failed');
+});
 
 test('parts: others run beside a long one, and all closing lines are added up', async (t) => {
   await using folder = await tempFolder('parts');
