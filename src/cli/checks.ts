@@ -1,7 +1,6 @@
 /** Gathers the checks of all peers and those from this machine, and writes them as lines. */
 import { type RingloadError, toRingloadError } from '../base/errors.ts';
-import type { CheckLevel, CheckResult, ClusterChecks } from '../http/doctor-service.ts';
-import type { ClusterView } from '../http/services.ts';
+import type { CheckLevel, CheckResult, ClusterChecks, ClusterView } from '../http/services.ts';
 import type { RingloadClient } from './client/client.ts';
 import { formatDuration, plural, printable } from './format.ts';
 

@@ -10,31 +10,21 @@ import { METHODS } from 'node:http';
 import Koa from 'koa';
 import type { Clock } from '../base/clock.ts';
 import type { Logger } from '../base/logger.ts';
-import type { HttpDeps, HttpExchange, HttpState } from './context.ts';
-import { mountLoad, type PortRole } from './alluxio/load-routes.ts';
-import { mountMaster } from './alluxio/master.ts';
-import { findCaller, guardRoutes, OPEN, requireRole, type Callers } from './access/guard.ts';
-import { answerErrors, checkRequest, refuseUnrouted } from './middleware.ts';
-import { mountBatch } from './api/batch.ts';
-import { mountCache } from './api/cache.ts';
-import { mountCluster } from './api/cluster.ts';
-import { mountDoctor } from './api/doctor.ts';
-import { mountEvents } from './api/events.ts';
-import { mountFiles } from './api/files.ts';
-import { mountHistory } from './api/history.ts';
-import { mountHub } from './hub/routes.ts';
-import { mountHealth } from './api/health.ts';
-import { mountSupport } from './api/support.ts';
-import { refuseForeignPages } from './foreign-pages.ts';
-import { mountJobs } from './api/jobs.ts';
-import { mountMounts } from './api/mounts.ts';
-import { mountPlan } from './api/plan.ts';
-import { mountOpenApi } from './api/openapi.ts';
-import { mountLoadResource } from './alluxio/resource-load.ts';
-import { RequestLimits } from './request-limits.ts';
-import type { FileService, HttpServices } from './services.ts';
-import { mountWorkerHealth, mountWorkerRoutes } from './alluxio/worker/routes.ts';
+import { findCaller, guard, OPEN, requireRole, type Callers } from './access/guard.ts';
+import { loadRoutes } from './alluxio/load-routes.ts';
+import { MASTER_ROUTES } from './alluxio/master.ts';
+import { RESOURCE_ROUTES } from './alluxio/resource-load.ts';
+import { workerHealthRoute, workerRoutes } from './alluxio/worker/routes.ts';
 import type { WorkerServices } from './alluxio/worker/services.ts';
+import { HEALTH_ROUTES } from './api/health.ts';
+import { API_ROUTES } from './api/openapi.ts';
+import type { HttpDeps, HttpExchange, HttpState, PortRole } from './context.ts';
+import { refuseForeignPages } from './foreign-pages.ts';
+import { hubRoutes } from './hub/routes.ts';
+import { answerErrors, checkRequest, refuseUnrouted } from './middleware.ts';
+import { RequestLimits } from './request-limits.ts';
+import { methodAndPath, serve, type Route, type RouteContext } from './route.ts';
+import type { HttpServices } from './services.ts';
 
 export interface HttpAppOptions {
   readonly logger: Logger;
@@ -68,8 +58,14 @@ export function createHttpApp(services: HttpServices, options: HttpAppOptions): 
   };
   const port = options.port ?? 'rest';
   const callers = options.callers ?? OPEN;
-  const router = createRouter(deps, limited.files, options);
-  guardRoutes(router, callers);
+  const router = new Router<HttpState>({ methods: [...METHODS], sensitive: true });
+  for (const route of routeTable(deps, limited, options)) {
+    const [method, path] = methodAndPath(route);
+    router[method.toLowerCase() as Lowercase<typeof method>](route.pattern ?? path, (ctx) => {
+      guard(ctx as RouteContext, route, callers);
+      return serve(route, ctx as RouteContext, deps);
+    });
+  }
   const app = new Koa<HttpState>();
   app.on('error', (error: Error & { code?: string }) => {
     // A client that disconnects early is not an error of this peer.
@@ -90,48 +86,22 @@ export function createHttpApp(services: HttpServices, options: HttpAppOptions): 
   return app;
 }
 
-/** Every route as `METHOD /path`, for tests and the API document. */
-export function routesOf(services: HttpServices, options: HttpAppOptions): readonly string[] {
-  const { logger, clock } = options;
-  const requestLimits = new RequestLimits(clock, services.limits.bodyMaxBytes);
-  const deps = { services, requestLimits, logger, clock, version: '', onExchange: () => undefined };
-  return createRouter(deps, services.files, options).stack.flatMap((layer) =>
-    layer.methods.map((method) => `${method} ${String(layer.path)}`),
-  );
-}
-
-function createRouter(
+/** All routes of a port. The first one that matches a request serves it. */
+export function routeTable(
   deps: HttpDeps,
-  files: FileService,
-  options: HttpAppOptions,
-): Router<HttpState> {
-  const { port = 'rest', worker } = options;
-  const router = new Router<HttpState>({ methods: [...METHODS], sensitive: true });
-  mountWorkerHealth(router, port);
-  mountLoad(router, deps, port);
-  mountMaster(router, deps);
-  mountLoadResource(router, deps);
-  if (worker) {
-    // On this port some paths of Ringload's API have the meaning that Alluxio gives them.
-    mountWorkerRoutes(router, deps, worker, files);
-    mountHealth(router, deps);
-    return router;
-  }
-  mountJobs(router, deps);
-  mountPlan(router, deps);
-  mountCluster(router, deps);
-  mountCache(router, deps);
-  mountMounts(router, deps);
-  mountFiles(router, deps);
-  mountBatch(router, deps);
-  mountEvents(router, deps);
-  mountHistory(router);
-  mountDoctor(router);
-  mountSupport(router);
-  mountHub(router, deps, options.hubPrefix);
-  mountHealth(router, deps);
-  mountOpenApi(router, deps);
-  return router;
+  services: HttpServices,
+  { port = 'rest', worker, hubPrefix }: Pick<HttpAppOptions, 'port' | 'worker' | 'hubPrefix'>,
+): readonly Route[] {
+  return [
+    workerHealthRoute(port),
+    ...loadRoutes(port),
+    ...MASTER_ROUTES,
+    ...RESOURCE_ROUTES,
+    // On the worker port some paths of Ringload's API have the meaning that Alluxio gives them.
+    ...(worker
+      ? [...workerRoutes(deps, worker, services.files), ...HEALTH_ROUTES]
+      : [...API_ROUTES, ...hubRoutes(deps, hubPrefix)]),
+  ];
 }
 
 function allowedMethods(router: Router<HttpState>, path: string): readonly string[] {

@@ -9,7 +9,7 @@ import { extname } from 'node:path';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 
-/** As in the table of roles. */
+/** The port serves them before the table of routes, to everybody. */
 export const CONSOLE_ROUTES = ['GET /', 'GET /console/:file'] as const;
 
 const PAGE = 'index.html';

@@ -1,5 +1,4 @@
 /** What every route gets: the services, logger and clock, and the typed context of Koa. */
-import type Router from '@koa/router';
 import type { ParameterizedContext } from 'koa';
 import type { LinkRights } from '../access/link-rights.ts';
 import type { Principal } from '../access/principal.ts';
@@ -27,7 +26,9 @@ export interface HttpState {
 }
 
 export type HttpContext = ParameterizedContext<HttpState>;
-export type HttpRouter = Router<HttpState>;
+
+/** The API of a port: `worker` on the port for Alluxio's Python clients, else `rest`. */
+export type PortRole = 'rest' | 'worker';
 
 export interface HttpDeps {
   /** Services that no caller's rights limit. `ctx.state.services` has the others. */

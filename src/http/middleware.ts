@@ -2,8 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import type { Middleware } from 'koa';
 import { RingloadError } from '../base/errors.ts';
-import type { HttpDeps, HttpState } from './context.ts';
-import type { PortRole } from './alluxio/load-routes.ts';
+import type { HttpDeps, HttpState, PortRole } from './context.ts';
 import { parseTarget, Query } from './query.ts';
 import { replyProblem } from './reply.ts';
 import { WRITE_STALL_MAX_MS } from './stream-body.ts';

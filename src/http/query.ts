@@ -103,15 +103,6 @@ export class Query {
     }
     return this;
   }
-
-  /** Reads `true` or `false`, in upper or lower case. @throws invalid_argument for other values */
-  boolean(name: string, fallback: boolean): boolean {
-    const value = this.get(name)?.toLowerCase();
-    if (value === undefined) return fallback;
-    if (value === 'true') return true;
-    if (value === 'false') return false;
-    throw invalidArgument(`parameter ${name} ${quoted(value)} must be true or false`);
-  }
 }
 
 function leniently(raw: string, typed: boolean): string {

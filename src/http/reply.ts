@@ -1,8 +1,13 @@
-/** Sends answers with an exact Content-Length, never chunked. */
+/** Sends responses: whole ones with an exact Content-Length, and streams of lines. */
+import { once } from 'node:events';
+import type { ServerResponse } from 'node:http';
+import { RingloadError } from '../base/errors.ts';
 import { isTemporary, PROBLEM_TYPE, problemOf, RETRY_AFTER_S, type Problem } from './problem.ts';
-import type { HttpContext } from './context.ts';
+import type { HttpContext, HttpDeps } from './context.ts';
 
 export const JSON_TYPE = 'application/json';
+export const LINES_TYPE = 'application/x-ndjson';
+const REPEAT_MS = 5000;
 
 /** Sends a text without changing it. */
 export function replyText(ctx: HttpContext, type: string, body: string): void {
@@ -35,4 +40,68 @@ export function replyProblem(ctx: HttpContext, thrown: unknown): Problem {
 
 function isDialectPath(path: string): boolean {
   return path === '/v1/load' || path.startsWith('/v1/load/') || path.startsWith('/api/v1/');
+}
+
+/** Aborts with `cancelled` when the connection of the response closes. */
+export function clientGone(response: ServerResponse): AbortSignal {
+  const client = new AbortController();
+  response.once('close', () => {
+    client.abort(new RingloadError('cancelled', 'the client disconnected'));
+  });
+  return client.signal;
+}
+
+/** Begins a stream of values. The signal aborts when the client disconnects. */
+export type Lines<Line> = (gone: AbortSignal) => AsyncIterable<Line> | Promise<AsyncIterable<Line>>;
+
+/**
+ * Streams values as lines of JSON, for requests that may take long.
+ *
+ * While there is no new value, the last line is repeated every 5 s, so that clients and proxies do not
+ * close the connection. An error after the headers is sent as a line too: `{"error": …}`. A response that
+ * ends without a report or an error is incomplete.
+ * @throws the errors of `begin`; overloaded (503) when too many streams are open
+ */
+export function streamLines(
+  ctx: HttpContext,
+  deps: HttpDeps,
+  begin: Lines<unknown>,
+): Promise<void> {
+  return deps.requestLimits.streams.run(() => stream(ctx, deps, begin));
+}
+
+/**
+ * Sends the head of a response whose parts the client needs as soon as they are written. Without
+ * `X-Accel-Buffering`, nginx holds them back until its buffer is full.
+ */
+export function beginLiveResponse(ctx: HttpContext, type: string): void {
+  ctx.status = 200;
+  ctx.set({ 'Content-Type': type, 'Cache-Control': 'no-store', 'X-Accel-Buffering': 'no' });
+  ctx.respond = false;
+  ctx.res.flushHeaders();
+}
+
+async function stream(ctx: HttpContext, deps: HttpDeps, begin: Lines<unknown>): Promise<void> {
+  const { res } = ctx;
+  const gone = clientGone(res);
+  const values = await begin(gone);
+  beginLiveResponse(ctx, LINES_TYPE);
+  let line = '{}\n';
+  let timer = deps.clock.setTimer(REPEAT_MS, repeat);
+  function repeat(): void {
+    if (!res.writableNeedDrain) res.write(line);
+    timer = deps.clock.setTimer(REPEAT_MS, repeat);
+  }
+  try {
+    for await (const value of values) {
+      line = `${JSON.stringify(value)}\n`;
+      if (!res.write(line)) await once(res, 'drain', { signal: gone });
+    }
+  } catch (thrown) {
+    const problem = problemOf(thrown, ctx.state);
+    if (!gone.aborted) res.write(`${JSON.stringify({ error: problem })}\n`);
+  } finally {
+    timer.cancel();
+    res.end();
+  }
 }

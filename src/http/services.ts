@@ -1,13 +1,13 @@
 /** Interfaces of the services that the routes call. `src/node/services` implements them. */
 import type { AuditEntry } from '../access/audit.ts';
 import type { ResolveLinks } from '../access/link-rights.ts';
-import type { DiskShortage } from '../base/disk-shortage.ts';
 import type { RingloadError } from '../base/errors.ts';
-import type { ClusterId, Epoch, JobId, LogIndex, PeerId, Term } from '../base/ids.ts';
+import type { JobId, LogIndex, PeerId } from '../base/ids.ts';
 import type { CacheUsage } from '../cache/segment-store.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import type { ClusterEvent } from '../cluster/cluster-events.ts';
 import type { JobRef } from '../cluster/job-identity.ts';
+import type { MountRecord } from '../cluster/mount-record.ts';
 import type { JobState, JobStatus } from '../job/report/job-status.ts';
 import type { LoadPlan } from '../job/report/load-plan.ts';
 import type { JobSpec } from '../job/spec/spec.ts';
@@ -15,13 +15,10 @@ import type { PathRule, RuleChanges } from '../base/path-rule.ts';
 import type { CheckEvent, CheckList, FreeEvent, FreeStatus } from '../cached/report.ts';
 import type { LinkLimit } from '../ufs/under-store.ts';
 import type { VerifyEvent } from '../verify/report.ts';
-import type { DoctorService } from './doctor-service.ts';
-import type { HistoryService } from './history-service.ts';
-import type { MountService } from './mount-service.ts';
-import type { SupportService } from './support-service.ts';
+import type * as schemas from './schemas/cluster.ts';
+import type { ValueOf } from './schemas/json-schema.ts';
 
-export type { JobRef };
-export type * from './mount-service.ts';
+export type { JobRef, MountRecord };
 
 export type SubmitOutcome = 'created' | 'already-running' | 'resumed';
 
@@ -80,95 +77,11 @@ export interface JobWaitService {
   untilEnded(id: JobId, maxMs: number, signal: AbortSignal): Promise<void>;
 }
 
-export interface MemberView {
-  readonly id: PeerId;
-  readonly address: string;
-  readonly dataEndpoint: string;
-  readonly state: 'up' | 'suspect' | 'down' | 'draining' | 'left';
-  readonly role: 'leader' | 'voter' | 'learner';
-  readonly weight: number;
-  readonly zone: string;
-  /** Share of the ring, 0 to 1. A member that is not an owner has 0. */
-  readonly share: number;
-  readonly self: boolean;
-  /** Whether the peer that answers has a link to the member. Absent in answers of older peers. */
-  readonly reachable?: boolean;
-  /** Version of Ringload. Absent for a member that does not tell it. */
-  readonly version?: string;
-  /** When the member's process started. Absent for a member that does not tell it. */
-  readonly startedAtMs?: number;
-  /** Bytes that the member's cache may use. Absent for a member that does not tell it. */
-  readonly capacityBytes?: number;
-  /** Bytes that it uses. Absent for a member that does not tell it. */
-  readonly usedBytes?: number;
-  /** URL of its REST port. Absent for a member that does not tell it. */
-  readonly restEndpoint?: string;
-  /** URL of its S3 port. Absent for a member that does not tell it, or whose port is closed. */
-  readonly s3Endpoint?: string;
-  /** Whether its S3 port takes requests without a signature. */
-  readonly s3Anonymous?: boolean;
-}
-
-/** The progress of one member in restoring placement after a change of the ring. */
-export interface RepairView {
-  readonly id: PeerId;
-  /** The last epoch for which the member has checked all its files. Absent before the first check. */
-  readonly epoch?: Epoch;
-  /** True if nothing is left to do. */
-  readonly idle: boolean;
-  /** Copies made since this repair began, and copies that are known to be missing still. */
-  readonly movedSegments: number;
-  readonly movedBytes: number;
-  readonly leftSegments: number;
-  readonly leftBytes: number;
-  /** Files in the member's catalogue that are not checked yet. */
-  readonly leftFiles: number;
-  readonly bytesPerSecond: number;
-  /** Segments that no member has. The next read or load fetches them from the under store. */
-  readonly missingSegments: number;
-}
-
-/** A cache directory of a member whose disk has too little room for the configured size. */
-export interface FullDiskView extends DiskShortage {
-  /** Id of the member. */
-  readonly id: PeerId;
-  readonly path: string;
-}
-
-/** A setting that is not the same on all members that answered. */
-export interface DifferenceView {
-  /** Key of an option, `mount PATH`, or `endpoint of PATH`. */
-  readonly setting: string;
-  readonly values: readonly { readonly value: string; readonly peers: readonly PeerId[] }[];
-}
-
-export interface ClusterView {
-  readonly clusterId: ClusterId;
-  readonly leaderId?: PeerId;
-  readonly term: Term;
-  readonly epoch: Epoch;
-  readonly commitIndex: number;
-  readonly appliedIndex: number;
-  readonly members: readonly MemberView[];
-  /** Contains only the members that answered. */
-  readonly repair: readonly RepairView[];
-  /**
-   * Cache directories whose disk is too full for their configured size, of the members that
-   * answered. Absent in answers of older peers.
-   */
-  readonly fullDisks?: readonly FullDiskView[];
-  /**
-   * Members whose REST port other machines reach without a token, of those that answered. Absent in
-   * answers of older peers.
-   */
-  readonly openRest?: readonly PeerId[];
-  /** Absent in answers of older peers. */
-  readonly differences?: readonly DifferenceView[];
-  /** What does not work on a member that answered, though it serves. Absent in answers of older peers. */
-  readonly troubles?: readonly { readonly id: PeerId; readonly text: string }[];
-  /** True if this peer could not confirm the state with a quorum. */
-  readonly stale: boolean;
-}
+export type ClusterView = ValueOf<typeof schemas.cluster>;
+export type MemberView = ClusterView['members'][number];
+export type RepairView = ClusterView['repair'][number];
+export type FullDiskView = NonNullable<ClusterView['fullDisks']>[number];
+export type DifferenceView = NonNullable<ClusterView['differences']>[number];
 
 export interface ClusterService {
   view(): Promise<ClusterView>;
@@ -332,13 +245,8 @@ export interface CacheService {
   setRule(path: string, changes: RuleChanges): Promise<PathRule | null>;
 }
 
-/** The last changes that clients made at any peer. */
-export interface AuditView {
-  /** Oldest first. `peer` is the member that carried out the request. */
-  readonly entries: readonly (AuditEntry & { readonly peer: PeerId })[];
-  /** Members that did not answer. Their entries are missing. */
-  readonly unanswered: readonly PeerId[];
-}
+/** The last changes that clients made at any peer, oldest first. */
+export type AuditView = ValueOf<typeof schemas.audit>;
 
 export interface AuditService {
   /** Writes the entry to the log, and keeps it. */
@@ -361,6 +269,82 @@ export interface EventService {
   /** Resolves when there is something after that number, the signal aborts, or the peer closes. */
   untilNewer(number: LogIndex, signal: AbortSignal): Promise<void>;
   readonly isClosed: boolean;
+}
+
+export type MountAtPeer = ValueOf<typeof schemas.mountAtPeer>;
+
+/** A mount with its settings: those of the cluster, else those of the first peer that has it. */
+export interface MountView extends MountRecord {
+  /** `configuration`: the mount is only in the configuration of peers. */
+  readonly source: 'cluster' | 'configuration';
+  /** Contains only the peers that answered and have the mount. */
+  readonly peers: readonly MountAtPeer[];
+}
+
+export interface MountList {
+  readonly mounts: readonly MountView[];
+  /** Members that did not answer. */
+  readonly unanswered: readonly PeerId[];
+}
+
+export interface MountAnswer {
+  readonly mount: MountRecord;
+  /** Unreachable members, on which the change is not in force yet. */
+  readonly waitingFor: readonly PeerId[];
+}
+
+export type RemovedMount = ValueOf<typeof schemas.mountRemoved>;
+
+/**
+ * Settings as a client sent them. Null stands for the default. The service checks them, and none of its
+ * messages repeats a value, because it may be a secret.
+ */
+export type SentSettings = Readonly<Record<string, unknown>>;
+
+export interface MountService {
+  list(): Promise<MountList>;
+  /**
+   * Resolves when the mount is in force on all peers that answer. Adding the same mount again changes
+   * nothing.
+   * @throws invalid_argument; conflict if the cluster has the mount with other settings, or a member is
+   *   too old; no_leader
+   */
+  add(path: string, settings: SentSettings): Promise<MountAnswer>;
+  /** Changes the settings that are named. @throws as `add`; not_found */
+  set(path: string, changes: SentSettings): Promise<MountAnswer>;
+  /** Also ends the loads below the mount and frees what is cached of it. @throws conflict, no_leader */
+  remove(path: string): Promise<RemovedMount>;
+}
+
+export type ClusterChecks = ValueOf<typeof schemas.checks>;
+export type PeerChecks = ClusterChecks['peers'][number];
+export type CheckResult = PeerChecks['checks'][number];
+export type CheckLevel = CheckResult['level'];
+
+export interface DoctorService {
+  /** Takes 10 seconds at most. Each peer reads and writes some MiB at its disks and stores. */
+  run(): Promise<ClusterChecks>;
+}
+
+export type ClusterHistory = ValueOf<typeof schemas.history>;
+export type HistorySeries = (typeof schemas.HISTORY_SERIES)[number];
+
+/** Steps that a peer keeps: one hour. */
+export const HISTORY_MAX_COUNT = 360;
+
+export interface HistoryService {
+  /** @param count the newest steps, 1 to {@link HISTORY_MAX_COUNT} */
+  view(count: number): Promise<ClusterHistory>;
+}
+
+export type PeerReport = ValueOf<typeof schemas.peerReport>;
+
+export interface SupportService {
+  /**
+   * @param peer default: the peer that is asked
+   * @throws not_found, peer_unreachable, deadline_exceeded
+   */
+  report(peer?: PeerId): Promise<PeerReport>;
 }
 
 export interface HealthService {

@@ -4,11 +4,12 @@ import { createServer, request as httpRequest } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import test from 'ava';
 import { silentLogger } from '../../src/base/logger.ts';
-import { createHttpApp, routesOf } from '../../src/http/app.ts';
+import { createHttpApp } from '../../src/http/app.ts';
 import type { WorkerServices } from '../../src/http/alluxio/worker/services.ts';
 import { pathsOf } from '../../src/node/ports/worker-port.ts';
 import { MemoryUnderStore } from '../support/memory/memory-under-store.ts';
 import { fakeServices, type FakeServices } from '../http/fake-services.ts';
+import { routesOf } from '../http/route-table.ts';
 import { systemClock } from '../../src/node/system.ts';
 
 const MODIFIED_MS = 1_700_000_000_500;
@@ -295,12 +296,7 @@ test('worker port: writes are refused with a message, eviction is not', async (t
 test('worker port: what the clients call is there, and paths of the own API mean nothing else', async (t) => {
   await using port = await WorkerPort.start();
   const worker = {} as WorkerServices;
-  const routes = routesOf(fakeServices(), {
-    logger: silentLogger,
-    clock: systemClock,
-    port: 'worker',
-    worker,
-  });
+  const routes = routesOf({ port: 'worker', worker });
   for (const route of ['GET /v1/node', 'GET /v1/load', 'POST /v1/rm/:id', 'GET /v1/ufsInfo']) {
     t.true(routes.includes(route), route);
   }

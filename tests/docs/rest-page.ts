@@ -1,8 +1,9 @@
 /** The page about the REST API, from its OpenAPI document. */
 import { openApiDocument } from '../../src/http/api/openapi.ts';
-import type { Schema } from '../../src/http/api/schema-parts.ts';
+import type { Schema as NamedSchema } from '../../src/http/schemas/json-schema.ts';
 import { anchorOf, table } from './markdown.ts';
 
+type Schema = NamedSchema & { readonly $ref?: string };
 type Content = Readonly<Record<string, { readonly schema?: Schema }>>;
 
 interface Operation {

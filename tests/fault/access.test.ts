@@ -3,7 +3,8 @@ import { mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
 import { hashOf } from '../../src/access/access-list.ts';
-import { ROUTE_ROLES } from '../../src/http/access/route-roles.ts';
+import { CONSOLE_ROUTES } from '../../src/http/console.ts';
+import { tableOf } from '../http/route-table.ts';
 import type { AuditView } from '../../src/http/services.ts';
 import type { JobStatus } from '../../src/job/report/job-status.ts';
 import { signed } from '../s3/support.ts';
@@ -224,15 +225,16 @@ async function pathsInSource(): Promise<Set<string>> {
   const names = await readdir('src', { recursive: true });
   const files = names.filter((name) => name.endsWith('.ts'));
   const texts = await Promise.all(files.map((name) => readFile(join('src', name), 'utf8')));
-  const literals = texts.flatMap((text) => [...text.matchAll(/'(\/[\w.:*/-]*)'/g)]);
+  const literals = texts.flatMap((text) => [...text.matchAll(/'(?:[A-Z]+ )?(\/[\w.:*/-]*)'/g)]);
   return new Set(literals.map(([, path = '']) => path.replace(/[:*]\w+/g, '1')));
 }
 
 /** Whether the table of roles has a route for the path that wants no token. */
 function isOpenRoute(path: string): boolean {
-  return Object.entries(ROUTE_ROLES).some(([route, role]) => {
+  const open = tableOf().filter(({ role }) => role === 'open' || role === 'metrics');
+  return [...CONSOLE_ROUTES, ...open.map(({ name }) => name)].some((route) => {
     const pattern = route.replace(/^\w+ /, '').replace(/:\w+/g, '[^/]+');
-    return (role === 'open' || role === 'metrics') && new RegExp(`^${pattern}$`).test(path);
+    return new RegExp(`^${pattern}$`).test(path);
   });
 }
 

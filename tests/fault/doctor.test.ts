@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import test from 'ava';
 import { hashOf } from '../../src/access/access-list.ts';
-import type { ClusterHistory } from '../../src/http/history-service.ts';
+import type { ClusterHistory } from '../../src/http/services.ts';
 import { RunningCli } from '../cli/support/run-cli.ts';
 import { runInside } from '../cli/support/run-inside.ts';
 import { signed } from '../s3/support.ts';

@@ -1,6 +1,5 @@
 import type { PeerId } from '../../src/base/ids.ts';
-import type { SupportService } from '../../src/http/support-service.ts';
-import type { ClusterChecks, DoctorService } from '../../src/http/doctor-service.ts';
+import type { ClusterChecks, DoctorService, SupportService } from '../../src/http/services.ts';
 
 /** One peer with a full disk, and a cluster without a leader. */
 export function fakeChecks(peerId: PeerId): ClusterChecks {

@@ -1,5 +1,5 @@
 import type { PeerId } from '../../src/base/ids.ts';
-import type { HistoryService } from '../../src/http/history-service.ts';
+import type { HistoryService } from '../../src/http/services.ts';
 
 /** One peer that read one byte more in each step; the first step is not known. */
 export function fakeHistory(peerId: PeerId): HistoryService {

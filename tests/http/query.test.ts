@@ -69,14 +69,11 @@ test('query: its length is limited to the byte', (t) => {
   t.is(error.httpStatus, 414);
 });
 
-test('query: values are single, known and of their kind when asked so', (t) => {
+test('query: values are single and known when asked so', (t) => {
   const query = Query.parse('a=1&a=2&b=&c=TRUE&d&constructor=5');
   t.throws(() => query.get('a'), { message: /a is given more than once/ });
   t.throws(() => query.require('b'), { message: /b is missing/ });
   t.throws(() => query.require('zz'), { message: /zz is missing/ });
-  t.true(query.boolean('c', false));
-  t.true(query.boolean('zz', true));
-  t.throws(() => query.boolean('d', false), { message: /must be true or false/ });
   t.throws(() => query.allowOnly('a', 'b', 'c', 'd'), { message: /'constructor' is unknown/ });
   t.is(query.get('toString'), undefined);
 });

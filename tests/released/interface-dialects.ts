@@ -2,12 +2,10 @@
  * The routes that speak as Alluxio does are in no OpenAPI document. So a server with a cluster of
  * doubles behind it is asked, and what it reads of the query and answers is written down.
  */
-import { silentLogger } from '../../src/base/logger.ts';
-import { routesOf } from '../../src/http/app.ts';
 import { Query } from '../../src/http/query.ts';
 import type { WorkerServices } from '../../src/http/alluxio/worker/services.ts';
-import { systemClock } from '../../src/node/system.ts';
-import { fakeServices, TestServer } from '../http/fake-services.ts';
+import { TestServer } from '../http/fake-services.ts';
+import { routesOf } from '../http/route-table.ts';
 import type { Facts } from './interface.ts';
 
 const PATH = 'path=s3://b/p';
@@ -54,17 +52,15 @@ export async function observeDialects(): Promise<Facts> {
 
 /** `METHOD /path` of every route, by the port that serves it; parameters have no names. */
 export function servedPaths(): Facts {
-  const options = { logger: silentLogger, clock: systemClock };
   const worker = {} as WorkerServices;
   const ports = {
-    rest: routesOf(fakeServices(), options),
-    worker: routesOf(fakeServices(), { ...options, port: 'worker', worker }),
+    rest: routesOf(),
+    worker: routesOf({ port: 'worker', worker }),
   };
   return Object.fromEntries(
     Object.entries(ports).map(([port, routes]) => [
       port,
-      // A pattern stands for the paths of a dialect, which is asked above.
-      routes.filter((route) => !route.includes('^')).map((route) => route.replace(/:\w+/g, ':')),
+      routes.map((route) => route.replace(/:\w+/g, ':')),
     ]),
   );
 }

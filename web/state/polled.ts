@@ -1,6 +1,5 @@
 /** Answers that are asked for again and again, while a component watches them and the page is visible. */
-import type { ClusterView } from '../../src/http/services.ts';
-import type { MountList } from '../../src/http/mount-service.ts';
+import type { ClusterView, MountList } from '../../src/http/services.ts';
 import type { JobStatus } from '../../src/job/report/job-status.ts';
 import { ask, Refusal } from './api.ts';
 import { onEvent } from './book.ts';

@@ -3,46 +3,32 @@
  * (`peer-caller.ts`). Every call may be sent twice. When a repeated call gets a different answer
  * (such as "already stopped"), the client finds out the result of the first one.
  */
-import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import { RingloadError, toRingloadError, type ErrorCode } from '../../base/errors.ts';
 import type { JobId, PeerId } from '../../base/ids.ts';
-import type { ClusterChecks } from '../../http/doctor-service.ts';
-import type { PeerReport } from '../../http/support-service.ts';
-import type { AuditView, ClusterView, FilePlacement, FileStat } from '../../http/services.ts';
-import type { LoadPlan } from '../../job/report/load-plan.ts';
-import { isActive, type JobStatus } from '../../job/report/job-status.ts';
 import type { CheckedFile, CheckReport, FreeReport, FreeStatus } from '../../cached/report.ts';
+import type { MASTER_ROUTES } from '../../http/alluxio/master.ts';
+import type { API_ROUTES } from '../../http/api/openapi.ts';
+import * as cluster from '../../http/schemas/cluster.ts';
+import * as files from '../../http/schemas/files.ts';
+import * as jobs from '../../http/schemas/jobs.ts';
+import type { Schema, ValueOf } from '../../http/schemas/json-schema.ts';
+import type {
+  AuditView,
+  ClusterChecks,
+  ClusterView,
+  FilePlacement,
+  FileStat,
+  MountAnswer,
+  MountList,
+  PeerReport,
+  RemovedMount,
+} from '../../http/services.ts';
+import { isActive, type JobStatus } from '../../job/report/job-status.ts';
+import type { LoadPlan } from '../../job/report/load-plan.ts';
+import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { VerifyProgress, VerifyReport } from '../../verify/report.ts';
-import {
-  auditView,
-  type Check,
-  checkLine,
-  clusterChecks,
-  clusterView,
-  type FilePage,
-  filePage,
-  fileStat,
-  type FreeAnswer,
-  freeAnswer,
-  freeLine,
-  freeStatus,
-  jobList,
-  jobStatus,
-  type LastLine,
-  loadPlan,
-  peerReport,
-  placement,
-  retryAnswer,
-  type RuleAnswer,
-  ruleAnswer,
-  ruleList,
-  type RuleRequest,
-  stopAnswer,
-  type SubmitAnswer,
-  submitAnswer,
-  verifyLine,
-} from './answers.ts';
+import { checked, type RuleAnswer, type RuleRequest, type SubmitAnswer } from './answers.ts';
 import type { EventFilter } from './event-stream.ts';
-import { MountClient } from './mount-client.ts';
 import { discard, linesOf, type PeerReply, type PeerRequest } from './exchange.ts';
 import {
   type Answered,
@@ -53,6 +39,19 @@ import {
 } from './peer-caller.ts';
 import { addressOf } from './peer-list.ts';
 
+/** The types of each route of the table, by its name. */
+type Routes = {
+  [Entry in (typeof API_ROUTES | typeof MASTER_ROUTES)[number] as Entry['name']]: NonNullable<
+    Entry['$types']
+  >;
+};
+
+/** A request to a route, and the schema against which its response is checked. */
+interface Call<Name extends keyof Routes> extends PeerRequest {
+  readonly name: Name;
+  readonly schema: Routes[Name]['schema'];
+}
+
 /** Time for the peers to tell what would be evicted, after the listing has ended. */
 const PLAN_EXTRA_MS = 60_000;
 
@@ -60,35 +59,13 @@ const PLAN_EXTRA_MS = 60_000;
 export type LoadSource =
   { readonly path: string } | { readonly paths: readonly string[] } | { readonly index: string };
 
-/** Body of `POST /v1/jobs`. */
-export interface SubmitRequest {
-  /** Exactly one of `path`, `paths` and `index`. */
-  readonly path?: string;
-  readonly paths?: readonly string[];
-  readonly index?: string;
-  readonly alias?: string;
-  readonly replicas?: number;
-  readonly segmentSize?: number;
-  readonly segmented?: boolean;
-  readonly skipIfExists?: boolean;
-  readonly reload?: boolean;
-  readonly metadataOnly?: boolean;
-  readonly verify?: boolean;
-  readonly keep?: string;
-  readonly keepDeleted?: boolean;
-  readonly evenPinned?: boolean;
-  readonly partialListing?: boolean;
-  readonly fileFilterRegex?: string;
-  readonly include?: readonly string[];
-  readonly exclude?: readonly string[];
-  readonly minSize?: number;
-  readonly maxSize?: number;
-  readonly modifiedAfter?: number | string;
-  readonly modifiedBefore?: number | string;
-  readonly priority?: string;
-  readonly bandwidth?: number;
-  readonly batchSize?: number;
-}
+/** Body of `POST /v1/jobs`. It has exactly one of `path`, `paths` and `index`. */
+export type SubmitRequest = ValueOf<typeof jobs.jobRequest>;
+
+type FreeAnswer = ValueOf<typeof files.freeOutcome>;
+
+/** `path`, and settings by name; null gives a default back. */
+export type MountRequest = Readonly<Record<string, unknown>> & { readonly path: string };
 
 export interface JobListFilter {
   readonly state?: string;
@@ -102,18 +79,31 @@ export interface JobListFilter {
 const DOCTOR_TIMEOUT_MS = 30_000;
 
 export class RingloadClient implements AsyncDisposable {
-  readonly mounts: MountClient;
   readonly #caller: PeerCaller;
   /** False once a peer has refused the parameter `wait`, as peers of older versions do. */
   #areWaitsKnown = true;
 
+  readonly mounts = {
+    list: (): Promise<MountList> => this.#value(call('GET /v1/mounts', cluster.mountList, {})),
+    add: (body: MountRequest): Promise<MountAnswer> =>
+      this.#value(call('POST /v1/mounts', cluster.mountAnswer, {}, body)),
+    set: (body: MountRequest): Promise<MountAnswer> =>
+      this.#value(call('PATCH /v1/mounts', cluster.mountAnswer, {}, body)),
+    remove: async (path: string): Promise<RemovedMount> => {
+      const request = call('DELETE /v1/mounts', cluster.mountRemoved, { path });
+      const { value, repeated } = await this.#send(request);
+      // The first attempt may have removed the mount although its response was lost.
+      return repeated ? { ...value, removed: true } : value;
+    },
+  };
+
   constructor(options: ClientOptions) {
     this.#caller = new PeerCaller(options);
-    this.mounts = new MountClient(this.#caller);
   }
 
   async submit(request: SubmitRequest): Promise<SubmitAnswer> {
-    return (await this.#post('/v1/jobs', submitAnswer, request)).value;
+    const schema = { ...jobs.jobAccepted, required: ['jobId', 'outcome'] };
+    return this.#value(call('POST /v1/jobs', schema, {}, request));
   }
 
   /**
@@ -121,10 +111,8 @@ export class RingloadClient implements AsyncDisposable {
    * @param withinMs the peer answers after this time with what it has found so far: 100 ms to 5 min
    */
   async plan(request: SubmitRequest, withinMs: number, signal: AbortSignal): Promise<LoadPlan> {
-    const target = `/v1/plan?within=${String(withinMs)}ms`;
-    const options = { timeoutMs: withinMs + PLAN_EXTRA_MS, signal };
-    const call = { method: 'POST', target, body: request } as const;
-    return (await this.#caller.call(call, loadPlan, options)).value;
+    const plan = call('POST /v1/plan', jobs.loadPlan, { within: `${withinMs}ms` }, request);
+    return this.#value(plan, { timeoutMs: withinMs + PLAN_EXTRA_MS, signal });
   }
 
   /**
@@ -132,43 +120,44 @@ export class RingloadClient implements AsyncDisposable {
    *   0. Peers that do not know the parameter answer at once.
    */
   async job(id: string, options?: CallOptions & { readonly waitMs?: number }): Promise<JobStatus> {
-    const target = `/v1/jobs/${encodeURIComponent(id)}`;
+    const ask = (wait?: string): Promise<JobStatus> =>
+      this.#value(call('GET /v1/jobs/:id', jobs.jobStatus, { id, wait }), options);
     const waitMs = Math.floor(options?.waitMs ?? 0);
     if (waitMs > 0 && this.#areWaitsKnown) {
       try {
-        return await this.#get(`${target}?wait=${String(waitMs)}ms`, jobStatus, options);
+        return await ask(`${waitMs}ms`);
       } catch (thrown) {
         if (toRingloadError(thrown).code !== 'invalid_argument') throw thrown;
         this.#areWaitsKnown = false;
       }
     }
-    return this.#get(target, jobStatus, options);
+    return ask();
   }
 
   /** The newest job for a path, for several paths, or for an index file. @throws not_found */
   async jobOf(source: LoadSource): Promise<JobStatus> {
-    return (await this.#post('/v1/jobs/lookup', jobStatus, source)).value;
+    return this.#value(call('POST /v1/jobs/lookup', jobs.jobStatus, {}, source));
   }
 
   /** Lists jobs, newest first. */
   async jobs(filter: JobListFilter = {}): Promise<readonly JobStatus[]> {
     const { state, path, index, alias } = filter;
-    const target = `/v1/jobs${queryOf({ state, path, index, alias })}`;
-    return (await this.#get(target, jobList)).jobs;
+    return (await this.#value(call('GET /v1/jobs', jobs.jobList, { state, path, index, alias })))
+      .jobs;
   }
 
   /** Stops a job. Returns false when it was not running. */
   async stop(id: string): Promise<boolean> {
-    const target = `/v1/jobs/${encodeURIComponent(id)}/stop`;
-    const { value, repeated } = await this.#post(target, stopAnswer);
+    const { value, repeated } = await this.#send(
+      call('POST /v1/jobs/:id/stop', jobs.stopped, { id }),
+    );
     if (value.stopped || !repeated) return value.stopped;
     return (await this.job(id)).state === 'STOPPED';
   }
 
   async retry(id: string): Promise<JobId> {
-    const target = `/v1/jobs/${encodeURIComponent(id)}/retry`;
     try {
-      return (await this.#post(target, retryAnswer)).value.jobId;
+      return (await this.#value(call('POST /v1/jobs/:id/retry', jobs.jobAccepted, { id }))).jobId;
     } catch (error) {
       const running = await this.#runningAfterRepeatedRetry(id, error);
       if (running === undefined) throw error;
@@ -181,41 +170,39 @@ export class RingloadClient implements AsyncDisposable {
     id: string,
     options: { readonly repair: boolean; readonly onProgress: (progress: VerifyProgress) => void },
   ): Promise<VerifyReport> {
-    const query = options.repair ? queryOf({ repair: 'true' }) : '';
-    const target = `/v1/jobs/${encodeURIComponent(id)}/verify${query}`;
-    return this.#report({ method: 'POST', target, body: {} }, (line) => {
-      const told = verifyLine(line);
-      if (told.progress) options.onProgress(told.progress);
-      return told;
+    const repair = options.repair ? 'true' : undefined;
+    const request = call('POST /v1/jobs/:id/verify', jobs.verifyEvent, { id, repair });
+    return this.#report(request, (line) => {
+      if ('progress' in line) options.onProgress(line.progress);
     });
   }
 
   async cluster(options?: CallOptions): Promise<ClusterView> {
-    const view = await this.#get('/v1/cluster', clusterView, options);
+    const view = await this.#value(call('GET /v1/cluster', cluster.cluster, {}), options);
     this.#caller.learnFrom(view);
     return view;
   }
 
   /** The last changes that clients made at any peer, oldest first. */
   async audit(): Promise<AuditView> {
-    return this.#get('/v1/cluster/audit', auditView);
+    return this.#value(call('GET /v1/cluster/audit', cluster.audit, {}));
   }
 
   /** Lets every peer check itself, which takes up to 10 seconds. */
   async doctor(): Promise<ClusterChecks> {
-    const request: PeerRequest = { method: 'POST', target: '/v1/doctor', body: {} };
-    return (await this.#caller.call(request, clusterChecks, { timeoutMs: DOCTOR_TIMEOUT_MS }))
-      .value;
+    return this.#value(call('POST /v1/doctor', cluster.checks, {}), {
+      timeoutMs: DOCTOR_TIMEOUT_MS,
+    });
   }
 
   /** Log, metrics, settings and state of a member, without secrets. */
   async support(peer: PeerId): Promise<PeerReport> {
-    return this.#get(`/v1/support${queryOf({ peer })}`, peerReport);
+    return this.#value(call('GET /v1/support', cluster.peerReport, { peer }));
   }
 
   /** An answer as it is, to be kept and not read. */
   async document(target: string): Promise<unknown> {
-    return this.#get(target, anyAnswer);
+    return (await this.#caller.call({ method: 'GET', target }, {})).value;
   }
 
   /** Asks this peer and no other one. Resolves with the milliseconds that it took. */
@@ -224,17 +211,13 @@ export class RingloadClient implements AsyncDisposable {
   }
 
   async transferLeadership(to: PeerId): Promise<void> {
-    await this.#caller.call(
-      { method: 'POST', target: '/v1/cluster/transfer', body: { to } },
-      anyAnswer,
-    );
+    await this.#send(call('POST /v1/cluster/transfer', cluster.transferred, {}, { to }));
   }
 
   async removeMember(id: PeerId, options: { readonly force: boolean }): Promise<void> {
-    const query = queryOf({ force: options.force ? 'true' : undefined });
-    const target = `/v1/cluster/members/${encodeURIComponent(id)}${query}`;
+    const force = options.force ? 'true' : undefined;
     try {
-      await this.#caller.call({ method: 'DELETE', target }, anyAnswer);
+      await this.#send(call('DELETE /v1/cluster/members/:id', cluster.removed, { id, force }));
     } catch (error) {
       if (!(wasRepeated(error) && toRingloadError(error).code === 'not_found')) throw error;
     }
@@ -243,20 +226,21 @@ export class RingloadClient implements AsyncDisposable {
   /** Frees a path and resolves with the report. */
   async freePath(path: string, options: { readonly evenPinned: boolean }): Promise<FreeReport> {
     const body = { path, evenPinned: options.evenPinned };
-    const request: PeerRequest = { method: 'POST', target: '/v1/cache/free', body };
-    return this.#report(request, freeLine);
+    return this.#report(call('POST /v1/cache/free', files.freeEvent, {}, body));
   }
 
   async submitFree(path: string): Promise<FreeAnswer> {
-    return (await this.#post('/api/v1/master/submit_job/free', freeAnswer, { path })).value;
+    return this.#value(
+      call('POST /api/v1/master/submit_job/free', files.freeOutcome, {}, { path }),
+    );
   }
 
   async stopFree(path: string): Promise<FreeAnswer> {
-    return (await this.#post('/api/v1/master/stop_job/free', freeAnswer, { path })).value;
+    return this.#value(call('POST /api/v1/master/stop_job/free', files.freeOutcome, {}, { path }));
   }
 
   async freeStatus(path: string): Promise<FreeStatus> {
-    return this.#get(`/api/v1/master/progress_job/free${queryOf({ path })}`, freeStatus);
+    return this.#value(call('GET /api/v1/master/progress_job/free', files.freeStatus, { path }));
   }
 
   /** Checks a path. Calls `onFile` for each file, then resolves with the report. */
@@ -267,41 +251,43 @@ export class RingloadClient implements AsyncDisposable {
       readonly onFile: (file: CheckedFile) => Promise<void>;
     },
   ): Promise<CheckReport> {
-    const query = queryOf({ path, store: options.asksStore ? undefined : 'false' });
-    const request: PeerRequest = { method: 'GET', target: `/v1/cache/check${query}` };
+    const store = options.asksStore ? undefined : 'false';
     let last: string | undefined;
-    return this.#report(request, async (line) => {
-      const told = checkLine(line);
-      // Why: the peer repeats the last line while there is no new one. Files arrive in order, each
-      // once.
-      if (told.file && told.file.path !== last) await options.onFile(told.file);
-      last = told.file?.path ?? last;
-      return told;
-    });
+    return this.#report(
+      call('GET /v1/cache/check', files.checkEvent, { path, store }),
+      async (line) => {
+        // Why: the peer repeats the last line while there is no new one. Files arrive in order, each
+        // once.
+        if (!('file' in line) || line.file.path === last) return;
+        last = line.file.path;
+        await options.onFile(line.file);
+      },
+    );
   }
 
   async rules(path?: string): Promise<readonly RuleAnswer[]> {
-    return (await this.#get(`/v1/cache/rules${queryOf({ path })}`, ruleList)).rules;
+    return (await this.#value(call('GET /v1/cache/rules', files.ruleList, { path }))).rules;
   }
 
   async setRule(request: RuleRequest): Promise<RuleAnswer | null> {
-    return (await this.#post('/v1/cache/rules', ruleAnswer, request)).value.rule;
+    return (await this.#value(call('POST /v1/cache/rules', files.ruleAnswer, {}, request))).rule;
   }
 
   async stat(path: string): Promise<FileStat> {
-    return this.#get(`/v1/files${queryOf({ path })}`, fileStat);
+    return this.#value(call('GET /v1/files', files.fileStat, { path }));
   }
 
   /** All pages. Ends early, with `next`, when the file changes meanwhile. */
   async placement(path: string): Promise<FilePlacement> {
-    const first = await this.#get(`/v1/files/placement${queryOf({ path })}`, placement);
+    const pageAt = (from?: string): Promise<FilePlacement> =>
+      this.#value(call('GET /v1/files/placement', files.placement, { path, from }));
+    const first = await pageAt();
     const segments = [...first.segments];
     const unanswered = new Set(first.unanswered);
     let { next } = first;
     // Why the comparison: a wrong `next` must not make the loop endless.
     while (next !== undefined && next === segments.length) {
-      const query = queryOf({ path, from: String(next) });
-      const page = await this.#get(`/v1/files/placement${query}`, placement);
+      const page = await pageAt(String(next));
       if (page.record.version !== first.record.version) break;
       for (const segment of page.segments) segments.push(segment);
       for (const peer of page.unanswered) unanswered.add(peer);
@@ -312,9 +298,15 @@ export class RingloadClient implements AsyncDisposable {
     return { ...known, segments, unanswered: [...unanswered], ...rest };
   }
 
-  async listFiles(request: { root: string; after?: string; limit: number }): Promise<FilePage> {
+  async listFiles(request: { root: string; after?: string; limit: number }): Promise<{
+    readonly files: readonly FileRecord[];
+    readonly next?: string;
+    readonly unanswered?: readonly PeerId[];
+  }> {
     const { root, after, limit } = request;
-    return this.#get(`/v1/files/list${queryOf({ root, after, limit: String(limit) })}`, filePage);
+    return this.#value(
+      call('GET /v1/files/list', files.fileList, { root, after, limit: String(limit) }),
+    );
   }
 
   /**
@@ -324,12 +316,10 @@ export class RingloadClient implements AsyncDisposable {
     path: string,
     headers: Readonly<Record<string, string>>,
   ): Promise<PeerReply & { readonly origin: string }> {
-    const request: PeerRequest = {
-      method: 'GET',
-      target: `/v1/files/content${queryOf({ path })}`,
+    return this.#caller.openBody({
+      ...call('GET /v1/files/content', {}, { path }),
       headers: { accept: 'application/octet-stream', ...headers },
-    };
-    return this.#caller.openBody(request);
+    });
   }
 
   /** Opens the stream of events after a number, or of all that there is, at the best peer. */
@@ -337,9 +327,10 @@ export class RingloadClient implements AsyncDisposable {
     after: number | undefined,
     { kind, id }: EventFilter,
   ): Promise<PeerReply & { readonly origin: string }> {
-    const query = queryOf({ after: after?.toString(), kind, id });
-    const headers = { accept: 'text/event-stream' };
-    return this.#caller.openBody({ method: 'GET', target: `/v1/events${query}`, headers });
+    return this.#caller.openBody({
+      ...call('GET /v1/events', {}, { after: after?.toString(), kind, id }),
+      headers: { accept: 'text/event-stream' },
+    });
   }
 
   /** Reports that a body ended too early, so that the next call asks another peer first. */
@@ -367,16 +358,23 @@ export class RingloadClient implements AsyncDisposable {
   }
 
   /** Reads lines until one contains a report. */
-  async #report<Report>(
-    request: PeerRequest,
-    read: (line: unknown) => LastLine<Report> | Promise<LastLine<Report>>,
-  ): Promise<Report> {
+  async #report<Name extends keyof Routes>(
+    request: Call<Name>,
+    onLine?: (line: Routes[Name]['response']) => void | Promise<void>,
+  ): Promise<ReportOf<Routes[Name]['response']>> {
+    const { properties } = request.schema;
+    // Why: a newer peer may send an error code that this version does not know.
+    const schema: Schema<LastLine<ReportOf<Routes[Name]['response']>>> = {
+      type: 'object',
+      properties: { ...properties, error: files.lineError },
+    };
     const { body, origin } = await this.#caller.openBody(request);
     try {
-      for await (const line of linesOf(body)) {
-        const { report, error } = await read(JSON.parse(line));
-        if (error) throw new RingloadError(error.code, error.detail);
-        if (report) return report;
+      for await (const text of linesOf(body)) {
+        const line = checked(schema, JSON.parse(text));
+        await onLine?.(line as Routes[Name]['response']);
+        if (line.error) throw new RingloadError(line.error.code, line.error.detail);
+        if (line.report) return line.report;
       }
     } catch (thrown) {
       throw this.brokenBody(origin, thrown);
@@ -387,12 +385,18 @@ export class RingloadClient implements AsyncDisposable {
     throw new RingloadError('peer_unreachable', message);
   }
 
-  async #get<T>(target: string, check: Check<T>, options?: CallOptions): Promise<T> {
-    return (await this.#caller.call({ method: 'GET', target }, check, options)).value;
+  #send<Name extends keyof Routes>(
+    request: Call<Name>,
+    options?: CallOptions,
+  ): Promise<Answered<Routes[Name]['response']>> {
+    return this.#caller.call(request, request.schema as Schema<Routes[Name]['response']>, options);
   }
 
-  async #post<T>(target: string, check: Check<T>, body?: unknown): Promise<Answered<T>> {
-    return this.#caller.call({ method: 'POST', target, body: body ?? {} }, check);
+  async #value<Name extends keyof Routes>(
+    request: Call<Name>,
+    options?: CallOptions,
+  ): Promise<Routes[Name]['response']> {
+    return (await this.#send(request, options)).value;
   }
 
   async #runningAfterRepeatedRetry(id: string, thrown: unknown): Promise<JobId | undefined> {
@@ -404,11 +408,34 @@ export class RingloadClient implements AsyncDisposable {
   }
 }
 
-const anyAnswer: Check<unknown> = (value) => value;
+/** The last line of a stream has the report or an error; the first one may be empty. */
+interface LastLine<Report> {
+  readonly report?: Report;
+  readonly error?: { readonly code: ErrorCode; readonly detail: string };
+}
+type ReportOf<Line> = Line extends { readonly report: infer Report } ? Report : never;
 
-function queryOf(parameters: Readonly<Record<string, string | undefined>>): string {
-  const parts = Object.entries(parameters).flatMap(([name, value]) =>
-    value === undefined ? [] : [`${name}=${encodeURIComponent(value)}`],
-  );
-  return parts.length === 0 ? '' : `?${parts.join('&')}`;
+/**
+ * Makes the request for a route. The schema is an argument because the command line imports only the
+ * types of the table.
+ * @param input parameters of the path and of the query
+ */
+function call<Name extends keyof Routes>(
+  name: Name,
+  schema: Routes[Name]['schema'],
+  input: Routes[Name]['input'],
+  body?: Routes[Name]['body'],
+): Call<Name> {
+  const [method, path] = name.split(' ') as [PeerRequest['method'], string];
+  let target = path;
+  const query: string[] = [];
+  for (const [key, value] of Object.entries<string | undefined>(input)) {
+    if (value === undefined) continue;
+    const encoded = encodeURIComponent(value);
+    if (path.includes(`:${key}`)) target = target.replace(`:${key}`, encoded);
+    else query.push(`${key}=${encoded}`);
+  }
+  if (query.length > 0) target += `?${query.join('&')}`;
+  const hasBody = method === 'POST' || method === 'PATCH';
+  return { name, method, target, schema, ...(hasBody && { body: body ?? {} }) };
 }

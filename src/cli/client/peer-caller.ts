@@ -6,8 +6,10 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import { cluster } from '../../http/schemas/cluster.ts';
+import type { Schema } from '../../http/schemas/json-schema.ts';
 import type { ClusterView } from '../../http/services.ts';
-import { type Check, clusterView, MalformedAnswer } from './answers.ts';
+import { checked, MalformedAnswer } from './answers.ts';
 import { Exchanger, type PeerReply, type PeerRequest, transportError } from './exchange.ts';
 import {
   describeFailure,
@@ -83,7 +85,7 @@ export class PeerCaller {
   /** Returns the checked JSON answer. */
   async call<T>(
     request: PeerRequest,
-    check: Check<T>,
+    schema: Schema<T>,
     options?: CallOptions,
   ): Promise<Answered<T>> {
     const callOptions = this.#callOptions(options);
@@ -96,7 +98,7 @@ export class PeerCaller {
         }),
       );
       try {
-        return check(answer);
+        return checked(schema, answer);
       } catch (error) {
         if (!(error instanceof MalformedAnswer)) throw error;
         throw new RingloadError(
@@ -161,7 +163,7 @@ export class PeerCaller {
           ...limits,
           ...signalOf(this.#options.signal),
         });
-        this.learnFrom(clusterView(view));
+        this.learnFrom(checked(cluster, view));
         return;
       } catch {
         // Why ignored: the next round reports failures that matter.

@@ -6,9 +6,15 @@ import { mayUse } from '../../access/principal.ts';
 import { messageFor, textFor } from '../../access/shown-text.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { ClusterEvent } from '../../cluster/cluster-events.ts';
-import type { CheckResult, DoctorService } from '../doctor-service.ts';
-import type { AuditService, ClusterService, EventService, HttpServices } from '../services.ts';
-import type { SupportService } from '../support-service.ts';
+import type {
+  AuditService,
+  CheckResult,
+  ClusterService,
+  DoctorService,
+  EventService,
+  HttpServices,
+  SupportService,
+} from '../services.ts';
 import { CallerCache } from './caller-cache.ts';
 import { batchesFor, CallerFiles, directoriesFor } from './caller-files.ts';
 import { CallerJobs } from './caller-jobs.ts';

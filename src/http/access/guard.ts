@@ -5,11 +5,11 @@ import { ANYONE, NOBODY, type Principal } from '../../access/principal.ts';
 import { includesRole, type Role } from '../../access/role.ts';
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
-import { operationOf as loadOperationOf } from '../alluxio/load-request.ts';
-import type { HttpContext, HttpRouter, HttpState } from '../context.ts';
+import { asksForProgress } from '../alluxio/load-request.ts';
+import type { HttpContext, HttpState } from '../context.ts';
+import type { Route } from '../route.ts';
 import type { HttpServices } from '../services.ts';
 import { servicesFor, type CallerServices } from './caller-services.ts';
-import { roleOfRoute, type RouteRole } from './route-roles.ts';
 
 /** Who may use a port. It may change at any time. */
 export interface Callers {
@@ -56,22 +56,11 @@ export function findCaller(
   };
 }
 
-/**
- * Puts the check of its role before each route.
- * @throws Error for a route that `ROUTE_ROLES` does not have
- */
-export function guardRoutes(router: HttpRouter, callers: Callers): void {
-  for (const { methods, path, stack } of router.stack) {
-    for (const method of methods) {
-      if (roleOfRoute(method, String(path)) !== undefined) continue;
-      throw new Error(`${method} ${String(path)} has no role: add it to route-roles.ts`);
-    }
-    stack.unshift(async (ctx: HttpContext, next: () => Promise<unknown>) => {
-      const role = roleOfRoute(ctx.method, String(path), operationOf(ctx)) ?? 'admin';
-      if (!isOpen(role, callers)) requireRole(ctx, role);
-      await next();
-    });
-  }
+/** @throws as {@link requireRole} */
+export function guard(ctx: HttpContext, route: Route, callers: Callers): void {
+  const role = asksForProgress(ctx.state.query) ? (route.progressRole ?? route.role) : route.role;
+  if (role === 'open' || (role === 'metrics' && !callers.guardsMetrics)) return;
+  requireRole(ctx, role === 'metrics' ? 'read' : role);
 }
 
 /** @throws unauthenticated (401) with WWW-Authenticate; forbidden (403) */
@@ -91,19 +80,6 @@ export function requireRole(ctx: HttpContext, role: Role): void {
     'forbidden',
     `${caller.name} has the role ${caller.role}: this request needs the role ${role}`,
   );
-}
-
-function isOpen(role: RouteRole, { guardsMetrics }: Callers): role is 'open' | 'metrics' {
-  return role === 'open' || (role === 'metrics' && !guardsMetrics);
-}
-
-/** What a request to `/v1/load` wants. Undefined if that is unclear, so that the route refuses it. */
-function operationOf({ state }: HttpContext): string | undefined {
-  try {
-    return loadOperationOf(state.query);
-  } catch {
-    return undefined;
-  }
 }
 
 /**

@@ -35,6 +35,16 @@ export function operationOf(query: Query): LoadOperation {
   );
 }
 
+/** False also if the operation is unclear: the route refuses such a request. */
+export function asksForProgress(query: Query): boolean {
+  try {
+    const names = [query.get('opType'), query.get('optType')];
+    return names.some((name) => name !== undefined) && operationOf(query) === 'progress';
+  } catch {
+    return false;
+  }
+}
+
 /** The path as given, but without the prefix of alluxiofs. @throws invalid_argument if missing */
 export function rawPathOf(query: Query, body: JsonObject | undefined): string {
   const given = query.get('path') ?? textMember(body, 'path');

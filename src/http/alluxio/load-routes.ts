@@ -1,18 +1,16 @@
 /** The route `/v1/load`. Port, parameter `dialect` and HTTP method decide which dialect answers. */
 import { invalidArgument } from '../../base/errors.ts';
 import { readOptionalJsonObject } from '../body.ts';
-import type { HttpContext, HttpDeps, HttpRouter } from '../context.ts';
+import type { HttpContext, HttpDeps, PortRole } from '../context.ts';
 import { operationOf, type LoadOperation } from './load-request.ts';
 import { quoted } from '../../job/spec/canonical-path.ts';
 import { RefusedRequest } from '../problem.ts';
+import type { Route } from '../route.ts';
 import { serveReferenceLoad } from './reference-load.ts';
 import { serveWorkerLoad } from './worker/load.ts';
 
-/** The API of a port: `worker` on the port for Alluxio's Python clients, else `rest`. */
-export type PortRole = 'rest' | 'worker';
-
-export function mountLoad(router: HttpRouter, deps: HttpDeps, port: PortRole): void {
-  const serve = async (ctx: HttpContext): Promise<void> => {
+export function loadRoutes(port: PortRole): readonly Route[] {
+  const serve = async (ctx: HttpContext, deps: HttpDeps): Promise<void> => {
     const operation = operationOf(ctx.state.query);
     if (ctx.method === 'HEAD' && operation !== 'progress') {
       ctx.set('Allow', 'GET, POST');
@@ -23,8 +21,10 @@ export function mountLoad(router: HttpRouter, deps: HttpDeps, port: PortRole): v
     const answer = dialect === 'worker' ? serveWorkerLoad : serveReferenceLoad;
     await answer(ctx, deps, { operation, body });
   };
-  router.get('/v1/load', serve);
-  router.post('/v1/load', serve);
+  return [
+    { name: 'GET /v1/load', role: 'load', progressRole: 'read', handle: serve },
+    { name: 'POST /v1/load', role: 'load', progressRole: 'read', handle: serve },
+  ];
 }
 
 function dialectOf(

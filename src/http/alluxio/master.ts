@@ -11,7 +11,7 @@ import { parseJobSpec } from '../../job/spec/parse-spec.ts';
 import { jsonReport } from '../../job/report/report-json.ts';
 import { longReport } from '../../job/report/report.ts';
 import { readOptionalJsonObject } from '../body.ts';
-import type { HttpContext, HttpDeps, HttpRouter } from '../context.ts';
+import type { HttpContext, HttpDeps } from '../context.ts';
 import { progressObject } from './progress-object.ts';
 import {
   formatOf,
@@ -22,32 +22,28 @@ import {
   verboseOf,
   type LoadRef,
 } from './load-request.ts';
-import { JSON_TYPE, replyJson, replyText } from '../reply.ts';
+import { JSON_TYPE, replyText } from '../reply.ts';
+import { foreignRoute } from '../route.ts';
 import type { JsonObject } from '../strict-json.ts';
 import { stopAnswer, submitMessage } from './worker/load.ts';
 
-const BASE = '/api/v1/master';
-
-export function mountMaster(router: HttpRouter, deps: HttpDeps): void {
-  const { limits } = deps.services;
-  mountFree(router, deps);
-
-  router.post(`${BASE}/submit_job/load`, async (ctx) => {
+export const MASTER_ROUTES = [
+  foreignRoute('POST /api/v1/master/submit_job/load', 'load', async (ctx, deps) => {
     const body = await readOptionalJsonObject(ctx, deps);
-    const spec = parseJobSpec(specInputOf(ctx.state.query, body), limits, 'alluxio');
+    const spec = parseJobSpec(specInputOf(ctx.state.query, body), deps.services.limits, 'alluxio');
     const path = loadName(loadRefOf(ctx.state.query, body));
     const { jobId: id, outcome } = await ctx.state.services.jobs.submit(spec);
-    replyJson(ctx, {
+    return {
       success: true,
       jobId: id,
       job_id: id,
       path,
       target_path: path,
       message: submitMessage(path, id, outcome),
-    });
-  });
+    };
+  }),
 
-  router.get(`${BASE}/progress_job/load`, async (ctx) => {
+  foreignRoute('GET /api/v1/master/progress_job/load', 'read', async (ctx, deps) => {
     const body = await readOptionalJsonObject(ctx, deps);
     const ref = jobRefOf(ctx, body);
     const status = await ctx.state.services.jobs.status(ref);
@@ -60,14 +56,14 @@ export function mountMaster(router: HttpRouter, deps: HttpDeps): void {
     } else {
       replyText(ctx, JSON_TYPE, jsonReport(status, { verbose, processedInodes: true }));
     }
-  });
+  }),
 
-  router.post(`${BASE}/stop_job/load`, async (ctx) => {
+  foreignRoute('POST /api/v1/master/stop_job/load', 'load', async (ctx, deps) => {
     const ref = jobRefOf(ctx, await readOptionalJsonObject(ctx, deps));
-    replyJson(ctx, stopAnswer(nameOf(ref), await ctx.state.services.jobs.stop(ref)));
-  });
+    return stopAnswer(nameOf(ref), await ctx.state.services.jobs.stop(ref));
+  }),
 
-  router.get(`${BASE}/list_job`, async (ctx) => {
+  foreignRoute('GET /api/v1/master/list_job', 'read', async (ctx) => {
     const { query } = ctx.state;
     const type = query.get('job-type')?.toUpperCase() ?? 'LOAD';
     if (type !== 'LOAD' && type !== 'ALL') {
@@ -77,9 +73,34 @@ export function mountMaster(router: HttpRouter, deps: HttpDeps): void {
     const found = await ctx.state.services.jobs.list(
       state === undefined ? {} : { states: [state] },
     );
-    replyJson(ctx, { results: found.map(progressObject) });
-  });
-}
+    return { results: found.map(progressObject) };
+  }),
+
+  foreignRoute('POST /api/v1/master/submit_job/free', 'load', async (ctx, deps) => {
+    const path = await pathOf(ctx, deps);
+    const { startedAtMs } = ctx.state.services.cache.submitFree({ path, evenPinned: false });
+    const message = `Free '${path}' is successfully submitted.`;
+    return { success: true, path, target_path: path, startedAtMs, message };
+  }),
+
+  foreignRoute('GET /api/v1/master/progress_job/free', 'read', async (ctx, deps) => {
+    const path = await pathOf(ctx, deps);
+    const status = await ctx.state.services.cache.freeStatus(path);
+    if (!status) {
+      throw new RingloadError('not_found', `Free for path '${path}' cannot be found.`);
+    }
+    return { ...status, jobState: status.state };
+  }),
+
+  foreignRoute('POST /api/v1/master/stop_job/free', 'load', async (ctx, deps) => {
+    const path = await pathOf(ctx, deps);
+    const success = ctx.state.services.cache.stopFree(path);
+    const message = success
+      ? `Free '${path}' is successfully stopped.`
+      : `Cannot find free job for path ${path}, it might have already been stopped or finished`;
+    return { success, path, message };
+  }),
+];
 
 /** Identifies a job by `job_id` or by path, from the query or the body. */
 function jobRefOf(ctx: HttpContext, body: JsonObject | undefined): MasterRef {
@@ -108,33 +129,6 @@ function stateOf(text: string | undefined): JobState | undefined {
   throw invalidArgument(
     `parameter job-state ${quoted(upper)} is unknown: use ${JOB_STATES.join(', ')} or ALL`,
   );
-}
-
-function mountFree(router: HttpRouter, deps: HttpDeps): void {
-  router.post(`${BASE}/submit_job/free`, async (ctx) => {
-    const path = await pathOf(ctx, deps);
-    const { startedAtMs } = ctx.state.services.cache.submitFree({ path, evenPinned: false });
-    const message = `Free '${path}' is successfully submitted.`;
-    replyJson(ctx, { success: true, path, target_path: path, startedAtMs, message });
-  });
-
-  router.get(`${BASE}/progress_job/free`, async (ctx) => {
-    const path = await pathOf(ctx, deps);
-    const status = await ctx.state.services.cache.freeStatus(path);
-    if (!status) {
-      throw new RingloadError('not_found', `Free for path '${path}' cannot be found.`);
-    }
-    replyJson(ctx, { ...status, jobState: status.state });
-  });
-
-  router.post(`${BASE}/stop_job/free`, async (ctx) => {
-    const path = await pathOf(ctx, deps);
-    const success = ctx.state.services.cache.stopFree(path);
-    const message = success
-      ? `Free '${path}' is successfully stopped.`
-      : `Cannot find free job for path ${path}, it might have already been stopped or finished`;
-    replyJson(ctx, { success, path, message });
-  });
 }
 
 async function pathOf(ctx: HttpContext, deps: HttpDeps): Promise<string> {

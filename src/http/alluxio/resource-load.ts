@@ -11,33 +11,30 @@ import { refText } from '../../cluster/job-identity.ts';
 import type { JobStatus } from '../../job/report/job-status.ts';
 import { parseJobSpec } from '../../job/spec/parse-spec.ts';
 import { readOptionalJsonObject } from '../body.ts';
-import { clientGone } from '../client-gone.ts';
-import type { HttpContext, HttpDeps, HttpRouter } from '../context.ts';
+import type { HttpContext } from '../context.ts';
 import { pathsRefOf, loadPathOf } from './load-request.ts';
 import { progressObject } from './progress-object.ts';
-import { replyJson } from '../reply.ts';
+import { clientGone, replyJson } from '../reply.ts';
+import { foreignRoute } from '../route.ts';
 import type { Query } from '../query.ts';
 import type { JobRef } from '../services.ts';
 import { isJsonObject, type JsonObject } from '../strict-json.ts';
 
-const ROUTE = '/api/v1/load';
 /** With `options.sync` the answer comes when the load has ended, or after this time. */
 const SYNC_MAX_MS = 7 * 24 * 3_600_000;
 
-export function mountLoadResource(router: HttpRouter, deps: HttpDeps): void {
-  const { waits, limits } = deps.services;
-
-  router.post(ROUTE, async (ctx) => {
+export const RESOURCE_ROUTES = [
+  foreignRoute('POST /api/v1/load', 'load', async (ctx, deps) => {
     const body = await readOptionalJsonObject(ctx, deps);
     if (body === undefined) throw invalidArgument('request body must be a JSON object');
-    const spec = parseJobSpec(specInputOf(body), limits, 'alluxio');
+    const spec = parseJobSpec(specInputOf(body), deps.services.limits, 'alluxio');
     const isSync = isTrue(optionsOf(body)['sync']);
     const { jobId: id, outcome } = await ctx.state.services.jobs.submit(spec);
-    if (isSync) await waits.untilEnded(id, SYNC_MAX_MS, clientGone(ctx.res));
+    if (isSync) await deps.services.waits.untilEnded(id, SYNC_MAX_MS, clientGone(ctx.res));
     replyJson(ctx, { id, alias: spec.alias ?? id }, outcome === 'already-running' ? 409 : 200);
-  });
+  }),
 
-  router.get(ROUTE, async (ctx) => {
+  foreignRoute('GET /api/v1/load', 'read', async (ctx, deps) => {
     const ref = jobRefOf(ctx, await readOptionalJsonObject(ctx, deps));
     if (ref === undefined) {
       const page = pageOf(await ctx.state.services.jobs.list({}), ctx.state.query);
@@ -47,15 +44,15 @@ export function mountLoadResource(router: HttpRouter, deps: HttpDeps): void {
     const status = await ctx.state.services.jobs.status(ref);
     if (status === undefined) replyNoJob(ctx, ref);
     else replyJson(ctx, progressObject(status));
-  });
+  }),
 
-  router.delete(ROUTE, async (ctx) => {
+  foreignRoute('DELETE /api/v1/load', 'load', async (ctx, deps) => {
     const ref = jobRefOf(ctx, await readOptionalJsonObject(ctx, deps));
     if (ref === undefined) throw invalidArgument('id, alias, index or path is missing');
     if (await ctx.state.services.jobs.stop(ref)) replyJson(ctx, { success: true });
     else replyNoJob(ctx, ref);
-  });
-}
+  }),
+];
 
 function optionsOf(body: JsonObject): JsonObject {
   return isJsonObject(body['options']) ? body['options'] : {};

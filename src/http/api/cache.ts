@@ -1,5 +1,5 @@
-/** Ringload's API for the caches: `/v1/cache/free`, `/check`, `/rules`. */
-import { invalidArgument, type RingloadError } from '../../base/errors.ts';
+/** Routes for the caches: `/v1/cache/free`, `/check`, `/rules`. */
+import * as z from 'zod';
 import {
   formatFreshness,
   parseFreshness,
@@ -7,109 +7,98 @@ import {
   parseQuotaBytes,
   parseTtlMs,
   type PathRule,
-  type RuleChanges,
 } from '../../base/path-rule.ts';
-import { CHECK_LISTS, type CheckList } from '../../cached/report.ts';
-import { canonicalLoadPath, quoted } from '../../job/spec/canonical-path.ts';
-import { readJsonObject } from '../body.ts';
-import type { HttpDeps, HttpRouter } from '../context.ts';
-import { replyJson } from '../reply.ts';
-import { streamLines } from '../stream-lines.ts';
-import type { JsonObject } from '../strict-json.ts';
+import { CHECK_LISTS } from '../../cached/report.ts';
+import { canonicalLoadPath } from '../../job/spec/canonical-path.ts';
+import { boolean, fields, json, lines, oneOf, route, type Route } from '../route.ts';
+import * as schemas from '../schemas/files.ts';
+import type { ValueOf } from '../schemas/json-schema.ts';
 
-export function mountCache(router: HttpRouter, deps: HttpDeps): void {
-  router.post('/v1/cache/free', async (ctx) => {
-    ctx.state.query.allowOnly();
-    const body = await readJsonObject(ctx, deps);
-    allowOnly(body, 'path', 'evenPinned');
-    const evenPinned = body['evenPinned'] ?? false;
-    if (typeof evenPinned !== 'boolean') throw refused('evenPinned', 'true or false');
-    const path = pathOf(body);
-    const { cache } = ctx.state.services;
-    await streamLines(ctx, deps, (gone) => cache.free({ path, evenPinned }, gone));
-  });
+const path = z
+  .string('must be a path such as s3://bucket/data')
+  .transform((text) => canonicalLoadPath(text));
 
-  router.get('/v1/cache/check', async (ctx) => {
-    const query = ctx.state.query.allowOnly('path', 'store', 'list');
-    const path = canonicalLoadPath(query.require('path'));
-    const asksStore = query.boolean('store', true);
-    const { cache } = ctx.state.services;
-    const list = listOf(query.get('list'));
-    await streamLines(ctx, deps, (gone) => cache.check({ path, asksStore, list }, gone));
-  });
+export const CACHE_ROUTES = [
+  route('POST /v1/cache/free', {
+    role: 'load',
+    summary: 'Remove all cached data of a path on all peers. The under store does not change',
+    body: fields(schemas.freeRequest, {
+      path,
+      evenPinned: z.boolean('must be true or false').nullish(),
+    }),
+    output: { 200: lines(schemas.freeEvent, 'progress, and the report at the end') },
+    run:
+      ({ body: { path, evenPinned } }, { services }) =>
+      (gone: AbortSignal) =>
+        services.cache.free({ path, evenPinned: evenPinned ?? false }, gone),
+  }),
 
-  router.get('/v1/cache/rules', (ctx) => {
-    const path = ctx.state.query.allowOnly('path').get('path');
-    const { cache } = ctx.state.services;
-    if (path === undefined) replyJson(ctx, { rules: cache.rules().map(ruleView) });
-    else replyJson(ctx, { rules: cache.rulesFor(canonicalLoadPath(path)).map(ruleView) });
-  });
+  route('GET /v1/cache/check', {
+    role: 'read',
+    summary:
+      'Show how much of each file of a path is cached, in how many copies, and on which peers',
+    input: {
+      path: path.describe('file or directory'),
+      store: boolean(true).describe(
+        'false lists the files from the catalogues of the peers instead of the under store',
+      ),
+      list: oneOf(CHECK_LISTS)
+        .default('files')
+        .describe(
+          'files (default): every file; children: files directly in the path, and sums of its directories; none: the report alone',
+        ),
+    },
+    output: { 200: lines(schemas.checkEvent, 'files and directories, and the report at the end') },
+    run:
+      ({ path, store, list }, { services }) =>
+      (gone: AbortSignal) =>
+        services.cache.check({ path, asksStore: store, list }, gone),
+  }),
 
-  router.post('/v1/cache/rules', async (ctx) => {
-    ctx.state.query.allowOnly();
-    const body = await readJsonObject(ctx, deps);
-    allowOnly(body, 'path', 'pinned', 'priority', 'ttl', 'quota', 'freshness');
-    const rule = await ctx.state.services.cache.setRule(pathOf(body), changesOf(body));
-    replyJson(ctx, { rule: rule ? ruleView(rule) : null });
-  });
-}
+  route('GET /v1/cache/rules', {
+    role: 'read',
+    summary: 'List the cache rules of paths: pins, priorities, times to live, quotas, freshness',
+    input: { path: path.optional().describe('only rules that apply to this path') },
+    output: { 200: json(schemas.ruleList, 'rules') },
+    run: ({ path }, { services: { cache } }) => ({
+      rules: (path === undefined ? cache.rules() : cache.rulesFor(path)).map(ruleView),
+    }),
+  }),
 
-function listOf(text = 'files'): CheckList {
-  const list = CHECK_LISTS.find((known) => known === text);
-  if (list !== undefined) return list;
-  throw invalidArgument(`parameter list ${quoted(text)} is unknown: use ${CHECK_LISTS.join(', ')}`);
-}
+  route('POST /v1/cache/rules', {
+    role: 'admin',
+    summary: "Change a path's cache rule. null removes a field; a rule without fields is deleted",
+    body: fields(schemas.ruleChange, {
+      path,
+      pinned: z.boolean('must be true, false or null').nullish(),
+      priority: change(parsePriority),
+      ttl: change(parseTtlMs),
+      quota: change(parseQuotaBytes),
+      freshness: change(parseFreshness),
+    }),
+    output: { 200: json(schemas.ruleAnswer, 'the new rule, or null if it was deleted') },
+    run: async ({ body: { path, pinned, priority, ttl, quota, freshness } }, { services }) => {
+      const rule = await services.cache.setRule(path, {
+        ...(pinned !== undefined && { pinned: pinned === true ? true : null }),
+        ...(priority !== undefined && { priority }),
+        ...(ttl !== undefined && { ttlMs: ttl }),
+        ...(quota !== undefined && { quotaBytes: quota }),
+        ...(freshness !== undefined && { freshness }),
+      });
+      return { rule: rule && ruleView(rule) };
+    },
+  }),
+] satisfies readonly Route[];
 
 /** Writes `freshness` as text, as in requests. The other fields stay as they are stored. */
-function ruleView({ freshness, ...rule }: PathRule): JsonObject {
+function ruleView({ freshness, ...rule }: PathRule): ValueOf<typeof schemas.rule> {
   return { ...rule, ...(freshness !== undefined && { freshness: formatFreshness(freshness) }) };
 }
 
-function changesOf(body: JsonObject): RuleChanges {
-  const { pinned, priority, ttl, quota, freshness } = body as Readonly<Record<string, unknown>> & {
-    pinned?: unknown;
-    priority?: unknown;
-    ttl?: unknown;
-    quota?: unknown;
-    freshness?: unknown;
-  };
-  if (pinned !== undefined && pinned !== null && typeof pinned !== 'boolean')
-    throw refused('pinned', 'true, false or null');
-  return {
-    ...(pinned !== undefined && { pinned: pinned === true ? true : null }),
-    ...field('priority', priority, parsePriority),
-    ...field('ttlMs', ttl, parseTtlMs, 'ttl'),
-    ...field('quotaBytes', quota, parseQuotaBytes, 'quota'),
-    ...field('freshness', freshness, parseFreshness),
-  };
-}
-
-/** One changed field. Numbers are accepted as well as text: milliseconds or bytes. */
-function field<Name extends string, Value>(
-  name: Name,
-  given: unknown,
-  parse: (text: string) => Value,
-  shown: string = name,
-): { readonly [Key in Name]?: Value | null } {
-  if (given === undefined) return {};
-  if (given === null) return { [name]: null } as { [Key in Name]: null };
-  if (typeof given !== 'string' && typeof given !== 'number') throw refused(shown, 'text or null');
-  return { [name]: parse(String(given)) } as { [Key in Name]: Value };
-}
-
-function pathOf(body: JsonObject): string {
-  const { path } = body as { readonly path?: unknown };
-  if (typeof path !== 'string') throw refused('path', 'a path such as s3://bucket/data');
-  return canonicalLoadPath(path);
-}
-
-function allowOnly(body: JsonObject, ...names: readonly string[]): void {
-  const stray = Object.keys(body).find((name) => !names.includes(name));
-  if (stray === undefined) return;
-  const message = `field ${quoted(stray)} is unknown: use ${names.join(', ')}`;
-  throw invalidArgument(message);
-}
-
-function refused(name: string, wanted: string): RingloadError {
-  return invalidArgument(`field ${name} must be ${wanted}`);
+/** A field of a rule. Numbers are accepted as well as text: milliseconds or bytes. */
+function change<Value>(parse: (text: string) => Value): z.ZodType<Value | null | undefined> {
+  return z
+    .union([z.string(), z.number()], 'must be text or null')
+    .transform((given) => parse(String(given)))
+    .nullish();
 }

@@ -5,32 +5,48 @@
  * up to number 17 were sent.
  */
 import { once } from 'node:events';
-import { invalidArgument } from '../../base/errors.ts';
+import * as z from 'zod';
 import { logIndex, type LogIndex } from '../../base/ids.ts';
-import { EVENT_KINDS, type ClusterEvent, type EventKind } from '../../cluster/cluster-events.ts';
-import { quoted } from '../../job/spec/canonical-path.ts';
-import { clientGone } from '../client-gone.ts';
-import type { HttpContext, HttpDeps, HttpRouter } from '../context.ts';
-import type { Query } from '../query.ts';
-import { beginLiveResponse } from '../stream-lines.ts';
+import { EVENT_KINDS, type ClusterEvent } from '../../cluster/cluster-events.ts';
+import type { HttpContext, HttpDeps } from '../context.ts';
+import { beginLiveResponse, clientGone } from '../reply.ts';
+import { oneOf, parseParameter, raw, route, whole, type Route } from '../route.ts';
 
 const EVENT_STREAM = 'text/event-stream';
 /** Proxies close connections that are silent for longer. */
 const HEARTBEAT_MS = 15_000;
 
-export function mountEvents(router: HttpRouter, deps: HttpDeps): void {
-  router.get('/v1/events', (ctx) => {
-    const query = ctx.state.query.allowOnly('after', 'kind', 'id');
-    const after = numberOf(query.get('after') ?? (ctx.get('Last-Event-ID') || undefined));
-    const accepts = filterOf(query);
-    if (ctx.method === 'HEAD') {
-      ctx.type = EVENT_STREAM;
-      ctx.status = 200;
-      return undefined;
-    }
-    return deps.requestLimits.watches.run(() => follow(ctx, deps, after, accepts));
-  });
-}
+const eventNumber = whole('must be the number of an event');
+
+export const EVENT_ROUTES = [
+  route('GET /v1/events', {
+    role: 'read',
+    summary:
+      'Follow the changes of jobs, members, mounts and rules as Server-Sent Events. Their ids are the same on all peers',
+    input: {
+      after: eventNumber
+        .optional()
+        .describe('id of the last event; absent: begin with all that there is'),
+      kind: oneOf(EVENT_KINDS).optional().describe('job, member, mount or rule'),
+      id: z.string().optional().describe('id of a job or member, path of a mount or rule'),
+    },
+    output: {
+      200: raw(
+        'events `job`, `member`, `mount` and `rule`; after `reset` everything is told again from the start',
+        EVENT_STREAM,
+      ),
+    },
+    run: async ({ after, kind, id }, { ctx, deps }) => {
+      const header = ctx.get('Last-Event-ID') || undefined;
+      const last = after ?? parseParameter('after', eventNumber.optional(), header);
+      const number = last === undefined ? undefined : logIndex(last);
+      const accepts = (event: ClusterEvent): boolean =>
+        (kind === undefined || event.kind === kind) && (id === undefined || event.id === id);
+      if (ctx.method === 'HEAD') ctx.type = EVENT_STREAM;
+      else await deps.requestLimits.watches.run(() => follow(ctx, deps, number, accepts));
+    },
+  }),
+] satisfies readonly Route[];
 
 async function follow(
   ctx: HttpContext,
@@ -78,22 +94,4 @@ async function follow(
 
 function textOf(name: string, number: LogIndex, data: object): string {
   return `id: ${String(number)}\nevent: ${name}\ndata: ${JSON.stringify(data)}\n\n`;
-}
-
-function numberOf(text: string | undefined): LogIndex | undefined {
-  if (text === undefined) return undefined;
-  if (/^\d{1,15}$/.test(text)) return logIndex(Number(text));
-  throw invalidArgument(`parameter after ${quoted(text)} must be the number of an event`);
-}
-
-function filterOf(query: Query): (event: ClusterEvent) => boolean {
-  const kind = query.get('kind');
-  const id = query.get('id');
-  if (kind !== undefined && !EVENT_KINDS.includes(kind as EventKind)) {
-    throw invalidArgument(
-      `parameter kind ${quoted(kind)} is unknown: use ${EVENT_KINDS.join(', ')}`,
-    );
-  }
-  return (event) =>
-    (kind === undefined || event.kind === kind) && (id === undefined || event.id === id);
 }

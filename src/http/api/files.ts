@@ -1,79 +1,110 @@
-/** Ringload's API for files: metadata, listing, placement, bytes. */
-import { invalidArgument } from '../../base/errors.ts';
-import { checkFilePath, jobPathOf, quoted } from '../../job/spec/canonical-path.ts';
-import type { HttpDeps, HttpRouter } from '../context.ts';
+/** Routes for files: metadata, bytes, listings, placement. */
+import * as z from 'zod';
 import { parseRange } from '../../base/http/byte-range.ts';
-import { replyJson } from '../reply.ts';
+import { checkFilePath, jobPathOf } from '../../job/spec/canonical-path.ts';
+import { parseBatchRequest } from '../batch/batch-request.ts';
+import { FRAMES } from '../batch/frames.ts';
+import { TAR } from '../batch/tar.ts';
+import { boolean, json, raw, route, whole, type Route } from '../route.ts';
+import * as schemas from '../schemas/files.ts';
+import { serveBatch } from './batch.ts';
 import { serveContent } from './content.ts';
 
 const LIST_LIMIT_MAX = 1_000;
 
-export function mountFiles(router: HttpRouter, deps: HttpDeps): void {
-  router.get('/v1/files', async (ctx) => {
-    const path = checkFilePath(ctx.state.query.allowOnly('path').require('path'));
-    if (ctx.method === 'GET' && parseRange(ctx.get('Range')) !== undefined) {
-      await serveContent(ctx, deps, path);
-      return;
-    }
-    replyJson(ctx, await ctx.state.services.files.stat(path));
-  });
+const path = z
+  .string()
+  .transform((text) => checkFilePath(text))
+  .describe('a URI such as s3://bucket/key, encoded once');
+const directory = z.string().transform((text) => checkFilePath(jobPathOf(text)));
+const after = z.string().default('').describe('`next` of the previous page');
+const limit = whole(`must be between 1 and ${LIST_LIMIT_MAX}`, 1, LIST_LIMIT_MAX)
+  .default(LIST_LIMIT_MAX)
+  .describe(`1 to ${LIST_LIMIT_MAX}, default ${LIST_LIMIT_MAX}`);
+const headers = { Range: 'one range of bytes' };
+const bytes = raw(
+  'the bytes; if they cannot be sent completely, the connection is cut',
+  'application/octet-stream',
+);
 
-  router.get('/v1/files/content', async (ctx) => {
-    await serveContent(ctx, deps, checkFilePath(ctx.state.query.allowOnly('path').require('path')));
-  });
+export const FILE_ROUTES = [
+  route('GET /v1/files', {
+    role: 'read',
+    summary: "Show a file's metadata. With a Range header, return those bytes of the file",
+    input: { path },
+    headers,
+    output: { 200: json(schemas.fileStat, 'metadata'), 206: bytes },
+    run: ({ path }, { services, ctx, deps }) =>
+      ctx.method === 'GET' && parseRange(ctx.get('Range')) !== undefined
+        ? serveContent(ctx, deps, path)
+        : services.files.stat(path),
+  }),
 
-  router.get('/v1/files/list', async (ctx) => {
-    const query = ctx.state.query.allowOnly('root', 'after', 'limit');
-    const root = checkFilePath(jobPathOf(query.require('root')));
-    const after = query.get('after');
-    const limit = limitOf(query.get('limit'));
-    const page = await ctx.state.services.files.list(
-      after === undefined || after === ''
-        ? { root, limit }
-        : { root, limit, after: checkFilePath(after) },
-    );
-    replyJson(ctx, page);
-  });
+  route('GET /v1/files/content', {
+    role: 'read',
+    summary:
+      "Return a file's bytes. Range, If-Range and the conditional headers of RFC 9110 are supported",
+    input: { path },
+    headers,
+    output: { 200: bytes, 206: bytes, 304: raw('the client already has this version') },
+    head: {
+      summary: 'Return size, ETag and date of a file as headers',
+      output: { 200: raw('headers only'), 304: raw('not modified') },
+    },
+    run: ({ path }, { ctx, deps }) => serveContent(ctx, deps, path),
+  }),
 
-  router.get('/v1/files/children', async (ctx) => {
-    const query = ctx.state.query.allowOnly('path', 'after', 'limit', 'recursive');
-    const path = checkFilePath(jobPathOf(query.require('path')));
-    const after = query.get('after');
-    const limit = limitOf(query.get('limit'));
-    const isRecursive = query.boolean('recursive', false);
-    const request = {
-      path,
+  route('POST /v1/files/batch', {
+    role: 'read',
+    summary:
+      'Return many files in one answer, in the order asked. A file that cannot be given is an empty entry that tells why',
+    body: { schema: schemas.batchRequest, parse: parseBatchRequest },
+    output: {
+      200: raw(
+        'a tar archive or frames; if a file cannot be sent completely, the connection is cut',
+        TAR.type,
+        FRAMES.type,
+      ),
+    },
+    run: ({ body }, { ctx, deps }) => serveBatch(ctx, deps, body),
+  }),
+
+  route('GET /v1/files/list', {
+    role: 'read',
+    summary: 'List the cached files of the cluster in the order of their UTF-8 bytes',
+    input: { root: directory.describe('file or directory to list'), after, limit },
+    output: { 200: json(schemas.fileList, 'a page') },
+    run: ({ root, after, limit }, { services }) =>
+      services.files.list({ root, limit, ...(after !== '' && { after: checkFilePath(after) }) }),
+  }),
+
+  route('GET /v1/files/children', {
+    role: 'read',
+    summary:
+      'List a directory of the under store. While the store is unreachable, a directory that is completely loaded is listed from the caches',
+    input: {
+      path: directory.describe('directory'),
+      after,
       limit,
-      isRecursive,
-      ...(after !== undefined && after !== '' && { after }),
-    };
-    const { directories } = ctx.state.services;
-    const page = await deps.requestLimits.directories.run(() => directories.children(request));
-    replyJson(ctx, page);
-  });
+      recursive: boolean(false).describe('`true`: the files at every depth, and no directories'),
+    },
+    output: { 200: json(schemas.children, 'a page') },
+    run: ({ path, after, limit, recursive }, { services, deps }) => {
+      const request = { path, limit, isRecursive: recursive, ...(after !== '' && { after }) };
+      return deps.requestLimits.directories.run(() => services.directories.children(request));
+    },
+  }),
 
-  router.get('/v1/files/placement', async (ctx) => {
-    const query = ctx.state.query.allowOnly('path', 'from');
-    const path = checkFilePath(query.require('path'));
-    const from = indexOf(query.get('from'));
-    replyJson(ctx, await ctx.state.services.files.placement(path, from));
-  });
-}
-
-function indexOf(text: string | undefined): number {
-  if (text === undefined) return 0;
-  if (/^\d{1,15}$/.test(text)) return Number(text);
-  const message = `parameter from ${quoted(text)} must be the index of a segment`;
-  throw invalidArgument(message);
-}
-
-function limitOf(text: string | undefined): number {
-  if (text === undefined) return LIST_LIMIT_MAX;
-  const limit = /^\d{1,6}$/.test(text) ? Number(text) : 0;
-  if (limit < 1 || limit > LIST_LIMIT_MAX) {
-    throw invalidArgument(
-      `parameter limit ${quoted(text)} must be between 1 and ${LIST_LIMIT_MAX}`,
-    );
-  }
-  return limit;
-}
+  route('GET /v1/files/placement', {
+    role: 'read',
+    summary: 'Show where each segment of a file belongs and where it is, 10,000 segments a page',
+    input: {
+      path,
+      from: whole('must be the index of a segment')
+        .default(0)
+        .describe('index of the first segment, 0 by default'),
+    },
+    output: { 200: json(schemas.placement, 'segments') },
+    run: ({ path, from }, { services }) => services.files.placement(path, from),
+  }),
+] satisfies readonly Route[];

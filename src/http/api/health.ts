@@ -1,52 +1,76 @@
 /** Routes for orchestrators and monitoring: health, readiness, metrics, version. */
+import * as z from 'zod';
 import { NOBODY } from '../../access/principal.ts';
 import { textFor } from '../../access/shown-text.ts';
-import { invalidArgument } from '../../base/errors.ts';
-import { quoted } from '../../job/spec/canonical-path.ts';
-import type { HttpDeps, HttpRouter } from '../context.ts';
 import { RETRY_AFTER_S } from '../problem.ts';
-import { replyJson, replyText } from '../reply.ts';
+import { replyText } from '../reply.ts';
+import { json, raw, route, type Route } from '../route.ts';
+import * as schemas from '../schemas/cluster.ts';
+import type { MetricsService } from '../services.ts';
 
-export function mountHealth(router: HttpRouter, deps: HttpDeps): void {
-  const { health, metrics } = deps.services;
+/** It checks no dependencies, because a restart of the peer would not repair a dependency. */
+const liveness = {
+  role: 'open',
+  summary: 'Check that the process is alive',
+  ignoresUnknown: true,
+  output: { 200: json(schemas.health, 'alive') },
+  run: () => ({ status: 'ok' }),
+} as const;
 
-  // These routes check no dependencies, because a restart of the peer would not repair a dependency.
-  for (const path of ['/healthz', '/livez']) {
-    router.get(path, (ctx) => {
-      replyJson(ctx, { status: 'ok' });
-    });
-  }
+/** One text serves all requests that arrive while it is rendered. */
+const rendering = new WeakMap<MetricsService, Promise<string>>();
 
-  router.get('/readyz', (ctx) => {
-    const purpose = purposeOf(ctx.state.query.get('check'));
-    // Everybody may ask, and the reason of a broken access file may quote a path.
-    const shown = (text: string): string => textFor(ctx.state.caller ?? NOBODY, text);
-    const reasons = health.notReadyReasons(purpose).map(shown);
-    const warnings = health.warnings().map(shown);
-    if (reasons.length === 0) {
-      replyJson(ctx, { status: 'ready', check: purpose, reasons, warnings });
-      return;
-    }
-    ctx.set('Retry-After', String(RETRY_AFTER_S));
-    replyJson(ctx, { status: 'not ready', check: purpose, reasons, warnings }, 503);
-  });
+export const HEALTH_ROUTES = [
+  route('GET /healthz', liveness),
+  route('GET /livez', liveness),
 
-  /** One text serves all requests that arrive while it is made. */
-  let rendered: Promise<string> | undefined;
-  router.get('/metrics', async (ctx) => {
-    rendered ??= metrics.render().finally(() => {
-      rendered = undefined;
-    });
-    replyText(ctx, metrics.contentType, await rendered);
-  });
+  route('GET /readyz', {
+    role: 'open',
+    summary: 'Check whether this peer can accept loads, or serve reads of cached files',
+    ignoresUnknown: true,
+    input: {
+      check: z
+        .enum(['load', 'loads', 'read', 'reads'], 'is unknown: use loads or reads')
+        .transform((word) => (word.startsWith('load') ? 'loads' : 'reads'))
+        .default('loads')
+        .describe('loads (default) or reads; load and read mean the same'),
+    },
+    output: {
+      200: json(schemas.readiness, 'ready'),
+      503: json(schemas.readiness, 'not ready, and why'),
+    },
+    run: ({ check }, { ctx, deps }) => {
+      const { health } = deps.services;
+      // Everybody may ask, and the reason of a broken access file may quote a path.
+      const shown = (text: string): string => textFor(ctx.state.caller ?? NOBODY, text);
+      const reasons = health.notReadyReasons(check).map(shown);
+      const warnings = health.warnings().map(shown);
+      if (reasons.length === 0) return { status: 'ready', check, reasons, warnings };
+      ctx.status = 503;
+      ctx.set('Retry-After', String(RETRY_AFTER_S));
+      return { status: 'not ready', check, reasons, warnings };
+    },
+  }),
 
-  router.get('/version', (ctx) => {
-    replyJson(ctx, { name: 'ringload', version: deps.version });
-  });
-}
+  route('GET /metrics', {
+    role: 'metrics',
+    summary: 'Return the metrics of this peer',
+    ignoresUnknown: true,
+    output: { 200: raw('metrics in the text format of Prometheus', 'text/plain') },
+    run: async (_, { ctx, deps }) => {
+      const { metrics } = deps.services;
+      const text =
+        rendering.get(metrics) ?? metrics.render().finally(() => rendering.delete(metrics));
+      rendering.set(metrics, text);
+      replyText(ctx, metrics.contentType, await text);
+    },
+  }),
 
-function purposeOf(check: string | undefined): 'loads' | 'reads' {
-  if (check === undefined || check === 'load' || check === 'loads') return 'loads';
-  if (check === 'read' || check === 'reads') return 'reads';
-  throw invalidArgument(`parameter check ${quoted(check)} is unknown: use loads or reads`);
-}
+  route('GET /version', {
+    role: 'read',
+    summary: "Return Ringload's version",
+    ignoresUnknown: true,
+    output: { 200: json(schemas.version, 'version') },
+    run: (_, { deps }) => ({ name: 'ringload', version: deps.version }),
+  }),
+] satisfies readonly Route[];

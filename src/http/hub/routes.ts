@@ -7,13 +7,13 @@ import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { HubFile, HubKind } from '../../ufs/hub-path.ts';
 import { serveContent } from '../api/content.ts';
 import { readBody } from '../body.ts';
-import type { HttpContext, HttpDeps, HttpRouter } from '../context.ts';
+import type { HttpContext, HttpDeps } from '../context.ts';
 import { replyJson } from '../reply.ts';
+import { foreignRoute, type Route, type RouteContext } from '../route.ts';
 import { parseJsonObject } from '../strict-json.ts';
 import { HubRepositories, type OpenRepository } from './repositories.ts';
 
 const API = '/hf/api/:kind/:org/:name';
-type RouteContext = HttpContext & { readonly params: Readonly<Record<string, string>> };
 
 const FOLDER_ID = '0'.repeat(40);
 
@@ -21,7 +21,7 @@ const FOLDER_ID = '0'.repeat(40);
 type MissingCode = 'RepoNotFound' | 'EntryNotFound';
 
 /** @param prefix of repositories outside `hf://`; empty: there are none */
-export function mountHub(router: HttpRouter, deps: HttpDeps, prefix = ''): void {
+export function hubRoutes(deps: HttpDeps, prefix = ''): readonly Route[] {
   const repositories = new HubRepositories(prefix);
 
   const open = async (ctx: RouteContext, kind = ctx.params['kind']): Promise<OpenRepository> => {
@@ -41,8 +41,6 @@ export function mountHub(router: HttpRouter, deps: HttpDeps, prefix = ''): void 
   const describe = async (ctx: RouteContext): Promise<void> => {
     replyJson(ctx, descriptionOf(await open(ctx)));
   };
-  router.get(API, describe);
-  router.get(`${API}/revision/:revision`, describe);
 
   const list = async (ctx: RouteContext): Promise<void> => {
     const { files } = await open(ctx);
@@ -53,10 +51,8 @@ export function mountHub(router: HttpRouter, deps: HttpDeps, prefix = ''): void 
     }
     replyJson(ctx, entries);
   };
-  router.get(`${API}/tree/:revision`, list);
-  router.get(`${API}/tree/:revision/*folder`, list);
 
-  router.post(`${API}/paths-info/:revision`, async (ctx) => {
+  const describePaths = async (ctx: RouteContext): Promise<void> => {
     const { files } = await open(ctx);
     const wanted = new Set(await pathsIn(ctx, deps));
     const all = entriesBelow(files, '', true);
@@ -64,7 +60,7 @@ export function mountHub(router: HttpRouter, deps: HttpDeps, prefix = ''): void 
       ctx,
       all.filter(({ path }) => wanted.has(path)),
     );
-  });
+  };
 
   const send =
     (kind: HubKind) =>
@@ -76,8 +72,16 @@ export function mountHub(router: HttpRouter, deps: HttpDeps, prefix = ''): void 
       if (!file) throw missing(ctx, 'EntryNotFound', `the repository has no file '${name}'`);
       await serveContent(ctx, deps, await repository.pathOf(file));
     };
-  router.get('/hf/:org/:name/resolve/:revision/*file', send('models'));
-  router.get('/hf/datasets/:org/:name/resolve/:revision/*file', send('datasets'));
+
+  return [
+    foreignRoute(`GET ${API}`, 'read', describe),
+    foreignRoute(`GET ${API}/revision/:revision`, 'read', describe),
+    foreignRoute(`GET ${API}/tree/:revision`, 'read', list),
+    foreignRoute(`GET ${API}/tree/:revision/*folder`, 'read', list),
+    foreignRoute(`POST ${API}/paths-info/:revision`, 'read', describePaths),
+    foreignRoute('GET /hf/:org/:name/resolve/:revision/*file', 'read', send('models')),
+    foreignRoute('GET /hf/datasets/:org/:name/resolve/:revision/*file', 'read', send('datasets')),
+  ];
 }
 
 function descriptionOf({ id, commit, files }: OpenRepository): object {

@@ -1,7 +1,7 @@
 /** Forms the results of checks. */
 import { withTimeout, type Clock } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
-import type { CheckResult } from '../../http/doctor-service.ts';
+import type { CheckResult } from '../../http/services.ts';
 
 export function ok(subject: string, text: string): CheckResult {
   return { level: 'ok', subject, text };

@@ -1,6 +1,5 @@
 /** Checks the cluster as a whole: leader, members, and what differs between them. */
-import type { CheckResult } from '../../http/doctor-service.ts';
-import type { ClusterView, MemberView } from '../../http/services.ts';
+import type { CheckResult, ClusterView, MemberView } from '../../http/services.ts';
 import { note, ok, startOrRemove, wrong } from './check.ts';
 
 /** What a peer's wall clock shows, less that of this peer, in milliseconds. */

@@ -4,7 +4,7 @@ import type { Clock } from '../../base/clock.ts';
 import { shortageText } from '../../base/disk-shortage.ts';
 import { formatSize, MIB } from '../../base/units.ts';
 import type { CacheUsage } from '../../cache/segment-store.ts';
-import type { CheckResult } from '../../http/doctor-service.ts';
+import type { CheckResult } from '../../http/services.ts';
 import { directoryHealth, directoryTrouble } from '../services/directory-health.ts';
 import { note, ok, wrong } from './check.ts';
 import { type DiskSpeed, measureDisk, PROBE_MAX_BYTES } from './disk-speed.ts';

@@ -1,7 +1,7 @@
 /** Tells which port of this peer is open to whom, from its configuration. */
 import type { LoadedConfig } from '../../config/load.ts';
 import { allowsAnonymousS3, isLoopback, isRestOpen, mayOpenS3 } from '../../config/trust.ts';
-import type { CheckResult } from '../../http/doctor-service.ts';
+import type { CheckResult } from '../../http/services.ts';
 import { note, ok } from './check.ts';
 
 const ACCESS = 'access';

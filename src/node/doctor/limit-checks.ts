@@ -2,7 +2,7 @@
 import { availableParallelism } from 'node:os';
 import { formatSize, MIB } from '../../base/units.ts';
 import { memoryLimit, openFileLimit } from '../../config/system-limits.ts';
-import type { CheckResult } from '../../http/doctor-service.ts';
+import type { CheckResult } from '../../http/services.ts';
 import { note, ok } from './check.ts';
 
 const LIMITS = 'limits';

@@ -2,7 +2,7 @@
 import { type Clock, withTimeout } from '../../base/clock.ts';
 import { type RingloadError, toRingloadError } from '../../base/errors.ts';
 import { formatSize, MIB } from '../../base/units.ts';
-import type { CheckResult } from '../../http/doctor-service.ts';
+import type { CheckResult } from '../../http/services.ts';
 import type { UfsObject, UnderStore, UnderStores } from '../../ufs/under-store.ts';
 import { note, ok, wrong } from './check.ts';
 

@@ -2,7 +2,7 @@
 import { connect } from 'node:net';
 import type { PeerId } from '../../base/ids.ts';
 import type { Member } from '../../cluster/member.ts';
-import type { CheckResult } from '../../http/doctor-service.ts';
+import type { CheckResult } from '../../http/services.ts';
 import { REFUSALS, type RefusalReason } from '../../peer/handshake/refusal.ts';
 import type { PeerNetwork } from '../../peer/peer-network.ts';
 import { ok, startOrRemove, wrong } from './check.ts';

@@ -1,6 +1,10 @@
 /** Gives the service behind `ringload doctor` the checks of this peer. */
-import type { CheckResult, DoctorService } from '../../http/doctor-service.ts';
-import type { ClusterService, HealthService } from '../../http/services.ts';
+import type {
+  CheckResult,
+  ClusterService,
+  DoctorService,
+  HealthService,
+} from '../../http/services.ts';
 import { wrong } from '../doctor/check.ts';
 import { checkDisks } from '../doctor/disk-checks.ts';
 import { checkExposure } from '../doctor/exposure-checks.ts';

@@ -1,6 +1,6 @@
 /** Opens the service behind `ringload support`, and tells it which secrets this peer knows. */
 import { readFile } from 'node:fs/promises';
-import type { SupportService } from '../../http/support-service.ts';
+import type { SupportService } from '../../http/services.ts';
 import type { AccessWatch } from '../access/access-watch.ts';
 import type { NodeOptions } from '../node-options.ts';
 import { NodeSupportService } from '../services/support-service.ts';

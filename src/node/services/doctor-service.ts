@@ -5,10 +5,10 @@ import { isPresent } from '../../cluster/member.ts';
 import type {
   CheckResult,
   ClusterChecks,
+  ClusterService,
   DoctorService,
   PeerChecks,
-} from '../../http/doctor-service.ts';
-import type { ClusterService } from '../../http/services.ts';
+} from '../../http/services.ts';
 import { inTime } from '../doctor/check.ts';
 import { checkCluster, leastOffset } from '../doctor/cluster-checks.ts';
 import { checkReach } from '../doctor/reach-checks.ts';

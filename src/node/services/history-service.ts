@@ -2,13 +2,13 @@
 import type { Clock } from '../../base/clock.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { isPresent } from '../../cluster/member.ts';
+import { HISTORY_SERIES } from '../../http/schemas/cluster.ts';
 import {
   type ClusterHistory,
   HISTORY_MAX_COUNT,
-  HISTORY_SERIES,
   type HistorySeries,
   type HistoryService,
-} from '../../http/history-service.ts';
+} from '../../http/services.ts';
 import { History, type HistoryView, STEP_MS } from '../../obs/history.ts';
 import type { Metrics } from '../../obs/metrics.ts';
 import type { ClusterParts } from '../parts/form-cluster.ts';

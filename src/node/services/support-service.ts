@@ -3,7 +3,7 @@ import { cpus, loadavg, release, totalmem } from 'node:os';
 import { RingloadError } from '../../base/errors.ts';
 import type { CacheUsage } from '../../cache/segment-store.ts';
 import type { LoadedConfig } from '../../config/load.ts';
-import type { PeerReport, SupportService } from '../../http/support-service.ts';
+import type { PeerReport, SupportService } from '../../http/services.ts';
 import type { Metrics } from '../../obs/metrics.ts';
 import { withoutSecrets } from '../../obs/redact.ts';
 import type { ClusterParts } from '../parts/form-cluster.ts';

@@ -1,12 +1,17 @@
 import test from 'ava';
-import { clusterView, filePage, jobStatus } from '../../../src/cli/client/answers.ts';
+import { checked } from '../../../src/cli/client/answers.ts';
+import { cluster } from '../../../src/http/schemas/cluster.ts';
+import { fileList } from '../../../src/http/schemas/files.ts';
+import * as schemas from '../../../src/http/schemas/jobs.ts';
 import { statusOf } from '../support/world.ts';
 
 type Json = Record<string, unknown>;
 
+const jobStatus = (value: unknown): unknown => checked(schemas.jobStatus, value);
+
 test('jobStatus: accepts what a peer sends, also fields of a newer version', (t) => {
   const value = { ...statusOf(1, 's3://b/p'), invented: { later: true } };
-  t.is(jobStatus(value), value as never);
+  t.is(jobStatus(value), value);
 });
 
 test('jobStatus: every required field that is missing or of another type is named', (t) => {
@@ -31,8 +36,8 @@ test('jobStatus: numbers that are none are refused deep inside', (t) => {
 });
 
 test('answers: lists and choices are checked', (t) => {
-  t.throws(() => filePage({ files: {} }), { message: 'files is not a list' });
-  t.throws(() => clusterView([]), { message: 'the answer is not an object' });
+  t.throws(() => checked(fileList, { files: {} }), { message: 'files is not a list' });
+  t.throws(() => checked(cluster, []), { message: 'the answer is not an object' });
   t.throws(() => jobStatus({ ...statusOf(1, 's3://b/p'), state: 'DONE' }), {
     message: /^state is not one of WAITING, /,
   });

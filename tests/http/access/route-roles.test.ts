@@ -1,14 +1,9 @@
-import Router from '@koa/router';
 import test from 'ava';
-import { silentLogger } from '../../../src/base/logger.ts';
-import { guardRoutes, OPEN } from '../../../src/http/access/guard.ts';
-import { ROUTE_ROLES, type RouteRole } from '../../../src/http/access/route-roles.ts';
 import type { WorkerServices } from '../../../src/http/alluxio/worker/services.ts';
-import { routesOf, type HttpAppOptions } from '../../../src/http/app.ts';
-import { CONSOLE_ROUTES } from '../../../src/http/console.ts';
-import type { HttpState } from '../../../src/http/context.ts';
-import { systemClock } from '../../../src/node/system.ts';
-import { fakeServices, TestServer } from '../fake-services.ts';
+import type { HttpAppOptions } from '../../../src/http/app.ts';
+import { methodAndPath, type RouteRole } from '../../../src/http/route.ts';
+import { TestServer } from '../fake-services.ts';
+import { tableOf } from '../route-table.ts';
 import { BY_ROLE } from './callers.ts';
 
 const PORTS: Readonly<Record<string, Partial<HttpAppOptions>>> = {
@@ -27,11 +22,6 @@ const PORTS: Readonly<Record<string, Partial<HttpAppOptions>>> = {
     } satisfies WorkerServices,
   },
 };
-
-/** `METHOD /path` of every route of a port. */
-function routesAt(port: string): readonly string[] {
-  return routesOf(fakeServices(), { logger: silentLogger, clock: systemClock, ...PORTS[port] });
-}
 
 /** How many of nobody, reader, loader, keeper are refused, in this order. */
 const REFUSED_COUNT: Readonly<Record<RouteRole, number>> = {
@@ -56,15 +46,14 @@ test('roles: every route of both ports lets in whom the table names, and nobody 
   let count = 0;
   for (const [port, options] of Object.entries(PORTS)) {
     await using server = await TestServer.start({ ...options, callers: BY_ROLE });
-    const served = new Set(routesAt(port));
-    const roles = Object.entries(ROUTE_ROLES).flatMap(([name, role]) => {
-      const [route = '', operation = ''] = name.split('?opType=');
-      if (!served.has(route)) return [];
-      const [method = '', path = ''] = route.split(' ');
-      const methods = method === 'GET' ? ['GET', 'HEAD'] : [method];
-      const filled = path.startsWith('/^') ? '/health-of-it' : path.replace(/:\w+/g, '1');
-      const target = operation === '' ? filled : `${filled}?opType=${operation}`;
-      return methods.map((each) => ({ method: each, target, role }));
+    const roles = tableOf(options).flatMap((route) => {
+      const { role, progressRole = role } = route;
+      const [method, path] = methodAndPath(route);
+      const target = route.pattern ? '/health-of-it' : path.replace(/:\w+/g, '1');
+      return (method === 'GET' ? ['GET', 'HEAD'] : [method]).flatMap((each) => [
+        { method: each, target, role },
+        { method: each, target: `${target}?opType=progress`, role: progressRole },
+      ]);
     });
     for (const { method, target, role } of roles) {
       const verdicts = [];
@@ -80,21 +69,19 @@ test('roles: every route of both ports lets in whom the table names, and nobody 
   t.true(count > 70, String(count));
 });
 
-test('roles: a route without a role keeps the app from being created', (t) => {
-  const router = new Router<HttpState>();
-  router.post('/v1/secrets/:id', () => undefined);
-  t.throws(
-    () => {
-      guardRoutes(router, OPEN);
-    },
-    { message: 'POST /v1/secrets/:id has no role: add it to route-roles.ts' },
+test('roles: only probes are open, and readers may send nothing that changes something', (t) => {
+  const namesOf = (...roles: readonly RouteRole[]): string[] => {
+    const all = Object.values(PORTS).flatMap((options) => tableOf(options));
+    return [...new Set(all.filter(({ role }) => roles.includes(role)).map(({ name }) => name))];
+  };
+  t.deepEqual(namesOf('open'), ['GET /health', 'GET /healthz', 'GET /livez', 'GET /readyz']);
+  t.deepEqual(namesOf('metrics'), ['GET /metrics']);
+  t.deepEqual(
+    namesOf('read').filter((name) => !name.startsWith('GET ')),
+    [
+      'POST /v1/jobs/lookup',
+      'POST /v1/files/batch',
+      'POST /hf/api/:kind/:org/:name/paths-info/:revision',
+    ],
   );
-});
-
-test('roles: the table has no route that no port serves', (t) => {
-  const served = new Set([...CONSOLE_ROUTES, ...Object.keys(PORTS).flatMap(routesAt)]);
-  const unused = Object.keys(ROUTE_ROLES).filter(
-    (name) => !served.has(name.split('?opType=')[0] ?? ''),
-  );
-  t.deepEqual(unused, []);
 });

@@ -1,8 +1,6 @@
 import test from 'ava';
-import { silentLogger } from '../../../src/base/logger.ts';
-import { routesOf } from '../../../src/http/app.ts';
-import { fakeServices, TestServer } from '../fake-services.ts';
-import { systemClock } from '../../../src/node/system.ts';
+import { TestServer } from '../fake-services.ts';
+import { routesOf } from '../route-table.ts';
 
 interface Document {
   readonly openapi: string;
@@ -22,7 +20,7 @@ test('openapi: every route of the own API is described, and nothing else', async
   const described = Object.entries((await documentOf(server)).paths).flatMap(([path, item]) =>
     Object.keys(item).map((method) => `${method.toUpperCase()} ${path}`),
   );
-  const served = routesOf(fakeServices(), { logger: silentLogger, clock: systemClock })
+  const served = routesOf()
     .map((route) => route.replace(/:(\w+)/g, '{$1}'))
     .filter((route) => !isDialect(route.split(' ')[1] ?? ''));
   t.true(served.length > 15);

@@ -1,6 +1,6 @@
 import test from 'ava';
 import type { PeerId } from '../../../src/base/ids.ts';
-import { HISTORY_SERIES } from '../../../src/http/history-service.ts';
+import { HISTORY_SERIES } from '../../../src/http/schemas/cluster.ts';
 import {
   type HistoryServiceOptions,
   NodeHistoryService,

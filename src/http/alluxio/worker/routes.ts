@@ -6,12 +6,12 @@
 import { mayUse, NOBODY, partsOf, type Principal } from '../../../access/principal.ts';
 import { invalidArgument, RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { checkFilePath, jobPathOf, quoted } from '../../../job/spec/canonical-path.ts';
-import type { HttpContext, HttpDeps, HttpRouter } from '../../context.ts';
+import type { HttpContext, HttpDeps, PortRole } from '../../context.ts';
 import { withoutClientPrefix } from '../load-request.ts';
 import { serveRange, serveWhole } from '../../api/content.ts';
-import type { PortRole } from '../load-routes.ts';
 import { RefusedRequest } from '../../problem.ts';
 import { replyJson } from '../../reply.ts';
+import { foreignRoute, type Route } from '../../route.ts';
 import type { FileService } from '../../services.ts';
 import { Directory } from './directory.ts';
 import { pathFromQuery } from './file-id.ts';
@@ -22,12 +22,11 @@ import type { UfsInfo, WorkerServices } from './services.ts';
 const WRITES = ['mkdir', 'touch', 'mv', 'copy', 'chunk'] as const;
 
 /** @param files finds the files whose ids clients send. Their reads go through the caller's services. */
-export function mountWorkerRoutes(
-  router: HttpRouter,
+export function workerRoutes(
   deps: HttpDeps,
   worker: WorkerServices,
   files: FileService,
-): void {
+): readonly Route[] {
   const ids = new KnownIds(files, worker.mounts, () => deps.clock.nowMs());
   const directoryFor = (ctx: HttpContext): Directory =>
     new Directory(
@@ -42,92 +41,96 @@ export function mountWorkerRoutes(
   const reader = new RequestReader(worker, ids);
   const pages = new PageRanges(worker.pageSizeBytes, deps);
 
-  router.get('/v1/node', (ctx) => {
-    const host = ctx.get('Host').replace(/:\d+$/, '');
-    replyJson(ctx, { Host: host, HttpServerPort: worker.port() });
-  });
+  return [
+    foreignRoute('GET /v1/node', 'read', (ctx) => {
+      const host = ctx.get('Host').replace(/:\d+$/, '');
+      replyJson(ctx, { Host: host, HttpServerPort: worker.port() });
+    }),
 
-  router.get('/v1/info', async (ctx) => {
-    const path = reader.path(ctx);
-    try {
-      const status = await deps.requestLimits.directories.run(() => directoryFor(ctx).status(path));
-      ids.remember(path);
-      replyJson(ctx, [status]);
-    } catch (thrown) {
-      const error = toRingloadError(thrown);
-      if (error.code !== 'ufs_not_found') throw error;
-      throw new RefusedRequest(worker.missingStatus, 'ufs_not_found', error.message);
-    }
-  });
-
-  router.get('/v1/files', async (ctx) => {
-    const path = reader.path(ctx);
-    replyJson(ctx, await deps.requestLimits.directories.run(() => directoryFor(ctx).list(path)));
-  });
-
-  router.get('/v1/ufsInfo', async (ctx) => {
-    replyUfsInfo(ctx, infoFor(ctx.state.caller ?? NOBODY, await worker.ufsInfo()));
-  });
-
-  router.get('/v1/chunk/:id', async (ctx) => {
-    await serveWhole(ctx, deps, await reader.filePath(ctx));
-  });
-
-  router.get('/v1/range/:id', async (ctx) => {
-    const offset = reader.count(ctx, 'offset', 0);
-    const length = reader.count(ctx, 'length', Infinity);
-    await serveRange(ctx, deps, await reader.filePath(ctx), { offset, length });
-  });
-
-  router.get('/v1/file/:id/page/:index', async (ctx) => {
-    const index = reader.pageIndex(ctx);
-    const { offset, length } = pages.rangeIn(
-      reader.count(ctx, 'offset', 0),
-      reader.count(ctx, 'length', undefined),
-    );
-    const page = { offset: index * worker.pageSizeBytes + offset, length };
-    const path = await reader.filePath(ctx);
-    await serveRange(ctx, deps, path, page).catch((thrown: unknown) => {
-      // Clients read pages until the answer is 404, so a page after the end must be `not_found`.
-      if (toRingloadError(thrown).code !== 'range_not_satisfiable') throw thrown;
-      ctx.remove('Content-Range');
-      throw new RingloadError('not_found', `${path} has no page ${index}`);
-    });
-  });
-
-  router.get('/v1/head/:id', async (ctx) => {
-    const length = reader.count(ctx, 'numOfBytes', 1024);
-    await serveEdge(ctx, deps, await reader.filePath(ctx), { from: 'start', length });
-  });
-
-  router.get('/v1/tail/:id', async (ctx) => {
-    const length = reader.count(ctx, 'numOfBytes', 1024);
-    await serveEdge(ctx, deps, await reader.filePath(ctx), { from: 'end', length });
-  });
-
-  router.post('/v1/rm/:id', async (ctx) => {
-    const path = await reader.filePath(ctx);
-    if (ctx.state.query.get('remove_alluxio_only')?.toLowerCase() !== 'true') {
-      throw noWrites('rm with remove_alluxio_only=False would delete in the under store');
-    }
-    await deps.requestLimits.streams.run(async () => {
-      const { signal } = new AbortController();
-      const { cache } = ctx.state.services;
-      for await (const _event of cache.free({ path, evenPinned: false }, signal)) {
-        // Only wait for the end: the events are not needed.
+    foreignRoute('GET /v1/info', 'read', async (ctx) => {
+      const path = reader.path(ctx);
+      try {
+        const status = await deps.requestLimits.directories.run(() =>
+          directoryFor(ctx).status(path),
+        );
+        ids.remember(path);
+        replyJson(ctx, [status]);
+      } catch (thrown) {
+        const error = toRingloadError(thrown);
+        if (error.code !== 'ufs_not_found') throw error;
+        throw new RefusedRequest(worker.missingStatus, 'ufs_not_found', error.message);
       }
-    });
-    replyJson(ctx, { success: true, path, message: `${path} is evicted` });
-  });
+    }),
 
-  for (const name of WRITES) {
-    router.post(`/v1/${name}/:id`, () => {
-      throw noWrites(`${name} would write to the under store`);
-    });
-  }
-  router.post('/v1/file/:id/page/:index', () => {
-    throw noWrites('writing a page would make the cache differ from the under store');
-  });
+    foreignRoute('GET /v1/files', 'read', async (ctx) => {
+      const path = reader.path(ctx);
+      replyJson(ctx, await deps.requestLimits.directories.run(() => directoryFor(ctx).list(path)));
+    }),
+
+    foreignRoute('GET /v1/ufsInfo', 'read', async (ctx) => {
+      replyUfsInfo(ctx, infoFor(ctx.state.caller ?? NOBODY, await worker.ufsInfo()));
+    }),
+
+    foreignRoute('GET /v1/chunk/:id', 'read', async (ctx) => {
+      await serveWhole(ctx, deps, await reader.filePath(ctx));
+    }),
+
+    foreignRoute('GET /v1/range/:id', 'read', async (ctx) => {
+      const offset = reader.count(ctx, 'offset', 0);
+      const length = reader.count(ctx, 'length', Infinity);
+      await serveRange(ctx, deps, await reader.filePath(ctx), { offset, length });
+    }),
+
+    foreignRoute('GET /v1/file/:id/page/:index', 'read', async (ctx) => {
+      const index = reader.pageIndex(ctx);
+      const { offset, length } = pages.rangeIn(
+        reader.count(ctx, 'offset', 0),
+        reader.count(ctx, 'length', undefined),
+      );
+      const page = { offset: index * worker.pageSizeBytes + offset, length };
+      const path = await reader.filePath(ctx);
+      await serveRange(ctx, deps, path, page).catch((thrown: unknown) => {
+        // Clients read pages until the answer is 404, so a page after the end must be `not_found`.
+        if (toRingloadError(thrown).code !== 'range_not_satisfiable') throw thrown;
+        ctx.remove('Content-Range');
+        throw new RingloadError('not_found', `${path} has no page ${index}`);
+      });
+    }),
+
+    foreignRoute('GET /v1/head/:id', 'read', async (ctx) => {
+      const length = reader.count(ctx, 'numOfBytes', 1024);
+      await serveEdge(ctx, deps, await reader.filePath(ctx), { from: 'start', length });
+    }),
+
+    foreignRoute('GET /v1/tail/:id', 'read', async (ctx) => {
+      const length = reader.count(ctx, 'numOfBytes', 1024);
+      await serveEdge(ctx, deps, await reader.filePath(ctx), { from: 'end', length });
+    }),
+
+    foreignRoute('POST /v1/rm/:id', 'load', async (ctx) => {
+      const path = await reader.filePath(ctx);
+      if (ctx.state.query.get('remove_alluxio_only')?.toLowerCase() !== 'true') {
+        throw noWrites('rm with remove_alluxio_only=False would delete in the under store');
+      }
+      await deps.requestLimits.streams.run(async () => {
+        const { signal } = new AbortController();
+        const { cache } = ctx.state.services;
+        for await (const _event of cache.free({ path, evenPinned: false }, signal)) {
+          // Only wait for the end: the events are not needed.
+        }
+      });
+      replyJson(ctx, { success: true, path, message: `${path} is evicted` });
+    }),
+
+    ...WRITES.map((name) =>
+      foreignRoute(`POST /v1/${name}/:id`, 'load', () => {
+        throw noWrites(`${name} would write to the under store`);
+      }),
+    ),
+    foreignRoute('POST /v1/file/:id/page/:index', 'load', () => {
+      throw noWrites('writing a page would make the cache differ from the under store');
+    }),
+  ];
 }
 
 /** Reads paths, file ids and numbers from requests. */
@@ -248,10 +251,11 @@ function noWrites(what: string): RefusedRequest {
  * `GET /health` with the answer of Alluxio's workers: 200 with an empty body. As in Alluxio, the worker port accepts every path whose first component starts with
  * `health`.
  */
-export function mountWorkerHealth(router: HttpRouter, port: PortRole): void {
-  router.get(port === 'worker' ? /^\/health[^/]*(?:\/.*)?$/ : '/health', (ctx) => {
+export function workerHealthRoute(port: PortRole): Route {
+  const route = foreignRoute('GET /health', 'open', (ctx) => {
     ctx.status = 200;
     ctx.set('Content-Length', '0');
     ctx.body = '';
   });
+  return port === 'worker' ? { ...route, pattern: /^\/health[^/]*(?:\/.*)?$/ } : route;
 }
