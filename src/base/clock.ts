@@ -39,6 +39,12 @@ export function sleep(clock: Clock, delayMs: number, signal?: StopSignal): Promi
   });
 }
 
+/** Exponential back-off before retry number `retry` (from 1), in the unit of `first`. No jitter. */
+export function backoff(retry: number, first: number, max: number): number {
+  // 30 doublings exceed every maximum; a thousand would give Infinity, or NaN for a `first` of 0.
+  return Math.min(max, first * 2 ** Math.min(retry - 1, 30));
+}
+
 /** The result of `work`. Its signal aborts with `deadline_exceeded` after `timeoutMs`. */
 export async function withTimeout<T>(
   clock: Clock,

@@ -3,6 +3,7 @@
  * free, and new connections are refused early, so that descriptors are left for files and for links
  * between peers.
  */
+import { backoff } from './clock.ts';
 
 /** How long opening a file is retried when no descriptor is free. */
 const PATIENCE_MS = 20_000;
@@ -23,13 +24,14 @@ export async function retryForDescriptor<T>(
   pause: (ms: number) => Promise<unknown>,
 ): Promise<T> {
   let waitedMs = 0;
-  for (let pauseMs = PAUSE_MS; ; pauseMs = Math.min(PAUSE_MAX_MS, 2 * pauseMs)) {
+  for (let retry = 1; ; retry++) {
     try {
       return await open();
     } catch (error) {
       const { code } = error as { code?: unknown };
       if (!isOutOfDescriptors(code) || waitedMs >= PATIENCE_MS) throw error;
     }
+    const pauseMs = backoff(retry, PAUSE_MS, PAUSE_MAX_MS);
     await pause(pauseMs);
     waitedMs += pauseMs;
   }

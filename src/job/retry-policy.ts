@@ -71,8 +71,3 @@ export function reasonOf(error: WireError): string {
       return 'WORKER_FAILED';
   }
 }
-
-/** Exponential back-off before attempt `attempt` (1 is the first retry), without jitter. */
-export function backoffMs(attempt: number, delayMs: number, delayMaxMs: number): number {
-  return Math.min(delayMaxMs, delayMs * 2 ** Math.min(attempt - 1, 16));
-}

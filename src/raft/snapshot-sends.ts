@@ -6,6 +6,7 @@
  * A failure is reported late, and later with each one in a row. The library answers a failure with
  * the next snapshot, which costs the whole state again.
  */
+import { backoff } from '../base/clock.ts';
 import type { RaftId } from '../base/ids.ts';
 import type { SnapshotSend } from './consensus.ts';
 
@@ -71,7 +72,7 @@ export class SnapshotSends {
 
   #delay(send: Send): void {
     send.hasFailed = true;
-    send.ticksLeft = Math.min(2 ** this.#countFailure(send.to), DELAY_MAX_TICKS);
+    send.ticksLeft = backoff(this.#countFailure(send.to) + 1, 1, DELAY_MAX_TICKS);
   }
 
   /** Returns the number of failures before this one. */

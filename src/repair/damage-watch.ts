@@ -6,7 +6,7 @@
  * The request is repeated a few times if the home cannot be reached or the segment is still
  * missing. After that, only the next ring change, job or read restores the segment.
  */
-import { sleep, type Clock } from '../base/clock.ts';
+import { sleep, type Clock, backoff } from '../base/clock.ts';
 import { toRingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
@@ -55,10 +55,9 @@ export class DamageWatch {
     const { clock, logger } = this.#options;
     this.#running = true;
     try {
-      for (let delayMs = DELAY_MIN_MS; this.#lost.size > 0;) {
+      for (let round = 1; this.#lost.size > 0; round++) {
         await this.#ask();
-        await sleep(clock, delayMs, this.#stop.signal);
-        delayMs = Math.min(DELAY_MAX_MS, 2 * delayMs);
+        await sleep(clock, backoff(round, DELAY_MIN_MS, DELAY_MAX_MS), this.#stop.signal);
         await this.#forget();
       }
     } catch (thrown) {

@@ -10,7 +10,7 @@
  * After a job only its own files are repaired. A walk would bring back the copies that the job has
  * evicted, and these would evict others.
  */
-import { sleep, type Clock } from '../base/clock.ts';
+import { backoff, sleep, type Clock } from '../base/clock.ts';
 import { toRingloadError } from '../base/errors.ts';
 import type { Epoch } from '../base/ids.ts';
 import type { FileCatalog, FileRecord } from '../cache/file-catalog.ts';
@@ -134,15 +134,14 @@ export class Repairer {
     const { signal } = this.#stop;
     this.#running = true;
     this.#progress.begin(clock.nowMs());
-    let retryDelayMs = RETRY_DELAY_MIN_MS;
+    let failureCount = 0;
     try {
       while (this.#isWanted()) {
         await sleep(clock, settleDelayMs, signal);
         if (await this.#tryRound()) {
-          retryDelayMs = RETRY_DELAY_MIN_MS;
+          failureCount = 0;
         } else {
-          await this.#waitForRetry(retryDelayMs);
-          retryDelayMs = Math.min(RETRY_DELAY_MAX_MS, 2 * retryDelayMs);
+          await this.#waitForRetry(backoff(++failureCount, RETRY_DELAY_MIN_MS, RETRY_DELAY_MAX_MS));
         }
       }
       this.#progress.end(clock.nowMs());

@@ -5,8 +5,8 @@
  * budget of retries, which successful calls refill, so that while a store answers many requests with
  * 503 the retries add at most a tenth to the requests. No call is retried forever.
  */
+import { backoff, sleep, type Clock } from '../base/clock.ts';
 import type { StopSignal } from '../base/stop-signal.ts';
-import { sleep, type Clock } from '../base/clock.ts';
 import type { RingloadError } from '../base/errors.ts';
 import { jitter, type Random } from '../base/random.ts';
 import { cancellation, throwIfCancelled } from './cancel.ts';
@@ -82,7 +82,7 @@ export class RetryLoop {
       throw failure.error;
     }
     const factor = failure.again === 'later' ? THROTTLED_FACTOR : 1;
-    const delayMs = Math.min(retryDelayMaxMs, retryDelayMs * factor * 2 ** this.#count++);
+    const delayMs = backoff(++this.#count, retryDelayMs * factor, retryDelayMaxMs);
     try {
       await sleep(clock, jitter(random, delayMs), signal);
     } catch {

@@ -2,7 +2,9 @@
  * Decides what to do after all peers were asked once (a round) and none gave an answer: how long to
  * wait, how many rounds to make, and which failure to report. Pure, except for the random jitter.
  */
+import { backoff } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
+import { jitter } from '../../base/random.ts';
 import { addressOf } from './peer-list.ts';
 
 const BACKOFF_MIN_MS = 200;
@@ -20,16 +22,8 @@ export type Failures = ReadonlyMap<string, RingloadError>;
 
 /** Time before the next round: the longer of the back-off and the wait that the peers request. */
 export function pauseMs(round: number, failures: Failures): number {
-  return Math.max(backoffMs(round), retryAfterMs(failures));
-}
-
-/**
- * Random between half of the back-off and all of it, so that many clients do not return at the same
- * moment after a leader fails.
- */
-function backoffMs(round: number): number {
-  const ceiling = Math.min(BACKOFF_MAX_MS, BACKOFF_MIN_MS * 2 ** (round - 1));
-  return ceiling / 2 + (Math.random() * ceiling) / 2;
+  const backoffMs = jitter({ next: Math.random }, backoff(round, BACKOFF_MIN_MS, BACKOFF_MAX_MS));
+  return Math.max(backoffMs, retryAfterMs(failures));
 }
 
 function retryAfterMs(failures: Failures): number {

@@ -1,8 +1,8 @@
 /** Decides whether and when the leader tries again what a store, an owner or the log refused. */
-import { sleep, type Clock } from '../../base/clock.ts';
+import { sleep, type Clock, backoff } from '../../base/clock.ts';
 import type { RingloadError } from '../../base/errors.ts';
 import { jitter, type Random } from '../../base/random.ts';
-import { backoffMs, classify, renewalPatienceMs } from '../retry-policy.ts';
+import { classify, renewalPatienceMs } from '../retry-policy.ts';
 
 export const ATTEMPT_MAX_COUNT = 8;
 const RETRY_DELAY_MS = 200;
@@ -35,7 +35,7 @@ export class Attempts {
   /** Waits longer after each attempt, 5 s at most. Ends early when the signal is aborted. */
   async rest(attempt: number, signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#options;
-    const delayMs = backoffMs(attempt, RETRY_DELAY_MS, RETRY_DELAY_MAX_MS);
+    const delayMs = backoff(attempt, RETRY_DELAY_MS, RETRY_DELAY_MAX_MS);
     await sleep(clock, jitter(random, delayMs), signal).catch(() => undefined);
   }
 }

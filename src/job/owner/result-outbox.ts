@@ -2,14 +2,13 @@
  * Sends results to one leader. Results are collected for a moment, sent in order, and repeated
  * until the leader accepts them. Their number is bounded by the window of the leader.
  */
+import { backoff, type Clock, type Timer } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
-import type { Clock, Timer } from '../../base/clock.ts';
 import { failpoint, pausePoint } from '../../base/failpoint.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { TallyCounts } from '../../cluster/job-record.ts';
 import type { LeaderTransport, PassRef, TaskResult } from '../protocol.ts';
-import { backoffMs } from '../retry-policy.ts';
 
 export interface OutboxOptions {
   readonly leader: LeaderTransport;
@@ -113,7 +112,7 @@ export class ResultOutbox {
     if (this.#begun.length > 0 && this.#failureCount === 0) this.#later(0);
     if (this.#results.length === 0) return;
     const isFailing = this.#failureCount > 0;
-    const retryMs = backoffMs(this.#failureCount, RETRY_DELAY_MS, RETRY_DELAY_MAX_MS);
+    const retryMs = backoff(this.#failureCount, RETRY_DELAY_MS, RETRY_DELAY_MAX_MS);
     const isFull = this.#results.length >= limits.resultBatchMaxCount;
     this.#later(isFailing ? retryMs : isFull ? 0 : limits.resultDelayMs);
   }

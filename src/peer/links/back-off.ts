@@ -2,6 +2,7 @@
  * Decides when to dial a peer again. Pure. The delays are short so that a restarted peer is linked
  * again quickly.
  */
+import { backoff } from '../../base/clock.ts';
 import { jitter, type Random } from '../../base/random.ts';
 import type { PeerLimits } from '../limits.ts';
 
@@ -20,8 +21,7 @@ export interface DialHistory {
 export function nextDialDelayMs(history: DialHistory, limits: PeerLimits, random: Random): number {
   const courtesyMs = history.courtesy ? limits.dialCourtesyMs : 0;
   if (history.failuresCount === 0) return courtesyMs;
-  // Why: 30 doublings exceed every allowed maximum; many more would give Infinity.
-  const grownMs = limits.dialBackoffMinMs * 2 ** Math.min(30, history.failuresCount - 1);
-  const delayMs = history.lastingRefusal ? limits.dialBackoffMaxMs : grownMs;
-  return courtesyMs + jitter(random, Math.min(limits.dialBackoffMaxMs, delayMs));
+  const { dialBackoffMinMs: minMs, dialBackoffMaxMs: maxMs } = limits;
+  const delayMs = history.lastingRefusal ? maxMs : backoff(history.failuresCount, minMs, maxMs);
+  return courtesyMs + jitter(random, delayMs);
 }

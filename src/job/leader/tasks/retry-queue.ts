@@ -2,8 +2,8 @@
  * Units that wait between two attempts. Each wait is longer than the one before, with a random part
  * so that units do not all return at once.
  */
+import { backoff } from '../../../base/clock.ts';
 import { jitter, type Random } from '../../../base/random.ts';
-import { backoffMs } from '../../retry-policy.ts';
 import type { Unit } from './unit.ts';
 
 export interface RetryDelays {
@@ -28,7 +28,7 @@ export class RetryQueue {
   /** @param timesCount how often the unit has waited for the same reason, including this time. */
   add(unit: Unit, timesCount: number, nowMs: number): void {
     const { retryDelayMs, retryDelayMaxMs } = this.#limits;
-    unit.dueMs = nowMs + jitter(this.#random, backoffMs(timesCount, retryDelayMs, retryDelayMaxMs));
+    unit.dueMs = nowMs + jitter(this.#random, backoff(timesCount, retryDelayMs, retryDelayMaxMs));
     this.#units.add(unit);
   }
 
