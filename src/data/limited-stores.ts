@@ -3,7 +3,7 @@
  * cache.
  */
 import type { UnderStore, UnderStores } from '../ufs/under-store.ts';
-import { wrapStores } from '../ufs/wrap-stores.ts';
+import { overriding, wrapStores } from '../ufs/wrap-stores.ts';
 import type { Bandwidth } from './bandwidth.ts';
 
 export function limitStores(stores: UnderStores, bandwidth: Bandwidth): UnderStores {
@@ -12,15 +12,9 @@ export function limitStores(stores: UnderStores, bandwidth: Bandwidth): UnderSto
 }
 
 function limitStore(store: UnderStore, bandwidth: Bandwidth): UnderStore {
-  return {
-    ...(store.listsByKey === true && { listsByKey: true }),
-    ...(store.hasAttributes === true && { hasAttributes: true }),
-    ...(store.writer && { writer: store.writer }),
-    list: (request, signal) => store.list(request, signal),
-    ...(store.browse && { browse: store.browse.bind(store) }),
-    ...(store.part && { part: store.part.bind(store) }),
-    ...(store.resolve && { resolve: store.resolve.bind(store) }),
-    stat: (path, signal) => store.stat(path, signal),
+  return overriding(store, () => ({
+    // Its bytes would not be counted.
+    moveRange: undefined,
     async *readRange(request, signal) {
       const { length } = request;
       const fill = { lengthBytes: length, isFromUfs: true, isPrefetch: false };
@@ -34,7 +28,5 @@ function limitStore(store: UnderStore, bandwidth: Bandwidth): UnderStore {
         admission?.done();
       }
     },
-    checksum: (object, signal) => store.checksum(object, signal),
-    close: () => store.close(),
-  };
+  }));
 }

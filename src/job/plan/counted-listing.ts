@@ -3,7 +3,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Random } from '../../base/random.ts';
 import type { UnderStore, UnderStores } from '../../ufs/under-store.ts';
-import { wrapStores } from '../../ufs/wrap-stores.ts';
+import { overriding, wrapStores } from '../../ufs/wrap-stores.ts';
 import { Attempts } from '../leader/attempts.ts';
 import { JobLister } from '../leader/job-lister.ts';
 import type { RunLimits } from '../leader/run-contract.ts';
@@ -55,19 +55,13 @@ export class CountedListing {
   }
 
   #count(store: UnderStore): UnderStore {
-    const browse = store.browse?.bind(store);
     const listed = <T>(answer: T): T => {
       this.requestCount += 1;
       return answer;
     };
-    return {
-      ...(store.listsByKey === true && { listsByKey: true }),
-      list: (request, signal) => listed(store.list(request, signal)),
-      ...(browse && { browse: (request, signal) => listed(browse(request, signal)) }),
-      stat: (path, signal) => store.stat(path, signal),
-      readRange: (request, signal) => store.readRange(request, signal),
-      checksum: (object, signal) => store.checksum(object, signal),
-      close: () => store.close(),
-    };
+    return overriding(store, (inner) => ({
+      list: (request, signal) => listed(inner.list(request, signal)),
+      browse: (request, signal) => listed(inner.browse(request, signal)),
+    }));
   }
 }

@@ -6,7 +6,8 @@
  *
  * Objects that a load has brought into the caches are served without a question to any store.
  */
-import type { UnderStore, UnderStores } from '../../ufs/under-store.ts';
+import type { UnderStores } from '../../ufs/under-store.ts';
+import { overriding, wrapStores } from '../../ufs/wrap-stores.ts';
 import { answerObjects, type AskingOptions, statAgreed } from './agreed-objects.ts';
 import { answerPages, listAgreed } from './agreed-pages.ts';
 
@@ -14,26 +15,16 @@ export function agreedStores(options: AskingOptions): UnderStores {
   const { stores, othersOf } = options;
   answerObjects(options);
   answerPages(options);
-  const known = new WeakMap<UnderStore, UnderStore>();
+  const agreed = wrapStores(stores, (store) =>
+    overriding(store, () => ({
+      stat: (path, signal) => statAgreed(store, path, signal, options),
+      list: (request, signal) => listAgreed(store, request, signal, options),
+    })),
+  );
   return {
     get mounts() {
       return stores.mounts;
     },
-    storeOf(path) {
-      const store = stores.storeOf(path);
-      if (othersOf(path).length === 0) return store;
-      let agreed = known.get(store);
-      if (!agreed) known.set(store, (agreed = agreedStore(store, options)));
-      return agreed;
-    },
-  };
-}
-
-/** Everything else is the store's own: it is a plain object, see `metered-stores.ts`. */
-function agreedStore(store: UnderStore, options: AskingOptions): UnderStore {
-  return {
-    ...store,
-    stat: (path, signal) => statAgreed(store, path, signal, options),
-    list: (request, signal) => listAgreed(store, request, signal, options),
+    storeOf: (path) => (othersOf(path).length === 0 ? stores : agreed).storeOf(path),
   };
 }

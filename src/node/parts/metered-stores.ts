@@ -4,6 +4,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { Metrics, UfsOperation } from '../../obs/metrics.ts';
 import type { StoreWriter, UploadWriter } from '../../ufs/store-writer.ts';
 import type { UnderStore } from '../../ufs/under-store.ts';
+import { overriding } from '../../ufs/wrap-stores.ts';
 
 /** The reader of a body stopped early. */
 const GIVEN_UP = new RingloadError('cancelled', 'the reader stopped');
@@ -35,18 +36,12 @@ export function meterStore(store: UnderStore, { metrics, clock, note }: StoreMet
       throw error;
     }
   };
-  const browse = store.browse?.bind(store);
-  const moveRange = store.moveRange?.bind(store);
-  const part = store.part?.bind(store);
-  return {
-    ...(store.listsByKey === true && { listsByKey: true }),
-    ...(store.hasAttributes === true && { hasAttributes: true }),
-    ...(store.writer && { writer: meterWriter(store.writer, time) }),
-    list: (request, signal) => time('list', () => store.list(request, signal)),
-    ...(browse && { browse: (request, signal) => time('list', () => browse(request, signal)) }),
-    ...(part && { part: (request, signal) => time('stat', () => part(request, signal)) }),
-    ...(store.resolve && { resolve: store.resolve.bind(store) }),
-    stat: (path, signal) => time('stat', () => store.stat(path, signal)),
+  return overriding(store, (inner) => ({
+    writer: store.writer && meterWriter(store.writer, time),
+    list: (request, signal) => time('list', () => inner.list(request, signal)),
+    browse: (request, signal) => time('list', () => inner.browse(request, signal)),
+    part: (request, signal) => time('stat', () => inner.part(request, signal)),
+    stat: (path, signal) => time('stat', () => inner.stat(path, signal)),
     async *readRange(request, signal) {
       const end = begin('read');
       let failure: RingloadError | undefined = GIVEN_UP;
@@ -60,37 +55,30 @@ export function meterStore(store: UnderStore, { metrics, clock, note }: StoreMet
         end(failure);
       }
     },
-    ...(moveRange && {
-      moveRange: (request, mover, signal) => time('read', () => moveRange(request, mover, signal)),
-    }),
-    checksum: (object, signal) => time('stat', () => store.checksum(object, signal)),
-    close: () => store.close(),
-  };
+    moveRange: (request, mover, signal) =>
+      time('read', () => inner.moveRange(request, mover, signal)),
+    checksum: (object, signal) => time('stat', () => inner.checksum(object, signal)),
+  }));
 }
 
 type Time = <T>(op: UfsOperation, call: () => Promise<T>) => Promise<T>;
 
 function meterWriter(writer: StoreWriter, time: Time): StoreWriter {
-  const { uploads } = writer;
-  const copy = writer.copy?.bind(writer);
-  return {
-    ...(copy && { copy: (request, signal) => time('write', () => copy(request, signal)) }),
-    put: (request, signal) => time('write', () => writer.put(request, signal)),
-    delete: (path, signal) => time('delete', () => writer.delete(path, signal)),
-    ...(uploads && { uploads: meterUploads(uploads, time) }),
-  };
+  return overriding(writer, (inner) => ({
+    copy: (request, signal) => time('write', () => inner.copy(request, signal)),
+    put: (request, signal) => time('write', () => inner.put(request, signal)),
+    delete: (path, signal) => time('delete', () => inner.delete(path, signal)),
+    uploads: writer.uploads && meterUploads(writer.uploads, time),
+  }));
 }
 
-function meterUploads(uploads: UploadWriter, time: Time): UploadWriter {
-  const copyPart = uploads.copyPart?.bind(uploads);
-  return {
-    ...(copyPart && {
-      copyPart: (request, signal) => time('write', () => copyPart(request, signal)),
-    }),
+function meterUploads(writer: UploadWriter, time: Time): UploadWriter {
+  return overriding(writer, (uploads) => ({
+    copyPart: (request, signal) => time('write', () => uploads.copyPart(request, signal)),
     create: (path, fields, signal) => time('write', () => uploads.create(path, fields, signal)),
     putPart: (request, signal) => time('write', () => uploads.putPart(request, signal)),
     complete: (request, signal) => time('write', () => uploads.complete(request, signal)),
     abort: (target, signal) => time('delete', () => uploads.abort(target, signal)),
     parts: (request, signal) => time('list', () => uploads.parts(request, signal)),
-  };
+  }));
 }
