@@ -228,9 +228,9 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: 'under store: a body that ends early is whole',
     breaks: 'S2',
-    file: 'ufs/io/s3/reader.ts',
-    find: '      if (!last) throw cutBody(progress);\n',
-    replace: '      if (!last) return;\n',
+    file: 'ufs/io/network/store-calls.ts',
+    find: '  if (!last) throw cutBody(progress);\n',
+    replace: '  if (!last) return;\n',
     tests: ['ufs/io/s3/read-faults.test.js'],
     match: '*no length, closed half way*',
   },

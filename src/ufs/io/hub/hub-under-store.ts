@@ -2,13 +2,10 @@
  * Repositories of the Hugging Face hub as an under store: what `hf://org/name` contains at one commit.
  * The version of a file is its ETag on the hub, so that a new commit changes only the files that differ.
  */
-import { setMaxListeners } from 'node:events';
-
 import { RingloadError } from '../../../base/errors.ts';
-import { Scope, throwIfCancelled } from '../../cancel.ts';
 import { checkRange } from '../../check-range.ts';
 import { parseHubPath } from '../../hub-path.ts';
-import { checkMount, UFS_DEFAULT_LIMITS, type MountConfig, type UfsLimits } from '../../mounts.ts';
+import { checkMount, UFS_DEFAULT_LIMITS, type MountConfig } from '../../mounts.ts';
 import { comparePaths, isAtOrBelow } from '../../path.ts';
 import { RetryBudget, RetryLoop } from '../../retry.ts';
 import type {
@@ -20,7 +17,7 @@ import type {
 } from '../../under-store.ts';
 import { onMainThread, type StoreFunction, type UnderStoreDependencies } from '../dependencies.ts';
 import { classifyFailure, type StoreDialect } from '../network/failures.ts';
-import { watchBody } from '../network/watch-body.ts';
+import { StoreCalls } from '../network/store-calls.ts';
 import { HubClient } from './hub-client.ts';
 import { hubToken } from './hub-token.ts';
 import { type Snapshot, type SnapshotEntry, Snapshots } from './snapshots.ts';
@@ -40,30 +37,38 @@ interface FoundFile {
 export class HubUnderStore implements UnderStore {
   /** Runs on the main thread, so that a peer lists a repository only once. */
   readonly #find: StoreFunction<FileVersion, FoundFile>;
-  readonly #limits: UfsLimits;
-  readonly #dependencies: UnderStoreDependencies;
   readonly #client: HubClient;
   readonly #snapshots: Snapshots;
-  readonly #budget = new RetryBudget();
+  readonly #calls: StoreCalls<HubClient>;
   readonly #closing = new AbortController();
 
   /** @throws config_invalid */
   constructor(given: MountConfig, dependencies: UnderStoreDependencies) {
     const mount = checkMount(given);
-    const { env, clock } = dependencies;
-    this.#limits = { ...UFS_DEFAULT_LIMITS, ...mount.limits };
-    this.#dependencies = dependencies;
+    const { env, clock, random, onThrottled } = dependencies;
+    const limits = { ...UFS_DEFAULT_LIMITS, ...mount.limits };
     this.#client = new HubClient({
       endpoint: (mount.endpoint ?? HUB_ENDPOINT).replace(/\/$/, ''),
       token: () => hubToken(mount, env),
-      limits: this.#limits,
+      limits,
       dependencies,
     });
     this.#snapshots = new Snapshots(this.#client, clock);
     this.#find = onMainThread(dependencies, 'find', (file, signal = this.#closing.signal) =>
       this.#entryOf(file, signal),
     );
-    setMaxListeners(0, this.#closing.signal);
+    const budget = new RetryBudget();
+    this.#calls = new StoreCalls(
+      {
+        client: this.#client,
+        retriesFor: () => new RetryLoop({ ...limits, clock, random, onThrottled, budget }),
+        succeeded: () => {
+          budget.succeeded();
+        },
+        failureOf: (thrown, action) => classifyFailure(thrown, action, HUB),
+      },
+      { clock, limits, closing: this.#closing.signal },
+    );
   }
 
   async list({ root, after, limit }: ListRequest, signal: AbortSignal): Promise<ListPage> {
@@ -106,21 +111,18 @@ export class HubUnderStore implements UnderStore {
     const kind = repository.kind === 'datasets' ? '/datasets' : '';
     const name = file.split('/').map(encodeURIComponent).join('/');
     const target = `${kind}/${repository.id}/resolve/${commit}/${name}`;
-    const progress = { receivedBytes: 0, waitedMs: 0 };
-    const retries = this.#retries();
-    for (;;) {
-      const scope = new Scope(`read ${path}`, [signal, this.#closing.signal]);
-      try {
-        yield* this.#readRest(target, request, progress, scope);
-        this.#budget.succeeded();
-        return;
-      } catch (thrown) {
-        throwIfCancelled(scope.signal);
-        await retries.waitOrThrow(classifyFailure(thrown, scope.action, HUB), scope.signal);
-      } finally {
-        scope.release();
-      }
-    }
+    yield* this.#calls.range(request, signal, async (client, start, scope) => {
+      const end = offset + length;
+      const body = await client.open(target, { range: `bytes=${start}-${end - 1}` }, scope);
+      const expected = `bytes ${start}-${end - 1}/${request.sizeBytes}`;
+      const isWhole = start === 0 && end === request.sizeBytes;
+      const hasRange = body.headers['content-range'] === expected;
+      const hasWhole = Number(body.headers['content-length']) === request.sizeBytes;
+      if (body.statusCode === 206 ? hasRange : isWhole && hasWhole) return { body };
+      body.destroy();
+      const message = `cannot ${scope.action}: the answer does not contain ${expected}`;
+      throw new RingloadError('ufs_bad_response', message);
+    });
   }
 
   close(): Promise<void> {
@@ -144,83 +146,13 @@ export class HubUnderStore implements UnderStore {
     throw new RingloadError('ufs_changed', `${path} has no longer the version ${version}`);
   }
 
-  /** Makes one attempt to read the missing bytes. */
-  async *#readRest(
-    target: string,
-    request: RangeRequest,
-    progress: { receivedBytes: number; waitedMs: number },
-    scope: Scope,
-  ): AsyncGenerator<Uint8Array> {
-    const { clock } = this.#dependencies;
-    const start = request.offset + progress.receivedBytes;
-    const end = request.offset + request.length;
-    const lift = scope.limit(clock, this.#limits.requestTimeoutMs);
-    const range = { range: `bytes=${start}-${end - 1}` };
-    const answer = await this.#client.open(target, range, scope);
-    lift();
-    const expected = `bytes ${start}-${end - 1}/${request.sizeBytes}`;
-    const isWhole = start === 0 && end === request.sizeBytes;
-    const hasRange = answer.headers['content-range'] === expected;
-    const hasWhole = Number(answer.headers['content-length']) === request.sizeBytes;
-    if (answer.statusCode === 206 ? !hasRange : !(isWhole && hasWhole)) {
-      answer.destroy();
-      const message = `cannot ${scope.action}: the answer does not contain ${expected}`;
-      throw new RingloadError('ufs_bad_response', message);
-    }
-    const chunks = watchBody(answer, {
-      clock,
-      windowMs: this.#limits.throughputWindowMs,
-      minBytesPerWindow: this.#limits.throughputMinBytes,
-      expectedBytes: end - start,
-      waitMaxMs: this.#limits.readTimeoutMs - progress.waitedMs,
-      onWaited: (waitedMs) => (progress.waitedMs += waitedMs),
-      signal: scope.signal,
-      action: scope.action,
-    });
-    for await (const chunk of chunks) {
-      progress.receivedBytes += chunk.length;
-      if (progress.receivedBytes > request.length) throw badLength(scope, 'is too long');
-      yield chunk;
-    }
-    if (progress.receivedBytes < request.length) throw badLength(scope, 'ended early');
-  }
-
-  async #snapshot(
-    action: string,
-    path: string,
-    signal: AbortSignal,
-    isFresh = false,
-  ): Promise<Snapshot> {
-    setMaxListeners(0, signal);
-    const retries = this.#retries();
-    for (;;) {
-      const scope = new Scope(action, [signal, this.#closing.signal]);
-      try {
-        throwIfCancelled(scope.signal);
-        scope.limit(this.#dependencies.clock, this.#limits.listTimeoutMs);
-        const snapshot = await this.#snapshots.of(parseHubPath(path).repository, scope, isFresh);
-        this.#budget.succeeded();
-        return snapshot;
-      } catch (thrown) {
-        throwIfCancelled(signal);
-        throwIfCancelled(this.#closing.signal);
-        await retries.waitOrThrow(classifyFailure(thrown, action, HUB), signal);
-      } finally {
-        scope.release();
-      }
-    }
-  }
-
-  #retries(): RetryLoop {
-    const { clock, random, onThrottled } = this.#dependencies;
-    return new RetryLoop({ ...this.#limits, clock, random, onThrottled, budget: this.#budget });
+  #snapshot(action: string, path: string, signal: AbortSignal, isFresh = false): Promise<Snapshot> {
+    return this.#calls.document(action, signal, (_client, scope) =>
+      this.#snapshots.of(parseHubPath(path).repository, scope, isFresh),
+    );
   }
 }
 
 function objectOf(path: string, { size, version }: SnapshotEntry): UfsObject {
   return { path, sizeBytes: size, version, mtimeMs: 0 };
-}
-
-function badLength({ action }: Scope, finding: string): RingloadError {
-  return new RingloadError('ufs_unavailable', `cannot ${action}: the body ${finding}`);
 }

@@ -1,15 +1,12 @@
 /**
  * S3 and S3-compatible stores as under stores, through the AWS SDK.
  *
- * This file has the HEAD requests, and the deadline and retries of each call whose answer fits into
- * memory. `lister.ts`, `reader.ts`, `direct.ts` and `writer.ts` do the rest. `current-client.ts` reads
- * credentials again after a refusal, and `errors.ts` classifies errors.
+ * This file has the HEAD requests. `lister.ts`, `reader.ts`, `direct.ts` and `writer.ts` do the rest.
+ * `current-client.ts` reads credentials again after a refusal, and `errors.ts` classifies errors.
  */
-import { setMaxListeners } from 'node:events';
-import type { S3Client } from '@aws-sdk/client-s3';
 import { RingloadError } from '../../../base/errors.ts';
 import type { StopSignal } from '../../../base/stop-signal.ts';
-import { Scope, throwIfCancelled } from '../../cancel.ts';
+import { throwIfCancelled } from '../../cancel.ts';
 import { checkRange } from '../../check-range.ts';
 import { checkMount, UFS_DEFAULT_LIMITS, type MountConfig } from '../../mounts.ts';
 import type {
@@ -25,13 +22,14 @@ import type {
   UnderStore,
 } from '../../under-store.ts';
 import type { UnderStoreDependencies } from '../dependencies.ts';
+import { StoreCalls } from '../network/store-calls.ts';
 import { attributesOf } from './attributes.ts';
 import { objectChecksumOf } from './checksum.ts';
 import { CurrentClient } from './current-client.ts';
 import { S3Direct } from './direct.ts';
 import { headObject } from './head.ts';
 import { S3Lister } from './lister.ts';
-import { S3Reader } from './reader.ts';
+import { readRange } from './reader.ts';
 import type { S3Parts } from './s3-parts.ts';
 import { conditionOf, targetOf, versionFrom } from './version.ts';
 import { S3Writer } from './writer.ts';
@@ -43,27 +41,29 @@ export class S3UnderStore implements UnderStore {
   readonly #parts: S3Parts;
   readonly #closing = new AbortController();
   readonly #lister: S3Lister;
-  readonly #reader: S3Reader;
   readonly #direct: S3Direct;
 
   /** @throws config_invalid */
   constructor(config: MountConfig, dependencies: UnderStoreDependencies) {
     const mount = checkMount(config);
     const limits = { ...UFS_DEFAULT_LIMITS, ...config.limits };
+    const closing = this.#closing.signal;
+    const current = new CurrentClient(mount, limits, dependencies);
+    const calls = new StoreCalls(current, { clock: dependencies.clock, limits, closing });
     const parts: S3Parts = {
       mount,
       limits,
       dependencies,
-      closing: this.#closing.signal,
-      current: new CurrentClient(mount, limits, dependencies),
-      document: (action, signal, call) => this.#document(action, signal, call),
+      closing,
+      current,
+      calls,
+      document: (action, signal, call) =>
+        calls.document(action, signal, (client, scope) => call(client, scope.signal)),
     };
     this.#parts = parts;
     this.#lister = new S3Lister(parts, (path, signal) => this.stat(path, signal));
-    this.#reader = new S3Reader(parts);
     this.#direct = new S3Direct(parts);
     if (config.writes === 'through') this.writer = new S3Writer(parts);
-    setMaxListeners(0, this.#closing.signal);
   }
 
   list(request: ListRequest, signal: AbortSignal): Promise<ListPage> {
@@ -80,7 +80,7 @@ export class S3UnderStore implements UnderStore {
   ): Promise<ObjectPart | undefined> {
     const { path, version, partNumber } = request;
     const target = { ...targetOf(path), ...conditionOf(version) };
-    const output = await this.#document(`part of ${path}`, signal, (client, bounded) =>
+    const output = await this.#parts.document(`part of ${path}`, signal, (client, bounded) =>
       headObject(client, target, { PartNumber: partNumber }, bounded),
     );
     const [, first, last] = /^bytes (\d+)-(\d+)\//.exec(output.ContentRange ?? '') ?? [];
@@ -94,7 +94,7 @@ export class S3UnderStore implements UnderStore {
     // The checksum costs no extra request, and S3 clients may ask for it.
     const isChecked = this.#parts.mount.responseChecksums !== 'ignore';
     const mode = isChecked ? ({ ChecksumMode: 'ENABLED' } as const) : {};
-    const output = await this.#document(`stat ${path}`, signal, (client, bounded) =>
+    const output = await this.#parts.document(`stat ${path}`, signal, (client, bounded) =>
       headObject(client, target, mode, bounded),
     );
     const { ContentLength: sizeBytes, ETag, LastModified } = output;
@@ -112,14 +112,14 @@ export class S3UnderStore implements UnderStore {
   ): Promise<ObjectChecksum | undefined> {
     if (this.#parts.mount.responseChecksums === 'ignore') return undefined;
     const target = { ...targetOf(path), ...conditionOf(version) };
-    const output = await this.#document(`checksum of ${path}`, signal, (client, bounded) =>
+    const output = await this.#parts.document(`checksum of ${path}`, signal, (client, bounded) =>
       headObject(client, target, { ChecksumMode: 'ENABLED' }, bounded),
     );
     return objectChecksumOf(output);
   }
 
   readRange(request: RangeRequest, signal: AbortSignal): AsyncGenerator<Uint8Array> {
-    return this.#reader.read(request, signal);
+    return readRange(this.#parts, request, signal);
   }
 
   /** Closing the store does not stop a move that has begun: the `mover` has to stop it. */
@@ -133,33 +133,5 @@ export class S3UnderStore implements UnderStore {
     this.#closing.abort(new RingloadError('cancelled', 'the under store is closed'));
     this.#parts.current.close();
     return Promise.resolve();
-  }
-
-  /** Runs a call whose answer fits into memory, with a deadline and retries. */
-  async #document<T>(
-    action: string,
-    signal: AbortSignal,
-    call: (client: S3Client, signal: AbortSignal) => Promise<T>,
-  ): Promise<T> {
-    const { current, limits, dependencies } = this.#parts;
-    setMaxListeners(0, signal);
-    const retries = current.retries(limits.retryMaxCount);
-    for (;;) {
-      const { client } = current;
-      const scope = new Scope(action, [signal, this.#closing.signal]);
-      try {
-        throwIfCancelled(scope.signal);
-        scope.limit(dependencies.clock, limits.listTimeoutMs);
-        const value = await scope.race(call(client, scope.signal));
-        current.succeeded();
-        return value;
-      } catch (thrown) {
-        throwIfCancelled(signal);
-        throwIfCancelled(this.#closing.signal);
-        await retries.waitOrThrow(await current.failureOf(thrown, action, client), signal);
-      } finally {
-        scope.release();
-      }
-    }
   }
 }
