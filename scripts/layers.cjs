@@ -79,7 +79,6 @@ const GROUPS = {
       'cluster',
       'cache/file-catalog.ts',
       'cache/segment-store.ts',
-      'cache/utf8-order.ts',
       'ufs/browse.ts',
       'ufs/path.ts',
       'ufs/sorted-objects.ts',

@@ -10,7 +10,7 @@ import { toRingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import { segmentKeyOf, segmentLengthOf, type SegmentKey } from '../cache/segment-store.ts';
-import { compareUtf8 } from '../cache/utf8-order.ts';
+import { compareUtf8 } from '../base/text/utf8-order.ts';
 import { sortedObjects } from '../ufs/sorted-objects.ts';
 import type { LinkLimit, UfsObject, UnderStore } from '../ufs/under-store.ts';
 import { MergedCatalogue, type KnownFile } from '../verify/merged-catalogue.ts';

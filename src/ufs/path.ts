@@ -8,6 +8,9 @@
  */
 import { RingloadError } from '../base/errors.ts';
 
+/** Paths are ordered by their UTF-8 bytes, as in S3 listings. */
+export { compareUtf8 as comparePaths } from '../base/text/utf8-order.ts';
+
 export type UfsScheme = 's3' | 'file' | 'hf';
 
 export interface UfsPath {
@@ -33,36 +36,46 @@ const UTF8_MAX_BYTES = 3;
  * @throws invalid_argument naming the value and the rule that it breaks.
  */
 export function parsePath(text: string): UfsPath {
-  const scheme = /^([A-Za-z][A-Za-z0-9+.-]*):\/\//.exec(text)?.[1];
-  if (scheme === undefined) {
+  const parts = splitPath(text);
+  if (!parts) {
     throw refused(text, 'has no scheme: write s3://bucket/key, file:///directory or hf://org/name');
   }
+  const { scheme, authority, key } = parts;
   if (scheme !== 's3' && scheme !== 'file' && scheme !== 'hf') {
     throw refused(text, `has the unknown scheme '${scheme}': known are s3, file and hf`);
   }
-  if (text.includes('\0')) throw refused(text, 'contains a NUL character');
-  if (UNPAIRED_SURROGATE.test(text)) throw refused(text, 'is not valid Unicode');
-  checkSize(text);
-
-  const rest = text.slice(scheme.length + 3);
-  const slash = rest.indexOf('/');
-  const authority = slash < 0 ? rest : rest.slice(0, slash);
-  const key = slash < 0 ? '' : rest.slice(slash + 1);
+  const fault = textFault(text);
+  if (fault === 'nul') throw refused(text, 'contains a NUL character');
+  if (fault === 'unicode') throw refused(text, 'is not valid Unicode');
+  if (fault === 'size') {
+    throw refused(text, `has ${utf8Length(text)} bytes, the limit is ${PATH_MAX_BYTES}`);
+  }
   if (scheme === 'file') checkFile(text, authority, key);
   else checkBucket(text, authority);
   return { scheme, authority, key };
 }
 
-/**
- * Encodes only long paths. This function runs several times for each loaded object, and a short path
- * cannot exceed the limit.
- */
-function checkSize(text: string): void {
-  if (text.length * UTF8_MAX_BYTES <= PATH_MAX_BYTES) return;
-  const sizeBytes = encoder.encode(text).length;
-  if (sizeBytes > PATH_MAX_BYTES) {
-    throw refused(text, `has ${sizeBytes} bytes, the limit is ${PATH_MAX_BYTES}`);
-  }
+/** The parts of any text of the form `scheme://authority/key`, unchecked. */
+export function splitPath(text: string): Record<keyof UfsPath, string> | undefined {
+  const scheme = /^([A-Za-z][A-Za-z0-9+.-]*):\/\//.exec(text)?.[1];
+  if (scheme === undefined) return undefined;
+  const begin = scheme.length + 3;
+  const slash = text.indexOf('/', begin);
+  if (slash < 0) return { scheme, authority: text.slice(begin), key: '' };
+  return { scheme, authority: text.slice(begin, slash), key: text.slice(slash + 1) };
+}
+
+/** Why the text can be no path of any store. It runs several times for each loaded object. */
+export function textFault(text: string): 'nul' | 'unicode' | 'size' | undefined {
+  if (text.includes('\0')) return 'nul';
+  if (UNPAIRED_SURROGATE.test(text)) return 'unicode';
+  // Only a text that is neither short nor huge has to be encoded.
+  if (text.length * UTF8_MAX_BYTES <= PATH_MAX_BYTES) return undefined;
+  return text.length > PATH_MAX_BYTES || utf8Length(text) > PATH_MAX_BYTES ? 'size' : undefined;
+}
+
+export function utf8Length(text: string): number {
+  return encoder.encode(text).length;
 }
 
 /**
@@ -97,28 +110,7 @@ export function lastComponent(path: string): string {
   return path.slice(path.lastIndexOf('/') + 1);
 }
 
-/**
- * Compares two paths by their UTF-8 bytes, the order of S3 listings. Comparing strings with `<` gives
- * another order: it puts surrogate pairs before U+E000–U+FFFF.
- * @returns negative, 0 or positive, as for sort().
- */
-export function comparePaths(left: string, right: string): number {
-  if (left === right) return 0;
-  const commonLength = Math.min(left.length, right.length);
-  for (let i = 0; i < commonLength; i++) {
-    const leftUnit = left.charCodeAt(i);
-    const rightUnit = right.charCodeAt(i);
-    if (leftUnit !== rightUnit) return codePointRank(leftUnit) - codePointRank(rightUnit);
-  }
-  return left.length - right.length;
-}
-
 const SLASH = 0x2f;
-
-function codePointRank(unit: number): number {
-  if (unit < 0xd800) return unit;
-  return unit < 0xe000 ? unit + 0x2000 : unit - 0x800;
-}
 
 function checkBucket(text: string, bucket: string): void {
   if (bucket === '') throw refused(text, 'has an empty bucket name');

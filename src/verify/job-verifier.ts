@@ -13,7 +13,7 @@ import type { Clock } from '../base/clock.ts';
 import { toRingloadError } from '../base/errors.ts';
 import type { Epoch, JobId, PeerId } from '../base/ids.ts';
 import { isSameContent, type FileRecord } from '../cache/file-catalog.ts';
-import { compareUtf8 } from '../cache/utf8-order.ts';
+import { compareUtf8 } from '../base/text/utf8-order.ts';
 import { mergeRecords, type JobOrder } from '../repair/record-order.ts';
 import type { UfsObject } from '../ufs/under-store.ts';
 import { checkSegments } from './check-segments.ts';

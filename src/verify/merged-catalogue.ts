@@ -4,7 +4,7 @@
  */
 import type { PeerId } from '../base/ids.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
-import { compareUtf8 } from '../cache/utf8-order.ts';
+import { compareUtf8 } from '../base/text/utf8-order.ts';
 import type { VerifyNetwork, VerifyPlacement } from './verify-network.ts';
 
 const PAGE_MAX_COUNT = 500;

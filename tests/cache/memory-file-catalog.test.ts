@@ -1,7 +1,7 @@
 import test from 'ava';
 
 import { MemoryFileCatalog } from '../support/memory/memory-file-catalog.ts';
-import { compareUtf8 } from '../../src/cache/utf8-order.ts';
+import { compareUtf8 } from '../../src/base/text/utf8-order.ts';
 import { fileCatalogSuite } from './file-catalog-suite.ts';
 
 fileCatalogSuite(test, 'memory catalog', () => {

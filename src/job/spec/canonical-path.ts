@@ -3,18 +3,18 @@
  *
  * A path is `scheme://authority/key`. The key belongs to the store and is kept byte for byte: `..`,
  * `//`, `%41`, `+` and newlines are parts of a name and are never decoded or changed here. The
- * mounts decide which paths may be used. This file only refuses text that cannot be a path.
+ * mounts decide which paths may be used. This file only refuses text that cannot be a path: unlike
+ * `parsePath` it lets any scheme and a port pass.
  */
 import { invalidArgument, type RingloadError } from '../../base/errors.ts';
+import { PATH_MAX_BYTES, splitPath, textFault } from '../../ufs/path.ts';
 import { asS3Path } from './other-spellings.ts';
-import { JOB_LIMITS } from './spec.ts';
 
 /** Alluxio's wording, which scripts search for. */
 const WILDCARD_REFUSAL = 'Load does not support wildcard path';
 
 // User info is not allowed: `s3://bucket@host` must never be read as a host to contact.
-const SHAPE = /^([a-z][a-z0-9+.-]*):\/\/([A-Za-z0-9._-]+(?::\d{1,5})?|)(?:\/([\s\S]*))?$/;
-const LONE_SURROGATE = /\p{Surrogate}/u;
+const AUTHORITY = /^(?:[A-Za-z0-9._-]+(?::\d{1,5})?)?$/;
 const SHOWN_MAX_LENGTH = 200;
 
 /** `text` in quotes, shortened for messages. */
@@ -80,22 +80,15 @@ export function checkFilePath(typed: string): string {
 
 function checkText(path: string): void {
   if (path === '') throw refused(path, 'must not be empty');
-  if (path.includes('\0')) throw refused(path.replaceAll('\0', '\\0'), 'must not contain NUL');
-  if (LONE_SURROGATE.test(path)) throw refused('', 'must be well-formed Unicode');
-  // The length in characters is checked first, which is cheap for a huge string.
-  const maxBytes = JOB_LIMITS.pathMaxBytes;
-  if (path.length > maxBytes || utf8Length(path) > maxBytes) {
-    throw refused(path, `must be at most ${maxBytes} bytes of UTF-8`);
-  }
-}
-
-export function utf8Length(path: string): number {
-  return new TextEncoder().encode(path).length;
+  const fault = textFault(path);
+  if (fault === 'nul') throw refused(path.replaceAll('\0', '\\0'), 'must not contain NUL');
+  if (fault === 'unicode') throw refused('', 'must be well-formed Unicode');
+  if (fault === 'size') throw refused(path, `must be at most ${PATH_MAX_BYTES} bytes of UTF-8`);
 }
 
 function checkShape(path: string): void {
-  const [, scheme, authority, key] = SHAPE.exec(path) ?? [];
-  if (scheme === undefined) {
+  const { scheme, authority = '', key } = splitPath(path) ?? {};
+  if (scheme === undefined || /[A-Z]/.test(scheme) || !AUTHORITY.test(authority)) {
     throw refused(path, 'must be a URI such as s3://bucket/key, its scheme in lower case');
   }
   if (scheme !== 'file') {

@@ -1,6 +1,7 @@
 /** Limits a request with several paths, and brings them into the form that identifies the job. */
 import { invalidArgument } from '../../base/errors.ts';
-import { canonicalRoot, refuseWildcard, utf8Length } from './canonical-path.ts';
+import { utf8Length } from '../../ufs/path.ts';
+import { canonicalRoot, refuseWildcard } from './canonical-path.ts';
 import { PathList } from './path-list.ts';
 import { itemsAfter } from './root-items.ts';
 import { JOB_LIMITS, type JobSpec } from './spec.ts';

@@ -1,4 +1,5 @@
 /** The options of a load job. Validated once, by the peer that receives the request. */
+import { PATH_MAX_BYTES } from '../../ufs/path.ts';
 
 export interface JobSpec {
   /**
@@ -92,7 +93,7 @@ export const JOB_DEFAULTS = {
 
 /** Bounds of a spec; the replica count is also checked against the live peers. */
 export const JOB_LIMITS = {
-  pathMaxBytes: 2048,
+  pathMaxBytes: PATH_MAX_BYTES,
   regexMaxLength: 1024,
   /** Paths of one job: they are part of the replicated state. */
   pathsMaxCount: 1000,

@@ -1,6 +1,6 @@
 /** Lists a directory for REST clients: from the under store, else from complete cached names. */
 import type { ChildrenPage, ChildrenRequest, DirectoryService } from '../../http/services.ts';
-import { compareUtf8 } from '../../cache/utf8-order.ts';
+import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import { browseMount, type NamesOfCaches } from '../../ufs/browse.ts';
 import { isHubIndex } from '../../ufs/hub-path.ts';
 import { isAtOrBelow } from '../../ufs/path.ts';

@@ -10,7 +10,7 @@ import {
   type RecordInventory,
   type ScanRequest,
 } from '../../../src/cache/file-catalog.ts';
-import { compareUtf8 } from '../../../src/cache/utf8-order.ts';
+import { compareUtf8 } from '../../../src/base/text/utf8-order.ts';
 
 export class MemoryFileCatalog implements FileCatalog {
   readonly #records = new Map<string, FileRecord>();

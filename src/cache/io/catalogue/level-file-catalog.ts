@@ -23,7 +23,7 @@ import {
   type ScanRequest,
 } from '../../file-catalog.ts';
 import type { SharedRecords } from '../../index/shared-records.ts';
-import { compareUtf8 } from '../../utf8-order.ts';
+import { compareUtf8 } from '../../../base/text/utf8-order.ts';
 import { cacheIoError } from '../cache-io-error.ts';
 import {
   changedEntry,

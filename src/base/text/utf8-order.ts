@@ -3,6 +3,7 @@
  * differs: it puts code points above U+FFFF (surrogate pairs) before U+E000 to U+FFFF.
  */
 export function compareUtf8(left: string, right: string): number {
+  if (left === right) return 0;
   const length = Math.min(left.length, right.length);
   for (let position = 0; position < length; position++) {
     const a = left.charCodeAt(position);
