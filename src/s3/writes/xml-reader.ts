@@ -3,6 +3,7 @@
  * and entities (except the five of XML) are refused, and the depth and the number of elements are
  * limited, so that a small document cannot need much memory or time.
  */
+import { decodeXmlText } from '../../base/text/xml-text.ts';
 import { S3Error } from '../s3-error.ts';
 
 export interface XmlElement {
@@ -24,14 +25,6 @@ const DEPTH_MAX = 8;
 const TOKEN =
   /<(\/?)([A-Za-z_][\w.:-]*)((?:\s+[\w.:-]+\s*=\s*(?:"[^"<]*"|'[^'<]*'))*)\s*(\/?)>|([^<]+)/y;
 const DECLARATION = /^(?:\uFEFF)?<\?xml\s[^?<>]*\?>/;
-const REFERENCE = /&(?:(lt|gt|amp|quot|apos)|#(\d{1,7})|#x([0-9A-Fa-f]{1,6}));|&/g;
-const NAMED: Readonly<Record<string, string>> = {
-  lt: '<',
-  gt: '>',
-  amp: '&',
-  quot: '"',
-  apos: "'",
-};
 
 /** Returns the root element. @throws S3Error MalformedXML */
 export function readXml(document: Uint8Array, elementMaxCount: number): XmlElement {
@@ -48,8 +41,9 @@ export function readXml(document: Uint8Array, elementMaxCount: number): XmlEleme
     const [, slash, tag, , selfClosing, content] = token;
     const within = open.at(-1);
     if (content !== undefined) {
-      if (!within) throw malformed();
-      within.text += unescape(content);
+      const decoded = decodeXmlText(content);
+      if (!within || decoded === undefined) throw malformed();
+      within.text += decoded;
       continue;
     }
     const name = localName(tag ?? '');
@@ -82,19 +76,6 @@ function place(element: XmlElement, parent: OpenElement | undefined): XmlElement
 
 function localName(name: string): string {
   return name.slice(name.indexOf(':') + 1);
-}
-
-function unescape(text: string): string {
-  if (!text.includes('&')) return text;
-  return text.replace(REFERENCE, (_all, named?: string, decimal?: string, hex?: string) => {
-    if (named !== undefined) return NAMED[named] ?? '';
-    const digits = decimal ?? hex;
-    if (digits === undefined) throw malformed();
-    const point = Number.parseInt(digits, decimal === undefined ? 16 : 10);
-    const isCharacter = point > 0 && point <= 0x10ffff && (point < 0xd800 || point > 0xdfff);
-    if (!isCharacter) throw malformed();
-    return String.fromCodePoint(point);
-  });
 }
 
 function decodeUtf8(document: Uint8Array): string {

@@ -7,6 +7,7 @@
  */
 import type { _Object, ListObjectsV2Command } from '@aws-sdk/client-s3';
 
+import { decodeXmlText } from '../../../base/text/xml-text.ts';
 import { BOUND_DOCUMENTS } from './client.ts';
 
 export interface TakenContents {
@@ -28,14 +29,6 @@ const IGNORED = /\s*<(Owner|RestoreStatus)>(?:\s*<(\w+)>[^<]*<\/\2>|\s*<\w+\s*\/
 const SPACE = /\s*/y;
 const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d{1,9})?Z$/;
 const SIZE = /^\d{1,15}$/;
-const REFERENCE = /&(?:(lt|gt|amp|quot|apos)|#(\d{1,3})|#x([0-9A-Fa-f]{1,2}));/g;
-const NAMED: Readonly<Record<string, string>> = {
-  lt: '<',
-  gt: '>',
-  amp: '&',
-  quot: '"',
-  apos: "'",
-};
 
 /** Undefined if the SDK has to parse the whole document. */
 export function takeContents(document: string): TakenContents | undefined {
@@ -103,7 +96,7 @@ function readContent(
     const field = FIELD.exec(document);
     if (field) {
       at = FIELD.lastIndex;
-      const text = plainText(field[2] ?? '');
+      const text = decodeXmlText(field[2] ?? '');
       if (text === undefined || !setField(content, field[1] ?? '', text)) return undefined;
       continue;
     }
@@ -146,19 +139,6 @@ function setField(content: Mutable<_Object>, name: string, text: string): boolea
     default:
       return name !== 'Contents';
   }
-}
-
-/** Decodes XML references. Undefined if the text has an unusual one. */
-function plainText(given: string): string | undefined {
-  if (!given.includes('&')) return given;
-  // Most references are the quotes of ETags. Replacing them first is safe: a quote starts no reference.
-  const text = given.replaceAll('&quot;', '"').replaceAll('&#34;', '"');
-  if (!text.includes('&')) return text;
-  if (text.replaceAll(REFERENCE, '').includes('&')) return undefined;
-  return text.replaceAll(REFERENCE, (_all, named?: string, decimal?: string, hex?: string) => {
-    if (named !== undefined) return NAMED[named] ?? '';
-    return String.fromCharCode(Number.parseInt(decimal ?? hex ?? '', hex === undefined ? 10 : 16));
-  });
 }
 
 function skip(pattern: RegExp, document: string, at: number): number {
