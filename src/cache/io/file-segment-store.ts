@@ -26,7 +26,7 @@ import type {
 import { decodeBody, type SegmentBody } from '../regions/sidecar-format.ts';
 import type { ChangeSignal } from '../regions/change-signal.ts';
 import { dropDamaged, dropUnreadable, recordDrop } from './drop-copy.ts';
-import type { FilePool } from './regions/file-pool.ts';
+import type { FilePool } from '../../base/file-pool.ts';
 import { cacheIoError } from './cache-io-error.ts';
 import { FileReservation, type ExtentPlace } from './file-reservation.ts';
 import { FileSegmentReader } from './file-segment-reader.ts';
@@ -34,6 +34,7 @@ import { listSegments } from './list-segments.ts';
 import type { AppliedRetention } from './applied-retention.ts';
 import { capacityOf, PlaceFinder } from '../regions/place-finder.ts';
 import type { CacheDirectory } from './regions/cache-directory.ts';
+import type { DiskFile } from './regions/disk.ts';
 import { moveSegment } from './regions/move-segment.ts';
 import type { SegmentPlan } from '../plan/segment-plan.ts';
 import { StorePlan } from './store-plan.ts';
@@ -42,7 +43,7 @@ import { placeOf, recordName, type SegmentCopy, type StoreParts } from './store-
 export class FileSegmentStore implements SegmentStore {
   readonly #parts: StoreParts;
   readonly #retention: AppliedRetention;
-  readonly #pool: FilePool;
+  readonly #pool: FilePool<DiskFile>;
   readonly #changes: ChangeSignal;
   readonly #regionSizeBytes: number;
   readonly #hashKey: HashKey;
@@ -54,7 +55,7 @@ export class FileSegmentStore implements SegmentStore {
   constructor(wiring: {
     parts: StoreParts;
     retention: AppliedRetention;
-    pool: FilePool;
+    pool: FilePool<DiskFile>;
     changes: ChangeSignal;
     clock: Clock;
     placeWaitMs: number;

@@ -27,7 +27,7 @@ import { SegmentTable } from '../index/segment-table.ts';
 import { CacheDirectory } from './regions/cache-directory.ts';
 import { ChangeSignal } from '../regions/change-signal.ts';
 import { nodeDisk, type Disk } from './regions/disk.ts';
-import { FilePool } from './regions/file-pool.ts';
+import { FilePool } from '../../base/file-pool.ts';
 import { FileSegmentStore } from './file-segment-store.ts';
 import { LateReading } from './late-reading.ts';
 import { LeaseRecords } from './regions/lease-records.ts';
@@ -89,7 +89,11 @@ export async function openFileSegmentStore(
   checkOptions(options, regionSizeBytes);
   const disk = options.disk ?? nodeDisk;
   const crc32c = options.crc32c ?? nativeCrc32c;
-  const pool = new FilePool(disk, options.openFileMaxCount ?? 256);
+  const pool = new FilePool(
+    options.openFileMaxCount ?? 256,
+    (path) => disk.open(path, { create: false }),
+    (file) => file.close(),
+  );
   const table = new SegmentTable();
   const changes = new ChangeSignal();
   const regions: Region[] = [];

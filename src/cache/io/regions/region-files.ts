@@ -19,7 +19,7 @@ import {
   type SegmentRecord,
 } from '../../regions/sidecar-format.ts';
 import type { Disk, DiskFile } from './disk.ts';
-import type { FilePool } from './file-pool.ts';
+import type { FilePool } from '../../../base/file-pool.ts';
 import type { SidecarSource } from './sidecar-scan.ts';
 
 const FILE_NAME = /^region-(\d{5,})\.(dat|idx|sum)$/;
@@ -32,14 +32,14 @@ const SPARE_SHARE = 1 / 8;
 export class RegionFiles {
   readonly directoryPath: string;
   readonly #disk: Disk;
-  readonly #pool: FilePool;
+  readonly #pool: FilePool<DiskFile>;
   readonly #crc32c: Crc32c;
   readonly #keptFreeBytes: number;
 
   constructor(parts: {
     directoryPath: string;
     disk: Disk;
-    pool: FilePool;
+    pool: FilePool<DiskFile>;
     crc32c: Crc32c;
     keptFreeBytes?: number | undefined;
   }) {
@@ -123,7 +123,7 @@ export class RegionFiles {
         throw Object.assign(new Error(message), { code: 'ENOSPC' });
       }
       const complaint = await this.#disk.preallocate(path, region.sizeBytes);
-      await this.#pool.use(path, (file) => file.datasync());
+      await this.#pool.with(path, (file) => file.datasync());
       return complaint;
     } catch (error) {
       region.isAllocated = false;
@@ -164,7 +164,7 @@ export class RegionFiles {
   }
 
   useSidecar<T>(region: { readonly id: number }, work: (file: DiskFile) => Promise<T>): Promise<T> {
-    return this.#pool.use(this.sidecarPath(region), work);
+    return this.#pool.with(this.sidecarPath(region), work);
   }
 
   /** The bytes of the region's summary; undefined when it has none. */
@@ -206,11 +206,11 @@ export class RegionFiles {
   /** Fills `target`. False when the file ends before that. */
   async readData(region: Region, target: Uint8Array, position: number): Promise<boolean> {
     const read = (file: DiskFile): Promise<number> => file.read(target, position);
-    return (await this.#pool.use(this.dataPath(region), read)) === target.length;
+    return (await this.#pool.with(this.dataPath(region), read)) === target.length;
   }
 
   async writeData(region: Region, bytes: Uint8Array, position: number): Promise<void> {
-    await this.#pool.use(this.dataPath(region), (file) => file.write(bytes, position));
+    await this.#pool.with(this.dataPath(region), (file) => file.write(bytes, position));
     this.markWritten();
   }
 
@@ -220,7 +220,7 @@ export class RegionFiles {
   }
 
   async syncData(region: Region): Promise<void> {
-    await this.#pool.use(this.dataPath(region), (file) => file.datasync());
+    await this.#pool.with(this.dataPath(region), (file) => file.datasync());
   }
 
   /**
