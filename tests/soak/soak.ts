@@ -2,8 +2,11 @@
  * A soak: real peers, readers and loads all the time, phases with faults in turn with calm ones.
  * After each phase of faults everything must come to an end and be right within a bound; at the end
  * the processes use what they used after the warm-up.
+ *
+ * The first tenth of the time belongs to slow readers on peers with small caches.
  */
 import { SeededRandom } from '../../src/base/random.ts';
+import { readUnderReuse } from '../fault/reuse.ts';
 import { Stage } from '../fault/stage.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { waitFor } from '../support/wait-for.ts';
@@ -31,6 +34,7 @@ const REST_DEADLINE_MS = 90_000;
 export async function runSoak(options: SoakOptions): Promise<void> {
   const { minutes, seed, peerCount, logs } = options;
   const untilMs = performance.now() + minutes * 60_000;
+  await reuse(options, performance.now() + minutes * 6_000);
   await using stage = await Stage.open({
     peers: peerCount,
     proxied: true,
@@ -39,6 +43,16 @@ export async function runSoak(options: SoakOptions): Promise<void> {
     env: { RINGLOAD_LOAD_CONCURRENCY: 2, RINGLOAD_RAFT_REPLACE_VOTER_AFTER_MS: 15_000 },
   });
   await new Soak(stage, options, seed).run(untilMs);
+}
+
+async function reuse({ seed, ledger }: SoakOptions, untilMs: number): Promise<void> {
+  const result = await readUnderReuse(new SeededRandom(seed), () => performance.now() < untilMs);
+  const { readCount, failures, evictedCount, memoryBytes, sendfileBytes } = result;
+  ledger.say(
+    `small caches: ${readCount} reads, ${evictedCount} evictions, ${sendfileBytes} bytes by sendfile`,
+  );
+  ledger.check(failures.length === 0, `small caches: ${failures.join('; ')}`);
+  ledger.check(evictedCount > 0 && memoryBytes > 0, 'small caches: nothing was reused');
 }
 
 class Soak {

@@ -49,7 +49,12 @@ const WITHOUT_LANES = process.env['FAULT_LANES'] === 'off';
 /** `FAULT_TLS=on`: peers use TLS among each other, and the REST API is asked over TLS. */
 export const WITH_TLS = process.env['FAULT_TLS'] === 'on';
 const OWN_SOURCE = new URL('own-source.js', import.meta.url).href;
-const PATH_SETTINGS = WITHOUT_LANES ? { RINGLOAD_LANES_THREAD_COUNT: '0' } : {};
+/** `FAULT_SENDFILE=off`: peers copy every byte to its socket. */
+export const WITHOUT_SENDFILE = process.env['FAULT_SENDFILE'] === 'off';
+const PATH_SETTINGS = {
+  ...(WITHOUT_LANES && { RINGLOAD_LANES_THREAD_COUNT: '0' }),
+  ...(WITHOUT_SENDFILE && { RINGLOAD_CACHE_SENDFILE: 'off' }),
+};
 
 export class Peer {
   readonly index: number;

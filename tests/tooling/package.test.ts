@@ -4,7 +4,7 @@
  */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
@@ -49,9 +49,16 @@ test.serial('package: a packed file installs a command that works', async (t) =>
     [],
   );
   t.true(existsSync(join(home, 'dist/web/index.html')));
-  const { loaded, stored } = await loadAndRead(folder.path);
+  const { loaded, stored, sending } = await loadAndRead(folder.path);
   t.true(loaded === stored);
   t.true(loaded.length > 0);
+  t.is(sending.includes('by sendfile'), process.platform === 'linux', sending);
+  // As on a system for which it has no build: npm leaves an optional package out.
+  await rm(join(folder.path, 'node_modules/koffi'), { recursive: true });
+  await rm(join(folder.path, 'data'), { recursive: true });
+  const without = await loadAndRead(folder.path);
+  t.true(without.loaded === stored);
+  t.regex(without.sending, process.platform === 'linux' ? /koffi does not load/ : /is copied/);
 });
 
 test.serial('package: a git URL installs a command that works', async (t) => {
@@ -94,6 +101,8 @@ async function missingPages(home: string): Promise<readonly string[]> {
 interface ReadBack {
   readonly loaded: string;
   readonly stored: string;
+  /** What the doctor says about the way of sending. */
+  readonly sending: string;
 }
 
 /** A peer, the sample store, a load and a read, all by the installed command. */
@@ -129,7 +138,9 @@ async function loadAndRead(folder: string): Promise<ReadBack> {
     await run(command, ['load', `s3://demo/${FOLDER}`], options);
     const loaded = await run(command, ['cat', `s3://demo/${FILE}`], options);
     const stored = await (await fetch(`${endpoint}/demo/${FILE}`)).arrayBuffer();
-    return { loaded, stored: Buffer.from(stored).toString('latin1') };
+    const doctor = await api.json<unknown>('POST', '/v1/doctor');
+    const sending = /"sending","text":"([^"]*)/.exec(JSON.stringify(doctor))?.[1] ?? '';
+    return { loaded, stored: Buffer.from(stored).toString('latin1'), sending };
   } finally {
     await Promise.all(started.map((child) => child.stop()));
   }

@@ -1,7 +1,7 @@
 /** The promises of sending, over real sockets and files, with the kernel's calls. */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { readdirSync, readlinkSync, statSync } from 'node:fs';
+import { closeSync, openSync, readdirSync, readlinkSync, statSync } from 'node:fs';
 import { truncate, writeFile } from 'node:fs/promises';
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { constants } from 'node:os';
@@ -126,19 +126,20 @@ test('sender: a full socket is waited for, and stops no other reader', async (t)
   t.true(figures.lentBytes > LONG_BYTES);
 });
 
-test('sender: no byte goes to the connection that gets the descriptor of a closed one', async (t) => {
-  const { start, fillHot, open } = await stageOf(t, 2 * LONG_BYTES);
-  const { range } = await fillHot(BLOCK);
-  const closed = await open();
-  await start(closed.outlet, range).ended;
-  closed.socket.destroy();
-  await once(closed.socket, 'close');
-  const others = [await open(), await open()];
-  start(closed.outlet, range);
-  for (const { socket, readAll } of others) {
-    socket.end();
-    t.is((await readAll()).length, 0);
-  }
+test('sender: no byte goes to the file that gets the descriptor of a closed socket', async (t) => {
+  const { start, fillHot, open, folder } = await stageOf(t, MIB);
+  const { range } = await fillHot(BLOCK / 4);
+  const { socket, outlet } = await open();
+  await start(outlet, range).ended;
+  const { fd } = (socket as unknown as { _handle: { fd: number } })._handle;
+  socket.destroy();
+  // The system gives out the lowest free number.
+  const path = join(folder.path, 'other');
+  const others: number[] = [];
+  while ((others.at(-1) ?? 0) < fd) others.push(openSync(path, 'w'));
+  start(outlet, range);
+  for (const other of others) closeSync(other);
+  t.is(statSync(path).size, 0);
 });
 
 test('sender: bytes that leave by sendfile go behind what Node still has, and count as progress', async (t) => {
@@ -174,9 +175,14 @@ test('sender: a file that shrinks or cannot be read ends the response alone', as
   t.like(await start(NOWHERE, range).ended, { kind: 'sent' });
   await truncate(range.path, BLOCK);
   t.like(await start(NOWHERE, range).ended, { kind: 'damaged' });
+  const over = new AbortController();
+  const escaped = once(process, 'unhandledRejection', { signal: over.signal }).catch(() => []);
+  t.teardown(() => {
+    over.abort();
+  });
   for (const attempt of ['while it is opened', 'when it is open']) {
     const { ended } = start(NOWHERE, { ...range, path: folder.path });
-    t.like(await ended, { kind: 'unread', systemCode: 'EISDIR' }, attempt);
+    t.like(await Promise.race([ended, escaped]), { kind: 'unread', systemCode: 'EISDIR' }, attempt);
   }
 });
 

@@ -1,0 +1,13 @@
+/** The tests of reading once more, in the way of other systems than Linux: every byte is copied. */
+export default {
+  files: [
+    'build/tests/serve/**/!(kernel|sender).test.js',
+    'build/tests/s3/{known-objects*,distant}.test.js',
+    'build/tests/fault/{reuse,cache}.test.js',
+  ],
+  require: ['./build/tests/support/without-kernel.js'],
+  environmentVariables: { FAULT_SENDFILE: 'off' },
+  timeout: '3m',
+  concurrency: 2,
+  workerThreads: false,
+};
