@@ -6,7 +6,7 @@
 import { RingloadError, toRingloadError, type ErrorCode } from '../../base/errors.ts';
 import type { JobId, PeerId } from '../../base/ids.ts';
 import type { CheckedFile, CheckReport, FreeReport, FreeStatus } from '../../cached/report.ts';
-import type { MASTER_ROUTES } from '../../http/alluxio/master.ts';
+import type { MASTER_ROUTES } from '../../http/alluxio/enterprise.ts';
 import type { API_ROUTES } from '../../http/api/openapi.ts';
 import * as cluster from '../../http/schemas/cluster.ts';
 import * as files from '../../http/schemas/files.ts';

@@ -111,7 +111,7 @@ export function specInputOf(query: Query, body: JsonObject | undefined): JsonObj
   return input;
 }
 
-function pathsWithoutPrefix(paths: unknown): unknown {
+export function pathsWithoutPrefix(paths: unknown): unknown {
   if (!Array.isArray(paths)) return paths;
   return paths.map((path: unknown) => (typeof path === 'string' ? loadPathOf(path) : path));
 }
@@ -145,7 +145,7 @@ export function formatOf(query: Query, body: JsonObject | undefined): ReportForm
   throw invalidArgument(`format ${quoted(given)} must be TEXT or JSON`);
 }
 
-function optionsOf(body: JsonObject | undefined): JsonObject {
+export function optionsOf(body: JsonObject | undefined): JsonObject {
   const options = body?.['options'];
   return isJsonObject(options) ? options : {};
 }

@@ -1,0 +1,191 @@
+/**
+ * The route `/v1/load`. Port, parameter `dialect` and HTTP method decide which dialect responds.
+ *
+ * In the reference dialect, submit and stop respond with `true` or `false`, and the progress report is a
+ * JSON string that contains JSON. A refused submit gets an error status, never `false`.
+ *
+ * The worker dialect is for Alluxio's Python clients. Each operation responds with one JSON object as
+ * text/plain, and with 200 even if the cluster refuses the load. An invalid request gets 400, and one
+ * that the cluster cannot decide now gets 503; Alluxio drops the connection in both cases.
+ */
+import { invalidArgument, toRingloadError, type ErrorCode } from '../../base/errors.ts';
+import { refText, type JobRef } from '../../cluster/job-identity.ts';
+import type { JobStatus } from '../../job/report/job-status.ts';
+import { jsonReport } from '../../job/report/report-json.ts';
+import { jobStateText, longReport, longReportRows, reportHeader } from '../../job/report/report.ts';
+import { quoted } from '../../job/spec/canonical-path.ts';
+import { parseJobSpec } from '../../job/spec/parse-spec.ts';
+import { readOptionalJsonObject } from '../body.ts';
+import type { HttpContext, HttpDeps, PortRole } from '../context.ts';
+import { problemOf, RefusedRequest } from '../problem.ts';
+import { replyJson, replyText } from '../reply.ts';
+import type { Route } from '../route.ts';
+import type { SubmitOutcome } from '../services.ts';
+import type { JsonObject } from '../strict-json.ts';
+import {
+  formatOf,
+  loadName,
+  loadRefOf,
+  operationOf,
+  specInputOf,
+  verboseOf,
+  type LoadOperation,
+  type ReportFormat,
+} from './load-request.ts';
+
+/** With these errors the cluster did not decide, so the answer is an error status and not a refusal. */
+const NO_ANSWER: ReadonlySet<ErrorCode> = new Set([
+  'no_leader',
+  'not_leader',
+  'peer_unreachable',
+  'deadline_exceeded',
+  'internal',
+]);
+
+export function loadRoutes(port: PortRole): readonly Route[] {
+  const serve = async (ctx: HttpContext, deps: HttpDeps): Promise<void> => {
+    const operation = operationOf(ctx.state.query);
+    if (ctx.method === 'HEAD' && operation !== 'progress') {
+      ctx.set('Allow', 'GET, POST');
+      throw new RefusedRequest(405, 'method_not_allowed', `HEAD does not ${operation} a load`);
+    }
+    const dialect = dialectOf(ctx, port, operation);
+    const body = await readOptionalJsonObject(ctx, deps);
+    if (dialect === 'reference') await serveReference(ctx, deps, operation, body);
+    else
+      replyText(
+        ctx,
+        'text/plain',
+        JSON.stringify(await workerResponse(ctx, deps, operation, body)),
+      );
+  };
+  return [
+    { name: 'GET /v1/load', role: 'load', progressRole: 'read', handle: serve },
+    { name: 'POST /v1/load', role: 'load', progressRole: 'read', handle: serve },
+  ];
+}
+
+function dialectOf(
+  ctx: HttpContext,
+  port: PortRole,
+  operation: LoadOperation,
+): 'reference' | 'worker' {
+  const asked = ctx.state.query.get('dialect')?.toLowerCase();
+  if (port === 'worker' || asked === 'worker') return 'worker';
+  if (asked === 'reference') return 'reference';
+  if (asked !== undefined) {
+    throw invalidArgument(`parameter dialect ${quoted(asked)} is unknown: use worker or reference`);
+  }
+  return ctx.method === 'GET' && operation !== 'progress' ? 'worker' : 'reference';
+}
+
+async function serveReference(
+  ctx: HttpContext,
+  deps: HttpDeps,
+  operation: LoadOperation,
+  body: JsonObject | undefined,
+): Promise<void> {
+  const { query, services } = ctx.state;
+  if (operation === 'submit') {
+    await services.jobs.submit(
+      parseJobSpec(specInputOf(query, body), deps.services.limits, 'alluxio'),
+    );
+    replyJson(ctx, true);
+    return;
+  }
+  const ref = loadRefOf(query, body);
+  if (operation === 'stop') {
+    replyJson(ctx, await services.jobs.stop(ref));
+    return;
+  }
+  const verbose = verboseOf(query, body, true);
+  const format = formatOf(query, body) ?? 'JSON';
+  const status = await services.jobs.status(ref);
+  if (status === undefined) replyNoJob(ctx, ref);
+  else if (format === 'JSON') replyJson(ctx, jsonReport(status, { verbose }));
+  else replyJson(ctx, reportHeader(loadName(ref)) + longReport(status, { verbose }));
+}
+
+export function replyNoJob(ctx: HttpContext, ref: JobRef): void {
+  replyJson(ctx, { status: `No job found for ${refText(ref)}` }, 404);
+}
+
+async function workerResponse(
+  ctx: HttpContext,
+  deps: HttpDeps,
+  operation: LoadOperation,
+  body: JsonObject | undefined,
+): Promise<object> {
+  const { query } = ctx.state;
+  const ref = loadRefOf(query, body);
+  const path = loadName(ref);
+  switch (operation) {
+    case 'submit':
+      return submit(ctx, deps, path, specInputOf(query, body));
+    case 'stop':
+      return stopAnswer(path, await ctx.state.services.jobs.stop(ref));
+    case 'progress': {
+      const format = formatOf(query, body) ?? 'TEXT';
+      const verbose = verboseOf(query, body, false);
+      const status = await ctx.state.services.jobs.status(ref);
+      return progressAnswer(path, status, { format, verbose });
+    }
+  }
+}
+
+async function submit(
+  ctx: HttpContext,
+  deps: HttpDeps,
+  path: string,
+  input: JsonObject,
+): Promise<object> {
+  const spec = parseJobSpec(input, deps.services.limits, 'alluxio');
+  try {
+    const { jobId, outcome } = await ctx.state.services.jobs.submit(spec);
+    return { success: true, jobId, path, message: submitMessage(path, jobId, outcome) };
+  } catch (thrown) {
+    const error = toRingloadError(thrown);
+    if (NO_ANSWER.has(error.code)) throw thrown;
+    const reason = problemOf(thrown, ctx.state).detail;
+    const message = `Failed to submit load job ${path}: ${reason}`;
+    return { success: false, jobId: 'NONE', path, message };
+  }
+}
+
+/** The message of the command line and the worker dialect, with its newline. */
+export function submitMessage(path: string, jobId: string, outcome: SubmitOutcome): string {
+  return outcome === 'created'
+    ? `Load '${path}' is successfully submitted. JobId: ${jobId}\n`
+    : `Load already running for path '${path}' \n`;
+}
+
+export function stopAnswer(path: string, stopped: boolean): object {
+  const message = stopped
+    ? `Load '${path}' is successfully stopped.\n`
+    : `Cannot find load job for path ${path}, it might have already been stopped or finished\n`;
+  return { success: stopped, path, message };
+}
+
+function progressAnswer(
+  path: string,
+  status: JobStatus | undefined,
+  options: { readonly format: ReportFormat; readonly verbose: boolean },
+): object {
+  if (status === undefined) {
+    const message = `Load for path '${path}' cannot be found.`;
+    return { jobState: 'FAILED', path, message, respProperties: {} };
+  }
+  const reportOptions = { verbose: options.verbose, states: 'classic' } as const;
+  const report =
+    options.format === 'JSON'
+      ? jsonReport(status, { ...reportOptions, processedInodes: true })
+      : longReport(status, reportOptions);
+  return {
+    jobState: jobStateText(status, 'classic'),
+    path,
+    message: reportHeader(path) + report,
+    respProperties: Object.fromEntries(
+      longReportRows(status, reportOptions).map(({ key, value }) => [key, value.trim()]),
+    ),
+  };
+}
