@@ -1,5 +1,6 @@
 import test from 'ava';
 import { peerId } from '../../../src/base/ids.ts';
+import { RingloadClient } from '../../../src/cli/client/client.ts';
 import type { MountList } from '../../../src/http/services.ts';
 import { fakeServices, TestServer } from '../fake-services.ts';
 import { fakeMounts } from '../fake-mounts.ts';
@@ -52,6 +53,19 @@ test('mounts: added, changed, listed and removed', async (t) => {
   const target = `?path=${encodeURIComponent('s3://b/data')}`;
   t.like((await call('DELETE', target)).body, { removed: true });
   t.like((await call('DELETE', target)).body, { removed: false });
+});
+
+test('mounts: the client lists a mount of the hub with the source of its token', async (t) => {
+  const { server, mounts, second } = await started();
+  await using _server = server;
+  await using client = new RingloadClient({ peers: [server.url], timeoutMs: 30_000 });
+  for (const credentials of [
+    { kind: 'env-token', tokenName: 'HF_TOKEN' },
+    { kind: 'file-token', tokenPath: '/run/token' },
+  ] as const) {
+    mounts.told.set(second, [{ mount: { path: 'hf://', credentials }, source: 'configuration' }]);
+    t.like((await client.mounts.list()).mounts, [{ path: 'hf://', credentials }]);
+  }
 });
 
 test('mounts: keys are refused, and never repeated', async (t) => {
