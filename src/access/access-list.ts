@@ -19,7 +19,8 @@ export class AccessList {
   readonly principalCount: number;
   /** Equal for equal principals with equal tokens and key pairs. */
   readonly digest: string;
-  readonly #byTokenHash = new Map<string, Principal>();
+  /** By {@link hashOf} their tokens. */
+  readonly byTokenHash = new Map<string, Principal>();
   /** By access key id. */
   readonly keys: ReadonlyMap<string, OwnedKey>;
 
@@ -27,7 +28,7 @@ export class AccessList {
   constructor(entries: readonly AccessEntry[]) {
     const keys = new Map<string, OwnedKey>();
     for (const { tokenHashes, keys: own, ...principal } of entries) {
-      for (const hash of tokenHashes) this.#byTokenHash.set(hash, principal);
+      for (const hash of tokenHashes) this.byTokenHash.set(hash, principal);
       for (const [id, secret] of own) keys.set(id, { secret, principal });
     }
     this.keys = keys;
@@ -36,7 +37,7 @@ export class AccessList {
   }
 
   ofToken(token: string): Principal | undefined {
-    return this.#byTokenHash.get(hashOf(token));
+    return this.byTokenHash.get(hashOf(token));
   }
 }
 

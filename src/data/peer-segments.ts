@@ -1,5 +1,4 @@
 /** Segments that other peers hold, as byte streams; over HTTP in production. */
-import type { FileRequest } from './file-request.ts';
 import type { SegmentRequest } from './segment-request.ts';
 
 export interface PeerSegment {
@@ -19,12 +18,6 @@ export interface BodyWatch {
   readonly isAhead?: boolean;
 }
 
-/** What a home of a file answers: its record as text, and all of the range. */
-export interface PeerFile {
-  readonly recordText: string;
-  readonly bytes: Uint8Array;
-}
-
 export interface PeerSegments {
   /** @throws peer_unreachable, deadline_exceeded, or what the peer answered. */
   open(
@@ -33,11 +26,5 @@ export interface PeerSegments {
     signal: AbortSignal,
     watch?: BodyWatch,
   ): Promise<PeerSegment>;
-  /**
-   * A short file or range from a home of the file. Undefined: the peer does not have it at hand, or no
-   * connection is free now.
-   * @throws peer_unreachable, also after a short time without an answer
-   */
-  file(endpoint: string, request: FileRequest): Promise<PeerFile | undefined>;
   close(): void;
 }

@@ -21,7 +21,7 @@ import {
 import { SingleFlight } from '../cache/single-flight.ts';
 import type { DataPlane, FillSource } from './data-plane.ts';
 import type { DemandCount } from './demand-count.ts';
-import type { MuteEndpoints } from './mute-endpoints.ts';
+import type { SilentPeers } from './silent-peers.ts';
 import { FillTrail, type Following } from './fill-trail.ts';
 import { Urgency } from './urgency.ts';
 
@@ -106,7 +106,7 @@ export type FillObserver = (fill: {
 export class SegmentLoader {
   readonly #store: SegmentStore;
   readonly #plane: DataPlane;
-  readonly #mutes: MuteEndpoints;
+  readonly #mutes: SilentPeers;
   readonly #logger: Logger;
   readonly #observe: FillObserver;
   readonly #demands: DemandCount | undefined;
@@ -123,7 +123,7 @@ export class SegmentLoader {
   constructor(options: {
     store: SegmentStore;
     plane: DataPlane;
-    mutes: MuteEndpoints;
+    mutes: SilentPeers;
     logger: Logger;
     observe?: FillObserver;
     /** Counts the fills that readers wait for. */
@@ -245,7 +245,9 @@ export class SegmentLoader {
     for (const endpoint of request.peerEndpoints) {
       let isAsked = false;
       try {
-        this.#mutes.checkMayAsk(endpoint);
+        if (!this.#mutes.mayAsk(endpoint)) {
+          throw new RingloadError('deadline_exceeded', `${endpoint} did not answer a moment ago`);
+        }
         isAsked = true;
         const source = {
           kind: 'peer',
@@ -255,11 +257,14 @@ export class SegmentLoader {
           ...(follows && { follows }),
         } as const;
         const outcome = await this.#fillFrom(source, fill);
-        this.#mutes.answered(endpoint);
+        this.#mutes.responded(endpoint);
         return outcome;
       } catch (thrown) {
         failure = toRingloadError(thrown);
-        if (isAsked && !signal.aborted) this.#mutes.failed(endpoint, failure);
+        if (isAsked && !signal.aborted) {
+          if (failure.code === 'deadline_exceeded') this.#mutes.timedOut(endpoint);
+          else if (failure.code === 'not_found') this.#mutes.responded(endpoint);
+        }
         if (signal.aborted || isOwnFault(failure)) throw failure;
         if (isUnreached(failure)) unreached = failure;
         this.#logger.debug('copy failed, trying the next source', { code: failure.code });

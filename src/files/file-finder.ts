@@ -6,6 +6,7 @@
  * as the rule says. It is not answered when the under store cannot be asked, so the promised bound on
  * its age holds.
  */
+import { BoundedMap } from '../base/bounded-map.ts';
 import { hashOfText, type Mark } from '../base/shared-memory/change-marks.ts';
 import { withTimeout, type Clock } from '../base/clock.ts';
 import { toRingloadError } from '../base/errors.ts';
@@ -15,10 +16,8 @@ import { withLinkTarget, type FileCatalog, type FileRecord } from '../cache/file
 import type { SharedRecords } from '../cache/index/shared-records.ts';
 import { isAtOrBelow } from '../ufs/path.ts';
 import type { UfsObject, UnderStores } from '../ufs/under-store.ts';
-import { HeadCache } from './head-cache.ts';
-import { isHome, recordAtHomes } from './home-records.ts';
-import type { ReadNetwork, ReadPlacement } from './read-network.ts';
-import { SharedStat } from './shared-stat.ts';
+import { HeadCache, SharedStat } from './head-cache.ts';
+import { isHome, recordAtHomes, type ReadNetwork, type ReadPlacement } from './read-network.ts';
 import type { WrittenPaths } from './written-paths.ts';
 
 export interface FileFinderOptions {
@@ -74,7 +73,9 @@ export class FileFinder {
    * By path, a version that can no longer be read completely: some of its bytes are in no cache,
    * and the under store has another version.
    */
-  readonly #incomplete = new Map<string, string>();
+  readonly #incomplete = new BoundedMap<string, string>(INCOMPLETE_MAX_COUNT, {
+    onDrop: (path) => this.#options.shared?.release(path),
+  });
 
   readonly #heads: HeadCache;
   readonly #stats = new SharedStat<UfsObject>();
@@ -205,11 +206,6 @@ export class FileFinder {
     return withLinkTarget(file, found.linkTarget);
   }
 
-  /** The file as the under store has it now. @throws ufs_* */
-  protected current(path: string): Promise<UfsObject> {
-    return this.#heads.get(path, 0);
-  }
-
   /** The under store has another version than what is remembered. */
   protected forgetHead(path: string): void {
     this.#heads.forget(path);
@@ -222,12 +218,8 @@ export class FileFinder {
   protected noteIncomplete({ path, version }: FileRecord): void {
     this.#heads.forget(path);
     this.#options.shared?.forget(path);
-    if (!this.#incomplete.delete(path)) this.#options.shared?.reserve(path);
+    if (!this.#incomplete.has(path)) this.#options.shared?.reserve(path);
     this.#incomplete.set(path, version);
-    const oldest = this.#incomplete.keys().next().value;
-    if (this.#incomplete.size <= INCOMPLETE_MAX_COUNT || oldest === undefined) return;
-    this.#incomplete.delete(oldest);
-    this.#options.shared?.release(oldest);
   }
 
   #statAtStore(path: string): Promise<UfsObject> {

@@ -4,21 +4,17 @@
  *
  * A range belongs to exactly one version of its file.
  */
-import { RingloadError, toRingloadError } from '../base/errors.ts';
+import { toRingloadError } from '../base/errors.ts';
+import type { ByteRange } from '../base/http/byte-range.ts';
 import type { FileCatalog, FileRecord } from '../cache/file-catalog.ts';
-import {
-  beginPiece,
-  type HeldReads,
-  type Piece,
-  type PieceFlow,
-  type Pieces,
-} from '../data/pieces.ts';
+import { beginPiece, type HeldReads, type Piece, type Pieces } from '../data/pieces.ts';
 import { FileFinder, type FileFinderOptions, type MarkedFile } from './file-finder.ts';
 import { listFiles, placementOf, type FilePage, type FilePlacement } from './file-lists.ts';
 import { RangeBody, RangePieces } from './range-body.ts';
 import { AheadBudget } from './read-ahead.ts';
 import type { SegmentSources } from './segment-sources.ts';
 import { stitch, type StitchOptions } from './stitch.ts';
+import type { FileSource, OpenRange } from './door.ts';
 
 export interface FileReaderOptions extends FileFinderOptions {
   readonly catalog: Pick<FileCatalog, 'get' | 'scan'>;
@@ -29,20 +25,7 @@ export interface FileReaderOptions extends FileFinderOptions {
   readonly onPassedThrough?: (bytes: number) => void;
 }
 
-export interface OpenRange {
-  readonly record: FileRecord;
-  readonly offset: number;
-  readonly length: number;
-  /** The bytes, read and checked on this thread. */
-  readonly body: AsyncIterable<Uint8Array>;
-  /**
-   * The same range as pieces, for a thread that reads and sends them. Use either `body` or
-   * `pieces`, and close it.
-   */
-  readonly pieces: PieceFlow;
-}
-
-export class FileReader extends FileFinder {
+export class FileReader extends FileFinder implements FileSource {
   readonly #options: FileReaderOptions;
   readonly #ahead = new AheadBudget();
 
@@ -51,40 +34,18 @@ export class FileReader extends FileFinder {
     this.#options = options;
   }
 
-  /**
-   * Opens a range. Resolves when its first piece is open, so that an early failure can still be
-   * answered as an error.
-   * @param via the thread that serves the client, when it reads from other peers itself
-   * @throws range_not_satisfiable, and as `stat`
-   */
-  async read(
-    path: string,
-    range?: { readonly offset: number; readonly length?: number },
-    via?: HeldReads,
-  ): Promise<OpenRange> {
-    const found = await this.find(path);
-    try {
-      return await this.open(found, range, via);
-    } catch (thrown) {
-      const error = toRingloadError(thrown);
-      if (error.code !== 'ufs_changed') throw error;
-      // The loaded version is in no cache any more, or the remembered metadata is old.
-      const object = await this.current(path);
-      if (object.version === found.version) throw error;
-      return this.open({ ...found, ...object }, range, via);
-    }
-  }
-
-  /**
-   * As `read`, for the version that `stat` found, so that both together ask the store once.
-   * @throws ufs_changed when the store has another version by now; range_not_satisfiable
-   */
-  open(
+  async open(
     { source: _source, attributes: _attributes, mark: _mark, ...record }: MarkedFile,
-    range?: { readonly offset: number; readonly length?: number },
+    { offset, length }: ByteRange,
     via?: HeldReads,
   ): Promise<OpenRange> {
-    return this.#open(record, range, via);
+    const controller = new AbortController();
+    const isSkipped = this.#options.freshnessOf?.(record.path) === 'skip';
+    const given = isSkipped
+      ? this.#passThrough(record, offset, length, controller)
+      : this.#stitch({ record, offset, length, ...(via && { via }) }, controller);
+    const pieces = new RangePieces(await given.next(), given, controller);
+    return { record, offset, length, body: new RangeBody(pieces), pieces };
   }
 
   /** A serving thread has read `count` ranges of a segment from another peer by itself. */
@@ -115,31 +76,6 @@ export class FileReader extends FileFinder {
   async placement(path: string, from = 0): Promise<FilePlacement> {
     const { source: _, ...record } = await this.stat(path);
     return placementOf(this.#options, record, from);
-  }
-
-  async #open(
-    record: FileRecord,
-    range?: { readonly offset: number; readonly length?: number },
-    via?: HeldReads,
-  ): Promise<OpenRange> {
-    const offset = range?.offset ?? 0;
-    const length = Math.min(range?.length ?? Infinity, record.sizeBytes - offset);
-    if (offset > record.sizeBytes || (range && length <= 0)) {
-      throw new RingloadError(
-        'range_not_satisfiable',
-        `the file has ${String(record.sizeBytes)} bytes`,
-        {
-          details: { sizeBytes: record.sizeBytes },
-        },
-      );
-    }
-    const controller = new AbortController();
-    const isSkipped = this.#options.freshnessOf?.(record.path) === 'skip';
-    const given = isSkipped
-      ? this.#passThrough(record, offset, length, controller)
-      : this.#stitch({ record, offset, length, ...(via && { via }) }, controller);
-    const pieces = new RangePieces(await given.next(), given, controller);
-    return { record, offset, length, body: new RangeBody(pieces), pieces };
   }
 
   /** Reads from the under store, past all caches. */

@@ -6,24 +6,26 @@
  */
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
+import type { WantedPart } from './door.ts';
 
 /** A file, or a part of it. */
 export interface WantedRange {
   readonly path: string;
-  readonly range?: { readonly offset: number; readonly length?: number };
+  readonly range?: WantedPart;
 }
 
 /** The bytes of one {@link WantedRange}, which belong to one version of the file. */
 export interface GatheredRange {
-  readonly record: Pick<FileRecord, 'sizeBytes' | 'version' | 'mtimeMs' | 'linkTarget'>;
+  readonly record: Pick<FileRecord, 'version' | 'mtimeMs'>;
   /** Bytes of the range. */
   readonly length: number;
   /** Exactly `length` bytes. Only a long range can fail here, while it is read. */
   readonly chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 }
 
+export type ReadRange = (wanted: WantedRange) => Promise<GatheredRange>;
+
 export interface GathererOptions {
-  readonly read: (wanted: WantedRange) => Promise<GatheredRange>;
   /** Limits for one client and for all together, in bytes. Default: 16 MiB and 128 MiB. */
   readonly clientMaxBytes?: number;
   readonly maxBytes?: number;
@@ -37,12 +39,10 @@ const CLIENT_MAX_BYTES = 16 * 1024 * 1024;
 const MAX_BYTES = 128 * 1024 * 1024;
 
 export class Gatherer {
-  readonly #read: GathererOptions['read'];
   readonly #clientMaxBytes: number;
   readonly #room: Room;
 
-  constructor({ read, clientMaxBytes = CLIENT_MAX_BYTES, maxBytes = MAX_BYTES }: GathererOptions) {
-    this.#read = read;
+  constructor({ clientMaxBytes = CLIENT_MAX_BYTES, maxBytes = MAX_BYTES }: GathererOptions = {}) {
     this.#clientMaxBytes = clientMaxBytes;
     this.#room = new Room(maxBytes);
   }
@@ -53,6 +53,7 @@ export class Gatherer {
    */
   async *gather(
     wanted: readonly (WantedRange | RingloadError)[],
+    read: ReadRange,
   ): AsyncGenerator<GatheredRange | RingloadError, void, undefined> {
     const room = new Room(this.#clientMaxBytes, this.#room);
     const ahead: EarlyRead[] = [];
@@ -61,7 +62,7 @@ export class Gatherer {
       for (let at = 0; at < wanted.length; at++) {
         // The next range is always read, so that no client waits for the memory of others.
         for (; begun < wanted.length && (begun === at || room.hasRoom); begun++) {
-          ahead.push(new EarlyRead(this.#read, wanted[begun] as WantedRange | RingloadError, room));
+          ahead.push(new EarlyRead(read, wanted[begun] as WantedRange | RingloadError, room));
         }
         const [first] = ahead as [EarlyRead];
         yield first.result ?? (await first.settled);
@@ -69,7 +70,7 @@ export class Gatherer {
         ahead.shift();
       }
     } finally {
-      for (const read of ahead) read.close();
+      for (const early of ahead) early.close();
     }
   }
 }
@@ -111,7 +112,7 @@ class EarlyRead {
   /** The bytes of a long range. */
   #open: AsyncIterator<Uint8Array> | undefined;
 
-  constructor(read: GathererOptions['read'], wanted: WantedRange | RingloadError, room: Room) {
+  constructor(read: ReadRange, wanted: WantedRange | RingloadError, room: Room) {
     this.#room = room;
     room.take(this.#heldBytes);
     const opening = wanted instanceof RingloadError ? Promise.reject(wanted) : read(wanted);
@@ -135,7 +136,7 @@ class EarlyRead {
     this.#heldBytes = bytes;
   }
 
-  async #run(opening: ReturnType<GathererOptions['read']>): Promise<GatheredRange> {
+  async #run(opening: Promise<GatheredRange>): Promise<GatheredRange> {
     const opened = await opening;
     const { length } = opened;
     if (!(Symbol.asyncIterator in opened.chunks)) {
@@ -145,11 +146,12 @@ class EarlyRead {
     const iterator = opened.chunks[Symbol.asyncIterator]();
     this.#open = iterator;
     const moreBytes = length - this.#heldBytes;
-    if (length > SHORT_MAX_BYTES || (moreBytes > 0 && !this.#room.fits(moreBytes))) {
+    const isLong = length > SHORT_MAX_BYTES || (moreBytes > 0 && !this.#room.fits(moreBytes));
+    if (this.#isClosed || isLong) {
       if (this.#isClosed) await iterator.return?.();
       return { ...opened, chunks: { [Symbol.asyncIterator]: () => iterator } };
     }
-    if (!this.#isClosed) this.#hold(length);
+    this.#hold(length);
     const chunks: Uint8Array[] = [];
     let readBytes = 0;
     for (let step = await iterator.next(); !step.done; step = await iterator.next()) {

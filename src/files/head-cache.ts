@@ -6,6 +6,7 @@
  * Questions are not shared here: an answer to a question from before a write may arrive after the
  * write.
  */
+import { BoundedMap } from '../base/bounded-map.ts';
 import type { Clock } from '../base/clock.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import { isAtOrBelow } from '../ufs/path.ts';
@@ -25,8 +26,7 @@ interface Entry {
 export class HeadCache {
   readonly #clock: Clock;
   readonly #ask: (path: string) => Promise<UfsObject>;
-  /** The least recently used first. */
-  readonly #entries = new Map<string, Entry>();
+  readonly #entries = new BoundedMap<string, Entry>(ENTRY_MAX_COUNT);
   /** Answers to questions from before this time are not remembered. */
   #forgotMs = Number.NEGATIVE_INFINITY;
 
@@ -45,8 +45,7 @@ export class HeadCache {
     const entry = this.#entries.get(path);
     const entryMaxAgeMs = entry?.object ? maxAgeMs : Math.min(maxAgeMs, absentMaxAgeMs);
     if (entry && entry.isForgotten !== true && nowMs - entry.askedMs < entryMaxAgeMs) {
-      this.#entries.delete(path);
-      this.#entries.set(path, entry);
+      this.#entries.use(path);
       if (entry.object) return entry.object;
       throw new RingloadError(
         'ufs_not_found',
@@ -81,7 +80,7 @@ export class HeadCache {
   }
 
   forget(path: string): void {
-    this.#keep(path, { askedMs: this.#clock.nowMs(), isForgotten: true });
+    this.#entries.set(path, { askedMs: this.#clock.nowMs(), isForgotten: true });
   }
 
   /** Forgets all files at or below `root`. Answers to questions under way are ignored, too. */
@@ -98,13 +97,40 @@ export class HeadCache {
     if (known && known.askedMs > entry.askedMs) return;
     // Asked in the same millisecond as the file was forgotten: the order is unknown.
     if (known?.isForgotten === true && known.askedMs === entry.askedMs) return;
-    this.#keep(path, entry);
+    this.#entries.set(path, entry);
+  }
+}
+
+interface Line<T> {
+  readonly running: Promise<T>;
+  following: Promise<T> | undefined;
+}
+
+/**
+ * Shares look-ups of a path among readers, one at a time. A reader that comes while a look-up runs
+ * shares the next one. So every answer belongs to a question that was asked after its reader came,
+ * and no reader gets a version that was replaced before.
+ */
+export class SharedStat<T> {
+  readonly #lines = new Map<string, Line<T>>();
+
+  /** The result of `stat`, which the first reader of each look-up calls. */
+  run(path: string, stat: () => Promise<T>): Promise<T> {
+    const line = this.#lines.get(path);
+    if (!line) return this.#start(path, stat);
+    const begin = (): Promise<T> => this.#start(path, stat);
+    line.following ??= line.running.then(begin, begin);
+    return line.following;
   }
 
-  #keep(path: string, entry: Entry): void {
-    this.#entries.delete(path);
-    this.#entries.set(path, entry);
-    const oldest = this.#entries.keys().next().value;
-    if (this.#entries.size > ENTRY_MAX_COUNT && oldest !== undefined) this.#entries.delete(oldest);
+  #start(path: string, stat: () => Promise<T>): Promise<T> {
+    const running = stat();
+    const line: Line<T> = { running, following: undefined };
+    this.#lines.set(path, line);
+    const end = (): void => {
+      if (this.#lines.get(path) === line) this.#lines.delete(path);
+    };
+    running.then(end, end);
+    return running;
   }
 }

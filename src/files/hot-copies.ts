@@ -6,6 +6,7 @@
  * Invariant: the known copies never take more than the budget. A copy is not freed when this peer
  * has become an owner of the segment.
  */
+import { BoundedMap } from '../base/bounded-map.ts';
 import type { Clock, Timer } from '../base/clock.ts';
 import { toRingloadError } from '../base/errors.ts';
 import type { Logger } from '../base/logger.ts';
@@ -52,7 +53,7 @@ interface Copy {
 
 export class HotCopies {
   readonly #options: HotCopiesOptions;
-  readonly #reads = new Map<string, Reads>();
+  readonly #reads = new BoundedMap<string, Reads>(COUNTED_MAX_COUNT);
   readonly #copies = new Map<string, Copy>();
   #copyingCount = 0;
   #bytes = 0;
@@ -95,10 +96,7 @@ export class HotCopies {
       known && nowMs - known.sinceMs < WINDOW_MS ? known : { sinceMs: nowMs, count: 0, bytes: 0 };
     reads.count += 1;
     reads.bytes += bytes;
-    this.#reads.delete(name);
     this.#reads.set(name, reads);
-    const oldest = this.#reads.keys().next().value;
-    if (this.#reads.size > COUNTED_MAX_COUNT && oldest !== undefined) this.#reads.delete(oldest);
     return reads.count >= HOT_READ_COUNT && reads.bytes >= HOT_FACTOR * segmentLengthOf(slice);
   }
 

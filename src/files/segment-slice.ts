@@ -10,7 +10,7 @@ export interface SegmentSlice {
   readonly length: number;
 }
 
-export function keyOf({ record, index }: SegmentSlice): SegmentKey {
+export function keyOf({ record, index }: Pick<SegmentSlice, 'record' | 'index'>): SegmentKey {
   return segmentKeyOf(record, index);
 }
 

@@ -4,10 +4,10 @@
  * change that concerns all of them.
  */
 import type { Clock, Timer } from '../base/clock.ts';
-import type { Mark } from '../base/shared-memory/change-marks.ts';
 import type { ObjectAttributes } from '../base/object-attributes.ts';
 import type { DescribedFile, FileCatalog, FileRecord } from '../cache/file-catalog.ts';
 import type { SharedRecords } from '../cache/index/shared-records.ts';
+import type { MarkedFile } from './file-finder.ts';
 
 export interface ServedRecordsOptions {
   readonly shared: SharedRecords;
@@ -38,10 +38,13 @@ export class ServedRecords {
     for (const record of this.#served(records)) this.#options.shared.put(record);
   }
 
-  /** A read found this record; `mark` was taken before it looked for it. */
-  found(record: FileRecord, attributes: ObjectAttributes, mark: Mark): void {
-    const { shared } = this.#options;
-    if (shared.marks.isStill(mark)) shared.put({ ...record, attributes });
+  /** A read found this file. @param learned attributes that its record may lack */
+  found({ mark, source: _source, ...record }: MarkedFile, learned?: ObjectAttributes): void {
+    const { shared, hasAttributes } = this.#options;
+    if (!mark || !shared.marks.isStill(mark) || (!learned && shared.find(record.path))) return;
+    const attributes =
+      learned ?? record.attributes ?? (hasAttributes(record.path) ? undefined : []);
+    if (attributes) shared.put({ ...record, attributes });
   }
 
   /**

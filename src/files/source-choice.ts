@@ -11,6 +11,7 @@ import type { Clock } from '../base/clock.ts';
 import { toRingloadError, type ErrorCode } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
 import { randomInt, type Random } from '../base/random.ts';
+import { SilentPeers } from '../data/silent-peers.ts';
 
 /** Second requests may be 5% of all requests, with a burst of 10. */
 const HEDGE_SHARE = 0.05;
@@ -27,7 +28,6 @@ const PATIENCE_FACTOR = 8;
 const STEP_BYTES = 256 * 1024;
 /** Weight of a new rate against the average of the earlier ones. */
 const RATE_WEIGHT = 0.2;
-const QUIET_MS = 5000;
 /**
  * Errors that say nothing about the peer: it may not have answered. Any other error is an answer.
  */
@@ -54,10 +54,6 @@ export interface PeerRequest {
 interface PeerFacts {
   requestCount: number;
   bytesPerMs: number | undefined;
-  /** When the next reader may test whether the peer answers; undefined: the peer is not quiet. */
-  quietUntilMs: number | undefined;
-  /** When the last bytes of any answer arrived. */
-  heardMs: number;
 }
 
 export interface SourceChoiceOptions {
@@ -72,12 +68,14 @@ export class SourceChoice {
   readonly #random: Random;
   readonly #lastHeardMs: (peer: PeerId) => number | undefined;
   readonly #facts = new Map<PeerId, PeerFacts>();
+  readonly #silent: SilentPeers;
   readonly #firstByteMs = new RecentTimes();
   #hedgeCredit = HEDGE_BURST_COUNT;
 
   constructor({ clock, random, lastHeardMs = () => undefined }: SourceChoiceOptions) {
     this.#clock = clock;
     this.#random = random;
+    this.#silent = new SilentPeers(clock);
     this.#lastHeardMs = lastHeardMs;
   }
 
@@ -92,23 +90,17 @@ export class SourceChoice {
    * peer, as a test.
    */
   isPassedOver(peer: PeerId): boolean {
-    const facts = this.#facts.get(peer);
-    if (facts?.quietUntilMs === undefined) return false;
-    if (this.#clock.nowMs() < facts.quietUntilMs) return true;
-    facts.quietUntilMs = this.#clock.nowMs() + QUIET_MS;
-    return false;
+    return !this.#silent.mayAsk(peer);
   }
 
   /** Whether the peer was silent for too long and has not answered since. */
   isQuiet(peer: PeerId): boolean {
-    return this.#facts.get(peer)?.quietUntilMs !== undefined;
+    return this.#silent.isSilent(peer);
   }
 
   /** The peer answered, or its link is back. */
   noteAlive(peer: PeerId): void {
-    const facts = this.#of(peer);
-    facts.heardMs = this.#clock.nowMs();
-    facts.quietUntilMs = undefined;
+    this.#silent.responded(peer);
   }
 
   /** A request failed. An error that the peer sent, such as `not_found`, proves that it answers. */
@@ -123,7 +115,7 @@ export class SourceChoice {
    */
   isMute(peer: PeerId, sinceMs: number): boolean {
     this.#firstByteMs.add(this.#clock.nowMs() - sinceMs);
-    return (this.#facts.get(peer)?.heardMs ?? -Infinity) <= sinceMs;
+    return !this.#silent.hasResponded(peer, sinceMs);
   }
 
   /**
@@ -136,7 +128,7 @@ export class SourceChoice {
 
   /** The peer was silent for too long: it is quiet from now on. */
   noteSilence(peer: PeerId): void {
-    this.#of(peer).quietUntilMs = this.#clock.nowMs() + QUIET_MS;
+    this.#silent.timedOut(peer);
   }
 
   /**
@@ -178,7 +170,7 @@ export class SourceChoice {
         this.noteAlive(peer);
       },
       received: (bytes, ms) => {
-        facts.heardMs = this.#clock.nowMs();
+        this.#silent.responded(peer);
         const rate = bytes / Math.max(1, ms);
         const before = facts.bytesPerMs ?? rate;
         facts.bytesPerMs = before + RATE_WEIGHT * (rate - before);
@@ -206,12 +198,7 @@ export class SourceChoice {
   #of(peer: PeerId): PeerFacts {
     let facts = this.#facts.get(peer);
     if (!facts) {
-      facts = {
-        requestCount: 0,
-        bytesPerMs: undefined,
-        quietUntilMs: undefined,
-        heardMs: -Infinity,
-      };
+      facts = { requestCount: 0, bytesPerMs: undefined };
       this.#facts.set(peer, facts);
     }
     return facts;

@@ -6,6 +6,7 @@
  * 4. this peer's own fill,
  * 5. the under store, past all caches.
  */
+import { BoundedMap } from '../base/bounded-map.ts';
 import type { Clock } from '../base/clock.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
@@ -32,7 +33,6 @@ const LINKED_MAX_COUNT = 2;
  * owners are among them.
  */
 const FORMER_OWNER_COUNT = 2;
-/** Most files in {@link RecentMisses}. */
 const MISSED_FILE_MAX_COUNT = 1000;
 
 export interface WaysOptions {
@@ -85,7 +85,11 @@ export class SourceWays {
   readonly #options: WaysOptions;
   readonly #peers: PeerReads;
   readonly #fills: SharedFills;
-  readonly #misses = new RecentMisses();
+  /**
+   * Files whose last read segment was in no cache. The next segment is probably in no cache either,
+   * so all peers are asked for it at once. To ask one after another would take several round trips.
+   */
+  readonly #misses = new BoundedMap<string, true>(MISSED_FILE_MAX_COUNT);
 
   constructor(options: WaysOptions) {
     this.#options = options;
@@ -172,11 +176,11 @@ export class SourceWays {
 
   /** A segment of the file was found in a cache. */
   noteHit(path: string): void {
-    this.#misses.forget(path);
+    this.#misses.delete(path);
   }
 
   #missed({ slice, hints }: ReadProgress): void {
-    this.#misses.note(slice.record.path);
+    this.#misses.set(slice.record.path, true);
     hints.onMiss?.();
   }
 
@@ -348,29 +352,4 @@ async function firstHolder(
   return Promise.any(answers).catch(() => {
     throw new RingloadError('not_found', 'no reachable member holds the segment');
   });
-}
-
-/**
- * Files whose last read segment was in no cache. The next segment is probably in no cache either,
- * so all peers are asked for it at once. To ask one after another would take several round trips.
- */
-class RecentMisses {
-  /** The least recently used first. */
-  readonly #paths = new Set<string>();
-
-  has(path: string): boolean {
-    return this.#paths.has(path);
-  }
-
-  note(path: string): void {
-    this.#paths.delete(path);
-    this.#paths.add(path);
-    const [oldest] = this.#paths;
-    if (this.#paths.size > MISSED_FILE_MAX_COUNT && oldest !== undefined)
-      this.#paths.delete(oldest);
-  }
-
-  forget(path: string): void {
-    this.#paths.delete(path);
-  }
 }

@@ -6,6 +6,7 @@
  * before the write may still record the old version. Such a record counts only if the store still
  * has that version. While the store is unreachable, the record of a later load counts.
  */
+import { BoundedMap } from '../base/bounded-map.ts';
 import type { Clock } from '../base/clock.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import type { SharedRecords } from '../cache/index/shared-records.ts';
@@ -26,10 +27,8 @@ export class WrittenPaths {
   /** Whether a record comes from a load that began after the last write. Default: none does. */
   isLoadedSince: (record: FileRecord) => boolean = () => false;
   readonly #clock: Pick<Clock, 'nowMs'>;
-  readonly #noteMaxCount: number;
   readonly #shared: Pick<SharedRecords, 'reserve' | 'release'> | undefined;
-  /** The least recently used first. */
-  readonly #notes = new Map<string, Note>();
+  readonly #notes: BoundedMap<string, Note>;
 
   /** @param shared serving threads ask no other peer for a noted path by themselves */
   constructor(
@@ -39,7 +38,7 @@ export class WrittenPaths {
   ) {
     this.#clock = clock;
     this.#shared = shared;
-    this.#noteMaxCount = noteMaxCount;
+    this.#notes = new BoundedMap(noteMaxCount, { onDrop: (path) => shared?.release(path) });
   }
 
   stateOf(path: string): WriteState | undefined {
@@ -95,10 +94,8 @@ export class WrittenPaths {
   }
 
   #touch(path: string, note: Note): void {
-    if (!this.#notes.delete(path)) this.#shared?.reserve(path);
+    if (!this.#notes.has(path)) this.#shared?.reserve(path);
     this.#notes.set(path, note);
-    const [oldest] = this.#notes.keys();
-    if (this.#notes.size > this.#noteMaxCount && oldest !== undefined) this.#delete(oldest);
   }
 
   #delete(path: string): void {

@@ -11,17 +11,24 @@ const LOOPBACK = /^(?:127\.|::1$|::ffff:127\.)/;
 /** @param hosts names that clients on this machine may use for this peer, in lower case. */
 export function refuseForeignPages(hosts: readonly string[]): Middleware<HttpState> {
   return async (ctx, next) => {
-    if (PROBES.has(ctx.state.path)) {
-      await next();
-      return;
-    }
-    const { host, origin, 'sec-fetch-site': site } = ctx.headers;
-    if (isFromForeignPage({ host, origin, site: site?.toString() })) {
-      throw new RingloadError('forbidden', 'a page of another web site caused this request');
-    }
-    const isLocal = LOOPBACK.test(ctx.req.socket.localAddress ?? '');
-    const name = isLocal ? foreignNameIn(host, hosts) : undefined;
-    if (name !== undefined) throw new RingloadError('forbidden', unknownNameMessage(name));
+    if (!PROBES.has(ctx.state.path))
+      refuseForeignPage(ctx, ctx.req.socket.localAddress ?? '', hosts);
     await next();
   };
+}
+
+/** @throws forbidden */
+export function refuseForeignPage(
+  headers: { get(name: string): string },
+  localAddress: string,
+  hosts: readonly string[],
+): void {
+  const host = headers.get('host');
+  if (
+    isFromForeignPage({ host, origin: headers.get('origin'), site: headers.get('sec-fetch-site') })
+  ) {
+    throw new RingloadError('forbidden', 'a page of another web site caused this request');
+  }
+  const name = LOOPBACK.test(localAddress) ? foreignNameIn(host, hosts) : undefined;
+  if (name !== undefined) throw new RingloadError('forbidden', unknownNameMessage(name));
 }

@@ -13,20 +13,26 @@ type HttpMiddleware = Middleware<HttpState>;
 const LARGE_ANSWER_LENGTH = 16 * 1024;
 const REQUEST_ID = /^[A-Za-z0-9._:+/=-]{1,64}$/;
 
+export const NOSNIFF = ['X-Content-Type-Options', 'nosniff'] as const;
+
+/** The id that the client has given, if it is safe in headers and logs; else a new one. */
+export function requestIdOf(given: string): string {
+  return REQUEST_ID.test(given) ? given : randomUUID();
+}
+
 /**
  * The outermost middleware. It gives each request an id, logs and counts each answer, and converts
  * errors to answers.
  */
 export function answerErrors(deps: HttpDeps, port: PortRole): HttpMiddleware {
   return async (ctx, next) => {
-    const given = ctx.get('X-Request-Id');
-    ctx.state.requestId = REQUEST_ID.test(given) ? given : randomUUID();
+    ctx.state.requestId = requestIdOf(ctx.get('X-Request-Id'));
     ctx.state.path = ctx.req.url?.split('?', 1)[0] ?? '/';
     ctx.state.query = Query.EMPTY;
     ctx.state.caller = undefined;
     ctx.state.tellsMessage = port === 'worker';
     ctx.set('X-Request-Id', ctx.state.requestId);
-    ctx.set('X-Content-Type-Options', 'nosniff');
+    ctx.set(...NOSNIFF);
     const startedMs = deps.clock.nowMs();
     ctx.res.once('close', () => {
       deps.onExchange({
@@ -58,7 +64,7 @@ export function answerErrors(deps: HttpDeps, port: PortRole): HttpMiddleware {
 }
 
 /** The pattern that the router matched. Unlike the URL it contains no ids or file paths. */
-function routeOf(ctx: object): string {
+export function routeOf(ctx: object): string {
   const { _matchedRoute: route } = ctx as { readonly _matchedRoute?: unknown };
   return typeof route === 'string' ? route : 'other';
 }

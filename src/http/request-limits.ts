@@ -56,7 +56,8 @@ export class RequestLimits {
       ...services,
       files: {
         stat: (path) => files.stat(path),
-        read: (path, range) => files.read(path, range),
+        find: (path) => files.find(path),
+        open: (found, range, via) => files.open(found, range, via),
         recycle: (chunk) => files.recycle?.(chunk),
         placement: (path, from) => this.#run(this.#files, () => files.placement(path, from)),
         list: (request) => this.#run(this.#files, () => files.list(request)),

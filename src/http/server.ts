@@ -6,6 +6,7 @@ import type { IncomingMessage, ServerOptions, ServerResponse } from 'node:http';
 import { randomUUID } from 'node:crypto';
 import type { Duplex } from 'node:stream';
 import { sendLastAnswer, type UnreadClient } from '../base/http/last-answer.ts';
+import type { PortRules } from '../serve/own-answers.ts';
 import { PROBLEM_TYPE, problemOf, RefusedRequest, RETRY_AFTER_S, type Problem } from './problem.ts';
 import { JSON_TYPE } from './reply.ts';
 
@@ -88,6 +89,20 @@ function textOf(problem: Problem, headers: Readonly<Record<string, string>> = {}
     'Connection: close',
   ];
   return `${lines.join('\r\n')}\r\n\r\n${body}`;
+}
+
+/** How a serving thread reads the connections of this port. @param fileTargets as in {@link PortRules} */
+export function portRules(tooManyDetail: string, fileTargets: readonly string[]): PortRules {
+  const text = (code?: string): string => textOf(problemWith(refusalOf(code)));
+  return {
+    headMaxBytes: SERVER_OPTIONS.maxHeaderSize,
+    tooMany: tooManyText(tooManyDetail),
+    headTooLarge: text('HPE_HEADER_OVERFLOW'),
+    timedOut: text('ERR_HTTP_REQUEST_TIMEOUT'),
+    badTarget: text('HPE_INVALID_URL'),
+    notHttp: text(),
+    fileTargets,
+  };
 }
 
 /** Handler for `clientError`: sends an error document instead of Node's empty 400. */

@@ -1,13 +1,13 @@
 /** Interfaces of the services that the routes call. `src/node/services` implements them. */
 import type { AuditEntry } from '../access/audit.ts';
 import type { ResolveLinks } from '../access/link-rights.ts';
-import type { RingloadError } from '../base/errors.ts';
 import type { JobId, LogIndex, PeerId } from '../base/ids.ts';
 import type { CacheUsage } from '../cache/segment-store.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import type { ClusterEvent } from '../cluster/cluster-events.ts';
 import type { JobRef } from '../cluster/job-identity.ts';
 import type { MountRecord } from '../cluster/mount-record.ts';
+import type { FileSource } from '../files/door.ts';
 import type { JobState, JobStatus } from '../job/report/job-status.ts';
 import type { LoadPlan } from '../job/report/load-plan.ts';
 import type { JobSpec } from '../job/spec/spec.ts';
@@ -97,15 +97,6 @@ export interface ClusterService {
   remove(id: PeerId, options: { readonly force: boolean }): Promise<void>;
 }
 
-/** A range of one version of a file. Its bytes are verified. */
-export interface FileRange {
-  readonly record: FileRecord;
-  readonly offset: number;
-  readonly length: number;
-  /** Yields exactly `length` bytes or throws. */
-  readonly body: AsyncIterable<Uint8Array>;
-}
-
 export interface FileStat extends FileRecord {
   /** Whether the record comes from a catalogue of the cluster or from the under store. */
   readonly source: 'catalog' | 'ufs';
@@ -131,7 +122,7 @@ export interface FilePlacement {
   readonly unanswered: readonly PeerId[];
 }
 
-export interface FileService {
+export interface FileService extends FileSource {
   /** @throws path_not_mounted, ufs_not_found, … */
   stat(path: string): Promise<FileStat>;
   /**
@@ -146,14 +137,6 @@ export interface FileService {
     /** Members that did not answer. Files that only they know are missing in the list. */
     readonly unanswered?: readonly PeerId[];
   }>;
-  /**
-   * Opens a range. Missing segments are read from the under store. Without `length`, reads to the end.
-   * @throws range_not_satisfiable, path_not_mounted, ufs_*
-   */
-  read(
-    path: string,
-    range?: { readonly offset: number; readonly length?: number },
-  ): Promise<FileRange>;
   /** Call it when a chunk of a body is no longer needed, so that its memory can be used again. */
   recycle?(chunk: Uint8Array): void;
 }
@@ -181,31 +164,6 @@ export interface DirectoryService {
    * @throws path_not_mounted, ufs_*
    */
   children(request: ChildrenRequest): Promise<ChildrenPage>;
-}
-
-/** A file, or a part of it. Without `length`, to the end of the file. */
-export interface WantedRange {
-  readonly path: string;
-  readonly range?: { readonly offset: number; readonly length?: number };
-}
-
-/** The bytes of one {@link WantedRange}, which belong to one version of the file. */
-export interface GatheredRange {
-  readonly record: Pick<FileRecord, 'sizeBytes' | 'version' | 'mtimeMs' | 'linkTarget'>;
-  readonly length: number;
-  /** Exactly `length` bytes, or an error: the range was longer than is read ahead. */
-  readonly chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
-}
-
-export interface BatchService {
-  /**
-   * For each wanted range its bytes, or the error why there are none, in order. An error in place of a
-   * range is passed on. Reads ahead of the caller within bounds. The bytes of one result are to be used
-   * before the next one is taken.
-   */
-  gather(
-    wanted: readonly (WantedRange | RingloadError)[],
-  ): AsyncGenerator<GatheredRange | RingloadError, void, undefined>;
 }
 
 /** Asks to remove a path from the caches. `evenPinned` also removes pinned files. */
@@ -367,7 +325,6 @@ export interface HttpServices {
   readonly cluster: ClusterService;
   readonly files: FileService;
   readonly directories: DirectoryService;
-  readonly batches: BatchService;
   readonly cache: CacheService;
   readonly audit: AuditService;
   readonly events: EventService;

@@ -30,7 +30,7 @@ import { openRepairParts } from './parts/repair-parts.ts';
 import { openNames } from './parts/name-parts.ts';
 import type { ReplicatedState } from '../member/replicated-state.ts';
 import { openServices } from './parts/service-parts.ts';
-import { openS3 } from './ports/s3-port.ts';
+import { openClientThreads } from './ports/s3-port.ts';
 import { openTls } from './ports/tls.ts';
 import { openWorkerPort } from './ports/worker-port.ts';
 import { openWriteNotifier } from './parts/write-parts.ts';
@@ -136,7 +136,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
   const obstacle: { text: string | undefined } = {
     text: 'this peer has not opened all its ports yet',
   };
-  const { files, served, noteReads, services } = openServices({
+  const { files, source, served, noteReads, services } = openServices({
     obstacle: () => obstacle.text,
     troubles,
     ...options,
@@ -165,11 +165,12 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     closer,
     logger,
   });
-  s3.endpoint = await openS3({
+  const { threads, s3Endpoint } = await openClientThreads({
     ...options,
     local,
     cluster,
     files,
+    source,
     names,
     served,
     noteReads,
@@ -178,9 +179,11 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     closer,
     logger,
   });
+  s3.endpoint = s3Endpoint;
   const workerAddress = await openWorkerPort({
     ...options,
     local,
+    threads,
     services,
     access,
     closer,

@@ -6,6 +6,7 @@
  * once. If it does not answer, the object is served without its attributes, so that cached bytes never
  * depend on the under store.
  */
+import { BoundedMap } from '../base/bounded-map.ts';
 import { withTimeout, type Clock } from '../base/clock.ts';
 import type { ObjectAttributes } from '../base/object-attributes.ts';
 import type { FoundFile } from '../files/file-finder.ts';
@@ -31,8 +32,8 @@ const REST_MS = 10_000;
 
 export class AttributeBook {
   readonly #options: AttributeBookOptions;
-  /** By path, the least recently used first. */
-  readonly #entries = new Map<string, Entry>();
+  /** By path. */
+  readonly #entries = new BoundedMap<string, Entry>(ENTRY_MAX_COUNT);
   readonly #asked = new Map<string, Promise<void>>();
   #restsUntilMs = -Infinity;
 
@@ -44,14 +45,14 @@ export class AttributeBook {
   async of(found: FoundFile, wantsChecksums = false): Promise<ObjectAttributes | undefined> {
     const { path, version, attributes } = found;
     if (attributes && (!wantsChecksums || tellsChecksums(found, attributes))) {
-      if (found.source === 'ufs') this.#remember(path, { version, attributes });
+      if (found.source === 'ufs') this.#entries.set(path, { version, attributes });
       return attributes;
     }
     if (!this.#options.hasAttributes(path)) return attributes ?? [];
     if (this.#entries.get(path)?.version !== version) await this.#askOnce(path);
     const entry = this.#entries.get(path);
     if (entry?.version !== version) return attributes;
-    this.#remember(path, entry);
+    this.#entries.set(path, entry);
     return entry.attributes;
   }
 
@@ -74,17 +75,10 @@ export class AttributeBook {
     try {
       const asking = (signal: AbortSignal): Promise<UfsObject> => stat(path, signal);
       const { version, attributes = [] } = await withTimeout(clock, ASK_TIMEOUT_MS, asking);
-      this.#remember(path, { version, attributes });
+      this.#entries.set(path, { version, attributes });
     } catch {
       this.#restsUntilMs = clock.nowMs() + REST_MS;
     }
-  }
-
-  #remember(path: string, entry: Entry): void {
-    this.#entries.delete(path);
-    this.#entries.set(path, entry);
-    const oldest = this.#entries.keys().next().value;
-    if (this.#entries.size > ENTRY_MAX_COUNT && oldest !== undefined) this.#entries.delete(oldest);
   }
 }
 

@@ -4,9 +4,9 @@
  */
 import { foreignNameIn, isFromForeignPage, unknownNameMessage } from '../access/foreign-page.ts';
 import { ANYONE, type Principal } from '../access/principal.ts';
+import type { HeaderMap } from '../base/http/header-map.ts';
 import type { HeldReads } from '../data/pieces.ts';
-import type { Resumed } from '../serve/own-answers.ts';
-import type { HeaderMap } from './message.ts';
+import type { Resumed } from '../data/pieces.ts';
 import { S3Error } from './s3-error.ts';
 import { SignatureVerifier, type ChunkSigning, type SignedParts } from './sigv4.ts';
 import type { Target } from './target.ts';

@@ -6,11 +6,12 @@
  */
 import { toRingloadError } from '../base/errors.ts';
 import { entityTagOf } from '../base/http/conditions.ts';
+import type { Field } from '../base/http/header-map.ts';
 import { groupOf } from '../ufs/browse.ts';
 import { comparePaths } from '../ufs/path.ts';
 import type { BrowsedObject, BrowsePage, BrowseRequest } from '../ufs/under-store.ts';
 import type { Bucket, BucketMount } from './buckets.ts';
-import { S3Error, type Field } from './s3-error.ts';
+import { S3Error } from './s3-error.ts';
 import { queryValue, type Target } from './target.ts';
 import { listingXml, type ListedObject, type Owner } from './xml.ts';
 

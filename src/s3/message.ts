@@ -3,12 +3,10 @@
  * thread can receive the request and send the answer, and tests can create both.
  */
 import { randomBytes } from 'node:crypto';
-import type { ObjectAttributes } from '../base/object-attributes.ts';
+import type { Field } from '../base/http/header-map.ts';
 import type { HeldReads } from '../data/pieces.ts';
-import type { MarkedFile } from '../files/file-finder.ts';
-import type { OpenRange } from '../files/file-reader.ts';
-import type { Resumed } from '../serve/own-answers.ts';
-import type { Field } from './s3-error.ts';
+import type { Resumed } from '../data/pieces.ts';
+import type { OpenRange } from '../files/door.ts';
 
 export interface S3Request {
   readonly method: string;
@@ -34,8 +32,6 @@ export interface S3Answer {
   readonly body?: Uint8Array | OpenRange;
   /** Present if `body` is only the beginning: blanks follow, and then these bytes. Never rejects. */
   readonly rest?: Promise<Uint8Array>;
-  /** The object, if further requests for it may be answered by serving threads. */
-  readonly standing?: MarkedObject;
 }
 
 /** An XML document that may take longer than a client waits in silence. */
@@ -44,60 +40,6 @@ export interface LongAnswer {
   readonly pending: Promise<S3Answer>;
   /** The headers that are known so far. */
   earlyHeaders(): readonly Field[];
-}
-
-/**
- * Record and attributes of an object: enough for serving threads to answer any request for it, if its
- * mark is still the same.
- */
-export interface MarkedObject {
-  readonly found: MarkedFile & Required<Pick<MarkedFile, 'mark'>>;
-  readonly attributes: ObjectAttributes;
-}
-
-/** Headers by lower-case name. There are few of them: looking through all is faster than a `Map`. */
-export class HeaderMap {
-  readonly #names: string[] = [];
-  readonly #values: string[] = [];
-
-  constructor(fields: readonly Field[]) {
-    for (const [name, value] of fields) this.#add(name, value);
-  }
-
-  /** @param flat names and values in turn */
-  static ofFlat(flat: readonly string[]): HeaderMap {
-    const headers = new HeaderMap([]);
-    for (let at = 0; at + 1 < flat.length; at += 2)
-      headers.#add(flat[at] ?? '', flat[at + 1] ?? '');
-    return headers;
-  }
-
-  /** The value of a header; empty if absent. Repeated headers are joined by commas (RFC 9110). */
-  get(name: string): string {
-    const first = this.#names.indexOf(name);
-    if (first < 0) return '';
-    const isOne = this.#names.indexOf(name, first + 1) < 0;
-    return isOne ? (this.#values[first] ?? '') : this.all(name).join(', ');
-  }
-
-  /** The first value of a header. */
-  find(name: string): string | undefined {
-    const first = this.#names.indexOf(name);
-    return first < 0 ? undefined : this.#values[first];
-  }
-
-  all(name: string): readonly string[] {
-    return this.#values.filter((_, at) => this.#names[at] === name);
-  }
-
-  names(): Iterable<string> {
-    return new Set(this.#names);
-  }
-
-  #add(name: string, value: string): void {
-    this.#names.push(name.toLowerCase());
-    this.#values.push(value);
-  }
 }
 
 /** An answer with an XML document as its body. */

@@ -1,11 +1,9 @@
 /**
  * GetObject and HeadObject with conditions, ranges and parts. Conditions are checked in the order of
  * RFC 9110.
- *
- * Invariant: status, ETag, Content-Range and Content-Length come from the same record as the bytes, so
- * they belong to one version.
  */
-import { RingloadError, toRingloadError } from '../base/errors.ts';
+import { toRingloadError } from '../base/errors.ts';
+import type { Field, HeaderMap } from '../base/http/header-map.ts';
 import type { ObjectAttributes } from '../base/object-attributes.ts';
 import type { DescribedFile, FileRecord } from '../cache/file-catalog.ts';
 import {
@@ -20,34 +18,25 @@ import {
   ifRangeHolds,
   lastModifiedOf,
 } from '../base/http/conditions.ts';
-import type { HeldReads } from '../data/pieces.ts';
+import { openResponse, type FileResponse, type FileSource, type ReadCall } from '../files/door.ts';
 import type { FoundFile, MarkedFile } from '../files/file-finder.ts';
-import type { OpenRange } from '../files/file-reader.ts';
-import type { Resumed } from '../serve/own-answers.ts';
 import type { ObjectPart } from '../ufs/under-store.ts';
 import { tellsChecksums } from './attribute-book.ts';
-import type { HeaderMap, S3Answer } from './message.ts';
-import { S3Error, type Field } from './s3-error.ts';
+import type { S3Answer } from './message.ts';
+import { S3Error } from './s3-error.ts';
 
 /** Reads objects, their attributes and the places of their parts. */
-export interface ObjectSource {
+export interface ObjectSource extends FileSource {
   /** Content type, user metadata and so on; undefined if unknown. */
-  attributesOf(found: FoundFile, wantsChecksums: boolean): Promise<ObjectAttributes | undefined>;
+  attributesOf(found: MarkedFile, wantsChecksums: boolean): Promise<ObjectAttributes | undefined>;
   /** Whether the under store of a path has multipart objects. */
   hasParts(path: string): boolean;
   /** Where a part of a multipart object is; undefined if the under store does not say. */
   part(found: FoundFile, partNumber: number): Promise<ObjectPart | undefined>;
-  stat(path: string): Promise<MarkedFile>;
-  open(
-    found: FoundFile,
-    range?: { readonly offset: number; readonly length: number },
-    via?: HeldReads,
-  ): Promise<OpenRange>;
 }
 
-export interface ObjectCall {
+export interface ObjectCall extends ReadCall {
   readonly method: 'GET' | 'HEAD';
-  readonly path: string;
   readonly headers: HeaderMap;
   /** Headers that the client asked for in place of the object's own headers. */
   readonly overrides: readonly Field[];
@@ -55,38 +44,21 @@ export interface ObjectCall {
   readonly partNumber?: number | undefined;
   /** The requested version. Only the newest one can be read. */
   readonly versionId?: string | undefined;
-  readonly via?: HeldReads | undefined;
-  /** The part of the answer that was sent before. */
-  readonly resumed?: Resumed | undefined;
 }
-
-/** How often an object may change between its stat and its read before the request fails. */
-const VERSION_ATTEMPT_MAX_COUNT = 3;
 
 export async function answerObject(source: ObjectSource, call: ObjectCall): Promise<S3Answer> {
   if (call.partNumber !== undefined && call.headers.get('range') !== '') {
     throw new S3Error('InvalidRequest', 'Cannot specify both Range header and partNumber');
   }
-  for (let attempt = 1; ; attempt++) {
-    const found = await source.stat(call.path);
+  const { status, headers, opened } = await openResponse(source, call, async (found) => {
     const refused = refusalOf(found, call.headers);
     if (refused) return refused;
     const part = await partOf(source, call, found);
     const known = await source.attributesOf(found, asksChecksums(call));
     if (call.versionId !== undefined) checkVersionId(call.versionId, known);
-    const { within, ...head } = headOf(found, call, known ?? [], part);
-    const marked = markedObjectOf(found, known);
-    if (call.method === 'HEAD') return { ...head, ...marked };
-    // The first part of an empty object has no bytes, and a range cannot be empty.
-    const asked = within?.length === 0 ? undefined : within;
-    const wanted = call.resumed ? restOf(found, asked, call.resumed) : asked;
-    try {
-      return { ...head, ...marked, body: await source.open(found, wanted, call.via) };
-    } catch (thrown) {
-      const isChanged = toRingloadError(thrown).code === 'ufs_changed' && !call.resumed;
-      if (!isChanged || attempt === VERSION_ATTEMPT_MAX_COUNT) throw thrown;
-    }
-  }
+    return headOf(found, call, known ?? [], part);
+  });
+  return { status, headers, ...(opened && { body: opened }) };
 }
 
 /** @throws S3Error unless the object that is read has this version id */
@@ -98,26 +70,6 @@ export function checkVersionId(asked: string, attributes: ObjectAttributes = [])
       ? 'The version id of the object is not known here.'
       : `Only the version ${id} can be read here.`;
   throw new S3Error('NoSuchVersion', why, { fields: [['VersionId', asked]] });
-}
-
-/** @throws ufs_changed: the rest would be of another version */
-function restOf(
-  { version, sizeBytes }: FoundFile,
-  within: ByteRange | undefined,
-  { sentBytes, version: sentVersion }: Resumed,
-): ByteRange {
-  if (version !== sentVersion)
-    throw new RingloadError('ufs_changed', 'the object has changed since the answer was begun');
-  const { offset, length } = within ?? { offset: 0, length: sizeBytes };
-  return { offset: offset + sentBytes, length: length - sentBytes };
-}
-
-/** Status and headers of an answer, and the range of its bytes. */
-export interface ObjectHead {
-  readonly status: number;
-  readonly headers: readonly Field[];
-  /** Undefined if the answer has the whole object or no body. */
-  readonly within: ByteRange | undefined;
 }
 
 /** The first headers of a usual answer, which are the same for every range. */
@@ -134,9 +86,9 @@ export function headOfKnown(
   record: DescribedFile,
   call: ObjectCall,
   usualFields: () => readonly Field[],
-): ObjectHead {
+): FileResponse {
   const refused = refusalOf(record, call.headers);
-  if (refused) return { ...refused, within: undefined };
+  if (refused) return refused;
   const { attributes } = record;
   if (asksChecksums(call) && !tellsChecksums(record, attributes)) {
     throw new S3Error('NotImplemented', 'The checksums of the object are not known here.');
@@ -144,7 +96,7 @@ export function headOfKnown(
   if (asksChecksums(call) || call.overrides.length > 0) return headOf(record, call, attributes);
   const within = rangeWithin(record, call.headers, parseRange(call.headers.get('range')));
   const headers = [...usualFields(), ...lengthFields(record, within)];
-  return { status: within ? 206 : 200, headers, within };
+  return responseOf(record, call, headers, within);
 }
 
 function headOf(
@@ -152,19 +104,22 @@ function headOf(
   call: ObjectCall,
   attributes: ObjectAttributes,
   part?: ByteRange & { readonly partCount?: number },
-): ObjectHead {
+): FileResponse {
   const within = part ?? rangeWithin(found, call.headers, parseRange(call.headers.get('range')));
   const partCount = part?.partCount;
   const facts = { within, attributes, ...(partCount !== undefined && { partCount }) };
-  return { status: within ? 206 : 200, headers: headersOf(found, call, facts), within };
+  return responseOf(found, call, headersOf(found, call, facts), within);
 }
 
-/** Absent while the attributes are unknown: a later request may find them. */
-function markedObjectOf(
-  { mark, ...found }: MarkedFile,
-  attributes: ObjectAttributes | undefined,
-): Pick<S3Answer, 'standing'> {
-  return mark && attributes ? { standing: { found: { ...found, mark }, attributes } } : {};
+/** @param within undefined: the whole object */
+function responseOf(
+  { sizeBytes }: FileRecord,
+  { method }: ObjectCall,
+  headers: readonly Field[],
+  within: ByteRange | undefined,
+): FileResponse {
+  const range = method === 'HEAD' ? undefined : (within ?? { offset: 0, length: sizeBytes });
+  return { status: within ? 206 : 200, headers, range };
 }
 
 /** Checks the four conditions of a read. @param prefix of the names of their headers */
@@ -182,7 +137,7 @@ export function verdictOf(
 }
 
 /** The answer 304 if a condition asks for it. @throws S3Error (412) if a condition is not met */
-function refusalOf(record: FileRecord, headers: HeaderMap): S3Answer | undefined {
+function refusalOf(record: FileRecord, headers: HeaderMap): FileResponse | undefined {
   const verdict = verdictOf(record, headers);
   if (verdict === 'go-on') return undefined;
   if (verdict === 'failed') {

@@ -1,6 +1,7 @@
 /** Reads query parameters: part numbers, limits, wanted headers, and what is not implemented. */
+import type { Field } from '../base/http/header-map.ts';
 import type { Caller } from './authenticator.ts';
-import { S3Error, type Field } from './s3-error.ts';
+import { S3Error } from './s3-error.ts';
 import { queryValue, type Target } from './target.ts';
 
 /** Each of these parameters turns a request for an object or a bucket into another operation. */

@@ -3,6 +3,7 @@
  * to these codes.
  */
 import { toRingloadError, type ErrorCode, type RingloadError } from '../base/errors.ts';
+import type { Field } from '../base/http/header-map.ts';
 
 /** HTTP status and default message of each error code. */
 export const S3_ERRORS = {
@@ -70,7 +71,6 @@ export const S3_ERRORS = {
 export type S3ErrorCode = keyof typeof S3_ERRORS;
 
 /** A name and its value, for example of a header or an XML element. */
-export type Field = readonly [name: string, value: string];
 
 export interface S3ErrorParts {
   /** Replaces the status of the table. */

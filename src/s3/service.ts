@@ -10,6 +10,7 @@ import { ANYONE, mayUse, NOBODY, type Principal } from '../access/principal.ts';
 import { textFor } from '../access/shown-text.ts';
 import type { Clock, Timer } from '../base/clock.ts';
 import { toRingloadError } from '../base/errors.ts';
+import { HeaderMap, type Field } from '../base/http/header-map.ts';
 import { WorkLimit } from '../base/work-limit.ts';
 import type { Logger } from '../base/logger.ts';
 import { principalOf, type Authenticator, type Call } from './authenticator.ts';
@@ -18,7 +19,6 @@ import type { UnderStores } from '../ufs/under-store.ts';
 import { bucketFor, bucketsOf, pathOf, type Bucket } from './buckets.ts';
 import {
   commonHeaders,
-  HeaderMap,
   type LongAnswer,
   type S3Answer,
   type S3Request,
@@ -33,7 +33,7 @@ import {
   refuseSubResources,
   versionIdOf,
 } from './parameters.ts';
-import { S3Error, toS3Error, type Field } from './s3-error.ts';
+import { S3Error, toS3Error } from './s3-error.ts';
 import { bucketOfHost, parseTarget, queryValue } from './target.ts';
 import type { ObjectWrites } from './writes/object-writes.ts';
 import { bucketsXml, errorXml, locationXml, XML_HEAD } from './xml.ts';
@@ -224,8 +224,8 @@ export class S3Service {
     if (!mayUse(principalOf(caller), path)) throw new S3Error('AccessDenied');
     const { objects } = this.#options;
     const links = this.#linksOf(call);
-    const stat: ObjectSource['stat'] = () => links.found(path, () => objects.stat(path));
-    return answerObject(links.concern(path) ? { ...objects, stat } : objects, {
+    const find: ObjectSource['find'] = () => links.found(path, () => objects.find(path));
+    return answerObject(links.concern(path) ? { ...objects, find } : objects, {
       method: method === 'HEAD' ? 'HEAD' : 'GET',
       path,
       headers,

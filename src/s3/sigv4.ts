@@ -6,8 +6,8 @@
  * It contains exactly the headers that SignedHeaders names, as received, so clients may sign any headers.
  */
 import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
-import type { HeaderMap } from './message.ts';
-import { S3Error, type Field, type S3ErrorCode } from './s3-error.ts';
+import type { Field, HeaderMap } from '../base/http/header-map.ts';
+import { S3Error, type S3ErrorCode } from './s3-error.ts';
 import { decodePercent, type Target } from './target.ts';
 
 /** The signature of a request and its parameters. */

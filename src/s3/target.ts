@@ -4,7 +4,8 @@
  * No URL parser is used, because it would turn `/b/a/../c` into `/b/c`. Bucket and key are
  * percent-decoded exactly once. The signature check uses the same parsed target.
  */
-import { S3Error, type Field } from './s3-error.ts';
+import type { Field } from '../base/http/header-map.ts';
+import { S3Error } from './s3-error.ts';
 
 export interface Target {
   /** The part before the question mark, as received. */

@@ -1,5 +1,5 @@
 /** The XML documents of S3 answers: errors, buckets and listings. Only this file escapes text. */
-import type { Field } from './s3-error.ts';
+import type { Field } from '../base/http/header-map.ts';
 
 export interface ListedObject {
   readonly key: string;

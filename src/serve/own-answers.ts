@@ -2,7 +2,10 @@
  * What a thread that serves clients answers without the main thread. The protocol, S3 say, makes the
  * answers; the thread reads, checks and sends their bytes.
  */
+import type { RingloadError } from '../base/errors.ts';
+import type { Field } from '../base/http/header-map.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
+import type { HeldReads, PieceFlow, Resumed } from '../data/pieces.ts';
 import type { SegmentRequest } from '../data/segment-request.ts';
 import type { ServedRange } from './served-range.ts';
 
@@ -42,12 +45,6 @@ export interface OwnAnswer extends OwnHead {
     /** The part that begins after so many bytes; undefined: the main thread has to find it. */
     readonly next: (sentBytes: number) => OwnPart | PeerPart | undefined;
   };
-}
-
-/** Where an answer is to be continued. */
-export interface Resumed {
-  readonly sentBytes: number;
-  readonly version: string;
 }
 
 /** A short answer with bytes of another peer, which has them at hand. */
@@ -98,20 +95,136 @@ export interface DistantRead {
   readonly bytes: number;
 }
 
-export interface OwnAnswers {
-  /** Undefined: the main thread is to be asked. @param request.headers names and values in turn */
-  answer(request: {
-    readonly method: string;
-    readonly target: string;
-    readonly headers: readonly string[];
-  }): OwnAnswer | DistantAnswer | undefined;
-  /** Those since the last call. */
-  takeReads(): OwnReads;
+/** How a serving thread responds without the main thread. */
+export type ReadPlan = OwnAnswer | DistantAnswer;
+
+/** The head of a request, from either parser. Plain values. */
+export interface RequestHead {
+  readonly method: string;
+  readonly target: string;
+  /** Names and values in turn, as received. */
+  readonly headers: readonly string[];
+}
+
+/** A connection that the main thread has accepted at one of its ports. Plain values. */
+export interface GuestClient {
+  /** The name of that port. */
+  readonly port: string;
+  readonly remoteAddress: string;
+  readonly localAddress: string;
+}
+
+/** How the requests of one port are read. Responses are raw HTTP; the connection closes after them. */
+export interface PortRules {
+  readonly headMaxBytes: number;
+  /** The response to connections beyond the bounds. */
+  readonly tooMany: string;
+  readonly headTooLarge: string;
+  readonly timedOut: string;
+  readonly badTarget: string;
+  readonly notHttp: string;
+  /** Beginnings of the targets that ask for the bytes of files. Default: all targets do. */
+  readonly fileTargets?: readonly string[];
+}
+
+/** A response that stays in the thread, as a part of a body that the thread produces. */
+export interface InnerResponse extends OwnHead {
+  /** Each chunk belongs to the reader. An error means that the response was cut. */
+  readonly chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
+}
+
+/** @param target for the main thread, which responds if there is no plan or the plan fails */
+export type InnerRequest = (
+  plan: () => ReadPlan | undefined,
+  target: string,
+) => Promise<InnerResponse>;
+
+/** A body of unknown length. */
+export interface ProducedBody extends AsyncIterable<Uint8Array> {
+  /** The chunk was sent: its memory may be used again. */
+  recycle(chunk: Uint8Array): void;
+}
+
+/** The engine and its doors, as the server in a serving thread uses them. */
+export interface ThreadEngine {
+  /**
+   * Undefined: the main thread has to respond.
+   * @param guest absent at the thread's own port
+   */
+  plan(
+    head: RequestHead,
+    guest: GuestClient | undefined,
+  ): { readonly plan: ReadPlan; readonly onDone?: (() => void) | undefined } | undefined;
+  /** Makes the body that the main thread has ordered with {@link ThreadSender.produce}. */
+  produce(order: unknown, request: InnerRequest): ProducedBody;
+  /** What holds for all threads from now on: see `AnswerServer.tell`. */
+  onNews(news: unknown): void;
+  /** See {@link ThreadSender.advise}. */
+  onAdvice(advice: unknown): void;
+  /** What was served since the last call; undefined: nothing. */
+  takeReport(): ThreadReport | undefined;
+}
+
+export interface ThreadReport extends OwnReads {
+  /** Requests of guests that the main thread has not seen, for its metrics. */
+  readonly requests: readonly CountedRequests[];
+}
+
+export interface CountedRequests {
+  readonly route: string;
+  readonly method: string;
+  readonly status: number;
+  /** How long each of them took. */
+  readonly seconds: number[];
+}
+
+/** A request as far as reading files depends on it. */
+export interface ThreadRead {
+  /** As received. */
+  readonly target: string;
+  /** Other peers are read by the thread that serves the client. */
+  readonly via: HeldReads;
+  /** A part of the response was sent: the body of this one is the rest. Its head is not sent. */
+  readonly resumed?: Resumed;
+}
+
+export interface ThreadAnswer {
+  readonly status: number;
+  /** With `content-length` where there is a body. */
+  readonly headers: readonly Field[];
+  readonly body?: Uint8Array | { readonly length: number; readonly pieces: PieceFlow };
+  /**
+   * Present if `body` is only the beginning, of an unknown length: blanks follow, so that the client
+   * waits on, and then these bytes. Never rejects.
+   */
+  readonly rest?: Promise<Uint8Array>;
+}
+
+/** What a handler of `node:http` gets besides, if a serving thread has the connection. */
+export interface ThreadSender extends ThreadRead {
+  /**
+   * Lets the thread send the head and these pieces as the body.
+   * @throws the error of a source that fails before any byte has left: another response may follow
+   */
+  send(body: { readonly length: number; readonly pieces: PieceFlow }): Promise<void>;
+  /**
+   * Lets the thread send the head and a body that it makes itself. Resolves when that has ended.
+   * @param order plain values for {@link ThreadEngine.produce}
+   * @param respond responds to its inner requests; never rejects
+   * @param failed in place of an inner response whose body failed before its first byte
+   */
+  produce(
+    order: unknown,
+    respond: (request: ThreadRead) => Promise<ThreadAnswer>,
+    failed: (error: RingloadError) => ThreadAnswer,
+  ): Promise<void>;
+  /** Gives the thread plain values that let it serve further requests by itself. */
+  advise(advice: unknown): void;
 }
 
 /** Header fields that are given as names and values in turn. */
-export function pairsOf(flat: readonly string[]): [name: string, value: string][] {
-  const pairs: [name: string, value: string][] = [];
+export function pairsOf(flat: readonly string[]): Field[] {
+  const pairs: Field[] = [];
   for (let at = 0; at + 1 < flat.length; at += 2) pairs.push([flat[at] ?? '', flat[at + 1] ?? '']);
   return pairs;
 }

@@ -41,6 +41,8 @@ function refusal(
 }
 
 export class ConnectionForms {
+  /** May take a connection away before its handshake. @param bytes the beginning of the handshake */
+  takeHandshake: (socket: Socket, bytes: Buffer) => boolean = () => false;
   readonly #port: TlsPort | undefined;
   readonly #callers: Callers;
   readonly #use: (socket: Socket, isRefused: boolean) => void;
@@ -77,6 +79,8 @@ export class ConnectionForms {
       data: (bytes: Buffer): void => {
         letGo();
         socket.setTimeout(0);
+        if (bytes[0] === HANDSHAKE_RECORD && !isRefused && this.takeHandshake(socket, bytes))
+          return;
         socket.pause();
         socket.unshift(bytes);
         if (bytes[0] === HANDSHAKE_RECORD) {

@@ -9,7 +9,7 @@ import type { SegmentKey } from '../../src/cache/segment-store.ts';
 import type { DataPlane, FillCommand, FillResult, FillSource } from '../../src/data/data-plane.ts';
 import { Checksummer } from '../../src/data/io/checksummer.ts';
 import { sumOf } from '../../src/data/io/extra-sum.ts';
-import { MuteEndpoints } from '../../src/data/mute-endpoints.ts';
+import { SilentPeers } from '../../src/data/silent-peers.ts';
 import type { LoadRequest } from '../../src/data/segment-loader.ts';
 
 export const SEGMENT_BYTES = 8;
@@ -36,8 +36,8 @@ export function requestOf(changes: Partial<LoadRequest> = {}): LoadRequest {
 /** How long a peer is waited for in vain, as far as the memory of mute ones knows. */
 export const WAIT_MS = 3000;
 
-export function newMutes(clock: Clock = new ManualClock()): MuteEndpoints {
-  return new MuteEndpoints({ clock, waitMs: WAIT_MS });
+export function newMutes(clock: Clock = new ManualClock()): SilentPeers {
+  return new SilentPeers(clock, 2 * WAIT_MS);
 }
 
 export class TestPlane implements DataPlane {

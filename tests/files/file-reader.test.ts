@@ -1,6 +1,7 @@
 import test from 'ava';
 import { RingloadError } from '../../src/base/errors.ts';
 import { jobId, peerId } from '../../src/base/ids.ts';
+import { readRange } from '../../src/files/door.ts';
 import { settle } from '../data/support.ts';
 import { bytesOf, collect, PATH, ReadWorld, SEGMENT, segmentKey } from './support.ts';
 
@@ -22,7 +23,7 @@ test('file reader: every range is stitched from wherever its segments are', asyn
   for (let offset = 0; offset < SIZE; offset += 1) {
     for (const length of [1, 9, 10, 11, 20, 21, SIZE - offset, SIZE]) {
       const world = await spread();
-      const range = await world.reader.read(PATH, { offset, length });
+      const range = await readRange(world.reader, PATH, { offset, length });
       const expected = bytes.subarray(offset, offset + length);
       t.is(range.length, expected.length);
       t.deepEqual(await collect(range.body), new Uint8Array(expected), `${offset}+${length}`);
@@ -35,18 +36,18 @@ test('file reader: a segment that no source can provide is reported', async (t) 
   world.under.onCall = () => {
     throw new RingloadError('ufs_forbidden', 'no access');
   };
-  const range = await world.reader.read(PATH);
+  const range = await readRange(world.reader, PATH);
   await t.throwsAsync(collect(range.body), { message: 'no access' });
   t.deepEqual(world.served, ['local 10', 'peer 10', 'error']);
 });
 
 test('file reader: without a range the whole file, sources in their order', async (t) => {
   const world = await spread();
-  const range = await world.reader.read(PATH);
+  const range = await readRange(world.reader, PATH);
   t.deepEqual(await collect(range.body), bytesOf(SIZE));
   t.deepEqual(world.served, ['local 10', 'peer 10', 'ufs 10', 'peer 5']);
   t.is(world.under.readBytes, 10, 'what was missing was read through, once');
-  t.deepEqual(await collect((await world.reader.read(PATH)).body), bytesOf(SIZE));
+  t.deepEqual(await collect((await readRange(world.reader, PATH)).body), bytesOf(SIZE));
   t.is(world.under.readBytes, 10, 'and stored on the way');
 });
 
@@ -57,14 +58,14 @@ test('file reader: ranges outside the file are refused, an empty file has no byt
     { offset: SIZE + 1, length: 1 },
     { offset: 0, length: 0 },
   ]) {
-    const error = await t.throwsAsync(world.reader.read(PATH, range), {
+    const error = await t.throwsAsync(readRange(world.reader, PATH, range), {
       instanceOf: RingloadError,
     });
     t.is(error.code, 'range_not_satisfiable');
   }
   const empty = new ReadWorld();
   await empty.file(new Uint8Array(0), ['me']);
-  const opened = await empty.reader.read(PATH);
+  const opened = await readRange(empty.reader, PATH);
   t.is(opened.length, 0);
   t.is((await collect(opened.body)).length, 0);
 });
@@ -78,7 +79,7 @@ test('file reader: a damaged copy here is replaced by that of a peer at the byte
     await world.hold('p2', record, index, bytes);
   }
   world.peer('me').store.corrupt(segmentKey(record, 1), 3);
-  t.deepEqual(await collect((await world.reader.read(PATH)).body), bytes);
+  t.deepEqual(await collect((await readRange(world.reader, PATH)).body), bytes);
   t.is(world.under.readBytes, 0);
   t.is(await world.peer('me').store.lookup(segmentKey(record, 1)), undefined);
 });
@@ -95,7 +96,7 @@ test('file reader: a peer that breaks half way is continued by the next at that 
     // The first peer ends too early without a word.
     return peer === peerId('p2') ? chunk.subarray(0, 3) : chunk;
   };
-  t.deepEqual(await collect((await world.reader.read(PATH)).body), bytes);
+  t.deepEqual(await collect((await readRange(world.reader, PATH)).body), bytes);
   t.deepEqual(asked, ['p2 8', 'p3 5']);
 });
 
@@ -105,7 +106,7 @@ test('file reader: a source that sends too much is cut off before a wrong byte i
   const record = await world.file(bytes, ['p2']);
   for (const index of [0, 1]) await world.hold('p2', record, index, bytes);
   world.onPeerChunk = (_peer, chunk) => new Uint8Array([...chunk, 99]);
-  t.deepEqual(await collect((await world.reader.read(PATH)).body), bytes);
+  t.deepEqual(await collect((await readRange(world.reader, PATH)).body), bytes);
   t.is(world.under.readBytes, 20);
 });
 
@@ -113,7 +114,7 @@ test('file reader: an object that changes while it is read is an error, never a 
   const world = new ReadWorld(['me']);
   const before = bytesOf(SIZE);
   await world.file(before, ['me']);
-  const range = await world.reader.read(PATH);
+  const range = await readRange(world.reader, PATH);
   world.under.put(PATH, bytesOf(SIZE, 100));
   const got: number[] = [];
   const error = await t.throwsAsync(
@@ -133,7 +134,7 @@ test('file reader: what was loaded is served as it was loaded, after the object 
   const record = await world.file(bytes, ['me']);
   for (let index = 0; index < 4; index += 1) await world.hold('me', record, index, bytes);
   world.under.put(PATH, bytesOf(50, 3));
-  const range = await world.reader.read(PATH);
+  const range = await readRange(world.reader, PATH);
   t.is(range.record.version, record.version);
   t.deepEqual(await collect(range.body), bytes);
 });
@@ -143,7 +144,7 @@ test('file reader: a version that is gone everywhere gives way to the one of the
   await world.file(bytesOf(SIZE), ['me']);
   const now = bytesOf(50, 3);
   const { version } = world.under.put(PATH, now);
-  const range = await world.reader.read(PATH, { offset: 20 });
+  const range = await readRange(world.reader, PATH, { offset: 20 });
   t.is(range.record.version, version);
   t.deepEqual(await collect(range.body), now.subarray(20));
 });
@@ -155,10 +156,10 @@ test('file reader: a range that was cut because the object changed is whole when
   await world.hold('me', record, 0, before);
   const now = bytesOf(50, 3);
   const { version } = world.under.put(PATH, now);
-  const cut = await world.reader.read(PATH);
+  const cut = await readRange(world.reader, PATH);
   const error = await t.throwsAsync(collect(cut.body), { instanceOf: RingloadError });
   t.is(error.code, 'ufs_changed');
-  const again = await world.reader.read(PATH);
+  const again = await readRange(world.reader, PATH);
   t.is(again.record.version, version);
   t.deepEqual(await collect(again.body), now);
   t.is((await world.reader.stat(PATH)).source, 'ufs');
@@ -172,9 +173,13 @@ test('file reader: the record of a home counts more than one that was left here'
   world.ring = ['p2', 'p3', 'me'].map(peerId);
   const now = bytesOf(SIZE, 9);
   await world.file(now, ['p2', 'p3']);
-  t.deepEqual(await collect((await world.reader.read(PATH)).body), now);
+  t.deepEqual(await collect((await readRange(world.reader, PATH)).body), now);
   for (const name of ['p2', 'p3']) world.peer(name).away = true;
-  t.deepEqual(await collect((await world.reader.read(PATH)).body), old, 'better than nothing');
+  t.deepEqual(
+    await collect((await readRange(world.reader, PATH)).body),
+    old,
+    'better than nothing',
+  );
 });
 
 test('file reader: leaving early closes every source, also before the first step', async (t) => {
@@ -183,7 +188,7 @@ test('file reader: leaving early closes every source, also before the first step
     const bytes = bytesOf(SIZE);
     const record = await world.file(bytes, ['p2']);
     for (let index = 0; index < 4; index += 1) await world.hold('p2', record, index, bytes);
-    const { body } = await world.reader.read(PATH);
+    const { body } = await readRange(world.reader, PATH);
     const iterator = body[Symbol.asyncIterator]();
     for (let step = 0; step < steps; step += 1) await iterator.next();
     t.true(world.openSources > 0);
@@ -197,7 +202,7 @@ test('file reader: leaving early closes every source, also before the first step
 test('file reader: leaving ends a wait for a source that hangs', async (t) => {
   const world = new ReadWorld(['me']);
   await world.file(bytesOf(SIZE), []);
-  const { body } = await world.reader.read(PATH, { offset: 0, length: SEGMENT });
+  const { body } = await readRange(world.reader, PATH, { offset: 0, length: SEGMENT });
   await collect(body);
   // The next segment is not cached, and the under store does not answer.
   let aborted = false;
@@ -210,7 +215,7 @@ test('file reader: leaving ends a wait for a source that hangs', async (t) => {
     });
     yield new Uint8Array(0);
   };
-  const hanging = (await world.reader.read(PATH, { offset: 0, length: 2 * SEGMENT })).body;
+  const hanging = (await readRange(world.reader, PATH, { offset: 0, length: 2 * SEGMENT })).body;
   const iterator = hanging[Symbol.asyncIterator]();
   await iterator.next();
   const waiting = iterator.next();
@@ -317,11 +322,11 @@ test('file reader: what a load brought in is found at any member before the unde
   const record = { ...(await world.file(bytes, ['me'])), loadedBy: jobId('j'), replicaCount: 1 };
   await world.peer('me').catalog.putAll([record]);
   for (const index of [0, 1, 2, 3]) await world.hold('p6', record, index, bytes);
-  t.deepEqual(await collect((await world.reader.read(PATH)).body), bytes);
+  t.deepEqual(await collect((await readRange(world.reader, PATH)).body), bytes);
   t.is(world.under.readBytes, 0);
 
   world.peer('p6').away = true;
-  t.deepEqual(await collect((await world.reader.read(PATH)).body), bytes);
+  t.deepEqual(await collect((await readRange(world.reader, PATH)).body), bytes);
   t.is(world.under.readBytes, SIZE, 'read through where nobody has it');
 });
 
@@ -331,12 +336,12 @@ test('file reader: a source that fails after its last byte has failed', async (t
   world.peer('p2').away = true;
   world.peer('p3').away = true;
   world.loader.load = () => Promise.reject(new RingloadError('cache_full', 'no room'));
-  const readRange = world.under.readRange.bind(world.under);
+  const fromStore = world.under.readRange.bind(world.under);
   world.under.readRange = async function* (request, signal) {
-    yield* readRange(request, signal);
+    yield* fromStore(request, signal);
     throw new RingloadError('ufs_bad_response', 'a checksum of the whole does not match');
   };
-  const { body } = await world.reader.read(PATH);
+  const { body } = await readRange(world.reader, PATH);
   await t.throwsAsync(collect(body), { code: 'ufs_bad_response' });
 });
 

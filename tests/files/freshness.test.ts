@@ -4,6 +4,7 @@ import { RingloadError } from '../../src/base/errors.ts';
 import type { Freshness } from '../../src/base/path-rule.ts';
 import { randomInt, SeededRandom } from '../../src/base/random.ts';
 import type { FileRecord } from '../../src/cache/file-catalog.ts';
+import { readRange } from '../../src/files/door.ts';
 import { sampleOf } from '../support/depth.ts';
 import { bytesOf, collect, PATH, ReadWorld } from './support.ts';
 import { seeds } from '../support/seed.ts';
@@ -30,7 +31,7 @@ class FreshWorld extends ReadWorld {
   }
 
   async bytes(): Promise<Uint8Array> {
-    return collect((await this.reader.read(PATH)).body);
+    return collect((await readRange(this.reader, PATH)).body);
   }
 }
 
@@ -106,7 +107,7 @@ test('freshness: what is skipped passes the caches by, both ways', async (t) => 
   t.deepEqual(await world.bytes(), OLD);
   t.is(world.under.readBytes, 25, 'although it lies in the cache');
   world.under.put(PATH, NEW);
-  const range = await world.reader.read(PATH, { offset: 20, length: 5 });
+  const range = await readRange(world.reader, PATH, { offset: 20, length: 5 });
   t.deepEqual(await collect(range.body), NEW.slice(20));
   t.is(world.peer('me').store.usage().segmentCount, 3, 'nothing was stored');
   t.deepEqual(world.served, []);
@@ -220,7 +221,7 @@ test('freshness: no read is older than its rule allows, and none mixes versions'
       world.clock.advance(pick(60));
       if (pick(3) === 0) await write();
       const askedMs = world.clock.nowMs();
-      const { record, body } = await world.reader.read(PATH);
+      const { record, body } = await readRange(world.reader, PATH);
       const where = `SEED=${seed}, step ${step}`;
       t.deepEqual(await collect(body), contents.get(record.version), where);
       const endMs = replacedMs.get(record.version) ?? Infinity;

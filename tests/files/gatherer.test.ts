@@ -4,7 +4,7 @@ import {
   Gatherer,
   SHORT_MAX_BYTES,
   type GatheredRange,
-  type GathererOptions,
+  type ReadRange,
 } from '../../src/files/gatherer.ts';
 
 const KIB = 1024;
@@ -30,7 +30,7 @@ class HeldFiles {
     return release;
   }
 
-  readonly read: GathererOptions['read'] = async ({ path, range }) => {
+  readonly read: ReadRange = async ({ path, range }) => {
     this.opened.push(path);
     await this.#gates.get(path);
     const size = this.#sizes.get(path);
@@ -69,15 +69,18 @@ const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resol
 test('gatherer: results come in the order asked, whatever comes first; errors in their place', async (t) => {
   const files = new HeldFiles({ a: 10, c: 0, d: 300 * KIB });
   const release = files.hold('a');
-  const gatherer = new Gatherer({ read: files.read });
-  const results = gatherer.gather([
-    { path: 'a' },
-    { path: 'b' },
-    { path: 'c' },
-    { path: 'd', range: { offset: 5, length: 7 } },
-    { path: 'd' },
-    { path: 'a' },
-  ]);
+  const gatherer = new Gatherer();
+  const results = gatherer.gather(
+    [
+      { path: 'a' },
+      { path: 'b' },
+      { path: 'c' },
+      { path: 'd', range: { offset: 5, length: 7 } },
+      { path: 'd' },
+      { path: 'a' },
+    ],
+    files.read,
+  );
   const first = results.next();
   await settled();
   t.deepEqual(files.opened, ['a', 'b', 'c', 'd', 'd', 'a'], 'the others are read meanwhile');
@@ -93,11 +96,14 @@ test('gatherer: a slow client costs a bounded amount of memory, and so do all to
   const files = new HeldFiles(sizes);
   const wanted = Object.keys(sizes).map((path) => ({ path }));
   const gatherer = new Gatherer({
-    read: files.read,
     clientMaxBytes: 1024 * KIB,
     maxBytes: 1536 * KIB,
   });
-  const clients = [gatherer.gather(wanted), gatherer.gather(wanted), gatherer.gather(wanted)];
+  const clients = [
+    gatherer.gather(wanted, files.read),
+    gatherer.gather(wanted, files.read),
+    gatherer.gather(wanted, files.read),
+  ];
   const begun = await Promise.all(clients.map((client) => client.next()));
   await settled();
   // Each client is given its next file even if there is no room.
@@ -116,11 +122,10 @@ test('gatherer: a slow client costs a bounded amount of memory, and so do all to
 
 test('gatherer: a long range is not read before its turn, and is let go with the client', async (t) => {
   const files = new HeldFiles({ a: 1, long: SHORT_MAX_BYTES + 1, b: 1 });
-  const results = new Gatherer({ read: files.read }).gather([
-    { path: 'a' },
-    { path: 'long' },
-    { path: 'b' },
-  ]);
+  const results = new Gatherer().gather(
+    [{ path: 'a' }, { path: 'long' }, { path: 'b' }],
+    files.read,
+  );
   await results.next();
   await settled();
   t.is(files.heldBytes, 2);

@@ -5,6 +5,7 @@
 import { toRingloadError } from '../../src/base/errors.ts';
 import { sleep } from '../../src/base/clock.ts';
 import { randomInt, SeededRandom } from '../../src/base/random.ts';
+import { readRange } from '../../src/files/door.ts';
 import { settle } from '../data/support.ts';
 import { PATH, SEGMENT_BYTES, TrialWorld, type TrialPeer } from './trial-world.ts';
 
@@ -118,9 +119,9 @@ class Trial {
     const range = this.#world.chance(0.5)
       ? undefined
       : { offset, length: 1 + randomInt(this.#random, 40) };
-    let opened: Awaited<ReturnType<typeof reader.read>>;
+    let opened: Awaited<ReturnType<typeof readRange>>;
     try {
-      opened = await reader.read(PATH, range);
+      opened = await readRange(reader, PATH, range);
     } catch (thrown) {
       this.#refused(toRingloadError(thrown).code, sinceMs);
       return;

@@ -3,6 +3,7 @@ import test from 'ava';
 import { RingloadError } from '../../src/base/errors.ts';
 import type { HeldReads, Piece, PieceFlow } from '../../src/data/pieces.ts';
 
+import { readRange } from '../../src/files/door.ts';
 import { settle } from '../data/support.ts';
 import { bytesOf, PATH, ReadWorld, SEGMENT, segmentKey } from './support.ts';
 
@@ -62,7 +63,7 @@ test('pieces: a place here, an answer held elsewhere, chunks of the under store'
   const record = await world.file(bytes, ['me']);
   await world.hold('me', record, 0, bytes);
   await world.hold('p2', record, 1, bytes);
-  const { pieces } = await world.reader.read(PATH, { offset: 3, length: 22 }, VIA);
+  const { pieces } = await readRange(world.reader, PATH, { offset: 3, length: 22 }, VIA);
   const first = await nextOf(pieces);
   if (!first) return void t.fail();
   t.is(first.length, 7);
@@ -87,7 +88,7 @@ test('pieces: what failed is continued by the next source at the byte that was r
   const bytes = bytesOf(SEGMENT);
   const record = await world.file(bytes, ['me']);
   for (const name of ['me', 'p2', 'p3']) await world.hold(name, record, 0, bytes);
-  const { pieces } = await world.reader.read(PATH, undefined, VIA);
+  const { pieces } = await readRange(world.reader, PATH, undefined, VIA);
   const local = await nextOf(pieces);
   t.is(local?.placed?.from, 0);
   const damaged = local?.placed?.segment.damaged();
@@ -105,12 +106,12 @@ test('pieces: when the last source fails the range ends with its error', async (
   const bytes = bytesOf(SEGMENT);
   const record = await world.file(bytes, ['p2']);
   await world.hold('p2', record, 0, bytes);
-  const { pieces } = await world.reader.read(PATH, undefined, VIA);
+  const { pieces } = await readRange(world.reader, PATH, undefined, VIA);
   t.is(heldOf(world, await nextOf(pieces)), 'p2 10');
   world.under.put(PATH, bytesOf(SEGMENT, 9));
   await t.throwsAsync(nextOf(pieces, 4, BROKEN), { code: 'ufs_changed' });
   t.is(world.openSources, 0);
-  const again = await world.reader.read(PATH, undefined, VIA);
+  const again = await readRange(world.reader, PATH, undefined, VIA);
   t.not(again.record.version, record.version, 'the next reader gets the version of the store');
   await again.pieces.return();
 });
@@ -121,7 +122,7 @@ test('pieces: leaving closes what is given out and what was opened ahead', async
     const bytes = bytesOf(SIZE);
     const record = await world.file(bytes, ['p2']);
     for (const index of [0, 1, 2, 3]) await world.hold('p2', record, index, bytes);
-    const { pieces } = await world.reader.read(PATH, undefined, VIA);
+    const { pieces } = await readRange(world.reader, PATH, undefined, VIA);
     if (steps > 0) await nextOf(pieces);
     t.true(world.openSources > 0);
     await pieces.return();
@@ -139,7 +140,7 @@ test('pieces: a reader of chunks meets damage in a place and goes on elsewhere',
   for (const name of ['me', 'p2']) await world.hold(name, record, 0, bytes);
   world.peer('me').store.corrupt(segmentKey(record, 0), 3);
   const received: number[] = [];
-  for await (const chunk of (await world.reader.read(PATH)).body) received.push(...chunk);
+  for await (const chunk of (await readRange(world.reader, PATH)).body) received.push(...chunk);
   t.deepEqual(received, [...bytes]);
   t.is(world.under.readBytes, 0);
 });

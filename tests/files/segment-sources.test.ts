@@ -3,6 +3,7 @@ import test from 'ava';
 import { RingloadError, type ErrorCode } from '../../src/base/errors.ts';
 import { jobId, peerId, type PeerId } from '../../src/base/ids.ts';
 import { SeededRandom } from '../../src/base/random.ts';
+import { readRange } from '../../src/files/door.ts';
 import { Gate, settle } from '../data/support.ts';
 import type { SegmentSlice } from '../../src/files/segment-slice.ts';
 import { TrialWorld } from './trial-world.ts';
@@ -38,7 +39,7 @@ async function passing<T>(world: ReadWorld, work: Promise<T>): Promise<T> {
 async function readAll(world: ReadWorld): Promise<Uint8Array> {
   return passing(
     world,
-    world.reader.read(PATH).then(({ body }) => collect(body)),
+    readRange(world.reader, PATH).then(({ body }) => collect(body)),
   );
 }
 
@@ -170,7 +171,7 @@ test('segment sources: a crowd of readers has a segment fetched once, and looked
     return gate.opened;
   };
   const reads = Array.from({ length: 1000 }, async () =>
-    collect((await world.reader.read(PATH)).body),
+    collect((await readRange(world.reader, PATH)).body),
   );
   for (let turn = 0; turn < 20; turn++) await settle();
   t.is(world.openSources, 0, 'nobody keeps a connection while he waits');
@@ -235,7 +236,7 @@ test('segment sources: after a miss, holders of the next segment are asked besid
     const range = { offset, length: SEGMENT };
     await passing(
       world,
-      world.reader.read(PATH, range).then(({ body }) => collect(body)),
+      readRange(world.reader, PATH, range).then(({ body }) => collect(body)),
     );
     return askedBefore.includes('p3 holds');
   };
@@ -377,7 +378,7 @@ test('segment sources: misses one after the other are fetched ahead, within boun
     return undefined;
   };
   gate.open();
-  const { body } = await world.reader.read(PATH);
+  const { body } = await readRange(world.reader, PATH);
   const chunks = body[Symbol.asyncIterator]();
   const got: number[] = [];
   for (let segment = 0; segment < 5; segment++) {
@@ -396,7 +397,7 @@ test('segment sources: readers of every peer have a cold file fetched once', asy
   const bytes = bytesOf(200);
   world.under.put(PATH, bytes);
   const reads = world.peers.flatMap(({ reader }) =>
-    Array.from({ length: 50 }, async () => collect((await reader.read(PATH)).body)),
+    Array.from({ length: 50 }, async () => collect((await readRange(reader, PATH)).body)),
   );
   let isOver = false;
   const all = Promise.all(reads).finally(() => (isOver = true));

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { SharedStat } from '../../src/files/shared-stat.ts';
+import { SharedStat } from '../../src/files/head-cache.ts';
 import { Gate, settle } from '../data/support.ts';
 
 test('shared stat: a crowd asks twice, and nobody hears of what was before he asked', async (t) => {

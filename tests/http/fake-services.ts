@@ -1,18 +1,19 @@
 /** In-memory doubles of the node behind the routes, and a server around an app. */
+import type { ByteRange } from '../../src/base/http/byte-range.ts';
+import type { FileRecord } from '../../src/cache/file-catalog.ts';
+import type { OpenRange } from '../../src/files/door.ts';
 import { ReplicatedState } from '../../src/member/replicated-state.ts';
 import { EventBook } from '../../src/node/services/event-book.ts';
 import { createServer, type Server } from 'node:http';
 import { connect, type AddressInfo, type Socket } from 'node:net';
 import type { AuditEntry } from '../../src/access/audit.ts';
-import { RingloadError, toRingloadError } from '../../src/base/errors.ts';
+import { RingloadError } from '../../src/base/errors.ts';
 import { clusterId, epoch, jobId, peerId, term, type JobId } from '../../src/base/ids.ts';
 import { silentLogger } from '../../src/base/logger.ts';
 import { isMeant, isSameLoad } from '../../src/cluster/job-identity.ts';
 import { createHttpApp, type HttpAppOptions } from '../../src/http/app.ts';
 import { answerClientError, SERVER_OPTIONS } from '../../src/http/server.ts';
 import type {
-  BatchService,
-  FileRange,
   ChildrenPage,
   ChildrenRequest,
   DirectoryService,
@@ -22,7 +23,6 @@ import type {
   JobRef,
   JobService,
   SubmitOutcome,
-  WantedRange,
 } from '../../src/http/services.ts';
 import {
   isActive,
@@ -180,7 +180,6 @@ export interface FakeFile {
 export class FakeFiles implements FileService, DirectoryService {
   readonly files = new Map<string, FakeFile>();
   readonly calls: string[] = [];
-  strict = false;
   openCount = 0;
   chunkSizeBytes = 1000;
   /** Runs after each stat: the moment in which a file may change. */
@@ -229,18 +228,19 @@ export class FakeFiles implements FileService, DirectoryService {
     return { directories: [...directories], files };
   }
 
-  async read(path: string, range?: { offset: number; length?: number }): Promise<FileRange> {
-    this.calls.push(`read ${path}`);
+  find(path: string): ReturnType<FileService['find']> {
+    return this.stat(path);
+  }
+
+  async open(found: FileRecord, { offset, length }: ByteRange): Promise<OpenRange> {
+    this.calls.push(`read ${found.path}`);
     await Promise.resolve();
-    const file = this.#file(path);
-    const offset = range?.offset ?? 0;
-    const rest = file.bytes.length - offset;
-    const length = Math.min(range?.length ?? rest, rest);
-    const beyond = this.strict && (range?.length ?? 0) > rest;
-    if ((range !== undefined && rest <= 0) || beyond) {
-      throw new RingloadError('range_not_satisfiable', `range lies outside '${path}'`);
+    const file = this.#file(found.path);
+    if (record(found.path, file).version !== found.version) {
+      throw new RingloadError('ufs_changed', `'${found.path}' has changed`);
     }
-    return { record: record(path, file), offset, length, body: this.#chunks(file, offset, length) };
+    const body = this.#chunks(file, offset, length);
+    return { record: found, offset, length, body, pieces: undefined as never };
   }
 
   async *#chunks(file: FakeFile, offset: number, length: number): AsyncGenerator<Uint8Array> {
@@ -278,27 +278,6 @@ function record(path: string, file: FakeFile): Omit<FileStat, 'source'> {
   };
 }
 
-/** Reads the files one after another. */
-export class FakeBatches implements BatchService {
-  readonly #files: Pick<FileService, 'read'>;
-
-  constructor(files: Pick<FileService, 'read'>) {
-    this.#files = files;
-  }
-
-  async *gather(
-    wanted: readonly (WantedRange | RingloadError)[],
-  ): ReturnType<BatchService['gather']> {
-    for (const each of wanted) {
-      const opened =
-        each instanceof RingloadError
-          ? each
-          : await this.#files.read(each.path, each.range).catch(toRingloadError);
-      yield opened instanceof RingloadError ? opened : { ...opened, chunks: opened.body };
-    }
-  }
-}
-
 export interface FakeServices extends HttpServices {
   readonly jobs: FakeJobs;
   readonly plans: FakePlans;
@@ -329,7 +308,6 @@ export function fakeServices(): FakeServices {
     waits: new FakeWaits(() => jobs.jobs),
     files,
     directories: files,
-    batches: new FakeBatches(files),
     cache: new FakeCache(),
     mounts: fakeMounts(id),
     removed,

@@ -214,28 +214,24 @@ test('read link: who was waited for in vain is asked again, and an answer is a s
   const request = { key: keyOf(0), offset: 0, length: 1 };
   const { signal } = new AbortController();
   const read = () => link.openSegment(idOf('m'), request, signal);
-  mutes.failed('http://mute', await errorOf(read()));
-  const mayAsk = () => {
-    mutes.checkMayAsk('http://mute');
-  };
-  t.throws(mayAsk);
+  t.is((await errorOf(read())).code, 'deadline_exceeded');
+  mutes.timedOut('http://mute');
+  t.false(mutes.mayAsk('http://mute'));
   isSilent = false;
   await t.notThrowsAsync(read());
   t.is(opened.length, 2);
-  t.notThrows(mayAsk);
+  t.true(mutes.mayAsk('http://mute'));
   await world.close();
 });
 
 test('read link: a peer that links anew is mute no more', async (t) => {
   const { world, a } = await twoPeers();
   const { mutes } = readLink(a, [], () => []);
-  mutes.failed('http://mute', new RingloadError('deadline_exceeded', 'no answer'));
+  mutes.timedOut('http://mute');
   const back = await world.start({ name: 'm' });
   mesh([a, back]);
   await world.until('the peer is linked', () => allLinked([a, back]));
-  t.notThrows(() => {
-    mutes.checkMayAsk('http://mute');
-  });
+  t.true(mutes.mayAsk('http://mute'));
   await world.close();
 });
 

@@ -124,9 +124,17 @@ export class KnownObjectsWorld implements AsyncDisposable {
       stores,
       writes: unheardWrites(stores),
       objects: {
-        stat: (path) => this.reader.find(path),
+        find: async (path) => {
+          const found = await this.reader.find(path);
+          this.served.found(found);
+          return found;
+        },
         open: (found, range, via) => this.reader.open(found, range, via),
-        attributesOf: (found) => book.of(found),
+        attributesOf: async (found) => {
+          const attributes = await book.of(found);
+          this.served.found(found, attributes);
+          return attributes;
+        },
         hasParts: () => true,
         part: () => Promise.resolve(undefined),
       },
@@ -171,16 +179,13 @@ export class KnownObjectsWorld implements AsyncDisposable {
   }
 
   async #listen(shortMaxMs: number): Promise<void> {
-    const { service, reader, store, shared, served } = this;
+    const { service, reader, store, shared } = this;
     this.#server = await startAnswerServer({
       grace: fixedGrace(1000),
       ...PATIENT_SERVER,
-      answer: async (request) => {
+      answer: (request) => {
         this.askedCount++;
-        const answer = await service.answer(request);
-        const { found, attributes } = answer.standing ?? {};
-        if (found && attributes) served.found(found, attributes, found.mark);
-        return answer;
+        return service.answer(request);
       },
       failed: (error, request) => service.errorAnswer(error, request),
       peers: { ...PATIENT_SERVER.peers, token: () => TOKEN, socketMaxCount: 16, shortMaxMs },
@@ -189,11 +194,16 @@ export class KnownObjectsWorld implements AsyncDisposable {
         file: new URL('../../src/node/ports/s3-thread.js', import.meta.url),
         share: () => {
           const segments = store.shareWithThread();
-          const who = { mounts: ['s3://b'], who: WHO, silentMs: 600_000 };
+          const who = {
+            mounts: ['s3://b'],
+            who: WHO,
+            doors: { hosts: [], queryMaxBytes: 0, pageSizeBytes: 0 },
+            silentMs: 600_000,
+          };
           return { data: { ...who, records: shared.shared, segments } };
         },
       },
-      onOwnReads: (reads) => {
+      onReport: (reads) => {
         this.reads.push(reads);
         store.noteReads(reads.entries);
         for (const read of reads.distant) reader.noteRead(read);

@@ -3,13 +3,13 @@ import { createHash, createHmac } from 'node:crypto';
 import { once } from 'node:events';
 import { request as httpRequest } from 'node:http';
 import type { Principal } from '../../src/access/principal.ts';
+import type { Field } from '../../src/base/http/header-map.ts';
 import { ManualClock } from '../support/memory/manual-clock.ts';
 import { silentLogger } from '../../src/base/logger.ts';
 import type { ObjectAttributes } from '../../src/base/object-attributes.ts';
 import { type AnswerServer, startAnswerServer } from '../../src/serve/io/answer-server.ts';
 import { AttributeBook } from '../../src/s3/attribute-book.ts';
 import { Authenticator } from '../../src/s3/authenticator.ts';
-import type { Field } from '../../src/s3/s3-error.ts';
 import { newRunningSum } from '../../src/s3/io/running-sums.ts';
 import { S3Service } from '../../src/s3/service.ts';
 import { ObjectWrites, type WriteNotices } from '../../src/s3/writes/object-writes.ts';
@@ -122,7 +122,7 @@ export class S3World implements AsyncDisposable {
     this.service = new S3Service({
       stores,
       objects: {
-        stat: (path) => reader.stat(path),
+        find: (path) => reader.find(path),
         open: (found, range) => reader.open(found, range),
         attributesOf: (found, wantsChecksums) => book.of(found, wantsChecksums),
         hasParts: (path) => path.startsWith('s3://'),

@@ -1,9 +1,8 @@
 /** Reads ranges of other peers' segments for readers on this thread. */
 import { ReadBudget } from '../../cache/read-budget.ts';
-import { formatFileRequest, RECORD_HEADER, type FileRequest } from '../file-request.ts';
-import type { BodyWatch, PeerFile, PeerSegment, PeerSegments } from '../peer-segments.ts';
+import type { BodyWatch, PeerSegment, PeerSegments } from '../peer-segments.ts';
 import type { SegmentRequest } from '../segment-request.ts';
-import { asUnreachable, formatDataRequest, type PeerAccess } from './data-endpoint.ts';
+import type { PeerAccess } from './data-endpoint.ts';
 import { PeerConnections } from './peer-connections.ts';
 import type { PeerRead } from './peer-read.ts';
 
@@ -11,9 +10,6 @@ export interface SegmentClientOptions extends PeerAccess {
   /** Connections to all peers together; further reads wait for one. */
   readonly socketMaxCount: number;
 }
-
-/** For a short file that a peer has at hand: others may have it, too. */
-const FILE_TIMEOUT_MS = 1000;
 
 interface Chunk {
   readonly bytes: Uint8Array;
@@ -50,40 +46,6 @@ export class SegmentClient implements PeerSegments {
     const read = await this.#connections.open(order, signal, onAsked);
     const { lengthBytes, crc32c } = read;
     return { lengthBytes, crc32c, body: this.#chunksOf(read) };
-  }
-
-  /** @throws peer_unreachable */
-  file(endpoint: string, request: FileRequest): Promise<PeerFile | undefined> {
-    const taken = this.#connections.take(endpoint);
-    if (!taken) return Promise.resolve(undefined);
-    const { connection, lease } = taken;
-    const target = formatFileRequest(request);
-    return new Promise((resolve, reject) => {
-      let isOver = false;
-      const timer = setTimeout(() => {
-        // The answer may have arrived while this thread was busy.
-        setImmediate(() => {
-          if (!isOver) connection.close('it did not answer in time');
-        });
-      }, FILE_TIMEOUT_MS);
-      connection.begin(formatDataRequest({ endpoint, target, token: this.#token() }), {
-        isWhole: true,
-        resolve: ({ head: { status, headers }, rest }) => {
-          isOver = true;
-          clearTimeout(timer);
-          const recordText = headers[RECORD_HEADER];
-          // The connection uses its memory again.
-          const bytes = status === 200 ? Buffer.from(rest) : undefined;
-          this.#connections.giveBack(taken);
-          resolve(bytes && recordText !== undefined ? { recordText, bytes } : undefined);
-        },
-        reject: (error) => {
-          clearTimeout(timer);
-          lease.end();
-          reject(asUnreachable(error, endpoint));
-        },
-      });
-    });
   }
 
   close(): void {

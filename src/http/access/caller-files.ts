@@ -1,47 +1,8 @@
 /** Files as one caller may read them. Lists show what lies below the caller's paths. */
 import { partsOf } from '../../access/principal.ts';
-import { errorFor } from '../../access/shown-text.ts';
-import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { keptPage } from '../../ufs/browse.ts';
-import type { BatchService, DirectoryService, FileService, WantedRange } from '../services.ts';
+import type { DirectoryService, FileService } from '../services.ts';
 import { requirePath, type Use } from './use.ts';
-
-/** A path that the caller may not use is an error in its place. */
-export function batchesFor(
-  { batches, files }: { readonly batches: BatchService; readonly files: FileService },
-  use: Use,
-): BatchService {
-  if (use.caller.paths === undefined) return batches;
-  const own = new CallerFiles(files, use);
-  const checked = (wanted: WantedRange | RingloadError): WantedRange | RingloadError => {
-    try {
-      if (!(wanted instanceof RingloadError)) requirePath(use, wanted.path);
-      return wanted;
-    } catch (thrown) {
-      return toRingloadError(thrown);
-    }
-  };
-  return {
-    async *gather(asked) {
-      const wanted = asked.map(checked);
-      const inOrder = wanted.values();
-      for await (const result of batches.gather(wanted)) {
-        const { value: each } = inOrder.next();
-        const shown = errorFor(use.caller, result);
-        if (!each || each instanceof RingloadError || !use.links.concern(each.path)) {
-          yield shown;
-          continue;
-        }
-        const { path } = each;
-        const check =
-          result instanceof RingloadError
-            ? own.refuseForeign(path)
-            : use.links.require({ path, linkTarget: result.record.linkTarget });
-        yield await check.then(() => shown, toRingloadError);
-      }
-    },
-  };
-}
 
 /** Above its own paths a caller sees the directories that lead to them, one level at a time. */
 export function directoriesFor(directories: DirectoryService, use: Use): DirectoryService {
@@ -74,42 +35,28 @@ export class CallerFiles implements FileService {
     return this.#use.links.found(path, () => this.#files.stat(path));
   }
 
-  async placement(path: string, from?: number): ReturnType<FileService['placement']> {
+  async find(path: string): ReturnType<FileService['find']> {
     requirePath(this.#use, path);
-    const placement = await this.#files.placement(path, from).catch(this.#unlessForeign(path));
-    await this.#use.links.require(placement.record);
-    return placement;
+    return this.#use.links.found(path, () => this.#files.find(path));
   }
 
-  async read(...request: Parameters<FileService['read']>): ReturnType<FileService['read']> {
-    const [path] = request;
+  /** The rights were checked when that version of the file was found. */
+  open(...request: Parameters<FileService['open']>): ReturnType<FileService['open']> {
+    return this.#files.open(...request);
+  }
+
+  async placement(path: string, from?: number): ReturnType<FileService['placement']> {
     const { links } = this.#use;
     requirePath(this.#use, path);
-    if (!links.concern(path)) return this.#files.read(...request);
-    // The record of the opened range is checked: an earlier one may be of another file.
-    const range = await this.#files.read(...request).catch(this.#unlessForeign(path));
-    await links.require(range.record).catch(async (thrown: unknown) => {
-      await range.body[Symbol.asyncIterator]().return?.();
+    const placement = await this.#files.placement(path, from).catch(async (thrown: unknown) => {
+      // The error could reveal the size of a foreign file, or that there is none.
+      if (links.concern(path)) {
+        await links.require(await this.#files.stat(path).catch(() => ({ path })));
+      }
       throw thrown;
     });
-    return range;
-  }
-
-  /**
-   * For a request that has failed: its error could reveal the size of a foreign file, or that there is
-   * none. @throws forbidden if a link leads the path outside those of the caller
-   */
-  async refuseForeign(path: string): Promise<void> {
-    const { links } = this.#use;
-    if (links.concern(path))
-      await links.require(await this.#files.stat(path).catch(() => ({ path })));
-  }
-
-  #unlessForeign(path: string): (thrown: unknown) => Promise<never> {
-    return async (thrown) => {
-      await this.refuseForeign(path);
-      throw thrown;
-    };
+    await links.require(placement.record);
+    return placement;
   }
 
   recycle(chunk: Uint8Array): void {

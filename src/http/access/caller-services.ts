@@ -16,7 +16,7 @@ import type {
   SupportService,
 } from '../services.ts';
 import { CallerCache } from './caller-cache.ts';
-import { batchesFor, CallerFiles, directoriesFor } from './caller-files.ts';
+import { CallerFiles, directoriesFor } from './caller-files.ts';
 import { CallerJobs } from './caller-jobs.ts';
 import { CallerMounts } from './caller-mounts.ts';
 import { plansFor } from './caller-plans.ts';
@@ -33,7 +33,6 @@ export function servicesFor(services: CallerServices, use: Use): CallerServices 
     plans: plansFor(services.plans, use),
     files: new CallerFiles(services.files, use),
     directories: directoriesFor(services.directories, use),
-    batches: batchesFor(services, use),
     cache: new CallerCache(services.cache, use),
     cluster: notedCluster(services.cluster, use),
     mounts: new CallerMounts(services.mounts, use),

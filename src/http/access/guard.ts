@@ -86,7 +86,7 @@ export function requireRole(ctx: HttpContext, role: Role): void {
  * The token of an Authorization header: `Bearer TOKEN`, or `Basic` with the token as password, for
  * clients that read it from a `.netrc` file or a URL.
  */
-function tokenOf(header: string): string | undefined {
+export function tokenOf(header: string): string | undefined {
   const [, scheme = '', value = ''] =
     /^(Bearer|Basic) +([A-Za-z0-9._~+/=-]+) *$/i.exec(header) ?? [];
   if (scheme.toLowerCase() !== 'basic') return value === '' ? undefined : value;

@@ -5,10 +5,9 @@ import { checkFilePath, jobPathOf } from '../../job/spec/canonical-path.ts';
 import { parseBatchRequest } from '../batch/batch-request.ts';
 import { FRAMES } from '../batch/frames.ts';
 import { TAR } from '../batch/tar.ts';
+import { serveBatch, serveContent } from '../doors/send.ts';
 import { boolean, json, raw, route, whole, type Route } from '../route.ts';
 import * as schemas from '../schemas/files.ts';
-import { serveBatch } from './batch.ts';
-import { serveContent } from './content.ts';
 
 const LIST_LIMIT_MAX = 1_000;
 

@@ -1,7 +1,13 @@
 /** The body of `POST /v1/files/batch`. */
-import { invalidArgument, toRingloadError, type RingloadError } from '../../base/errors.ts';
+import {
+  invalidArgument,
+  toRingloadError,
+  toWireError,
+  type RingloadError,
+  type WireError,
+} from '../../base/errors.ts';
+import type { WantedRange } from '../../files/gatherer.ts';
 import { checkFilePath, quoted } from '../../job/spec/canonical-path.ts';
-import type { WantedRange } from '../services.ts';
 import { isJsonObject, type JsonObject } from '../strict-json.ts';
 
 /** Most files of one request. */
@@ -13,9 +19,10 @@ export interface BatchItem {
   /** The file as the client named it. */
   readonly name: string;
   /** What to read; an error if the name cannot be a path. */
-  readonly wanted: WantedRange | RingloadError;
+  readonly wanted: WantedRange | WireError;
 }
 
+/** Plain values. */
 export interface BatchRequest {
   readonly format: BatchFormat;
   readonly items: readonly BatchItem[];
@@ -71,7 +78,7 @@ function wantedOf(path: string, range?: WantedRange['range']): BatchItem['wanted
   try {
     return { path: checkFilePath(path), ...(range && { range }) };
   } catch (thrown) {
-    return toRingloadError(thrown);
+    return toWireError(toRingloadError(thrown));
   }
 }
 

@@ -1,10 +1,78 @@
 /**
- * Many small files as few large chunks: a chunk for each file would cost more than its bytes. The
- * memory of a chunk that was sent is used for the next ones.
+ * The body of a batch, in whichever thread makes it. Many small files leave as few large chunks, because a
+ * chunk for each file would cost more than its bytes. The memory of a sent chunk is used for the next ones.
  */
-import { RingloadError, toWireError } from '../../base/errors.ts';
-import type { GatheredRange } from '../services.ts';
+import type { Principal } from '../../access/principal.ts';
+import { fromWireError, RingloadError, toWireError, type WireError } from '../../base/errors.ts';
+import type { FileRecord } from '../../cache/file-catalog.ts';
+import { rangeOf, type FileRequest, type FileResponse, type WantedPart } from '../../files/door.ts';
+import { Gatherer, type GatheredRange, type ReadRange } from '../../files/gatherer.ts';
+import type {
+  InnerRequest,
+  ProducedBody,
+  ReadPlan,
+  ThreadAnswer,
+} from '../../serve/own-answers.ts';
+import type { BatchRequest } from './batch-request.ts';
 import type { EntryFormat } from './entry.ts';
+import { FRAMES } from './frames.ts';
+import { TAR } from './tar.ts';
+
+export const FORMATS = { tar: TAR, frames: FRAMES } as const;
+
+/** What the main thread sends to the serving thread that has the connection. Plain values. */
+export interface BatchOrder extends BatchRequest {
+  readonly principal: Principal;
+}
+
+/** One for all batches of a thread: it bounds their memory. */
+const gatherer = new Gatherer();
+
+/** @param recycle called for chunks of files that are not needed any more */
+export function batchBody(
+  { format, items }: BatchRequest,
+  read: ReadRange,
+  recycle: (chunk: Uint8Array) => void = () => undefined,
+): ProducedBody {
+  const wanted = items.map(({ wanted }) => ('code' in wanted ? fromWireError(wanted) : wanted));
+  const names = items.map(({ name }) => name);
+  const results = gatherer.gather(wanted, read);
+  return new PackedEntries({ names, results, format: FORMATS[format], recycle });
+}
+
+/** The door of batches in a serving thread: each file is an inner request to the engine. */
+export function threadBatchBody(
+  { principal, ...batch }: BatchOrder,
+  plan: (request: FileRequest) => ReadPlan | undefined,
+  request: InnerRequest,
+): ProducedBody {
+  return batchBody(batch, async (wanted) => {
+    const { path, range: part } = wanted;
+    const last = part?.length === undefined ? {} : { last: part.offset + part.length - 1 };
+    const range = part && ({ kind: 'from', first: part.offset, ...last } as const);
+    const respond = (record: FileRecord): FileResponse => itemResponse(record, part);
+    const { status, headers, chunks } = await request(
+      () => plan({ path, principal, range, isHead: false, respond }),
+      JSON.stringify(wanted),
+    );
+    const text = headers[1];
+    if (text === undefined) throw new RingloadError('cancelled', 'the request has ended');
+    if (status !== 200) throw fromWireError(JSON.parse(text) as WireError);
+    const [length, version, mtimeMs] = JSON.parse(text) as [number, string, number];
+    return { record: { version, mtimeMs }, length, chunks };
+  });
+}
+
+/** The response to an inner request. Its one field has the facts of the entry. @throws as `rangeOf` */
+export function itemResponse(record: FileRecord, part: WantedPart | undefined): FileResponse {
+  const range = rangeOf(record, part);
+  const facts = JSON.stringify([range.length, record.version, record.mtimeMs]);
+  return { status: 200, headers: [['entry', facts]], range };
+}
+
+export function itemRefusal(error: RingloadError): ThreadAnswer {
+  return { status: error.httpStatus, headers: [['error', JSON.stringify(toWireError(error))]] };
+}
 
 const BLOCK_BYTES = 256 * 1024;
 /** Kept for further answers: fresh memory costs a page fault for each page. */
@@ -12,7 +80,7 @@ const FREE_MAX_COUNT = 64;
 const freeBlocks: Uint8Array[] = [];
 const ZEROS = new Uint8Array(512);
 
-export interface PackedOptions {
+interface PackedOptions {
   /** The files as the client named them, in the order of `results`. */
   readonly names: readonly string[];
   readonly results: AsyncIterator<GatheredRange | RingloadError>;
@@ -21,7 +89,7 @@ export interface PackedOptions {
   readonly recycle: (chunk: Uint8Array) => void;
 }
 
-export class PackedEntries implements AsyncIterable<Uint8Array> {
+class PackedEntries implements ProducedBody {
   readonly #options: PackedOptions;
   #block = takeBlock();
   #usedBytes = 0;

@@ -5,6 +5,7 @@
 import { createHash } from 'node:crypto';
 import { BoundedMap } from '../../base/bounded-map.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import { readRange } from '../../files/door.ts';
 import { HUB_INDEX_FILE, type HubFile, type HubIndex, type HubKind } from '../../ufs/hub-path.ts';
 import type { FileService } from '../services.ts';
 
@@ -14,6 +15,9 @@ const DEFAULT_REVISION = 'main';
 
 export interface OpenRepository extends HubIndex {
   readonly byPath: ReadonlyMap<string, HubFile>;
+  /** Where the caches have its files, as long as these have the `versions` of this commit, by name. */
+  readonly root: string;
+  readonly versions: ReadonlyMap<string, string>;
   /** The path in the caches of a file of exactly this commit. */
   pathOf(file: HubFile): Promise<string>;
 }
@@ -60,6 +64,8 @@ export class HubRepositories {
     return {
       ...index,
       byPath: new Map(index.files.map((file) => [file.path, file])),
+      root,
+      versions: new Map(index.files.map((file) => [file.path, versionOf(file)])),
       pathOf: async (file) => {
         const path = `${root}/${file.path}`;
         const { version } = await files.stat(path);
@@ -76,7 +82,7 @@ export class HubRepositories {
     const known = this.#indexes.use(key);
     if (known) return known;
     const chunks: Uint8Array[] = [];
-    const { body } = await files.read(path);
+    const { body } = await readRange(files, path);
     for await (const chunk of body) chunks.push(Uint8Array.from(chunk));
     const index = JSON.parse(Buffer.concat(chunks).toString()) as HubIndex;
     this.#indexes.set(key, index);
@@ -91,6 +97,7 @@ async function openFolder(
   root: string,
 ): Promise<OpenRepository> {
   const found: HubFile[] = [];
+  const versions = new Map<string, string>();
   const commit = createHash('sha1');
   for (let after: string | undefined; ;) {
     const page = await files.list({
@@ -103,6 +110,7 @@ async function openFolder(
       if (name === '' || name.endsWith('/')) continue;
       const oid = createHash('sha1').update(version).digest('hex');
       found.push({ path: name, size: sizeBytes, oid });
+      versions.set(name, version);
       commit.update(`${name}\0${version}\0`);
     }
     if (page.next === undefined) break;
@@ -118,6 +126,8 @@ async function openFolder(
   return {
     ...index,
     byPath: new Map(found.map((file) => [file.path, file])),
+    root,
+    versions,
     pathOf: (file) => Promise.resolve(`${root}/${file.path}`),
   };
 }

@@ -5,9 +5,11 @@
  */
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { HubFile, HubKind } from '../../ufs/hub-path.ts';
-import { serveContent } from '../api/content.ts';
 import { readBody } from '../body.ts';
 import type { HttpContext, HttpDeps } from '../context.ts';
+import { serveContent, threadOf } from '../doors/send.ts';
+import { RESOLVE, type RepositoryAdvice } from '../doors/thread-doors.ts';
+import { routeOf } from '../middleware.ts';
 import { replyJson } from '../reply.ts';
 import { foreignRoute, type Route, type RouteContext } from '../route.ts';
 import { parseJsonObject } from '../strict-json.ts';
@@ -70,6 +72,7 @@ export function hubRoutes(deps: HttpDeps, prefix = ''): readonly Route[] {
       const name = restOf(ctx, 'resolve');
       const file = repository.byPath.get(name);
       if (!file) throw missing(ctx, 'EntryNotFound', `the repository has no file '${name}'`);
+      advise(ctx, repository, name);
       await serveContent(ctx, deps, await repository.pathOf(file));
     };
 
@@ -82,6 +85,14 @@ export function hubRoutes(deps: HttpDeps, prefix = ''): readonly Route[] {
     foreignRoute('GET /hf/:org/:name/resolve/:revision/*file', 'read', send('models')),
     foreignRoute('GET /hf/datasets/:org/:name/resolve/:revision/*file', 'read', send('datasets')),
   ];
+}
+
+/** Lets the serving thread find the further files of the repository by itself. */
+function advise(ctx: HttpContext, { root, commit, versions }: OpenRepository, name: string): void {
+  const [, prefix = '', encoded = ''] = RESOLVE.exec(ctx.state.path) ?? [];
+  if (decodeURIComponent(encoded) !== name) return;
+  const advice: RepositoryAdvice = { prefix, route: routeOf(ctx), root, commit, versions };
+  threadOf(ctx)?.advise(advice);
 }
 
 function descriptionOf({ id, commit, files }: OpenRepository): object {

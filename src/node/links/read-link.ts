@@ -1,18 +1,15 @@
 /** Reads from other peers: metadata over peer links, segment bytes from data endpoints. */
 import { RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
-import { decodeRecord } from '../../cache/index/record-text.ts';
 import type { FileCatalog, FileRecord } from '../../cache/file-catalog.ts';
 import type { SegmentKey, SegmentStore } from '../../cache/segment-store.ts';
-import type { FileRequest } from '../../data/file-request.ts';
-import type { MuteEndpoints } from '../../data/mute-endpoints.ts';
+import type { SilentPeers } from '../../data/silent-peers.ts';
 import type { BodyWatch, PeerSegments } from '../../data/peer-segments.ts';
 import { beginPiece, type Piece, type PieceWatch } from '../../data/pieces.ts';
 import type { SegmentLoader } from '../../data/segment-loader.ts';
 import type { SegmentRequest } from '../../data/segment-request.ts';
 import type { PeerNetwork } from '../../peer/peer-network.ts';
 import type { ReadNetwork } from '../../files/read-network.ts';
-import type { HomeAnswer } from '../../files/short-reads.ts';
 import type { WrittenPaths } from '../../files/written-paths.ts';
 
 const RECORD = 'catalog.get';
@@ -45,7 +42,7 @@ export interface ReadLinkOptions {
    * Endpoints that did not answer lately, which loads skip. They are told when an endpoint answers
    * again.
    */
-  readonly mutes: Pick<MuteEndpoints, 'answered'>;
+  readonly mutes: Pick<SilentPeers, 'responded'>;
   readonly endpointOf: (peer: PeerId) => string | undefined;
 }
 
@@ -58,7 +55,7 @@ export class ReadLink implements ReadNetwork {
     // A new link shows that the peer works again.
     network.onLinkChange(({ peerId, connected }) => {
       const endpoint = endpointOf(peerId);
-      if (connected && endpoint !== undefined) mutes.answered(endpoint);
+      if (connected && endpoint !== undefined) mutes.responded(endpoint);
     });
     network.onRequest(RECORD, async (_from, payload) => {
       const { path } = payload as { path: string };
@@ -127,17 +124,8 @@ export class ReadLink implements ReadNetwork {
     const piece = await (via
       ? via.open(endpoint, request, signal, watch)
       : this.#openHere({ endpoint, request, signal, watch }));
-    this.#options.mutes.answered(endpoint);
+    this.#options.mutes.responded(endpoint);
     return piece;
-  }
-
-  /** A short file from a home of it, as {@link PeerSegments.file} has it. */
-  async fileAt(peer: PeerId, request: FileRequest): Promise<HomeAnswer | undefined> {
-    const endpoint = this.#options.endpointOf(peer);
-    const found = endpoint && (await this.#options.client.file(endpoint, request));
-    if (!found) return undefined;
-    const text = Buffer.from(found.recordText, 'base64url').toString();
-    return { record: decodeRecord(request.path, text), bytes: found.bytes };
   }
 
   async #openHere({ endpoint, request, signal, watch }: PeerRead): Promise<Piece> {

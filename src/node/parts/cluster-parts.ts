@@ -104,6 +104,7 @@ async function openRestPort(context: Context, network: WsPeerNetwork): Promise<R
   network.attach(rest.server);
   const close = createServerCloser(rest.server, context.closer.newGrace());
   await listen(rest.server, peer.host, peer.restPort);
+  context.closer.add('serving threads', () => rest.closeThreads());
   context.closer.addPort('REST port', close);
   return rest;
 }

@@ -24,7 +24,7 @@ import { SegmentClient } from '../../data/io/segment-client.ts';
 import type { StoreThread } from '../../data/io/store-thread/store-thread.ts';
 import { startSegmentServer, type SegmentServer } from '../../serve/io/segment-server.ts';
 import { limitStores } from '../../data/limited-stores.ts';
-import { MuteEndpoints } from '../../data/mute-endpoints.ts';
+import { SilentPeers } from '../../data/silent-peers.ts';
 import type { PeerSegments } from '../../data/peer-segments.ts';
 import { SlowDown } from '../../data/slow-down.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
@@ -55,7 +55,7 @@ export interface LocalParts {
   readonly store: FileSegmentStore;
   readonly stores: UnderStores;
   readonly client: PeerSegments;
-  readonly mutes: MuteEndpoints;
+  readonly mutes: SilentPeers;
   readonly loader: DrainAwareLoader;
   /** Counts the fills that readers of this peer wait for. */
   readonly demands: DemandCount;
@@ -183,7 +183,8 @@ export async function openLocalParts(
   closer.add('client of peers', () => {
     client.close();
   });
-  const mutes = new MuteEndpoints({ clock: systemClock, waitMs: peers.headTimeoutMs });
+  // With a pause of two timeouts, fills spend at most a third of their time waiting.
+  const mutes = new SilentPeers(systemClock, 2 * peers.headTimeoutMs);
   const loader = new DrainAwareLoader({
     store,
     plane,

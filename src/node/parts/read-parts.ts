@@ -1,14 +1,14 @@
-/** Opens what reads files on this peer: sources, hot copies, batches, records for serving threads. */
+/** Opens what reads files on this peer: sources, hot copies, records for serving threads. */
 import { withTimeout } from '../../base/clock.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
+import type { KnownNames } from '../../cached/known-names.ts';
+import type { FileSource } from '../../files/door.ts';
 import { FileReader } from '../../files/file-reader.ts';
-import { Gatherer } from '../../files/gatherer.ts';
 import { HotCopies } from '../../files/hot-copies.ts';
 import { keyOf, segmentLengthOf, type SegmentSlice } from '../../files/segment-slice.ts';
 import { SegmentSources, type SourceOptions } from '../../files/segment-sources.ts';
 import { ServedRecords } from '../../files/served-records.ts';
-import { ShortReads } from '../../files/short-reads.ts';
 import { SourceChoice } from '../../files/source-choice.ts';
 import type { WrittenPaths } from '../../files/written-paths.ts';
 import type { Closer } from '../closer.ts';
@@ -29,6 +29,7 @@ type Context = NodeOptions & {
   readonly local: OpenedLocalParts;
   readonly cluster: ClusterParts;
   readonly readLink: ReadLink;
+  readonly names: KnownNames;
   readonly written: WrittenPaths;
   readonly closer: Closer;
   readonly logger: Logger;
@@ -36,7 +37,8 @@ type Context = NodeOptions & {
 
 export interface ReadParts {
   readonly files: FileReader;
-  readonly batches: Gatherer;
+  /** The same for all doors. */
+  readonly source: FileSource;
   readonly served: ServedRecords;
   /** Serving threads have read these segments, by the number of their entries in the index. */
   readonly noteReads: (entries: Uint32Array, bytes: number) => void;
@@ -106,7 +108,7 @@ function watchView(
 }
 
 export function openReadParts(
-  { local, cluster, readLink, written, loaded, metrics, closer, logger }: Context,
+  { local, cluster, readLink, names, written, loaded, metrics, closer, logger }: Context,
   rules: RulesInForce,
 ): ReadParts {
   const { store, loader, stores } = local;
@@ -177,22 +179,6 @@ export function openReadParts(
   frees.onFree((path) => {
     files.forgetBelow(path);
   });
-  const short = new ShortReads({
-    ...local,
-    placement,
-    onServed: (from, slice) => {
-      onServed(from, slice.length, slice, 1);
-    },
-    ask: (peer, request) => readLink.fileAt(peer, request),
-  });
-  const batches = new Gatherer({
-    read: async (wanted) => {
-      const found = await short.read(wanted);
-      if (found) return found;
-      const { body, ...opened } = await files.read(wanted.path, wanted.range);
-      return { ...opened, chunks: body };
-    },
-  });
   const served = new ServedRecords({
     ...local,
     isServed: (record) => files.isServed(record),
@@ -213,5 +199,13 @@ export function openReadParts(
     let read: ReadonlySet<number> | undefined;
     hot.servedHere((key) => (read ??= new Set(entries)).has(store.entryOf(key)));
   };
-  return { files, batches, served, noteReads };
+  const source: FileSource = {
+    find: async (path) => {
+      const found = await names.orMissing(path, () => files.find(path));
+      served.found(found);
+      return found;
+    },
+    open: (found, range, via) => files.open(found, range, via),
+  };
+  return { files, source, served, noteReads };
 }

@@ -115,7 +115,7 @@ export function openServices(context: Context): Services {
     cluster: clusterService,
     files: {
       stat: (path) => names.orMissing(path, () => files.stat(path)),
-      read: (path, range) => files.read(path, range),
+      ...reads.source,
       list: (request) => files.list(request),
       placement: (path, from) => files.placement(path, from),
       recycle: (chunk) => {
@@ -123,7 +123,6 @@ export function openServices(context: Context): Services {
       },
     },
     directories: new NodeDirectoryService(local.stores, names),
-    batches: reads.batches,
     cache: openCacheService(context, rules),
     audit,
     events,

@@ -1,6 +1,6 @@
 /** Opens and closes HTTP ports. */
 import type { Server, ServerResponse } from 'node:http';
-import type { AddressInfo, Socket } from 'node:net';
+import type { AddressInfo } from 'node:net';
 import { RingloadError } from '../../base/errors.ts';
 import { SocketProgress, type Grace } from '../../base/http/progress.ts';
 
@@ -23,18 +23,6 @@ export function listen(server: Server, host: string, port: number): Promise<void
       resolve();
     });
   });
-}
-
-/**
- * Takes the reading of requests out of the server, so that a connection can be looked at before.
- * @returns reads the requests of a connection
- */
-export function httpReaderOf(server: Server): (socket: Socket) => void {
-  const readers = server.listeners('connection') as ((socket: Socket) => void)[];
-  server.removeAllListeners('connection');
-  return (socket) => {
-    for (const reader of readers) reader.call(server, socket);
-  };
 }
 
 export function portOf(server: Server): number {

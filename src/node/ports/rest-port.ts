@@ -13,12 +13,14 @@ import {
   answerClientError,
   answerTooMany,
   answerWhileStarting,
+  portRules,
   tooManyText,
   SERVER_OPTIONS,
 } from '../../http/server.ts';
+import type { AnswerServer } from '../../serve/io/answer-server.ts';
+import { Handover, httpReaderOf } from '../../serve/io/node-http.ts';
 import { ConnectionForms } from '../../tls/connection-forms.ts';
 import type { DescriptorShares } from './descriptor-shares.ts';
-import { httpReaderOf } from './listen.ts';
 
 type Answer = (request: IncomingMessage, response: ServerResponse) => void;
 
@@ -36,6 +38,8 @@ export interface RestPortOptions {
 
 export class RestPort {
   readonly server: Server;
+  readonly #handover: Handover;
+  #threads: AnswerServer | undefined;
   /** The build puts them there. */
   readonly #console = new ConsoleFiles(new URL('../web/', import.meta.url));
   #answer: Answer = (request, response) => {
@@ -53,6 +57,17 @@ export class RestPort {
     this.server.on('clientError', answerClientError);
     const { clientGate } = descriptors;
     const gate = new DescriptorGate(clientGate);
+    const rules = portRules(gate.reason, [
+      '/v1/files?',
+      '/v1/files/content',
+      '/v1/files/batch',
+      '/hf/',
+    ]);
+    const handover = (this.#handover = new Handover(this.server, {
+      name: 'rest',
+      rules,
+      onRefused,
+    }));
     const turnAway = (socket: Socket): void => {
       // Why the socket is destroyed immediately: its descriptor is needed, and the client still
       // receives the answer written first.
@@ -72,8 +87,10 @@ export class RestPort {
       readAsHttp(socket);
       // Links between peers also connect here; their timer is cleared at the upgrade.
       if (isRefused) socket.setTimeout(SILENT_MAX_MS);
+      else handover.watch(socket);
     };
     const forms = new ConnectionForms(tls, use, 'clients and peers');
+    forms.takeHandshake = (socket, bytes) => handover.takeHandshake(socket, bytes);
     this.server.on('connection', (socket) => {
       silent.enter(socket);
       const verdict = gate.enter(socket);
@@ -96,6 +113,7 @@ export class RestPort {
       else turnAway(socket);
     });
     this.server.on('request', (request, response) => {
+      if (request.socket.destroyed) return;
       if (!gate.admits(request.socket)) answerTooMany(request, response, gate.reason);
       else if (isForConsole(request)) void this.#answerConsole(request, response);
       else this.#answer(request, response);
@@ -112,6 +130,16 @@ export class RestPort {
 
   answerWith(answer: Answer): void {
     this.#answer = answer;
+  }
+
+  /** From now on these threads get the connections that ask for files. */
+  handTo(threads: AnswerServer): void {
+    this.#threads = this.#handover.threads = threads;
+  }
+
+  /** To be called when the server has closed: the threads carry some of its responses until then. */
+  async closeThreads(): Promise<void> {
+    await this.#threads?.close();
   }
 
   async #answerConsole(request: IncomingMessage, response: ServerResponse): Promise<void> {

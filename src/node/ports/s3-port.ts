@@ -1,9 +1,10 @@
-/** Opens the endpoint for S3 clients. */
+/** Starts the threads that serve files to clients, and opens the endpoint for S3 clients on them. */
 import { availableParallelism } from 'node:os';
 import { RingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { KnownNames } from '../../cached/known-names.ts';
 import { mayOpenS3 } from '../../config/trust.ts';
+import type { FileSource } from '../../files/door.ts';
 import { HEAD_MAX_BYTES, type ShortAnswer } from '../../serve/io/answer-options.ts';
 import { startAnswerServer, type AnswerServer } from '../../serve/io/answer-server.ts';
 import type { FileReader } from '../../files/file-reader.ts';
@@ -25,6 +26,8 @@ import type { NodeOptions } from '../node-options.ts';
 import type { OthersNews, S3ThreadData } from './s3-thread.ts';
 import { tlsOf } from '../../config/tls.ts';
 import type { WriteNotifier } from '../links/write-notifier.ts';
+import { ownNames } from './own-names.ts';
+import type { RestPort } from './rest-port.ts';
 
 const DEFAULT_REGION = 'us-east-1';
 /** With a lower limit of open files there are none to spare for a second thread. */
@@ -32,8 +35,11 @@ const THREADS_FROM_FILES = 1024;
 
 type Context = NodeOptions & {
   readonly local: OpenedLocalParts;
-  readonly cluster: Pick<ClusterParts, 'state' | 'network' | 'ring' | 'endpointOf'>;
+  readonly cluster: Pick<ClusterParts, 'state' | 'network' | 'ring' | 'endpointOf'> & {
+    readonly rest: RestPort;
+  };
   readonly files: FileReader;
+  readonly source: FileSource;
   readonly names: KnownNames;
   readonly served: ServedRecords;
   readonly noteReads: (entries: Uint32Array, bytes: number) => void;
@@ -43,18 +49,20 @@ type Context = NodeOptions & {
   readonly logger: Logger;
 };
 
-/**
- * Returns `http://host:port`, or undefined when the endpoint stays closed. @throws address_in_use
- */
-export async function openS3(context: Context): Promise<string | undefined> {
-  const { loaded, local, closer, logger, metrics } = context;
+export interface ClientThreads {
+  readonly threads: AnswerServer;
+  /** `http://host:port`; undefined when the S3 endpoint stays closed. */
+  readonly s3Endpoint: string | undefined;
+}
+
+/** @throws address_in_use */
+export async function openClientThreads(context: Context): Promise<ClientThreads> {
+  const { loaded, local, cluster, closer, logger, metrics } = context;
   const { config, secrets } = loaded;
-  const { host, port } = config.s3;
-  if (!mayOpenS3(config, secrets)) {
-    if (config.s3.enabled) {
-      logger.warn('the S3 endpoint stays closed: its host is not loopback, and no key pair is set');
-    }
-    return undefined;
+  const { host } = config.s3;
+  const port = mayOpenS3(config, secrets) ? config.s3.port : undefined;
+  if (port === undefined && config.s3.enabled) {
+    logger.warn('the S3 endpoint stays closed: its host is not loopback, and no key pair is set');
   }
   const authenticator = new Authenticator({
     ...s3Clients(loaded, context.access.list),
@@ -69,12 +77,7 @@ export async function openS3(context: Context): Promise<string | undefined> {
     what: 'S3 endpoint',
     grace: closer.newGrace(),
     logger,
-    answer: async (request) => {
-      const answer = await service.answer(request);
-      const { found, attributes } = answer.standing ?? {};
-      if (found && attributes) context.served.found(found, attributes, found.mark);
-      return answer;
-    },
+    answer: (request) => service.answer(request),
     failed: (error, request) => service.errorAnswer(error, request),
     tooMany: fixedAnswer(
       new RingloadError('overloaded', 'this peer has as many connections as it may'),
@@ -109,15 +112,20 @@ export async function openS3(context: Context): Promise<string | undefined> {
         return { data: threadData(context, segments), onLost };
       },
     },
-    onOwnReads: ({ entries, entryBytes, distant }) => {
+    onReport: ({ entries, entryBytes, distant, requests }) => {
+      for (const { seconds: all, ...request } of requests) {
+        for (const seconds of all) metrics.httpRequest({ ...request, seconds });
+      }
       context.noteReads(entries, entryBytes);
       for (const read of distant) context.files.noteRead(read);
     },
   });
   tellThreads(context, server, authenticator);
-  closer.addPort('S3 port', () => server.close());
+  cluster.rest.handTo(server);
+  closer.addPort('S3 port', () => server.drain());
   const shown = host.includes(':') ? `[${host}]` : host;
-  return `http://${shown}:${String(server.port)}`;
+  const s3Endpoint = port === undefined ? undefined : `http://${shown}:${String(server.port)}`;
+  return { threads: server, s3Endpoint };
 }
 
 /** By default one for each core but one, which the main thread and the clients of this machine need. */
@@ -136,7 +144,12 @@ function tellThreads(
   authenticator: Authenticator,
 ): void {
   const { state, network, ring, endpointOf } = cluster;
-  let clients: OthersNews['clients'];
+  const clientsOf = (number: number): NonNullable<OthersNews['clients']> => ({
+    number,
+    principals: access.list?.byTokenHash,
+    ...s3Clients(loaded, access.list),
+  });
+  let clients = clientsOf(0);
   let told: { readonly view: string; readonly members: unknown } | undefined;
   const tell = (): void => {
     const { view } = local.shared;
@@ -151,9 +164,8 @@ function tellThreads(
   });
   network.onLinkChange(tell);
   access.onChange(() => {
-    const current = s3Clients(loaded, access.list);
-    authenticator.replace(current);
-    clients = { number: (clients?.number ?? 0) + 1, ...current };
+    clients = clientsOf(clients.number + 1);
+    authenticator.replace(clients);
     tell();
   });
   local.mounted.onChange(tell);
@@ -173,6 +185,11 @@ function threadData(
     mounts: local.stores.mounts,
     domain: loaded.config.s3.domain,
     who: s3Clients(loaded, access.list),
+    doors: {
+      hosts: ownNames(loaded.config),
+      queryMaxBytes: loaded.config.http.queryMaxBytes,
+      pageSizeBytes: loaded.config.worker.pageSizeBytes,
+    },
     records: local.shared.shared,
     segments,
   };
@@ -188,7 +205,7 @@ function fixedAnswer(error: Error): ShortAnswer {
   return { status, headers, ...(body && !('record' in body) && { body }) };
 }
 
-function openObjects({ local, files, names, news }: Context): ObjectSource {
+function openObjects({ local, source, served, news }: Context): ObjectSource {
   const { stores, clock } = local;
   const { signal } = new AbortController();
   const book = new AttributeBook({
@@ -200,9 +217,12 @@ function openObjects({ local, files, names, news }: Context): ObjectSource {
     book.forget(path);
   });
   return {
-    stat: (path) => names.orMissing(path, () => files.find(path)),
-    open: (found, range, via) => files.open(found, range, via),
-    attributesOf: (found, wantsChecksums) => book.of(found, wantsChecksums),
+    ...source,
+    attributesOf: async (found, wantsChecksums) => {
+      const attributes = await book.of(found, wantsChecksums);
+      if (attributes !== found.attributes) served.found(found, attributes);
+      return attributes;
+    },
     hasParts: (path) => stores.storeOf(path).part !== undefined,
     part: async ({ path, version }, partNumber) =>
       stores.storeOf(path).part?.({ path, version, partNumber }, signal),

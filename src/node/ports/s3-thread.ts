@@ -1,24 +1,33 @@
-/**
- * A thread that serves S3 clients. It answers requests for objects that it finds by itself, and
- * forwards all others to the main thread.
- */
+/** A thread that serves clients: the engine, its doors, and the server. */
 import { workerData } from 'node:worker_threads';
+import type { Principal } from '../../access/principal.ts';
+import { SilentPeers } from '../../data/silent-peers.ts';
+import type { FileRequest } from '../../files/door.ts';
+import { ThreadFiles } from '../../files/thread-files.ts';
+import { threadBatchBody, type BatchOrder } from '../../http/batch/packed.ts';
+import {
+  ThreadDoors,
+  type DoorSettings,
+  type RepositoryAdvice,
+} from '../../http/doors/thread-doors.ts';
 import { firstOwnerOf, type FirstOwners } from '../../member/first-owners.ts';
-import type { AnswerOptions } from '../../serve/io/threads/clients/answer-messages.ts';
-import { Answering } from '../../serve/io/threads/clients/answering.ts';
 import { Authenticator, type S3Clients } from '../../s3/authenticator.ts';
 import { bucketsOf } from '../../s3/buckets.ts';
-import { newRequestId } from '../../s3/message.ts';
-import { KnownObjects } from '../../s3/known-objects.ts';
+import { ObjectDoor } from '../../s3/object-door.ts';
+import type { AnswerOptions } from '../../serve/io/threads/clients/answer-messages.ts';
+import { Answering } from '../../serve/io/threads/clients/answering.ts';
+import type { GuestClient, RequestHead, ThreadEngine } from '../../serve/own-answers.ts';
+import { isAtOrBelow } from '../../ufs/path.ts';
 import { systemClock } from '../system.ts';
 import { openSharedCache, type SharedCache } from './shared-cache.ts';
 
 export interface S3ThreadData extends SharedCache {
   readonly mounts: readonly string[];
-  /** Passed to {@link KnownObjects}. */
+  /** Passed to {@link ObjectDoor}. */
   readonly domain?: string;
   readonly who: S3Clients;
-  /** Passed to {@link KnownObjects}. */
+  readonly doors: DoorSettings;
+  /** The pause of {@link SilentPeers}. */
   readonly silentMs?: number;
 }
 
@@ -30,36 +39,75 @@ export interface OthersNews {
   readonly token: string | undefined;
   /** In which the owners are right, see `SharedRecords`. */
   readonly view: string;
-  /** Who may ask since the access file has changed; `number` counts the changes. */
-  readonly clients?: (S3Clients & { readonly number: number }) | undefined;
+  /** Who may ask; `number` counts the changes of the access file. */
+  readonly clients?: Clients;
 }
 
-const { mounts, domain, who, silentMs, ...options } = workerData as AnswerOptions & S3ThreadData;
-const { files, records, segments } = openSharedCache(options, options.openFileMaxCount);
+interface Clients extends S3Clients {
+  readonly number: number;
+  /** As {@link ThreadDoors.principals}. */
+  readonly principals: ReadonlyMap<string, Principal> | undefined;
+}
+
+const data = workerData as AnswerOptions & S3ThreadData;
+const { files: sourceFiles, records, segments } = openSharedCache(data, data.openFileMaxCount);
+const nowMs = (): number => systemClock.nowMs();
 let others: OthersNews | undefined;
+let { mounts } = data;
 let buckets = bucketsOf(mounts);
-const authenticator = new Authenticator({ ...who, wallMs: () => systemClock.wallMs() });
-const own = new KnownObjects({
+const authenticator = new Authenticator({ ...data.who, wallMs: () => systemClock.wallMs() });
+const objects = new ObjectDoor({ buckets: () => buckets, authenticator, domain: data.domain });
+const doors = new ThreadDoors(data.doors, nowMs);
+const files = new ThreadFiles({
   findRecord: (path) => records.find(path),
   openSegment: (key) => segments.open(key),
   ownerOf: (segment) => {
-    if (!others || others.view !== records.view || !records.mayAskOthers(segment.path))
-      return undefined;
+    const { path } = segment;
+    if (!others || others.view !== records.view || !records.mayAskOthers(path)) return undefined;
+    if (!mounts.some((mount) => isAtOrBelow(mount, path))) return undefined;
     const { owners, token, view } = others;
     const endpoint = firstOwnerOf(owners, segment);
     return endpoint === undefined ? undefined : { endpoint, token, view };
   },
-  buckets: () => buckets,
-  authenticator,
-  domain,
-  nowMs: () => systemClock.nowMs(),
-  newRequestId,
-  silentMs,
+  silent: new SilentPeers(systemClock, data.silentMs),
+  nowMs,
 });
-const onNews = (news: unknown): void => {
-  const { clients, mounts: present } = news as OthersNews;
-  buckets = bucketsOf(present);
-  if (clients && clients.number !== others?.clients?.number) authenticator.replace(clients);
-  others = news as OthersNews;
+
+function match(head: RequestHead, guest: GuestClient | undefined): FileRequest | undefined {
+  if (head.method !== 'GET' && head.method !== 'HEAD') return undefined;
+  try {
+    return guest ? doors.match(head, guest) : objects.match(head);
+  } catch {
+    // The main thread refuses the request and sends the error.
+    return undefined;
+  }
+}
+
+const engine: ThreadEngine = {
+  plan: (head, guest) => {
+    const request = match(head, guest);
+    const plan = request && files.plan(request);
+    return plan && { plan, onDone: request.onDone };
+  },
+  produce: (order, request) =>
+    threadBatchBody(order as BatchOrder, (item) => files.plan(item), request),
+  onNews: (news) => {
+    const { clients } = news as OthersNews;
+    if (clients && clients.number !== others?.clients?.number) {
+      authenticator.replace(clients);
+      doors.principals = clients.principals;
+    }
+    others = news as OthersNews;
+    ({ mounts } = others);
+    buckets = bucketsOf(mounts);
+  },
+  onAdvice: (advice) => {
+    doors.advise(advice as RepositoryAdvice);
+  },
+  takeReport: () => {
+    const report = { ...files.takeReads(), requests: doors.takeCounted() };
+    const count = report.entries.length + report.distant.length + report.requests.length;
+    return count === 0 ? undefined : report;
+  },
 };
-new Answering(options, { own, files, onNews }).listen();
+new Answering(data, { engine, files: sourceFiles }).listen();

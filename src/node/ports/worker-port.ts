@@ -4,10 +4,12 @@ import { createServer } from 'node:http';
 import { DescriptorGate } from '../../base/descriptors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { createHttpApp } from '../../http/app.ts';
-import { answerClientError, SERVER_OPTIONS } from '../../http/server.ts';
+import { answerClientError, portRules, SERVER_OPTIONS } from '../../http/server.ts';
 import type { HttpServices } from '../../http/services.ts';
 import type { UfsInfo, WorkerServices } from '../../http/alluxio/worker/services.ts';
 import { bucketsOf, type Bucket } from '../../s3/buckets.ts';
+import type { AnswerServer } from '../../serve/io/answer-server.ts';
+import { Handover, httpReaderOf } from '../../serve/io/node-http.ts';
 import type { MountConfig } from '../../ufs/mounts.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
 import type { AccessWatch } from '../access/access-watch.ts';
@@ -15,13 +17,14 @@ import { restCallers } from '../access/rest-callers.ts';
 import { ConnectionForms } from '../../tls/connection-forms.ts';
 import type { Closer } from '../closer.ts';
 import { ownNames } from './own-names.ts';
-import { createServerCloser, httpReaderOf, listen, portOf } from './listen.ts';
+import { createServerCloser, listen, portOf } from './listen.ts';
 import { tlsOf } from '../../config/tls.ts';
 import type { OpenedLocalParts } from '../parts/local-parts.ts';
 import type { NodeOptions } from '../node-options.ts';
 
 type Context = NodeOptions & {
   readonly local: OpenedLocalParts;
+  readonly threads: AnswerServer;
   readonly services: HttpServices;
   readonly access: AccessWatch;
   readonly closer: Closer;
@@ -40,13 +43,25 @@ export async function openWorkerPort(context: Context): Promise<string | undefin
   });
   server.on('clientError', answerClientError);
   const gate = new DescriptorGate(local.descriptors.clientGate);
-  const forms = new ConnectionForms(tlsOf(loaded.config), httpReaderOf(server));
+  const onRefused = (): void => {
+    metrics.count('connections_refused_total', { port: 'worker' });
+  };
+  const starts = ['chunk', 'range', 'file', 'head', 'tail'].map((name) => `/v1/${name}/`);
+  const rules = portRules(gate.reason, starts);
+  const handover = new Handover(server, { name: 'worker', rules, onRefused });
+  handover.threads = context.threads;
+  const readAsHttp = httpReaderOf(server);
+  const forms = new ConnectionForms(tlsOf(loaded.config), (socket) => {
+    readAsHttp(socket);
+    handover.watch(socket);
+  });
+  forms.takeHandshake = (socket, bytes) => handover.takeHandshake(socket, bytes);
   server.on('connection', (socket) => {
     if (gate.enter(socket) === 'use') {
       forms.enter(socket);
       return;
     }
-    metrics.count('connections_refused_total', { port: 'worker' });
+    onRefused();
     socket.destroy();
   });
   const doors: WorkerServices = {
@@ -70,7 +85,9 @@ export async function openWorkerPort(context: Context): Promise<string | undefin
     },
   });
   const answer = app.callback();
-  server.on('request', (request, response) => void answer(request, response));
+  server.on('request', (request, response) => {
+    if (!request.socket.destroyed) void answer(request, response);
+  });
   const close = createServerCloser(server, closer.newGrace());
   await listen(server, peer.host, worker.port);
   closer.addPort('worker port', close);

@@ -7,7 +7,8 @@
  * is kept in memory.
  */
 import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
-import { S3Error, type Field } from '../s3-error.ts';
+import type { Field } from '../../base/http/header-map.ts';
+import { S3Error } from '../s3-error.ts';
 import type { ChunkSigning } from '../sigv4.ts';
 
 export interface ChunkedForm {

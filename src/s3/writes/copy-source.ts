@@ -10,14 +10,14 @@ import { mayUse } from '../../access/principal.ts';
 import type { Clock } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import type { ByteRange } from '../../base/http/byte-range.ts';
+import type { Field, HeaderMap } from '../../base/http/header-map.ts';
 import type { CopiedRange, PutRequest, StoreWriter, WriteAnswer } from '../../ufs/store-writer.ts';
 import type { UfsObject, UnderStore, UnderStores } from '../../ufs/under-store.ts';
 import { principalOf, type Call } from '../authenticator.ts';
 import { bucketsOf, pathOf } from '../buckets.ts';
-import type { HeaderMap } from '../message.ts';
 import { checkVersionId, verdictOf } from '../objects.ts';
 import { versionIdOf } from '../parameters.ts';
-import { type Field, S3Error, toS3Error } from '../s3-error.ts';
+import { S3Error, toS3Error } from '../s3-error.ts';
 import { parseTarget, type Target } from '../target.ts';
 import { refuseUnsupported } from './write-fields.ts';
 

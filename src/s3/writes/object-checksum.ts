@@ -11,9 +11,9 @@
  * store lists, and are trusted where it lists none.
  */
 import { carrySum, COMBINABLE_SUMS, type CombinableSum } from '../../base/checksums/crc-combine.ts';
+import type { Field, HeaderMap } from '../../base/http/header-map.ts';
 import type { PartPage } from '../../ufs/store-writer.ts';
-import type { HeaderMap } from '../message.ts';
-import { type Field, S3Error } from '../s3-error.ts';
+import { S3Error } from '../s3-error.ts';
 import { checksumOf, type PayloadParts } from './payload.ts';
 import type { ListedPart } from './write-xml.ts';
 

@@ -10,6 +10,7 @@ import { mayUse } from '../../access/principal.ts';
 import { includesRole } from '../../access/role.ts';
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
+import type { Field } from '../../base/http/header-map.ts';
 import { isAtOrBelow } from '../../ufs/path.ts';
 import type {
   StoreWriter,
@@ -25,7 +26,7 @@ import { partNumberFrom, refuseSubResources, refuseVersionId } from '../paramete
 import { COPY_SOURCE, CopySource, OBJECT_MAX_BYTES } from './copy-source.ts';
 import { checkObjectChecksum, type StoredPart } from './object-checksum.ts';
 import { Payload, type PayloadParts } from './payload.ts';
-import { type Field, isRefusal, S3Error, toWriteError } from '../s3-error.ts';
+import { isRefusal, S3Error, toWriteError } from '../s3-error.ts';
 import { queryValue } from '../target.ts';
 import {
   conditionFields,

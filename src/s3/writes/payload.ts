@@ -5,10 +5,10 @@
  * declared length first, so it cannot complete an object whose body is wrong.
  */
 import { createHash, type Hash } from 'node:crypto';
+import type { Field, HeaderMap } from '../../base/http/header-map.ts';
 import type { Caller } from '../authenticator.ts';
 import { ChunkSignatures, decodeChunks } from './chunked-body.ts';
-import type { HeaderMap } from '../message.ts';
-import { S3Error, type Field } from '../s3-error.ts';
+import { S3Error } from '../s3-error.ts';
 
 export const CHECKSUM_NAMES = ['crc32', 'crc32c', 'crc64nvme', 'sha1', 'sha256'] as const;
 export type ChecksumName = (typeof CHECKSUM_NAMES)[number];

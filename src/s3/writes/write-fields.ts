@@ -1,7 +1,7 @@
 /** Selects the header fields of a write that are passed on to the under store. */
+import { HeaderMap, type Field } from '../../base/http/header-map.ts';
 import type { UfsObject } from '../../ufs/under-store.ts';
-import { HeaderMap } from '../message.ts';
-import { S3Error, type Field } from '../s3-error.ts';
+import { S3Error } from '../s3-error.ts';
 
 const NAMES = new Set([
   'cache-control',

@@ -1,39 +1,20 @@
 /** Options of a server that answers clients, and the requests and answers that it passes on. */
-import type { RingloadError } from '../../base/errors.ts';
 import type { GateBounds } from '../../base/descriptors.ts';
+import type { Field } from '../../base/http/header-map.ts';
 import type { Grace } from '../../base/http/progress.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { TlsPort } from '../../base/tls-files.ts';
-import type { HeldReads, PieceFlow } from '../../data/pieces.ts';
 import type { HotMemory } from '../hot-memory.ts';
-import type { OwnReads, Resumed } from '../own-answers.ts';
+import type { GuestClient, ThreadAnswer, ThreadRead, ThreadReport } from '../own-answers.ts';
+import type { PortRules } from '../own-answers.ts';
+import type { Responder, ThreadExchange } from './thread-exchange.ts';
 import type { PeerReadBounds } from './threads/clients/answer-messages.ts';
 
-type Field = readonly [name: string, value: string];
-
-export interface ThreadRequest {
+export interface ThreadRequest extends ThreadRead {
   readonly method: string;
-  /** As received. */
-  readonly target: string;
   readonly headers: readonly Field[];
   /** Absent where the request has none. Ends early with an error when the client leaves. */
   readonly body?: AsyncIterable<Uint8Array>;
-  /** Other peers are read by the thread that serves the client. */
-  readonly via: HeldReads;
-  /** A part of the answer was sent: the body of this one is the rest. Its head is not sent. */
-  readonly resumed?: Resumed;
-}
-
-export interface ThreadAnswer {
-  readonly status: number;
-  /** With `content-length` where there is a body. */
-  readonly headers: readonly Field[];
-  readonly body?: Uint8Array | { readonly length: number; readonly pieces: PieceFlow };
-  /**
-   * Present if `body` is only the beginning, of an unknown length: blanks follow, so that the client
-   * waits on, and then these bytes. Never rejects.
-   */
-  readonly rest?: Promise<Uint8Array>;
 }
 
 export interface ShortAnswer extends ThreadAnswer {
@@ -48,16 +29,22 @@ export interface ThreadShare {
   readonly onLost?: () => void;
 }
 
-export interface AnswerServerOptions {
+/** A port of the main thread whose connections are handed to the serving threads. */
+export interface GuestPort {
+  readonly name: string;
+  readonly rules: PortRules;
+  /** Called for each request that the thread does not serve by itself. */
+  readonly respond: (exchange: ThreadExchange, client: GuestClient) => void;
+  /** Called for each connection that the thread refused. */
+  readonly onRefused: () => void;
+}
+
+export interface AnswerServerOptions extends Responder {
   readonly host: string;
-  /** 0: any free port. */
-  readonly port: number;
+  /** 0: any free port. Undefined: the threads only serve connections that are handed to them. */
+  readonly port: number | undefined;
   /** For logs and errors: `S3 endpoint`. */
   readonly what: string;
-  /** Never rejects. */
-  readonly answer: (request: ThreadRequest) => Promise<ThreadAnswer>;
-  /** In place of an answer whose body failed before a byte of it had left. */
-  readonly failed: (error: RingloadError, request: ThreadRequest) => ThreadAnswer;
   /** The answer to connections beyond the bounds. */
   readonly tooMany: ShortAnswer;
   /** The answer to a request whose head is larger than {@link HEAD_MAX_BYTES}. */
@@ -89,8 +76,8 @@ export interface AnswerServerOptions {
   readonly busyShare?: number;
   /** Threads that know the protocol, in place of this module's own. */
   readonly thread?: { readonly file: URL; readonly share: () => ThreadShare };
-  /** Called with the reads that a thread answered by itself. */
-  readonly onOwnReads?: (reads: OwnReads) => void;
+  /** Called with what a thread has served by itself. */
+  readonly onReport?: (report: ThreadReport) => void;
   readonly logger: Logger;
 }
 

@@ -5,16 +5,26 @@
  * One thread is enough for most peers. When it has too much to do another one is started, which listens
  * on the same port; see `thread-loads.ts` for how clients get to it.
  */
+import type { Socket } from 'node:net';
 import { toRingloadError } from '../../base/errors.ts';
 import { forgetThread, newThreadLoads, SERVING_THREAD_MAX_COUNT } from '../thread-loads.ts';
-import type { AnswerServerOptions } from './answer-options.ts';
+import type { AnswerServerOptions, GuestPort } from './answer-options.ts';
 import { AnswerThread } from './answer-thread.ts';
+import { kernel } from './kernel.ts';
 
 export interface AnswerServer {
   readonly port: number;
   /** Tells the thread's protocol something, also when the thread is started again. Plain values. */
   tell(news: unknown): void;
-  /** Accepts no new requests, and waits for running ones as long as `grace` allows. */
+  /**
+   * Moves a connection of the main thread to a serving thread, and closes it here.
+   * @param bytes all that was read of it since its last request
+   * @returns false if it has to stay
+   */
+  adopt(socket: Socket, bytes: Uint8Array, port: GuestPort): boolean;
+  /** Accepts no new requests, and waits for running ones for files as long as `grace` allows. */
+  drain(): Promise<void>;
+  /** Drains, and ends the threads. */
   close(): Promise<void>;
 }
 
@@ -27,6 +37,8 @@ export async function startAnswerServer(options: AnswerServerOptions): Promise<A
     tell: (news) => {
       threads.tell(news);
     },
+    adopt: (socket, bytes, guest) => threads.adopt(socket, bytes, guest),
+    drain: () => threads.drain(),
     close: () => threads.close(),
   };
 }
@@ -36,6 +48,8 @@ class AnswerThreads {
   readonly #maxCount: number;
   readonly #loads = newThreadLoads();
   readonly #threads: AnswerThread[] = [];
+  readonly #guestPorts = new Map<string, GuestPort>();
+  #handedCount = 0;
   #port = 0;
   #news: unknown;
   #isStarting = false;
@@ -47,12 +61,35 @@ class AnswerThreads {
   }
 
   async start(): Promise<number> {
-    return (this.#port = await this.#add().start(this.#options.port));
+    return (this.#port = await this.#add().start(this.#options.port ?? 0));
   }
 
   tell(news: unknown): void {
     this.#news = news;
     for (const thread of this.#threads) thread.tell(news);
+  }
+
+  adopt(socket: Socket, bytes: Uint8Array, port: GuestPort): boolean {
+    const ready = this.#threads.filter(({ isReady }) => isReady);
+    const thread = ready[this.#handedCount++ % ready.length];
+    const { _handle: handle } = socket as { _handle?: { readonly fd?: number } | null };
+    if (!thread || socket.readableLength + socket.writableLength > 0) return false;
+    // Node passes no socket to another thread, and two threads cannot share a descriptor.
+    const fd = kernel()?.dup(handle?.fd ?? -1) ?? -1;
+    if (fd < 0) return false;
+    const { name, rules } = port;
+    const { remoteAddress = '', localAddress = '' } = socket;
+    this.#guestPorts.set(name, port);
+    socket.destroy();
+    const guest = { port: name, remoteAddress, localAddress };
+    // A copy, because a message would take all the memory along that the bytes are a part of.
+    thread.adopt({ fd, bytes: new Uint8Array(bytes), guest, rules });
+    return true;
+  }
+
+  async drain(): Promise<void> {
+    this.#isClosed = true;
+    await Promise.all(this.#threads.map((thread) => thread.drain()));
   }
 
   async close(): Promise<void> {
@@ -70,6 +107,7 @@ class AnswerThreads {
       listenerFd: () =>
         this.#threads.find((other) => other !== thread && other.listenerFd !== undefined)
           ?.listenerFd,
+      guestPorts: this.#guestPorts,
       onBusy: () => {
         void this.#help();
       },

@@ -46,6 +46,7 @@ export class ServingThread<To, From extends { readonly kind: string }> {
   #messages: (To | CloseOrder)[] = [];
   #listenerFd: number | undefined;
   #restart: NodeJS.Timeout | undefined;
+  #hasListened = false;
   #isClosed = false;
   #onClosed: () => void = () => undefined;
 
@@ -86,6 +87,10 @@ export class ServingThread<To, From extends { readonly kind: string }> {
     return this.#listenerFd;
   }
 
+  get isReady(): boolean {
+    return this.#hasListened && !this.#isClosed;
+  }
+
   post(message: To | CloseOrder): void {
     if (this.#messages.length === 0) {
       queueMicrotask(() => {
@@ -96,19 +101,25 @@ export class ServingThread<To, From extends { readonly kind: string }> {
     this.#messages.push(message);
   }
 
-  async close(): Promise<void> {
+  /** Lets the thread accept nothing more, and waits for its responses as long as `grace` allows. */
+  async drain(): Promise<void> {
+    if (this.#isClosed) return;
     this.#isClosed = true;
     clearTimeout(this.#restart);
-    if (this.#worker) {
-      this.post({ kind: 'close' });
-      await this.#options.grace?.wait(new Promise((resolve) => (this.#onClosed = resolve)));
-    }
+    if (!this.#worker) return;
+    this.post({ kind: 'close' });
+    await this.#options.grace?.wait(new Promise((resolve) => (this.#onClosed = resolve)));
+  }
+
+  async close(): Promise<void> {
+    await this.drain();
     await this.#worker?.terminate();
     this.#options.onLost();
   }
 
   #heard({ port, fd }: Extract<ThreadNews, { kind: 'listening' }>): number {
     this.#listenerFd = fd;
+    this.#hasListened = true;
     return port;
   }
 
@@ -117,6 +128,7 @@ export class ServingThread<To, From extends { readonly kind: string }> {
     if (this.#worker !== worker) return;
     this.#worker = undefined;
     this.#listenerFd = undefined;
+    this.#hasListened = false;
     this.#onClosed();
     if (this.#isClosed) return;
     this.#options.onLost();

@@ -2,6 +2,8 @@
  * What a test cluster knows: jobs, members and files in memory, behind the interfaces that the
  * real HTTP routes call. Several test peers may share one world, as peers share a cluster.
  */
+import type { ByteRange } from '../../../src/base/http/byte-range.ts';
+import type { OpenRange } from '../../../src/files/door.ts';
 import { ReplicatedState } from '../../../src/member/replicated-state.ts';
 import { EventBook } from '../../../src/node/services/event-book.ts';
 import { isMeant } from '../../../src/cluster/job-identity.ts';
@@ -12,7 +14,6 @@ import type {
   AuditView,
   ClusterView,
   DifferenceView,
-  FileRange,
   FileService,
   HttpServices,
   JobRef,
@@ -24,7 +25,6 @@ import type {
 import { isActive, type JobStatus, ZERO_COUNTERS } from '../../../src/job/report/job-status.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../src/job/spec/spec.ts';
 import type { VerifyEvent } from '../../../src/verify/report.ts';
-import { FakeBatches } from '../../http/fake-services.ts';
 import { FakePlans } from '../../http/fake-plans.ts';
 import { FakeWaits } from '../../http/fake-waits.ts';
 import { FakeCache } from '../../http/fake-cache.ts';
@@ -140,7 +140,8 @@ export class World {
           return { record: this.#record(path), segments, unanswered };
         }),
       list: async (request) => answer(() => this.#list(request)),
-      read: async (path, range) => answer(() => this.#read(path, range)),
+      find: (path) => files.stat(path),
+      open: async (found, range) => answer(() => this.#open(found, range)),
     };
     return {
       jobs: {
@@ -170,7 +171,6 @@ export class World {
       cache: this.cache,
       files,
       directories: { children: async () => answer(() => ({ directories: [], files: [] })) },
-      batches: new FakeBatches(files),
       mounts: this.mounts,
       events: new EventBook(new ReplicatedState()),
       history: fakeHistory(PEER_A),
@@ -284,14 +284,9 @@ export class World {
     return below.length > page.length && last !== undefined ? { files, next: last } : { files };
   }
 
-  #read(path: string, range?: { offset: number; length?: number }): FileRange {
-    const { bytes } = this.#file(path);
-    const offset = range?.offset ?? 0;
-    const length = Math.min(range?.length ?? bytes.length, bytes.length - offset);
-    if (range && length <= 0) {
-      throw new RingloadError('range_not_satisfiable', `file ${path} has ${bytes.length} bytes`);
-    }
-    return { record: this.#record(path), offset, length, body: chunks(bytes, offset, length) };
+  #open(record: FileRecord, { offset, length }: ByteRange): OpenRange {
+    const body = chunks(this.#file(record.path).bytes, offset, length);
+    return { record, offset, length, body, pieces: undefined as never };
   }
 }
 

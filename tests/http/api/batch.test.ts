@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
 import { BATCH_MAX_COUNT } from '../../../src/http/batch/batch-request.ts';
+import { framesOf } from '../../support/frames.ts';
 import { TestServer } from '../fake-services.ts';
 
 const ask = (server: TestServer, body: unknown): Promise<Response> =>
@@ -13,31 +14,6 @@ const ask = (server: TestServer, body: unknown): Promise<Response> =>
     headers: { 'content-type': 'application/json' },
     body: JSON.stringify(body),
   });
-
-interface Frame {
-  readonly name: string;
-  readonly version?: string;
-  readonly error?: { readonly code: string; readonly message: string };
-  readonly text: string;
-}
-
-/** @throws if the answer does not end with a frame of zeros */
-function framesOf(answer: Buffer): readonly Frame[] {
-  const frames: Frame[] = [];
-  for (let at = 0; ;) {
-    const headBytes = answer.readUInt32BE(at);
-    const bodyBytes = Number(answer.readBigUInt64BE(at + 4));
-    at += 12;
-    if (headBytes === 0) {
-      if (at !== answer.length) throw new Error('bytes follow the last frame');
-      return frames;
-    }
-    const head = JSON.parse(answer.toString('utf8', at, at + headBytes)) as Omit<Frame, 'text'>;
-    at += headBytes;
-    frames.push({ ...head, text: answer.toString('latin1', at, at + bodyBytes) });
-    at += bodyBytes;
-  }
-}
 
 test('batch: frames in the order asked, parts of files, and why a file is missing', async (t) => {
   await using server = await TestServer.start();
@@ -102,11 +78,11 @@ test('batch: tar reads the archive, with long names and the reason of a missing 
   t.is(record?.[0].length, Number(record?.[1]));
 });
 
-test('batch: a file that breaks in the middle cuts the connection', async (t) => {
+test('batch: a long file that breaks in the middle cuts the connection', async (t) => {
   await using server = await TestServer.start();
   const { files } = server.services.files;
   files.set('s3://b/a', { bytes: Buffer.alloc(600_000) });
-  files.set('s3://b/broken', { bytes: Buffer.alloc(600_000), failAfterBytes: 500_000 });
+  files.set('s3://b/broken', { bytes: Buffer.alloc(1_100_000), failAfterBytes: 500_000 });
   for (const format of ['tar', 'frames']) {
     const answer = await ask(server, { files: ['s3://b/a', 's3://b/broken', 's3://b/a'], format });
     t.is(answer.status, 200);

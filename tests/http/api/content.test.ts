@@ -40,37 +40,34 @@ test('content: a whole file with its headers', async (t) => {
   t.false(answer.headers.has('transfer-encoding'));
 });
 
-test('content: ranges, whether the service cuts them or refuses what it cannot give', async (t) => {
+test('content: ranges are cut at the end of the file, or refused', async (t) => {
   await using server = await TestServer.start();
   const url = withFile(server);
-  for (const strict of [false, true]) {
-    server.services.files.strict = strict;
-    for (const [range, status, body, contentRange] of [
-      ['bytes=0-0', 206, '0', 'bytes 0-0/10'],
-      ['bytes=2-4', 206, '234', 'bytes 2-4/10'],
-      ['bytes=8-', 206, '89', 'bytes 8-9/10'],
-      ['bytes=8-99', 206, '89', 'bytes 8-9/10'],
-      ['bytes=-3', 206, '789', 'bytes 7-9/10'],
-      ['bytes=-99', 206, '0123456789', 'bytes 0-9/10'],
-      ['bytes=0--2', 200, '0123456789', null],
-      ['bytes=0-1,3-4', 200, '0123456789', null],
-      ['rows=1-2', 200, '0123456789', null],
-    ] as const) {
-      const answer = await get(url, { Range: range });
-      t.deepEqual(
-        [answer.status, await answer.text(), answer.headers.get('content-range')],
-        [status, body, contentRange],
-        range,
-      );
-      t.is(answer.headers.get('content-length'), String(body.length));
-    }
-    for (const range of ['bytes=10-', 'bytes=10-12', 'bytes=-0', `bytes=${'9'.repeat(30)}-`]) {
-      const answer = await get(url, { Range: range });
-      t.is(answer.status, 416, range);
-      t.is(answer.headers.get('content-range'), 'bytes */10');
-      t.is(answer.headers.get('etag'), null);
-      t.like(await answer.json(), { code: 'range_not_satisfiable' });
-    }
+  for (const [range, status, body, contentRange] of [
+    ['bytes=0-0', 206, '0', 'bytes 0-0/10'],
+    ['bytes=2-4', 206, '234', 'bytes 2-4/10'],
+    ['bytes=8-', 206, '89', 'bytes 8-9/10'],
+    ['bytes=8-99', 206, '89', 'bytes 8-9/10'],
+    ['bytes=-3', 206, '789', 'bytes 7-9/10'],
+    ['bytes=-99', 206, '0123456789', 'bytes 0-9/10'],
+    ['bytes=0--2', 200, '0123456789', null],
+    ['bytes=0-1,3-4', 200, '0123456789', null],
+    ['rows=1-2', 200, '0123456789', null],
+  ] as const) {
+    const answer = await get(url, { Range: range });
+    t.deepEqual(
+      [answer.status, await answer.text(), answer.headers.get('content-range')],
+      [status, body, contentRange],
+      range,
+    );
+    t.is(answer.headers.get('content-length'), String(body.length));
+  }
+  for (const range of ['bytes=10-', 'bytes=10-12', 'bytes=-0', `bytes=${'9'.repeat(30)}-`]) {
+    const answer = await get(url, { Range: range });
+    t.is(answer.status, 416, range);
+    t.is(answer.headers.get('content-range'), 'bytes */10');
+    t.is(answer.headers.get('etag'), null);
+    t.like(await answer.json(), { code: 'range_not_satisfiable' });
   }
 });
 
@@ -79,7 +76,12 @@ test('content: a plain range costs one look-up', async (t) => {
   const url = withFile(server);
   await (await get(url, { Range: 'bytes=2-4' })).arrayBuffer();
   await (await get(url)).arrayBuffer();
-  t.deepEqual(server.services.files.calls, [`read ${PATH}`, `read ${PATH}`]);
+  t.deepEqual(server.services.files.calls, [
+    `stat ${PATH}`,
+    `read ${PATH}`,
+    `stat ${PATH}`,
+    `read ${PATH}`,
+  ]);
 });
 
 test('content: an empty file is an answer, a range of it is not', async (t) => {
@@ -166,9 +168,9 @@ test('content: a source of another length than promised never looks whole', asyn
     await using server = await TestServer.start();
     const url = withFile(server);
     const { files } = server.services;
-    const read = files.read.bind(files);
-    files.read = async (path) => ({
-      ...(await read(path)),
+    const open = files.open.bind(files);
+    files.open = async (found, range) => ({
+      ...(await open(found, range)),
       body: (async function* () {
         for (const step of yielded) {
           await Promise.resolve();

@@ -2,13 +2,13 @@
 import { createServer } from 'node:http';
 import type { Server } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
+import { httpReaderOf } from '../../../src/serve/io/node-http.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 import type { Clock } from '../../../src/base/clock.ts';
 import { clusterId, peerId } from '../../../src/base/ids.ts';
 import type { ClusterId, PeerId } from '../../../src/base/ids.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import type { TlsPort } from '../../../src/base/tls-files.ts';
-import { httpReaderOf } from '../../../src/node/ports/listen.ts';
 import { ConnectionForms } from '../../../src/tls/connection-forms.ts';
 import { MemoryPeerHub } from '../../support/memory/memory-peer-network.ts';
 import type { MemoryPeerNetwork } from '../../support/memory/memory-peer-network.ts';

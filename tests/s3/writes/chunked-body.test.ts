@@ -1,10 +1,11 @@
 /** Bodies in chunks, signed and unsigned: AWS's own example, every cut, and what must not pass. */
 import { createHash, createHmac } from 'node:crypto';
 import test from 'ava';
+import type { Field } from '../../../src/base/http/header-map.ts';
 import { ChunkSignatures, decodeChunks } from '../../../src/s3/writes/chunked-body.ts';
 import type { ChunkSigning } from '../../../src/s3/sigv4.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
-import { S3Error, type Field } from '../../../src/s3/s3-error.ts';
+import { S3Error } from '../../../src/s3/s3-error.ts';
 import { SEED } from '../../support/seed.ts';
 
 /** From the documentation of Amazon S3, "Signature calculations: transferring payload in multiple chunks". */

@@ -10,14 +10,11 @@ import test, { type ExecutionContext } from 'ava';
 import { RingloadError } from '../../../src/base/errors.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
 import type { PlacedSegment } from '../../../src/cache/segment-store.ts';
-import type {
-  AnswerServerOptions,
-  ThreadAnswer,
-  ThreadRequest,
-} from '../../../src/serve/io/answer-options.ts';
+import type { AnswerServerOptions, ThreadRequest } from '../../../src/serve/io/answer-options.ts';
 import { startAnswerServer, type AnswerServer } from '../../../src/serve/io/answer-server.ts';
 import { startSegmentServer } from '../../../src/serve/io/segment-server.ts';
 import { beginPiece, type HeldReads, type Piece, type Pieces } from '../../../src/data/pieces.ts';
+import type { ThreadAnswer } from '../../../src/serve/own-answers.ts';
 import { fixedGrace } from '../../support/fixed-grace.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { BLOCK, OFFSET, segmentFile } from '../../data/io/segment-file.ts';

@@ -3,6 +3,7 @@ import { toRingloadError, type ErrorCode } from '../../../src/base/errors.ts';
 import type { JobId } from '../../../src/base/ids.ts';
 import { newestJobOf } from '../../../src/cluster/cluster-state.ts';
 import { isActiveState } from '../../../src/cluster/job-record.ts';
+import { readRange } from '../../../src/files/door.ts';
 import { JOB_DEFAULTS, JOB_PRIORITIES, type JobSpec } from '../../../src/job/spec/spec.ts';
 import { comparePaths, isAtOrBelow } from '../../../src/ufs/path.ts';
 import type { JobRef } from '../../../src/cluster/job-identity.ts';
@@ -235,7 +236,9 @@ export class Clients {
     const path = `${ELSEWHERE}/d0`;
     const spec = { ...JOB_DEFAULTS, path, segmentSizeBytes: SEGMENT_BYTES, batchSize: 2 };
     const loaded = await this.ask(peer, 'a load from elsewhere', ({ jobs }) => jobs.submit(spec));
-    const read = await this.ask(peer, 'a read from elsewhere', ({ reader }) => reader.read(path));
+    const read = await this.ask(peer, 'a read from elsewhere', ({ reader }) =>
+      readRange(reader, path),
+    );
     this.#world.check('S9', !loaded && !read, () => `${path}, in no mount, was not refused`);
   }
 
@@ -251,7 +254,7 @@ export class Clients {
       peer,
       `read ${path}`,
       async ({ reader }) => {
-        const opened = await reader.read(path, range);
+        const opened = await readRange(reader, path, range);
         const chunks: Uint8Array[] = [];
         for await (const chunk of opened.body) chunks.push(chunk.slice());
         return { ...opened, bytes: Buffer.concat(chunks) };

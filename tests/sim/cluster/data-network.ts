@@ -58,10 +58,6 @@ export class SimDataClient implements PeerSegments {
     };
   }
 
-  file(): Promise<undefined> {
-    return Promise.resolve(undefined);
-  }
-
   close(): void {}
 }
 

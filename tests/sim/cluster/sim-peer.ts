@@ -10,7 +10,7 @@ import { openFileSegmentStore } from '../../../src/cache/io/open-file-segment-st
 import { StreamDataPlane } from '../../../src/data/io/stream-data-plane.ts';
 import type { SegmentKey } from '../../../src/cache/segment-store.ts';
 import { DemandCount } from '../../../src/data/demand-count.ts';
-import { MuteEndpoints } from '../../../src/data/mute-endpoints.ts';
+import { SilentPeers } from '../../../src/data/silent-peers.ts';
 import { CLUSTER_FORMAT } from '../../../src/cluster/cluster-format.ts';
 import { Announcer } from '../../../src/member/announcer.ts';
 import { Closer } from '../../../src/node/closer.ts';
@@ -204,7 +204,7 @@ export class SimPeer {
     const stores = world.ufs.storesFor(this.id, life);
     const client = this.#dataClient(life);
     const plane = tellingOfFills(new StreamDataPlane({ stores, peers: client, writer: store }));
-    const mutes = new MuteEndpoints({ clock, waitMs: config.config.liveness.downAfterMs });
+    const mutes = new SilentPeers(clock, 2 * config.config.liveness.downAfterMs);
     const loader = new DrainAwareLoader({ store, plane, mutes, logger });
     running.endpoint = {
       address: this.address,

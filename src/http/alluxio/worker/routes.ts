@@ -7,8 +7,9 @@ import { mayUse, NOBODY, partsOf, type Principal } from '../../../access/princip
 import { invalidArgument, RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { checkFilePath, jobPathOf, quoted } from '../../../job/spec/canonical-path.ts';
 import type { HttpContext, HttpDeps, PortRole } from '../../context.ts';
+import { serveContent } from '../../doors/send.ts';
+import type { Query } from '../../query.ts';
 import { withoutClientPrefix } from '../load-request.ts';
-import { serveRange, serveWhole } from '../../api/content.ts';
 import { RefusedRequest } from '../../problem.ts';
 import { replyJson } from '../../reply.ts';
 import { foreignRoute, type Route } from '../../route.ts';
@@ -16,10 +17,12 @@ import type { FileService } from '../../services.ts';
 import { Directory } from './directory.ts';
 import { pathFromQuery } from './file-id.ts';
 import { KnownIds } from './known-ids.ts';
-import { PageRanges } from './page-ranges.ts';
 import type { UfsInfo, WorkerServices } from './services.ts';
+import { countOf, edgeOf, pageOf, rangeOf, windowOf } from './windows.ts';
 
 const WRITES = ['mkdir', 'touch', 'mv', 'copy', 'chunk'] as const;
+/** Shortest time between two warnings: a client with another page size reads on. */
+const WARNING_INTERVAL_MS = 60_000;
 
 /** @param files finds the files whose ids clients send. Their reads go through the caller's services. */
 export function workerRoutes(
@@ -39,7 +42,21 @@ export function workerRoutes(
       ctx.state.caller ?? NOBODY,
     );
   const reader = new RequestReader(worker, ids);
-  const pages = new PageRanges(worker.pageSizeBytes, deps);
+  let warnedMs = -Infinity;
+  const beyondPage = (query: Query): RingloadError => {
+    const { pageSizeBytes } = worker;
+    const [offset, length] = [countOf(query, 'offset') ?? 0, countOf(query, 'length')];
+    if (deps.clock.nowMs() - warnedMs >= WARNING_INTERVAL_MS) {
+      warnedMs = deps.clock.nowMs();
+      const fields = { offset, length, pageSizeBytes };
+      deps.logger.warn('a client of the worker port uses another page size', fields);
+    }
+    const range = `offset=${offset}${length === undefined ? '' : ` length=${length}`}`;
+    return invalidArgument(
+      `Read exceeds page boundary: ${range} size=${pageSizeBytes}; set alluxio.worker.page.store.page.size ` +
+        'of the client to the size of worker.pageSizeBytes',
+    );
+  };
 
   return [
     foreignRoute('GET /v1/node', 'read', (ctx) => {
@@ -72,24 +89,20 @@ export function workerRoutes(
     }),
 
     foreignRoute('GET /v1/chunk/:id', 'read', async (ctx) => {
-      await serveWhole(ctx, deps, await reader.filePath(ctx));
+      await serveContent(ctx, deps, await reader.filePath(ctx), windowOf());
     }),
 
     foreignRoute('GET /v1/range/:id', 'read', async (ctx) => {
-      const offset = reader.count(ctx, 'offset', 0);
-      const length = reader.count(ctx, 'length', Infinity);
-      await serveRange(ctx, deps, await reader.filePath(ctx), { offset, length });
+      const window = windowOf(rangeOf(ctx.state.query));
+      await serveContent(ctx, deps, await reader.filePath(ctx), window);
     }),
 
     foreignRoute('GET /v1/file/:id/page/:index', 'read', async (ctx) => {
-      const index = reader.pageIndex(ctx);
-      const { offset, length } = pages.rangeIn(
-        reader.count(ctx, 'offset', 0),
-        reader.count(ctx, 'length', undefined),
-      );
-      const page = { offset: index * worker.pageSizeBytes + offset, length };
+      const index = param(ctx, 'index');
+      const page = pageOf(ctx.state.query, index, worker.pageSizeBytes);
+      if (!page) throw beyondPage(ctx.state.query);
       const path = await reader.filePath(ctx);
-      await serveRange(ctx, deps, path, page).catch((thrown: unknown) => {
+      await serveContent(ctx, deps, path, windowOf(page)).catch((thrown: unknown) => {
         // Clients read pages until the answer is 404, so a page after the end must be `not_found`.
         if (toRingloadError(thrown).code !== 'range_not_satisfiable') throw thrown;
         ctx.remove('Content-Range');
@@ -98,13 +111,13 @@ export function workerRoutes(
     }),
 
     foreignRoute('GET /v1/head/:id', 'read', async (ctx) => {
-      const length = reader.count(ctx, 'numOfBytes', 1024);
-      await serveEdge(ctx, deps, await reader.filePath(ctx), { from: 'start', length });
+      const window = edgeOf(ctx.state.query, 'head');
+      await serveContent(ctx, deps, await reader.filePath(ctx), window);
     }),
 
     foreignRoute('GET /v1/tail/:id', 'read', async (ctx) => {
-      const length = reader.count(ctx, 'numOfBytes', 1024);
-      await serveEdge(ctx, deps, await reader.filePath(ctx), { from: 'end', length });
+      const window = edgeOf(ctx.state.query, 'tail');
+      await serveContent(ctx, deps, await reader.filePath(ctx), window);
     }),
 
     foreignRoute('POST /v1/rm/:id', 'load', async (ctx) => {
@@ -133,7 +146,7 @@ export function workerRoutes(
   ];
 }
 
-/** Reads paths, file ids and numbers from requests. */
+/** Reads paths and file ids from requests. */
 class RequestReader {
   readonly #worker: WorkerServices;
   readonly #ids: KnownIds;
@@ -162,20 +175,6 @@ class RequestReader {
     throw new RingloadError('not_found', `no cached file has the id ${id}: send ufsFullPath`);
   }
 
-  pageIndex(ctx: HttpContext): number {
-    const text = param(ctx, 'index');
-    if (/^\d{1,9}$/.test(text)) return Number(text);
-    throw invalidArgument(`page ${quoted(text)} must be a whole number`);
-  }
-
-  /** A query parameter with a number of bytes. @throws invalid_argument */
-  count<T extends number | undefined>(ctx: HttpContext, name: string, fallback: T): number | T {
-    const text = ctx.state.query.get(name);
-    if (text === undefined) return fallback;
-    if (/^\d{1,15}$/.test(text)) return Number(text);
-    throw invalidArgument(`${name} ${quoted(text)} must be a whole number`);
-  }
-
   #resolved(path: string): string {
     if (!path.startsWith('/')) return checkFilePath(path);
     const known = this.#worker.pathOf(path);
@@ -186,24 +185,6 @@ class RequestReader {
 
 function param(ctx: HttpContext, name: string): string {
   return (ctx as HttpContext & { readonly params: Record<string, string> }).params[name] ?? '';
-}
-
-async function serveEdge(
-  ctx: HttpContext,
-  deps: HttpDeps,
-  path: string,
-  edge: { readonly from: 'start' | 'end'; readonly length: number },
-): Promise<void> {
-  const { sizeBytes } = await ctx.state.services.files.stat(path);
-  const length = Math.min(edge.length, sizeBytes);
-  const offset = edge.from === 'start' ? 0 : sizeBytes - length;
-  if (length > 0) {
-    await serveRange(ctx, deps, path, { offset, length });
-    return;
-  }
-  ctx.status = 200;
-  ctx.set('Content-Length', '0');
-  ctx.body = '';
 }
 
 /** Credentials open a whole mount, so only callers that may use all of it get them. */

@@ -9,10 +9,12 @@
 import type { GateBounds } from '../../../../base/descriptors.ts';
 import type { WireError } from '../../../../base/errors.ts';
 import type { TlsPort } from '../../../../base/tls-files.ts';
+import type { Resumed } from '../../../../data/pieces.ts';
 import type { HotMemory } from '../../../hot-memory.ts';
-import type { OwnReads, Resumed } from '../../../own-answers.ts';
 import type { PeerConnectionsOptions } from '../../../../data/io/peer-connections.ts';
 import type { SegmentRequest } from '../../../../data/segment-request.ts';
+import type { GuestClient, ThreadReport } from '../../../own-answers.ts';
+import type { PortRules } from '../../../own-answers.ts';
 import type { ServedRange } from '../../../served-range.ts';
 import type { ThreadPlace } from '../../../thread-loads.ts';
 
@@ -21,19 +23,17 @@ export interface AnswerOptions {
   /** Of another thread that listens on the port; absent: there is none. */
   readonly listenerFd?: number | undefined;
   readonly host: string;
-  readonly port: number;
+  /** Undefined: the thread listens nowhere. */
+  readonly port: number | undefined;
+  readonly rules: PortRules;
   readonly bounds: GateBounds;
   readonly openFileMaxCount: number;
   /** Memory for blocks that are read again and again; see `hot-blocks.ts`. */
   readonly hot: HotMemory;
-  readonly headMaxBytes: number;
   readonly headersTimeoutMs: number;
   readonly requestTimeoutMs: number;
   /** A client that takes no bytes for this time is cut off. */
   readonly writeStallMs: number;
-  /** The answer to connections beyond the bounds. */
-  readonly tooMany: PlainAnswer;
-  readonly unreadable: UnreadableAnswers;
   readonly peers: PeerReadBounds;
   /** Absent: connections without TLS only. */
   readonly tls?: TlsPort | undefined;
@@ -41,10 +41,13 @@ export interface AnswerOptions {
   readonly news?: unknown;
 }
 
-/** Answers to requests that cannot be read, as raw HTTP. The connection closes after them. */
-export interface UnreadableAnswers {
-  readonly headTooLarge: string;
-  readonly notHttp: string;
+/** A connection that the main thread has accepted. The thread owns the descriptor. */
+export interface HandedConnection {
+  readonly fd: number;
+  /** What the main thread has read of it. */
+  readonly bytes: Uint8Array;
+  readonly guest: GuestClient;
+  readonly rules: PortRules;
 }
 
 /** How this thread reads from other peers. */
@@ -69,16 +72,24 @@ export type SentPiece =
   | { readonly kind: 'chunk'; readonly bytes: Uint8Array };
 
 export type ToAnswering =
+  | { readonly kind: 'connection'; readonly connection: HandedConnection }
   | { readonly kind: 'answer'; readonly id: number; readonly answer: PlainAnswer }
   /** The beginning of an answer. Blanks follow it until `finish` brings the rest. */
   | { readonly kind: 'begin'; readonly id: number; readonly answer: PlainAnswer }
   | { readonly kind: 'finish'; readonly id: number; readonly bytes: Uint8Array }
-  /** `head`: comes with the first piece, and says how long the body is. */
+  /** `head`: comes with the first piece, and says how long the body is. Infinity: until `finish`. */
   | {
       readonly kind: 'piece';
       readonly id: number;
       readonly piece: SentPiece;
       readonly head?: PlainAnswer & { readonly length: number };
+    }
+  /** The thread makes the body, and sends `ended` for all of it. */
+  | {
+      readonly kind: 'produce';
+      readonly id: number;
+      readonly head: PlainAnswer;
+      readonly order: unknown;
     }
   /** What was sent cannot be completed. */
   | { readonly kind: 'cut'; readonly id: number }
@@ -95,13 +106,14 @@ export type ToAnswering =
     }
   /** For the protocol that the thread speaks, see `AnswerServer.tell`. */
   | { readonly kind: 'news'; readonly news: unknown }
+  | { readonly kind: 'advice'; readonly advice: unknown }
   /** The answer of the peer is not needed any more. */
   | { readonly kind: 'drop'; readonly heldId: number };
 
 export type FromAnswering =
   /** One more thread would help. */
   | { readonly kind: 'busy' }
-  | { readonly kind: 'turned-away' }
+  | { readonly kind: 'turned-away'; readonly guest?: GuestClient | undefined }
   | {
       readonly kind: 'request';
       readonly id: number;
@@ -111,7 +123,11 @@ export type FromAnswering =
       readonly headers: readonly string[];
       readonly hasBody: boolean;
       /** The answer was begun by the thread: only the rest is wanted. */
-      readonly resumed?: Resumed;
+      readonly resumed?: Resumed | undefined;
+      /** Absent at the thread's own port. */
+      readonly guest?: GuestClient | undefined;
+      /** Present for an inner request: the request whose body needs it. */
+      readonly outerId?: number | undefined;
     }
   | { readonly kind: 'body'; readonly id: number; readonly bytes: Uint8Array }
   | { readonly kind: 'body-end'; readonly id: number; readonly isWhole: boolean }
@@ -123,8 +139,8 @@ export type FromAnswering =
   | { readonly kind: 'asked'; readonly heldId: number }
   | { readonly kind: 'opened'; readonly heldId: number; readonly lengthBytes: number }
   | { readonly kind: 'refused'; readonly heldId: number; readonly error: WireError }
-  /** Reads that the thread answered by itself. */
-  | { readonly kind: 'read'; readonly reads: OwnReads };
+  /** What the thread has served by itself. */
+  | { readonly kind: 'report'; readonly report: ThreadReport };
 
 export interface PieceEnd {
   readonly sentBytes: number;

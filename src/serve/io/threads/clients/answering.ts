@@ -1,100 +1,79 @@
 /**
- * What a thread that answers clients over HTTP does: it parses, asks the main thread what to answer,
- * reads, checks and sends; see `answer-messages.ts`. What it can it answers without asking, see
- * `own-answers.ts`.
+ * The server in a serving thread. It gives each request to the engine, and sends what the engine plans
+ * (`own-exchanges.ts`). Every other request, and the rest of a response whose plan fails, goes to the main
+ * thread, which says what to send (`http-exchange.ts`, `answer-messages.ts`).
  */
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
-import type { Socket } from 'node:net';
-import type { Duplex } from 'node:stream';
 import { parentPort } from 'node:worker_threads';
-import { DescriptorGate } from '../../../../base/descriptors.ts';
 import { toRingloadError, toWireError } from '../../../../base/errors.ts';
-import { sendLastAnswer, type UnreadClient } from '../../../../base/http/last-answer.ts';
-import { SocketProgress } from '../../../../base/http/progress.ts';
-import { SilentClients } from '../../../../base/http/silent-clients.ts';
 import { ReadBudget } from '../../../../cache/read-budget.ts';
-import type { CloseOrder, ThreadNews } from '../../serving-thread.ts';
 import { SHORT_RANGE_TIMEOUT_MS } from '../../../../data/io/data-endpoint.ts';
 import { PeerConnections } from '../../../../data/io/peer-connections.ts';
 import type { PeerRead } from '../../../../data/io/peer-read.ts';
 import { NICENESS, lowerPriority } from '../../../../data/io/thread-priority.ts';
-import { ConnectionForms } from '../../../../tls/connection-forms.ts';
-import type { OwnAnswers, Resumed } from '../../../own-answers.ts';
-import type { AnswerOptions, FromAnswering, ToAnswering } from './answer-messages.ts';
-import type { ClientResponse, RequestHead } from './client-response.ts';
+import type { InnerRequest, ProducedBody, ThreadEngine } from '../../../own-answers.ts';
+import type { CloseOrder, ThreadNews } from '../../serving-thread.ts';
 import { HotBlocks, HOT_AGE_MS } from '../sending/hot-blocks.ts';
-import { HttpExchange, type ExchangeParts } from './http-exchange.ts';
-import { OwnExchanges } from './own-exchanges.ts';
-import { PlainConnection, TIMED_OUT } from './plain-connection.ts';
-import { KEEP_ALIVE_S, type PlainResponse } from './plain-response.ts';
 import { SendBuffers } from '../sending/send-buffers.ts';
-import { SharedPort } from './shared-port.ts';
 import { SourceFiles } from '../sending/source-files.ts';
+import type { AnswerOptions, FromAnswering, ToAnswering } from './answer-messages.ts';
+import { ClientPorts, type ClientRequest } from './client-ports.ts';
+import { HttpExchange, type ExchangeParts, type ForwardedRequest } from './http-exchange.ts';
+import { InnerWriter } from './inner-response.ts';
+import type { OwnUses } from './own-exchange.ts';
+import { OwnExchanges } from './own-exchanges.ts';
 
-const LOOK_MS = 250;
-/** Longest time between two looks for requests that take too long. */
-const LOOK_MAX_MS = 1000;
-/** The main thread is told what was read without it after so many looks. */
-const LOOKS_PER_READS = 4;
+const CHECK_MS = 250;
+/** The main thread gets a report after so many checks. */
+const CHECKS_PER_REPORT = 4;
+/** Inner requests of one body that wait for other peers at a time: each needs a connection. */
+const INNER_MAX_COUNT = 16;
 
 const nowMs = (): number => performance.now();
 
 export class Answering {
-  readonly #options: AnswerOptions;
-  readonly #own: OwnAnswers | undefined;
-  readonly #onNews: ((news: unknown) => void) | undefined;
-  readonly #port: SharedPort;
-  readonly #gate: DescriptorGate;
-  readonly #silent: SilentClients<Socket>;
-  readonly #forms: ConnectionForms;
+  readonly #engine: ThreadEngine | undefined;
+  readonly #ports: ClientPorts;
   readonly #exchanges = new Map<number, HttpExchange>();
+  /** Ids of exchanges that carry no file. They may last, so a thread that closes does not wait for them. */
+  readonly #controls = new Set<number>();
   readonly #ownExchanges: OwnExchanges;
-  /** Answers of peers, opened or being opened. */
+  /** Responses of peers, opened or being opened. */
   readonly #held = new Map<number, PeerRead>();
   readonly #opening = new Map<number, AbortController>();
   readonly #peers: PeerConnections;
   readonly #parts: ExchangeParts;
-  readonly #server;
-  /** Gives a connection to `node:http`. */
-  readonly #readAsHttp: (socket: Socket) => void;
-  readonly #connections = new Set<PlainConnection>();
-  readonly #sockets = new Set<Socket>();
-  readonly #progress = new SocketProgress();
   #messages: (FromAnswering | ThreadNews)[] = [];
   /** Requests that arrived in this turn of the event loop. */
-  #taken: { readonly head: RequestHead; readonly response: PlainResponse }[] = [];
+  #taken: ClientRequest[] = [];
   #lastId = 0;
-  #looking: NodeJS.Timeout | undefined;
+  #checking: NodeJS.Timeout | undefined;
   #isClosing = false;
 
-  /** @param given.own absent: the main thread answers everything */
+  /** @param given.engine absent: the main thread responds to everything */
   constructor(
     options: AnswerOptions,
-    given: {
-      readonly own?: OwnAnswers;
-      readonly files?: SourceFiles;
-      readonly onNews?: (news: unknown) => void;
-    } = {},
+    given: { readonly engine?: ThreadEngine; readonly files?: SourceFiles } = {},
   ) {
-    this.#options = options;
-    this.#own = given.own;
-    this.#onNews = given.onNews;
-    if (options.news !== undefined) given.onNews?.(options.news);
-    const port = (this.#port = new SharedPort(options));
-    this.#gate = new DescriptorGate(options.bounds, () => port.openElsewhere);
-    this.#silent = new SilentClients(options.bounds.maxCount ?? Infinity, nowMs, (socket) => {
-      socket.destroy();
-    });
-    this.#forms = new ConnectionForms(options.tls, (socket, isRefused) => {
-      if (!isRefused) {
-        this.#readPlain(socket);
-        return;
-      }
-      this.#gate.refuse(socket);
-      this.#readAsHttp(socket);
+    this.#engine = given.engine;
+    if (options.news !== undefined) given.engine?.onNews(options.news);
+    const tell = (message: FromAnswering | ThreadNews): void => {
+      this.#tell(message);
+    };
+    this.#ports = new ClientPorts(options, {
+      nowMs,
+      tell,
+      onConnection: () => {
+        this.#watch();
+      },
+      onRequest: (request) => {
+        // A body has to be taken before its first bytes arrive.
+        if (request.body) this.#take(request);
+        else if (this.#taken.push(request) === 1) setImmediate(this.#takeAll);
+      },
     });
     const { number } = options.place;
-    const hot = new HotBlocks(options.hot, { number, threadCount: () => port.threadCount });
+    const { shared } = this.#ports;
+    const hot = new HotBlocks(options.hot, { number, threadCount: () => shared.threadCount });
     const common = { buffers: new SendBuffers(), room: new ReadBudget(), hot, nowMs };
     this.#peers = new PeerConnections(options.peers, common);
     this.#parts = {
@@ -102,12 +81,12 @@ export class Answering {
       files: given.files ?? new SourceFiles(options.openFileMaxCount, nowMs),
       writeStallMs: options.writeStallMs,
       bodyStallMs: options.requestTimeoutMs,
-      tell: (message) => {
-        this.#tell(message);
-      },
+      tell,
       heldOf: (heldId: number) => this.#held.get(heldId),
+      produce: (order, outerId) => this.#produce(order, outerId),
       onOver: ({ id }: HttpExchange) => {
         this.#exchanges.delete(id);
+        this.#controls.delete(id);
         this.#endIfDone();
       },
     };
@@ -116,171 +95,107 @@ export class Answering {
     this.#ownExchanges = new OwnExchanges(parts, () => {
       this.#endIfDone();
     });
-    this.#server = createServer({
-      headersTimeout: options.headersTimeoutMs,
-      // How long a body takes is up to its client, as long as it comes: see `bodyStallMs`.
-      requestTimeout: 0,
-      // Why: Node looks every 30 s, and until then a time that is over has no effect.
-      connectionsCheckingInterval: Math.min(LOOK_MAX_MS, Math.ceil(options.headersTimeoutMs / 4)),
-      keepAliveTimeout: 1000 * KEEP_ALIVE_S,
-      maxHeaderSize: options.headMaxBytes,
-      noDelay: true,
-    });
-    const [listener] = this.#server.listeners('connection') as ((socket: Socket) => void)[];
-    this.#server.removeAllListeners('connection');
-    this.#readAsHttp = (socket) => listener?.call(this.#server, socket);
   }
 
-  /** Begins to answer; the main thread is told the port. */
+  /** Begins to serve; the main thread is told the port. */
   listen(): void {
     lowerPriority(NICENESS.readers);
-    const server = this.#server;
-    server.on('request', (request, response) => {
-      this.#takeOther(request, response, false);
-    });
-    server.on('checkContinue', (request, response) => {
-      this.#takeOther(request, response, true);
-    });
-    server.on('connection', (socket) => {
-      this.#enter(socket);
-    });
-    server.on('clientError', (error, socket) => {
-      this.#refuse(error, socket as Duplex & UnreadClient);
-    });
-    server.on('error', (error: NodeJS.ErrnoException) => {
-      const { code = '', message } = error;
-      if (!server.listening) this.#tell({ kind: 'deaf', systemCode: code, message });
-    });
-    this.#port.listen(server, (port, fd) => {
-      this.#tell({ kind: 'listening', port, fd });
-    });
+    this.#ports.listen();
     setInterval(() => {
       this.#parts.hot.age();
     }, HOT_AGE_MS).unref();
-    parentPort?.on('message', (heard: readonly (ToAnswering | CloseOrder)[]) => {
-      for (const message of heard) this.#hear(message);
+    parentPort?.on('message', (received: readonly (ToAnswering | CloseOrder)[]) => {
+      for (const message of received) this.#receive(message);
     });
   }
 
   /** Runs only while there are connections or requests, so that an idle thread sleeps. */
   #watch(): void {
-    if (this.#looking) return;
-    let lookCount = 0;
-    const look = (): void => {
-      const now = nowMs();
-      for (const connection of this.#connections) connection.check(now);
-      if (this.#port.look(this.#connections)) this.#tell({ kind: 'busy' });
-      const isIdle = this.#connections.size + this.#underWay === 0;
-      const isDue = isIdle || ++lookCount % LOOKS_PER_READS === 0;
-      if (isDue) this.#tellReads();
-      if ((isDue || this.#isClosing) && this.#progress.check(this.#sockets)) {
+    if (this.#checking) return;
+    let checkCount = 0;
+    const check = (): void => {
+      this.#ports.check();
+      const isIdle = this.#ports.isIdle && this.#underWay === 0;
+      const isDue = isIdle || ++checkCount % CHECKS_PER_REPORT === 0;
+      if (isDue) this.#report();
+      if ((isDue || this.#isClosing) && this.#ports.hasProgressed()) {
         this.#tell({ kind: 'progress' });
       }
       if (!isIdle) return;
-      clearInterval(this.#looking);
-      this.#looking = undefined;
+      clearInterval(this.#checking);
+      this.#checking = undefined;
     };
-    this.#looking = setInterval(look, LOOK_MS).unref();
+    this.#checking = setInterval(check, CHECK_MS).unref();
   }
 
-  /** Requests that are being answered. */
+  /** Requests for files that are being served. */
   get #underWay(): number {
-    return this.#taken.length + this.#exchanges.size + this.#ownExchanges.count;
+    const forwardedCount = this.#exchanges.size - this.#controls.size;
+    return this.#taken.length + forwardedCount + this.#ownExchanges.count;
   }
 
-  #enter(socket: Socket): void {
-    this.#watch();
-    this.#silent.enter(socket);
-    const verdict = this.#gate.enter(socket);
-    if (verdict === 'use') {
-      this.#port.enter(socket);
-      this.#forms.enter(socket);
-      return;
-    }
-    this.#tell({ kind: 'turned-away' });
-    this.#closeIdle();
-    this.#silent.makeRoom();
-    if (verdict === 'drop') socket.destroy();
-    else this.#forms.enter(socket, true);
-  }
-
-  #readPlain(socket: Socket): void {
-    this.#sockets.add(socket);
-    socket.once('close', () => this.#sockets.delete(socket));
-    const connection: PlainConnection = new PlainConnection(socket, {
-      headersTimeoutMs: this.#options.headersTimeoutMs,
-      nowMs,
-      keepsAlive: () => !this.#isClosing,
-      onRequest: (head, response) => {
-        this.#taken.push({ head, response });
-        if (this.#taken.length === 1) setImmediate(this.#takeAll);
-      },
-      onOther: () => {
-        this.#connections.delete(connection);
-        this.#readAsHttp(socket);
-      },
-      onClose: () => {
-        this.#connections.delete(connection);
-      },
-    });
-    this.#connections.add(connection);
-  }
-
-  /** Together, so that a client that sleeps between answers is woken once for several. */
+  /** Together, so that a client that sleeps between responses is woken once for several. */
   readonly #takeAll = (): void => {
     const taken = this.#taken;
     this.#taken = [];
-    for (const { head, response } of taken) if (!response.isOver) this.#take(head, response);
+    for (const request of taken) {
+      const { isOver, closed } = request.response;
+      if (!(isOver ?? closed)) this.#take(request);
+    }
     this.#endIfDone();
   };
 
-  #closeIdle(): void {
-    this.#server.closeIdleConnections();
-    for (const connection of this.#connections) connection.closeIfIdle();
-  }
-
-  /** Takes a request that `node:http` has read. */
-  #takeOther(request: IncomingMessage, response: ServerResponse, isAsked: boolean): void {
+  #take(request: ClientRequest): void {
     this.#watch();
-    if (!this.#gate.admits(request.socket)) {
-      const { status, headers, body } = this.#options.tooMany;
-      response.writeHead(status, [...headers, 'connection', 'close']).end(body);
+    const { head, body, response, guest, rules } = request;
+    const planned = body ? undefined : this.#engine?.plan(head, guest);
+    if (planned) {
+      this.#ownExchanges.run(response, planned.plan, {
+        onForward: (resumed) => this.#forward({ ...request, resumed }),
+        onDone: planned.onDone,
+      });
       return;
     }
-    if (this.#isClosing) response.shouldKeepAlive = false;
-    const { method = '', url = '', rawHeaders } = request;
-    const head = { method, target: url, headers: rawHeaders };
-    if (hasBody(request)) this.#forward({ head, body: request, response, isAsked });
-    else this.#take(head, response);
+    const id = this.#forward(request);
+    const isFile = rules.fileTargets?.some((start) => head.target.startsWith(start)) ?? true;
+    if (!isFile) this.#controls.add(id);
   }
 
-  /** Answers a request that cannot be read. */
-  #refuse({ code }: NodeJS.ErrnoException, socket: UnreadClient): void {
-    const { headTooLarge, notHttp } = this.#options.unreadable;
-    if (code === 'ECONNRESET') socket.destroy();
-    else if (code === 'ERR_HTTP_REQUEST_TIMEOUT') sendLastAnswer(socket, TIMED_OUT);
-    else sendLastAnswer(socket, code === 'HPE_HEADER_OVERFLOW' ? headTooLarge : notHttp);
-  }
-
-  #forward(exchange: ConstructorParameters<typeof HttpExchange>[1]): void {
+  #forward(request: ForwardedRequest): number {
     const id = ++this.#lastId;
-    this.#exchanges.set(id, new HttpExchange(id, exchange, this.#parts));
+    this.#exchanges.set(id, new HttpExchange(id, request, this.#parts));
+    return id;
   }
 
-  #take(head: RequestHead, response: ClientResponse): void {
-    const forward = (resumed?: Resumed): void => {
-      this.#forward({ head, response, isAsked: false, ...(resumed && { resumed }) });
+  #produce(order: unknown, outerId: number): ProducedBody {
+    if (!this.#engine) throw new Error('this thread has no engine');
+    const waiting: (() => void)[] = [];
+    let runningCount = 0;
+    const request: InnerRequest = async (planOf, target) => {
+      if (++runningCount > INNER_MAX_COUNT) await new Promise<void>((go) => waiting.push(go));
+      const response = new InnerWriter();
+      await new Promise<unknown>((leave) => {
+        const onForward: OwnUses['onForward'] = (resumed) => {
+          const head = { method: 'GET', target, headers: [] };
+          leave(this.#forward({ head, response, resumed, outerId }));
+        };
+        const plan = planOf();
+        if (plan) this.#ownExchanges.run(response, plan, { onForward });
+        else onForward();
+        void response.response.then(leave);
+      });
+      runningCount--;
+      waiting.shift()?.();
+      return response.response;
     };
-    const own = this.#own?.answer(head);
-    if (!own) {
-      forward();
-      return;
-    }
-    this.#ownExchanges.run(response, own, forward);
+    return this.#engine.produce(order, request);
   }
 
-  #hear(message: ToAnswering | CloseOrder): void {
+  #receive(message: ToAnswering | CloseOrder): void {
     switch (message.kind) {
+      case 'connection':
+        this.#ports.adopt(message.connection);
+        break;
       case 'open':
         void this.#open(message);
         break;
@@ -290,10 +205,15 @@ export class Answering {
         this.#held.delete(message.heldId);
         break;
       case 'news':
-        this.#onNews?.(message.news);
+        this.#engine?.onNews(message.news);
+        break;
+      case 'advice':
+        this.#engine?.onAdvice(message.advice);
         break;
       case 'close':
-        this.#close();
+        this.#isClosing = true;
+        this.#ports.close();
+        this.#endIfDone();
         break;
       default:
         this.#exchanges.get(message.id)?.hear(message);
@@ -323,23 +243,15 @@ export class Answering {
     }
   }
 
-  #close(): void {
-    this.#isClosing = true;
-    this.#server.close();
-    this.#closeIdle();
-    this.#endIfDone();
-  }
-
   #endIfDone(): void {
     if (!this.#isClosing || this.#underWay > 0) return;
-    this.#tellReads();
+    this.#report();
     this.#tell({ kind: 'closed' });
   }
 
-  #tellReads(): void {
-    const reads = this.#own?.takeReads();
-    if (!reads || reads.entries.length + reads.distant.length === 0) return;
-    this.#tell({ kind: 'read', reads });
+  #report(): void {
+    const report = this.#engine?.takeReport();
+    if (report) this.#tell({ kind: 'report', report });
   }
 
   /** In groups: each message between threads has a price. */
@@ -352,9 +264,4 @@ export class Answering {
     }
     this.#messages.push(message);
   }
-}
-
-function hasBody({ headers }: IncomingMessage): boolean {
-  const length = headers['content-length'];
-  return headers['transfer-encoding'] !== undefined || (length !== undefined && length !== '0');
 }

@@ -21,11 +21,3 @@ export interface ClientResponse {
   once(event: 'close', listener: () => void): unknown;
   on(event: 'error', listener: () => void): unknown;
 }
-
-/** The head of a request, from either parser. Plain values. */
-export interface RequestHead {
-  readonly method: string;
-  readonly target: string;
-  /** Names and values in turn, as received. */
-  readonly headers: readonly string[];
-}

@@ -3,7 +3,9 @@
  * another, and whatever cannot be completed costs the client its connection.
  */
 import type { IncomingMessage } from 'node:http';
-import { RingloadError, toWireError } from '../../../../base/errors.ts';
+import { RingloadError, toRingloadError, toWireError } from '../../../../base/errors.ts';
+import type { Resumed } from '../../../../data/pieces.ts';
+import type { GuestClient, ProducedBody, RequestHead } from '../../../own-answers.ts';
 import type {
   FromAnswering,
   PieceEnd,
@@ -11,11 +13,10 @@ import type {
   SentPiece,
   ToAnswering,
 } from './answer-messages.ts';
-import type { Resumed } from '../../../own-answers.ts';
-import type { ClientResponse, RequestHead } from './client-response.ts';
 import type { FileBytes } from '../sending/memory-file.ts';
 import type { SendOutlet } from '../sending/sender.ts';
 import type { PeerRead } from '../../../../data/io/peer-read.ts';
+import type { ClientResponse } from './client-response.ts';
 import { RangeSender, type SenderParts } from '../sending/range-sender.ts';
 
 export interface ExchangeParts extends SenderParts {
@@ -24,7 +25,21 @@ export interface ExchangeParts extends SenderParts {
   readonly bodyStallMs: number;
   readonly tell: (message: FromAnswering) => void;
   readonly heldOf: (heldId: number) => PeerRead | undefined;
+  readonly produce: (order: unknown, outerId: number) => ProducedBody;
   readonly onOver: (exchange: HttpExchange) => void;
+}
+
+/** A request that the main thread has to respond to. */
+export interface ForwardedRequest {
+  readonly head: RequestHead;
+  readonly body?: IncomingMessage | undefined;
+  readonly response: ClientResponse;
+  /** Whether the client waits for `100 Continue`. */
+  readonly isAsked?: boolean;
+  /** A part of the response was sent: the main thread sends the rest. */
+  readonly resumed?: Resumed | undefined;
+  readonly guest?: GuestClient | undefined;
+  readonly outerId?: number | undefined;
 }
 
 /** Most bytes of a request's body that are on their way to the main thread. */
@@ -54,33 +69,20 @@ export class HttpExchange implements SendOutlet {
   #isAnswered = false;
   #isOver = false;
 
-  /** @param exchange.isAsked whether the client waits to hear that its body is wanted. */
-  constructor(
-    id: number,
-    exchange: {
-      readonly head: RequestHead;
-      readonly body?: IncomingMessage | undefined;
-      readonly response: ClientResponse;
-      readonly isAsked: boolean;
-      /** A part of the answer was sent: the main thread sends the rest. */
-      readonly resumed?: Resumed;
-    },
-    parts: ExchangeParts,
-  ) {
+  constructor(id: number, exchange: ForwardedRequest, parts: ExchangeParts) {
     this.id = id;
-    const { head, body, resumed } = exchange;
+    const { head, body, resumed, guest, outerId } = exchange;
     this.#body = body;
     this.#response = exchange.response;
     this.#parts = parts;
-    this.#wantsBody = !exchange.isAsked;
+    this.#wantsBody = exchange.isAsked !== true;
     this.#response.on('error', ignore);
     this.#response.once('close', () => {
       this.#over();
     });
     const { method, target, headers } = head;
     const hasBody = body !== undefined;
-    const rest = resumed && { resumed };
-    parts.tell({ kind: 'request', id, method, target, headers, hasBody, ...rest });
+    parts.tell({ kind: 'request', id, method, target, headers, hasBody, resumed, guest, outerId });
     if (body) this.#takeBody(body);
   }
 
@@ -100,6 +102,10 @@ export class HttpExchange implements SendOutlet {
       case 'piece':
         if (message.head) this.#head = message.head;
         this.#send(message.piece);
+        break;
+      case 'produce':
+        this.#head = { ...message.head, length: Infinity };
+        void this.#produce(message.order);
         break;
       case 'cut':
         this.#response.destroy();
@@ -249,6 +255,38 @@ export class HttpExchange implements SendOutlet {
     const chunk = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     this.write(chunk, (error) => {
       if (!error) this.#ended({ sentBytes: chunk.length });
+    });
+  }
+
+  /** Never rejects. */
+  async #produce(order: unknown): Promise<void> {
+    let sentBytes = 0;
+    try {
+      const body = this.#parts.produce(order, this.id);
+      for await (const chunk of body) {
+        if (!(await this.#sendProduced(chunk))) return;
+        sentBytes += chunk.length;
+        body.recycle(chunk);
+      }
+      this.#ended({ sentBytes });
+    } catch (thrown) {
+      const error = toWireError(toRingloadError(thrown));
+      this.#ended({ sentBytes, fault: { kind: 'broken', error } });
+    }
+  }
+
+  /** False: the client is gone. */
+  #sendProduced(chunk: Uint8Array): Promise<boolean> {
+    if (this.#isOver) return Promise.resolve(false);
+    return new Promise((resolve) => {
+      this.#stop = () => {
+        resolve(false);
+      };
+      this.#watch();
+      this.write(Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length), (error) => {
+        this.#response.socket?.setTimeout(0);
+        resolve(!error);
+      });
     });
   }
 

@@ -3,9 +3,10 @@
  * segment's owner. What cannot be sent the main thread sends, from the byte that was reached: it
  * knows other sources, and what to do about damage.
  */
-import type { OwnAnswer, OwnPart, PeerPart, Resumed } from '../../../own-answers.ts';
 import type { FileBytes } from '../sending/memory-file.ts';
 import type { SendOutlet } from '../sending/sender.ts';
+import type { Resumed } from '../../../../data/pieces.ts';
+import type { OwnAnswer, OwnPart, PeerPart } from '../../../own-answers.ts';
 import type { ClientResponse } from './client-response.ts';
 import { PartRelay, type RelayParts } from './part-relay.ts';
 import { RangeSender, type SenderParts } from '../sending/range-sender.ts';

@@ -1,12 +1,18 @@
 /** The requests that this thread is answering by itself. */
-import type { DistantAnswer, OwnAnswer, Resumed } from '../../../own-answers.ts';
+import type { Resumed } from '../../../../data/pieces.ts';
+import type { ReadPlan } from '../../../own-answers.ts';
 import type { ClientResponse } from './client-response.ts';
-import { OwnExchange } from './own-exchange.ts';
+import { OwnExchange, type OwnUses } from './own-exchange.ts';
 import { OwnPeerExchange, type OwnPeerParts } from './own-peer-exchange.ts';
 import type { SenderParts } from '../sending/range-sender.ts';
 
 /** Time between two checks for peers that take too long. */
 const LOOK_MS = 50;
+
+interface PlanEnds extends Pick<OwnUses, 'onForward'> {
+  /** The response has ended without the main thread. */
+  readonly onDone?: (() => void) | undefined;
+}
 
 export class OwnExchanges {
   readonly #parts: SenderParts & OwnPeerParts;
@@ -28,34 +34,29 @@ export class OwnExchanges {
     return this.#runningCount + this.#asking.length;
   }
 
-  /** @param onForward the main thread is to answer, or to continue the answer */
-  run(
-    response: ClientResponse,
-    answer: OwnAnswer | DistantAnswer,
-    onForward: (resumed?: Resumed) => void,
-  ): void {
+  run(response: ClientResponse, answer: ReadPlan, ends: PlanEnds): void {
     if ('endpoint' in answer) {
       const leave = (): void => {
         const last = this.#asking.pop();
         if (last && last !== exchange) this.#asking[this.#asking.indexOf(exchange)] = last;
       };
-      const onInstead = (instead: OwnAnswer | DistantAnswer): void => {
+      const onInstead = (instead: ReadPlan): void => {
         leave();
-        this.run(response, instead, onForward);
+        this.run(response, instead, ends);
       };
-      const uses = { onInstead, ...this.#usesOf(leave, onForward) };
+      const uses = { onInstead, ...this.#usesOf(leave, ends) };
       const exchange = new OwnPeerExchange(response, answer, this.#parts, uses);
       this.#asking.push(exchange);
       this.#watch();
       exchange.start();
     } else {
-      const uses = this.#usesOf(() => this.#runningCount--, onForward);
+      const uses = this.#usesOf(() => this.#runningCount--, ends);
       this.#runningCount++;
       new OwnExchange(response, answer, this.#parts, uses).start();
     }
   }
 
-  #usesOf(leave: () => void, onForward: (resumed?: Resumed) => void) {
+  #usesOf(leave: () => void, { onForward, onDone }: PlanEnds): OwnUses {
     return {
       onForward: (resumed?: Resumed) => {
         leave();
@@ -63,6 +64,7 @@ export class OwnExchanges {
       },
       onOver: () => {
         leave();
+        onDone?.();
         this.#onOver();
       },
     };

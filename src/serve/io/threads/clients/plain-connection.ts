@@ -9,6 +9,8 @@ import { KEEP_ALIVE_S, PlainResponse, type ResponseOutlet } from './plain-respon
 
 interface ConnectionUses {
   readonly headersTimeoutMs: number;
+  /** The raw response after that time. Default: one without a body. */
+  readonly timedOut?: string | undefined;
   readonly nowMs: () => number;
   readonly keepsAlive: () => boolean;
   readonly onRequest: (request: PlainRequest, response: PlainResponse) => void;
@@ -119,7 +121,7 @@ export class PlainConnection {
     if (this.#isUsed && !this.#bytes) {
       if (waitedMs > 1000 * KEEP_ALIVE_S) this.#socket.destroy();
     } else if (waitedMs > this.#uses.headersTimeoutMs) {
-      this.#socket.end(TIMED_OUT, () => this.#socket.destroy());
+      this.#socket.end(this.#uses.timedOut ?? TIMED_OUT, () => this.#socket.destroy());
     }
   }
 

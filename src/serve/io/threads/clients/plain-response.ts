@@ -1,6 +1,6 @@
 /**
  * An answer to a plain request: head and first bytes leave in one piece. It has the length that its
- * head promises, or its connection ends.
+ * head promises, or its connection ends. One that begins without a length is sent in chunks.
  */
 import { STATUS_CODES } from 'node:http';
 import { FileBytes } from '../sending/memory-file.ts';
@@ -37,6 +37,7 @@ export class PlainResponse implements ClientResponse {
   #isHeadSent = false;
   #room: Buffer | undefined;
   #unsentBytes = 0;
+  #isChunked = false;
   #onClose: (() => void)[] = [];
   #isOver = false;
 
@@ -113,7 +114,11 @@ export class PlainResponse implements ClientResponse {
     if (this.#isOver) return;
     const hasBody = this.#hasBody;
     const body = hasBody && bytes && bytes.length > 0 ? bytes : undefined;
-    const head = this.#isHeadSent ? '' : this.#begin(body?.length ?? 0);
+    const head = this.#isHeadSent ? '' : this.#begin(isLast ? (body?.length ?? 0) : undefined);
+    if (this.#isChunked && head !== undefined && !(body instanceof FileBytes)) {
+      this.socket.write(chunkOf(head, body, isLast), done);
+      return;
+    }
     this.#unsentBytes -= body?.length ?? 0;
     // Why: a client that waits for promised bytes would take the next answer for them.
     const hasOtherLength = this.#unsentBytes < 0 || (isLast && hasBody && this.#unsentBytes > 0);
@@ -140,8 +145,8 @@ export class PlainResponse implements ClientResponse {
     return !this.#isHead && status >= 200 && status !== 204 && status !== 304;
   }
 
-  /** Undefined: it cannot be sent. */
-  #begin(bodyBytes: number): string | undefined {
+  /** Undefined: it cannot be sent. @param bodyBytes undefined: more may follow */
+  #begin(bodyBytes: number | undefined): string | undefined {
     const { status, headers } = this.#head ?? { status: 200, headers: [] };
     let text = statusLine(status);
     let lengthBytes: number | undefined;
@@ -157,7 +162,10 @@ export class PlainResponse implements ClientResponse {
     }
     if (lengthBytes === undefined && this.#hasBody) {
       lengthBytes = bodyBytes;
-      text += `content-length: ${bodyBytes}\r\n`;
+      this.#isChunked = bodyBytes === undefined;
+      text += this.#isChunked
+        ? 'transfer-encoding: chunked\r\n'
+        : `content-length: ${bodyBytes}\r\n`;
     }
     this.#unsentBytes = this.#hasBody ? (lengthBytes ?? 0) : 0;
     this.#isHeadSent = true;
@@ -168,6 +176,13 @@ export class PlainResponse implements ClientResponse {
         : 'Connection: close\r\n';
     return `${text}Date: ${dateLine()}\r\n${rest}\r\n`;
   }
+}
+
+function chunkOf(head: string, body: Uint8Array | undefined, isLast: boolean): Uint8Array[] {
+  const end = isLast ? '0\r\n\r\n' : '';
+  if (!body) return [Buffer.from(head + end, 'latin1')];
+  const start = Buffer.from(`${head}${body.length.toString(16)}\r\n`, 'latin1');
+  return [start, body, Buffer.from(`\r\n${end}`)];
 }
 
 export function statusLine(status: number): string {

@@ -16,10 +16,14 @@ interface Client {
 
 interface Options {
   readonly host: string;
-  readonly port: number;
+  /** Undefined: the thread listens nowhere. */
+  readonly port: number | undefined;
   readonly place: ThreadPlace;
   readonly listenerFd?: number | undefined;
 }
+
+/** Not 0, which would mean that the thread has never been ready. */
+const NO_PORT = -1;
 
 export class SharedPort {
   readonly #options: Options;
@@ -41,13 +45,18 @@ export class SharedPort {
   }
 
   /** Errors are events of the server. */
-  listen(server: Server, onListening: (port: number, fd: number) => void): void {
+  listen(server: Server, onListening: (listening: { port: number; fd?: number }) => void): void {
     const { host, port, listenerFd } = this.#options;
     const listening = (): void => {
       this.#loads.listens();
       const { _handle: handle } = server as { _handle?: { readonly fd?: number } };
-      onListening((server.address() as AddressInfo).port, handle?.fd ?? -1);
+      onListening({ port: (server.address() as AddressInfo).port, fd: handle?.fd ?? -1 });
     };
+    if (port === undefined) {
+      this.#loads.listens();
+      onListening({ port: NO_PORT });
+      return;
+    }
     if (listenerFd === undefined) {
       server.listen(port, host, listening);
       return;

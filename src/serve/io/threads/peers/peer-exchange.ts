@@ -15,8 +15,8 @@ import {
   TAIL_BYTES,
   TAIL_HEADER,
 } from '../../../../data/segment-request.ts';
+import type { RequestHead } from '../../../own-answers.ts';
 import type { ServedRange } from '../../../served-range.ts';
-import type { RequestHead } from '../clients/client-response.ts';
 import { type PlainResponse, statusLine } from '../clients/plain-response.ts';
 import type { FileBytes } from '../sending/memory-file.ts';
 import { RangeSender } from '../sending/range-sender.ts';

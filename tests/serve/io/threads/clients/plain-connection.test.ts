@@ -6,12 +6,10 @@ import { setTimeout as delay } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { silentLogger } from '../../../../../src/base/logger.ts';
 import { type Random, randomInt, SeededRandom } from '../../../../../src/base/random.ts';
+import type { ThreadAnswer } from '../../../../../src/serve/own-answers.ts';
 import { fixedGrace } from '../../../../support/fixed-grace.ts';
 import { waitFor } from '../../../../support/wait-for.ts';
-import type {
-  AnswerServerOptions,
-  ThreadAnswer,
-} from '../../../../../src/serve/io/answer-options.ts';
+import type { AnswerServerOptions } from '../../../../../src/serve/io/answer-options.ts';
 import { startAnswerServer } from '../../../../../src/serve/io/answer-server.ts';
 import { seedOf } from '../../../../support/seed.ts';
 

@@ -1,0 +1,178 @@
+/**
+ * The doors of the REST port and of the port for Alluxio's clients in a serving thread: files by path,
+ * the files of the hub's protocol, and Alluxio's pages. They take the requests that the routes would
+ * answer with a file. Whatever they do not take, or refuse, goes to the routes.
+ */
+import { hashOf } from '../../access/access-list.ts';
+import { ANYONE, mayUse, type Principal } from '../../access/principal.ts';
+import { BoundedMap } from '../../base/bounded-map.ts';
+import { parseRange, type RangeSpec } from '../../base/http/byte-range.ts';
+import { HeaderMap, type Field } from '../../base/http/header-map.ts';
+import type { FileRequest } from '../../files/door.ts';
+import { checkFilePath, jobPathOf } from '../../job/spec/canonical-path.ts';
+import type { CountedRequests, GuestClient, RequestHead } from '../../serve/own-answers.ts';
+import { tokenOf } from '../access/guard.ts';
+import { pathFromQuery } from '../alluxio/worker/file-id.ts';
+import { pageOf, rangeOf, windowOf } from '../alluxio/worker/windows.ts';
+import { refuseForeignPage } from '../foreign-pages.ts';
+import { NOSNIFF, requestIdOf } from '../middleware.ts';
+import { parseTarget, type RequestTarget } from '../query.ts';
+import { contentResponse, type ContentRequest } from './content.ts';
+
+/** Plain values. */
+export interface DoorSettings {
+  /** Names of this peer. */
+  readonly hosts: readonly string[];
+  readonly queryMaxBytes: number;
+  readonly pageSizeBytes: number;
+}
+
+/** What a route of the hub has found out about a repository at a revision. Plain values. */
+export interface RepositoryAdvice {
+  /** The URL's path up to the name of a file. */
+  readonly prefix: string;
+  readonly route: string;
+  readonly root: string;
+  readonly commit: string;
+  /** Of the files of that commit, by name. */
+  readonly versions: ReadonlyMap<string, string>;
+}
+
+/** What a target asks for. */
+interface Named extends Pick<ContentRequest, 'window'> {
+  /** For metrics. */
+  readonly route: string;
+  readonly path: string;
+  /** Default: that of the Range header. */
+  readonly range?: RangeSpec | undefined;
+  /** The file has to be in this version, which belongs to this commit. */
+  readonly pinned?: { readonly version: string; readonly commit: string };
+}
+
+export const RESOLVE = /^(\/hf\/(?:datasets\/)?[^/]+\/[^/]+\/resolve\/[^/]+\/)(.+)$/;
+const BY_ID = /^\/v1\/(chunk|range|file)\/([0-9a-fA-F]{64})(?:\/page\/([^/]+))?$/;
+/** After this time one request asks the route again, and after the second one all do. */
+const ADVICE_RENEW_MS = 2000;
+const ADVICE_MAX_MS = 5000;
+const REPOSITORY_MAX_COUNT = 32;
+
+export class ThreadDoors {
+  /** By the hash of their tokens. Undefined: nobody needs a token. */
+  principals: ReadonlyMap<string, Principal> | undefined = new Map();
+  readonly #settings: DoorSettings;
+  readonly #nowMs: () => number;
+  readonly #repositories = new BoundedMap<
+    string,
+    RepositoryAdvice & { readonly sinceMs: number; isRenewing: boolean }
+  >(REPOSITORY_MAX_COUNT);
+  #counted: CountedRequests[] = [];
+
+  constructor(settings: DoorSettings, nowMs: () => number) {
+    this.#settings = settings;
+    this.#nowMs = nowMs;
+  }
+
+  /** Undefined: it is no plain read of a file. @throws where the route would refuse the request */
+  match(head: RequestHead, client: GuestClient): FileRequest | undefined {
+    const { hosts, queryMaxBytes } = this.#settings;
+    const sinceMs = this.#nowMs();
+    const { method } = head;
+    const isHead = method === 'HEAD';
+    const headers = HeaderMap.ofFlat(head.headers);
+    const principal = this.#principalOf(headers.find('authorization') ?? '');
+    if (!principal) return undefined;
+    refuseForeignPage(headers, client.localAddress, hosts);
+    const isWorker = client.port === 'worker';
+    const target = parseTarget(head.target, queryMaxBytes, { isLenient: isWorker });
+    const asked = parseRange(headers.get('range'));
+    const named = isWorker
+      ? this.#page(target, head.target)
+      : (fileOf(target, !isHead && asked !== undefined) ??
+        (isHead ? undefined : this.#hubFile(target, principal)));
+    if (!named) return undefined;
+    const { route, path, window, pinned } = named;
+    let status = 0;
+    return {
+      path,
+      principal,
+      range: window ? named.range : asked,
+      isHead,
+      respond: (record) => {
+        if (pinned && pinned.version !== record.version) throw new Error('another commit');
+        const response = contentResponse(record, { isHead, headers, window });
+        const all: Field[] = [['X-Request-Id', requestIdOf(headers.get('x-request-id'))], NOSNIFF];
+        if (pinned) all.push(['X-Repo-Commit', pinned.commit]);
+        all.push(...response.headers);
+        ({ status } = response);
+        return { status, headers: all, range: response.range };
+      },
+      onDone: () => {
+        this.#count(route, method, status).push((this.#nowMs() - sinceMs) / 1000);
+      },
+    };
+  }
+
+  advise(advice: RepositoryAdvice): void {
+    this.#repositories.set(advice.prefix, { ...advice, sinceMs: this.#nowMs(), isRenewing: false });
+  }
+
+  /** The requests that were served since the last call. */
+  takeCounted(): readonly CountedRequests[] {
+    const counted = this.#counted;
+    this.#counted = [];
+    return counted;
+  }
+
+  #principalOf(authorization: string): Principal | undefined {
+    if (!this.principals) return ANYONE;
+    const token = tokenOf(authorization);
+    return token === undefined ? undefined : this.principals.get(hashOf(token));
+  }
+
+  /**
+   * Clients learn the commit of a revision from HEAD, which always goes to the route. GET may name a
+   * commit that is some seconds old, but only with the file's present version, which that commit has too.
+   */
+  #hubFile({ path }: RequestTarget, principal: Principal): Named | undefined {
+    const [, prefix = '', encoded = ''] = RESOLVE.exec(path) ?? [];
+    const repository = this.#repositories.get(prefix);
+    if (!repository || !mayUse(principal, repository.root)) return undefined;
+    const ageMs = this.#nowMs() - repository.sinceMs;
+    if (ageMs > (repository.isRenewing ? ADVICE_MAX_MS : ADVICE_RENEW_MS)) {
+      repository.isRenewing = true;
+      return undefined;
+    }
+    const { route, root, commit, versions } = repository;
+    const name = decodeURIComponent(encoded);
+    const version = versions.get(name);
+    if (version === undefined) return undefined;
+    return { route, path: `${root}/${name}`, pinned: { version, commit } };
+  }
+
+  /** Clients that send only the id of a file, or a path of Alluxio, need the route. */
+  #page({ path: urlPath, query }: RequestTarget, rawTarget: string): Named | undefined {
+    const [, kind, id, index] = BY_ID.exec(urlPath) ?? [];
+    if (id === undefined || (kind === 'file') !== (index !== undefined)) return undefined;
+    const given = pathFromQuery(rawTarget.slice(urlPath.length + 1), 'ufsFullPath', id);
+    if (given === undefined || given.startsWith('/')) return undefined;
+    const path = checkFilePath(jobPathOf(given));
+    if (kind === 'chunk') return { route: '/v1/chunk/:id', path, window: windowOf() };
+    const range =
+      index === undefined ? rangeOf(query) : pageOf(query, index, this.#settings.pageSizeBytes);
+    const route = index === undefined ? '/v1/range/:id' : '/v1/file/:id/page/:index';
+    return range && { route, path, range, window: windowOf(range) };
+  }
+
+  #count(route: string, method: string, status: number): number[] {
+    let counted = this.#counted.find(
+      (each) => each.route === route && each.method === method && each.status === status,
+    );
+    if (!counted) this.#counted.push((counted = { route, method, status, seconds: [] }));
+    return counted.seconds;
+  }
+}
+
+function fileOf({ path: route, query }: RequestTarget, hasRange: boolean): Named | undefined {
+  if (route !== '/v1/files/content' && !(route === '/v1/files' && hasRange)) return undefined;
+  return { route, path: checkFilePath(query.allowOnly('path').require('path')) };
+}

@@ -1,0 +1,232 @@
+/**
+ * One request that a serving thread has forwarded, and its response, as the main thread sees them. Short
+ * responses go back whole. A range goes in pieces, which the thread reads, checks and sends; a piece keeps
+ * its place until the thread reports how it ended.
+ */
+import { fromWireError, RingloadError, toRingloadError } from '../../base/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import type { HeldReads, Piece, PieceFlow, PieceReport } from '../../data/pieces.ts';
+import { pairsOf, type ThreadAnswer } from '../own-answers.ts';
+import { servedRange } from '../served-range.ts';
+import type { ThreadRequest } from './answer-options.ts';
+import { RequestBody } from './request-body.ts';
+import type {
+  FromAnswering,
+  PieceEnd,
+  PlainAnswer,
+  SentPiece,
+  ToAnswering,
+} from './threads/clients/answer-messages.ts';
+
+const GONE = new RingloadError('cancelled', 'the client went away');
+
+export interface ExchangeUses {
+  readonly post: (message: ToAnswering) => void;
+  readonly via: HeldReads;
+  readonly recycle?: ((chunk: Uint8Array) => void) | undefined;
+  readonly logger: Logger;
+}
+
+export interface Responder {
+  /** Never rejects. */
+  readonly answer: (request: ThreadRequest) => Promise<ThreadAnswer>;
+  /** In place of a response whose body failed before a byte of it had left. */
+  readonly failed: (error: RingloadError, request: ThreadRequest) => ThreadAnswer;
+}
+
+type Head = Pick<ThreadAnswer, 'status' | 'headers'>;
+
+export class ThreadExchange {
+  readonly request: ThreadRequest;
+  /** Responds to the inner requests of a body that the thread produces. */
+  inner: Responder | undefined;
+  /** Called once, when the response was sent or the client is gone. */
+  onOver: () => void = () => undefined;
+  readonly #id: number;
+  readonly #uses: ExchangeUses;
+  readonly #body: RequestBody | undefined;
+  /** Goes with the next piece. */
+  #head: (PlainAnswer & { readonly length: number }) | undefined;
+  #isOver = false;
+  /** Waits for the end of the piece that was given out. */
+  #onEnd: ((end: PieceEnd | 'gone') => void) | undefined;
+
+  constructor(message: Extract<FromAnswering, { kind: 'request' }>, uses: ExchangeUses) {
+    const { id, method, target, hasBody, resumed } = message;
+    this.#id = id;
+    this.#uses = uses;
+    const taken = (bytes: number): void => {
+      uses.post({ kind: 'taken', id, bytes });
+    };
+    const body = (this.#body = hasBody ? new RequestBody(taken) : undefined);
+    const more = { ...(body && { body }), ...(resumed && { resumed }) };
+    this.request = { method, target, headers: pairsOf(message.headers), via: uses.via, ...more };
+  }
+
+  receive(message: Extract<FromAnswering, { kind: 'body' | 'body-end' | 'ended' }>): void {
+    if (message.kind === 'body') this.#body?.push(message.bytes);
+    else if (message.kind === 'body-end') this.#body?.end(message.isWhole ? undefined : GONE);
+    else this.#onEnd?.(message.end);
+  }
+
+  over(): void {
+    this.#isOver = true;
+    this.#body?.end(GONE);
+    this.#onEnd?.('gone');
+    this.onOver();
+  }
+
+  /** Never rejects. */
+  async respondWith({ answer, failed }: Responder): Promise<void> {
+    const response = await answer(this.request);
+    const { body, rest } = response;
+    if (body && 'pieces' in body) {
+      await this.sendRange(response, body).catch((thrown: unknown) => {
+        this.sendWhole(failed(toRingloadError(thrown), this.request));
+      });
+    } else if (rest) {
+      this.#post({ kind: 'begin', id: this.#id, answer: plainOf(response) });
+      this.finish(await rest);
+    } else this.sendWhole(response);
+  }
+
+  sendWhole(response: ThreadAnswer): void {
+    this.#post({ kind: 'answer', id: this.#id, answer: plainOf(response) });
+  }
+
+  /** @throws the error of a source that fails before any byte has left. Later ones cut the connection. */
+  async sendRange(
+    head: Head,
+    { length, pieces }: { readonly length: number; readonly pieces: PieceFlow },
+  ): Promise<void> {
+    this.begin(head, length);
+    let sentBytes = 0;
+    try {
+      if (length === 0) this.sendWhole(head);
+      let report: PieceReport | undefined;
+      for (;;) {
+        const step = await pieces.next(report);
+        if (step.done || this.#isOver) break;
+        report = await this.#sendPiece(step.value);
+        sentBytes += report.sentBytes;
+      }
+      if (sentBytes !== length) throw new RingloadError('internal', 'the range ended early');
+    } catch (thrown) {
+      this.#fail(toRingloadError(thrown), sentBytes);
+    } finally {
+      await pieces.return();
+    }
+  }
+
+  /** Lets the thread make the body. @throws as {@link sendRange} */
+  async produce(head: Head, order: unknown): Promise<void> {
+    const ended = this.#nextEnd();
+    this.#post({ kind: 'produce', id: this.#id, head: plainOf(head), order });
+    const end = await ended;
+    if (end === 'gone') return;
+    if (end.fault?.kind === 'broken') this.#fail(fromWireError(end.fault.error), end.sentBytes);
+    else this.finish();
+  }
+
+  /** The head leaves with the first bytes. @param length Infinity: the body ends with {@link finish} */
+  begin(head: Head, length: number): void {
+    this.#head = { status: head.status, headers: head.headers.flat(), length };
+  }
+
+  /** Resolves when the system has taken the bytes. False: the client is gone. */
+  async write(bytes: Uint8Array): Promise<boolean> {
+    const ended = this.#nextEnd();
+    this.#send({ kind: 'chunk', bytes });
+    return (await ended) !== 'gone';
+  }
+
+  finish(bytes: Uint8Array = new Uint8Array()): void {
+    this.#post({ kind: 'finish', id: this.#id, bytes });
+  }
+
+  cut(): void {
+    this.#post({ kind: 'cut', id: this.#id });
+  }
+
+  advise(advice: unknown): void {
+    this.#uses.post({ kind: 'advice', advice });
+  }
+
+  async #sendPiece(piece: Piece): Promise<PieceReport> {
+    const { placed, held } = piece;
+    if (!placed && !held) return this.#sendChunks(piece);
+    const ended = this.#nextEnd();
+    if (placed)
+      this.#send({ kind: 'place', range: servedRange(placed.segment, placed.from, piece.length) });
+    else if (held) this.#send({ kind: 'held', heldId: held.id });
+    const end = await ended;
+    if (end === 'gone') return { sentBytes: 0, failure: GONE };
+    const { sentBytes, fault } = end;
+    if (!fault) return { sentBytes };
+    if (fault.kind === 'broken') return { sentBytes, failure: fromWireError(fault.error) };
+    if (!placed) return { sentBytes };
+    const failure =
+      fault.kind === 'damaged'
+        ? placed.segment.damaged()
+        : placed.segment.unread(fault.systemCode, fault.message);
+    return { sentBytes, failure };
+  }
+
+  /** The last chunk is held back until its source has ended, because the source may still fail. */
+  async #sendChunks(piece: Piece): Promise<PieceReport> {
+    let sentBytes = 0;
+    let takenBytes = 0;
+    const chunks = piece.chunks()[Symbol.asyncIterator]();
+    try {
+      for (let step = await chunks.next(); !step.done;) {
+        const chunk = step.value;
+        takenBytes += chunk.length;
+        let following: IteratorResult<Uint8Array> | undefined;
+        if (takenBytes >= piece.length) following = await chunks.next();
+        if (takenBytes > piece.length || following?.done === false) {
+          throw new RingloadError('ufs_bad_response', 'a source sent more than was asked for');
+        }
+        if (!(await this.write(chunk))) return { sentBytes, failure: GONE };
+        sentBytes += chunk.length;
+        this.#uses.recycle?.(chunk);
+        step = following ?? (await chunks.next());
+      }
+    } catch (thrown) {
+      return { sentBytes, failure: toRingloadError(thrown) };
+    }
+    return { sentBytes };
+  }
+
+  /** @throws the error if no byte has left yet */
+  #fail(error: RingloadError, sentBytes: number): void {
+    if (this.#isOver) return;
+    if (sentBytes === 0) throw error;
+    const { code, message } = error;
+    this.#uses.logger.warn('cut an answer off: its source failed', { code, error: message });
+    this.cut();
+  }
+
+  #send(piece: SentPiece): void {
+    this.#post({ kind: 'piece', id: this.#id, piece, ...(this.#head && { head: this.#head }) });
+    this.#head = undefined;
+  }
+
+  #post(message: ToAnswering): void {
+    if (!this.#isOver) this.#uses.post(message);
+  }
+
+  #nextEnd(): Promise<PieceEnd | 'gone'> {
+    if (this.#isOver) return Promise.resolve('gone');
+    return new Promise((resolve) => {
+      this.#onEnd = (end) => {
+        this.#onEnd = undefined;
+        resolve(end);
+      };
+    });
+  }
+}
+
+function plainOf({ status, headers, body }: ThreadAnswer): PlainAnswer {
+  const bytes = body && !('pieces' in body) ? body : undefined;
+  return { status, headers: headers.flat(), ...(bytes && { body: bytes }) };
+}

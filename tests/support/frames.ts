@@ -1,0 +1,25 @@
+/** Reads the response of `POST /v1/files/batch` in the format `frames`. */
+interface Frame {
+  readonly name: string;
+  readonly version?: string;
+  readonly error?: { readonly code: string; readonly message: string };
+  readonly text: string;
+}
+
+/** @throws if the answer does not end with a frame of zeros */
+export function framesOf(answer: Buffer): readonly Frame[] {
+  const frames: Frame[] = [];
+  for (let at = 0; ;) {
+    const headBytes = answer.readUInt32BE(at);
+    const bodyBytes = Number(answer.readBigUInt64BE(at + 4));
+    at += 12;
+    if (headBytes === 0) {
+      if (at !== answer.length) throw new Error('bytes follow the last frame');
+      return frames;
+    }
+    const head = JSON.parse(answer.toString('utf8', at, at + headBytes)) as Omit<Frame, 'text'>;
+    at += headBytes;
+    frames.push({ ...head, text: answer.toString('latin1', at, at + bodyBytes) });
+    at += bodyBytes;
+  }
+}
