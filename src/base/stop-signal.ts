@@ -58,6 +58,16 @@ export class StopController implements StopSignal {
 
 const NONE: readonly never[] = [];
 
+/** The outcome of `work`, or the reason of the signal if it aborts first. The work goes on. */
+export function unlessAborted<T>(work: Promise<T>, signal: StopSignal): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(signal.reason);
+    signal.addEventListener('abort', abort);
+    if (signal.aborted) abort();
+    void work.then(resolve, reject).finally(() => signal.removeEventListener('abort', abort));
+  });
+}
+
 /** The signal as an `AbortSignal`, which stays connected as long as `signal` exists. */
 export function asAbortSignal(signal: StopSignal): AbortSignal {
   if (signal instanceof AbortSignal) return signal;

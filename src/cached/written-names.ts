@@ -15,6 +15,17 @@ import { isAtOrBelow } from '../ufs/path.ts';
 
 export type WriteNote = readonly [path: string, loadCreatedAtMs: number];
 
+/** A client is about to write these paths. */
+export interface WriteBegin {
+  /** Id of the write. */
+  readonly write: string;
+  readonly paths: readonly string[];
+}
+
+export interface WriteEnd extends WriteBegin {
+  readonly mayHaveChanged: boolean;
+}
+
 export interface WrittenNamesOptions {
   readonly state: () => Pick<ClusterState, 'jobs'>;
   /** The notes of the last `save`. */

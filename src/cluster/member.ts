@@ -49,3 +49,8 @@ export function isOnRing(member: Member): boolean {
 export function isPresent(member: Member): boolean {
   return member.state !== 'left';
 }
+
+/** The ids of the members that have not left. */
+export function presentIds(members: ReadonlyMap<PeerId, Member>): PeerId[] {
+  return [...members.values()].filter(isPresent).map(({ id }) => id);
+}

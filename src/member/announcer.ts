@@ -18,13 +18,12 @@ import type { Logger } from '../base/logger.ts';
 import { announcedFormat } from '../cluster/cluster-format.ts';
 import { isPresent, type Announcement, type Member } from '../cluster/member.ts';
 import type { PeerNetwork } from '../peer/peer-network.ts';
+import type { PeerCalls } from './peer-calls.ts';
 import type { Proposer } from './proposer.ts';
 import type { ReplicatedState } from './replicated-state.ts';
 
-const ANNOUNCE_AGAIN = 'cluster.announceAgain';
 const CHECK_MS = 250;
 const COMMIT_DEADLINE_MS = 5000;
-const REQUEST_DEADLINE_MS = 2000;
 /** Wait after a refusal or a deadline: every attempt adds an entry to the log. */
 const RETRY_DELAY_MS = 2000;
 
@@ -33,6 +32,7 @@ export interface AnnouncerOptions {
   readonly proposer: Proposer;
   readonly state: ReplicatedState;
   readonly network: PeerNetwork;
+  readonly calls: PeerCalls;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -58,10 +58,9 @@ export class Announcer {
 
   constructor(options: AnnouncerOptions) {
     this.#options = options;
-    options.network.onRequest(ANNOUNCE_AGAIN, () => {
+    options.calls.announceAgain.handle(() => {
       this.#isAsked = true;
       this.#checkSoon();
-      return Promise.resolve(null);
     });
   }
 
@@ -163,7 +162,7 @@ export class Announcer {
   /** `late`: the member has a link to this peer and did not answer. */
   async #ask(member: Member): Promise<'late' | undefined> {
     try {
-      await this.#options.network.request(member.id, ANNOUNCE_AGAIN, null, REQUEST_DEADLINE_MS);
+      await this.#options.calls.announceAgain.ask(member.id, null);
       return undefined;
     } catch (thrown) {
       const { code } = toRingloadError(thrown);

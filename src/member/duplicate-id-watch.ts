@@ -17,40 +17,30 @@
 import { sleep, type Clock, type Timer } from '../base/clock.ts';
 import { RingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
+import { gather } from '../base/peer-call.ts';
 import type { PeerAddress, PeerNetwork } from '../peer/peer-network.ts';
+import type { AliveReply, PeerCalls } from './peer-calls.ts';
 
-export const ALIVE = 'cluster.alive';
-const DEADLINE_MS = 1000;
 const POLL_MS = 250;
 const WATCH_MS = 2000;
 
-interface AliveReply {
-  /** The process to which the member has a live link under the caller's id; absent without a link. */
-  readonly instance: string | undefined;
-  /** The cluster has removed the caller. */
-  readonly left: boolean;
-}
-
 /** Answers callers with the process to which this peer has a link under the caller's id. */
 export function answerAlive(
-  {
-    network,
-    linkTimeoutMs,
-    clock,
-  }: Pick<DuplicateIdOptions, 'network' | 'linkTimeoutMs' | 'clock'>,
+  { network, calls, linkTimeoutMs, clock }: Omit<DuplicateIdOptions, 'self' | 'others'>,
   hasLeft: (id: PeerId) => boolean,
 ): void {
-  network.onRequest(ALIVE, (from): Promise<AliveReply> => {
+  calls.alive.handle((_, from) => {
     const link = network.linkTo(from);
     // On a busy host a silent link stays open beyond its timeout.
     const isLive = clock.nowMs() - (link?.lastHeardMs ?? -Infinity) <= linkTimeoutMs;
-    return Promise.resolve({ instance: isLive ? link?.instance : undefined, left: hasLeft(from) });
+    return { instance: isLive ? link?.instance : undefined, left: hasLeft(from) };
   });
 }
 
 export interface DuplicateIdOptions {
   readonly self: PeerId;
   readonly network: PeerNetwork;
+  readonly calls: PeerCalls;
   /** The other members, as this peer knows them. */
   readonly others: () => readonly PeerAddress[];
   /** Silence after which a link is closed. */
@@ -149,20 +139,12 @@ function showsTwin(
 }
 
 /** The answers of the members that have no link to this process; without those that cannot be reached. */
-async function askUnlinked({
-  network,
-  others,
-}: DuplicateIdOptions): Promise<Map<PeerId, AliveReply>> {
-  const linked = network.links().filter(({ connected }) => connected);
-  const unlinked = others().filter(({ id }) => !linked.some(({ peerId }) => peerId === id));
-  const replies = new Map<PeerId, AliveReply>();
-  await Promise.all(
-    unlinked.map(async ({ id, address }) => {
-      const reply = await network.requestAt(address, ALIVE, null, DEADLINE_MS).catch(() => null);
-      if (reply !== null) replies.set(id, reply as AliveReply);
-    }),
-  );
-  return replies;
+async function askUnlinked(options: DuplicateIdOptions): Promise<ReadonlyMap<PeerId, AliveReply>> {
+  const { network, calls, others } = options;
+  const unlinked = others().filter(({ id }) => network.linkTo(id)?.connected !== true);
+  const addresses = new Map(unlinked.map(({ id, address }) => [id, address]));
+  const ask = (id: PeerId): Promise<AliveReply> => calls.alive.askAt(addresses.get(id) ?? '', null);
+  return (await gather([...addresses.keys()], ask)).responses;
 }
 
 function duplicateIdError(self: PeerId): RingloadError {

@@ -4,19 +4,18 @@
  * member. Why: the process of a member ends when it hears of its removal, and several voters that end
  * quickly one after the other would leave the cluster without a quorum.
  */
-import { sleep, type Clock } from '../base/clock.ts';
+import { sleep, type Clock, withTimeout } from '../base/clock.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
-import type { PeerNetwork } from '../peer/peer-network.ts';
+import { unlessAborted } from '../base/stop-signal.ts';
+import type { PeerCalls } from './peer-calls.ts';
 
-const FORCE_OUT = 'cluster.forceOut';
-const ATTEMPT_MAX_MS = 5_000;
 const RETRY_DELAY_MS = 100;
 
 interface Waiting {
   readonly id: PeerId;
   readonly from: PeerId;
-  readonly resolve: (nothing: null) => void;
+  readonly resolve: () => void;
   readonly reject: (error: unknown) => void;
 }
 
@@ -25,10 +24,8 @@ export class ForcedRemovals {
   readonly #waiting: Waiting[] = [];
   #isOpen = false;
 
-  constructor(network: Pick<PeerNetwork, 'onRequest'>) {
-    network.onRequest(FORCE_OUT, (from, payload) =>
-      this.#add(from, (payload as { readonly id: PeerId }).id),
-    );
+  constructor(calls: PeerCalls) {
+    calls.forceOut.handle(({ id }, from) => this.#add(from, id));
   }
 
   open(): void {
@@ -50,16 +47,16 @@ export class ForcedRemovals {
     for (const { id, from, resolve, reject } of this.#waiting.splice(0)) {
       try {
         await remove(id, () => {
-          if (from === id) resolve(null);
+          if (from === id) resolve();
         });
-        resolve(null);
+        resolve();
       } catch (thrown) {
         reject(thrown);
       }
     }
   }
 
-  #add(from: PeerId, id: PeerId): Promise<null> {
+  #add(from: PeerId, id: PeerId): Promise<void> {
     if (!this.#isOpen) return Promise.reject(notLeading());
     return new Promise((resolve, reject) => {
       this.#waiting.push({ id, from, resolve, reject });
@@ -73,20 +70,23 @@ export class ForcedRemovals {
  */
 export async function forceOut(
   options: {
-    readonly network: PeerNetwork;
+    readonly calls: PeerCalls;
     readonly leader: () => PeerId | undefined;
     readonly clock: Clock;
   },
   id: PeerId,
   deadlineMs: number,
 ): Promise<void> {
-  const { network, leader, clock } = options;
+  const { calls, leader, clock } = options;
   const untilMs = clock.nowMs() + deadlineMs;
   for (;;) {
     try {
       const to = leader();
       if (to === undefined) throw new RingloadError('no_leader', 'no leader is known');
-      await network.request(to, FORCE_OUT, { id }, ATTEMPT_MAX_MS);
+      // The deadline holds also when this peer leads.
+      await withTimeout(clock, calls.forceOut.deadlineMs, (signal) =>
+        unlessAborted(calls.forceOut.ask(to, { id }), signal),
+      );
       return;
     } catch (thrown) {
       const error = toRingloadError(thrown);

@@ -15,7 +15,8 @@ import { DEFAULT_TUNING } from '../raft/options.ts';
 import { planMembership, type MemberHealth } from '../raft/membership-policy.ts';
 import { ForcedRemovals } from './forced-removals.ts';
 import { LivenessJudge, type LivenessLimits } from './liveness-judge.ts';
-import { PlacementWatch, type RepairReport } from './placement-watch.ts';
+import type { RepairReport, PeerCalls } from './peer-calls.ts';
+import { PlacementWatch } from './placement-watch.ts';
 import { StatePruning, type PruningLimits } from './state-pruning.ts';
 import { successorOf } from './succession.ts';
 
@@ -28,6 +29,7 @@ export interface LeaderDutiesOptions {
   readonly self: PeerId;
   readonly consensus: Consensus;
   readonly network: PeerNetwork;
+  readonly calls: PeerCalls;
   readonly state: () => ClusterState;
   readonly commit: (command: Command) => Promise<void>;
   readonly limits: DutyLimits;
@@ -58,7 +60,7 @@ export class LeaderDuties {
     this.#options = options;
     this.#judge = new LivenessJudge(self, limits);
     this.#pruning = new StatePruning(limits);
-    this.#forced = new ForcedRemovals(options.network);
+    this.#forced = new ForcedRemovals(options.calls);
     this.#placement = new PlacementWatch({ ...options, report: repairReport });
   }
 

@@ -8,17 +8,15 @@
  */
 import type { Clock, Timer } from '../base/clock.ts';
 import type { PeerId } from '../base/ids.ts';
-import type { PeerNetwork } from '../peer/peer-network.ts';
 import type { AddressBook, Place } from './address-book.ts';
+import type { PeerCalls } from './peer-calls.ts';
 
-const PLACES = 'cluster.places';
 const SEARCH_EVERY_MS = 1000;
-const DEADLINE_MS = 2000;
 const ADDRESS_MAX_LENGTH = 512;
 
 export interface SearchOptions {
   readonly self: Place;
-  readonly network: PeerNetwork;
+  readonly calls: PeerCalls;
   /** `host:port` of the configured peers. */
   readonly addresses: readonly string[];
   readonly book: AddressBook;
@@ -37,9 +35,9 @@ export class MemberSearch {
 
   constructor(options: SearchOptions) {
     this.#options = options;
-    options.network.onRequest(PLACES, (_from, payload) => {
-      this.#note(payload);
-      return Promise.resolve(this.#places());
+    options.calls.places.handle((places) => {
+      this.#note(places);
+      return this.#places();
     });
     if (options.addresses.length > 0) this.#next();
   }
@@ -59,12 +57,12 @@ export class MemberSearch {
   }
 
   async #search(): Promise<void> {
-    const { network, addresses, hasLeader } = this.#options;
+    const { calls, addresses, hasLeader } = this.#options;
     if (hasLeader()) return;
     await Promise.all(
       addresses.map(async (address) => {
         try {
-          this.#note(await network.requestAt(address, PLACES, this.#places(), DEADLINE_MS));
+          this.#note(await calls.places.askAt(address, this.#places()));
         } catch {
           // No member is there, or one of an older version: the next search asks again.
         }

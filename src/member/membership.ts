@@ -1,19 +1,8 @@
 /** What a peer learns when it joins a cluster, and how it finds the members when it starts again. */
 import { RingloadError, toRingloadError } from '../base/errors.ts';
-import { raftId, type ClusterId, type RaftId } from '../base/ids.ts';
-import type { PeerAddress, PeerNetwork } from '../peer/peer-network.ts';
+import { raftId, type ClusterId } from '../base/ids.ts';
 import { refusalOf } from '../peer/handshake/refusal.ts';
-
-export const JOIN = 'cluster.join';
-const HELLO = 'cluster.hello';
-const HELLO_DEADLINE_MS = 2000;
-
-/** A member's answer to a peer that joins. */
-export interface JoinReply {
-  readonly clusterId: ClusterId;
-  readonly raftId: RaftId;
-  readonly members: readonly PeerAddress[];
-}
+import type { PeerCalls } from './peer-calls.ts';
 
 /**
  * Checks that the configured members belong to this peer's own cluster. If they do not, the peer was
@@ -21,14 +10,14 @@ export interface JoinReply {
  * @throws data_dir_foreign
  */
 export async function checkSameCluster(
-  network: PeerNetwork,
+  calls: PeerCalls,
   addresses: readonly string[],
   own: ClusterId,
 ): Promise<void> {
   await Promise.all(
     addresses.map(async (address) => {
       try {
-        await network.requestAt(address, HELLO, null, HELLO_DEADLINE_MS);
+        await calls.hello.askAt(address, null);
       } catch (thrown) {
         const error = toRingloadError(thrown);
         // Why only this refusal: every other failure leaves open which cluster the member belongs to.

@@ -6,33 +6,14 @@
  * a peer can hand work to another one that has answered already, so one round of answers proves nothing.
  * Two rounds in a row prove it, when every member was idle in both and received no work in between.
  */
-import type { DiskShortage } from '../base/disk-shortage.ts';
-import type { Epoch, PeerId } from '../base/ids.ts';
+import type { Epoch } from '../base/ids.ts';
 import type { ClusterState } from '../cluster/cluster-state.ts';
 import { isActiveState, type JobRecord } from '../cluster/job-record.ts';
 import type { Member } from '../cluster/member.ts';
-import type { PeerNetwork } from '../peer/peer-network.ts';
-import type { RepairStatus } from '../repair/repairer.ts';
-
-export const REPAIR_STATUS = 'repair.status';
-const STATUS_DEADLINE_MS = 2000;
-
-/** What a peer reports about its repair. */
-export interface RepairReport extends RepairStatus {
-  /** Index of the last log entry that the peer had applied when it reported. */
-  readonly appliedIndex: number;
-  /**
-   * Cache directories of the peer whose disk is too full for their configured size. They travel with
-   * this report because both are shown together. Absent in reports of older peers.
-   */
-  readonly fullDisks?: readonly ({ readonly path: string } & DiskShortage)[];
-  /** Whether everybody on another machine may use the peer's REST port. Absent in reports of older peers. */
-  readonly isRestOpen?: boolean;
-}
+import type { PeerCalls, RepairReport } from './peer-calls.ts';
 
 export interface PlacementWatchOptions {
-  readonly self: PeerId;
-  readonly network: PeerNetwork;
+  readonly calls: PeerCalls;
   readonly state: () => ClusterState;
   readonly report: () => RepairReport;
 }
@@ -87,24 +68,18 @@ export class PlacementWatch {
     const asked = [...members.values()].filter(isAwaited);
     // Why: a suspect member owns keys, and others may wait to hand data over to it.
     if (asked.some((member) => member.state === 'suspect')) return undefined;
-    const { appliedIndex } = this.#options.report();
-    try {
-      const reports = await Promise.all(asked.map(({ id }) => this.#ask(id)));
-      const isInOrder = reports.every(
-        (report) => report.idle && report.epoch === epoch && report.appliedIndex >= appliedIndex,
-      );
-      if (!isInOrder) return undefined;
-      const counts = reports.map(({ requestCount }) => requestCount);
-      return `${placeOf(state)} ${counts.join(' ')}`;
-    } catch {
-      return undefined;
-    }
-  }
-
-  async #ask(id: PeerId): Promise<RepairReport> {
-    const { self, network, report } = this.#options;
-    if (id === self) return report();
-    return (await network.request(id, REPAIR_STATUS, null, STATUS_DEADLINE_MS)) as RepairReport;
+    const { calls, report } = this.#options;
+    const { appliedIndex } = report();
+    const { responses, failed } = await calls.repairStatus.askAll(
+      asked.map(({ id }) => id),
+      null,
+    );
+    const reports = [...responses.values()];
+    const isInOrder = reports.every(
+      (each) => each.idle && each.epoch === epoch && each.appliedIndex >= appliedIndex,
+    );
+    if (failed.length > 0 || !isInOrder) return undefined;
+    return `${placeOf(state)} ${reports.map(({ requestCount }) => requestCount).join(' ')}`;
   }
 }
 

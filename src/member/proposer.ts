@@ -18,23 +18,15 @@ import {
 import type { ClusterState } from '../cluster/cluster-state.ts';
 import type { Command, CommandResult } from '../cluster/commands.ts';
 import { checkRoom } from '../cluster/state-limits.ts';
-import type { PeerNetwork } from '../peer/peer-network.ts';
 import type { Consensus } from '../raft/consensus.ts';
+import type { PeerCalls } from './peer-calls.ts';
 
-const PROPOSE = 'cluster.propose';
-/**
- * For commands that need a newer format than the first one. Why a request of its own: a leader of
- * the first release would append the command, and stop every peer of its version.
- */
-const PROPOSE_IN_FORMAT = 'cluster.proposeInFormat';
 const ADVICE = 'this version of Ringload is too old: install the one that the other peers run';
 const RETRY_DELAY_MS = 100;
-/** Longest wait for one answer, so that a deadline allows for another leader. */
-const ATTEMPT_MAX_MS = 3000;
 
 export interface ProposerOptions {
   readonly consensus: Consensus;
-  readonly network: PeerNetwork;
+  readonly calls: PeerCalls;
   readonly clock: Clock;
   /** The leader that this peer knows of. */
   readonly leader: () => PeerId | undefined;
@@ -42,24 +34,14 @@ export interface ProposerOptions {
   readonly state: () => ClusterState;
 }
 
-interface FormattedCommand {
-  readonly command: Command;
-  /** The format that the command needs; the leader may be too old to know that. */
-  readonly format: number;
-}
-
 export class Proposer {
   readonly #options: ProposerOptions;
 
   constructor(options: ProposerOptions) {
     this.#options = options;
-    options.network.onRequest(PROPOSE, (_from, payload) =>
-      this.#propose(payload as Command, FIRST_FORMAT, ATTEMPT_MAX_MS),
-    );
-    options.network.onRequest(PROPOSE_IN_FORMAT, (_from, payload) => {
-      const { command, format } = payload as FormattedCommand;
-      return this.#propose(command, format, ATTEMPT_MAX_MS);
-    });
+    const { propose, proposeInFormat } = options.calls;
+    propose.handle((command) => this.#propose(command, FIRST_FORMAT));
+    proposeInFormat.handle(({ command, format }) => this.#propose(command, format));
   }
 
   /**
@@ -97,25 +79,27 @@ export class Proposer {
    * deposed leader must not give.
    */
   async commitAsLeader(command: Command): Promise<void> {
-    unwrap(await this.#propose(command, formatNeededBy(command), ATTEMPT_MAX_MS));
+    unwrap(await this.#propose(command, formatNeededBy(command)));
   }
 
   #attempt(command: Command, leftMs: number): Promise<CommandResult> {
-    const { leader, self, network } = this.#options;
+    const { leader, self, calls } = this.#options;
     const to = leader();
     if (to === undefined) throw new RingloadError('no_leader', 'no leader is known');
     const format = formatNeededBy(command);
     // Why one long attempt: it ends when the leadership does, and a retry would append a second copy.
     if (to === self) return this.#propose(command, format, leftMs);
-    const deadlineMs = Math.min(ATTEMPT_MAX_MS, leftMs);
-    const answer =
-      format === FIRST_FORMAT
-        ? network.request(to, PROPOSE, command, deadlineMs)
-        : network.request(to, PROPOSE_IN_FORMAT, { command, format }, deadlineMs);
-    return answer as Promise<CommandResult>;
+    const deadlineMs = Math.min(calls.propose.deadlineMs, leftMs);
+    return format === FIRST_FORMAT
+      ? calls.propose.ask(to, command, deadlineMs)
+      : calls.proposeInFormat.ask(to, { command, format }, deadlineMs);
   }
 
-  async #propose(command: Command, format: number, deadlineMs: number): Promise<CommandResult> {
+  async #propose(
+    command: Command,
+    format: number,
+    deadlineMs = this.#options.calls.propose.deadlineMs,
+  ): Promise<CommandResult> {
     await this.#useFormat(format, deadlineMs);
     return this.#append(command, deadlineMs);
   }

@@ -7,20 +7,13 @@ import { RingloadError } from '../base/errors.ts';
 import { raftId as asRaftId, type PeerId, type RaftId } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
 import type { ClusterState } from '../cluster/cluster-state.ts';
-import type { PeerNetwork } from '../peer/peer-network.ts';
 import type { Consensus, RaftTransport, SnapshotSend } from '../raft/consensus.ts';
+import type { PeerCalls } from './peer-calls.ts';
 import { SnapshotLink } from './snapshot-link.ts';
-
-const MESSAGE = 'raft';
-
-interface RaftFrame {
-  readonly from: number;
-  readonly message: string;
-}
 
 export interface RaftLinkOptions {
   readonly self: RaftId;
-  readonly network: PeerNetwork;
+  readonly calls: PeerCalls;
   readonly state: () => ClusterState;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -42,8 +35,9 @@ export class RaftLink implements RaftTransport {
 
   constructor(options: RaftLinkOptions) {
     this.#options = options;
-    options.network.onMessage(MESSAGE, (from, payload) => {
-      if (isRaftFrame(payload)) this.#receive(from, payload.from, payload.message);
+    options.calls.raft.handle((frame: { from?: unknown; message?: unknown } | null, from) => {
+      if (typeof frame?.from !== 'number' || typeof frame.message !== 'string') return;
+      this.#receive(from, frame.from, frame.message);
     });
     this.#snapshots = new SnapshotLink({
       ...options,
@@ -64,10 +58,10 @@ export class RaftLink implements RaftTransport {
 
   send(to: RaftId, message: string, snapshot?: SnapshotSend): void {
     const peer = this.peerOf(to);
-    const frame: RaftFrame = { from: this.#options.self, message };
+    const frame = { from: this.#options.self, message };
     if (peer === undefined) snapshot?.onOutcome(false);
     else if (snapshot) this.#snapshots.send(peer, message, snapshot);
-    else if (!this.#options.network.send(peer, MESSAGE, frame)) {
+    else if (!this.#options.calls.raft.send(peer, frame)) {
       this.#consensus?.reportUnreachable(to);
     }
   }
@@ -85,10 +79,4 @@ export class RaftLink implements RaftTransport {
     this.#heard.set(asRaftId(sender), from);
     this.#consensus?.receive(message, snapshotData);
   }
-}
-
-function isRaftFrame(payload: unknown): payload is RaftFrame {
-  if (typeof payload !== 'object' || payload === null) return false;
-  const { from, message } = payload as Partial<RaftFrame>;
-  return typeof from === 'number' && typeof message === 'string';
 }

@@ -10,39 +10,18 @@ import type { Clock, Timer } from '../base/clock.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { PeerId, RaftId } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
-import type { PeerNetwork } from '../peer/peer-network.ts';
+import { ifUnknown } from '../base/peer-call.ts';
 import type { SnapshotSend } from '../raft/consensus.ts';
 import { withSnapshotData } from '../raft/wire-message.ts';
+import type { PeerCalls, SnapshotPiece } from './peer-calls.ts';
 
-const PIECE = 'raft.snapshotPiece';
-/** The whole snapshot in one request: the only form that the first release reads. */
-const WHOLE = 'raft.snapshot';
-const PIECE_DEADLINE_MS = 10_000;
-const WHOLE_DEADLINE_MS = 30_000;
 /** In JSON a character takes one to six bytes, so a piece is far below the limit of a message. */
 const PIECE_MAX_CHARS = 512 * 1024;
 const KEEP_UNFINISHED_MS = 60_000;
 
-interface Piece {
-  /** Raft number of the sender. */
-  readonly from: number;
-  /** The same for all pieces of one snapshot. */
-  readonly snapshot: string;
-  /** Characters of the state before this piece. */
-  readonly offset: number;
-  readonly text: string;
-  /** The Raft message; present in the last piece only. */
-  readonly message?: string;
-}
-
-interface PieceAnswer {
-  /** Characters that the receiver has, from the start of the state without a gap. */
-  readonly next: number;
-}
-
 export interface SnapshotLinkOptions {
   readonly self: RaftId;
-  readonly network: PeerNetwork;
+  readonly calls: PeerCalls;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Takes a Raft message and, if it came in pieces, the state that belongs to it. @throws while this peer cannot take it */
@@ -62,16 +41,12 @@ export class SnapshotLink {
   #isClosed = false;
 
   constructor(options: SnapshotLinkOptions) {
-    const { network, clock, receive, pieceMaxChars = PIECE_MAX_CHARS } = options;
+    const { calls, clock, receive, pieceMaxChars = PIECE_MAX_CHARS } = options;
     this.#options = options;
     this.#pieceMaxChars = pieceMaxChars;
     this.#unfinished = new UnfinishedSnapshot(clock);
-    network.onRequest(PIECE, async (from, payload) => this.#take(from, payload as Piece));
-    network.onRequest(WHOLE, async (from, payload) => {
-      const { from: sender, message } = payload as Pick<Required<Piece>, 'from' | 'message'>;
-      receive(from, sender, message);
-      return null;
-    });
+    calls.snapshotPiece.handle((piece, from) => this.#take(from, piece));
+    calls.snapshot.handle((whole, from) => receive(from, whole.from, whole.message));
   }
 
   /** Never throws; the outcome is reported to `snapshot`. */
@@ -99,35 +74,30 @@ export class SnapshotLink {
     this.#unfinished.clear();
   }
 
-  async #deliver(to: PeerId, message: string, snapshot: SnapshotSend): Promise<void> {
-    try {
-      await this.#sendPieces(to, message, snapshot);
-    } catch (thrown) {
-      if (toRingloadError(thrown).code !== 'method_not_allowed') throw thrown;
-      const { self: from, network } = this.#options;
-      const whole = withSnapshotData(message, snapshot.data);
-      await network.request(to, WHOLE, { from, message: whole }, WHOLE_DEADLINE_MS);
-    }
+  #deliver(to: PeerId, message: string, snapshot: SnapshotSend): Promise<void> {
+    const { self: from, calls } = this.#options;
+    const sendWhole = (): Promise<void> =>
+      calls.snapshot.ask(to, { from, message: withSnapshotData(message, snapshot.data) });
+    return this.#sendPieces(to, message, snapshot).catch(ifUnknown(sendWhole));
   }
 
   async #sendPieces(to: PeerId, message: string, snapshot: SnapshotSend): Promise<void> {
-    const { self: from, network } = this.#options;
+    const { self: from, calls } = this.#options;
     const { id, data, onProgress } = snapshot;
     for (let offset = 0; ;) {
       const text = data.slice(offset, offset + this.#pieceMaxChars);
       const isLast = offset + text.length === data.length;
-      const piece: Piece = {
+      const piece: SnapshotPiece = {
         from,
         snapshot: `${from}.${id}.${data.length}`,
         offset,
         text,
         ...(isLast && { message }),
       };
-      const answer = await network.request(to, PIECE, piece, PIECE_DEADLINE_MS);
+      const { next } = await calls.snapshotPiece.ask(to, piece);
       if (this.#latest.get(to) !== snapshot) {
         throw new RingloadError('cancelled', 'a newer snapshot is on its way to this peer');
       }
-      const { next } = answer as PieceAnswer;
       if (isLast && next === data.length) return;
       // Why not from the start at once: this peer may have been deposed, and would disturb its successor.
       if (next <= offset) {
@@ -141,7 +111,7 @@ export class SnapshotLink {
     }
   }
 
-  #take(peer: PeerId, { from, snapshot, offset, text, message }: Piece): PieceAnswer {
+  #take(peer: PeerId, { from, snapshot, offset, text, message }: SnapshotPiece): { next: number } {
     if (this.#isClosed) throw new RingloadError('peer_unreachable', 'this peer is closing');
     const next = this.#unfinished.add(`${peer} ${snapshot}`, offset, text);
     // Why the text is kept after the last piece: if this answer is lost, the piece comes again.

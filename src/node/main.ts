@@ -2,7 +2,7 @@
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import { readMountEnv } from '../config/sources/env-source.ts';
 import type { LoadedConfig } from '../config/load.ts';
-import type { Home } from '../member/entering/home-calls.ts';
+import type { Home } from '../member/peer-calls.ts';
 import { createLogger, type RootLogger } from '../obs/logger.ts';
 import { Metrics } from '../obs/metrics.ts';
 import { armFailpoints } from './failpoints.ts';

@@ -12,8 +12,8 @@ import { isRestOpen } from '../config/trust.ts';
 import { FailureFile } from '../job/leader/io/failure-file.ts';
 import { WrittenPaths } from '../files/written-paths.ts';
 import { Announcer } from '../member/announcer.ts';
-import type { Home } from '../member/entering/home-calls.ts';
 import { holdsNothing } from '../member/entering/second-cluster.ts';
+import type { Home } from '../member/peer-calls.ts';
 import { BandwidthLeases } from './links/bandwidth-leases.ts';
 import { openAccess } from './access/access-watch.ts';
 import { Closer } from './closer.ts';
@@ -81,7 +81,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
   const troubles = (): string[] => [access, certificate].flatMap(({ trouble }) => trouble ?? []);
   const cluster = await openClusterParts({ ...options, local: opened, closer, logger });
   const s3: { endpoint?: string | undefined } = {};
-  const { stores, facts } = openMountParts({
+  const stores = openMountParts({
     ...options,
     local: opened,
     cluster,
@@ -114,14 +114,9 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
   const { coordinator, times, caches, isPlacementInOrder } = openJobParts({
     local,
     names,
-    removal: {
-      readers: {
-        forget: (path) => {
-          files.forget(path);
-        },
-        readThroughBelow: (root) => files.readThroughBelow(root),
-      },
-      listAt: (peer, request) => readLink.listAt(peer, request),
+    readers: {
+      forget: (path) => files.forget(path),
+      readThroughBelow: (root) => files.readThroughBelow(root),
     },
     cluster,
     repair,
@@ -142,7 +137,6 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     ...options,
     local,
     cluster,
-    facts,
     coordinator,
     times,
     caches,
@@ -191,7 +185,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
   });
   obstacle.text = undefined;
   const { announcement, state, membership, consensus } = cluster;
-  local.throttled.tell = shareSlowDown(local.slowDown, cluster.network);
+  local.throttled.tell = shareSlowDown(local.slowDown, cluster.calls);
   shareDemands(local.demands, local.clock, cluster);
   local.batches.areKnownAt = (endpoint) => knowsBatches(cluster.state.current, endpoint);
   const leases = new BandwidthLeases({

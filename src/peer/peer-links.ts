@@ -17,14 +17,8 @@ import type { PeerLimits } from './limits.ts';
 import { LinkDialler } from './links/link-dialler.ts';
 import { LinkTable } from './links/link-table.ts';
 import { createWirePair, type Parcel } from './frames/memory-wire.ts';
-import type {
-  LinkStatus,
-  MessageHandler,
-  PeerAddress,
-  PeerIdentity,
-  PeerNetwork,
-  RequestHandler,
-} from './peer-network.ts';
+import type { LinkStatus, PeerAddress, PeerIdentity, PeerNetwork } from './peer-network.ts';
+import type { MessageHandler, RequestHandler } from '../base/peer-call.ts';
 import { diagnosisOf, type LinkDiagnosis } from './links/peer-slot.ts';
 import { refusalOf, type RefusalReason } from './handshake/refusal.ts';
 import { LinkSession, type SessionContext } from './links/session.ts';

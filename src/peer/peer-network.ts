@@ -3,6 +3,7 @@
  * peers. Requests have deadlines; messages are best effort. File contents take another way.
  */
 import type { PeerId } from '../base/ids.ts';
+import type { CallTransport } from '../base/peer-call.ts';
 import type { RefusalReason } from './handshake/refusal.ts';
 
 export interface PeerAddress {
@@ -38,38 +39,11 @@ export interface PeerIdentity {
   readonly generation: number;
 }
 
-export type RequestHandler = (from: PeerId, payload: unknown) => Promise<unknown>;
-export type MessageHandler = (from: PeerId, payload: unknown) => void;
-
-export interface PeerNetwork {
+export interface PeerNetwork extends CallTransport {
   /** Identifies this process: a random value, drawn at each start and sent in handshakes. */
   readonly instance: string;
   /** Sets the wanted peers: links to them are kept open, links to all others are closed. */
   setPeers(peers: readonly PeerAddress[]): void;
-  /**
-   * Sends a request to a linked peer. Payloads are JSON values.
-   * @throws peer_unreachable, deadline_exceeded, or the error that the remote handler threw.
-   */
-  request(to: PeerId, type: string, payload: unknown, deadlineMs: number): Promise<unknown>;
-  /**
-   * Sends a request to the peer at `address` when its id is not known yet (joining).
-   * @throws peer_unreachable, peer_refused, deadline_exceeded, or the error of the remote
-   *   handler.
-   */
-  requestAt(address: string, type: string, payload: unknown, deadlineMs: number): Promise<unknown>;
-  /** As {@link requestAt}, to a peer that may belong to another cluster or to none. */
-  requestOutside(
-    address: string,
-    type: string,
-    payload: unknown,
-    deadlineMs: number,
-  ): Promise<unknown>;
-  /**
-   * Sends a message, best effort. Returns false when there is no link or its send buffer is full.
-   */
-  send(to: PeerId, type: string, payload: unknown): boolean;
-  onRequest(type: string, handler: RequestHandler): void;
-  onMessage(type: string, handler: MessageHandler): void;
   /** Called when a link opens or closes; returns the unsubscribe function. */
   onLinkChange(listener: (status: LinkStatus) => void): () => void;
   links(): readonly LinkStatus[];

@@ -3,6 +3,7 @@
  * times as much, and not a hundred times.
  */
 import test from 'ava';
+import { peerCalls } from '../../src/member/peer-calls.ts';
 import { ManualClock } from '../support/memory/manual-clock.ts';
 import { raftId, term } from '../../src/base/ids.ts';
 import { silentLogger } from '../../src/base/logger.ts';
@@ -19,7 +20,7 @@ import { RingView } from '../../src/member/ring-view.ts';
 import { StatePruning } from '../../src/member/state-pruning.ts';
 import { planMembership } from '../../src/raft/membership-policy.ts';
 import { linkView } from '../../src/node/parts/form-cluster.ts';
-import { FakeConsensus, FakeNetwork } from '../node/support/fakes.ts';
+import { FakeConsensus, FakeNetwork, idOf } from '../node/support/fakes.ts';
 import { countWork } from '../support/counted-work.ts';
 import { announcement, World } from './support.ts';
 
@@ -96,8 +97,8 @@ const LOOKS: Readonly<Record<string, Look>> = {
     new StatePruning({ jobRetentionMs: 1 }).due(state, 1);
   },
   'each member is sent a raft message': (state) => {
-    const network = new FakeNetwork();
-    const options = { self: raftId(1), network, clock: new ManualClock(), logger: silentLogger };
+    const calls = peerCalls(idOf('a'), new FakeNetwork());
+    const options = { self: raftId(1), calls, clock: new ManualClock(), logger: silentLogger };
     const link = new RaftLink({ ...options, state: () => state });
     for (const member of state.members.values()) link.send(member.raftId, '');
   },

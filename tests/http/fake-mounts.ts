@@ -4,11 +4,12 @@ import type { PeerId } from '../../src/base/ids.ts';
 import { EMPTY_STATE } from '../../src/cluster/cluster-state.ts';
 import type { Command } from '../../src/cluster/commands.ts';
 import type { MountService } from '../../src/http/services.ts';
+import { type MountFacts, type PeerFacts, peerCalls } from '../../src/member/peer-calls.ts';
 import type { Proposer } from '../../src/member/proposer.ts';
-import type { MountFacts, PeerFacts } from '../../src/node/links/peer-facts.ts';
 import { NodeMountService } from '../../src/node/services/mount-service.ts';
 import { systemClock } from '../../src/node/system.ts';
 import { World } from '../cluster/support.ts';
+import { FakeNetwork } from '../node/support/fakes.ts';
 
 export interface FakeMounts extends MountService {
   /** What peers say besides; by default every peer can use every mount of the cluster. */
@@ -44,22 +45,18 @@ export function fakeMounts(self: PeerId, ...others: readonly PeerId[]): FakeMoun
       return Promise.resolve(result.value);
     },
   };
+  const network = new FakeNetwork();
+  network.answer = (peer, type) => {
+    if (silent.has(peer)) throw new Error('no answer');
+    return type === 'peer.facts' ? factsOf(peer) : true;
+  };
+  const calls = peerCalls(self, network);
+  calls.facts.handle(() => factsOf(self));
   const service = new NodeMountService({
-    self,
+    calls,
     proposer: proposer as Proposer,
-    network: {
-      request: (peer) =>
-        silent.has(peer) ? Promise.reject(new Error('no answer')) : Promise.resolve(true),
-      onRequest: () => undefined,
-    },
     state: () => world.state,
     mounted: { ofCluster: (path) => world.state.mounts.get(path) },
-    facts: {
-      ask: (peers) =>
-        Promise.resolve(
-          new Map(peers.filter((peer) => !silent.has(peer)).map((peer) => [peer, factsOf(peer)])),
-        ),
-    },
     clock: systemClock,
   });
   return {

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { peerCalls } from '../../src/member/peer-calls.ts';
 import { ManualClock } from '../support/memory/manual-clock.ts';
 import { RingloadError } from '../../src/base/errors.ts';
 import type { Command } from '../../src/cluster/commands.ts';
@@ -39,6 +40,7 @@ function world(known?: Partial<Member>, own: Partial<Announcement> = {}) {
   const network = new FakeNetwork();
   const announcer = new Announcer({
     network,
+    calls: peerCalls(announcement.id, network),
     announcement,
     proposer: proposer as Proposer,
     state,

@@ -1,12 +1,12 @@
 import test from 'ava';
 import { ManualClock } from '../support/memory/manual-clock.ts';
 import {
-  ALIVE,
   answerAlive,
   refuseDuplicateId,
   DuplicateIdWatch,
 } from '../../src/member/duplicate-id-watch.ts';
 import { errorOf, FakeNetwork, idOf, pass } from '../node/support/fakes.ts';
+import { peerCalls } from '../../src/member/peer-calls.ts';
 
 const LINK_TIMEOUT_MS = 3000;
 
@@ -19,6 +19,7 @@ function world(linkedTo: string | undefined) {
   const options = {
     self: idOf('a'),
     network,
+    calls: peerCalls(idOf('a'), network),
     others: () => [{ id: idOf('b'), address: 'b:1' }],
     linkTimeoutMs: LINK_TIMEOUT_MS,
     clock,
@@ -75,12 +76,22 @@ test('twins: a start beside another process of this id is refused', async (t) =>
 test('twins: who is asked tells the process that its link is with', async (t) => {
   const network = new FakeNetwork();
   const clock = new ManualClock();
-  answerAlive({ network, clock, linkTimeoutMs: LINK_TIMEOUT_MS }, (id) => id === idOf('gone'));
+  answerAlive(
+    { network, calls: peerCalls(idOf('b'), network), clock, linkTimeoutMs: LINK_TIMEOUT_MS },
+    (id) => id === idOf('gone'),
+  );
   network.hear('a', 1, { instance: 'the one that runs' });
-  t.like(await network.ask('a', ALIVE, null), { instance: 'the one that runs', left: false });
-  t.like(await network.ask('gone', ALIVE, null), { instance: undefined, left: true });
+  t.like(await network.ask('a', 'cluster.alive', null), {
+    instance: 'the one that runs',
+    left: false,
+  });
+  t.like(await network.ask('gone', 'cluster.alive', null), { instance: undefined, left: true });
   clock.advance(2 * LINK_TIMEOUT_MS);
-  t.like(await network.ask('a', ALIVE, null), { instance: undefined }, 'its link is silent');
+  t.like(
+    await network.ask('a', 'cluster.alive', null),
+    { instance: undefined },
+    'its link is silent',
+  );
 });
 
 test('twins: members that name a dead process one after the other do not stop a start', async (t) => {

@@ -1,10 +1,10 @@
 import test from 'ava';
+import { type RepairReport, peerCalls } from '../../src/member/peer-calls.ts';
 import { ManualClock } from '../support/memory/manual-clock.ts';
 import { RingloadError } from '../../src/base/errors.ts';
 import { epoch, jobId, logIndex, raftId, term } from '../../src/base/ids.ts';
 import type { ClusterState } from '../../src/cluster/cluster-state.ts';
 import type { Command } from '../../src/cluster/commands.ts';
-import type { RepairReport } from '../../src/member/placement-watch.ts';
 import { LeaderDuties } from '../../src/member/leader-duties.ts';
 import {
   errorOf,
@@ -80,7 +80,11 @@ function world(state: ClusterState) {
     voters: names,
     matchIndex: new Map(names.map((id) => [id, logIndex(10)])),
   };
+  const repairReport = () => network.answer(idOf('a'), 'repair.status', null) as RepairReport;
+  const calls = peerCalls(idOf('a'), network);
+  calls.repairStatus.handle(repairReport);
   w.duties = new LeaderDuties({
+    calls,
     self: idOf('a'),
     consensus,
     network,
@@ -90,11 +94,7 @@ function world(state: ClusterState) {
       return w.onCommit(command);
     },
     limits: LIMITS,
-    repairReport: () => {
-      const own = reports.get(idOf('a')) ?? IDLE;
-      if (own instanceof RingloadError) throw own;
-      return own;
-    },
+    repairReport,
     clock,
     logger,
   });

@@ -20,7 +20,7 @@ async function comeBack(world: MemoryWorld, name: string, addresses: readonly st
   };
   connect();
   const search = new MemberSearch({
-    ...{ network: peer.network, addresses, book, clock: world.clock },
+    ...{ calls: peer.calls, addresses, book, clock: world.clock },
     self: { id: peer.id, address: peer.address, generation: 2 },
     isMember: (id) => NAMES.some((each) => idOf(each) === id),
     hasLeader: () => false,

@@ -12,7 +12,7 @@ async function sameCluster(
   addresses: readonly string[],
 ): Promise<ErrorCode | 'same'> {
   const peer = await world.start({ name: 'back' });
-  const checked = checkSameCluster(peer.network, addresses, CLUSTER);
+  const checked = checkSameCluster(peer.calls, addresses, CLUSTER);
   try {
     await world.settle(checked);
     return 'same';

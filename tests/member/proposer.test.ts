@@ -17,11 +17,11 @@ async function pair(members: readonly Member[] = []) {
   const peers = [await world.start({ name: 'a' }), await world.start({ name: 'b' })];
   const leader: { id: PeerId | undefined } = { id: idOf('b') };
   const shared = { state: stateOf(members) };
-  const [a, b] = peers.map(({ id, network }) => {
+  const [a, b] = peers.map(({ id, calls }) => {
     const consensus = new FakeConsensus();
     const { clock } = world;
     const proposer = new Proposer({
-      ...{ consensus, network, clock, self: id },
+      ...{ consensus, calls, clock, self: id },
       leader: () => leader.id,
       state: () => shared.state,
     });

@@ -62,9 +62,9 @@ interface Setup {
 
 async function member(peer: TestPeer, id: RaftId, setup: Setup): Promise<Member> {
   const { clock, start, logger = silentLogger, machine = new TextMachine() } = setup;
-  const { network } = peer;
+  const { calls } = peer;
   const state = (): ReturnType<typeof stateOf> => stateOf([memberOf('a'), memberOf('b')]);
-  const link = new RaftLink({ self: id, network, state, clock, logger, pieceMaxChars: 10_000 });
+  const link = new RaftLink({ self: id, calls, state, clock, logger, pieceMaxChars: 10_000 });
   const consensus = await createConsensus({
     ...{ id, start, stateMachine: machine, transport: link, clock, logger: silentLogger },
     storage: new MemoryLogStorage(),
@@ -134,9 +134,9 @@ test('snapshot link: of two leaders the deposed one gives way', async (t) => {
   const received: (string | undefined)[] = [];
   const outcomes: string[] = [];
   const [deposed, leader, receiver] = peers.map(
-    ({ network }, at) =>
+    ({ calls }, at) =>
       new SnapshotLink({
-        ...{ self: raftId(at + 1), network, clock: world.clock, logger: silentLogger },
+        ...{ self: raftId(at + 1), calls, clock: world.clock, logger: silentLogger },
         receive: (_peer, _id, message, data) => received.push(`${message} ${data}`),
         pieceMaxChars: 2,
       }),

@@ -11,7 +11,7 @@ import type { SegmentClient } from '../../src/data/io/segment-client.ts';
 import type { Coordinator } from '../../src/job/leader/coordinator.ts';
 import type { Executor } from '../../src/job/owner/executor.ts';
 import type { ResultFrame, TaskBatch } from '../../src/job/protocol.ts';
-import { OwnerLink } from '../../src/node/links/owner-link.ts';
+import { ownerLink as openOwnerLink } from '../../src/node/links/owner-link.ts';
 import { ReadLink } from '../../src/node/links/read-link.ts';
 import { allLinked, idOf, MemoryWorld, mesh, type TestPeer } from '../peer/support/world.ts';
 import { newMutes } from '../data/support.ts';
@@ -31,7 +31,7 @@ const PASS = { jobId: jobId('j'), run: 1, term: term(2), pass: 1 };
 const INVENTORY = { segmentCount: 3, bytes: 30, digest: '00000000000000ff' };
 
 function ownerLink(peer: TestPeer, trace: string[]) {
-  const link = new OwnerLink(peer.id, peer.network, () => 0);
+  const link = openOwnerLink(peer.calls, () => 0);
   const executor: Pick<Executor, 'accept' | 'inventory' | 'recall' | 'cancel'> = {
     accept: (from, batch) => {
       trace.push(`${peer.id} accepts ${batch.jobId} of ${from}`);
@@ -125,7 +125,7 @@ function readLink(
   };
   const mutes = newMutes();
   const link = new ReadLink({
-    self: peer.id,
+    calls: peer.calls,
     network: peer.network,
     catalog,
     store,

@@ -12,7 +12,7 @@ import type { ClusterId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import type { Announcement } from '../../cluster/member.ts';
-import type { PeerNetwork } from '../../peer/peer-network.ts';
+import type { MeetReply, JoinReply, PeerCalls } from '../peer-calls.ts';
 import {
   agreementAfter,
   emptyPeers,
@@ -22,12 +22,12 @@ import {
   type Outlook,
   type Proposal,
 } from './founding.ts';
-import { isLastingRefusal, Lookout, type MeetReply } from './lookout.ts';
-import { FOUNDER_RAFT_ID, JOIN, type JoinReply } from '../membership.ts';
+import { isLastingRefusal, Lookout } from './lookout.ts';
+import { FOUNDER_RAFT_ID } from '../membership.ts';
 import { describeWait } from './waiting.ts';
 
 export interface EntranceOptions {
-  readonly network: PeerNetwork;
+  readonly calls: PeerCalls;
   /** `host:port` of the peers that found or have founded the cluster; may name this peer. */
   readonly addresses: readonly string[];
   /** As in {@link Outlook}. */
@@ -47,7 +47,6 @@ export interface EntranceOptions {
   readonly signal: StopSignal;
 }
 
-const ADMIT_DEADLINE_MS = 5000;
 const ADMIT_EVERY_MS = 250;
 /** A reason to wait that lasts for so long is logged: hosts that start together wait only moments. */
 const PATIENCE_MS = 3000;
@@ -69,7 +68,7 @@ export class Entrance {
     this.#options = options;
     this.#agreed = options.agreed;
     this.#lookout = new Lookout({
-      network: options.network,
+      calls: options.calls,
       ownAddress: options.announcement.address,
       clock: options.clock,
       proposal: () => this.#proposal(),
@@ -183,12 +182,11 @@ export class Entrance {
 
   /** Asks the members in turn for admission. A cluster without a leader cannot admit this peer yet. */
   async #join(): Promise<JoinReply | undefined> {
-    const { network, announcement, clock, signal } = this.#options;
+    const { calls, announcement, clock, signal } = this.#options;
     for (const [address, { kind }] of this.#lookout.sights) {
       if (kind !== 'member') continue;
       try {
-        const asked = network.requestAt(address, JOIN, announcement, ADMIT_DEADLINE_MS);
-        const entry = (await asked) as JoinReply;
+        const entry = await calls.join.askAt(address, announcement);
         await this.#inTurn(() => this.#settle(entry));
         return entry;
       } catch (thrown) {

@@ -5,22 +5,15 @@
 import type { Clock, Timer } from '../../base/clock.ts';
 import type { ClusterId } from '../../base/ids.ts';
 import type { PeerAddress, PeerNetwork } from '../../peer/peer-network.ts';
+import type { Home, PeerCalls } from '../peer-calls.ts';
 
-export const BELONG = 'cluster.belong';
 const CALL_EVERY_MS = 1000;
-const DEADLINE_MS = 2000;
 const MEMBER_MAX_COUNT = 100;
-
-/** The cluster to which a peer at some address belongs. */
-export interface Home {
-  readonly clusterId: ClusterId;
-  /** `host:port` of members, at least one. */
-  readonly addresses: readonly string[];
-}
 
 export interface HomeCallsOptions {
   readonly clusterId: ClusterId;
   readonly network: PeerNetwork;
+  readonly calls: PeerCalls;
   /** `host:port` of this peer. */
   readonly address: string;
   /** The other members, as this peer knows them. */
@@ -54,7 +47,7 @@ export class HomeCalls {
   }
 
   async #callAll(): Promise<void> {
-    const { network, others, clusterId, address: own } = this.#options;
+    const { network, calls, others, clusterId, address: own } = this.#options;
     const members = others();
     const strays = members.filter(({ id }) => isStray(network, id));
     if (strays.length === 0) return;
@@ -64,7 +57,7 @@ export class HomeCalls {
     await Promise.all(
       strays.map(({ address }) =>
         // A peer of an older version does not know the request, and nothing helps it.
-        network.requestOutside(address, BELONG, home, DEADLINE_MS).catch(() => undefined),
+        calls.belong.askOutside(address, home).catch(() => undefined),
       ),
     );
   }
@@ -80,11 +73,10 @@ export class HomeListener {
   /** Set by the part that can act on a call. */
   onHome: (home: Home) => void = () => undefined;
 
-  constructor(network: Pick<PeerNetwork, 'onRequest'>) {
-    network.onRequest(BELONG, (_from, payload) => {
+  constructor(calls: PeerCalls) {
+    calls.belong.handle((payload) => {
       const home = parseHome(payload);
       if (home) this.onHome(home);
-      return Promise.resolve(null);
     });
   }
 }

@@ -1,20 +1,12 @@
 /** Looks at the addresses at which a cluster may be, again and again. */
 import { sleep, type Clock } from '../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
-import type { PeerId } from '../../base/ids.ts';
-import type { PeerNetwork } from '../../peer/peer-network.ts';
 import { refusalOf, REFUSALS } from '../../peer/handshake/refusal.ts';
-import type { Founding, Proposal, Sight } from './founding.ts';
-
-/** Asks a peer whether it belongs to a cluster, and may carry a proposal to found one. */
-export const MEET = 'cluster.meet';
-
-export type MeetReply =
-  | { readonly isMember: true }
-  | { readonly isMember: false; readonly id: PeerId; readonly agreed: Founding | null };
+import type { PeerCalls } from '../peer-calls.ts';
+import type { Proposal, Sight } from './founding.ts';
 
 export interface LookoutOptions {
-  readonly network: PeerNetwork;
+  readonly calls: PeerCalls;
   /** `host:port` of this peer. */
   readonly ownAddress: string;
   readonly clock: Clock;
@@ -24,7 +16,6 @@ export interface LookoutOptions {
   readonly onLook: () => void;
 }
 
-const LOOK_DEADLINE_MS = 2000;
 const LOOK_EVERY_MS = 250;
 /** After {@link QUICK_LOOKS} looks at an address. */
 const LOOK_LATER_EVERY_MS = 1000;
@@ -71,12 +62,11 @@ export class Lookout {
   }
 
   async #look(address: string): Promise<Sight> {
-    const { network, ownAddress, proposal } = this.#options;
+    const { calls, ownAddress, proposal } = this.#options;
     // Why not only by its answer: a host may be unable to connect to its own public address.
     if (address === ownAddress) return { kind: 'self' };
     try {
-      const asked = network.requestAt(address, MEET, proposal(), LOOK_DEADLINE_MS);
-      const reply = (await asked) as MeetReply;
+      const reply = await calls.meet.askAt(address, proposal());
       if (reply.isMember) return { kind: 'member' };
       return { kind: 'empty', id: reply.id, agreed: reply.agreed ?? undefined };
     } catch (thrown) {

@@ -10,8 +10,9 @@ import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { ClusterState } from '../../cluster/cluster-state.ts';
 import type { MemberState } from '../../cluster/member.ts';
-import type { PeerAddress, PeerNetwork } from '../../peer/peer-network.ts';
+import type { PeerAddress } from '../../peer/peer-network.ts';
 import { forceOut } from '../forced-removals.ts';
+import type { PeerCalls } from '../peer-calls.ts';
 
 const LOOK_EVERY_MS = 1000;
 const REMOVE_DEADLINE_MS = 5000;
@@ -23,7 +24,7 @@ export interface ReplacementOptions {
   /** The members when this peer joined. */
   readonly members: readonly PeerAddress[];
   readonly state: () => ClusterState;
-  readonly network: PeerNetwork;
+  readonly calls: PeerCalls;
   readonly leader: () => PeerId | undefined;
   readonly clock: Clock;
   readonly logger: Logger;

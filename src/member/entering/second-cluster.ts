@@ -8,7 +8,7 @@
 import type { Clock } from '../../base/clock.ts';
 import type { ClusterId } from '../../base/ids.ts';
 import type { ClusterState } from '../../cluster/cluster-state.ts';
-import type { Home } from './home-calls.ts';
+import type { Home } from '../peer-calls.ts';
 
 /** The members call every second. */
 const CALLED_FOR_MS = 10_000;

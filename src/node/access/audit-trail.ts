@@ -2,17 +2,13 @@
 import { join } from 'node:path';
 import { AUDIT_MAX_COUNT, newestOf, type AuditEntry } from '../../access/audit.ts';
 import { toRingloadError } from '../../base/errors.ts';
-import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
-import { isPresent } from '../../cluster/member.ts';
+import { presentIds } from '../../cluster/member.ts';
 import type { AuditService, AuditView } from '../../http/services.ts';
 import type { ClusterParts } from '../parts/form-cluster.ts';
 import { AuditFile } from './audit-file.ts';
 
-const ENTRIES = 'audit.entries';
-const DEADLINE_MS = 2000;
-
-export interface AuditTrailOptions extends Pick<ClusterParts, 'self' | 'network' | 'state'> {
+export interface AuditTrailOptions extends Pick<ClusterParts, 'calls' | 'state'> {
   readonly dataDir: string;
   readonly logger: Logger;
 }
@@ -31,7 +27,7 @@ export class AuditTrail implements AuditService {
     this.#written = this.#try(async () => {
       this.#entries = [...(await this.#file.read()), ...this.#entries].slice(-AUDIT_MAX_COUNT);
     });
-    options.network.onRequest(ENTRIES, () => this.#own());
+    options.calls.audit.handle(() => this.#own());
   }
 
   note(entry: AuditEntry): void {
@@ -51,24 +47,12 @@ export class AuditTrail implements AuditService {
   }
 
   async view(): Promise<AuditView> {
-    const { self, network, state } = this.#options;
-    const unanswered: PeerId[] = [];
-    const members = [...state.current.members.values()].filter(isPresent);
-    const lists = await Promise.all(
-      members.map(async ({ id }) => {
-        try {
-          const entries =
-            id === self
-              ? await this.#own()
-              : ((await network.request(id, ENTRIES, null, DEADLINE_MS)) as readonly AuditEntry[]);
-          return entries.map((entry) => ({ ...entry, peer: id }));
-        } catch {
-          unanswered.push(id);
-          return [];
-        }
-      }),
+    const { calls, state } = this.#options;
+    const { responses, failed } = await calls.audit.askAll(presentIds(state.current.members), null);
+    const lists = [...responses].map(([peer, entries]) =>
+      entries.map((entry) => ({ ...entry, peer })),
     );
-    return { entries: newestOf(lists), unanswered };
+    return { entries: newestOf(lists), unanswered: failed };
   }
 
   /** Resolves when everything that was noted is on the disk. */

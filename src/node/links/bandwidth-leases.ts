@@ -18,10 +18,9 @@ import {
   type LeaseRequest,
 } from '../../data/lease-book.ts';
 import { LeaseHolder } from '../../data/lease-holder.ts';
-import type { PeerNetwork } from '../../peer/peer-network.ts';
+import type { PeerCalls } from '../../member/peer-calls.ts';
 import type { Consensus } from '../../raft/consensus.ts';
 
-const LEASE = 'bandwidth.lease';
 /** How often the rate is updated. Must not be longer than the delay that `LeaseBook` allows for. */
 const LOOK_MS = 200;
 const RENEW_MS = 400;
@@ -29,8 +28,7 @@ const RENEW_MS = 400;
 const DEMAND_HEADROOM = 1.5;
 
 export interface BandwidthLeaseOptions {
-  readonly self: PeerId;
-  readonly network: PeerNetwork;
+  readonly calls: PeerCalls;
   readonly consensus: Pick<Consensus, 'status'>;
   readonly state: () => ClusterState;
   readonly leader: () => PeerId | undefined;
@@ -60,9 +58,7 @@ export class BandwidthLeases {
     this.#ownBps = bandwidthBps > 0 ? bandwidthBps : Infinity;
     this.#holder = new LeaseHolder(options.clock.nowMs(), LEASE_MS);
     if (clusterBandwidthBps === 0) return;
-    options.network.onRequest(LEASE, (from, payload) =>
-      Promise.resolve().then(() => this.#grant(from, payload as LeaseRequest)),
-    );
+    options.calls.bandwidthLease.handle((request, from) => this.#grant(from, request));
     this.#look();
   }
 
@@ -92,7 +88,7 @@ export class BandwidthLeases {
 
   /** Requests a new lease. If there is no answer, the current lease stays in force. */
   async #renew(): Promise<void> {
-    const { clock, leader } = this.#options;
+    const { clock, leader, calls } = this.#options;
     const asked = leader();
     const askedMs = clock.nowMs();
     if (asked === undefined) return;
@@ -100,7 +96,7 @@ export class BandwidthLeases {
     this.#askedMs = askedMs;
     this.#isAsking = true;
     try {
-      const lease = await this.#ask(asked, request);
+      const lease = await calls.bandwidthLease.ask(asked, request);
       if (clock.nowMs() - askedMs > LEASE_DEADLINE_MS) return;
       this.#holder.take(lease, askedMs);
       this.#last = lease.id;
@@ -124,12 +120,6 @@ export class BandwidthLeases {
     const heldBps = this.#rateBps();
     const laterBps = this.#rateBps(LEASE_FORESIGHT_MS);
     return { demandBps, heldBps, unansweredBps: Math.max(heldBps, laterBps), ...last };
-  }
-
-  async #ask(leader: PeerId, request: LeaseRequest): Promise<Lease> {
-    const { self, network } = this.#options;
-    if (leader === self) return this.#grant(self, request);
-    return (await network.request(leader, LEASE, request, LEASE_DEADLINE_MS)) as Lease;
   }
 
   #grant(peer: PeerId, request: LeaseRequest): Lease {

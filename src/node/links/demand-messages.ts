@@ -6,24 +6,23 @@ import type { Clock } from '../../base/clock.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { ClusterState } from '../../cluster/cluster-state.ts';
 import type { DemandCount } from '../../data/demand-count.ts';
-import type { PeerNetwork } from '../../peer/peer-network.ts';
+import type { PeerCalls } from '../../member/peer-calls.ts';
 
-const READER_WAITS = 'read.waits';
 /** How long a message counts, and the least time between two: about what a miss takes. */
 const TOLD_MS = 100;
 
 interface Parts {
   readonly self: PeerId;
-  readonly network: Pick<PeerNetwork, 'send' | 'onMessage'>;
+  readonly calls: PeerCalls;
   readonly state: { readonly current: ClusterState };
 }
 
 export function shareDemands(
   demands: DemandCount,
   clock: Clock,
-  { self, network, state }: Parts,
+  { self, calls, state }: Parts,
 ): void {
-  network.onMessage(READER_WAITS, () => {
+  calls.readerWaits.handle(() => {
     clock.setTimer(TOLD_MS, demands.beginElsewhere());
   });
   let toldMs = -Infinity;
@@ -34,7 +33,7 @@ export function shareDemands(
     const host = hostOf(members.get(self)?.address ?? '');
     for (const { id, address, state: memberState } of members.values()) {
       const isNear = id !== self && memberState === 'up' && hostOf(address) === host;
-      if (isNear) network.send(id, READER_WAITS, null);
+      if (isNear) calls.readerWaits.send(id, null);
     }
   };
 }

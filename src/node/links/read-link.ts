@@ -1,24 +1,17 @@
 /** Reads from other peers: metadata over peer links, segment bytes from data endpoints. */
 import { RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
-import type { FileCatalog, FileRecord } from '../../cache/file-catalog.ts';
+import type { FileCatalog, FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
 import type { SegmentKey, SegmentStore } from '../../cache/segment-store.ts';
 import type { SilentPeers } from '../../data/silent-peers.ts';
 import type { BodyWatch, PeerSegments } from '../../data/peer-segments.ts';
 import { beginPiece, type Piece, type PieceWatch } from '../../data/pieces.ts';
 import type { SegmentLoader } from '../../data/segment-loader.ts';
 import type { SegmentRequest } from '../../data/segment-request.ts';
-import type { PeerNetwork } from '../../peer/peer-network.ts';
 import type { ReadNetwork } from '../../files/read-network.ts';
 import type { WrittenPaths } from '../../files/written-paths.ts';
+import type { Call, LinkEvents } from '../../base/peer-call.ts';
 
-const RECORD = 'catalog.get';
-const SCAN = 'catalog.scan';
-const HOLDS = 'segments.held';
-const LOADING = 'segments.loading';
-/** A peer that is loading the segment answers immediately. */
-const LOADING_DEADLINE_MS = 2000;
-const DEADLINE_MS = 5000;
 const SCAN_MAX_COUNT = 1000;
 const HOLDS_MAX_COUNT = 1000;
 
@@ -30,8 +23,13 @@ interface PeerRead {
 }
 
 export interface ReadLinkOptions {
-  readonly self: PeerId;
-  readonly network: PeerNetwork;
+  readonly network: LinkEvents;
+  readonly calls: {
+    readonly record: Call<{ path: string }, FileRecord | undefined>;
+    readonly scan: Call<ScanRequest, readonly FileRecord[]>;
+    readonly holds: Call<readonly SegmentKey[], readonly boolean[]>;
+    readonly isLoading: Call<SegmentKey, boolean>;
+  };
   readonly catalog: FileCatalog;
   readonly store: SegmentStore;
   readonly loader: Pick<SegmentLoader, 'isLoading'>;
@@ -50,64 +48,49 @@ export class ReadLink implements ReadNetwork {
   readonly #options: ReadLinkOptions;
 
   constructor(options: ReadLinkOptions) {
-    const { network, catalog, mutes, endpointOf } = options;
+    const { network, calls, catalog, store, loader, mutes, endpointOf } = options;
     this.#options = options;
     // A new link shows that the peer works again.
     network.onLinkChange(({ peerId, connected }) => {
       const endpoint = endpointOf(peerId);
       if (connected && endpoint !== undefined) mutes.responded(endpoint);
     });
-    network.onRequest(RECORD, async (_from, payload) => {
-      const { path } = payload as { path: string };
+    calls.record.handle(async ({ path }) => {
       const record = await catalog.get(path);
       // Why: the requesting peer may have dropped its own note of the write already, and would
       // trust an outdated record.
-      return record && options.written?.trusts(record) !== false ? record : null;
+      return record && options.written?.trusts(record) !== false ? record : undefined;
     });
-    network.onRequest(SCAN, (_from, payload) => {
-      const request = payload as { root: string; after?: string; limit: number };
-      return catalog.scan({ ...request, limit: Math.min(SCAN_MAX_COUNT, request.limit) });
-    });
-    network.onRequest(LOADING, (_from, payload) =>
-      Promise.resolve(this.#options.loader.isLoading(payload as SegmentKey)),
+    calls.scan.handle((request) =>
+      catalog.scan({ ...request, limit: Math.min(SCAN_MAX_COUNT, request.limit) }),
     );
-    network.onRequest(HOLDS, (_from, payload) => this.#heldHere(payload as readonly SegmentKey[]));
+    calls.isLoading.handle((key) => loader.isLoading(key));
+    calls.holds.handle(async (keys) => {
+      const found = await Promise.all(keys.map((key) => store.lookup(key)));
+      return found.map((segment) => segment !== undefined);
+    });
   }
 
-  async recordAt(peer: PeerId, path: string): Promise<FileRecord | undefined> {
-    const found = (await this.#options.network.request(
-      peer,
-      RECORD,
-      { path },
-      DEADLINE_MS,
-    )) as FileRecord | null;
-    return found ?? undefined;
+  recordAt(peer: PeerId, path: string): Promise<FileRecord | undefined> {
+    return this.#options.calls.record.ask(peer, { path });
   }
 
-  listAt(
-    peer: PeerId,
-    request: { root: string; after?: string; limit: number },
-  ): Promise<readonly FileRecord[]> {
-    return this.#options.network.request(peer, SCAN, request, DEADLINE_MS) as Promise<
-      readonly FileRecord[]
-    >;
+  listAt(peer: PeerId, request: ScanRequest): Promise<readonly FileRecord[]> {
+    return this.#options.calls.scan.ask(peer, request);
   }
 
   async holds(peer: PeerId, keys: readonly SegmentKey[]): Promise<readonly boolean[]> {
-    if (peer === this.#options.self) return this.#heldHere(keys);
     const held: boolean[] = [];
     for (let at = 0; at < keys.length; at += HOLDS_MAX_COUNT) {
-      const part = keys.slice(at, at + HOLDS_MAX_COUNT);
       held.push(
-        ...((await this.#options.network.request(peer, HOLDS, part, DEADLINE_MS)) as boolean[]),
+        ...(await this.#options.calls.holds.ask(peer, keys.slice(at, at + HOLDS_MAX_COUNT))),
       );
     }
     return held;
   }
 
-  async isLoading(peer: PeerId, key: SegmentKey): Promise<boolean> {
-    const answer = await this.#options.network.request(peer, LOADING, key, LOADING_DEADLINE_MS);
-    return answer === true;
+  isLoading(peer: PeerId, key: SegmentKey): Promise<boolean> {
+    return this.#options.calls.isLoading.ask(peer, key);
   }
 
   async openSegment(
@@ -132,10 +115,5 @@ export class ReadLink implements ReadNetwork {
     const { client } = this.#options;
     const { lengthBytes, body } = await client.open(endpoint, request, signal, watch);
     return beginPiece(lengthBytes, body);
-  }
-
-  async #heldHere(keys: readonly SegmentKey[]): Promise<boolean[]> {
-    const found = await Promise.all(keys.map((key) => this.#options.store.lookup(key)));
-    return found.map((segment) => segment !== undefined);
   }
 }

@@ -1,6 +1,6 @@
 /** Finds and removes deleted files on all members for a load, and does this peer's part of that. */
-import { toRingloadError } from '../../base/errors.ts';
 import type { JobId, PeerId } from '../../base/ids.ts';
+import { gather, ifUnknown } from '../../base/peer-call.ts';
 import type { FileCatalog, FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
 import { segmentKeyOf, type SegmentStore } from '../../cache/segment-store.ts';
 import { adminPinsOf, type RuleBook } from '../../cluster/rule-book.ts';
@@ -9,26 +9,14 @@ import type { FileReader } from '../../files/file-reader.ts';
 import { comparePaths } from '../../ufs/path.ts';
 import { MergedCatalogue } from '../../verify/merged-catalogue.ts';
 import type { ClusterParts } from '../parts/form-cluster.ts';
-import type { OwnerLink } from './owner-link.ts';
-import type { ReadLink } from './read-link.ts';
 
-const CANDIDATES = 'deleted.candidates';
-const REMOVE = 'deleted.remove';
-/** A peer may have to read the records of ten million files to find one candidate. */
-const DEADLINE_MS = 600_000;
 /** Segments that are dropped at a time, so that one sync covers many. */
 const DROP_MAX_COUNT = 256;
 
-export interface RemovalLinkOptions extends Pick<
-  ClusterParts,
-  'self' | 'network' | 'ring' | 'state'
-> {
+export interface RemovalLinkOptions extends Pick<ClusterParts, 'calls' | 'ring' | 'state'> {
   readonly catalog: FileCatalog;
   readonly store: Pick<SegmentStore, 'drop'>;
   readonly readers: Pick<FileReader, 'forget' | 'readThroughBelow'>;
-  /** For peers of version 0.1.0, which know only these two slower requests. */
-  readonly listAt: ReadLink['listAt'];
-  readonly discard: OwnerLink['discard'];
 }
 
 export class RemovalLink implements Caches {
@@ -37,47 +25,39 @@ export class RemovalLink implements Caches {
 
   constructor(options: RemovalLinkOptions) {
     this.#options = options;
-    options.network.onRequest(CANDIDATES, (_from, request) =>
-      this.#candidatesHere(request as ScanRequest),
-    );
-    options.network.onRequest(REMOVE, async (_from, records) => {
-      await this.#removeHere(records as readonly FileRecord[]);
-      return null;
-    });
+    options.calls.deletedCandidates.handle((request) => this.#candidatesHere(request));
+    options.calls.deletedRemove.handle((records) => this.#removeHere(records));
   }
 
   async *files(
     roots: readonly string[],
     { notHeldBy, unreached }: { notHeldBy: JobId | undefined; unreached: Set<PeerId> },
   ): AsyncGenerator<CachedFile> {
-    const { self, network, ring, listAt } = this.#options;
-    const scan = async (peer: PeerId, asked: ScanRequest): Promise<readonly FileRecord[]> => {
-      const request = { ...asked, ...(notHeldBy !== undefined && { notHeldBy }) };
-      if (peer === self) return this.#candidatesHere(request);
-      const found = network.request(peer, CANDIDATES, request, DEADLINE_MS);
-      return (await found.catch(ifOlder(() => listAt(peer, asked)))) as readonly FileRecord[];
-    };
+    const { calls, ring } = this.#options;
+    // Peers of version 0.1.0 know only the slower calls, here and in `remove`.
+    const scan = (peer: PeerId, request: ScanRequest): Promise<readonly FileRecord[]> =>
+      calls.deletedCandidates
+        .ask(peer, { ...request, ...(notHeldBy !== undefined && { notHeldBy }) })
+        .catch(ifUnknown(() => calls.scan.ask(peer, request)));
     const merged = new MergedCatalogue(roots, { scan }, ring.readPlacement());
     yield* merged.files();
     for (const peer of merged.unread) unreached.add(peer);
   }
 
   async remove(records: readonly FileRecord[], unreached: Set<PeerId>): Promise<void> {
-    const { self, network, ring, discard } = this.#options;
-    const removeAt = async (peer: PeerId): Promise<unknown> => {
-      if (peer === self) return this.#removeHere(records);
-      const oneByOne = async (): Promise<void> => {
-        for (const record of records) await discard(peer, record);
-      };
-      return network.request(peer, REMOVE, records, DEADLINE_MS).catch(ifOlder(oneByOne));
-    };
+    const { calls, ring } = this.#options;
+    const removeAt = (peer: PeerId): Promise<void> =>
+      calls.deletedRemove.ask(peer, records).catch(
+        ifUnknown(async () => {
+          for (const record of records) await calls.taskDiscard.ask(peer, record);
+        }),
+      );
     // Twice, because a peer that was quick may have got a record back from one that was not.
     for (let round = 0; round < 2; round += 1) {
       const { members, isReachable } = ring.readPlacement();
       for (const peer of members) if (!isReachable(peer)) unreached.add(peer);
-      await Promise.all(
-        members.filter(isReachable).map((peer) => removeAt(peer).catch(() => unreached.add(peer))),
-      );
+      const { failed } = await gather(members.filter(isReachable), removeAt);
+      for (const peer of failed) unreached.add(peer);
     }
   }
 
@@ -113,12 +93,4 @@ export class RemovalLink implements Caches {
     }
     await Promise.all(drops);
   }
-}
-
-/** For `catch`: does it in another way if the peer does not know the request. */
-function ifOlder(instead: () => Promise<unknown>): (thrown: unknown) => Promise<unknown> {
-  return (thrown) => {
-    if (toRingloadError(thrown).code !== 'method_not_allowed') throw thrown;
-    return instead();
-  };
 }

@@ -11,17 +11,13 @@ import type { Clock, Timer } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
+import { type Call, gather, type LinkEvents } from '../../base/peer-call.ts';
 import type { FileCatalog } from '../../cache/file-catalog.ts';
-import type { WrittenNames } from '../../cached/written-names.ts';
-import type { PeerNetwork } from '../../peer/peer-network.ts';
+import type { WrittenNames, WriteBegin, WriteEnd } from '../../cached/written-names.ts';
 import type { WrittenPaths } from '../../files/written-paths.ts';
 import type { WriteNotice, WriteNotices } from '../../s3/writes/object-writes.ts';
 import { type UnsentJournal, UnsentWrites } from './unsent-writes.ts';
 
-const BEGIN = 'write.begin';
-const END = 'write.end';
-/** A linked peer answers in milliseconds; a stopped one loses its link within this time. */
-const DEADLINE_MS = 3000;
 /** Paths in one message. With this limit a message stays far below the largest size. */
 const PATHS_MAX_COUNT = 200;
 const SWEEP_MS = 20_000;
@@ -31,20 +27,12 @@ const SETTLED_MAX_COUNT = 200;
 /** Used as the id of a write, for all open writes of the sender to the paths. */
 const ALL_WRITES = '';
 
-interface Begin {
-  readonly write: string;
-  readonly paths: readonly string[];
-}
-
-interface End extends Begin {
-  readonly mayHaveChanged: boolean;
-}
-
 export interface WriteNotifierOptions {
   readonly self: PeerId;
   /** Different for each start of this peer. */
   readonly startId: string;
-  readonly network: PeerNetwork;
+  readonly network: LinkEvents;
+  readonly calls: { readonly writeBegin: Call<WriteBegin>; readonly writeEnd: Call<WriteEnd> };
   readonly members: () => readonly PeerId[];
   readonly written: WrittenPaths;
   readonly names: Pick<WrittenNames, 'written'>;
@@ -70,18 +58,13 @@ export class WriteNotifier implements WriteNotices {
   #isClosed = false;
 
   constructor(options: WriteNotifierOptions) {
-    const { network, logger } = options;
+    const { network, calls, logger } = options;
     this.#options = options;
     this.#untold = new UnsentWrites(options.journal, logger);
-    network.onRequest(BEGIN, async (_from, payload) => {
-      this.#begun(payload as Begin);
-      return null;
-    });
-    network.onRequest(END, async (from, payload) => {
-      const ended = payload as End;
+    calls.writeBegin.handle((begun) => this.#begun(begun));
+    calls.writeEnd.handle((ended, from) => {
       if (ended.write === ALL_WRITES) this.#closeWritesOf(from, ended.paths);
-      await this.#ended(ended);
-      return null;
+      return this.#ended(ended);
     });
     network.onLinkChange(({ peerId, connected }) => {
       if (connected) void this.#tellUntold(peerId);
@@ -93,11 +76,11 @@ export class WriteNotifier implements WriteNotices {
   }
 
   async begin(paths: readonly string[]): Promise<WriteNotice> {
-    const { self, startId } = this.#options;
+    const { self, startId, calls } = this.#options;
     const write = `${self} ${startId} ${++this.#count}`;
     const begun = { write, paths };
     this.#begun(begun);
-    const untold = await this.#tellAll(BEGIN, begun);
+    const untold = await this.#tellAll(calls.writeBegin, begun);
     return { end: (mayHaveChanged) => this.#end({ ...begun, mayHaveChanged }, untold) };
   }
 
@@ -115,11 +98,11 @@ export class WriteNotifier implements WriteNotices {
   }
 
   /** @param untold members that were not told of the start of the write. */
-  async #end(ended: End, untold: readonly PeerId[] = []): Promise<void> {
+  async #end(ended: WriteEnd, untold: readonly PeerId[] = []): Promise<void> {
     const here = this.#ended(ended).catch((thrown: unknown) => {
       this.#warn('could not forget what was written', thrown);
     });
-    const missed = await this.#tellAll(END, ended);
+    const missed = await this.#tellAll(this.#options.calls.writeEnd, ended);
     await here;
     for (const peer of missed) {
       if (ended.mayHaveChanged || !untold.includes(peer)) await this.#untold.add(peer, ended.paths);
@@ -127,37 +110,23 @@ export class WriteNotifier implements WriteNotices {
   }
 
   /** @returns the members that did not answer */
-  async #tellAll(type: string, news: Begin): Promise<PeerId[]> {
-    const { self } = this.#options;
-    const others = this.#options.members().filter((peer) => peer !== self);
-    const missed = await Promise.all(
-      others.map((peer) =>
-        this.#tell(peer, type, news).then(
-          () => [],
-          () => [peer],
-        ),
-      ),
-    );
-    return missed.flat();
+  async #tellAll<News extends WriteBegin>(
+    call: Call<News>,
+    news: News,
+  ): Promise<readonly PeerId[]> {
+    const { self, members } = this.#options;
+    const others = members().filter((peer) => peer !== self);
+    return (await gather(others, (peer) => tell(peer, call, news))).failed;
   }
 
-  async #tell(peer: PeerId, type: string, news: Begin): Promise<void> {
-    const parts: Promise<unknown>[] = [];
-    for (let at = 0; at < news.paths.length; at += PATHS_MAX_COUNT) {
-      const part = { ...news, paths: news.paths.slice(at, at + PATHS_MAX_COUNT) };
-      parts.push(this.#options.network.request(peer, type, part, DEADLINE_MS));
-    }
-    await Promise.all(parts);
-  }
-
-  #begun({ write, paths }: Begin): void {
+  #begun({ write, paths }: WriteBegin): void {
     for (const path of paths) {
       this.#options.written.begin(path, write);
       this.#forget(path);
     }
   }
 
-  async #ended({ write, paths, mayHaveChanged }: End): Promise<void> {
+  async #ended({ write, paths, mayHaveChanged }: WriteEnd): Promise<void> {
     const { written, names, isInUse } = this.#options;
     for (const path of paths) {
       written.end(path, write, mayHaveChanged);
@@ -192,7 +161,7 @@ export class WriteNotifier implements WriteNotices {
   #tellUntold(peer: PeerId): Promise<void> {
     return this.#untold.send(peer, PATHS_MAX_COUNT, async (paths) => {
       const ended = { write: ALL_WRITES, paths, mayHaveChanged: true };
-      await this.#tell(peer, END, ended);
+      await tell(peer, this.#options.calls.writeEnd, ended);
       // Why: the member may have sent its old records to other peers.
       await this.#end(ended);
     });
@@ -247,4 +216,16 @@ export class WriteNotifier implements WriteNotices {
     const { code, message: error } = toRingloadError(thrown);
     this.#options.logger.warn(message, { code, error });
   }
+}
+
+async function tell<News extends WriteBegin>(
+  peer: PeerId,
+  call: Call<News>,
+  news: News,
+): Promise<void> {
+  const parts: Promise<void>[] = [];
+  for (let at = 0; at < news.paths.length; at += PATHS_MAX_COUNT) {
+    parts.push(call.ask(peer, { ...news, paths: news.paths.slice(at, at + PATHS_MAX_COUNT) }));
+  }
+  await Promise.all(parts);
 }

@@ -2,11 +2,9 @@
 import { type Clock, sleep } from '../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
-import type { PeerNetwork } from '../../peer/peer-network.ts';
+import type { PeerCalls } from '../../member/peer-calls.ts';
 import type { UfsObject, UnderStore, UnderStores } from '../../ufs/under-store.ts';
 
-const VERSION = 'mounts.version';
-const DEADLINE_MS = 5000;
 /** An object may be replaced between two questions, so both peers are asked again after this time. */
 export const AGAIN_MS = 200;
 const ATTEMPT_COUNT = 3;
@@ -18,7 +16,7 @@ export interface Told {
 
 export interface AskingOptions {
   readonly stores: UnderStores;
-  readonly network: Pick<PeerNetwork, 'request' | 'onRequest'>;
+  readonly calls: PeerCalls;
   /** As `EndpointWatch` has it. */
   readonly othersOf: (path: string) => readonly PeerId[];
   readonly addressOf: (peer: PeerId) => string;
@@ -26,10 +24,9 @@ export interface AskingOptions {
   readonly clock: Clock;
 }
 
-export function answerObjects({ network, stores }: AskingOptions): void {
-  network.onRequest(VERSION, async (_from, payload): Promise<Told> => {
-    const { path } = payload as { readonly path: string };
-    const signal = AbortSignal.timeout(DEADLINE_MS);
+export function answerObjects({ calls, stores }: AskingOptions): void {
+  calls.objectVersion.handle(({ path }) => {
+    const signal = AbortSignal.timeout(calls.objectVersion.deadlineMs);
     return toldBy(() => stores.storeOf(path).stat(path, signal));
   });
 }
@@ -58,16 +55,12 @@ export async function statAgreed(
 async function differenceFrom(
   here: Told,
   path: string,
-  { othersOf, network, addressOf, self }: AskingOptions,
+  { othersOf, calls, addressOf, self }: AskingOptions,
 ): Promise<RingloadError | undefined> {
-  const answers = othersOf(path).map(async (peer) => {
-    // A peer that does not answer, or cannot reach its store, says nothing about versions.
-    const told = await network.request(peer, VERSION, { path }, DEADLINE_MS).catch(() => undefined);
-    return told === undefined ? undefined : { peer, there: told as Told };
-  });
-  for (const answer of await Promise.all(answers)) {
-    if (!answer || (answer.there.version ?? undefined) === here.version) continue;
-    const { peer, there } = answer;
+  // A peer that does not answer, or cannot reach its store, says nothing about versions.
+  const { responses } = await calls.objectVersion.askAll(othersOf(path), { path });
+  for (const [peer, there] of responses) {
+    if ((there.version ?? undefined) === here.version) continue;
     return differs(path, [addressOf(self), here], [addressOf(peer), there]);
   }
   return undefined;

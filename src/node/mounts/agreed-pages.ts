@@ -10,33 +10,18 @@ import { comparePaths } from '../../ufs/path.ts';
 import type { ListPage, ListRequest, UfsObject, UnderStore } from '../../ufs/under-store.ts';
 import { AGAIN_MS, type AskingOptions, differs } from './agreed-objects.ts';
 
-const PAGE = 'mounts.page';
-const DEADLINE_MS = 20_000;
 const PAGE_MAX_COUNT = 1000;
-
-/** Asks for the objects after `after` up to `last`. */
-interface PageQuestion {
-  readonly root: string;
-  readonly after?: string;
-  readonly last: string;
-  /** Of the objects that the asking peer is told. */
-  readonly digest: string;
-}
-
-/** Versions by path; null: the digest is the same. */
-type PageAnswer = Readonly<Record<string, string>> | null;
 
 interface Difference {
   readonly peer: PeerId;
   readonly versions: ReadonlyMap<string, string>;
 }
 
-export function answerPages({ network, stores }: AskingOptions): void {
-  network.onRequest(PAGE, async (_from, payload): Promise<PageAnswer> => {
-    const { root, after, last, digest } = payload as PageQuestion;
-    const store = stores.storeOf(root);
-    const objects = await objectsUpTo(store, { root, after: after ?? undefined, last });
-    if (digestOf(objects) === digest) return null;
+export function answerPages({ calls, stores }: AskingOptions): void {
+  calls.pageVersions.handle(async ({ root, after, last, digest }) => {
+    const signal = AbortSignal.timeout(calls.pageVersions.deadlineMs);
+    const objects = await objectsUpTo(stores.storeOf(root), { root, after, last }, signal);
+    if (digestOf(objects) === digest) return undefined;
     return Object.fromEntries(objects.map(({ path, version }) => [path, version]));
   });
 }
@@ -44,8 +29,8 @@ export function answerPages({ network, stores }: AskingOptions): void {
 async function objectsUpTo(
   store: UnderStore,
   { root, after, last }: { root: string; after: string | undefined; last: string },
+  signal: AbortSignal,
 ): Promise<UfsObject[]> {
-  const signal = AbortSignal.timeout(DEADLINE_MS);
   const objects: UfsObject[] = [];
   let cursor = after;
   for (;;) {
@@ -75,25 +60,16 @@ export async function listAgreed(
 async function differenceIn(
   { objects, hasOwnOrder }: ListPage,
   { root, after }: ListRequest,
-  { othersOf, network }: AskingOptions,
+  { othersOf, calls }: AskingOptions,
 ): Promise<Difference | undefined> {
   const last = objects.at(-1)?.path;
   if (last === undefined || hasOwnOrder === true) return undefined;
-  const question: PageQuestion = {
-    root,
-    last,
-    digest: digestOf(objects),
-    ...(after !== undefined && { after }),
-  };
-  const answers = await Promise.all(
-    othersOf(root).map(async (peer) => {
-      // A peer that does not answer, or cannot reach its store, says nothing about versions.
-      const told = await network.request(peer, PAGE, question, DEADLINE_MS).catch(() => null);
-      const versions = told as PageAnswer;
-      return versions && { peer, versions: new Map(Object.entries(versions)) };
-    }),
-  );
-  return answers.find((answer) => answer !== null) ?? undefined;
+  const request = { root, last, digest: digestOf(objects), ...(after !== undefined && { after }) };
+  const { responses } = await calls.pageVersions.askAll(othersOf(root), request);
+  for (const [peer, versions] of responses) {
+    if (versions) return { peer, versions: new Map(Object.entries(versions)) };
+  }
+  return undefined;
 }
 
 function withRefusals(

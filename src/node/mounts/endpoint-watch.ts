@@ -5,11 +5,11 @@
  */
 import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
-import type { PeerNetwork } from '../../peer/peer-network.ts';
+import type { LinkEvents } from '../../base/peer-call.ts';
+import type { PeerCalls } from '../../member/peer-calls.ts';
 import { isAtOrBelow } from '../../ufs/path.ts';
 import type { LiveMounts, MountInForce } from './live-mounts.ts';
 
-const ENDPOINTS = 'mounts.endpoints';
 /** What a peer without an endpoint in its settings uses. */
 const AWS = 'the endpoint of AWS';
 /** Log lines about one peer at a time; `cluster status` has all. */
@@ -19,7 +19,8 @@ const TOLD_MAX_COUNT = 10;
 type Endpoints = Readonly<Record<string, string>>;
 
 export interface EndpointWatchOptions {
-  readonly network: Pick<PeerNetwork, 'send' | 'onMessage' | 'onLinkChange' | 'links'>;
+  readonly network: LinkEvents;
+  readonly calls: PeerCalls;
   readonly mounted: Pick<LiveMounts, 'inForce' | 'onChange'>;
   readonly env: Readonly<Record<string, string | undefined>>;
   /** For the log. */
@@ -36,21 +37,19 @@ export class EndpointWatch {
 
   constructor(options: EndpointWatchOptions) {
     this.#options = options;
-    const { network, mounted } = options;
+    const { network, calls, mounted } = options;
     this.#own = this.#ownEndpoints();
-    network.onMessage(ENDPOINTS, (from, payload) => {
-      this.#told.set(from, payload as Endpoints);
+    calls.mountEndpoints.handle((endpoints, from) => {
+      this.#told.set(from, endpoints);
       this.#compare(from);
     });
     network.onLinkChange(({ peerId, connected }) => {
-      if (connected) network.send(peerId, ENDPOINTS, this.#own);
+      if (connected) calls.mountEndpoints.send(peerId, this.#own);
       else this.#forget(peerId);
     });
     mounted.onChange(() => {
       this.#own = this.#ownEndpoints();
-      for (const { peerId, connected } of network.links()) {
-        if (connected) network.send(peerId, ENDPOINTS, this.#own);
-      }
+      calls.mountEndpoints.broadcast(this.#own);
       for (const peer of this.#told.keys()) this.#compare(peer);
     });
   }

@@ -4,11 +4,10 @@ import { clusterId, type ClusterId, type RaftId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Announcement } from '../../cluster/member.ts';
 import { Entrance } from '../../member/entering/entrance.ts';
-import { MEET, type MeetReply } from '../../member/entering/lookout.ts';
 import type { HomeListener } from '../../member/entering/home-calls.ts';
-import type { Proposal } from '../../member/entering/founding.ts';
 import { FOUNDER_RAFT_ID } from '../../member/membership.ts';
-import type { PeerAddress, PeerNetwork } from '../../peer/peer-network.ts';
+import type { PeerCalls } from '../../member/peer-calls.ts';
+import type { PeerAddress } from '../../peer/peer-network.ts';
 import type { Identity, Membership } from '../identity.ts';
 import type { LocalParts } from './local-parts.ts';
 
@@ -36,7 +35,7 @@ export interface Entered {
 
 export async function enterCluster(
   options: EnterOptions,
-  network: PeerNetwork,
+  calls: PeerCalls,
   announcement: Announcement,
   homes: HomeListener,
 ): Promise<Entered> {
@@ -48,12 +47,12 @@ export async function enterCluster(
     return membership;
   };
   if (addresses.length === 0) {
-    answerAsMember(network);
+    answerAsMember(calls);
     return { membership: await remember(newClusterId(), FOUNDER_RAFT_ID), members: [] };
   }
   const entrance = new Entrance({
     clock: local.clock,
-    network,
+    calls,
     announcement,
     addresses,
     expect,
@@ -70,15 +69,14 @@ export async function enterCluster(
   homes.onHome = ({ addresses: members }) => {
     entrance.lookAt(members);
   };
-  network.onRequest(MEET, (_from, proposal) => entrance.answer(proposal as Proposal | null));
+  calls.meet.handle((proposal) => entrance.answer(proposal));
   const { clusterId: id, raftId, members } = await entrance.enter();
   return { membership: { clusterId: id, raftId, isEntering: true }, members };
 }
 
 /** Tells peers without a cluster that this one has a cluster. */
-export function answerAsMember(network: PeerNetwork): void {
-  const reply: MeetReply = { isMember: true };
-  network.onRequest(MEET, () => Promise.resolve(reply));
+export function answerAsMember(calls: PeerCalls): void {
+  calls.meet.handle(() => ({ isMember: true }));
 }
 
 function newClusterId(): ClusterId {

@@ -19,20 +19,14 @@ import { answerAsMember, enterCluster, type EnterOptions } from './enter-cluster
 import type { LocalParts } from './local-parts.ts';
 import { keepTogether } from './keep-together.ts';
 import { AddressBook } from '../../member/address-book.ts';
-import {
-  checkSameCluster,
-  FOUNDER_RAFT_ID,
-  JOIN,
-  type JoinReply,
-} from '../../member/membership.ts';
-import { MEET } from '../../member/entering/lookout.ts';
-import { BELONG, HomeListener } from '../../member/entering/home-calls.ts';
+import { checkSameCluster, FOUNDER_RAFT_ID } from '../../member/membership.ts';
+import { type JoinReply, OPEN_CALLS, peerCalls, type PeerCalls } from '../../member/peer-calls.ts';
+import { HomeListener } from '../../member/entering/home-calls.ts';
 import { Proposer } from '../../member/proposer.ts';
 import { RaftLink } from '../../member/raft-link.ts';
 import type { ReplicatedState } from '../../member/replicated-state.ts';
 import { RingView, type LinkView } from '../../member/ring-view.ts';
 import {
-  ALIVE,
   answerAlive,
   refuseDuplicateId,
   DuplicateIdWatch,
@@ -43,6 +37,7 @@ export interface ClusterParts {
   readonly membership: Membership;
   readonly announcement: Announcement;
   readonly network: PeerNetwork;
+  readonly calls: PeerCalls;
   readonly state: ReplicatedState;
   readonly consensus: Consensus;
   readonly proposer: Proposer;
@@ -93,19 +88,20 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
   const self = local.identity.peerId;
   const book = new AddressBook(self);
   const { network, announcement } = await ground.openLinks(linkRules(local, state, book));
-  const homes = new HomeListener(network);
+  const calls = peerCalls(self, network);
+  const homes = new HomeListener(calls);
   const { linkTimeoutMs } = config.liveness;
   answerAlive(
-    { network, linkTimeoutMs, clock },
+    { network, calls, linkTimeoutMs, clock },
     (id) => state.current.members.get(id)?.state === 'left',
   );
   const known = local.identity.membership;
   let membership = known;
   if (membership) {
-    answerAsMember(network);
-    await checkSameCluster(network, joinAddresses, membership.clusterId);
+    answerAsMember(calls);
+    await checkSameCluster(calls, joinAddresses, membership.clusterId);
   } else {
-    const entered = await enterCluster(options, network, announcement, homes);
+    const entered = await enterCluster(options, calls, announcement, homes);
     book.tell(entered.members);
     membership = entered.membership;
   }
@@ -113,7 +109,7 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
 
   const raftLink = new RaftLink({
     self: membership.raftId,
-    network,
+    calls,
     state: () => state.current,
     clock,
     logger,
@@ -135,7 +131,7 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
   closer.add('consensus', () => consensus.stop());
   if (membership.isEntering) await ground.remember(settled(local.identity, membership));
   raftLink.attach(consensus);
-  const duplicateIdOptions = { self, network, others, linkTimeoutMs, clock };
+  const duplicateIdOptions = { self, network, calls, others, linkTimeoutMs, clock };
   await refuseDuplicateId(duplicateIdOptions, giveUp);
   const followMembers = (): void => {
     network.setPeers(others());
@@ -152,19 +148,20 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
   };
   const proposer = new Proposer({
     consensus,
-    network,
+    calls,
     clock,
     leader,
     self,
     state: () => state.current,
   });
-  admitJoiners(network, proposer, state, clock);
+  admitJoiners(calls, proposer, state, clock);
   keepTogether({
     clusterId: membership.clusterId,
     onMoved: followMembers,
     announcement,
     joinAddresses,
     network,
+    calls,
     state,
     leader,
     others,
@@ -178,6 +175,7 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
     membership,
     announcement,
     network,
+    calls,
     state,
     consensus,
     proposer,
@@ -239,24 +237,20 @@ function linkRules(
       const isBlank = state.current.members.size === 0 && local.identity.membership !== undefined;
       return isBlank || book.knows(id);
     },
-    joinRequestTypes: [JOIN, ALIVE, MEET, BELONG],
+    joinRequestTypes: OPEN_CALLS,
   };
 }
 
 function admitJoiners(
-  network: PeerNetwork,
+  calls: PeerCalls,
   proposer: Proposer,
   state: ReplicatedState,
   clock: Clock,
 ): void {
-  network.onRequest(JOIN, async (from, payload): Promise<JoinReply> => {
-    if ((payload as Partial<Announcement>).id !== from)
+  calls.join.handle(async (member, from) => {
+    if (member.id !== from)
       throw new RingloadError('forbidden', `peer ${from} asked to admit a different peer`);
-    const command = {
-      kind: 'member.admit',
-      member: payload as Announcement,
-      atMs: clock.wallMs(),
-    } as const;
+    const command = { kind: 'member.admit', member, atMs: clock.wallMs() } as const;
     const { raftId } = (await proposer.commit(command, ADMIT_DEADLINE_MS)) as Pick<
       JoinReply,
       'raftId'

@@ -21,7 +21,7 @@ import type { ClusterParts } from './form-cluster.ts';
 import { LeaderDuties } from '../../member/leader-duties.ts';
 import { Leadership } from '../../member/leadership.ts';
 import type { LocalParts } from './local-parts.ts';
-import { OwnerLink } from '../links/owner-link.ts';
+import { ownerLink, type OwnerLink } from '../links/owner-link.ts';
 import { RemovalLink, type RemovalLinkOptions } from '../links/removal-link.ts';
 import type { RepairParts } from './repair-parts.ts';
 
@@ -43,7 +43,7 @@ interface Context {
   /** What loads go on with while a store is away. */
   readonly names?: CachedObjects;
   /** What loads need to remove deleted files. Absent: these stay. */
-  readonly removal?: Pick<RemovalLinkOptions, 'readers' | 'listAt'>;
+  readonly readers?: RemovalLinkOptions['readers'];
   readonly config: Pick<RingloadConfig, 'liveness' | 'raft' | 'load'>;
   readonly limits: { readonly run: RunLimits; readonly owner: ExecutorLimits };
   readonly failuresOf: (jobId: JobId) => FailureSink;
@@ -60,7 +60,7 @@ export function openJobParts(context: Context): {
   readonly isPlacementInOrder: () => boolean;
 } {
   const { local, cluster, config, closer, metrics, logger } = context;
-  const { self, network, state, consensus, ring, proposer } = cluster;
+  const { self, network, calls, state, consensus, ring, proposer } = cluster;
   const { clock } = local;
   const times = new RunTimes(clock);
   times.follow(state.current);
@@ -71,10 +71,10 @@ export function openJobParts(context: Context): {
     await proposer.commitAsLeader(times.timed(command));
     if (command.kind === 'job.finish') countFiles(metrics, command.checkpoint.counters);
   };
-  const link = new OwnerLink(self, network, () => cluster.frees.lastFree);
-  link.answerAttributeRequests(local.loader);
+  const link = ownerLink(calls, () => cluster.frees.lastFree);
+  calls.attributes.handle((key) => local.loader.told(key));
   const executor = openExecutor(context, link);
-  const caches = openRemoval(context, link);
+  const caches = openRemoval(context);
   const coordinator = new Coordinator({
     stores: local.stores,
     ...(context.names && { cached: context.names }),
@@ -96,6 +96,7 @@ export function openJobParts(context: Context): {
     self,
     consensus,
     network,
+    calls,
     state: () => state.current,
     commit,
     repairReport: context.repair.report,
@@ -129,13 +130,16 @@ export function openJobParts(context: Context): {
   return { coordinator, times, caches, isPlacementInOrder: () => duties.isPlacementInOrder() };
 }
 
-function openRemoval(
-  { local, cluster, removal, limits, closer, logger }: Context,
-  link: OwnerLink,
-): RemovalLink | undefined {
-  if (!removal) return undefined;
-  const discard: OwnerLink['discard'] = (peer, file) => link.discard(peer, file);
-  const caches = new RemovalLink({ ...local, ...cluster, ...removal, discard });
+function openRemoval({
+  local,
+  cluster,
+  readers,
+  limits,
+  closer,
+  logger,
+}: Context): RemovalLink | undefined {
+  if (!readers) return undefined;
+  const caches = new RemovalLink({ ...local, ...cluster, readers });
   const missed = new MissedRemovals({
     ...local,
     self: cluster.self,
@@ -181,7 +185,7 @@ function openExecutor(
     endpointOf,
     attributesAt: async (peer, key) => {
       if (local.stores.storeOf(key.path).hasAttributes !== true) return undefined;
-      return link.attributesAt(peer, key);
+      return cluster.calls.attributes.ask(peer, key);
     },
     sumOf,
     runOf: (jobId) => {

@@ -7,6 +7,7 @@ import type { AddressBook } from '../../member/address-book.ts';
 import { HomeCalls } from '../../member/entering/home-calls.ts';
 import { Replacement } from '../../member/entering/replacement.ts';
 import { MemberSearch } from '../../member/member-search.ts';
+import type { PeerCalls } from '../../member/peer-calls.ts';
 import type { ReplicatedState } from '../../member/replicated-state.ts';
 import type { PeerAddress, PeerNetwork } from '../../peer/peer-network.ts';
 import type { Closer } from '../closer.ts';
@@ -16,6 +17,7 @@ export interface KeepTogetherOptions {
   readonly announcement: Announcement;
   readonly joinAddresses: readonly string[];
   readonly network: PeerNetwork;
+  readonly calls: PeerCalls;
   readonly state: ReplicatedState;
   readonly leader: () => PeerId | undefined;
   /** The other members, as this peer knows them. */
@@ -29,12 +31,12 @@ export interface KeepTogetherOptions {
 }
 
 export function keepTogether(options: KeepTogetherOptions): void {
-  const { announcement, network, leader, others, book, clock, logger, closer } = options;
+  const { announcement, network, calls, leader, others, book, clock, logger, closer } = options;
   const state = () => options.state.current;
   const search = new MemberSearch({
     self: announcement,
     addresses: options.joinAddresses,
-    network,
+    calls,
     book,
     clock,
     isMember: (id) => {
@@ -45,19 +47,20 @@ export function keepTogether(options: KeepTogetherOptions): void {
     onFound: options.onMoved,
   });
   closer.add('search for members', () => search.close());
-  const calls = new HomeCalls({
+  const homeCalls = new HomeCalls({
     clusterId: options.clusterId,
     address: announcement.address,
     network,
+    calls,
     others,
     clock,
   });
-  closer.add('calls to lost peers', () => calls.close());
+  closer.add('calls to lost peers', () => homeCalls.close());
   const replacement = new Replacement({
     self: announcement,
     members: book.told,
     state,
-    network,
+    calls,
     leader,
     clock,
     logger,

@@ -5,9 +5,9 @@
 import type { Logger } from '../../base/logger.ts';
 import { sharedSettings } from '../../config/shared-settings.ts';
 import { allowsAnonymousS3, isWildcard } from '../../config/trust.ts';
+import type { MountFacts, PeerFacts } from '../../member/peer-calls.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
 import type { AccessWatch } from '../access/access-watch.ts';
-import { PeerFactsLink, type MountFacts, type PeerFacts } from '../links/peer-facts.ts';
 import { agreedStores } from '../mounts/agreed-stores.ts';
 import { followClusterMounts } from '../mounts/cluster-mounts.ts';
 import { EndpointWatch } from '../mounts/endpoint-watch.ts';
@@ -32,46 +32,33 @@ type Context = NodeOptions & {
   readonly logger: Logger;
 };
 
-export interface MountParts {
-  /** The under stores, for everything that asks which version an object has. */
-  readonly stores: UnderStores;
-  readonly facts: PeerFactsLink;
-}
-
-export function openMountParts(context: Context): MountParts {
+/** Returns the under stores for everything that asks which version an object has. */
+export function openMountParts(context: Context): UnderStores {
   const { loaded, local, cluster, logger, env } = context;
-  const { self, network, state } = cluster;
+  const { self, network, calls, state } = cluster;
   const { mounted, clock, identity } = local;
   const { dataDir } = loaded.config.peer;
   const { generation } = identity;
   followClusterMounts(mounted, { dataDir, state, self, generation, logger });
-  local.hosts.connect(network);
+  local.hosts.connect(cluster);
   const addressOf = (peer: string): string =>
     [...state.current.members.values()].find(({ id }) => id === peer)?.address ?? peer;
-  const endpoints = new EndpointWatch({ network, mounted, env: env([]), addressOf, logger });
-  return {
-    stores: agreedStores({
-      stores: local.stores,
-      network,
-      othersOf: (path) => endpoints.othersOf(path),
-      addressOf,
-      self,
-      clock,
-    }),
-    facts: new PeerFactsLink(self, network, ownFacts(context, endpoints)),
-  };
+  const endpoints = new EndpointWatch({ network, calls, mounted, env: env([]), addressOf, logger });
+  calls.facts.handle(ownFacts(context, endpoints));
+  const othersOf = (path: string) => endpoints.othersOf(path);
+  return agreedStores({ stores: local.stores, calls, othersOf, addressOf, self, clock });
 }
 
 function ownFacts(
   context: Context,
   endpoints: EndpointWatch,
-): (asksStores: boolean) => Promise<PeerFacts> {
+): (request: { asksStores: boolean }) => Promise<PeerFacts> {
   const { version, loaded, local, access, troubles } = context;
   const { mounted, health, clock, store } = local;
   const { dataDir } = loaded.config.peer;
   const startedAtMs = clock.wallMs();
   const settings = sharedSettings(loaded.describeOrigins());
-  return async (asksStores) => {
+  return async ({ asksStores }) => {
     if (asksStores) await health.refresh(NEWS_MAX_AGE_MS, STORES_WAIT_MS);
     const mounts = mounted.inForce.map(({ source, ...mount }): MountFacts => {
       const endpoint = endpoints.endpointOf(mount.path);

@@ -12,8 +12,6 @@ import { replaceFile } from '../replace-file.ts';
 import type { ClusterParts } from './form-cluster.ts';
 import type { LocalParts } from './local-parts.ts';
 
-const NOTES = 'write.notes';
-const DEADLINE_MS = 3000;
 const FORMAT = 1;
 
 interface Context extends Pick<NodeOptions, 'loaded' | 'metrics'> {
@@ -29,7 +27,7 @@ export function openNames(context: Context): {
   readonly writtenNames: WrittenNames;
 } {
   const { local, cluster, files, metrics, logger } = context;
-  const { self, network, ring } = cluster;
+  const { self, calls, ring } = cluster;
   const state = () => cluster.state.current;
   const path = join(context.loaded.config.peer.dataDir, 'written-names.json');
   const warn = (message: string, thrown: unknown): void => {
@@ -43,7 +41,7 @@ export function openNames(context: Context): {
         warn('the notes of writes are not stored', thrown);
       }),
   });
-  network.onRequest(NOTES, () => Promise.resolve(writtenNames.notes));
+  calls.writeNotes.handle(() => writtenNames.notes);
   const reachable = () => {
     const { members, isReachable } = ring.readPlacement();
     return members.filter(isReachable);
@@ -65,10 +63,8 @@ export function openNames(context: Context): {
     askForWrites: async () => {
       const others = reachable().filter((peer) => peer !== self);
       // Peers of version 0.1.0 have no notes, and refuse the request.
-      const asked = others.map((peer) =>
-        network.request(peer, NOTES, null, DEADLINE_MS).catch(() => []),
-      );
-      await writtenNames.add((await Promise.all(asked)).flat() as WriteNote[]);
+      const { responses } = await calls.writeNotes.askAll(others, null);
+      await writtenNames.add([...responses.values()].flat());
     },
     clock: local.clock,
     onBrowse: () => {

@@ -5,7 +5,6 @@ import type { Caches } from '../../job/leader/deleted-files.ts';
 import { PlannedTasks } from '../../job/owner/planned-tasks.ts';
 import type { Closer } from '../closer.ts';
 import { runLimits } from '../limits.ts';
-import { PlanLink } from '../links/plan-link.ts';
 import type { ReadLink } from '../links/read-link.ts';
 import type { RulesInForce } from '../rules/rules-in-force.ts';
 import { NodePlanService } from '../services/plan-service.ts';
@@ -29,10 +28,15 @@ export function openPlans(context: Context): NodePlanService {
   const { local, cluster, rules, config, closer, logger } = context;
   const tasks = new PlannedTasks(local);
   closer.add('plans', () => tasks.close());
+  cluster.calls.placementInOrder.handle(context.isPlacementInOrder);
   return new NodePlanService({
     state: () => cluster.state.current,
     ring: cluster.ring,
-    link: new PlanLink({ ...context, ...cluster, tasks }),
+    calls: cluster.calls,
+    self: cluster.self,
+    leader: cluster.leader,
+    tasks,
+    readLink: context.readLink,
     limits: runLimits(config.load),
     stores: local.stores,
     caches: context.caches,

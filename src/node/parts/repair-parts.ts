@@ -1,28 +1,22 @@
 /** Opens repair on this peer, and answers the repair requests of other peers. */
 import { RingloadError } from '../../base/errors.ts';
-import type { JobId, PeerId } from '../../base/ids.ts';
+import type { JobId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { ClusterState } from '../../cluster/cluster-state.ts';
 import { isActiveState } from '../../cluster/job-record.ts';
+import type { RepairReport } from '../../member/peer-calls.ts';
 import { DamageWatch } from '../../repair/damage-watch.ts';
 import type { JobOrder } from '../../repair/record-order.ts';
-import type { CopyOrder, RepairNetwork } from '../../repair/repair-network.ts';
 import { Repairer } from '../../repair/repairer.ts';
 import { storeOffered } from '../../repair/store-offered.ts';
 import type { Closer } from '../closer.ts';
 import type { ClusterParts } from './form-cluster.ts';
-import { copySegments, type CopyOptions } from '../links/copy-segments.ts';
-import { REPAIR_STATUS, type RepairReport } from '../../member/placement-watch.ts';
+import { copySegments } from '../links/copy-segments.ts';
 import { RepairCauses } from '../../member/repair-causes.ts';
 import type { LocalParts } from './local-parts.ts';
 import type { ReadLink } from '../links/read-link.ts';
 
-const COPY = 'repair.copy';
-const HAND_OVER = 'repair.handOver';
-const LOOK = 'repair.look';
-const COPY_DEADLINE_MS = 300_000;
-const DEADLINE_MS = 10_000;
 const SETTLE_DELAY_MS = 1000;
 
 interface Context {
@@ -44,15 +38,15 @@ export interface RepairParts {
 }
 
 export function openRepairParts(context: Context): RepairParts {
-  const { local, cluster, closer, logger } = context;
-  const { self, state, ring, network, consensus, frees } = cluster;
+  const { local, cluster, readLink, closer, logger } = context;
+  const { self, state, ring, calls, consensus, frees } = cluster;
   const jobOrder = jobOrderOf(() => state.current);
   const isFreed = (record: FileRecord): boolean => frees.isFreed(record);
   let copiedSegmentCount = 0;
   const copying = {
     loader: local.loader,
     endpointOf: cluster.endpointOf,
-    deadlineMs: COPY_DEADLINE_MS,
+    deadlineMs: calls.repairCopy.deadlineMs,
     clock: local.clock,
     logger,
     mayStore: (record: FileRecord) => frees.mayStore(record) && !isFreed(record),
@@ -63,7 +57,11 @@ export function openRepairParts(context: Context): RepairParts {
   const repairer = new Repairer({
     self,
     catalog: local.catalog,
-    network: repairNetwork(context, copying),
+    network: {
+      holds: (peer, keys) => readLink.holds(peer, keys),
+      copy: calls.repairCopy.ask,
+      handOver: calls.repairHandOver.ask,
+    },
     placement: () => ring.repairPlacement(),
     isJobActive: (jobId) => {
       const job = state.current.jobs.get(jobId);
@@ -76,11 +74,8 @@ export function openRepairParts(context: Context): RepairParts {
     settleDelayMs: SETTLE_DELAY_MS,
   });
   closer.add('repair', () => repairer.close());
-  network.onRequest(LOOK, async (_from, payload) => {
-    repairer.request(payload as readonly string[]);
-    return Promise.resolve(null);
-  });
-  watchDamage(context, repairer);
+  calls.repairPaths.handle((paths) => repairer.request(paths));
+  watchDamage(context);
   const causes = new RepairCauses(repairer);
   state.onChange((current) => {
     causes.changed(current);
@@ -93,9 +88,8 @@ export function openRepairParts(context: Context): RepairParts {
       .directories.flatMap(({ path, shortage }) => (shortage ? [{ path, ...shortage }] : [])),
     isRestOpen: context.isRestOpen === true,
   });
-  network.onRequest(REPAIR_STATUS, () => Promise.resolve(report()));
-  network.onRequest(HAND_OVER, async (_from, payload) => {
-    const offered = payload as readonly FileRecord[];
+  calls.repairStatus.handle(report);
+  calls.repairHandOver.handle(async (offered) => {
     if (!offered.every((record) => frees.mayStore(record)))
       throw new RingloadError(
         'overloaded',
@@ -105,21 +99,18 @@ export function openRepairParts(context: Context): RepairParts {
     if (taken.length > 0) repairer.request(taken.map(({ path }) => path));
     return kept;
   });
-  network.onRequest(COPY, (_from, payload) => copySegments(copying, payload as CopyOrder));
+  calls.repairCopy.handle((order) => copySegments(copying, order));
   return { repairer, report, jobOrder, copiedSegmentCount: () => copiedSegmentCount };
 }
 
 /**
  * When a read finds a damaged copy, starts repair so that the copy is restored from another owner.
  */
-function watchDamage({ local, cluster, closer, logger }: Context, repairer: Repairer): void {
-  const { self, ring, network } = cluster;
+function watchDamage({ local, cluster, closer, logger }: Context): void {
+  const { ring, calls } = cluster;
   const watch = new DamageWatch({
     placement: () => ring.repairPlacement(),
-    lookAt: async (home, paths) => {
-      if (home === self) repairer.request(paths);
-      else await network.request(home, LOOK, paths, DEADLINE_MS);
-    },
+    lookAt: calls.repairPaths.ask,
     isHere: async (key) => (await local.store.lookup(key)) !== undefined,
     clock: local.clock,
     logger,
@@ -144,18 +135,5 @@ function jobOrderOf(state: () => ClusterState): JobOrder {
       positions = new Map([...jobs.keys()].map((id, position) => [id, position]));
     }
     return positions.get(job);
-  };
-}
-
-function repairNetwork({ cluster, readLink }: Context, copying: CopyOptions): RepairNetwork {
-  const { network, self } = cluster;
-  return {
-    holds: (peer, keys) => readLink.holds(peer, keys),
-    copy: (peer, order) =>
-      peer === self
-        ? copySegments(copying, order)
-        : (network.request(peer, COPY, order, COPY_DEADLINE_MS) as Promise<number>),
-    handOver: (peer: PeerId, records) =>
-      network.request(peer, HAND_OVER, records, DEADLINE_MS) as Promise<readonly FileRecord[]>,
   };
 }

@@ -38,7 +38,6 @@ import { openSupport } from './support-parts.ts';
 import type { RepairParts } from './repair-parts.ts';
 import { ownNames } from '../ports/own-names.ts';
 import type { RestPort } from '../ports/rest-port.ts';
-import type { PeerFactsLink } from '../links/peer-facts.ts';
 import type { ReadLink } from '../links/read-link.ts';
 import { RulesInForce } from '../rules/rules-in-force.ts';
 import { LocalVerifier } from '../links/local-verifier.ts';
@@ -47,7 +46,6 @@ import { openReadParts, type ReadParts } from './read-parts.ts';
 
 type Context = NodeOptions & {
   readonly local: OpenedLocalParts;
-  readonly facts: PeerFactsLink;
   readonly cluster: ClusterParts & { readonly rest: RestPort; readonly second: SecondCluster };
   readonly coordinator: Coordinator;
   readonly times: RunTimes;
@@ -92,8 +90,6 @@ export function openServices(context: Context): Services {
     state: readState,
     store: local.store,
     catalog: local.catalog,
-    repairReport: repair.report,
-    facts: context.facts,
     clock: local.clock,
   });
   const health = new NodeHealthService({
@@ -133,7 +129,6 @@ export function openServices(context: Context): Services {
       ...cluster,
       state: readState,
       mounted: local.mounted,
-      facts: context.facts,
       clock: local.clock,
     }),
     resolveLinks: linkResolver(local.stores, local.clock),
@@ -185,12 +180,11 @@ function openJobService(
   context: Context & Required<Pick<PreflightOptions, 'isCached'>>,
   rules: RulesInForce,
 ): NodeJobService {
-  const { local, cluster, coordinator, times, readLink, repair } = context;
+  const { local, cluster, coordinator, times, repair } = context;
   const { config } = context.loaded;
   const verifier = new VerifyService({
     ...local,
     ...cluster,
-    readLink,
     here: new LocalVerifier({ ...local, ...cluster }),
     jobOrder: repair.jobOrder,
     isFreed: (record) => cluster.frees.isFreed(record),

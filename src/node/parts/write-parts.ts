@@ -32,7 +32,7 @@ interface Context {
 export function openWriteNotifier(context: Context): WriteNotifier {
   const { local, cluster, files, written, closer, logger } = context;
   const { catalog, stores, clock, identity } = local;
-  const { self, network, ring, state } = cluster;
+  const { self, network, calls, ring, state } = cluster;
   const versionAtStore = async (path: string): Promise<string | undefined> => {
     try {
       const stat = (signal: AbortSignal) => stores.storeOf(path).stat(path, signal);
@@ -45,6 +45,7 @@ export function openWriteNotifier(context: Context): WriteNotifier {
   const news = new WriteNotifier({
     self,
     network,
+    calls,
     written,
     catalog,
     versionAtStore,

@@ -2,11 +2,11 @@
  * Frees paths and checks what is cached of them, on any peer. Also does this peer's part of the
  * frees and checks that other peers started.
  */
+import { unlessAborted } from '../../base/stop-signal.ts';
 import type { ClusterParts } from '../parts/form-cluster.ts';
 import type { Clock } from '../../base/clock.ts';
-import type { PeerId } from '../../base/ids.ts';
 import type { FileCatalog, FileRecord } from '../../cache/file-catalog.ts';
-import type { SegmentKey, SegmentStore } from '../../cache/segment-store.ts';
+import type { SegmentStore } from '../../cache/segment-store.ts';
 import type { Logger } from '../../base/logger.ts';
 import { mergeRecords, type JobOrder } from '../../repair/record-order.ts';
 import type { CheckRequest } from '../../http/services.ts';
@@ -14,22 +14,17 @@ import { checkPath } from '../../cached/check-path.ts';
 import { listed } from '../../cached/check-list.ts';
 import { FreeExecutor } from '../../cached/free-executor.ts';
 import { freePath, type FreeRequest } from '../../cached/free-path.ts';
-import type { CheckEvent, FreedAmounts, FreeEvent, FreeStatus } from '../../cached/report.ts';
+import type { CheckEvent, FreeEvent, FreeStatus } from '../../cached/report.ts';
 import type { CacheNetwork } from '../../cached/cache-network.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
 import { SubmittedFrees } from './submitted-frees.ts';
 import type { ReadLink } from '../links/read-link.ts';
 
-const FREED = 'cache.freed';
-const FREE_STATUS = 'cache.freeStatus';
-/** Long, because this peer may have to read all index files of a large cache. */
-const FREED_DEADLINE_MS = 600_000;
 const COMMIT_DEADLINE_MS = 15_000;
-const STATUS_DEADLINE_MS = 3000;
 
 export interface CachedPathOptions extends Pick<
   ClusterParts,
-  'self' | 'network' | 'state' | 'proposer' | 'ring'
+  'self' | 'calls' | 'state' | 'proposer' | 'ring'
 > {
   readonly readLink: ReadLink;
   readonly catalog: FileCatalog;
@@ -49,7 +44,7 @@ export class CachedPathService {
   readonly #duty: FreeExecutor;
 
   constructor(options: CachedPathOptions) {
-    const { network, clock, state, store, catalog } = options;
+    const { calls, clock, state, store, catalog } = options;
     this.#options = options;
     this.#frees = new SubmittedFrees(clock);
     this.#duty = new FreeExecutor({
@@ -62,12 +57,8 @@ export class CachedPathService {
       this.#duty.look();
     });
     this.#duty.look();
-    network.onRequest(FREED, (_from, payload) =>
-      this.#duty.freed((payload as { number: number }).number, new AbortController().signal),
-    );
-    network.onRequest(FREE_STATUS, (_from, payload) =>
-      Promise.resolve(this.#frees.statusOf((payload as { path: string }).path) ?? null),
-    );
+    calls.freed.handle(({ number }) => this.#duty.freed(number, new AbortController().signal));
+    calls.freeStatus.handle(({ path }) => this.#frees.statusOf(path));
   }
 
   /** @throws path_not_mounted */
@@ -93,16 +84,11 @@ export class CachedPathService {
 
   /** The latest free of the path, submitted on any peer. */
   async freeStatus(path: string): Promise<FreeStatus | undefined> {
-    const { network, ring, self } = this.#options;
+    const { calls, ring, self } = this.#options;
     const { members, isReachable } = ring.readPlacement();
     const others = members.filter((peer) => peer !== self && isReachable(peer));
-    const answers = await Promise.all(
-      others.map((peer) =>
-        network.request(peer, FREE_STATUS, { path }, STATUS_DEADLINE_MS).catch(() => null),
-      ),
-    );
-    const known = [this.#frees.statusOf(path), ...(answers as (FreeStatus | null)[])];
-    return known
+    const { responses } = await calls.freeStatus.askAll([self, ...others], { path });
+    return [...responses.values()]
       .flatMap((status) => status ?? [])
       .sort((a, b) => b.startedAtMs - a.startedAtMs)
       .at(0);
@@ -147,15 +133,11 @@ export class CachedPathService {
   }
 
   #asNetwork(): CacheNetwork {
-    const { self, catalog, readLink, network } = this.#options;
+    const { readLink, calls } = this.#options;
     return {
-      scan: (peer, request) =>
-        peer === self ? catalog.scan(request) : readLink.listAt(peer, request),
-      holds: (peer: PeerId, keys: readonly SegmentKey[]) => readLink.holds(peer, keys),
-      freed: (peer, number, signal) =>
-        peer === self
-          ? this.#duty.freed(number, signal)
-          : (network.request(peer, FREED, { number }, FREED_DEADLINE_MS) as Promise<FreedAmounts>),
+      scan: calls.scan.ask,
+      holds: (peer, keys) => readLink.holds(peer, keys),
+      freed: (peer, number, signal) => unlessAborted(calls.freed.ask(peer, { number }), signal),
     };
   }
 

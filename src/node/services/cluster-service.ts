@@ -1,4 +1,5 @@
 /** Shows the cluster and carries out the requests of operators, on any peer. */
+import type { RepairReport, PeerFacts } from '../../member/peer-calls.ts';
 import type { ClusterParts } from '../parts/form-cluster.ts';
 import { sleep, type Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
@@ -8,15 +9,10 @@ import type { CacheUsage, SegmentStore } from '../../cache/segment-store.ts';
 import type { ClusterState } from '../../cluster/cluster-state.ts';
 import { isPresent, type Member } from '../../cluster/member.ts';
 import type { ClusterService, ClusterView, MemberView, RepairView } from '../../http/services.ts';
-import { REPAIR_STATUS, type RepairReport } from '../../member/placement-watch.ts';
 import { forceOut } from '../../member/forced-removals.ts';
 import { checkLeave } from '../../member/leave-check.ts';
-import type { PeerFacts, PeerFactsLink } from '../links/peer-facts.ts';
 import { differencesOf } from './peer-differences.ts';
 
-const READ_INDEX = 'cluster.readIndex';
-const TRANSFER = 'cluster.transfer';
-const DEADLINE_MS = 2000;
 const COMMIT_DEADLINE_MS = 15_000;
 /** Short, because reports are only displayed: an unreachable member must not delay the answer. */
 const REPORT_DEADLINE_MS = 500;
@@ -24,13 +20,11 @@ const POLL_MS = 5;
 
 export interface ClusterServiceOptions extends Pick<
   ClusterParts,
-  'self' | 'network' | 'consensus' | 'proposer' | 'ring' | 'leader'
+  'self' | 'network' | 'calls' | 'consensus' | 'proposer' | 'ring' | 'leader'
 > {
   readonly state: () => ClusterState;
   readonly store: SegmentStore;
   readonly catalog: FileCatalog;
-  readonly repairReport: () => RepairReport;
-  readonly facts: Pick<PeerFactsLink, 'ask'>;
   readonly clock: Clock;
 }
 
@@ -40,37 +34,34 @@ export class NodeClusterService implements ClusterService {
 
   constructor(options: ClusterServiceOptions) {
     this.#options = options;
-    options.network.onRequest(READ_INDEX, async () => {
-      await options.consensus.readBarrier(DEADLINE_MS);
-      return options.consensus.status().appliedIndex;
+    const { calls, consensus, leader, self } = options;
+    calls.readIndex.handle(async () => {
+      await consensus.readBarrier(calls.readIndex.deadlineMs);
+      return consensus.status().appliedIndex;
     });
-    options.network.onRequest(TRANSFER, async (_from, payload) => {
+    calls.transferLeadership.handle(async ({ to }) => {
       // Why the request is not forwarded: two peers that each believe the other is the leader would
       // forward it forever.
-      const target = this.#memberOf((payload as { to: PeerId }).to);
-      if (options.leader() !== options.self)
-        throw new RingloadError('not_leader', 'this peer does not lead');
-      if (target.id !== options.self)
-        await options.consensus.transferLeadership(target.raftId, COMMIT_DEADLINE_MS);
-      return null;
+      const { raftId } = this.#memberOf(to);
+      if (leader() !== self) throw new RingloadError('not_leader', 'this peer does not lead');
+      if (to !== self) await consensus.transferLeadership(raftId, COMMIT_DEADLINE_MS);
     });
   }
 
   async view(): Promise<ClusterView> {
     const stale = !(await this.#isCurrent());
-    const { consensus, state, leader } = this.#options;
+    const { consensus, state, leader, calls } = this.#options;
     const status = consensus.status();
     const current = state();
     const leaderId = leader();
     const shares = this.#options.ring.ring().shares();
     const present = [...current.members.values()].filter(isPresent);
-    const [reports, facts] = await Promise.all([
-      this.#reportsOf(present),
-      this.#options.facts.ask(
-        present.map(({ id }) => id),
-        { asksStores: false, deadlineMs: REPORT_DEADLINE_MS },
-      ),
+    const ids = present.map(({ id }) => id);
+    const [repair, { responses: facts }] = await Promise.all([
+      calls.repairStatus.askAll(ids, null, REPORT_DEADLINE_MS),
+      calls.facts.askAll(ids, { asksStores: false }, REPORT_DEADLINE_MS),
     ]);
+    const reports = [...repair.responses];
     return {
       clusterId: current.clusterId ?? clusterId(''),
       ...(leaderId !== undefined && { leaderId }),
@@ -109,13 +100,11 @@ export class NodeClusterService implements ClusterService {
   }
 
   async transferLeadership(to: PeerId): Promise<void> {
-    const { consensus, leader, self, network } = this.#options;
-    const target = this.#memberOf(to);
+    const { leader, calls } = this.#options;
+    this.#memberOf(to);
     const from = leader();
     if (from === undefined) throw new RingloadError('no_leader', 'no leader is known');
-    if (from === to) return;
-    if (from === self) await consensus.transferLeadership(target.raftId, COMMIT_DEADLINE_MS);
-    else await network.request(from, TRANSFER, { to }, COMMIT_DEADLINE_MS);
+    if (from !== to) await calls.transferLeadership.ask(from, { to });
   }
 
   async remove(id: PeerId, options: { readonly force: boolean }): Promise<void> {
@@ -140,16 +129,12 @@ export class NodeClusterService implements ClusterService {
    * request. Returns false when that fails.
    */
   async #isCurrent(): Promise<boolean> {
-    const { consensus, network, leader, self, clock } = this.#options;
+    const { consensus, calls, leader, clock } = this.#options;
     const to = leader();
     if (to === undefined) return false;
     try {
-      if (to === self) {
-        await consensus.readBarrier(DEADLINE_MS);
-        return true;
-      }
-      const index = (await network.request(to, READ_INDEX, null, DEADLINE_MS)) as number;
-      const untilMs = clock.nowMs() + DEADLINE_MS;
+      const index = await calls.readIndex.ask(to, null);
+      const untilMs = clock.nowMs() + calls.readIndex.deadlineMs;
       while (consensus.status().appliedIndex < index) {
         if (clock.nowMs() > untilMs) return false;
         await sleep(clock, POLL_MS);
@@ -160,29 +145,8 @@ export class NodeClusterService implements ClusterService {
     }
   }
 
-  /** Reports of the members that answer in time. */
-  async #reportsOf(members: readonly Member[]): Promise<[PeerId, RepairReport][]> {
-    const { self, network, repairReport } = this.#options;
-    const reports = await Promise.all(
-      members.map(async ({ id }): Promise<[PeerId, RepairReport][]> => {
-        if (id === self) return [[id, repairReport()]];
-        try {
-          const report = await network.request(id, REPAIR_STATUS, null, REPORT_DEADLINE_MS);
-          return [[id, report as RepairReport]];
-        } catch {
-          return [];
-        }
-      }),
-    );
-    return reports.flat();
-  }
-
-  #isLinked(id: PeerId): boolean {
-    return this.#options.network.links().some((link) => link.peerId === id && link.connected);
-  }
-
   #viewOf(member: Member, share: number): MemberView {
-    const { consensus, leader, self } = this.#options;
+    const { consensus, leader, self, network } = this.#options;
     const { voters } = consensus.status();
     const role =
       member.id === leader() ? 'leader' : voters.includes(member.raftId) ? 'voter' : 'learner';
@@ -196,7 +160,7 @@ export class NodeClusterService implements ClusterService {
       zone: member.zone,
       share,
       self: member.id === self,
-      reachable: member.id === self || this.#isLinked(member.id),
+      reachable: member.id === self || network.linkTo(member.id)?.connected === true,
     };
   }
 }

@@ -2,6 +2,7 @@
  * Load jobs, offered by every peer. Changes go through Raft and questions go to the leader. Without
  * a leader, this peer answers from the replicated checkpoint and marks the answer as `stale`.
  */
+import type { Call } from '../../base/peer-call.ts';
 import type { ClusterParts } from '../parts/form-cluster.ts';
 import { sleep } from '../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
@@ -22,8 +23,6 @@ import type { VerifyEvent } from '../../verify/report.ts';
 import { JobPreflight, type PreflightOptions } from './job-preflight.ts';
 import type { VerifyService } from './verify-service.ts';
 
-const STATUS = 'job.status';
-const LIST = 'job.list';
 const COMMIT_DEADLINE_MS = 15_000;
 const QUESTION_DEADLINE_MS = 3000;
 const RETRY_DELAY_MS = 100;
@@ -31,7 +30,7 @@ const RETRY_DELAY_MS = 100;
 export interface JobServiceOptions
   extends
     PreflightOptions,
-    Pick<ClusterParts, 'self' | 'network' | 'consensus' | 'proposer' | 'leader'> {
+    Pick<ClusterParts, 'self' | 'calls' | 'consensus' | 'proposer' | 'leader'> {
   readonly coordinator: Coordinator;
   readonly verifier: Pick<VerifyService, 'verify'>;
   readonly state: () => ClusterState;
@@ -52,12 +51,9 @@ export class NodeJobService implements JobService {
   constructor(options: JobServiceOptions) {
     this.#options = options;
     this.#preflight = new JobPreflight(options);
-    options.network.onRequest(
-      STATUS,
-      async (_from, payload) => (await this.#statusAsLeader(payload as JobRef)) ?? null,
-    );
-    options.network.onRequest(LIST, (_from, payload) =>
-      this.#listAsLeader(payload as { states?: readonly JobState[] }),
+    options.calls.jobStatus.handle((ref) => this.#statusAsLeader(ref));
+    options.calls.jobList.handle(async (filter) =>
+      this.#listed(filter, !(await this.#isCurrent())),
     );
   }
 
@@ -95,37 +91,17 @@ export class NodeJobService implements JobService {
     }
   }
 
-  async status(ref: JobRef): Promise<JobStatus | undefined> {
-    const { leader, self, network } = this.#options;
-    const to = leader();
-    if (to === self) return this.#statusAsLeader(ref);
-    if (to !== undefined) {
-      try {
-        return (
-          ((await network.request(to, STATUS, ref, QUESTION_DEADLINE_MS)) as JobStatus | null) ??
-          undefined
-        );
-      } catch {
-        // Why ignored: this peer answers instead, marked as stale.
-      }
-    }
-    const record = this.#find(ref);
-    if (!record) throw unknownJobError();
-    return this.#view(record, { stale: true, places: this.#places() });
+  status(ref: JobRef): Promise<JobStatus | undefined> {
+    return this.#askLeader(this.#options.calls.jobStatus, ref).catch(() => {
+      const record = this.#find(ref);
+      if (!record) throw unknownJobError();
+      return this.#view(record, { stale: true, places: this.#places() });
+    });
   }
 
-  async list(filter: { readonly states?: readonly JobState[] }): Promise<readonly JobStatus[]> {
-    const { leader, self, network } = this.#options;
-    const to = leader();
-    if (to === self) return this.#listAsLeader(filter);
-    if (to !== undefined) {
-      try {
-        return (await network.request(to, LIST, filter, QUESTION_DEADLINE_MS)) as JobStatus[];
-      } catch {
-        // Why ignored: this peer answers instead, marked as stale.
-      }
-    }
-    return this.#listed(filter, true);
+  list(filter: { readonly states?: readonly JobState[] }): Promise<readonly JobStatus[]> {
+    const { jobList } = this.#options.calls;
+    return this.#askLeader(jobList, filter).catch(() => this.#listed(filter, true));
   }
 
   async stop(ref: JobRef): Promise<boolean> {
@@ -165,12 +141,14 @@ export class NodeJobService implements JobService {
    * @throws no_leader, or another error when the leader cannot be asked
    */
   async #jobIdOf(ref: JobRef): Promise<JobId | undefined> {
-    const { clock, state } = this.#options;
+    const { clock, state, leader, self, consensus, calls } = this.#options;
     if ('id' in ref && state().jobs.has(ref.id)) return ref.id;
     const untilMs = clock.nowMs() + COMMIT_DEADLINE_MS;
     for (;;) {
       try {
-        return (await this.#askLeader(ref))?.id;
+        if (leader() !== self) return (await this.#askLeader(calls.jobStatus, ref))?.id;
+        await consensus.readBarrier(QUESTION_DEADLINE_MS);
+        return this.#find(ref)?.id;
       } catch (thrown) {
         const error = toRingloadError(thrown);
         if (!error.retryable || clock.nowMs() + RETRY_DELAY_MS >= untilMs) throw error;
@@ -179,16 +157,13 @@ export class NodeJobService implements JobService {
     }
   }
 
-  async #askLeader(ref: JobRef): Promise<{ readonly id: JobId } | undefined> {
-    const { leader, self, network, consensus } = this.#options;
-    const to = leader();
+  async #askLeader<Request, Response>(
+    call: Call<Request, Response>,
+    request: Request,
+  ): Promise<Response> {
+    const to = this.#options.leader();
     if (to === undefined) throw new RingloadError('no_leader', 'no leader is elected');
-    if (to === self) {
-      await consensus.readBarrier(QUESTION_DEADLINE_MS);
-      return this.#find(ref);
-    }
-    const answer = await network.request(to, STATUS, ref, QUESTION_DEADLINE_MS);
-    return (answer as JobStatus | null) ?? undefined;
+    return call.ask(to, request);
   }
 
   async #statusAsLeader(ref: JobRef): Promise<JobStatus | undefined> {
@@ -197,10 +172,6 @@ export class NodeJobService implements JobService {
     // Why an error: a peer that cannot confirm its leadership may have missed the submit.
     if (!record && stale) throw unknownJobError();
     return record && this.#view(record, { stale, places: this.#places() });
-  }
-
-  async #listAsLeader(filter: { readonly states?: readonly JobState[] }): Promise<JobStatus[]> {
-    return this.#listed(filter, !(await this.#isCurrent()));
   }
 
   #listed(filter: { readonly states?: readonly JobState[] }, stale: boolean): JobStatus[] {

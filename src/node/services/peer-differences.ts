@@ -2,7 +2,7 @@
 import type { PeerId } from '../../base/ids.ts';
 import type { MountRecord } from '../../cluster/mount-record.ts';
 import type { DifferenceView } from '../../http/services.ts';
-import type { PeerFacts } from '../links/peer-facts.ts';
+import type { PeerFacts } from '../../member/peer-calls.ts';
 
 const NOT_MOUNTED = 'not mounted';
 

@@ -9,17 +9,22 @@ import type { ClusterState } from '../../cluster/cluster-state.ts';
 import type { PlanService } from '../../http/services.ts';
 import type { Caches } from '../../job/leader/deleted-files.ts';
 import type { RunLimits } from '../../job/leader/run-contract.ts';
+import type { PlannedTasks } from '../../job/owner/planned-tasks.ts';
 import { planLoad } from '../../job/plan/load-planner.ts';
+import type { PlanTransport } from '../../job/plan/protocol.ts';
 import type { LoadPlan } from '../../job/report/load-plan.ts';
 import type { JobSpec } from '../../job/spec/spec.ts';
 import type { RingView } from '../../member/ring-view.ts';
-import type { PlanLink } from '../links/plan-link.ts';
+import type { ReadLink } from '../links/read-link.ts';
+import type { ClusterParts } from '../parts/form-cluster.ts';
 import { JobPreflight, type PreflightOptions } from './job-preflight.ts';
 
-export interface PlanServiceOptions extends PreflightOptions {
+export interface PlanServiceOptions
+  extends PreflightOptions, Pick<ClusterParts, 'self' | 'calls' | 'leader'> {
   readonly state: () => ClusterState;
   readonly ring: Pick<RingView, 'placement'>;
-  readonly link: PlanLink;
+  readonly tasks: PlannedTasks;
+  readonly readLink: Pick<ReadLink, 'holds'>;
   readonly caches: Caches | undefined;
   readonly limits: RunLimits;
   readonly clock: Clock;
@@ -34,6 +39,10 @@ export class NodePlanService implements PlanService {
   constructor(options: PlanServiceOptions) {
     this.#options = options;
     this.#preflight = new JobPreflight(options);
+    const { calls, tasks } = options;
+    calls.planTasks.handle(({ id, batch }, from) => tasks.answer(`${from} ${id}`, batch));
+    calls.planEnd.handle(({ id }, from) => tasks.end(`${from} ${id}`));
+    calls.planDrop.handle(({ id }, from) => tasks.drop(`${from} ${id}`));
   }
 
   async plan(
@@ -44,8 +53,11 @@ export class NodePlanService implements PlanService {
   ): Promise<LoadPlan> {
     const { keepMs: _, ...spec } = await this.#preflight.check(asked);
     if (mayLoad) await this.#preflight.checkIndex(spec, mayLoad);
-    const { link, ring, state } = this.#options;
-    const isInOrder = await link.isPlacementInOrder();
+    const { calls, ring, state } = this.#options;
+    const leader = this.#options.leader();
+    // If no leader can be asked, the plan looks for segments on more peers.
+    const isInOrder =
+      leader !== undefined && (await calls.placementInOrder.ask(leader, null).catch(() => false));
     const plan = await planLoad(
       spec,
       withinMs,
@@ -53,12 +65,27 @@ export class NodePlanService implements PlanService {
         ...this.#options,
         state: state(),
         placement: ring.placement(isInOrder),
-        owners: link.transportOf(randomUUID()),
+        owners: this.#transportOf(randomUUID()),
       },
       signal,
     );
     const remark = this.#remarkOn(spec);
     return remark === undefined ? plan : { ...plan, warnings: [...plan.warnings, remark] };
+  }
+
+  /** @param id of the plan: no other one has it */
+  #transportOf(id: string): PlanTransport {
+    const { self, calls, readLink } = this.#options;
+    return {
+      plan: async (to, batch) => {
+        // Other work of this peer goes on between two batches.
+        if (to === self) await new Promise((resolve) => setImmediate(resolve));
+        return calls.planTasks.ask(to, { id, batch });
+      },
+      outcome: (to) => calls.planEnd.ask(to, { id }),
+      drop: (to) => calls.planDrop.send(to, { id }),
+      holds: (peer, keys) => readLink.holds(peer, keys),
+    };
   }
 
   /** What a submit would do instead of starting a new job. */

@@ -8,12 +8,9 @@ import type { Metrics } from '../../obs/metrics.ts';
 import { withoutSecrets } from '../../obs/redact.ts';
 import type { ClusterParts } from '../parts/form-cluster.ts';
 
-const REPORT = 'support.report';
-const DEADLINE_MS = 8000;
-
 export interface SupportOptions extends Pick<
   ClusterParts,
-  'self' | 'network' | 'state' | 'consensus'
+  'self' | 'network' | 'calls' | 'state' | 'consensus'
 > {
   readonly loaded: Pick<LoadedConfig, 'describeOrigins'>;
   readonly metrics: Pick<Metrics, 'render'>;
@@ -30,16 +27,15 @@ export class NodeSupportService implements SupportService {
 
   constructor(options: SupportOptions) {
     this.#options = options;
-    options.network.onRequest(REPORT, () => this.#own());
+    options.calls.supportFiles.handle(() => this.#own());
   }
 
   async report(peer = this.#options.self): Promise<PeerReport> {
-    const { self, network, state } = this.#options;
+    const { calls, state } = this.#options;
     const member = state.current.members.get(peer);
     if (!member) throw new RingloadError('not_found', `no member has the id ${peer}`);
-    const files =
-      peer === self ? await this.#own() : await network.request(peer, REPORT, null, DEADLINE_MS);
-    return { peerId: peer, address: member.address, files: files as PeerReport['files'] };
+    const files = await calls.supportFiles.ask(peer, null);
+    return { peerId: peer, address: member.address, files };
   }
 
   async #own(): Promise<PeerReport['files']> {

@@ -5,9 +5,7 @@
 import type { ClusterParts } from '../parts/form-cluster.ts';
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
-import type { PeerId } from '../../base/ids.ts';
 import type { FileCatalog, FileRecord } from '../../cache/file-catalog.ts';
-import type { SegmentCheck } from '../../cache/segment-store.ts';
 import { compileFilters } from '../../job/spec/file-filter.ts';
 import type { Certificate, JobStatus } from '../../job/report/job-status.ts';
 import type { JobOrder } from '../../repair/record-order.ts';
@@ -16,28 +14,14 @@ import { objectsOf, scopeOf, type JobScope } from './job-scope.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
 import { JobVerifier, type VerifiedJob } from '../../verify/job-verifier.ts';
 import type { VerifyEvent } from '../../verify/report.ts';
-import type {
-  Restored,
-  RestoreOrder,
-  SegmentList,
-  VerifyNetwork,
-} from '../../verify/verify-network.ts';
-import type { ReadLink } from '../links/read-link.ts';
 import type { LocalVerifier } from '../links/local-verifier.ts';
 
-const CHECK = 'verify.check';
-const RESTORE = 'verify.restore';
-const RECORD = 'verify.record';
-/** Enough to read the segments of one request from a slow disk that is in use. */
-const CHECK_DEADLINE_MS = 300_000;
-const RECORD_DEADLINE_MS = 10_000;
 /**
  * Most verifications at a time. Each reads whole disks, so more would only slow each other down.
  */
 const RUNNING_MAX_COUNT = 2;
 
-export interface VerifyServiceOptions extends Pick<ClusterParts, 'self' | 'network' | 'ring'> {
-  readonly readLink: ReadLink;
+export interface VerifyServiceOptions extends Pick<ClusterParts, 'calls' | 'ring'> {
   readonly here: LocalVerifier;
   readonly catalog: FileCatalog;
   readonly stores: UnderStores;
@@ -46,17 +30,17 @@ export interface VerifyServiceOptions extends Pick<ClusterParts, 'self' | 'netwo
   readonly clock: Clock;
 }
 
-export class VerifyService implements VerifyNetwork {
+export class VerifyService {
   readonly #options: VerifyServiceOptions;
   #runningCount = 0;
 
   constructor(options: VerifyServiceOptions) {
-    const { network, here, catalog, jobOrder, isFreed } = options;
+    const { calls, here, catalog, jobOrder, isFreed } = options;
     this.#options = options;
-    network.onRequest(CHECK, (_from, payload) => here.check(payload as SegmentList[]));
-    network.onRequest(RESTORE, (_from, payload) => here.restore(payload as RestoreOrder));
-    network.onRequest(RECORD, async (_from, payload) => {
-      const { kept } = await storeOffered(catalog, [payload as FileRecord], jobOrder, isFreed);
+    calls.verifyCheck.handle((lists) => here.check(lists));
+    calls.verifyRestore.handle((order) => here.restore(order));
+    calls.verifyRecord.handle(async (record) => {
+      const { kept } = await storeOffered(catalog, [record], jobOrder, isFreed);
       return kept.length === 0;
     });
   }
@@ -70,12 +54,17 @@ export class VerifyService implements VerifyNetwork {
     options: { readonly repair: boolean },
     signal: AbortSignal,
   ): Promise<AsyncGenerator<VerifyEvent>> {
-    const { ring, stores, jobOrder, clock } = this.#options;
+    const { ring, stores, jobOrder, clock, calls } = this.#options;
     const scope = await scopeOf(status.spec, stores, signal);
     const current = ring.ring();
     const verifier = new JobVerifier({
       job: verifiedJobOf(status, scope),
-      network: this,
+      network: {
+        scan: calls.scan.ask,
+        check: calls.verifyCheck.ask,
+        restore: calls.verifyRestore.ask,
+        restoreRecord: calls.verifyRecord.ask,
+      },
       placement: {
         ...ring.readPlacement(),
         epoch: current.epoch,
@@ -91,35 +80,6 @@ export class VerifyService implements VerifyNetwork {
       throw new RingloadError('overloaded', 'other verifications run on this peer: try later');
     }
     return this.#counted(verifier.run(signal));
-  }
-
-  scan(
-    peer: PeerId,
-    request: { readonly root: string; readonly after?: string; readonly limit: number },
-  ): Promise<readonly FileRecord[]> {
-    const { self, catalog, readLink } = this.#options;
-    return peer === self ? catalog.scan(request) : readLink.listAt(peer, request);
-  }
-
-  check(peer: PeerId, lists: readonly SegmentList[]): Promise<readonly SegmentCheck[]> {
-    const { self, here, network } = this.#options;
-    if (peer === self) return here.check(lists);
-    return network.request(peer, CHECK, lists, CHECK_DEADLINE_MS) as Promise<SegmentCheck[]>;
-  }
-
-  restore(peer: PeerId, order: RestoreOrder): Promise<readonly Restored[]> {
-    const { self, here, network } = this.#options;
-    if (peer === self) return here.restore(order);
-    return network.request(peer, RESTORE, order, CHECK_DEADLINE_MS) as Promise<Restored[]>;
-  }
-
-  async restoreRecord(peer: PeerId, record: FileRecord): Promise<boolean> {
-    const { self, catalog, jobOrder, isFreed, network } = this.#options;
-    if (peer !== self) {
-      return (await network.request(peer, RECORD, record, RECORD_DEADLINE_MS)) as boolean;
-    }
-    const { kept } = await storeOffered(catalog, [record], jobOrder, isFreed);
-    return kept.length === 0;
   }
 
   async *#counted(events: AsyncGenerator<VerifyEvent>): AsyncGenerator<VerifyEvent> {

@@ -8,10 +8,10 @@
 import type { Clock, Timer } from '../../base/clock.ts';
 import { fromWireError, RingloadError, toWireError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
+import type { RequestHandler, MessageHandler } from '../../base/peer-call.ts';
 import type { PeerCounters } from '../counters.ts';
 import { ERROR_MESSAGE_MAX_CHARS, type Frame } from '../frames/frame.ts';
 import type { PeerLimits } from '../limits.ts';
-import type { MessageHandler, RequestHandler } from '../peer-network.ts';
 import type { LinkPurpose, RemotePeer, Wire, WireEnd } from '../frames/wire.ts';
 
 /** What each side may do on a link. */

@@ -2,9 +2,8 @@ import test from 'ava';
 import { RingloadError } from '../../../src/base/errors.ts';
 import { clusterId, raftId, type PeerId } from '../../../src/base/ids.ts';
 import { Entrance } from '../../../src/member/entering/entrance.ts';
-import { MEET } from '../../../src/member/entering/lookout.ts';
-import type { Founding, Proposal } from '../../../src/member/entering/founding.ts';
-import { JOIN, type JoinReply } from '../../../src/member/membership.ts';
+import type { Founding } from '../../../src/member/entering/founding.ts';
+import { type JoinReply, OPEN_CALLS } from '../../../src/member/peer-calls.ts';
 import { MemoryWorld } from '../../peer/support/world.ts';
 import {
   announcementOf,
@@ -15,7 +14,7 @@ import {
 } from '../../node/support/fakes.ts';
 
 const REPLY = { clusterId: CLUSTER, raftId: raftId(4), members: [] };
-const RULES = { joinRequestTypes: [JOIN, MEET] };
+const RULES = { joinRequestTypes: OPEN_CALLS };
 
 interface Entering {
   readonly entered: Promise<JoinReply>;
@@ -32,13 +31,13 @@ async function enter(
   addresses: readonly string[],
   expect = 0,
 ): Promise<Entering> {
-  const { network } = await world.start({ name, address: name, clusterId: null, ...RULES });
+  const { calls } = await world.start({ name, address: name, clusterId: null, ...RULES });
   const stop = new AbortController();
   const logger = new RecordingLogger();
   const agreements: Founding[] = [];
   const waits: string[] = [];
   const entrance = new Entrance({
-    ...{ network, addresses, expect, logger, agreed: undefined },
+    ...{ calls, addresses, expect, logger, agreed: undefined },
     announcement: announcementOf(name, { address: name }),
     newClusterId: () => clusterId(`cluster-of-${name}`),
     rememberAgreement: (agreed) => {
@@ -50,7 +49,7 @@ async function enter(
     clock: world.clock,
     signal: stop.signal,
   });
-  network.onRequest(MEET, (_from, proposal) => entrance.answer(proposal as Proposal | null));
+  calls.meet.handle((proposal) => entrance.answer(proposal));
   return { entered: entrance.enter(), stop, logger, agreements, waits };
 }
 
@@ -60,8 +59,8 @@ async function member(
   answer: (from: PeerId, payload: unknown) => Promise<unknown>,
 ) {
   const peer = await world.start({ name: address, address, ...RULES });
-  peer.network.onRequest(MEET, () => Promise.resolve({ isMember: true }));
-  peer.network.onRequest(JOIN, answer);
+  peer.network.onRequest('cluster.meet', () => Promise.resolve({ isMember: true }));
+  peer.network.onRequest('cluster.join', answer);
   return peer;
 }
 
@@ -95,8 +94,8 @@ test('entrance: joins the cluster at any of the addresses as soon as it has a le
 
 test('entrance: a member of an older version does not know the question', async (t) => {
   const world = new MemoryWorld();
-  const old = await world.start({ name: 'm1', address: 'm1', joinRequestTypes: [JOIN] });
-  old.network.onRequest(JOIN, () => Promise.resolve(REPLY));
+  const old = await world.start({ name: 'm1', address: 'm1', joinRequestTypes: ['cluster.join'] });
+  old.network.onRequest('cluster.join', () => Promise.resolve(REPLY));
   const { entered } = await enter(world, 'new', ['m1']);
   t.deepEqual(await world.settle(entered), REPLY);
   await world.close();

@@ -1,12 +1,8 @@
 import test from 'ava';
 import { clusterId, epoch } from '../../../src/base/ids.ts';
-import {
-  BELONG,
-  HomeCalls,
-  HomeListener,
-  type Home,
-} from '../../../src/member/entering/home-calls.ts';
+import { HomeCalls, HomeListener } from '../../../src/member/entering/home-calls.ts';
 import { SecondCluster } from '../../../src/member/entering/second-cluster.ts';
+import type { Home } from '../../../src/member/peer-calls.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 import {
   CLUSTER,
@@ -18,6 +14,7 @@ import {
 } from '../../node/support/fakes.ts';
 import { MemoryWorld } from '../../peer/support/world.ts';
 
+const BELONG = 'cluster.belong';
 const OTHER = clusterId('c0000000-0000-4000-8000-000000000002');
 const HOME: Home = { clusterId: OTHER, addresses: ['m1', 'm2'] };
 
@@ -31,19 +28,20 @@ for (const [what, clusterOfLost] of [
       ...{ name: 'new', address: 'lost', clusterId: clusterOfLost, joinRequestTypes: [BELONG] },
     });
     const heard: Home[] = [];
-    new HomeListener(lost.network).onHome = (home) => heard.push(home);
-    const { network } = await world.start({ name: 'm1', address: 'm1' });
+    new HomeListener(lost.calls).onHome = (home) => heard.push(home);
+    const { network, calls } = await world.start({ name: 'm1', address: 'm1' });
     const others = [
       { id: idOf('former'), address: 'lost' },
       { id: idOf('m2'), address: 'm2' },
     ];
     network.setPeers(others);
-    const calls = new HomeCalls({
+    const homeCalls = new HomeCalls({
+      calls,
       ...{ clusterId: CLUSTER, network, address: 'm1', others: () => others, clock: world.clock },
     });
     await world.until('the call', () => heard.length > 0);
     t.deepEqual(heard[0], { clusterId: CLUSTER, addresses: ['m1', 'm2'] });
-    calls.close();
+    homeCalls.close();
     await world.close();
   });
 }
@@ -51,7 +49,7 @@ for (const [what, clusterOfLost] of [
 test('home calls: a call that makes no sense is ignored', async (t) => {
   const world = new MemoryWorld();
   const lost = await world.start({ name: 'a', address: 'a', joinRequestTypes: [BELONG] });
-  const listener = new HomeListener(lost.network);
+  const listener = new HomeListener(lost.calls);
   listener.onHome = () => {
     t.fail();
   };

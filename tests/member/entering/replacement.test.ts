@@ -2,6 +2,7 @@ import test from 'ava';
 import type { ClusterState } from '../../../src/cluster/cluster-state.ts';
 import type { Member } from '../../../src/cluster/member.ts';
 import { Replacement } from '../../../src/member/entering/replacement.ts';
+import { peerCalls } from '../../../src/member/peer-calls.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 import {
   drainMicrotasks,
@@ -28,7 +29,8 @@ function replace() {
     self: { id: idOf('new'), address: 'host:1' },
     members: [...world.state.members.values()],
     state: () => world.state,
-    ...{ network, leader: () => idOf('third'), clock, logger: new RecordingLogger() },
+    calls: peerCalls(idOf('new'), network),
+    ...{ leader: () => idOf('third'), clock, logger: new RecordingLogger() },
   });
   const pass = async (ms: number): Promise<void> => {
     for (let passedMs = 0; passedMs < ms; passedMs += 500) {

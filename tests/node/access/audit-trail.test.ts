@@ -26,9 +26,9 @@ test('audit trail: the entries of all peers that answer, in order, also after a 
     const peers = [await net.start({ name: 'a' }), await net.start({ name: 'b' })];
     mesh(peers);
     await net.until('the link', () => allLinked(peers));
-    const trails = peers.map(({ id: self, network }) => {
+    const trails = peers.map(({ id: self, calls }) => {
       const dataDir = join(folder.path, self);
-      return new AuditTrail({ self, network, state, dataDir, logger });
+      return new AuditTrail({ calls, state, dataDir, logger });
     });
     return { net, trails: trails as [AuditTrail, AuditTrail] };
   };
@@ -66,10 +66,10 @@ test('audit trail: the entries of all peers that answer, in order, also after a 
 test('audit trail: the newest thousand are kept, and the file does not grow for ever', async (t) => {
   await using folder = await tempFolder('audit');
   const net = new MemoryWorld();
-  const { id, network } = await net.start({ name: 'a' });
+  const { calls } = await net.start({ name: 'a' });
   const alone = { current: stateOf([memberOf('a')]) } as unknown as ReplicatedState;
   const logger = new RecordingLogger();
-  const trail = new AuditTrail({ self: id, network, state: alone, dataDir: folder.path, logger });
+  const trail = new AuditTrail({ calls, state: alone, dataDir: folder.path, logger });
   const count = 5 * AUDIT_MAX_COUNT;
   for (let atMs = 1; atMs <= count; atMs++) {
     trail.note(entry(atMs));
@@ -84,7 +84,8 @@ test('audit trail: the newest thousand are kept, and the file does not grow for 
   await writeFile(join(folder.path, 'file'), '');
   const dataDir = join(folder.path, 'file');
   const other = await net.start({ name: 'b' });
-  const lost = new AuditTrail({ self: id, network: other.network, state: alone, dataDir, logger });
+  const state = { current: stateOf([memberOf('b')]) } as unknown as ReplicatedState;
+  const lost = new AuditTrail({ calls: other.calls, state, dataDir, logger });
   lost.note(entry(1));
   t.is((await lost.view()).entries.length, 1);
   t.true(logger.lines.some(({ level }) => level === 'warn'));

@@ -1,11 +1,13 @@
 import test from 'ava';
+import type { RequestHandler } from '../../../src/base/peer-call.ts';
+import { peerCalls } from '../../../src/member/peer-calls.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 import { peerId, term as asTerm, type PeerId } from '../../../src/base/ids.ts';
 import { SeededRandom, type Random } from '../../../src/base/random.ts';
 import type { ClusterState } from '../../../src/cluster/cluster-state.ts';
 import { Bandwidth } from '../../../src/data/bandwidth.ts';
 import { BandwidthLeases } from '../../../src/node/links/bandwidth-leases.ts';
-import type { PeerNetwork, RequestHandler } from '../../../src/peer/peer-network.ts';
+import type { PeerNetwork } from '../../../src/peer/peer-network.ts';
 import type { RaftStatus } from '../../../src/raft/consensus.ts';
 import { seeds } from '../../support/seed.ts';
 
@@ -62,7 +64,7 @@ class Members {
         term: asTerm(this.leads.get(self) ?? 0),
       }) as RaftStatus;
     const leases = new BandwidthLeases({
-      ...{ self, network, bandwidth, clock: this.clock },
+      ...{ calls: peerCalls(self, network), bandwidth, clock: this.clock },
       consensus: { status },
       state: () => ({ members }) as unknown as ClusterState,
       leader: () => this.follows.get(self),

@@ -1,8 +1,9 @@
 import test from 'ava';
 import { peerId } from '../../../src/base/ids.ts';
+import type { MessageHandler, CallTransport } from '../../../src/base/peer-call.ts';
 import { DemandCount } from '../../../src/data/demand-count.ts';
+import { peerCalls } from '../../../src/member/peer-calls.ts';
 import { shareDemands } from '../../../src/node/links/demand-messages.ts';
-import type { MessageHandler } from '../../../src/peer/peer-network.ts';
 import { World } from '../../cluster/support.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 
@@ -13,17 +14,15 @@ test('demands: peers of the same host give way to a reader for a moment, others 
   const handlers = new Map<string, MessageHandler>();
   const demands = ['a', 'b', 'c'].map((name) => {
     const [self, count] = [peerId(name), new DemandCount()];
-    shareDemands(count, clock, {
-      self,
-      state: { current: world.state },
-      network: {
-        onMessage: (_type, handler) => void handlers.set(self, handler),
-        send: (to, _type, payload) => {
-          handlers.get(to)?.(self, payload);
-          return true;
-        },
+    const network: Pick<CallTransport, 'send' | 'onMessage'> = {
+      onMessage: (_type, handler) => void handlers.set(self, handler),
+      send: (to, _type, payload) => {
+        handlers.get(to)?.(self, payload);
+        return true;
       },
-    });
+    };
+    const calls = peerCalls(self, network as CallTransport);
+    shareDemands(count, clock, { self, state: { current: world.state }, calls });
     return count;
   });
   const values = (): number[] => demands.map(({ value }) => value);

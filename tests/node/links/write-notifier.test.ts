@@ -3,6 +3,8 @@
  * that record what they listed before, and peers that are away, against a model.
  */
 import test from 'ava';
+import type { RequestHandler } from '../../../src/base/peer-call.ts';
+import { peerCalls } from '../../../src/member/peer-calls.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 import { RingloadError } from '../../../src/base/errors.ts';
 import { peerId, type PeerId } from '../../../src/base/ids.ts';
@@ -11,7 +13,7 @@ import { randomInt, SeededRandom } from '../../../src/base/random.ts';
 import type { FileRecord } from '../../../src/cache/file-catalog.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
 import { WriteNotifier } from '../../../src/node/links/write-notifier.ts';
-import type { LinkStatus, PeerNetwork, RequestHandler } from '../../../src/peer/peer-network.ts';
+import type { LinkStatus, PeerNetwork } from '../../../src/peer/peer-network.ts';
 import { FileReader } from '../../../src/files/file-reader.ts';
 import { WrittenPaths } from '../../../src/files/written-paths.ts';
 import { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
@@ -91,8 +93,10 @@ class World {
       statTimeoutMs: MINUTE_MS,
       metadataMaxAgeMs: 1000,
     });
+    const network = this.#network(id);
     const news = new WriteNotifier({
-      ...{ self: id, startId: '1', network: this.#network(id), written, catalog, clock },
+      calls: peerCalls(id, network),
+      ...{ self: id, startId: '1', network, written, catalog, clock },
       members: () => NAMES,
       journal: { stored: [], append: () => Promise.resolve(), replace: () => Promise.resolve() },
       names: { written: () => Promise.resolve() },

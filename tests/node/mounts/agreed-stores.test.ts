@@ -24,11 +24,11 @@ async function world() {
   const peers = [await net.start({ name: 'a' }), await net.start({ name: 'b' })];
   const stores = [new MemoryUnderStore(), new MemoryUnderStore()] as const;
   const ids = [idOf('a'), idOf('b')];
-  const [agreed] = peers.map(({ id, network }, index) => {
+  const [agreed] = peers.map(({ id, calls }, index) => {
     const store = plain(stores[index] ?? stores[0]);
     return agreedStores({
       stores: { mounts: [ROOT], storeOf: () => store },
-      network,
+      calls,
       othersOf: () => ids.filter((other) => other !== id),
       addressOf: String,
       self: id,

@@ -2,12 +2,12 @@ import test from 'ava';
 import { RingloadError } from '../../../src/base/errors.ts';
 import { epoch, logIndex, type PeerId } from '../../../src/base/ids.ts';
 import { nativeCrc32c } from '../../../src/cache/io/native-crc32c.ts';
+import type { RepairReport } from '../../../src/member/peer-calls.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
 import { MemorySegmentStore } from '../../support/memory/memory-segment-store.ts';
 import type { Command } from '../../../src/cluster/commands.ts';
 import { NodeClusterService } from '../../../src/node/services/cluster-service.ts';
 import { ForcedRemovals } from '../../../src/member/forced-removals.ts';
-import { REPAIR_STATUS, type RepairReport } from '../../../src/member/placement-watch.ts';
 import { NodeHealthService } from '../../../src/node/services/health-service.ts';
 import type { Proposer } from '../../../src/member/proposer.ts';
 import { RingView } from '../../../src/member/ring-view.ts';
@@ -44,7 +44,7 @@ async function world() {
   const leaders = new Map<PeerId, PeerId | undefined>();
   const shared = { state: stateOf(['a', 'b', 'c'].map((name) => memberOf(name))) };
   const committed: Command[] = [];
-  const [a, b] = peers.map(({ id, network }) => {
+  const [a, b] = peers.map(({ id, network, calls }) => {
     const consensus = new FakeConsensus();
     consensus.current = { ...consensus.current, voters: [numberOf('a'), numberOf('b')] };
     leaders.set(id, idOf('b'));
@@ -58,6 +58,7 @@ async function world() {
       self: id,
       consensus,
       network,
+      calls,
       proposer: proposer as Proposer,
       ring: new RingView(id, () => shared.state, {
         isConnected: () => true,
@@ -67,13 +68,12 @@ async function world() {
       leader: () => leaders.get(id),
       store: new MemorySegmentStore({ capacityBytes: 1000, crc32c: nativeCrc32c }),
       catalog: new MemoryFileCatalog(),
-      repairReport: () => REPORT,
-      facts: { ask: () => Promise.resolve(new Map()) },
       clock: net.clock,
     });
-    return { service, consensus, network };
+    return { service, consensus, network, calls };
   });
   if (!a || !b) throw new Error('two peers');
+  a.calls.repairStatus.handle(() => REPORT);
   mesh(peers);
   await net.until('the link', () => allLinked(peers));
   return { net, a, b, leaders, shared, committed };
@@ -112,7 +112,9 @@ test('view: waits until this peer has applied what the leader has', async (t) =>
 
 test('view: tells how far the repair of each member is that answers', async (t) => {
   const { net, a, b } = await world();
-  b.network.onRequest(REPAIR_STATUS, () => Promise.resolve({ ...REPORT, epoch: null, idle: true }));
+  b.network.onRequest('repair.status', () =>
+    Promise.resolve({ ...REPORT, epoch: null, idle: true }),
+  );
   const { repair } = await net.settle(a.service.view());
   const figures = { movedSegments: 2, movedBytes: 200, leftSegments: 3, leftBytes: 300 };
   const more = { leftFiles: 4, bytesPerSecond: 50, missingSegments: 1 };
@@ -127,7 +129,7 @@ test('view: names the disks of members that are too full, an older peer says not
   const { net, a, b } = await world();
   const disk = { path: '/b/cache', freeBytes: 5, neededBytes: 70 };
   let report: RepairReport = { ...REPORT, fullDisks: [disk] };
-  b.network.onRequest(REPAIR_STATUS, () => Promise.resolve(report));
+  b.network.onRequest('repair.status', () => Promise.resolve(report));
   t.deepEqual((await net.settle(a.service.view())).fullDisks, [{ id: idOf('b'), ...disk }]);
   report = REPORT;
   t.deepEqual((await net.settle(a.service.view())).fullDisks, []);
@@ -137,7 +139,7 @@ test('view: names the disks of members that are too full, an older peer says not
 test('view: names the members whose REST port is open to everybody', async (t) => {
   const { net, a, b } = await world();
   let report: RepairReport = { ...REPORT, isRestOpen: true };
-  b.network.onRequest(REPAIR_STATUS, () => Promise.resolve(report));
+  b.network.onRequest('repair.status', () => Promise.resolve(report));
   t.deepEqual((await net.settle(a.service.view())).openRest, [idOf('b')]);
   report = REPORT;
   t.deepEqual((await net.settle(a.service.view())).openRest, []);
@@ -202,7 +204,7 @@ test('remove: drains, by force removes, and refuses what would break', async (t)
 
 test('remove: by force is asked of whoever leads, again until it is done', async (t) => {
   const { net, a, b, leaders } = await world();
-  const removals = new ForcedRemovals(b.network);
+  const removals = new ForcedRemovals(b.calls);
   const removed: PeerId[] = [];
   leaders.set(idOf('a'), undefined);
   const asked = a.service.remove(idOf('c'), { force: true });

@@ -8,6 +8,8 @@ import {
 import type { HistoryView } from '../../../src/obs/history.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 import { idOf, memberOf, stateOf } from '../support/fakes.ts';
+import type { CallTransport } from '../../../src/base/peer-call.ts';
+import { peerCalls } from '../../../src/member/peer-calls.ts';
 
 /** Peer `a`, 2 s after the end of a step, beside members that answer as given. */
 async function ask(answers: Readonly<Record<string, Pick<HistoryView<string>, 'ageMs'>>>) {
@@ -25,7 +27,7 @@ async function ask(answers: Readonly<Record<string, Pick<HistoryView<string>, 'a
   const service = new NodeHistoryService({
     self: idOf('a'),
     state: { current: stateOf(['a', 'b', 'c', 'd', 'e'].map((name) => memberOf(name))) },
-    network,
+    calls: peerCalls(idOf('a'), network as unknown as CallTransport),
     metrics: { total: () => Promise.resolve(50) },
     clock,
   } as unknown as HistoryServiceOptions);

@@ -22,7 +22,7 @@ async function world() {
   const store = new MemoryUnderStore();
   store.put('s3://b/d/f', new Uint8Array(10));
   const members = [memberOf('a'), memberOf('b')];
-  const [a, b] = peers.map(({ id, network }) => {
+  const [a, b] = peers.map(({ id, calls }) => {
     const consensus = new FakeConsensus();
     const own: { state: ClusterState } = { state: stateOf(members) };
     const committed: Command[] = [];
@@ -43,7 +43,7 @@ async function world() {
       },
       coordinator: coordinator as Coordinator,
       consensus,
-      network,
+      calls,
       stores: {
         mounts: ['s3://b'],
         storeOf: (path) => {

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { peerId } from '../../../src/base/ids.ts';
-import type { PeerFacts } from '../../../src/node/links/peer-facts.ts';
+import type { PeerFacts } from '../../../src/member/peer-calls.ts';
 import { differencesOf } from '../../../src/node/services/peer-differences.ts';
 
 const [A, B, C] = ['a', 'b', 'c'].map((name) => peerId(name)) as [

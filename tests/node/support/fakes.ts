@@ -1,4 +1,5 @@
 /** Stand-ins for what the node's parts work on, each typed by the interface it stands for. */
+import type { RequestHandler } from '../../../src/base/peer-call.ts';
 import type { ManualClock } from '../../support/memory/manual-clock.ts';
 import { RingloadError } from '../../../src/base/errors.ts';
 import { epoch, logIndex, raftId, term, type PeerId, type RaftId } from '../../../src/base/ids.ts';
@@ -6,7 +7,7 @@ import type { LogFields, Logger } from '../../../src/base/logger.ts';
 import { EMPTY_STATE, type ClusterState } from '../../../src/cluster/cluster-state.ts';
 import type { JobRecord } from '../../../src/cluster/job-record.ts';
 import type { Announcement, Member } from '../../../src/cluster/member.ts';
-import type { LinkStatus, PeerNetwork, RequestHandler } from '../../../src/peer/peer-network.ts';
+import type { LinkStatus, PeerNetwork } from '../../../src/peer/peer-network.ts';
 import type { Consensus, MembershipChange, RaftStatus } from '../../../src/raft/consensus.ts';
 import { CLUSTER, drainMicrotasks, idOf } from '../../peer/support/world.ts';
 

@@ -1,20 +1,17 @@
 /** A handful of peers in one process, over sockets or over memory, for tests of both. */
-import { createServer } from 'node:http';
-import type { Server } from 'node:http';
+import { createServer, type Server } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { httpReaderOf } from '../../../src/serve/io/node-http.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 import type { Clock } from '../../../src/base/clock.ts';
-import { clusterId, peerId } from '../../../src/base/ids.ts';
-import type { ClusterId, PeerId } from '../../../src/base/ids.ts';
+import { clusterId, peerId, type ClusterId, type PeerId } from '../../../src/base/ids.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import type { TlsPort } from '../../../src/base/tls-files.ts';
 import { ConnectionForms } from '../../../src/tls/connection-forms.ts';
-import { MemoryPeerHub } from '../../support/memory/memory-peer-network.ts';
-import type { MemoryPeerNetwork } from '../../support/memory/memory-peer-network.ts';
+import { MemoryPeerHub, type MemoryPeerNetwork } from '../../support/memory/memory-peer-network.ts';
 import type { PeerLimits } from '../../../src/peer/limits.ts';
-import { createPeerNetwork } from '../../../src/peer/ws-peer-network.ts';
-import type { WsPeerNetwork } from '../../../src/peer/ws-peer-network.ts';
+import { createPeerNetwork, type WsPeerNetwork } from '../../../src/peer/ws-peer-network.ts';
+import { type PeerCalls, peerCalls } from '../../../src/member/peer-calls.ts';
 
 export const CLUSTER = clusterId('c0000000-0000-4000-8000-000000000001');
 export const SECRET = 'a secret of the cluster, long enough';
@@ -46,6 +43,7 @@ export interface TestPeer {
   readonly id: PeerId;
   readonly address: string;
   readonly network: WsPeerNetwork | MemoryPeerNetwork;
+  readonly calls: PeerCalls;
   /** Ends the process's part in the world, sockets and all. */
   stop(): Promise<void>;
 }
@@ -127,6 +125,7 @@ export class SocketWorld implements PeerWorld {
       id: idOf(spec.name),
       address: `127.0.0.1:${(server.address() as AddressInfo).port}`,
       network,
+      calls: peerCalls(idOf(spec.name), network),
       async stop() {
         await network.close();
         server.closeAllConnections();
@@ -165,7 +164,14 @@ export class MemoryWorld implements PeerWorld {
     const spec = { ...this.#defaults, ...given };
     const address = spec.address ?? `${spec.name}:${this.#peers.length + 1}`;
     const network = this.hub.createNetwork({ ...optionsOf(spec), address });
-    const peer = { id: idOf(spec.name), address, network, stop: () => network.close() };
+    const id = idOf(spec.name);
+    const peer = {
+      id,
+      address,
+      network,
+      calls: peerCalls(id, network),
+      stop: () => network.close(),
+    };
     this.#peers.push(peer);
     return Promise.resolve(peer);
   }

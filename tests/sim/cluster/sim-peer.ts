@@ -239,14 +239,9 @@ export class SimPeer {
     const repair = openRepairParts({ local, cluster, readLink, closer, logger });
     const { coordinator, times } = openJobParts({
       ...{ local, cluster, repair, closer, logger },
-      removal: {
-        readers: {
-          forget: (path) => {
-            running.services?.reader.forget(path);
-          },
-          readThroughBelow: (root) => running.services?.reader.readThroughBelow(root) ?? [],
-        },
-        listAt: (peer, request) => readLink.listAt(peer, request),
+      readers: {
+        forget: (path) => running.services?.reader.forget(path),
+        readThroughBelow: (root) => running.services?.reader.readThroughBelow(root) ?? [],
       },
       config: config.config,
       limits: { run: config.run, owner: config.owner },
@@ -273,10 +268,7 @@ export class SimPeer {
         segmentMaxBytes: REGION_BYTES,
         failureListOf: (job) => job,
       }),
-      admin: new NodeClusterService({
-        ...{ ...shared, store, catalog, repairReport: repair.report },
-        facts: { ask: () => Promise.resolve(new Map()) },
-      }),
+      admin: new NodeClusterService({ ...shared, store, catalog }),
       ...openReading({ local, cluster, readLink, repair, config: config.config, closer }),
     };
     void Promise.race([consensus.failed, announcer.overtaken, cluster.duplicateId.found]).then(

@@ -6,9 +6,9 @@ import { RingloadError, toRingloadError } from '../../../src/base/errors.ts';
 import { peerId, raftId, type ClusterId, type PeerId } from '../../../src/base/ids.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
 import type { Announcement } from '../../../src/cluster/member.ts';
-import { MEET } from '../../../src/member/entering/lookout.ts';
 import { HomeListener } from '../../../src/member/entering/home-calls.ts';
-import { FOUNDER_RAFT_ID, JOIN, type JoinReply } from '../../../src/member/membership.ts';
+import { FOUNDER_RAFT_ID } from '../../../src/member/membership.ts';
+import { type JoinReply, OPEN_CALLS, peerCalls } from '../../../src/member/peer-calls.ts';
 import type { Identity, Membership } from '../../../src/node/identity.ts';
 import { answerAsMember, enterCluster } from '../../../src/node/parts/enter-cluster.ts';
 import type { MemoryPeerHub } from '../../support/memory/memory-peer-network.ts';
@@ -93,13 +93,14 @@ export class FoundingPeer {
       address: this.address,
       clusterId: () => membership?.clusterId,
       isMember: () => true,
-      joinRequestTypes: [JOIN, MEET],
+      joinRequestTypes: OPEN_CALLS,
       clock: life.clock,
       deliver: (arrive) => {
         life.deliver(arrive);
       },
     });
-    if (membership) answerAsMember(network);
+    const calls = peerCalls(this.id, network);
+    if (membership) answerAsMember(calls);
     else {
       const entered = await enterCluster(
         {
@@ -108,14 +109,14 @@ export class FoundingPeer {
           ground: { remember: (remembered) => this.#remember(life, remembered) },
           giveUp: new AbortController().signal,
         },
-        network,
+        calls,
         this.#announcement(generation),
-        new HomeListener(network),
+        new HomeListener(calls),
       );
       ({ membership } = entered);
     }
     const { clusterId, raftId: number } = membership;
-    network.onRequest(JOIN, (): Promise<JoinReply> => {
+    calls.join.handle((): Promise<JoinReply> => {
       if (number !== FOUNDER_RAFT_ID) throw new RingloadError('no_leader', 'the founder leads');
       this.#admittedCount += 1;
       return Promise.resolve({ clusterId, raftId: raftId(this.#admittedCount), members: [] });
