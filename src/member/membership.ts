@@ -1,8 +1,28 @@
-/** What a peer learns when it joins a cluster, and how it finds the members when it starts again. */
+/** The identity of a peer and its membership, which last across its starts. */
 import { RingloadError, toRingloadError } from '../base/errors.ts';
-import { raftId, type ClusterId } from '../base/ids.ts';
+import { raftId, type ClusterId, type PeerId, type RaftId } from '../base/ids.ts';
 import { refusalOf } from '../peer/handshake/refusal.ts';
+import type { Founding } from './entering/founding.ts';
 import type { PeerCalls } from './peer-calls.ts';
+
+export interface Identity {
+  readonly peerId: PeerId;
+  readonly generation: number;
+  /** The peer's membership; absent until it has founded or joined a cluster. */
+  readonly membership?: Membership;
+  /** The founding that a peer without a membership has agreed to. */
+  readonly agreed?: Founding;
+}
+
+export interface Membership {
+  readonly clusterId: ClusterId;
+  readonly raftId: RaftId;
+  /**
+   * True while the Raft log may not exist yet. A start that ended in this state must create the log
+   * again.
+   */
+  readonly isEntering?: true;
+}
 
 /**
  * Checks that the configured members belong to this peer's own cluster. If they do not, the peer was

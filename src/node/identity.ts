@@ -12,37 +12,11 @@ import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { RingloadError } from '../base/errors.ts';
 import type { Founding } from '../member/entering/founding.ts';
-import {
-  clusterId,
-  isUuid,
-  peerId,
-  raftId,
-  type ClusterId,
-  type PeerId,
-  type RaftId,
-} from '../base/ids.ts';
+import { clusterId, isUuid, peerId, raftId } from '../base/ids.ts';
+import type { Identity, Membership } from '../member/membership.ts';
 import { replaceFile } from './replace-file.ts';
 
 const FORMAT = 2;
-
-export interface Identity {
-  readonly peerId: PeerId;
-  readonly generation: number;
-  /** The peer's membership; absent until it has founded or joined a cluster. */
-  readonly membership?: Membership;
-  /** The founding that a peer without a membership has agreed to. */
-  readonly agreed?: Founding;
-}
-
-export interface Membership {
-  readonly clusterId: ClusterId;
-  readonly raftId: RaftId;
-  /**
-   * True while the Raft log may not exist yet. A start that ended in this state must create the log
-   * again.
-   */
-  readonly isEntering?: true;
-}
 
 /**
  * Reads the identity, or creates a new one, and counts this start.

@@ -2,8 +2,6 @@
 import type { LoadJobConfig, UfsConfig } from '../config/schema/schema.ts';
 import type { ExecutorLimits } from '../job/owner/executor.ts';
 import type { RunLimits } from '../job/leader/run-contract.ts';
-import type { MountRecord } from '../cluster/mount-record.ts';
-import type { MountConfig } from '../ufs/mounts.ts';
 import { MIB } from '../base/units.ts';
 
 /**
@@ -15,8 +13,6 @@ const SMALL_TASK_FACTOR = 16;
 const FOLLOW_MIN_BYTES = MIB;
 /** The segment length for which `load.concurrency` is defined. */
 const FULL_SEGMENT_BYTES = 8 * MIB;
-/** Fewest sockets of a mount, even when there are many mounts. */
-const SOCKET_MIN_COUNT = 4;
 
 export function ownerLimits(load: LoadJobConfig): ExecutorLimits {
   return {
@@ -59,28 +55,4 @@ export function runLimits(load: LoadJobConfig): RunLimits {
 export function ufsLimitBps({ bandwidthBps, clusterBandwidthBps }: UfsConfig): number | undefined {
   if (clusterBandwidthBps > 0) return 0;
   return bandwidthBps > 0 ? bandwidthBps : undefined;
-}
-
-/**
- * The configuration of these mounts, in their order, with the limits that they share.
- * @param socketMaxCount limit for all mounts together
- */
-export function mountConfigs(
-  ufs: UfsConfig,
-  mounts: readonly (MountRecord & { readonly source: string })[],
-  socketMaxCount: number,
-): MountConfig[] {
-  const {
-    mounts: _own,
-    bandwidthBps: _rate,
-    clusterBandwidthBps: _all,
-    metadataMaxAgeMs: _age,
-    ...shared
-  } = ufs;
-  const share = Math.max(SOCKET_MIN_COUNT, Math.floor(socketMaxCount / mounts.length));
-  const connectionMaxCount = Math.min(ufs.connectionMaxCount, share);
-  return mounts.map(({ freshness: _freshness, source: _source, ...mount }) => ({
-    ...mount,
-    limits: { ...shared, connectionMaxCount },
-  }));
 }

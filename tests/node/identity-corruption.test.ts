@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import test from 'ava';
 import { type RingloadError } from '../../src/base/errors.ts';
 import { clusterId, raftId } from '../../src/base/ids.ts';
-import { startIdentity, writeIdentity, type Identity } from '../../src/node/identity.ts';
+import type { Identity } from '../../src/member/membership.ts';
+import { startIdentity, writeIdentity } from '../../src/node/identity.ts';
 import { DamageTally, everyDamage, type Outcome } from '../support/damages.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 

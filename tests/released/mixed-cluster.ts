@@ -2,6 +2,8 @@
  * Peers of a release and of this build in one process, on virtual time: the state, the log and the
  * announcements of each are those of its version. Links and clock are shared.
  */
+import type { ClusterParts } from '../../src/member/cluster-parts.ts';
+import type { Identity } from '../../src/member/membership.ts';
 import { ManualClock } from '../support/memory/manual-clock.ts';
 import { peerId, type RaftId } from '../../src/base/ids.ts';
 import { silentLogger } from '../../src/base/logger.ts';
@@ -12,8 +14,7 @@ import type { Announcement } from '../../src/cluster/member.ts';
 import { Announcer } from '../../src/member/announcer.ts';
 import { ReplicatedState } from '../../src/member/replicated-state.ts';
 import { Closer } from '../../src/node/closer.ts';
-import type { Identity } from '../../src/node/identity.ts';
-import { formCluster, type ClusterParts } from '../../src/node/parts/form-cluster.ts';
+import { formCluster } from '../../src/node/parts/form-cluster.ts';
 import { MemoryPeerHub } from '../support/memory/memory-peer-network.ts';
 import { MemoryLogStorage } from '../support/memory/memory-log-storage.ts';
 import { pass } from '../node/support/fakes.ts';

@@ -7,10 +7,6 @@ import type { AccessList } from '../../access/access-list.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
-import { readAccess } from '../../config/sources/read-secrets.ts';
-import { isRestOpen } from '../../config/trust.ts';
-import type { Closer } from '../closer.ts';
-import type { NodeOptions } from '../node-options.ts';
 
 /** A change is in force after two looks: until then the file may still be written. */
 const LOOK_MS = 400;
@@ -18,6 +14,7 @@ const LOOK_MS = 400;
 export interface AccessWatchOptions {
   /** Path of the access file; empty if there is none. */
   readonly file: string;
+  readonly read: (file: string) => Promise<AccessList | undefined>;
   /** What the file held at the start. Undefined if there is none: everybody may do everything. */
   readonly list: AccessList | undefined;
   readonly clock: Clock;
@@ -94,48 +91,15 @@ export class AccessWatch {
     this.#seen = state;
     if (!isSettled || state === this.#read) return;
     this.#read = state;
-    const { file, logger } = this.#options;
+    const { file, read, logger } = this.#options;
     try {
-      this.take(await readAccess(file));
+      this.take(await read(file));
     } catch (thrown) {
       const reason = toRingloadError(thrown).message;
       this.#trouble = `the access file is not in force, its last good version is: ${reason}`;
       logger.error('the access file is not in force, its last good version is', { reason });
     }
   }
-}
-
-/** Watches the access file, and says so if REST is open to other machines without one. */
-export function openAccess({
-  loaded: { config, secrets },
-  reloads,
-  clock,
-  closer,
-  logger,
-}: Pick<NodeOptions, 'loaded' | 'reloads' | 'logger'> & {
-  readonly clock: Clock;
-  readonly closer: Closer;
-}): AccessWatch {
-  const { host, restPort } = config.peer;
-  if (isRestOpen(config, secrets)) {
-    const address = `${host}:${String(restPort)}`;
-    logger.warn('REST is open: everybody who reaches it may do everything. Set access.file', {
-      address,
-    });
-  }
-  if (secrets.access && secrets.clusterSecret === undefined) {
-    logger.warn(
-      'the access file does not protect the data port and the links between peers: set cluster.secretFile',
-    );
-  }
-  const watch = new AccessWatch({ file: config.access.file, list: secrets.access, clock, logger });
-  reloads.add('access file', [], (read) => {
-    watch.take(read.secrets.access);
-  });
-  closer.add('access file', () => {
-    watch.close();
-  });
-  return watch;
 }
 
 /** Differs when the file was written, replaced, or given another mode. */

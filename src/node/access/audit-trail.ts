@@ -2,18 +2,19 @@
 import { join } from 'node:path';
 import { AUDIT_MAX_COUNT, newestOf, type AuditEntry } from '../../access/audit.ts';
 import { toRingloadError } from '../../base/errors.ts';
+import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
-import { presentIds } from '../../cluster/member.ts';
-import type { AuditService, AuditView } from '../../http/services.ts';
-import type { ClusterParts } from '../parts/form-cluster.ts';
+import type { Call } from '../../base/peer-call.ts';
 import { AuditFile } from './audit-file.ts';
 
-export interface AuditTrailOptions extends Pick<ClusterParts, 'calls' | 'state'> {
+export interface AuditTrailOptions {
+  readonly calls: { readonly audit: Call<null, readonly AuditEntry[]> };
+  readonly members: () => readonly PeerId[];
   readonly dataDir: string;
   readonly logger: Logger;
 }
 
-export class AuditTrail implements AuditService {
+export class AuditTrail {
   readonly #options: AuditTrailOptions;
   readonly #file: AuditFile;
   #entries: readonly AuditEntry[] = [];
@@ -46,9 +47,12 @@ export class AuditTrail implements AuditService {
     );
   }
 
-  async view(): Promise<AuditView> {
-    const { calls, state } = this.#options;
-    const { responses, failed } = await calls.audit.askAll(presentIds(state.current.members), null);
+  async view(): Promise<{
+    entries: readonly (AuditEntry & { peer: PeerId })[];
+    unanswered: readonly PeerId[];
+  }> {
+    const { calls, members } = this.#options;
+    const { responses, failed } = await calls.audit.askAll(members(), null);
     const lists = [...responses].map(([peer, entries]) =>
       entries.map((entry) => ({ ...entry, peer })),
     );

@@ -2,6 +2,7 @@
  * Answers verifications by other peers: checks segments on the disks of this peer and restores
  * missing ones.
  */
+import { type Clock, withTimeout } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { segmentKeyOf, type SegmentCheck, type SegmentStore } from '../../cache/segment-store.ts';
@@ -20,6 +21,7 @@ export interface LocalVerifierOptions {
   readonly store: SegmentStore;
   readonly loader: SegmentLoader;
   readonly endpointOf: (peer: PeerId) => string | undefined;
+  readonly clock: Clock;
 }
 
 export class LocalVerifier {
@@ -61,24 +63,26 @@ export class LocalVerifier {
   }
 
   async #restoreOne(order: RestoreOrder, index: number): Promise<Restored> {
-    const { store, loader, endpointOf } = this.#options;
+    const { store, loader, endpointOf, clock } = this.#options;
     const { record, sources } = order;
     const { sizeBytes, segmentSizeBytes } = record;
     const key = segmentKeyOf(record, index);
     let ufsBytes = 0;
-    await loader.load(
-      {
-        key,
-        lengthBytes: Math.min(segmentSizeBytes, sizeBytes - index * segmentSizeBytes),
-        fileSizeBytes: sizeBytes,
-        peerEndpoints: sources.flatMap((peer) => endpointOf(peer) ?? []),
-        allowUfs: true,
-        isWanted: true,
-        meter: (from, receivedBytes) => {
-          if (from === 'ufs') ufsBytes += receivedBytes;
+    await withTimeout(clock, RESTORE_TIMEOUT_MS, (signal) =>
+      loader.load(
+        {
+          key,
+          lengthBytes: Math.min(segmentSizeBytes, sizeBytes - index * segmentSizeBytes),
+          fileSizeBytes: sizeBytes,
+          peerEndpoints: sources.flatMap((peer) => endpointOf(peer) ?? []),
+          allowUfs: true,
+          isWanted: true,
+          meter: (from, receivedBytes) => {
+            if (from === 'ufs') ufsBytes += receivedBytes;
+          },
         },
-      },
-      AbortSignal.timeout(RESTORE_TIMEOUT_MS),
+        signal,
+      ),
     );
     // Why a second check: a segment is reported as restored only after it was read from the disk
     // once.

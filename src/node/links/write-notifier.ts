@@ -15,7 +15,6 @@ import { type Call, gather, type LinkEvents } from '../../base/peer-call.ts';
 import type { FileCatalog } from '../../cache/file-catalog.ts';
 import type { WrittenNames, WriteBegin, WriteEnd } from '../../cached/written-names.ts';
 import type { WrittenPaths } from '../../files/written-paths.ts';
-import type { WriteNotice, WriteNotices } from '../../s3/writes/object-writes.ts';
 import { type UnsentJournal, UnsentWrites } from './unsent-writes.ts';
 
 /** Paths in one message. With this limit a message stays far below the largest size. */
@@ -49,7 +48,7 @@ export interface WriteNotifierOptions {
   readonly logger: Logger;
 }
 
-export class WriteNotifier implements WriteNotices {
+export class WriteNotifier {
   readonly #options: WriteNotifierOptions;
   readonly #untold: UnsentWrites;
   readonly #forgetters: ((path: string) => void)[] = [];
@@ -75,7 +74,7 @@ export class WriteNotifier implements WriteNotices {
     this.#sweepLater();
   }
 
-  async begin(paths: readonly string[]): Promise<WriteNotice> {
+  async begin(paths: readonly string[]): Promise<{ end(mayHaveChanged: boolean): Promise<void> }> {
     const { self, startId, calls } = this.#options;
     const write = `${self} ${startId} ${++this.#count}`;
     const begun = { write, paths };

@@ -14,8 +14,10 @@ import type { UfsConfig } from '../../config/schema/schema.ts';
 import { MountTable, type MountConfig } from '../../ufs/mounts.ts';
 import { canonicalRoot } from '../../ufs/path.ts';
 import type { UnderStore, UnderStores } from '../../ufs/under-store.ts';
-import { mountConfigs } from '../limits.ts';
 import { refusingStore } from './refusing-store.ts';
+
+/** Fewest sockets of a mount, even when there are many mounts. */
+const SOCKET_MIN_COUNT = 4;
 
 export interface MountInForce extends MountRecord {
   readonly source: 'configuration' | 'cluster';
@@ -167,4 +169,28 @@ export class LiveMounts implements UnderStores {
     });
     this.#replaced.set(store, timer);
   }
+}
+
+/**
+ * The configuration of these mounts, in their order, with the limits that they share.
+ * @param socketMaxCount limit for all mounts together
+ */
+function mountConfigs(
+  ufs: UfsConfig,
+  mounts: readonly MountInForce[],
+  socketMaxCount: number,
+): MountConfig[] {
+  const {
+    mounts: _own,
+    bandwidthBps: _rate,
+    clusterBandwidthBps: _all,
+    metadataMaxAgeMs: _age,
+    ...shared
+  } = ufs;
+  const share = Math.max(SOCKET_MIN_COUNT, Math.floor(socketMaxCount / mounts.length));
+  const connectionMaxCount = Math.min(ufs.connectionMaxCount, share);
+  return mounts.map(({ freshness: _freshness, source: _source, ...mount }) => ({
+    ...mount,
+    limits: { ...shared, connectionMaxCount },
+  }));
 }

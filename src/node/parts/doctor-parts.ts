@@ -12,7 +12,7 @@ import { checkLimits, checkSending } from '../doctor/limit-checks.ts';
 import { checkMounts } from '../doctor/mount-checks.ts';
 import type { NodeOptions } from '../node-options.ts';
 import { NodeDoctorService } from '../services/doctor-service.ts';
-import type { ClusterParts } from './form-cluster.ts';
+import type { ClusterParts } from '../../member/cluster-parts.ts';
 import { whyCopying } from './hot-memories.ts';
 import type { OpenedLocalParts } from './local-parts.ts';
 

@@ -5,10 +5,9 @@ import type { Logger } from '../../base/logger.ts';
 import type { Announcement } from '../../cluster/member.ts';
 import { Entrance } from '../../member/entering/entrance.ts';
 import type { HomeListener } from '../../member/entering/home-calls.ts';
-import { FOUNDER_RAFT_ID } from '../../member/membership.ts';
+import { FOUNDER_RAFT_ID, type Identity, type Membership } from '../../member/membership.ts';
 import type { PeerCalls } from '../../member/peer-calls.ts';
 import type { PeerAddress } from '../../peer/peer-network.ts';
-import type { Identity, Membership } from '../identity.ts';
 import type { LocalParts } from './local-parts.ts';
 
 export interface EnterOptions {

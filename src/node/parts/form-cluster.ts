@@ -8,18 +8,21 @@ import type { Clock } from '../../base/clock.ts';
 import { isPresent, type Announcement } from '../../cluster/member.ts';
 import type { LivenessConfig, RingloadConfig } from '../../config/schema/schema.ts';
 import type { PeerNetwork } from '../../peer/peer-network.ts';
-import type { Consensus } from '../../raft/consensus.ts';
 import { createConsensus } from '../../raft/create-consensus.ts';
 import type { LogStorage } from '../../raft/log/log-storage.ts';
 import type { ConsensusStart } from '../../raft/options.ts';
 import type { Closer } from '../closer.ts';
 import { FreesInForce } from '../../member/frees-in-force.ts';
-import type { Identity, Membership } from '../identity.ts';
+import {
+  type Identity,
+  type Membership,
+  checkSameCluster,
+  FOUNDER_RAFT_ID,
+} from '../../member/membership.ts';
 import { answerAsMember, enterCluster, type EnterOptions } from './enter-cluster.ts';
 import type { LocalParts } from './local-parts.ts';
 import { keepTogether } from './keep-together.ts';
 import { AddressBook } from '../../member/address-book.ts';
-import { checkSameCluster, FOUNDER_RAFT_ID } from '../../member/membership.ts';
 import { type JoinReply, OPEN_CALLS, peerCalls, type PeerCalls } from '../../member/peer-calls.ts';
 import { HomeListener } from '../../member/entering/home-calls.ts';
 import { Proposer } from '../../member/proposer.ts';
@@ -31,24 +34,7 @@ import {
   refuseDuplicateId,
   DuplicateIdWatch,
 } from '../../member/duplicate-id-watch.ts';
-
-export interface ClusterParts {
-  readonly self: PeerId;
-  readonly membership: Membership;
-  readonly announcement: Announcement;
-  readonly network: PeerNetwork;
-  readonly calls: PeerCalls;
-  readonly state: ReplicatedState;
-  readonly consensus: Consensus;
-  readonly proposer: Proposer;
-  readonly ring: RingView;
-  readonly frees: FreesInForce;
-  /** The leader that this peer knows; undefined: none. */
-  readonly leader: () => PeerId | undefined;
-  readonly endpointOf: (peer: PeerId) => string | undefined;
-  readonly duplicateId: DuplicateIdWatch;
-  readonly homes: HomeListener;
-}
+import type { ClusterParts } from '../../member/cluster-parts.ts';
 
 /** Rules that decide which peers may connect. */
 export interface LinkRules {

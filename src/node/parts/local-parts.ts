@@ -35,7 +35,8 @@ import { descriptorShares, type DescriptorShares } from '../ports/descriptor-sha
 import { allowKernel } from '../../serve/io/kernel.ts';
 import { tlsOf } from '../../config/tls.ts';
 import { DrainAwareLoader } from './draining.ts';
-import { startIdentity, type Identity } from '../identity.ts';
+import { startIdentity } from '../identity.ts';
+import type { Identity } from '../../member/membership.ts';
 import { memoryFigures, hotMemories, whyCopying, type HotMemories } from './hot-memories.ts';
 import { ufsLimitBps } from '../limits.ts';
 import type { LiveMounts } from '../mounts/live-mounts.ts';

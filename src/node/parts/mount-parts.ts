@@ -5,6 +5,7 @@
 import type { Logger } from '../../base/logger.ts';
 import { sharedSettings } from '../../config/shared-settings.ts';
 import { allowsAnonymousS3, isWildcard } from '../../config/trust.ts';
+import type { ClusterParts } from '../../member/cluster-parts.ts';
 import type { MountFacts, PeerFacts } from '../../member/peer-calls.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
 import type { AccessWatch } from '../access/access-watch.ts';
@@ -13,7 +14,6 @@ import { followClusterMounts } from '../mounts/cluster-mounts.ts';
 import { EndpointWatch } from '../mounts/endpoint-watch.ts';
 import type { NodeOptions } from '../node-options.ts';
 import { directoryHealth, directoryTrouble } from '../services/directory-health.ts';
-import type { ClusterParts } from './form-cluster.ts';
 import type { OpenedLocalParts } from './local-parts.ts';
 
 /** Longest wait for stores that were not used lately. */

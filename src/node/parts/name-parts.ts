@@ -6,10 +6,10 @@ import type { Logger } from '../../base/logger.ts';
 import { KnownNames } from '../../cached/known-names.ts';
 import { type WriteNote, WrittenNames } from '../../cached/written-names.ts';
 import type { FileReader } from '../../files/file-reader.ts';
+import type { ClusterParts } from '../../member/cluster-parts.ts';
 import { isAtOrBelow } from '../../ufs/path.ts';
 import type { NodeOptions } from '../node-options.ts';
 import { replaceFile } from '../replace-file.ts';
-import type { ClusterParts } from './form-cluster.ts';
 import type { LocalParts } from './local-parts.ts';
 
 const FORMAT = 1;

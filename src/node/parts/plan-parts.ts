@@ -3,12 +3,12 @@ import type { Logger } from '../../base/logger.ts';
 import type { RingloadConfig } from '../../config/schema/schema.ts';
 import type { Caches } from '../../job/leader/deleted-files.ts';
 import { PlannedTasks } from '../../job/owner/planned-tasks.ts';
+import type { ClusterParts } from '../../member/cluster-parts.ts';
 import type { Closer } from '../closer.ts';
 import { runLimits } from '../limits.ts';
 import type { ReadLink } from '../links/read-link.ts';
 import type { RulesInForce } from '../rules/rules-in-force.ts';
 import { NodePlanService } from '../services/plan-service.ts';
-import type { ClusterParts } from './form-cluster.ts';
 import type { LocalParts } from './local-parts.ts';
 
 interface Context {

@@ -11,8 +11,8 @@ import { SegmentSources, type SourceOptions } from '../../files/segment-sources.
 import { ServedRecords } from '../../files/served-records.ts';
 import { SourceChoice } from '../../files/source-choice.ts';
 import type { WrittenPaths } from '../../files/written-paths.ts';
+import type { ClusterParts } from '../../member/cluster-parts.ts';
 import type { Closer } from '../closer.ts';
-import type { ClusterParts } from './form-cluster.ts';
 import { drainAwareCatalog } from './draining.ts';
 import type { OpenedLocalParts } from './local-parts.ts';
 import type { NodeOptions } from '../node-options.ts';

@@ -4,6 +4,7 @@ import { linkResolver } from '../../access/link-rights.ts';
 import { jobId as asJobId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { KnownNames } from '../../cached/known-names.ts';
+import { presentIds } from '../../cluster/member.ts';
 import { createHttpApp } from '../../http/app.ts';
 import type { HttpServices } from '../../http/services.ts';
 import type { Coordinator } from '../../job/leader/coordinator.ts';
@@ -11,14 +12,14 @@ import type { Caches } from '../../job/leader/deleted-files.ts';
 import type { RunTimes } from '../../job/leader/run-times.ts';
 import { failureListPath } from '../../job/leader/io/failure-file.ts';
 import type { WrittenPaths } from '../../files/written-paths.ts';
+import type { ClusterParts } from '../../member/cluster-parts.ts';
 import { NodeCacheService } from '../services/cache-service.ts';
 import type { AccessWatch } from '../access/access-watch.ts';
-import { restCallers } from '../access/rest-callers.ts';
 import { AuditTrail } from '../access/audit-trail.ts';
 import type { Closer } from '../closer.ts';
 import { NodeClusterService } from '../services/cluster-service.ts';
+import { restCallers } from './access-parts.ts';
 import { openDoctor } from './doctor-parts.ts';
-import type { ClusterParts } from './form-cluster.ts';
 import type { SecondCluster } from '../../member/entering/second-cluster.ts';
 import { NodeHealthService } from '../services/health-service.ts';
 import type { PreflightOptions } from '../services/job-preflight.ts';
@@ -83,7 +84,12 @@ export function openServices(context: Context): Services {
   context.closer.add('events', () => events.close());
   const history = new NodeHistoryService({ ...cluster, metrics, clock: local.clock });
   context.closer.add('history', () => history.close());
-  const audit = new AuditTrail({ ...cluster, dataDir: context.loaded.config.peer.dataDir, logger });
+  const audit = new AuditTrail({
+    calls: cluster.calls,
+    members: () => presentIds(state.current.members),
+    dataDir: context.loaded.config.peer.dataDir,
+    logger,
+  });
   context.closer.add('audit', () => audit.close());
   const clusterService = new NodeClusterService({
     ...cluster,

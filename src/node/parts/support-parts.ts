@@ -4,7 +4,7 @@ import type { SupportService } from '../../http/services.ts';
 import type { AccessWatch } from '../access/access-watch.ts';
 import type { NodeOptions } from '../node-options.ts';
 import { NodeSupportService } from '../services/support-service.ts';
-import type { ClusterParts } from './form-cluster.ts';
+import type { ClusterParts } from '../../member/cluster-parts.ts';
 import type { OpenedLocalParts } from './local-parts.ts';
 
 const SECRET_VARIABLE = /secret|token|password|access_?key|credential/i;

@@ -6,13 +6,13 @@ import type { Clock, Timer } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { SegmentStore } from '../../cache/segment-store.ts';
+import type { ClusterState } from '../../cluster/cluster-state.ts';
 import type { RuleBook } from '../../cluster/rule-book.ts';
-import type { ReplicatedState } from '../../member/replicated-state.ts';
 import { retentionOf } from './retention-of.ts';
 
 export interface RetentionOptions {
   readonly store: Pick<SegmentStore, 'setRetention' | 'expire'>;
-  readonly state: Pick<ReplicatedState, 'current' | 'onChange'>;
+  readonly state: { readonly current: ClusterState; onChange(listener: () => void): () => void };
   /** Must return the same object until a rule changes. */
   readonly book: () => RuleBook;
   /** This peer's share of the ring. */

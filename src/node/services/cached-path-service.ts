@@ -3,11 +3,11 @@
  * frees and checks that other peers started.
  */
 import { unlessAborted } from '../../base/stop-signal.ts';
-import type { ClusterParts } from '../parts/form-cluster.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { FileCatalog, FileRecord } from '../../cache/file-catalog.ts';
 import type { SegmentStore } from '../../cache/segment-store.ts';
 import type { Logger } from '../../base/logger.ts';
+import type { ClusterParts } from '../../member/cluster-parts.ts';
 import { mergeRecords, type JobOrder } from '../../repair/record-order.ts';
 import type { CheckRequest } from '../../http/services.ts';
 import { checkPath } from '../../cached/check-path.ts';

@@ -1,6 +1,6 @@
 /** Shows the cluster and carries out the requests of operators, on any peer. */
+import type { ClusterParts } from '../../member/cluster-parts.ts';
 import type { RepairReport, PeerFacts } from '../../member/peer-calls.ts';
-import type { ClusterParts } from '../parts/form-cluster.ts';
 import { sleep, type Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { clusterId, type PeerId } from '../../base/ids.ts';

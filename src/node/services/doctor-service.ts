@@ -12,7 +12,7 @@ import type {
 import { inTime } from '../doctor/check.ts';
 import { checkCluster, leastOffset } from '../doctor/cluster-checks.ts';
 import { checkReach } from '../doctor/reach-checks.ts';
-import type { ClusterParts } from '../parts/form-cluster.ts';
+import type { ClusterParts } from '../../member/cluster-parts.ts';
 import { gather } from '../../base/peer-call.ts';
 import type { DoctorReport } from '../../member/peer-calls.ts';
 

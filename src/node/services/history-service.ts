@@ -9,7 +9,7 @@ import {
 } from '../../http/services.ts';
 import { History, type HistoryView, STEP_MS } from '../../obs/history.ts';
 import type { Metrics } from '../../obs/metrics.ts';
-import type { ClusterParts } from '../parts/form-cluster.ts';
+import type { ClusterParts } from '../../member/cluster-parts.ts';
 import { presentIds } from '../../cluster/member.ts';
 import type { PeerHistory } from '../../member/peer-calls.ts';
 

@@ -3,7 +3,6 @@
  * a leader, this peer answers from the replicated checkpoint and marks the answer as `stale`.
  */
 import type { Call } from '../../base/peer-call.ts';
-import type { ClusterParts } from '../parts/form-cluster.ts';
 import { sleep } from '../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { failpoint, pausePoint } from '../../base/failpoint.ts';
@@ -19,6 +18,7 @@ import type { JobSpec } from '../../job/spec/spec.ts';
 import { viewJob } from '../../job/leader/job-view.ts';
 import { queuePlacesOf } from '../../job/leader/job-queue.ts';
 import type { RunTimes } from '../../job/leader/run-times.ts';
+import type { ClusterParts } from '../../member/cluster-parts.ts';
 import type { VerifyEvent } from '../../verify/report.ts';
 import { JobPreflight, type PreflightOptions } from './job-preflight.ts';
 import type { VerifyService } from './verify-service.ts';

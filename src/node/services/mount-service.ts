@@ -13,9 +13,9 @@ import type {
   RemovedMount,
   SentSettings,
 } from '../../http/services.ts';
+import type { ClusterParts } from '../../member/cluster-parts.ts';
 import { canonicalRoot, isAtOrBelow } from '../../ufs/path.ts';
 import type { LiveMounts } from '../mounts/live-mounts.ts';
-import type { ClusterParts } from '../parts/form-cluster.ts';
 
 const COMMIT_DEADLINE_MS = 15_000;
 const LOOK_MS = 10;

@@ -14,9 +14,9 @@ import { planLoad } from '../../job/plan/load-planner.ts';
 import type { PlanTransport } from '../../job/plan/protocol.ts';
 import type { LoadPlan } from '../../job/report/load-plan.ts';
 import type { JobSpec } from '../../job/spec/spec.ts';
+import type { ClusterParts } from '../../member/cluster-parts.ts';
 import type { RingView } from '../../member/ring-view.ts';
 import type { ReadLink } from '../links/read-link.ts';
-import type { ClusterParts } from '../parts/form-cluster.ts';
 import { JobPreflight, type PreflightOptions } from './job-preflight.ts';
 
 export interface PlanServiceOptions

@@ -6,7 +6,7 @@ import type { LoadedConfig } from '../../config/load.ts';
 import type { PeerReport, SupportService } from '../../http/services.ts';
 import type { Metrics } from '../../obs/metrics.ts';
 import { withoutSecrets } from '../../obs/redact.ts';
-import type { ClusterParts } from '../parts/form-cluster.ts';
+import type { ClusterParts } from '../../member/cluster-parts.ts';
 
 export interface SupportOptions extends Pick<
   ClusterParts,

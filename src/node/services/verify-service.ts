@@ -2,12 +2,12 @@
  * Verifies jobs, on any peer: reads the certificate from the replicated state and lets the owners
  * check their disks.
  */
-import type { ClusterParts } from '../parts/form-cluster.ts';
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { FileCatalog, FileRecord } from '../../cache/file-catalog.ts';
 import { compileFilters } from '../../job/spec/file-filter.ts';
 import type { Certificate, JobStatus } from '../../job/report/job-status.ts';
+import type { ClusterParts } from '../../member/cluster-parts.ts';
 import type { JobOrder } from '../../repair/record-order.ts';
 import { storeOffered } from '../../repair/store-offered.ts';
 import { objectsOf, scopeOf, type JobScope } from './job-scope.ts';

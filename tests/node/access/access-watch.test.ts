@@ -19,7 +19,13 @@ test('access watch: the last good file is in force', async (t) => {
   const file = join(folder.path, 'access.yaml');
   await writeFile(file, principal('anna'), { mode: 0o600 });
   const logger = new RecordingLogger();
-  const watch = new AccessWatch({ file, list: await readAccess(file), clock: systemClock, logger });
+  const watch = new AccessWatch({
+    read: readAccess,
+    file,
+    list: await readAccess(file),
+    clock: systemClock,
+    logger,
+  });
   t.teardown(() => {
     watch.close();
   });

@@ -3,6 +3,7 @@ import { appendFile, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
 import { AUDIT_MAX_COUNT, type AuditEntry } from '../../../src/access/audit.ts';
+import { presentIds } from '../../../src/cluster/member.ts';
 import type { ReplicatedState } from '../../../src/member/replicated-state.ts';
 import { AuditTrail } from '../../../src/node/access/audit-trail.ts';
 import { allLinked, MemoryWorld, mesh } from '../../peer/support/world.ts';
@@ -28,7 +29,12 @@ test('audit trail: the entries of all peers that answer, in order, also after a 
     await net.until('the link', () => allLinked(peers));
     const trails = peers.map(({ id: self, calls }) => {
       const dataDir = join(folder.path, self);
-      return new AuditTrail({ calls, state, dataDir, logger });
+      return new AuditTrail({
+        calls,
+        members: () => presentIds(state.current.members),
+        dataDir,
+        logger,
+      });
     });
     return { net, trails: trails as [AuditTrail, AuditTrail] };
   };
@@ -67,9 +73,8 @@ test('audit trail: the newest thousand are kept, and the file does not grow for 
   await using folder = await tempFolder('audit');
   const net = new MemoryWorld();
   const { calls } = await net.start({ name: 'a' });
-  const alone = { current: stateOf([memberOf('a')]) } as unknown as ReplicatedState;
   const logger = new RecordingLogger();
-  const trail = new AuditTrail({ calls, state: alone, dataDir: folder.path, logger });
+  const trail = new AuditTrail({ calls, members: () => [idOf('a')], dataDir: folder.path, logger });
   const count = 5 * AUDIT_MAX_COUNT;
   for (let atMs = 1; atMs <= count; atMs++) {
     trail.note(entry(atMs));
@@ -84,8 +89,7 @@ test('audit trail: the newest thousand are kept, and the file does not grow for 
   await writeFile(join(folder.path, 'file'), '');
   const dataDir = join(folder.path, 'file');
   const other = await net.start({ name: 'b' });
-  const state = { current: stateOf([memberOf('b')]) } as unknown as ReplicatedState;
-  const lost = new AuditTrail({ calls: other.calls, state, dataDir, logger });
+  const lost = new AuditTrail({ calls: other.calls, members: () => [other.id], dataDir, logger });
   lost.note(entry(1));
   t.is((await lost.view()).entries.length, 1);
   t.true(logger.lines.some(({ level }) => level === 'warn'));

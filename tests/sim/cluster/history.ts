@@ -13,11 +13,11 @@ import {
   type JobRecord,
 } from '../../../src/cluster/job-record.ts';
 import { isOnRing } from '../../../src/cluster/member.ts';
+import type { ClusterParts } from '../../../src/member/cluster-parts.ts';
 import { isAtOrBelow } from '../../../src/ufs/path.ts';
 import { compileFilters, type FileFilter } from '../../../src/job/spec/file-filter.ts';
 import type { TaskBatch } from '../../../src/job/protocol.ts';
 import type { JobSpec } from '../../../src/job/spec/spec.ts';
-import type { ClusterParts } from '../../../src/node/parts/form-cluster.ts';
 import { loads, rootsOfJob } from './job-roots.ts';
 import { CACHE_DIRECTORY, SEGMENT_BYTES } from './sim-config.ts';
 import { newIds, segmentName, type Running, type SimPeer } from './sim-peer.ts';

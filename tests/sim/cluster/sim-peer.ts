@@ -13,16 +13,13 @@ import { DemandCount } from '../../../src/data/demand-count.ts';
 import { SilentPeers } from '../../../src/data/silent-peers.ts';
 import { CLUSTER_FORMAT } from '../../../src/cluster/cluster-format.ts';
 import { Announcer } from '../../../src/member/announcer.ts';
+import type { ClusterParts } from '../../../src/member/cluster-parts.ts';
+import type { Identity } from '../../../src/member/membership.ts';
 import { Closer } from '../../../src/node/closer.ts';
 import { NodeClusterService } from '../../../src/node/services/cluster-service.ts';
 import { DrainAwareLoader } from '../../../src/node/parts/draining.ts';
-import {
-  formCluster,
-  type ClusterParts,
-  type LinkRules,
-} from '../../../src/node/parts/form-cluster.ts';
+import { formCluster, type LinkRules } from '../../../src/node/parts/form-cluster.ts';
 import { releaseEndedJobLeases } from '../../../src/node/parts/ended-job-leases.ts';
-import type { Identity } from '../../../src/node/identity.ts';
 import { openJobParts } from '../../../src/node/parts/job-parts.ts';
 import { NodeJobService } from '../../../src/node/services/job-service.ts';
 import type { LocalParts } from '../../../src/node/parts/local-parts.ts';

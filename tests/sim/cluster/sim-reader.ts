@@ -1,8 +1,8 @@
 /** The reading side of a simulated peer, and its part in rules and frees, wired as production does. */
 import { silentLogger } from '../../../src/base/logger.ts';
+import type { ClusterParts } from '../../../src/member/cluster-parts.ts';
 import { drainAwareCatalog } from '../../../src/node/parts/draining.ts';
 import type { Closer } from '../../../src/node/closer.ts';
-import type { ClusterParts } from '../../../src/node/parts/form-cluster.ts';
 import { RetentionKeeper } from '../../../src/node/rules/retention-keeper.ts';
 import type { LocalParts } from '../../../src/node/parts/local-parts.ts';
 import type { ReadLink } from '../../../src/node/links/read-link.ts';

@@ -7,9 +7,8 @@ import { peerId, raftId, type ClusterId, type PeerId } from '../../../src/base/i
 import { silentLogger } from '../../../src/base/logger.ts';
 import type { Announcement } from '../../../src/cluster/member.ts';
 import { HomeListener } from '../../../src/member/entering/home-calls.ts';
-import { FOUNDER_RAFT_ID } from '../../../src/member/membership.ts';
+import { FOUNDER_RAFT_ID, type Identity, type Membership } from '../../../src/member/membership.ts';
 import { type JoinReply, OPEN_CALLS, peerCalls } from '../../../src/member/peer-calls.ts';
-import type { Identity, Membership } from '../../../src/node/identity.ts';
 import { answerAsMember, enterCluster } from '../../../src/node/parts/enter-cluster.ts';
 import type { MemoryPeerHub } from '../../support/memory/memory-peer-network.ts';
 import { Life } from '../cluster/life.ts';

@@ -1,0 +1,31 @@
+/** What a peer has once it is connected to its cluster. */
+import type { PeerId } from '../base/ids.ts';
+import type { Announcement } from '../cluster/member.ts';
+import type { PeerNetwork } from '../peer/peer-network.ts';
+import type { Consensus } from '../raft/consensus.ts';
+import { DuplicateIdWatch } from './duplicate-id-watch.ts';
+import { HomeListener } from './entering/home-calls.ts';
+import { FreesInForce } from './frees-in-force.ts';
+import type { Membership } from './membership.ts';
+import type { PeerCalls } from './peer-calls.ts';
+import { Proposer } from './proposer.ts';
+import type { ReplicatedState } from './replicated-state.ts';
+import { RingView } from './ring-view.ts';
+
+export interface ClusterParts {
+  readonly self: PeerId;
+  readonly membership: Membership;
+  readonly announcement: Announcement;
+  readonly network: PeerNetwork;
+  readonly calls: PeerCalls;
+  readonly state: ReplicatedState;
+  readonly consensus: Consensus;
+  readonly proposer: Proposer;
+  readonly ring: RingView;
+  readonly frees: FreesInForce;
+  /** The leader that this peer knows; undefined: none. */
+  readonly leader: () => PeerId | undefined;
+  readonly endpointOf: (peer: PeerId) => string | undefined;
+  readonly duplicateId: DuplicateIdWatch;
+  readonly homes: HomeListener;
+}
