@@ -9,7 +9,7 @@ import { randomInt, SeededRandom } from '../../src/base/random.ts';
 import type { Retention } from '../../src/cache/index/retention.ts';
 import type { Admission, SegmentKey } from '../../src/cache/segment-store.ts';
 import { RuleBook } from '../../src/cluster/rule-book.ts';
-import { retentionOf } from '../../src/node/rules/retention-of.ts';
+import { retentionOf } from '../../src/cached/retention-of.ts';
 import { bytesOf, checksumsOf, loadBytes, type TestStore } from './support/fixtures.ts';
 import { sameBytes } from '../support/same-bytes.ts';
 import { seedOf } from '../support/seed.ts';

@@ -6,7 +6,7 @@ import type { Command } from '../../src/cluster/commands.ts';
 import type { MountService } from '../../src/http/services.ts';
 import { type MountFacts, type PeerFacts, peerCalls } from '../../src/member/peer-calls.ts';
 import type { Proposer } from '../../src/member/proposer.ts';
-import { NodeMountService } from '../../src/node/services/mount-service.ts';
+import { NodeMountService } from '../../src/mounts/mount-service.ts';
 import { systemClock } from '../../src/node/system.ts';
 import { World } from '../cluster/support.ts';
 import { FakeNetwork } from '../node/support/fakes.ts';

@@ -3,7 +3,7 @@ import type { ByteRange } from '../../src/base/http/byte-range.ts';
 import type { FileRecord } from '../../src/cache/file-catalog.ts';
 import type { OpenRange } from '../../src/files/door.ts';
 import { ReplicatedState } from '../../src/member/replicated-state.ts';
-import { EventBook } from '../../src/node/services/event-book.ts';
+import { EventBook } from '../../src/services/event-book.ts';
 import { createServer, type Server } from 'node:http';
 import { connect, type AddressInfo, type Socket } from 'node:net';
 import type { AuditEntry } from '../../src/access/audit.ts';

@@ -7,7 +7,7 @@ import { readAccess } from '../../config/sources/read-secrets.ts';
 import { isRestOpen, allowsAnonymousS3, isLoopback } from '../../config/trust.ts';
 import type { Callers } from '../../http/access/guard.ts';
 import type { S3Clients } from '../../s3/authenticator.ts';
-import { AccessWatch } from '../access/access-watch.ts';
+import { AccessWatch } from '../../access/io/access-watch.ts';
 import type { Closer } from '../closer.ts';
 import type { NodeOptions } from '../node-options.ts';
 import { ownNames } from '../ports/own-names.ts';

@@ -12,7 +12,7 @@ import { createPeerNetwork, type WsPeerNetwork } from '../../peer/ws-peer-networ
 import { openFileLogStorage } from '../../raft/io/file-log-storage.ts';
 import type { Closer } from '../closer.ts';
 import { formCluster, type LinkRules } from './form-cluster.ts';
-import { raftFolder, writeIdentity } from '../identity.ts';
+import { raftFolder, writeIdentity } from '../../member/io/identity.ts';
 import { createServerCloser, listen, portOf } from '../ports/listen.ts';
 import type { LocalParts, OpenedLocalParts } from './local-parts.ts';
 import type { NodeOptions } from '../node-options.ts';

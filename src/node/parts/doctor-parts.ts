@@ -5,13 +5,13 @@ import type {
   DoctorService,
   HealthService,
 } from '../../http/services.ts';
-import { wrong } from '../doctor/check.ts';
-import { checkDisks } from '../doctor/disk-checks.ts';
-import { checkExposure } from '../doctor/exposure-checks.ts';
-import { checkLimits, checkSending } from '../doctor/limit-checks.ts';
-import { checkMounts } from '../doctor/mount-checks.ts';
+import { wrong } from '../../doctor/check.ts';
+import { checkDisks } from '../../doctor/io/disk-checks.ts';
+import { checkExposure } from '../../doctor/exposure-checks.ts';
+import { checkLimits, checkSending } from '../../doctor/limit-checks.ts';
+import { checkMounts } from '../../doctor/mount-checks.ts';
 import type { NodeOptions } from '../node-options.ts';
-import { NodeDoctorService } from '../services/doctor-service.ts';
+import { NodeDoctorService } from '../../doctor/doctor-service.ts';
 import type { ClusterParts } from '../../member/cluster-parts.ts';
 import { whyCopying } from './hot-memories.ts';
 import type { OpenedLocalParts } from './local-parts.ts';

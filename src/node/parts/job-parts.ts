@@ -21,8 +21,8 @@ import type { Closer } from '../closer.ts';
 import { LeaderDuties } from '../../member/leader-duties.ts';
 import { Leadership } from '../../member/leadership.ts';
 import type { LocalParts } from './local-parts.ts';
-import { ownerLink, type OwnerLink } from '../links/owner-link.ts';
-import { RemovalLink, type RemovalLinkOptions } from '../links/removal-link.ts';
+import { ownerLink, type OwnerLink } from '../../job/owner-link.ts';
+import { RemovalLink, type RemovalLinkOptions } from '../../cached/removal-link.ts';
 import type { RepairParts } from './repair-parts.ts';
 
 interface Context {

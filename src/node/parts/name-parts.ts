@@ -9,7 +9,7 @@ import type { FileReader } from '../../files/file-reader.ts';
 import type { ClusterParts } from '../../member/cluster-parts.ts';
 import { isAtOrBelow } from '../../ufs/path.ts';
 import type { NodeOptions } from '../node-options.ts';
-import { replaceFile } from '../replace-file.ts';
+import { replaceFile } from '../../base/io/replace-file.ts';
 import type { LocalParts } from './local-parts.ts';
 
 const FORMAT = 1;

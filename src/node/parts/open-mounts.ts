@@ -9,16 +9,16 @@ import type { DemandCount } from '../../data/demand-count.ts';
 import { StoreThread } from '../../data/io/store-thread/store-thread.ts';
 import type { DescriptorShares } from '../ports/descriptor-shares.ts';
 import * as calls from './store-calls.ts';
-import { rememberedMounts } from '../mounts/cluster-mounts.ts';
-import { LiveMounts } from '../mounts/live-mounts.ts';
-import type { MountHealth } from '../mounts/mount-health.ts';
+import { rememberedMounts } from '../../mounts/io/cluster-mounts.ts';
+import { LiveMounts } from '../../mounts/live-mounts.ts';
+import type { MountHealth } from '../../mounts/mount-health.ts';
 import type { Closer } from '../closer.ts';
 import type { NodeOptions } from '../node-options.ts';
 import { systemClock, systemRandom } from '../system.ts';
 import type { UnderStoreDependencies } from '../../ufs/io/dependencies.ts';
 import { openUnderStore } from '../../ufs/io/open-under-stores.ts';
 import { tellNetwork } from '../../ufs/io/network/tell-network.ts';
-import { meterStore } from './metered-stores.ts';
+import { meterStore } from '../../mounts/metered-stores.ts';
 
 interface MountParts extends Required<
   Pick<UnderStoreDependencies, 'onThrottled' | 'hosts' | 'isCached'>

@@ -6,9 +6,9 @@ import { PlannedTasks } from '../../job/owner/planned-tasks.ts';
 import type { ClusterParts } from '../../member/cluster-parts.ts';
 import type { Closer } from '../closer.ts';
 import { runLimits } from '../limits.ts';
-import type { ReadLink } from '../links/read-link.ts';
-import type { RulesInForce } from '../rules/rules-in-force.ts';
-import { NodePlanService } from '../services/plan-service.ts';
+import type { ReadLink } from '../../files/read-link.ts';
+import type { RulesInForce } from '../../cluster/rules-in-force.ts';
+import { NodePlanService } from '../../services/plan-service.ts';
 import type { LocalParts } from './local-parts.ts';
 
 interface Context {

@@ -16,11 +16,11 @@ import type { Closer } from '../closer.ts';
 import { drainAwareCatalog } from './draining.ts';
 import type { OpenedLocalParts } from './local-parts.ts';
 import type { NodeOptions } from '../node-options.ts';
-import type { ReadLink } from '../links/read-link.ts';
+import type { ReadLink } from '../../files/read-link.ts';
 import type { ClusterState } from '../../cluster/cluster-state.ts';
 import type { ReplicatedState } from '../../member/replicated-state.ts';
-import type { LiveMounts } from '../mounts/live-mounts.ts';
-import type { RulesInForce } from '../rules/rules-in-force.ts';
+import type { LiveMounts } from '../../mounts/live-mounts.ts';
+import type { RulesInForce } from '../../cluster/rules-in-force.ts';
 
 /** Time to copy one segment. It is long because readers have priority. */
 const HOT_COPY_TIMEOUT_MS = 60_000;

@@ -12,10 +12,10 @@ import type { JobOrder } from '../../repair/record-order.ts';
 import { Repairer } from '../../repair/repairer.ts';
 import { storeOffered } from '../../repair/store-offered.ts';
 import type { Closer } from '../closer.ts';
-import { copySegments } from '../links/copy-segments.ts';
+import { copySegments } from '../../repair/copy-segments.ts';
 import { RepairCauses } from '../../member/repair-causes.ts';
 import type { LocalParts } from './local-parts.ts';
-import type { ReadLink } from '../links/read-link.ts';
+import type { ReadLink } from '../../files/read-link.ts';
 
 const SETTLE_DELAY_MS = 1000;
 

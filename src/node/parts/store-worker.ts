@@ -15,9 +15,9 @@ import { AHEAD_WRITE_MAX_COUNT, WriteTurns } from '../../data/write-turns.ts';
 import { openUnderStore } from '../../ufs/io/open-under-stores.ts';
 import type { MountConfig } from '../../ufs/mounts.ts';
 import type { UnderStore, UnderStores } from '../../ufs/under-store.ts';
-import { LiveMounts } from '../mounts/live-mounts.ts';
+import { LiveMounts } from '../../mounts/live-mounts.ts';
 import { systemClock as clock, systemRandom } from '../system.ts';
-import { meterStore } from './metered-stores.ts';
+import { meterStore } from '../../mounts/metered-stores.ts';
 import * as calls from './store-calls.ts';
 
 const data = workerData as calls.StoreThreadData;

@@ -1,9 +1,9 @@
 /** Opens the service behind `ringload support`, and tells it which secrets this peer knows. */
 import { readFile } from 'node:fs/promises';
 import type { SupportService } from '../../http/services.ts';
-import type { AccessWatch } from '../access/access-watch.ts';
+import type { AccessWatch } from '../../access/io/access-watch.ts';
 import type { NodeOptions } from '../node-options.ts';
-import { NodeSupportService } from '../services/support-service.ts';
+import { NodeSupportService } from '../../doctor/support-service.ts';
 import type { ClusterParts } from '../../member/cluster-parts.ts';
 import type { OpenedLocalParts } from './local-parts.ts';
 

@@ -17,7 +17,7 @@ import { S3Error, toS3Error } from '../../s3/s3-error.ts';
 import { newRunningSum } from '../../s3/io/running-sums.ts';
 import { errorAnswer, S3Service } from '../../s3/service.ts';
 import { ObjectWrites } from '../../s3/writes/object-writes.ts';
-import type { AccessWatch } from '../access/access-watch.ts';
+import type { AccessWatch } from '../../access/io/access-watch.ts';
 import { s3Clients } from '../parts/access-parts.ts';
 import type { Closer } from '../closer.ts';
 import type { ClusterParts } from '../../member/cluster-parts.ts';
@@ -25,7 +25,7 @@ import type { OpenedLocalParts } from '../parts/local-parts.ts';
 import type { NodeOptions } from '../node-options.ts';
 import type { OthersNews, S3ThreadData } from './s3-thread.ts';
 import { tlsOf } from '../../config/tls.ts';
-import type { WriteNotifier } from '../links/write-notifier.ts';
+import type { WriteNotifier } from '../../cached/writes/write-notifier.ts';
 import { ownNames } from './own-names.ts';
 import type { RestPort } from './rest-port.ts';
 

@@ -12,7 +12,7 @@ import type { AnswerServer } from '../../serve/io/answer-server.ts';
 import { Handover, httpReaderOf } from '../../serve/io/node-http.ts';
 import type { MountConfig } from '../../ufs/mounts.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
-import type { AccessWatch } from '../access/access-watch.ts';
+import type { AccessWatch } from '../../access/io/access-watch.ts';
 import { ConnectionForms } from '../../tls/connection-forms.ts';
 import type { Closer } from '../closer.ts';
 import { restCallers } from '../parts/access-parts.ts';

@@ -5,7 +5,7 @@ import test from 'ava';
 import { RingloadError } from '../../../src/base/errors.ts';
 import { jobId } from '../../../src/base/ids.ts';
 import { RuleBook } from '../../../src/cluster/rule-book.ts';
-import { retentionOf } from '../../../src/node/rules/retention-of.ts';
+import { retentionOf } from '../../../src/cached/retention-of.ts';
 import { newFaultyDisk } from '../support/faulty-disk.ts';
 import {
   bytesOf,

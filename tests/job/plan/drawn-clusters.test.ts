@@ -2,7 +2,7 @@
 import test, { type ExecutionContext } from 'ava';
 import { randomInt, SeededRandom } from '../../../src/base/random.ts';
 import type { JobSpec } from '../../../src/job/spec/spec.ts';
-import { retentionOf } from '../../../src/node/rules/retention-of.ts';
+import { retentionOf } from '../../../src/cached/retention-of.ts';
 import { RuleBook } from '../../../src/cluster/rule-book.ts';
 import { sampleOf } from '../../support/depth.ts';
 import { PlanCluster } from './plan-cluster.ts';

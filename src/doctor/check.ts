@@ -1,0 +1,50 @@
+/** Forms the results of checks. */
+import { withTimeout, type Clock } from '../base/clock.ts';
+import { toRingloadError } from '../base/errors.ts';
+import type { CheckResult } from '../http/services.ts';
+
+export function ok(subject: string, text: string): CheckResult {
+  return { level: 'ok', subject, text };
+}
+
+/** It works, and could be better or safer. */
+export function note(subject: string, text: string, remedy: string): CheckResult {
+  return { level: 'note', subject, text, remedy };
+}
+
+export function wrong(subject: string, text: string, remedy: string): CheckResult {
+  return { level: 'wrong', subject, text, remedy };
+}
+
+/** For a peer that does not run. @param mayRemove false without a leader: a removal needs one */
+export function startOrRemove(address: string, mayRemove: boolean): string {
+  const removal = `; if it is gone for good: ringload cluster remove ${address} --force`;
+  return `start it${mayRemove ? removal : ''}`;
+}
+
+/** The results of `work`; one that says so if it fails, or is not done in time. */
+export async function inTime(
+  clock: Clock,
+  maxMs: number,
+  subject: string,
+  work: (signal: AbortSignal) => Promise<readonly CheckResult[]>,
+): Promise<readonly CheckResult[]> {
+  try {
+    return await withTimeout(clock, maxMs, (signal) =>
+      Promise.race([work(signal), untilAborted(signal)]),
+    );
+  } catch (thrown) {
+    const { code, message } = toRingloadError(thrown);
+    const isLate = code === 'deadline_exceeded';
+    const text = isLate ? `no result within ${String(maxMs / 1000)} s` : message;
+    return [wrong(subject, text, `see the log of the peer`)];
+  }
+}
+
+function untilAborted(signal: AbortSignal): Promise<never> {
+  return new Promise((_, reject) => {
+    signal.addEventListener('abort', () => {
+      reject(toRingloadError(signal.reason));
+    });
+  });
+}

@@ -1,0 +1,98 @@
+/** Runs the checks of `ringload doctor`: each peer checks itself, and the one that is asked gathers. */
+import type { Clock } from '../base/clock.ts';
+import type { PeerId } from '../base/ids.ts';
+import { isPresent, presentIds } from '../cluster/member.ts';
+import type {
+  CheckResult,
+  ClusterChecks,
+  ClusterService,
+  DoctorService,
+  PeerChecks,
+} from '../http/services.ts';
+import { inTime } from './check.ts';
+import { checkCluster, leastOffset } from './cluster-checks.ts';
+import { checkReach } from './reach-checks.ts';
+import type { ClusterParts } from '../member/cluster-parts.ts';
+import { gather } from '../base/peer-call.ts';
+import type { DoctorReport } from '../member/peer-calls.ts';
+
+/** For each group of checks. */
+const GROUP_MAX_MS = 6000;
+
+type Group = readonly [subject: string, check: () => Promise<readonly CheckResult[]>];
+
+export interface DoctorOptions extends Pick<
+  ClusterParts,
+  'self' | 'network' | 'calls' | 'state' | 'leader'
+> {
+  readonly cluster: Pick<ClusterService, 'view'>;
+  /** Checks of this peer's own surroundings; the network is looked at besides. */
+  readonly groups: readonly Group[];
+  readonly clock: Clock;
+}
+
+export class NodeDoctorService implements DoctorService {
+  readonly #options: DoctorOptions;
+  /** One run serves all that ask meanwhile. */
+  #running: Promise<DoctorReport> | undefined;
+
+  constructor(options: DoctorOptions) {
+    this.#options = options;
+    const { calls, clock } = options;
+    calls.doctor.handle(async () => {
+      const arrivedMs = clock.nowMs();
+      return { ...(await this.#own()), heldMs: clock.nowMs() - arrivedMs };
+    });
+  }
+
+  async run(): Promise<ClusterChecks> {
+    const { self, state, clock, cluster, calls } = this.#options;
+    const { members } = state.current;
+    const addressOf = (peer: PeerId): string => members.get(peer)?.address ?? '';
+    const offsets = new Map<string, number>();
+    const checksOf = async (peer: PeerId): Promise<readonly CheckResult[]> => {
+      const sentMs = clock.nowMs();
+      const { atMs, heldMs = 0, checks } = await calls.doctor.ask(peer, null);
+      const travelMs = clock.nowMs() - sentMs - heldMs;
+      offsets.set(
+        addressOf(peer),
+        peer === self ? 0 : leastOffset(atMs - clock.wallMs(), travelMs),
+      );
+      return checks;
+    };
+    const [{ responses, failed }, view] = await Promise.all([
+      gather(presentIds(members), checksOf),
+      cluster.view(),
+    ]);
+    return {
+      atMs: clock.wallMs(),
+      cluster: checkCluster(view, offsets),
+      peers: [...responses].map(([id, checks]) => ({ peerId: id, address: addressOf(id), checks })),
+      unanswered: failed,
+    };
+  }
+
+  #own(): Promise<DoctorReport> {
+    return (this.#running ??= this.#check().finally(() => {
+      this.#running = undefined;
+    }));
+  }
+
+  async #check(): Promise<DoctorReport> {
+    const { self, state, network, clock, groups, leader } = this.#options;
+    const reach: Group = [
+      'network',
+      () =>
+        checkReach(
+          [...state.current.members.values()].filter(isPresent),
+          self,
+          network,
+          leader() !== undefined,
+        ),
+    ];
+    const results = await Promise.all(
+      [reach, ...groups].map(([subject, check]) => inTime(clock, GROUP_MAX_MS, subject, check)),
+    );
+    return { atMs: clock.wallMs(), checks: results.flat() };
+  }
+}

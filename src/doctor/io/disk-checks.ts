@@ -1,0 +1,133 @@
+/** Checks the directories of this peer: state, room, file system, speed. */
+import { stat, statfs } from 'node:fs/promises';
+import type { Clock } from '../../base/clock.ts';
+import { shortageText } from '../../base/disk-shortage.ts';
+import { formatSize, MIB } from '../../base/units.ts';
+import type { CacheUsage } from '../../cache/segment-store.ts';
+import type { CheckResult } from '../../http/services.ts';
+import { directoryHealth, directoryTrouble } from '../directory-health.ts';
+import { note, ok, wrong } from '../check.ts';
+import { type DiskSpeed, measureDisk, PROBE_MAX_BYTES } from './disk-speed.ts';
+
+export interface DiskOptions {
+  readonly dataDir: string;
+  readonly usage: () => Pick<CacheUsage, 'directories'>;
+  readonly clock: Clock;
+}
+
+const DISK = 'disk';
+const SLOW_BYTES_PER_SECOND = 50 * MIB;
+/** Every commit of the cluster waits for a sync of a majority. */
+const SLOW_SYNC_MS = 50;
+/** With less room nothing is written to measure. */
+const SPARE_BYTES = 8 * PROBE_MAX_BYTES;
+
+/** By the number that the system has for each. */
+const FILE_SYSTEMS: Readonly<Record<number, string>> = {
+  0xef53: 'ext4',
+  0x58465342: 'xfs',
+  0x9123683e: 'btrfs',
+  0x2fc12fc1: 'zfs',
+  0x01021994: 'tmpfs',
+  0x794c7630: 'overlay',
+  0x6969: 'nfs',
+  0xfe534d42: 'smb',
+  0xff534d42: 'smb',
+  0x65735546: 'fuse',
+  0x00c36400: 'ceph',
+  0x0bd00bd0: 'lustre',
+};
+const UNFIT: Readonly<Record<string, string>> = {
+  tmpfs: 'is memory, and empty after a restart of the machine',
+  overlay: 'belongs to the image of a container, and is lost with it',
+  nfs: 'is reached over the network',
+  smb: 'is reached over the network',
+  ceph: 'is reached over the network',
+  lustre: 'is reached over the network',
+};
+
+export async function checkDisks(options: DiskOptions): Promise<readonly CheckResult[]> {
+  const { dataDir, usage } = options;
+  const directories = await directoryHealth(dataDir, usage);
+  const shortages = new Map(usage().directories.map(({ path, shortage }) => [path, shortage]));
+  const sound: string[] = [];
+  const results: CheckResult[] = [];
+  for (const directory of directories) {
+    const { path } = directory;
+    const setting = path === dataDir ? 'peer.dataDir' : 'cache.directories';
+    const shortage = shortages.get(path);
+    const trouble = shortage ? shortageText(path, shortage) : directoryTrouble(directory);
+    if (!directory.isFailed) sound.push(path);
+    if (trouble === undefined) continue;
+    const remedy = directory.isFailed
+      ? `repair the disk or change ${setting}, then restart the peer`
+      : `free space on that disk, or change ${setting}`;
+    results.push(wrong(DISK, trouble, remedy));
+  }
+  return [...results, ...(await checkDevices(sound, options))];
+}
+
+/** Disks are measured side by side, each once. */
+async function checkDevices(
+  paths: readonly string[],
+  options: DiskOptions,
+): Promise<readonly CheckResult[]> {
+  const devices = new Map<number, string[]>();
+  for (const path of paths) {
+    const { dev } = await stat(path);
+    devices.set(dev, [...(devices.get(dev) ?? []), path]);
+  }
+  const checked = [...devices.values()].map((together) => checkDevice(together, options));
+  return (await Promise.all(checked)).flat();
+}
+
+async function checkDevice(
+  paths: readonly string[],
+  { dataDir, clock, usage }: DiskOptions,
+): Promise<readonly CheckResult[]> {
+  const [path = ''] = paths;
+  const names = paths.join(', ');
+  const { type, bavail, bsize } = await statfs(path);
+  const freeBytes = bavail * bsize;
+  const system = FILE_SYSTEMS[type >>> 0] ?? 'another file system';
+  const reason = UNFIT[system];
+  const results =
+    reason === undefined
+      ? []
+      : [note(DISK, `${names}: ${system} ${reason}`, 'use a local disk or a volume')];
+  const facts = `${names}: ${system}, ${formatSize(freeBytes)} free`;
+  if (freeBytes < SPARE_BYTES) return [...results, ok(DISK, facts)];
+  const speed = await measureDisk(path, clock);
+  const hasCache = usage().directories.some((directory) => paths.includes(directory.path));
+  return [
+    ...results,
+    ...slowness(names, speed, { hasLog: paths.includes(dataDir), hasCache }),
+    ok(DISK, `${facts}, ${speedText(speed)}`),
+  ];
+}
+
+function slowness(
+  names: string,
+  speed: DiskSpeed,
+  { hasLog, hasCache }: { readonly hasLog: boolean; readonly hasCache: boolean },
+): CheckResult[] {
+  const { writeBytesPerSecond, syncMs } = speed;
+  const results: CheckResult[] = [];
+  if (hasCache && writeBytesPerSecond < SLOW_BYTES_PER_SECOND) {
+    const text = `${names}: the disk writes only ${formatSize(writeBytesPerSecond)}/s`;
+    results.push(note(DISK, text, 'use a faster disk for cache.directories'));
+  }
+  if (hasLog && syncMs > SLOW_SYNC_MS) {
+    const text = `${names}: a sync takes ${syncMs.toFixed()} ms, and every change of the cluster waits for it`;
+    results.push(note(DISK, text, 'put peer.dataDir on a disk of its own, best an SSD'));
+  }
+  return results;
+}
+
+function speedText({ writeBytesPerSecond, readBytesPerSecond, syncMs }: DiskSpeed): string {
+  const read =
+    readBytesPerSecond === undefined
+      ? 'no direct I/O'
+      : `reads ${formatSize(readBytesPerSecond)}/s, direct I/O`;
+  return `writes ${formatSize(writeBytesPerSecond)}/s, ${read}, sync ${syncMs.toFixed(1)} ms`;
+}

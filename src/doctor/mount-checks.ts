@@ -1,0 +1,156 @@
+/** Checks the store of each mount: list it, read a piece of its first file, ask for a checksum. */
+import { type Clock, withTimeout } from '../base/clock.ts';
+import { type RingloadError, toRingloadError } from '../base/errors.ts';
+import { formatSize, MIB } from '../base/units.ts';
+import type { CheckResult } from '../http/services.ts';
+import type { UfsObject, UnderStore, UnderStores } from '../ufs/under-store.ts';
+import { note, ok, wrong } from './check.ts';
+
+const MOUNT = 'mount';
+const LISTED_MAX_COUNT = 20;
+const READ_MAX_BYTES = 4 * MIB;
+/** Mounts that are asked at the same time, and the time for each. */
+const TURN_COUNT = 32;
+const MOUNT_MAX_MS = 4000;
+
+export interface MountOptions {
+  readonly stores: UnderStores;
+  /** Why the store of a mount could not be used lately; undefined if it could. */
+  readonly knownReason: (mount: string) => string | undefined;
+  /** False for a mount of this peer's configuration, which `ringload mount` does not change. */
+  readonly isOfCluster: (mount: string) => boolean;
+  readonly clock: Clock;
+}
+
+export async function checkMounts(options: MountOptions): Promise<readonly CheckResult[]> {
+  const { mounts } = options.stores;
+  if (mounts.length === 0) {
+    return [note(MOUNT, 'there is no mount', 'ringload mount add s3://bucket')];
+  }
+  const results = new Map<string, readonly CheckResult[]>();
+  const left = mounts.values();
+  const inTurns = async (): Promise<void> => {
+    for (const path of left) {
+      const checks = await checkMount(path, options);
+      results.set(
+        path,
+        checks.map((check) => ({ ...check, path })),
+      );
+    }
+  };
+  await Promise.all(Array.from({ length: TURN_COUNT }, inTurns));
+  return mounts.flatMap((path) => results.get(path) ?? []);
+}
+
+async function checkMount(path: string, options: MountOptions): Promise<readonly CheckResult[]> {
+  const { stores, knownReason, isOfCluster, clock } = options;
+  const progress = { step: 'list' };
+  try {
+    return await withTimeout(clock, MOUNT_MAX_MS, async (signal) => {
+      try {
+        return await tryStore(path, { store: stores.storeOf(path), clock, progress }, signal);
+      } catch (thrown) {
+        throw signal.aborted ? signal.reason : thrown;
+      }
+    });
+  } catch (thrown) {
+    const error = toRingloadError(thrown);
+    const isLate = error.code === 'deadline_exceeded';
+    const reason = (isLate ? knownReason(path) : undefined) ?? error.message;
+    const text = `${path}: cannot ${progress.step} it: ${reason}`;
+    return [
+      wrong(
+        MOUNT,
+        text,
+        remedyOf(error, { path, step: progress.step, isOfCluster: isOfCluster(path) }),
+      ),
+    ];
+  }
+}
+
+interface Trial {
+  readonly store: UnderStore;
+  readonly clock: Clock;
+  /** What is being tried, as a verb. */
+  readonly progress: { step: string };
+}
+
+async function tryStore(
+  path: string,
+  trial: Trial,
+  signal: AbortSignal,
+): Promise<readonly CheckResult[]> {
+  const { store, clock, progress } = trial;
+  const startedMs = clock.nowMs();
+  const { objects } = await store.list({ root: path, limit: LISTED_MAX_COUNT }, signal);
+  const listed = `${path}: lists in ${(clock.nowMs() - startedMs).toFixed()} ms`;
+  const [object] = objects
+    .filter(({ sizeBytes, refusal }) => sizeBytes > 0 && !refusal)
+    .sort((one, other) => other.sizeBytes - one.sizeBytes);
+  if (objects.length === 0 && path.startsWith('file://')) {
+    const remedy = 'check the path, and that its file system is mounted on this host';
+    return [note(MOUNT, `${path}: the directory has no files`, remedy)];
+  }
+  if (!object) return [ok(MOUNT, `${listed}, has no file to read at its start`)];
+  progress.step = 'read';
+  const text = `${listed}, ${await readText(store, object, clock, signal)}`;
+  if (!path.startsWith('s3://')) return [ok(MOUNT, text)];
+  progress.step = 'ask for a checksum of';
+  const checksum = await store.checksum(object, signal);
+  if (checksum) return [ok(MOUNT, `${text}, has checksums (${checksum.algorithm})`)];
+  const lack = `${path}: the store has no checksum of ${object.path}, so damage on the way here is not noticed`;
+  const remedy = 'upload with a checksum, such as --checksum-algorithm CRC64NVME';
+  return [note(MOUNT, lack, remedy), ok(MOUNT, text)];
+}
+
+async function readText(
+  store: UnderStore,
+  { path, version, sizeBytes }: UfsObject,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<string> {
+  const length = Math.min(sizeBytes, READ_MAX_BYTES);
+  const range = { path, version, sizeBytes, offset: 0, length };
+  const startedMs = clock.nowMs();
+  let bytes = 0;
+  for await (const chunk of store.readRange(range, signal)) bytes += chunk.length;
+  const seconds = Math.max(1e-3, (clock.nowMs() - startedMs) / 1000);
+  return `reads ${formatSize(bytes)} at ${formatSize(bytes / seconds)}/s`;
+}
+
+function remedyOf(
+  { code, message }: RingloadError,
+  mount: { readonly path: string; readonly step: string; readonly isOfCluster: boolean },
+): string {
+  const { path, step, isOfCluster } = mount;
+  const set = (setting: string): string =>
+    isOfCluster
+      ? `ringload mount set ${path} ${setting}`
+      : `restart the peer with ${setting} for this mount in ufs.mounts`;
+  if (code === 'ufs_changed' || (code === 'ufs_not_found' && step !== 'list')) {
+    return 'the file changed during the check: run it again';
+  }
+  if (path.startsWith('file://')) {
+    return code === 'ufs_forbidden'
+      ? 'let the user of the peer read the directory, and what its links lead to'
+      : 'check that its file system is mounted on this host and responds';
+  }
+  const isHub = path.startsWith('hf://');
+  switch (code) {
+    case 'ufs_credentials':
+      return isHub
+        ? `${set('credentials=env:TOKEN')}, and this variable on every peer`
+        : `${set('credentials=env:ID:SECRET')}, and these variables on every peer`;
+    case 'config_invalid':
+      return set(message.includes('region') ? 'region=…' : 'endpoint=…');
+    case 'ufs_forbidden':
+      if (isHub) return 'give the token access to the repository';
+      return `allow these keys to ${step === 'list' ? 'list the bucket' : 'read its objects'}`;
+    case 'ufs_not_found':
+      return `check its name, or ${isOfCluster ? `ringload mount remove ${path}` : 'remove it from ufs.mounts'}`;
+    case 'ufs_throttled':
+      return 'the store limits requests: send fewer, or raise its limit';
+    default:
+      return `check the store and the network to it; if its address is wrong: ${set('endpoint=…')}`;
+  }
+}

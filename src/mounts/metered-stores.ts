@@ -1,0 +1,84 @@
+/** Wraps an under store and counts its requests by result and duration. */
+import { RingloadError, toRingloadError } from '../base/errors.ts';
+import type { Clock } from '../base/clock.ts';
+import type { Metrics, UfsOperation } from '../obs/metrics.ts';
+import type { StoreWriter, UploadWriter } from '../ufs/store-writer.ts';
+import type { UnderStore } from '../ufs/under-store.ts';
+import { overriding } from '../ufs/wrap-stores.ts';
+
+/** The reader of a body stopped early. */
+const GIVEN_UP = new RingloadError('cancelled', 'the reader stopped');
+
+export interface StoreMeter {
+  readonly metrics: Pick<Metrics, 'ufsRequest'>;
+  readonly clock: Clock;
+  /** Called after each call, with its error if it failed. */
+  readonly note: (error?: RingloadError) => void;
+}
+
+export function meterStore(store: UnderStore, { metrics, clock, note }: StoreMeter): UnderStore {
+  const begin = (op: UfsOperation): ((error?: RingloadError) => void) => {
+    const startedMs = clock.nowMs();
+    return (error) => {
+      const seconds = (clock.nowMs() - startedMs) / 1000;
+      metrics.ufsRequest({ op, code: error?.code ?? 'ok', seconds });
+      note(error);
+    };
+  };
+  const time = async <T>(op: UfsOperation, call: () => Promise<T>): Promise<T> => {
+    const end = begin(op);
+    try {
+      const value = await call();
+      end();
+      return value;
+    } catch (error) {
+      end(toRingloadError(error));
+      throw error;
+    }
+  };
+  return overriding(store, (inner) => ({
+    writer: store.writer && meterWriter(store.writer, time),
+    list: (request, signal) => time('list', () => inner.list(request, signal)),
+    browse: (request, signal) => time('list', () => inner.browse(request, signal)),
+    part: (request, signal) => time('stat', () => inner.part(request, signal)),
+    stat: (path, signal) => time('stat', () => inner.stat(path, signal)),
+    async *readRange(request, signal) {
+      const end = begin('read');
+      let failure: RingloadError | undefined = GIVEN_UP;
+      try {
+        yield* store.readRange(request, signal);
+        failure = undefined;
+      } catch (error) {
+        failure = toRingloadError(error);
+        throw error;
+      } finally {
+        end(failure);
+      }
+    },
+    moveRange: (request, mover, signal) =>
+      time('read', () => inner.moveRange(request, mover, signal)),
+    checksum: (object, signal) => time('stat', () => inner.checksum(object, signal)),
+  }));
+}
+
+type Time = <T>(op: UfsOperation, call: () => Promise<T>) => Promise<T>;
+
+function meterWriter(writer: StoreWriter, time: Time): StoreWriter {
+  return overriding(writer, (inner) => ({
+    copy: (request, signal) => time('write', () => inner.copy(request, signal)),
+    put: (request, signal) => time('write', () => inner.put(request, signal)),
+    delete: (path, signal) => time('delete', () => inner.delete(path, signal)),
+    uploads: writer.uploads && meterUploads(writer.uploads, time),
+  }));
+}
+
+function meterUploads(writer: UploadWriter, time: Time): UploadWriter {
+  return overriding(writer, (uploads) => ({
+    copyPart: (request, signal) => time('write', () => uploads.copyPart(request, signal)),
+    create: (path, fields, signal) => time('write', () => uploads.create(path, fields, signal)),
+    putPart: (request, signal) => time('write', () => uploads.putPart(request, signal)),
+    complete: (request, signal) => time('write', () => uploads.complete(request, signal)),
+    abort: (target, signal) => time('delete', () => uploads.abort(target, signal)),
+    parts: (request, signal) => time('list', () => uploads.parts(request, signal)),
+  }));
+}

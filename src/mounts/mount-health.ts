@@ -1,0 +1,133 @@
+/**
+ * Whether each mount's store can be reached from this peer. Every call to a store tells it; an S3 store that
+ * got no request for a minute is asked for one key.
+ */
+import { sleep, withTimeout, type Clock, type Timer } from '../base/clock.ts';
+import { toRingloadError, type ErrorCode, type RingloadError } from '../base/errors.ts';
+import type { UnderStores } from '../ufs/under-store.ts';
+
+export interface StoreState {
+  readonly isReachable: boolean;
+  /** Why the store cannot be used; absent if it can. */
+  readonly reason?: string;
+}
+
+interface Heard extends StoreState {
+  readonly atMs: number;
+}
+
+const LOOK_INTERVAL_MS = 60_000;
+const PROBE_TIMEOUT_MS = 10_000;
+/** Stores that are asked at the same time: each question needs a connection. */
+const PROBE_MAX_COUNT = 16;
+/** Errors after which no call of the mount can succeed until something changes outside this peer. */
+const AWAY: readonly ErrorCode[] = [
+  'ufs_unavailable',
+  'ufs_credentials',
+  'ufs_bad_response',
+  'deadline_exceeded',
+  'config_invalid',
+];
+
+export class MountHealth {
+  readonly #clock: Clock;
+  readonly #heard = new Map<string, Heard>();
+  readonly #probes = new Map<string, Promise<void>>();
+  #stores: UnderStores | undefined;
+  #timer: Timer | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Begins to look after the stores that are not used. */
+  watch(stores: UnderStores): void {
+    this.#stores = stores;
+    this.#lookLater();
+  }
+
+  /** A call to the store of the mount has ended. */
+  note(mount: string, error?: RingloadError): void {
+    if (error?.code === 'cancelled') return;
+    const isAway = error !== undefined && isAwayBy(error);
+    const atMs = this.#clock.nowMs();
+    this.#heard.set(
+      mount,
+      isAway ? { isReachable: false, reason: error.message, atMs } : { isReachable: true, atMs },
+    );
+  }
+
+  /** Undefined before the first answer of the store. */
+  stateOf(mount: string): StoreState | undefined {
+    return this.#heard.get(mount);
+  }
+
+  /** Of all mounts whose stores have answered or failed. */
+  states(): readonly { readonly path: string; readonly isReachable: boolean }[] {
+    return (this.#stores?.mounts ?? []).flatMap((path) => {
+      const state = this.#heard.get(path);
+      return state ? [{ path, isReachable: state.isReachable }] : [];
+    });
+  }
+
+  /** Resolves when the state of each mount is at most that old, or after `waitMs`. */
+  async refresh(maxAgeMs: number, waitMs: number): Promise<void> {
+    const mounts = (this.#stores?.mounts ?? []).filter((mount) => this.#isOlder(mount, maxAgeMs));
+    if (mounts.length === 0) return;
+    const answered = new AbortController();
+    const late = sleep(this.#clock, waitMs, answered.signal).catch(() => undefined);
+    await Promise.race([this.#probeAll(mounts), late]);
+    answered.abort();
+  }
+
+  close(): void {
+    this.#timer?.cancel();
+    this.#stores = undefined;
+  }
+
+  #lookLater(): void {
+    this.#timer = this.#clock.setTimer(LOOK_INTERVAL_MS, () => {
+      const mounts = this.#stores?.mounts ?? [];
+      for (const mount of this.#heard.keys())
+        if (!mounts.includes(mount)) this.#heard.delete(mount);
+      // One key of a directory or of a repository may cost a look at all of it.
+      const idle = mounts.filter(
+        (mount) => mount.startsWith('s3://') && this.#isOlder(mount, LOOK_INTERVAL_MS),
+      );
+      void this.#probeAll(idle);
+      if (this.#stores) this.#lookLater();
+    });
+  }
+
+  #isOlder(mount: string, ageMs: number): boolean {
+    const heard = this.#heard.get(mount);
+    return heard === undefined || this.#clock.nowMs() - heard.atMs > ageMs;
+  }
+
+  async #probeAll(mounts: readonly string[]): Promise<void> {
+    const left = mounts.values();
+    const inTurns = async (): Promise<void> => {
+      for (const mount of left) await this.#probe(mount);
+    };
+    await Promise.all(Array.from({ length: PROBE_MAX_COUNT }, inTurns));
+  }
+
+  /** The call tells {@link note} its end, as all calls do. */
+  #probe(mount: string): Promise<void> {
+    const known = this.#probes.get(mount);
+    if (known) return known;
+    const probe = withTimeout(this.#clock, PROBE_TIMEOUT_MS, async (signal) => {
+      await this.#stores?.storeOf(mount).list({ root: mount, limit: 1 }, signal);
+    })
+      .catch((thrown: unknown) => {
+        this.note(mount, toRingloadError(thrown));
+      })
+      .finally(() => this.#probes.delete(mount));
+    this.#probes.set(mount, probe);
+    return probe;
+  }
+}
+
+function isAwayBy({ code, details }: RingloadError): boolean {
+  return AWAY.includes(code) || (code === 'ufs_not_found' && details['bucket'] === true);
+}

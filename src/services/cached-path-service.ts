@@ -1,0 +1,154 @@
+/**
+ * Frees paths and checks what is cached of them, on any peer. Also does this peer's part of the
+ * frees and checks that other peers started.
+ */
+import { unlessAborted } from '../base/stop-signal.ts';
+import type { Clock } from '../base/clock.ts';
+import type { FileCatalog, FileRecord } from '../cache/file-catalog.ts';
+import type { SegmentStore } from '../cache/segment-store.ts';
+import type { Logger } from '../base/logger.ts';
+import type { ClusterParts } from '../member/cluster-parts.ts';
+import { mergeRecords, type JobOrder } from '../repair/record-order.ts';
+import type { CheckRequest } from '../http/services.ts';
+import { checkPath } from '../cached/check-path.ts';
+import { listed } from '../cached/check-list.ts';
+import { FreeExecutor } from '../cached/free-executor.ts';
+import { freePath, type FreeRequest } from '../cached/free-path.ts';
+import type { CheckEvent, FreeEvent, FreeStatus } from '../cached/report.ts';
+import type { CacheNetwork } from '../cached/cache-network.ts';
+import type { UnderStores } from '../ufs/under-store.ts';
+import { SubmittedFrees } from '../cached/submitted-frees.ts';
+import type { ReadLink } from '../files/read-link.ts';
+
+const COMMIT_DEADLINE_MS = 15_000;
+
+export interface CachedPathOptions extends Pick<
+  ClusterParts,
+  'self' | 'calls' | 'state' | 'proposer' | 'ring'
+> {
+  readonly readLink: ReadLink;
+  readonly catalog: FileCatalog;
+  readonly store: SegmentStore;
+  readonly stores: UnderStores;
+  /** Start generation of this process. */
+  readonly generation: number;
+  readonly jobOrder: JobOrder;
+  readonly segmentSizeBytes: number;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class CachedPathService {
+  readonly #options: CachedPathOptions;
+  readonly #frees: SubmittedFrees;
+  readonly #duty: FreeExecutor;
+
+  constructor(options: CachedPathOptions) {
+    const { calls, clock, state, store, catalog } = options;
+    this.#options = options;
+    this.#frees = new SubmittedFrees(clock);
+    this.#duty = new FreeExecutor({
+      ...options,
+      state: () => state.current,
+      parts: { store, catalog },
+      tell: (number) => this.#tell(number),
+    });
+    state.onChange(() => {
+      this.#duty.look();
+    });
+    this.#duty.look();
+    calls.freed.handle(({ number }) => this.#duty.freed(number, new AbortController().signal));
+    calls.freeStatus.handle(({ path }) => this.#frees.statusOf(path));
+  }
+
+  /** @throws path_not_mounted */
+  free(request: FreeRequest, signal: AbortSignal): AsyncGenerator<FreeEvent> {
+    const { stores, ring } = this.#options;
+    stores.storeOf(request.path);
+    const parts = {
+      network: this.#asNetwork(),
+      placement: ring.readPlacement(),
+      agree: ({ path, evenPinned }: FreeRequest) => this.#agree(path, evenPinned),
+    };
+    return freePath(request, parts, signal);
+  }
+
+  /**
+   * Starts a free in the background. If one is already running for the path, returns its status.
+   */
+  submitFree(request: FreeRequest): FreeStatus {
+    const { path } = request;
+    this.#options.stores.storeOf(path);
+    return this.#frees.start(path, (signal) => this.free(request, signal));
+  }
+
+  /** The latest free of the path, submitted on any peer. */
+  async freeStatus(path: string): Promise<FreeStatus | undefined> {
+    const { calls, ring, self } = this.#options;
+    const { members, isReachable } = ring.readPlacement();
+    const others = members.filter((peer) => peer !== self && isReachable(peer));
+    const { responses } = await calls.freeStatus.askAll([self, ...others], { path });
+    return [...responses.values()]
+      .flatMap((status) => status ?? [])
+      .sort((a, b) => b.startedAtMs - a.startedAtMs)
+      .at(0);
+  }
+
+  /**
+   * Stops a free that was submitted on this peer; returns false when none is running. Files that
+   * the cluster has already agreed to free are still removed.
+   */
+  stopFree(path: string): boolean {
+    return this.#frees.stop(path);
+  }
+
+  /** @throws path_not_mounted */
+  check(request: CheckRequest, signal: AbortSignal): AsyncGenerator<CheckEvent> {
+    const { stores, ring, segmentSizeBytes, jobOrder } = this.#options;
+    const store = stores.storeOf(request.path);
+    const newestOf = (records: readonly FileRecord[]): FileRecord | undefined =>
+      records.reduce<FileRecord | undefined>(
+        (known, offered) => (known ? mergeRecords(known, offered, jobOrder) : offered),
+        undefined,
+      );
+    const events = checkPath(
+      {
+        path: request.path,
+        ...(request.asksStore && { store }),
+        linksWithin: request.linksWithin,
+        shows: request.shows,
+        network: this.#asNetwork(),
+        placement: ring.readPlacement(),
+        segmentSizeBytes,
+        newestOf,
+      },
+      signal,
+    );
+    return listed(request, events);
+  }
+
+  close(): void {
+    this.#frees.close();
+    this.#duty.close();
+  }
+
+  #asNetwork(): CacheNetwork {
+    const { readLink, calls } = this.#options;
+    return {
+      scan: calls.scan.ask,
+      holds: (peer, keys) => readLink.holds(peer, keys),
+      freed: (peer, number, signal) => unlessAborted(calls.freed.ask(peer, { number }), signal),
+    };
+  }
+
+  async #agree(path: string, evenPinned: boolean): Promise<number> {
+    const command = { kind: 'cache.free', path, evenPinned } as const;
+    const answer = await this.#options.proposer.commit(command, COMMIT_DEADLINE_MS);
+    return (answer as { number: number }).number;
+  }
+
+  async #tell(number: number): Promise<void> {
+    const { proposer, self } = this.#options;
+    await proposer.commit({ kind: 'cache.freed', peer: self, number }, COMMIT_DEADLINE_MS);
+  }
+}

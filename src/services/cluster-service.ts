@@ -1,0 +1,199 @@
+/** Shows the cluster and carries out the requests of operators, on any peer. */
+import type { ClusterParts } from '../member/cluster-parts.ts';
+import type { RepairReport, PeerFacts } from '../member/peer-calls.ts';
+import { sleep, type Clock } from '../base/clock.ts';
+import { RingloadError } from '../base/errors.ts';
+import { clusterId, type PeerId } from '../base/ids.ts';
+import type { FileCatalog } from '../cache/file-catalog.ts';
+import type { CacheUsage, SegmentStore } from '../cache/segment-store.ts';
+import type { ClusterState } from '../cluster/cluster-state.ts';
+import { isPresent, type Member } from '../cluster/member.ts';
+import type { ClusterService, ClusterView, MemberView, RepairView } from '../http/services.ts';
+import { forceOut } from '../member/forced-removals.ts';
+import { checkLeave } from '../member/leave-check.ts';
+import { differencesOf } from './peer-differences.ts';
+
+const COMMIT_DEADLINE_MS = 15_000;
+/** Short, because reports are only displayed: an unreachable member must not delay the answer. */
+const REPORT_DEADLINE_MS = 500;
+const POLL_MS = 5;
+
+export interface ClusterServiceOptions extends Pick<
+  ClusterParts,
+  'self' | 'network' | 'calls' | 'consensus' | 'proposer' | 'ring' | 'leader'
+> {
+  readonly state: () => ClusterState;
+  readonly store: SegmentStore;
+  readonly catalog: FileCatalog;
+  readonly clock: Clock;
+}
+
+export class NodeClusterService implements ClusterService {
+  readonly #options: ClusterServiceOptions;
+  #catalogCount = 0;
+
+  constructor(options: ClusterServiceOptions) {
+    this.#options = options;
+    const { calls, consensus, leader, self } = options;
+    calls.readIndex.handle(async () => {
+      await consensus.readBarrier(calls.readIndex.deadlineMs);
+      return consensus.status().appliedIndex;
+    });
+    calls.transferLeadership.handle(async ({ to }) => {
+      // Why the request is not forwarded: two peers that each believe the other is the leader would
+      // forward it forever.
+      const { raftId } = this.#memberOf(to);
+      if (leader() !== self) throw new RingloadError('not_leader', 'this peer does not lead');
+      if (to !== self) await consensus.transferLeadership(raftId, COMMIT_DEADLINE_MS);
+    });
+  }
+
+  async view(): Promise<ClusterView> {
+    const stale = !(await this.#isCurrent());
+    const { consensus, state, leader, calls } = this.#options;
+    const status = consensus.status();
+    const current = state();
+    const leaderId = leader();
+    const shares = this.#options.ring.ring().shares();
+    const present = [...current.members.values()].filter(isPresent);
+    const ids = present.map(({ id }) => id);
+    const [repair, { responses: facts }] = await Promise.all([
+      calls.repairStatus.askAll(ids, null, REPORT_DEADLINE_MS),
+      calls.facts.askAll(ids, { asksStores: false }, REPORT_DEADLINE_MS),
+    ]);
+    const reports = [...repair.responses];
+    return {
+      clusterId: current.clusterId ?? clusterId(''),
+      ...(leaderId !== undefined && { leaderId }),
+      term: status.term,
+      epoch: current.epoch,
+      commitIndex: status.commitIndex,
+      appliedIndex: status.appliedIndex,
+      members: present.map((member) => ({
+        ...this.#viewOf(member, shares.get(member.id) ?? 0),
+        ...toldBy(facts.get(member.id)),
+      })),
+      repair: reports.map(([id, report]) => viewOfRepair(id, report)),
+      fullDisks: reports.flatMap(([id, { fullDisks = [] }]) =>
+        fullDisks.map((disk) => ({ id, ...disk })),
+      ),
+      openRest: reports.flatMap(([id, report]) => (report.isRestOpen === true ? [id] : [])),
+      differences: differencesOf(facts),
+      troubles: [...facts].flatMap(([id, told]) => troublesOf(told).map((text) => ({ id, text }))),
+      stale,
+    };
+  }
+
+  self(): {
+    readonly id: PeerId;
+    readonly address: string;
+    readonly usage: CacheUsage;
+    readonly catalogCount: number;
+  } {
+    const { self, state, store, catalog } = this.#options;
+    void catalog.count().then(
+      (count) => (this.#catalogCount = count),
+      () => undefined,
+    );
+    const address = state().members.get(self)?.address ?? '';
+    return { id: self, address, usage: store.usage(), catalogCount: this.#catalogCount };
+  }
+
+  async transferLeadership(to: PeerId): Promise<void> {
+    const { leader, calls } = this.#options;
+    this.#memberOf(to);
+    const from = leader();
+    if (from === undefined) throw new RingloadError('no_leader', 'no leader is known');
+    if (from !== to) await calls.transferLeadership.ask(from, { to });
+  }
+
+  async remove(id: PeerId, options: { readonly force: boolean }): Promise<void> {
+    const { proposer, state, clock, consensus } = this.#options;
+    await this.#isCurrent();
+    checkLeave(this.#memberOf(id), state(), consensus.status(), options.force);
+    if (options.force) {
+      await forceOut(this.#options, id, COMMIT_DEADLINE_MS);
+      return;
+    }
+    await proposer.commit({ kind: 'member.drain', id, atMs: clock.wallMs() }, COMMIT_DEADLINE_MS);
+  }
+
+  #memberOf(id: PeerId): Member {
+    const member = this.#options.state().members.get(id);
+    if (!member) throw new RingloadError('not_found', `no member has the id ${id}`);
+    return member;
+  }
+
+  /**
+   * Waits until this peer has applied all entries that the leader had committed at the time of the
+   * request. Returns false when that fails.
+   */
+  async #isCurrent(): Promise<boolean> {
+    const { consensus, calls, leader, clock } = this.#options;
+    const to = leader();
+    if (to === undefined) return false;
+    try {
+      const index = await calls.readIndex.ask(to, null);
+      const untilMs = clock.nowMs() + calls.readIndex.deadlineMs;
+      while (consensus.status().appliedIndex < index) {
+        if (clock.nowMs() > untilMs) return false;
+        await sleep(clock, POLL_MS);
+      }
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  #viewOf(member: Member, share: number): MemberView {
+    const { consensus, leader, self, network } = this.#options;
+    const { voters } = consensus.status();
+    const role =
+      member.id === leader() ? 'leader' : voters.includes(member.raftId) ? 'voter' : 'learner';
+    return {
+      id: member.id,
+      address: member.address,
+      dataEndpoint: member.dataEndpoint,
+      state: member.state === 'joining' ? 'down' : member.state,
+      role,
+      weight: member.weight,
+      zone: member.zone,
+      share,
+      self: member.id === self,
+      reachable: member.id === self || network.linkTo(member.id)?.connected === true,
+    };
+  }
+}
+
+function toldBy(facts: PeerFacts | undefined): Partial<MemberView> {
+  if (!facts) return {};
+  const { version, startedAtMs, cache, endpoints } = facts;
+  return { version, startedAtMs, ...cache, ...endpoints };
+}
+
+function troublesOf({ troubles, mounts }: PeerFacts): readonly string[] {
+  const away = mounts.filter(({ reachable }) => reachable === false);
+  return [
+    ...troubles,
+    ...away.map(
+      ({ mount, reason }) => `the store of ${mount.path} cannot be used: ${reason ?? ''}`,
+    ),
+  ];
+}
+
+function viewOfRepair(id: PeerId, report: RepairReport): RepairView {
+  const { epoch, idle, movedSegments, movedBytes, leftSegments, leftBytes } = report;
+  return {
+    id,
+    // Why not only undefined: over a link, an absent epoch arrives as null.
+    ...(typeof epoch === 'number' && { epoch }),
+    idle,
+    movedSegments,
+    movedBytes,
+    leftSegments,
+    leftBytes,
+    leftFiles: report.leftFiles,
+    bytesPerSecond: report.bytesPerSecond,
+    missingSegments: report.missingSegmentCount,
+  };
+}

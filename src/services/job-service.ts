@@ -1,0 +1,236 @@
+/**
+ * Load jobs, offered by every peer. Changes go through Raft and questions go to the leader. Without
+ * a leader, this peer answers from the replicated checkpoint and marks the answer as `stale`.
+ */
+import type { Call } from '../base/peer-call.ts';
+import { sleep } from '../base/clock.ts';
+import { RingloadError, toRingloadError } from '../base/errors.ts';
+import { failpoint, pausePoint } from '../base/failpoint.ts';
+import type { JobId } from '../base/ids.ts';
+import { jobOf, type ClusterState } from '../cluster/cluster-state.ts';
+import { refText } from '../cluster/job-identity.ts';
+import type { SubmitResult } from '../cluster/commands.ts';
+import type { JobRecord } from '../cluster/job-record.ts';
+import type { JobRef, JobService, SubmitOutcome } from '../http/services.ts';
+import type { Coordinator } from '../job/leader/coordinator.ts';
+import type { JobState, JobStatus } from '../job/report/job-status.ts';
+import type { JobSpec } from '../job/spec/spec.ts';
+import { viewJob } from '../job/leader/job-view.ts';
+import { queuePlacesOf } from '../job/leader/job-queue.ts';
+import type { RunTimes } from '../job/leader/run-times.ts';
+import type { ClusterParts } from '../member/cluster-parts.ts';
+import type { VerifyEvent } from '../verify/report.ts';
+import { JobPreflight, type PreflightOptions } from '../job/listing/job-preflight.ts';
+import type { VerifyService } from './verify-service.ts';
+
+const COMMIT_DEADLINE_MS = 15_000;
+const QUESTION_DEADLINE_MS = 3000;
+const RETRY_DELAY_MS = 100;
+
+export interface JobServiceOptions
+  extends
+    PreflightOptions,
+    Pick<ClusterParts, 'self' | 'calls' | 'consensus' | 'proposer' | 'leader'> {
+  readonly coordinator: Coordinator;
+  readonly verifier: Pick<VerifyService, 'verify'>;
+  readonly state: () => ClusterState;
+  readonly times: Pick<RunTimes, 'timed' | 'elapsedOf'>;
+  /** Called when a load is submitted: this peer gets ready for it while the load is checked. */
+  readonly expectLoad?: (() => void) | undefined;
+  /** Returns a new, unique id. */
+  readonly newJobId: () => JobId;
+  readonly activeMaxCount: number;
+  /** Path of the list of a job's failed files; the list may not exist on this peer. */
+  readonly failureListOf: (jobId: JobId) => string;
+}
+
+export class NodeJobService implements JobService {
+  readonly #options: JobServiceOptions;
+  readonly #preflight: JobPreflight;
+
+  constructor(options: JobServiceOptions) {
+    this.#options = options;
+    this.#preflight = new JobPreflight(options);
+    options.calls.jobStatus.handle((ref) => this.#statusAsLeader(ref));
+    options.calls.jobList.handle(async (filter) =>
+      this.#listed(filter, !(await this.#isCurrent())),
+    );
+  }
+
+  async submit(
+    spec: JobSpec,
+    mayLoad?: (path: string) => void,
+  ): Promise<{ readonly jobId: JobId; readonly outcome: SubmitOutcome }> {
+    this.#options.expectLoad?.();
+    const checked = await this.#preflight.check(spec);
+    if (mayLoad) await this.#preflight.checkIndex(checked, mayLoad);
+    const parsed = pausePoint('job.submit.parsed');
+    if (parsed) await parsed;
+    const { proposer, clock, activeMaxCount, newJobId } = this.#options;
+    const { keepMs, ...submitted } = checked;
+    // Before the load, so that nothing of it is evicted while it runs.
+    if (keepMs !== undefined) await this.#keep(checked.paths ?? [checked.path], keepMs);
+    const command = {
+      kind: 'job.submit',
+      jobId: newJobId(),
+      spec: submitted,
+      activeMaxCount,
+      atMs: clock.wallMs(),
+    } as const;
+    const result = (await proposer.commit(command, COMMIT_DEADLINE_MS)) as SubmitResult;
+    failpoint('job.submit.committed');
+    return result;
+  }
+
+  async #keep(paths: readonly string[], keepMs: number): Promise<void> {
+    const { proposer, clock } = this.#options;
+    const atMs = clock.wallMs();
+    for (const path of paths) {
+      const command = { kind: 'rule.keep', path, untilMs: atMs + keepMs, atMs } as const;
+      await proposer.commit(command, COMMIT_DEADLINE_MS);
+    }
+  }
+
+  status(ref: JobRef): Promise<JobStatus | undefined> {
+    return this.#askLeader(this.#options.calls.jobStatus, ref).catch(() => {
+      const record = this.#find(ref);
+      if (!record) throw unknownJobError();
+      return this.#view(record, { stale: true, places: this.#places() });
+    });
+  }
+
+  list(filter: { readonly states?: readonly JobState[] }): Promise<readonly JobStatus[]> {
+    const { jobList } = this.#options.calls;
+    return this.#askLeader(jobList, filter).catch(() => this.#listed(filter, true));
+  }
+
+  async stop(ref: JobRef): Promise<boolean> {
+    const jobId = await this.#jobIdOf(ref);
+    if (jobId === undefined) return false;
+    const { proposer, clock, times } = this.#options;
+    const command = times.timed({ kind: 'job.stop', jobId, atMs: clock.wallMs() });
+    const result = (await proposer.commit(command, COMMIT_DEADLINE_MS)) as { stopped: boolean };
+    failpoint('job.stop.committed');
+    return result.stopped;
+  }
+
+  async retry(ref: JobRef, mayLoad?: (path: string) => void): Promise<{ readonly jobId: JobId }> {
+    const jobId = await this.#jobIdOf(ref);
+    if (jobId === undefined)
+      throw new RingloadError('not_found', `no job found for ${refText(ref)}`);
+    const status = mayLoad && (await this.status({ id: jobId }));
+    if (status) await this.#preflight.checkIndex(status.spec, mayLoad);
+    const { proposer, clock } = this.#options;
+    const command = { kind: 'job.retry', jobId, atMs: clock.wallMs() } as const;
+    return (await proposer.commit(command, COMMIT_DEADLINE_MS)) as { jobId: JobId };
+  }
+
+  async verify(
+    ref: JobRef,
+    options: { readonly repair: boolean },
+    signal: AbortSignal,
+  ): Promise<AsyncIterable<VerifyEvent>> {
+    // Why a stale answer is enough: a certificate never changes after its commit.
+    const status = await this.status(ref);
+    if (!status) throw new RingloadError('not_found', `no job found for ${refText(ref)}`);
+    return this.#options.verifier.verify(status, options, signal);
+  }
+
+  /**
+   * Finds the job on the leader, because this peer may not know a running job yet.
+   * @throws no_leader, or another error when the leader cannot be asked
+   */
+  async #jobIdOf(ref: JobRef): Promise<JobId | undefined> {
+    const { clock, state, leader, self, consensus, calls } = this.#options;
+    if ('id' in ref && state().jobs.has(ref.id)) return ref.id;
+    const untilMs = clock.nowMs() + COMMIT_DEADLINE_MS;
+    for (;;) {
+      try {
+        if (leader() !== self) return (await this.#askLeader(calls.jobStatus, ref))?.id;
+        await consensus.readBarrier(QUESTION_DEADLINE_MS);
+        return this.#find(ref)?.id;
+      } catch (thrown) {
+        const error = toRingloadError(thrown);
+        if (!error.retryable || clock.nowMs() + RETRY_DELAY_MS >= untilMs) throw error;
+      }
+      await sleep(clock, RETRY_DELAY_MS);
+    }
+  }
+
+  async #askLeader<Request, Response>(
+    call: Call<Request, Response>,
+    request: Request,
+  ): Promise<Response> {
+    const to = this.#options.leader();
+    if (to === undefined) throw new RingloadError('no_leader', 'no leader is elected');
+    return call.ask(to, request);
+  }
+
+  async #statusAsLeader(ref: JobRef): Promise<JobStatus | undefined> {
+    const stale = !(await this.#isCurrent());
+    const record = this.#find(ref);
+    // Why an error: a peer that cannot confirm its leadership may have missed the submit.
+    if (!record && stale) throw unknownJobError();
+    return record && this.#view(record, { stale, places: this.#places() });
+  }
+
+  #listed(filter: { readonly states?: readonly JobState[] }, stale: boolean): JobStatus[] {
+    const places = this.#places();
+    const jobs = [...this.#options.state().jobs.values()].map((record) =>
+      this.#view(record, { stale, places, brief: true }),
+    );
+    return jobs.filter(({ state }) => filter.states?.includes(state) ?? true).reverse();
+  }
+
+  async #isCurrent(): Promise<boolean> {
+    try {
+      await this.#options.consensus.readBarrier(QUESTION_DEADLINE_MS / 2);
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  #find(ref: JobRef): JobRecord | undefined {
+    const state = this.#options.state();
+    return jobOf(state, ref);
+  }
+
+  /** The places of waiting jobs in the queue, as this peer knows them. */
+  #places(): ReadonlyMap<JobId, number> {
+    const { coordinator, state } = this.#options;
+    return queuePlacesOf(state(), (id) => coordinator.hasPlace(id));
+  }
+
+  /**
+   * @param brief leaves out the lists of failures and peers, because the answer for all jobs must
+   *   fit into one frame.
+   */
+  #view(record: JobRecord, { stale, places, brief = false }: ViewOptions): JobStatus {
+    const { coordinator, consensus, state, leader, times } = this.#options;
+    const driver = coordinator.driverOf(record.id);
+    return viewJob(record, driver?.run === record.run ? driver.view : undefined, {
+      state: state(),
+      term: consensus.status().term,
+      leaderId: leader(),
+      elapsedMs: times.elapsedOf(record),
+      stale,
+      brief,
+      queuePlace: places.get(record.id),
+      failuresSavedTo: this.#options.failureListOf(record.id),
+    });
+  }
+}
+
+interface ViewOptions {
+  readonly stale: boolean;
+  readonly places: ReadonlyMap<JobId, number>;
+  readonly brief?: boolean;
+}
+
+function unknownJobError(): RingloadError {
+  return new RingloadError(
+    'no_leader',
+    'no leader could be asked, and this peer does not know the job',
+  );
+}

@@ -1,0 +1,99 @@
+/** Plans loads, on any peer. Every peer tells what is in its own caches. */
+import { randomUUID } from 'node:crypto';
+import type { Clock } from '../base/clock.ts';
+import type { Logger } from '../base/logger.ts';
+import type { Random } from '../base/random.ts';
+import { isActiveState } from '../cluster/job-record.ts';
+import { isSameLoad } from '../cluster/job-identity.ts';
+import type { ClusterState } from '../cluster/cluster-state.ts';
+import type { PlanService } from '../http/services.ts';
+import type { Caches } from '../job/leader/deleted-files.ts';
+import type { RunLimits } from '../job/leader/run-contract.ts';
+import type { PlannedTasks } from '../job/owner/planned-tasks.ts';
+import { planLoad } from '../job/plan/load-planner.ts';
+import type { PlanTransport } from '../job/plan/protocol.ts';
+import type { LoadPlan } from '../job/report/load-plan.ts';
+import type { JobSpec } from '../job/spec/spec.ts';
+import type { ClusterParts } from '../member/cluster-parts.ts';
+import type { RingView } from '../member/ring-view.ts';
+import type { ReadLink } from '../files/read-link.ts';
+import { JobPreflight, type PreflightOptions } from '../job/listing/job-preflight.ts';
+
+export interface PlanServiceOptions
+  extends PreflightOptions, Pick<ClusterParts, 'self' | 'calls' | 'leader'> {
+  readonly state: () => ClusterState;
+  readonly ring: Pick<RingView, 'placement'>;
+  readonly tasks: PlannedTasks;
+  readonly readLink: Pick<ReadLink, 'holds'>;
+  readonly caches: Caches | undefined;
+  readonly limits: RunLimits;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+export class NodePlanService implements PlanService {
+  readonly #options: PlanServiceOptions;
+  readonly #preflight: JobPreflight;
+
+  constructor(options: PlanServiceOptions) {
+    this.#options = options;
+    this.#preflight = new JobPreflight(options);
+    const { calls, tasks } = options;
+    calls.planTasks.handle(({ id, batch }, from) => tasks.answer(`${from} ${id}`, batch));
+    calls.planEnd.handle(({ id }, from) => tasks.end(`${from} ${id}`));
+    calls.planDrop.handle(({ id }, from) => tasks.drop(`${from} ${id}`));
+  }
+
+  async plan(
+    asked: JobSpec,
+    withinMs: number,
+    signal: AbortSignal,
+    mayLoad?: (path: string) => void,
+  ): Promise<LoadPlan> {
+    const { keepMs: _, ...spec } = await this.#preflight.check(asked);
+    if (mayLoad) await this.#preflight.checkIndex(spec, mayLoad);
+    const { calls, ring, state } = this.#options;
+    const leader = this.#options.leader();
+    // If no leader can be asked, the plan looks for segments on more peers.
+    const isInOrder =
+      leader !== undefined && (await calls.placementInOrder.ask(leader, null).catch(() => false));
+    const plan = await planLoad(
+      spec,
+      withinMs,
+      {
+        ...this.#options,
+        state: state(),
+        placement: ring.placement(isInOrder),
+        owners: this.#transportOf(randomUUID()),
+      },
+      signal,
+    );
+    const remark = this.#remarkOn(spec);
+    return remark === undefined ? plan : { ...plan, warnings: [...plan.warnings, remark] };
+  }
+
+  /** @param id of the plan: no other one has it */
+  #transportOf(id: string): PlanTransport {
+    const { self, calls, readLink } = this.#options;
+    return {
+      plan: async (to, batch) => {
+        // Other work of this peer goes on between two batches.
+        if (to === self) await new Promise((resolve) => setImmediate(resolve));
+        return calls.planTasks.ask(to, { id, batch });
+      },
+      outcome: (to) => calls.planEnd.ask(to, { id }),
+      drop: (to) => calls.planDrop.send(to, { id }),
+      holds: (peer, keys) => readLink.holds(peer, keys),
+    };
+  }
+
+  /** What a submit would do instead of starting a new job. */
+  #remarkOn(spec: JobSpec): string | undefined {
+    const jobs = [...this.#options.state().jobs.values()];
+    const job = jobs.findLast((each) => isSameLoad(each.spec, spec));
+    if (job && isActiveState(job.state)) return `job ${job.id} loads this already`;
+    if (job?.state !== 'STOPPED') return undefined;
+    return `job ${job.id} was stopped: a new submit goes on where it ended`;
+  }
+}

@@ -1,0 +1,125 @@
+/**
+ * Verifies jobs, on any peer: reads the certificate from the replicated state and lets the owners
+ * check their disks.
+ */
+import type { Clock } from '../base/clock.ts';
+import { RingloadError } from '../base/errors.ts';
+import type { FileCatalog, FileRecord } from '../cache/file-catalog.ts';
+import { compileFilters } from '../job/spec/file-filter.ts';
+import type { Certificate, JobStatus } from '../job/report/job-status.ts';
+import type { ClusterParts } from '../member/cluster-parts.ts';
+import type { JobOrder } from '../repair/record-order.ts';
+import { storeOffered } from '../repair/store-offered.ts';
+import { objectsOf, scopeOf, type JobScope } from '../job/listing/job-scope.ts';
+import type { UnderStores } from '../ufs/under-store.ts';
+import { JobVerifier, type VerifiedJob } from '../verify/job-verifier.ts';
+import type { VerifyEvent } from '../verify/report.ts';
+import type { LocalVerifier } from '../verify/local-verifier.ts';
+
+/**
+ * Most verifications at a time. Each reads whole disks, so more would only slow each other down.
+ */
+const RUNNING_MAX_COUNT = 2;
+
+export interface VerifyServiceOptions extends Pick<ClusterParts, 'calls' | 'ring'> {
+  readonly here: LocalVerifier;
+  readonly catalog: FileCatalog;
+  readonly stores: UnderStores;
+  readonly jobOrder: JobOrder;
+  readonly isFreed: (record: FileRecord) => boolean;
+  readonly clock: Clock;
+}
+
+export class VerifyService {
+  readonly #options: VerifyServiceOptions;
+  #runningCount = 0;
+
+  constructor(options: VerifyServiceOptions) {
+    const { calls, here, catalog, jobOrder, isFreed } = options;
+    this.#options = options;
+    calls.verifyCheck.handle((lists) => here.check(lists));
+    calls.verifyRestore.handle((order) => here.restore(order));
+    calls.verifyRecord.handle(async (record) => {
+      const { kept } = await storeOffered(catalog, [record], jobOrder, isFreed);
+      return kept.length === 0;
+    });
+  }
+
+  /**
+   * Verifies a job until the report is complete or `signal` aborts.
+   * @throws conflict for a job without a certificate; overloaded.
+   */
+  async verify(
+    status: JobStatus,
+    options: { readonly repair: boolean },
+    signal: AbortSignal,
+  ): Promise<AsyncGenerator<VerifyEvent>> {
+    const { ring, stores, jobOrder, clock, calls } = this.#options;
+    const scope = await scopeOf(status.spec, stores, signal);
+    const current = ring.ring();
+    const verifier = new JobVerifier({
+      job: verifiedJobOf(status, scope),
+      network: {
+        scan: calls.scan.ask,
+        check: calls.verifyCheck.ask,
+        restore: calls.verifyRestore.ask,
+        restoreRecord: calls.verifyRecord.ask,
+      },
+      placement: {
+        ...ring.readPlacement(),
+        epoch: current.epoch,
+        isOnRing: (peer) => current.has(peer),
+      },
+      currentEpoch: () => ring.ring().epoch,
+      list: (abort) => objectsOf(status.spec, stores, abort),
+      jobOrder,
+      clock,
+      repair: options.repair,
+    });
+    if (this.#runningCount >= RUNNING_MAX_COUNT) {
+      throw new RingloadError('overloaded', 'other verifications run on this peer: try later');
+    }
+    return this.#counted(verifier.run(signal));
+  }
+
+  async *#counted(events: AsyncGenerator<VerifyEvent>): AsyncGenerator<VerifyEvent> {
+    this.#runningCount += 1;
+    try {
+      yield* events;
+    } finally {
+      this.#runningCount -= 1;
+    }
+  }
+}
+
+/** @throws conflict */
+function verifiedJobOf(
+  { id, spec, state, endedAtMs, certificate }: JobStatus,
+  scope: JobScope,
+): VerifiedJob {
+  if (!certificate) {
+    throw new RingloadError(
+      'conflict',
+      `verify job ${id}: it is ${state}; only a job that SUCCEEDED has a certificate`,
+    );
+  }
+  const { path, replicaCount, metadataOnly, segmentSizeBytes, segmented } = spec;
+  const isKept = compileFilters(spec);
+  return {
+    id,
+    path,
+    replicaCount,
+    metadataOnly,
+    segmentSizeBytes,
+    segmented,
+    roots: scope.roots,
+    accepts: (file) => scope.holds(file.path) && isKept(file),
+    endedAtMs: endedAtMs ?? Infinity,
+    certified: sumsOf(certificate),
+  };
+}
+
+function sumsOf(certificate: Certificate): VerifiedJob['certified'] {
+  const { segmentCount, bytes, digest, recordCount, recordDigest } = certificate;
+  return { segmentCount, bytes, digest, recordCount, recordDigest };
+}

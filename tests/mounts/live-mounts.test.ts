@@ -1,0 +1,91 @@
+import test from 'ava';
+import { RingloadError } from '../../src/base/errors.ts';
+import { silentLogger } from '../../src/base/logger.ts';
+import { loadConfig } from '../../src/config/load.ts';
+import { LiveMounts } from '../../src/mounts/live-mounts.ts';
+import { MountHealth } from '../../src/mounts/mount-health.ts';
+import type { MountConfig } from '../../src/ufs/mounts.ts';
+import { ManualClock } from '../support/memory/manual-clock.ts';
+import { MemoryUnderStore } from '../support/memory/memory-under-store.ts';
+
+async function world(...configured: readonly string[]) {
+  const { config } = await loadConfig({ flags: { mount: configured }, searchPaths: [] });
+  const clock = new ManualClock();
+  const opened: MountConfig[] = [];
+  const closed: string[] = [];
+  const mounted = new LiveMounts({
+    ufs: config.ufs,
+    socketMaxCount: 1000,
+    open: (mount) => {
+      const { path, region = '' } = mount;
+      if (region === 'nowhere')
+        return Promise.reject(new RingloadError('config_invalid', 'no such region'));
+      opened.push(mount);
+      const close = (): Promise<void> => {
+        closed.push(`${path} ${region}`);
+        return Promise.resolve();
+      };
+      return Promise.resolve(Object.assign(new MemoryUnderStore(), { close }));
+    },
+    clock,
+    logger: silentLogger,
+  });
+  await mounted.use([]);
+  return { mounted, clock, opened, closed, readTimeoutMs: config.ufs.readTimeoutMs };
+}
+
+test('live mounts: those of the configuration win, and are there without the cluster', async (t) => {
+  const { mounted, opened } = await world('s3://b,region=own');
+  await mounted.use([{ path: 's3://b', region: 'eu-1' }, { path: 's3://c' }]);
+  t.deepEqual(
+    mounted.inForce.map(({ path, region, source }) => [path, region, source]),
+    [
+      ['s3://b', 'own', 'configuration'],
+      ['s3://c', undefined, 'cluster'],
+    ],
+  );
+  t.is(mounted.ofCluster('s3://b')?.region, 'eu-1');
+  t.is(opened.length, 2);
+  await mounted.use([]);
+  t.deepEqual(mounted.mounts, ['s3://b']);
+  t.throws(() => mounted.storeOf('s3://c/f'), { code: 'path_not_mounted' });
+});
+
+test('live mounts: a store is replaced with its settings, and calls of the old one may end', async (t) => {
+  const { mounted, clock, closed, readTimeoutMs } = await world();
+  await mounted.use([{ path: 's3://b', region: 'one' }, { path: 's3://c' }]);
+  const [old, other] = [mounted.storeOf('s3://b/f'), mounted.storeOf('s3://c/f')];
+  await mounted.use([{ path: 's3://b', region: 'two' }, { path: 's3://c' }]);
+  t.not(mounted.storeOf('s3://b/f'), old);
+  t.is(mounted.storeOf('s3://c/f'), other, 'it did not change');
+  t.deepEqual(closed, []);
+  clock.advance(readTimeoutMs);
+  t.deepEqual(closed, ['s3://b one']);
+});
+
+test('live mounts: one that cannot be used here says why, the others serve', async (t) => {
+  const { mounted } = await world();
+  await mounted.use([{ path: 's3://b', region: 'nowhere' }, { path: 's3://c' }]);
+  const { signal } = new AbortController();
+  await t.throwsAsync(mounted.storeOf('s3://b/f').stat('s3://b/f', signal), {
+    message: 'no such region',
+  });
+  const request = { root: 's3://c', limit: 1 };
+  t.true((await mounted.storeOf('s3://c').list(request, signal)).done);
+});
+
+test('mount health: only errors that concern the whole store count', (t) => {
+  const health = new MountHealth(new ManualClock());
+  const reachable = (): boolean | undefined => health.stateOf('s3://b')?.isReachable;
+  t.is(reachable(), undefined);
+  for (const code of ['ufs_credentials', 'ufs_unavailable'] as const) {
+    health.note('s3://b', new RingloadError(code, 'why'));
+    t.deepEqual([reachable(), health.stateOf('s3://b')?.reason], [false, 'why']);
+    health.note('s3://b', new RingloadError('cancelled', 'the reader left'));
+    t.false(reachable());
+    health.note('s3://b', new RingloadError('ufs_not_found', 'no such object'));
+    t.true(reachable());
+  }
+  health.note('s3://b', new RingloadError('ufs_not_found', 'gone', { details: { bucket: true } }));
+  t.false(reachable());
+});
