@@ -71,7 +71,7 @@ const ioRule = (group, { ioOf = [] }) =>
   error(
     `io-own-group-${group}`,
     `io files of src/${group} may import io files only of: ${[group, ...ioOf].join(', ')}`,
-    { path: `^src/${group}.*/io/` },
+    { path: [`^src/${group}/io/`, `^src/${group}/.+/io/`] },
     { path: '^src/.+/io/', pathNot: `^src/${anyOf([group, ...ioOf])}/` },
   );
 
