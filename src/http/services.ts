@@ -1,4 +1,4 @@
-/** Interfaces of the services that the routes call. `src/node/services` implements them. */
+/** Interfaces of the services that the routes call. `src/services` implements them. */
 import type { AuditEntry } from '../access/audit.ts';
 import type { ResolveLinks } from '../access/link-rights.ts';
 import type { JobId, LogIndex, PeerId } from '../base/ids.ts';
