@@ -7,7 +7,6 @@ import type {
   ClusterChecks,
   ClusterService,
   DoctorService,
-  PeerChecks,
 } from '../http/services.ts';
 import { inTime } from './check.ts';
 import { checkCluster, leastOffset } from './cluster-checks.ts';

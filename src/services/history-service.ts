@@ -1,12 +1,7 @@
 /** The last hour of all peers. Each peer keeps its own; the one that is asked gathers them. */
 import type { Clock } from '../base/clock.ts';
 import { HISTORY_SERIES } from '../http/schemas/cluster.ts';
-import {
-  type ClusterHistory,
-  HISTORY_MAX_COUNT,
-  type HistorySeries,
-  type HistoryService,
-} from '../http/services.ts';
+import type { ClusterHistory, HistorySeries, HistoryService } from '../http/services.ts';
 import { History, type HistoryView, STEP_MS } from '../obs/history.ts';
 import type { Metrics } from '../obs/metrics.ts';
 import type { ClusterParts } from '../member/cluster-parts.ts';
