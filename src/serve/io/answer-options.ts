@@ -1,21 +1,13 @@
 /** Options of a server that answers clients, and the requests and answers that it passes on. */
 import type { GateBounds } from '../../base/descriptors.ts';
-import type { Field } from '../../base/http/header-map.ts';
 import type { Grace } from '../../base/http/progress.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { TlsPort } from '../../base/tls-files.ts';
 import type { HotMemory } from '../hot-memory.ts';
-import type { GuestClient, ThreadAnswer, ThreadRead, ThreadReport } from '../own-answers.ts';
+import type { GuestClient, ThreadAnswer, ThreadReport } from '../own-answers.ts';
 import type { PortRules } from '../own-answers.ts';
 import type { Responder, ThreadExchange } from './thread-exchange.ts';
 import type { PeerReadBounds } from './threads/clients/answer-messages.ts';
-
-export interface ThreadRequest extends ThreadRead {
-  readonly method: string;
-  readonly headers: readonly Field[];
-  /** Absent where the request has none. Ends early with an error when the client leaves. */
-  readonly body?: AsyncIterable<Uint8Array>;
-}
 
 export interface ShortAnswer extends ThreadAnswer {
   readonly body?: Uint8Array;

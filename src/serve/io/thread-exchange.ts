@@ -4,11 +4,11 @@
  * its place until the thread reports how it ended.
  */
 import { fromWireError, RingloadError, toRingloadError } from '../../base/errors.ts';
+import type { Field } from '../../base/http/header-map.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { HeldReads, Piece, PieceFlow, PieceReport } from '../../data/pieces.ts';
-import { pairsOf, type ThreadAnswer } from '../own-answers.ts';
+import { pairsOf, type ThreadAnswer, type ThreadRead } from '../own-answers.ts';
 import { servedRange } from '../served-range.ts';
-import type { ThreadRequest } from './answer-options.ts';
 import { RequestBody } from './request-body.ts';
 import type {
   FromAnswering,
@@ -19,6 +19,13 @@ import type {
 } from './threads/clients/answer-messages.ts';
 
 const GONE = new RingloadError('cancelled', 'the client went away');
+
+export interface ThreadRequest extends ThreadRead {
+  readonly method: string;
+  readonly headers: readonly Field[];
+  /** Absent where the request has none. Ends early with an error when the client leaves. */
+  readonly body?: AsyncIterable<Uint8Array>;
+}
 
 export interface ExchangeUses {
   readonly post: (message: ToAnswering) => void;
