@@ -41,7 +41,8 @@ export async function run(args: readonly string[]): Promise<void> {
       peers: { type: 'string', default: '3' },
       json: { type: 'boolean', default: false },
       profile: { type: 'string' },
-      tools: { type: 'string', default: 'obstore,urllib3,folder' },
+      tools: { type: 'string', default: 'obstore,urllib3,fsspec,folder' },
+      'size-kib': { type: 'string' },
     },
   });
   for (const [program, installer] of [
@@ -57,10 +58,13 @@ export async function run(args: readonly string[]): Promise<void> {
   }
   const fileCount = Number(values.files);
   const peerCount = Number(values.peers);
+  const givenBytes =
+    values['size-kib'] === undefined ? undefined : 1024 * Number(values['size-kib']);
+  const [leastBytes, mostBytes] = [givenBytes ?? LEAST_BYTES, givenBytes ?? MOST_BYTES];
   const random = new SeededRandom(1);
   const sizes = Array.from({ length: fileCount }, (_, number): [string, number] => [
     `${String(number).padStart(6, '0')}.jpg`,
-    LEAST_BYTES + Math.floor(random.next() * (MOST_BYTES - LEAST_BYTES)),
+    leastBytes + Math.floor(random.next() * (mostBytes - leastBytes)),
   ]);
   const names = sizes.map(([name]) => name);
   await using store = await startSampleStore({ bucket: BUCKET, objects: new ObjectSet(sizes) });
@@ -107,6 +111,10 @@ export async function run(args: readonly string[]): Promise<void> {
       others.push(await open('obstore, single GETs', LIBRARIES, ['obstore', endpoint]));
     } else if (tool === 'urllib3') {
       others.push(await open('urllib3, single GETs over REST', PACKAGE, ['rest', peers]));
+      others.push(await open('urllib3, single GETs over S3', PACKAGE, ['s3', endpoint]));
+    } else if (tool === 'fsspec') {
+      others.push(await open('the file system: cat_file', PACKAGE, ['cat', peers]));
+      others.push(await open('the file system: open and read', PACKAGE, ['opened', peers]));
     } else if (tool === 'folder') {
       others.push(await open('local directory', PACKAGE, ['folder', directory]));
     }
@@ -116,7 +124,7 @@ export async function run(args: readonly string[]): Promise<void> {
     'images',
     comparison,
     [
-      `${fileCount} files of ${LEAST_BYTES} to ${MOST_BYTES} bytes in another random order each time, all cached, one copy each on ${peerCount} peers`,
+      `${fileCount} files of ${leastBytes} to ${mostBytes} bytes in another random order each time, all cached, one copy each on ${peerCount} peers`,
       'CPU: of the client and of all peers',
     ],
     values,

@@ -1,12 +1,12 @@
 /**
  * How fast a peer serves objects again and again over S3, beside nginx on the same bytes: what it holds itself,
- * and what another peer holds; besides, over REST, and what its data endpoint gives to other peers.
+ * and what another peer holds; besides, over REST and the hub's protocol, and what its data endpoint gives to other peers.
  *
  * Each request is for `--size-kib` of one of `--count` objects: all of it, unless `--file-mib` is more.
  * `--memory` is `cache.memoryBytes` of the peers: with 0, every block has to be checked. `--copy` switches
  * `sendfile` off.
  */
-import { writeFile } from 'node:fs/promises';
+import { mkdir, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
@@ -89,16 +89,19 @@ export async function run(args: readonly string[]): Promise<void> {
   const settings = {
     ...(values.tls && (await secured(origin, folder.path))),
     RINGLOAD_CACHE_MEMORY_BYTES: values.memory,
+    RINGLOAD_HF_REPOSITORIES: `file://${folder.path}`,
     ...(values.copy && { RINGLOAD_CACHE_SENDFILE: 'off' }),
   };
   const program = values.profile === undefined ? DEFAULT_PROGRAM : PROFILED_PROGRAM;
   await using cluster = await loadedCluster(origin, program, settings, values.profile);
+  const wantsHub = values.only?.split(',').includes('hub') ?? true;
+  const hub = wantsHub ? [await hubContender(cluster, origin, rangeBytes, folder.path)] : [];
   const { against } = values;
   await using other =
     against === undefined
       ? undefined
       : await loadedCluster(origin, join(resolve(against), 'cli/main.js'), settings);
-  const found = await contendersOf(cluster, origin, rangeBytes);
+  const found = [...(await contendersOf(cluster, origin, rangeBytes)), ...hub];
   if (other) found.push(...s3Contenders(other, objectsOf(origin, rangeBytes), ` of ${against}`));
   const all = found.map((contender) => {
     const endpoint = contender.reads.endpoint.replace('http:', values.tls ? 'https:' : 'http:');
@@ -150,7 +153,7 @@ async function loadedCluster(
   const cluster = await Cluster.start({
     peers: 2,
     program,
-    mounts: [origin.mount],
+    mounts: [origin.mount, settings['RINGLOAD_HF_REPOSITORIES'] ?? ''],
     env: {
       ...DEFAULT_TIMERS,
       ...settings,
@@ -161,14 +164,39 @@ async function loadedCluster(
     envOf: (index) => ({ RINGLOAD_PEER_WEIGHT: WEIGHTS[index] ?? '1' }),
     cacheCapacity: '4GiB',
   });
+  await load(cluster, `s3://${ORIGIN_BUCKET}`);
+  return cluster;
+}
+
+async function load(cluster: Cluster, path: string): Promise<void> {
   const { api } = cluster.peers[0] as Peer;
-  const { jobId } = await api.submit({ path: `s3://${ORIGIN_BUCKET}`, segmentSize: SEGMENT_BYTES });
+  const { jobId } = await api.submit({ path, segmentSize: SEGMENT_BYTES });
   await waitFor(async () => (await api.job(jobId)).state === 'SUCCEEDED', {
     what: 'the load to succeed',
     deadlineMs: 120_000,
     context: () => cluster.logs(),
   });
-  return cluster;
+}
+
+/** A repository with as many files of the same size. */
+async function hubContender(
+  cluster: Cluster,
+  origin: Origin,
+  rangeBytes: number,
+  folder: string,
+): Promise<Contender> {
+  const [holder] = cluster.peers as [Peer];
+  const repository = join(folder, 'org/model');
+  await mkdir(repository, { recursive: true });
+  const bytes = Buffer.alloc(origin.sizeBytes, 'weights');
+  const targets: Target[] = [];
+  for (const [number, object] of objectsOf(origin, rangeBytes).entries()) {
+    await writeFile(join(repository, String(number)), bytes);
+    targets.push({ ...object, path: `/hf/org/model/resolve/main/${number}` });
+  }
+  await load(cluster, `file://${repository}`);
+  const reads = { endpoint: holder.restUrl, targets, byHeader: true };
+  return { name: 'hub', pids: [holder.pid], reads };
 }
 
 async function contendersOf(

@@ -34,6 +34,33 @@ def rest(place):
     return read
 
 
+def s3(place):
+    import urllib3
+
+    peer = urllib3.PoolManager()
+    url = f"{place}/{BUCKET}/"
+    return lambda names: sum(len(peer.request("GET", url + name).data) for name in names)
+
+
+def cat(place):
+    import fsspec
+
+    files = fsspec.filesystem("ringload", peer=place)
+    return lambda names: sum(len(files.cat_file(f"{BUCKET}/{name}")) for name in names)
+
+
+def opened(place):
+    import fsspec
+
+    files = fsspec.filesystem("ringload", peer=place)
+
+    def read(name):
+        with files.open(f"{BUCKET}/{name}") as file:
+            return len(file.read())
+
+    return lambda names: sum(map(read, names))
+
+
 def boto3(place):
     import boto3
     from botocore import UNSIGNED
