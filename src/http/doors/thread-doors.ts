@@ -36,6 +36,8 @@ export interface RepositoryAdvice {
   readonly commit: string;
   /** Of the files of that commit, by name. */
   readonly versions: ReadonlyMap<string, string>;
+  /** Present for a branch or tag of the hub: it is at that commit while its index has this version. */
+  readonly index?: { readonly path: string; readonly version: string } | undefined;
 }
 
 /** What a target asks for. */
@@ -51,9 +53,8 @@ interface Named extends Pick<ContentRequest, 'window'> {
 
 export const RESOLVE = /^(\/hf\/(?:datasets\/)?[^/]+\/[^/]+\/resolve\/[^/]+\/)(.+)$/;
 const BY_ID = /^\/v1\/(chunk|range|file)\/([0-9a-fA-F]{64})(?:\/page\/([^/]+))?$/;
-/** After this time one request asks the route again, and after the second one all do. */
+/** After this time one request goes to the route, which renews the advice. */
 const ADVICE_RENEW_MS = 2000;
-const ADVICE_MAX_MS = 5000;
 const REPOSITORY_MAX_COUNT = 32;
 
 export class ThreadDoors {
@@ -61,13 +62,19 @@ export class ThreadDoors {
   principals: ReadonlyMap<string, Principal> | undefined = new Map();
   readonly #settings: DoorSettings;
   readonly #nowMs: () => number;
-  readonly #repositories = new BoundedMap<
-    string,
-    RepositoryAdvice & { readonly sinceMs: number; isRenewing: boolean }
-  >(REPOSITORY_MAX_COUNT);
+  readonly #versionOf: (path: string) => string | undefined;
+  readonly #repositories = new BoundedMap<string, RepositoryAdvice & { sinceMs: number }>(
+    REPOSITORY_MAX_COUNT,
+  );
   #counted: CountedRequests[] = [];
 
-  constructor(settings: DoorSettings, nowMs: () => number) {
+  /** @param versionOf the version of a file that this thread serves; undefined: it does not know */
+  constructor(
+    settings: DoorSettings,
+    nowMs: () => number,
+    versionOf: (path: string) => string | undefined,
+  ) {
+    this.#versionOf = versionOf;
     this.#settings = settings;
     this.#nowMs = nowMs;
   }
@@ -113,7 +120,7 @@ export class ThreadDoors {
   }
 
   advise(advice: RepositoryAdvice): void {
-    this.#repositories.set(advice.prefix, { ...advice, sinceMs: this.#nowMs(), isRenewing: false });
+    this.#repositories.set(advice.prefix, { ...advice, sinceMs: this.#nowMs() });
   }
 
   /** The requests that were served since the last call. */
@@ -130,19 +137,19 @@ export class ThreadDoors {
   }
 
   /**
-   * Clients learn the commit of a revision from HEAD, which always goes to the route. GET may name a
-   * commit that is some seconds old, but only with the file's present version, which that commit has too.
+   * The bytes are those that the route would send. Only the commit of a directory may be an earlier one
+   * that has the same file. Clients take the commit from HEAD, which always goes to the route.
    */
   #hubFile({ path }: RequestTarget, principal: Principal): Named | undefined {
     const [, prefix = '', encoded = ''] = RESOLVE.exec(path) ?? [];
     const repository = this.#repositories.get(prefix);
     if (!repository || !mayUse(principal, repository.root)) return undefined;
-    const ageMs = this.#nowMs() - repository.sinceMs;
-    if (ageMs > (repository.isRenewing ? ADVICE_MAX_MS : ADVICE_RENEW_MS)) {
-      repository.isRenewing = true;
+    const { route, root, commit, versions, index } = repository;
+    if (index && this.#versionOf(index.path) !== index.version) return undefined;
+    if (this.#nowMs() - repository.sinceMs > ADVICE_RENEW_MS) {
+      repository.sinceMs = this.#nowMs();
       return undefined;
     }
-    const { route, root, commit, versions } = repository;
     const name = decodeURIComponent(encoded);
     const version = versions.get(name);
     if (version === undefined) return undefined;

@@ -18,9 +18,18 @@ export interface OpenRepository extends HubIndex {
   /** Where the caches have its files, as long as these have the `versions` of this commit, by name. */
   readonly root: string;
   readonly versions: ReadonlyMap<string, string>;
+  /** Absent for a commit and for a directory: the file that says where the revision is. */
+  readonly index?: IndexFile | undefined;
   /** The path in the caches of a file of exactly this commit. */
   pathOf(file: HubFile): Promise<string>;
 }
+
+interface IndexFile {
+  readonly path: string;
+  readonly version: string;
+}
+
+type ParsedIndex = Omit<OpenRepository, 'root' | 'pathOf'>;
 
 export interface RepositoryName {
   readonly kind: HubKind;
@@ -32,7 +41,7 @@ export interface RepositoryName {
 export class HubRepositories {
   readonly #prefix: string;
   /** Parsed indexes by path and version. */
-  readonly #indexes = new BoundedMap<string, HubIndex>(INDEX_KEPT_MAX_COUNT);
+  readonly #indexes = new BoundedMap<string, ParsedIndex>(INDEX_KEPT_MAX_COUNT);
 
   /** @param prefix of repositories outside `hf://`; empty: there are none */
   constructor(prefix: string) {
@@ -63,9 +72,8 @@ export class HubRepositories {
     const root = isMain ? main : pinnedTo(revision);
     return {
       ...index,
-      byPath: new Map(index.files.map((file) => [file.path, file])),
       root,
-      versions: new Map(index.files.map((file) => [file.path, versionOf(file)])),
+      index: isCommit(revision) ? undefined : index.index,
       pathOf: async (file) => {
         const path = `${root}/${file.path}`;
         const { version } = await files.stat(path);
@@ -75,7 +83,7 @@ export class HubRepositories {
     };
   }
 
-  async #indexAt(files: FileService, root: string): Promise<HubIndex> {
+  async #indexAt(files: FileService, root: string): Promise<ParsedIndex> {
     const path = `${root}/${HUB_INDEX_FILE}`;
     const { version } = await files.stat(path);
     const key = `${path}\n${version}`;
@@ -85,8 +93,14 @@ export class HubRepositories {
     const { body } = await readRange(files, path);
     for await (const chunk of body) chunks.push(Uint8Array.from(chunk));
     const index = JSON.parse(Buffer.concat(chunks).toString()) as HubIndex;
-    this.#indexes.set(key, index);
-    return index;
+    const parsed = {
+      ...index,
+      index: { path, version },
+      byPath: new Map(index.files.map((file) => [file.path, file])),
+      versions: new Map(index.files.map((file) => [file.path, versionOf(file)])),
+    };
+    this.#indexes.set(key, parsed);
+    return parsed;
   }
 }
 

@@ -88,10 +88,11 @@ export function hubRoutes(deps: HttpDeps, prefix = ''): readonly Route[] {
 }
 
 /** Lets the serving thread find the further files of the repository by itself. */
-function advise(ctx: HttpContext, { root, commit, versions }: OpenRepository, name: string): void {
+function advise(ctx: HttpContext, repository: OpenRepository, name: string): void {
+  const { root, commit, versions, index } = repository;
   const [, prefix = '', encoded = ''] = RESOLVE.exec(ctx.state.path) ?? [];
-  if (decodeURIComponent(encoded) !== name) return;
-  const advice: RepositoryAdvice = { prefix, route: routeOf(ctx), root, commit, versions };
+  if (ctx.method === 'HEAD' || decodeURIComponent(encoded) !== name) return;
+  const advice: RepositoryAdvice = { prefix, route: routeOf(ctx), root, commit, versions, index };
   threadOf(ctx)?.advise(advice);
 }
 

@@ -57,7 +57,7 @@ let { mounts } = data;
 let buckets = bucketsOf(mounts);
 const authenticator = new Authenticator({ ...data.who, wallMs: () => systemClock.wallMs() });
 const objects = new ObjectDoor({ buckets: () => buckets, authenticator, domain: data.domain });
-const doors = new ThreadDoors(data.doors, nowMs);
+const doors = new ThreadDoors(data.doors, nowMs, (path) => records.find(path)?.version);
 const files = new ThreadFiles({
   findRecord: (path) => records.find(path),
   openSegment: (key) => segments.open(key),
