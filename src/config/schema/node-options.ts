@@ -370,7 +370,7 @@ export const s3 = z.strictObject({
   }),
   threads: integer({
     description:
-      'Most threads that serve S3 clients. The peer starts with one, and adds another when that one has too much to do; 0: one for each processor core but one, 8 at most. With a limit of fewer than 1,024 open files there is only one.',
+      'Most threads that serve files to clients, at the S3 port and at the other ports. The peer starts with one, and adds another when that one has too much to do; 0: one for each processor core but one, 8 at most. With a limit of fewer than 1,024 open files there is only one.',
     default: 0,
     min: 0,
     max: 8,
