@@ -1,7 +1,8 @@
-/** Gathers the checks of all peers and those from this machine, and writes them as lines. */
+/** `doctor`: gathers the checks of all peers and those from this machine, and writes them as lines. */
 import { type RingloadError, toRingloadError } from '../base/errors.ts';
 import type { CheckLevel, CheckResult, ClusterChecks, ClusterView } from '../http/services.ts';
 import type { RingloadClient } from './client/client.ts';
+import type { CliContext } from './context.ts';
 import { formatDuration, plural, printable } from './format.ts';
 
 /** A check with the peers that have the same result. */
@@ -153,4 +154,12 @@ function mergedChecks(checks: readonly FoundCheck[]): readonly FoundCheck[] {
     merged.set(name, { ...check, at: [...known, ...places] });
   }
   return [...merged.values()];
+}
+
+/** Exit code 0 when nothing is wrong, else 1. */
+export async function runDoctor(context: CliContext): Promise<number> {
+  const checks = await context.withClient((client) => gatherChecks(client));
+  await context.print({ checks }, () => checkLines(checks));
+  context.terminal.message(`ringload: ${summaryOfChecks(checks)}`);
+  return isAnyWrong(checks) ? 1 : 0;
 }

@@ -1,11 +1,9 @@
 /** All commands of the program. */
 import type { CommandSpec } from './command.ts';
 import type { OptionSpec } from './options.ts';
-import { access } from './tree/access.ts';
+import { access, doctor, events, support, mount } from './tree/operation.ts';
 import { cache, fs, priority } from './tree/caches.ts';
-import { doctor, events, support } from './tree/care.ts';
 import { job, load } from './tree/jobs.ts';
-import { mount } from './tree/mounts.ts';
 
 const FILE_ARGUMENT = { name: '<path>', description: 'such as s3://bucket/key' } as const;
 
@@ -66,7 +64,7 @@ const cluster: CommandSpec = {
       name: 'audit',
       summary: 'list the last 1,000 changes: who submitted, stopped, freed, pinned, removed',
       examples: [{ line: 'cluster audit --json', does: 'for programs' }],
-      run: async (context) => (await import('./commands/audit.ts')).runClusterAudit(context),
+      run: async (context) => (await import('./commands/cluster.ts')).runClusterAudit(context),
     },
   ],
 };
@@ -138,7 +136,7 @@ const files: readonly CommandSpec[] = [
 ];
 
 const serverOptions = async (): Promise<readonly OptionSpec[]> =>
-  (await import('./commands/server-options.ts')).serverOptions();
+  (await import('./commands/server.ts')).serverOptions();
 
 const serve: CommandSpec = {
   name: 'serve',
@@ -149,7 +147,7 @@ const serve: CommandSpec = {
   ],
   options: serverOptions,
   local: true,
-  run: async (context, input) => (await import('./commands/serve.ts')).runServe(context, input),
+  run: async (context, input) => (await import('./commands/server.ts')).runServe(context, input),
 };
 
 const config: CommandSpec = {
@@ -164,7 +162,7 @@ const config: CommandSpec = {
       options: serverOptions,
       local: true,
       run: async (context, input) =>
-        (await import('./commands/config.ts')).runConfigCheck(context, input),
+        (await import('./commands/server.ts')).runConfigCheck(context, input),
     },
     {
       name: 'show',
@@ -179,7 +177,7 @@ const config: CommandSpec = {
       ],
       local: true,
       run: async (context, input) =>
-        (await import('./commands/config.ts')).runConfigShow(context, input),
+        (await import('./commands/server.ts')).runConfigShow(context, input),
     },
   ],
 };

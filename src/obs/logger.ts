@@ -9,8 +9,6 @@
 import { pino, type DestinationStream, type Logger as PinoLogger } from 'pino';
 import { invalidArgument } from '../base/errors.ts';
 import type { LogFields, Logger } from '../base/logger.ts';
-import { formatPlain } from './plain-format.ts';
-import { RecentLines } from './recent-lines.ts';
 import { Redactor } from './redact.ts';
 
 export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'silent'] as const;
@@ -196,4 +194,77 @@ function stderrOutput(): Output {
 
 function plain(stream: DestinationStream): DestinationStream {
   return { write: (line) => stream.write(formatPlain(line)) };
+}
+
+const HEAD_KEYS = ['level', 'ts', 'msg'];
+
+/** @param line one JSON line of the log. Any other text is returned unchanged. */
+function formatPlain(line: string): string {
+  const fields = parse(line);
+  if (fields === undefined) return line;
+  const level = text(fields['level']).toUpperCase().padEnd(5);
+  const rest = Object.entries(fields)
+    .filter(([name]) => !HEAD_KEYS.includes(name))
+    .map(([name, value]) => ` ${name}=${quoted(value)}`);
+  return `${text(fields['ts'])} ${level} ${printable(text(fields['msg']))}${rest.join('')}\n`;
+}
+
+function parse(line: string): Readonly<Record<string, unknown>> | undefined {
+  try {
+    const value: unknown = JSON.parse(line);
+    return typeof value === 'object' && value !== null
+      ? (value as Readonly<Record<string, unknown>>)
+      : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function text(value: unknown): string {
+  return typeof value === 'string' ? value : JSON.stringify(value ?? '');
+}
+
+/**
+ * Returns simple text unchanged and everything else as JSON, so that a value with a line break
+ * stays on one line.
+ */
+function quoted(value: unknown): string {
+  const shown = text(value);
+  return /^[^\s"=\p{C}]+$/u.test(shown) ? shown : JSON.stringify(shown);
+}
+
+function printable(message: string): string {
+  return /\p{C}/u.test(message) ? JSON.stringify(message) : message;
+}
+
+/** The last lines of a log, in memory of bounded size. */
+export class RecentLines {
+  readonly #maxLength: number;
+  #lines: string[] = [];
+  #length = 0;
+  /** Lines that were dropped from the front are removed in groups. */
+  #first = 0;
+
+  /** @param maxLength of all lines together, in UTF-16 code units */
+  constructor(maxLength: number) {
+    this.#maxLength = maxLength;
+  }
+
+  add(line: string): void {
+    this.#lines.push(line);
+    this.#length += line.length;
+    while (this.#length > this.#maxLength) {
+      this.#length -= this.#lines[this.#first]?.length ?? 0;
+      this.#lines[this.#first++] = '';
+    }
+    if (2 * this.#first > this.#lines.length) {
+      this.#lines = this.#lines.slice(this.#first);
+      this.#first = 0;
+    }
+  }
+
+  /** Oldest first. */
+  text(): string {
+    return this.#lines.slice(this.#first).join('');
+  }
 }

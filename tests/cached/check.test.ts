@@ -1,8 +1,7 @@
 import test from 'ava';
 import { RingloadError } from '../../src/base/errors.ts';
 import { randomInt, SeededRandom } from '../../src/base/random.ts';
-import { listed } from '../../src/cached/check-list.ts';
-import { checkPath, type CheckOptions } from '../../src/cached/check-path.ts';
+import { listed, checkPath, type CheckOptions } from '../../src/cached/check-path.ts';
 import type { CheckedFile, CheckList, CheckReport } from '../../src/cached/report.ts';
 import { PEERS, CacheWorld, SEGMENT } from './support.ts';
 import { seeds } from '../support/seed.ts';

@@ -1,6 +1,5 @@
 import test from 'ava';
-import { createLogger } from '../../src/obs/logger.ts';
-import { RecentLines } from '../../src/obs/recent-lines.ts';
+import { createLogger, RecentLines } from '../../src/obs/logger.ts';
 
 test('recent lines: the newest that fit, whole and in order', (t) => {
   const lines = new RecentLines(100);

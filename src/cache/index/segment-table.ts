@@ -6,8 +6,9 @@
  * Invariant: `usedBytes`, `leasedBytes` and `liveSpaceOf` are sums over live entries, including
  * padding.
  */
+import { BoundedMap } from '../../base/bounded-map.ts';
 import type { JobId } from '../../base/ids.ts';
-import type { KeyHash } from './key-hash.ts';
+import { shortHash, type KeyHash } from './key-hash.ts';
 import { DigestSum } from '../digest-sum.ts';
 import { spaceOf } from '../regions/layout.ts';
 import {
@@ -18,7 +19,6 @@ import {
   type SegmentLocation,
 } from './segment-index.ts';
 import type { Inventory } from '../segment-store.ts';
-import { EvictedTrials } from './evicted-trials.ts';
 import {
   DEFAULT_POLICY,
   RANK_COUNT,
@@ -29,6 +29,8 @@ import {
   type Rank,
 } from './retention.ts';
 import { LeaseTable } from './lease-table.ts';
+
+const EVICTED_TRIAL_MAX_COUNT = 100_000;
 
 /** Number of entries that a scan examines between two pauses: well below a millisecond of work. */
 const SCAN_SLICE_ENTRIES = 32 * 1024;
@@ -57,7 +59,11 @@ export class SegmentTable {
   readonly index = new SegmentIndex();
   watcher: TableWatcher | undefined;
   readonly #leaseSets = new LeaseTable();
-  readonly #evictedTrials = new EvictedTrials();
+  /**
+   * Short hashes of segments that were evicted on trial a while ago. If one is loaded again, readers want
+   * it, and it needs no trial. Two segments with one hash only cost a trial.
+   */
+  readonly #evictedTrials = new BoundedMap<number, true>(EVICTED_TRIAL_MAX_COUNT);
   readonly #spaceAtRank = Array.from({ length: RANK_COUNT }, () => 0);
   #policyOf: (group: string) => GroupPolicy = () => DEFAULT_POLICY;
   /** Bytes of live segments by region slot, including padding. */
@@ -110,7 +116,7 @@ export class SegmentTable {
       this.#replacementCount++;
     }
     const leaseSet = this.#leaseSets.of(segment.loadedBy, leases, segment.group ?? '');
-    const isWanted = this.#evictedTrials.take(segment.hash) || older !== NO_ENTRY;
+    const isWanted = this.#evictedTrials.delete(shortHash(segment.hash)) || older !== NO_ENTRY;
     const space = spaceOf(segment.lengthBytes);
     this.#leaseSets.enter(leaseSet, space);
     this.#usedBytes += space;
@@ -145,7 +151,7 @@ export class SegmentTable {
 
   /** The same as `kill`, for a segment that is evicted to make space. */
   evict(id: EntryId): void {
-    if (this.index.isOnTrial(id)) this.#evictedTrials.add(this.index.hashOf(id));
+    if (this.index.isOnTrial(id)) this.#evictedTrials.set(shortHash(this.index.hashOf(id)), true);
     this.kill(id);
   }
 

@@ -7,7 +7,7 @@
  */
 import type { Crc32c } from '../crc32c.ts';
 import { RecordCache } from '../record-cache.ts';
-import { dataPathOf, sidecarPathOf } from '../regions/file-names.ts';
+import { dataPathOf, sidecarPathOf } from '../regions/layout.ts';
 import { RegionBoard } from '../regions/region-board.ts';
 import {
   claimedLength,

@@ -5,7 +5,7 @@
  *
  * The segments have to come in the order in which the load would ask for them, one after the other.
  */
-import { toRingloadError } from '../../base/errors.ts';
+import { toRingloadError, RingloadError } from '../../base/errors.ts';
 import type { Clock } from '../../base/clock.ts';
 import { QuotaRoom, type QuotaCache } from '../index/quota-room.ts';
 import { quotaFull, type Retention } from '../index/retention.ts';
@@ -15,7 +15,8 @@ import { ChangeSignal } from '../regions/change-signal.ts';
 import { spaceOf } from '../regions/layout.ts';
 import { PlaceFinder } from '../regions/place-finder.ts';
 import type { ReclaimedDirectory } from '../regions/reclaimed-parts.ts';
-import { PlannedDirectory } from './planned-directory.ts';
+import type { RegionSet } from '../regions/region-set.ts';
+import type { Region } from '../regions/region.ts';
 import { PlannedTable } from './planned-table.ts';
 import type { PlannedSegment } from './segment-plan.ts';
 
@@ -141,4 +142,65 @@ function countingClock(): Clock {
       return { cancel: () => undefined };
     },
   };
+}
+
+/** A cache directory as a plan fills and empties it: its regions in memory, and no files. */
+class PlannedDirectory implements ReclaimedDirectory {
+  readonly table: PlannedTable;
+  readonly set: RegionSet;
+  reservedBytes: number;
+  readonly #directory: ReclaimedDirectory;
+
+  constructor(directory: ReclaimedDirectory, table: PlannedTable) {
+    this.#directory = directory;
+    this.table = table;
+    this.set = directory.set.copy();
+    this.reservedBytes = directory.reservedBytes;
+  }
+
+  get index(): number {
+    return this.#directory.index;
+  }
+  get files(): ReclaimedDirectory['files'] {
+    return this.#directory.files;
+  }
+  get room(): ReclaimedDirectory['room'] {
+    return this.#directory.room;
+  }
+  get state(): ReclaimedDirectory['state'] {
+    return this.#directory.state;
+  }
+  get capacityBytes(): number {
+    return this.set.capacityBytes;
+  }
+
+  checkServing(): void {
+    if (this.state === 'ok') return;
+    const message = `the cache directory ${this.files.directoryPath} is ${this.state}`;
+    throw new RingloadError('cache_io', message);
+  }
+
+  pin(region: Region): void {
+    region.pinCount += 1;
+  }
+
+  unpin(region: Region): void {
+    region.pinCount -= 1;
+  }
+
+  prepareNextRegion(): void {
+    // A plan has no files to prepare.
+  }
+
+  openNextRegion(): Promise<void> {
+    this.set.openNext().sequence = this.set.nextSequence();
+    return Promise.resolve();
+  }
+
+  retire(region: Region): Promise<void> {
+    this.set.drain(region);
+    region.clear();
+    this.set.release(region);
+    return Promise.resolve();
+  }
 }

@@ -6,7 +6,6 @@
  * The real cache goes on meanwhile, so a segment may disappear under the plan. The plan is an
  * estimate then, and never fails for it.
  */
-import { BitSet } from '../../base/bit-set.ts';
 import { spaceOf } from '../regions/layout.ts';
 import type { ReclaimedTable } from '../regions/reclaimed-parts.ts';
 import type { EvictedRank, GroupPolicy, Rank } from '../index/retention.ts';
@@ -218,4 +217,23 @@ export class PlannedTable implements ReclaimedTable, QuotaTable {
 
 function add<Key>(sums: Map<Key, number>, key: Key, delta: number): void {
   sums.set(key, (sums.get(key) ?? 0) + delta);
+}
+
+/** A set of whole numbers from 0 on. It takes a bit for each number up to the largest one. */
+class BitSet {
+  #words = new Uint32Array(64);
+
+  has(value: number): boolean {
+    return ((this.#words[value >>> 5] ?? 0) & (1 << (value & 31))) !== 0;
+  }
+
+  add(value: number): void {
+    const at = value >>> 5;
+    if (at >= this.#words.length) {
+      const words = new Uint32Array(Math.max(at + 1, 2 * this.#words.length));
+      words.set(this.#words);
+      this.#words = words;
+    }
+    this.#words[at] = (this.#words[at] ?? 0) | (1 << (value & 31));
+  }
 }

@@ -1,20 +1,21 @@
-/** `cluster status|peers|leader|transfer|remove`. */
+/** `cluster status|peers|leader|transfer|remove|audit`. */
 import { shortageText } from '../../base/disk-shortage.ts';
 import { invalidArgument, RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
-import type { ClusterView, MemberView } from '../../http/services.ts';
-import type { CommandInput } from '../input.ts';
-import type { CliContext } from '../context.ts';
+import type { ClusterView, MemberView, RepairView } from '../../http/services.ts';
 import {
-  type Field,
-  fieldLines,
-  formatCount,
   formatTime,
   plural,
   printable,
   tableLines,
+  type Field,
+  fieldLines,
+  formatCount,
+  formatRate,
+  formatSize,
 } from '../format.ts';
-import { repairTable, repairText } from '../repair-report.ts';
+import type { CommandInput } from '../input.ts';
+import type { CliContext } from '../context.ts';
 import { nearest } from '../../config/nearest.ts';
 
 export async function runClusterStatus(context: CliContext): Promise<number> {
@@ -209,4 +210,68 @@ function peerTable(view: ClusterView): string[] {
       formatTime(member.startedAtMs ?? 0),
     ]),
   );
+}
+
+/** `cluster audit`: the last changes that clients made, with who made them. */
+export async function runClusterAudit(context: CliContext): Promise<number> {
+  const view = await context.withClient((client) => client.audit());
+  await context.print(view, () =>
+    tableLines(
+      ['TIME', 'WHO', 'FROM', 'ACTION', 'SUBJECT', 'DETAILS'],
+      view.entries.map(({ atMs, who, from, action, subject, details = '-' }) => [
+        formatTime(atMs),
+        ...[who, from, action, subject, details].map(printable),
+      ]),
+    ),
+  );
+  if (view.unanswered.length > 0) {
+    const missing = plural(view.unanswered.length, 'member');
+    context.terminal.message(`ringload: ${missing} did not answer: their entries are missing`);
+  }
+  return 0;
+}
+
+/** A summary of the whole cluster in one line. */
+function repairText({ repair, members }: ClusterView): string {
+  const missing = sumOf(repair, 'missingSegments');
+  const silentCount = members.length - repair.length;
+  const notes = [
+    ...(missing > 0 ? [`${plural(missing, 'segment')} without a copy`] : []),
+    ...(silentCount > 0 ? [`${plural(silentCount, 'member')} without an answer`] : []),
+  ];
+  return [progressText(repair), ...notes].join(', ');
+}
+
+function progressText(repair: readonly RepairView[]): string {
+  const busy = repair.filter(({ idle }) => !idle);
+  if (busy.length === 0) return 'complete';
+  const left = `${formatSize(sumOf(busy, 'leftBytes'))} in ${plural(sumOf(busy, 'leftSegments'), 'copy', 'copies')}`;
+  const files = plural(sumOf(busy, 'leftFiles'), 'file');
+  const moved = formatSize(sumOf(busy, 'movedBytes'));
+  return `${moved} moved, ${left} and ${files} to check left, ${formatRate(sumOf(busy, 'bytesPerSecond'))}`;
+}
+
+/** A table of the members that are repairing; empty when there are none. */
+function repairTable({ repair, members }: ClusterView): string[] {
+  const busy = repair.filter(({ idle }) => !idle);
+  if (busy.length === 0) return [];
+  const addressOf = new Map(members.map(({ id, address }) => [id, address]));
+  return tableLines(
+    ['REPAIRING', '>MOVED', '>COPIES', '>LEFT', '>COPIES LEFT', '>FILES LEFT', '>RATE'],
+    busy.map((view) => [
+      printable(addressOf.get(view.id) ?? view.id),
+      formatSize(view.movedBytes),
+      formatCount(view.movedSegments),
+      formatSize(view.leftBytes),
+      formatCount(view.leftSegments),
+      formatCount(view.leftFiles),
+      formatRate(view.bytesPerSecond),
+    ]),
+  );
+}
+
+type Figure = Exclude<keyof RepairView, 'id' | 'epoch' | 'idle'>;
+
+function sumOf(views: readonly RepairView[], figure: Figure): number {
+  return views.reduce((sum, view) => sum + view[figure], 0);
 }

@@ -2,15 +2,14 @@
  * Runs load commands. The texts are those of Alluxio's command line, so that scripts that read them
  * keep working.
  */
-import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import { RingloadError, toRingloadError, ERROR_TABLE, type ErrorCode } from '../../base/errors.ts';
 import { isActive, type JobStatus } from '../../job/report/job-status.ts';
 import { jsonReport } from '../../job/report/report-json.ts';
 import { longReport, reportHeader, shortReport } from '../../job/report/report.ts';
 import type { SubmitAnswer } from '../client/answers.ts';
 import type { LoadSource, RingloadClient } from '../client/client.ts';
 import type { CliContext } from '../context.ts';
-import { printable } from '../format.ts';
-import { failureLine, jobExitCode } from '../job-outcome.ts';
+import { printable, formatCount, plural } from '../format.ts';
 import { jobReportLines } from '../job-report.ts';
 import { loadSummaryLines } from '../load-summary.ts';
 import { planReportLines } from '../plan-report.ts';
@@ -231,4 +230,36 @@ class WaitEnded extends RingloadError {
 
 function notFound(path: string): RingloadError {
   return new RingloadError('not_found', `there is no load job for '${path}'`);
+}
+
+const FAILURE_EXIT_CODE = 1;
+
+/**
+ * 0 after SUCCEEDED. After FAILED the exit code of the one cause that the job or all its failed
+ * files have, see `docs/ERRORS.md`. Else 1.
+ */
+function jobExitCode(status: JobStatus): number {
+  if (status.state === 'SUCCEEDED') return 0;
+  const cause = status.state === 'FAILED' ? commonCause(status) : undefined;
+  return cause === undefined ? FAILURE_EXIT_CODE : ERROR_TABLE[cause].exitCode;
+}
+
+/** Why the job did not succeed, in one line. */
+function failureLine(status: JobStatus): string {
+  const { id, state, failure, counters, failedFiles } = status;
+  const [first] = failedFiles;
+  const reason = first
+    ? `${plural(counters.failedFiles, 'file', 'files')} of ${formatCount(counters.listedFiles)} failed, for example ${printable(first.path)}: ${first.code}: ${printable(first.message)}`
+    : failure && `${failure.code}: ${printable(failure.message)}`;
+  return `job ${id} is ${state}${reason === undefined ? '' : `: ${reason}`}`;
+}
+
+function commonCause({ failure, failedFiles, counters }: JobStatus): ErrorCode | undefined {
+  if (failure?.code !== 'partially_failed') return failure?.code;
+  const [first] = failedFiles;
+  // A status has the newest failures only. The causes of the others are unknown.
+  const isComplete = failedFiles.length >= counters.failedFiles;
+  return isComplete && failedFiles.every(({ code }) => code === first?.code)
+    ? first?.code
+    : undefined;
 }

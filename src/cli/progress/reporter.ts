@@ -5,8 +5,7 @@
  */
 import { isActive, type JobStatus } from '../../job/report/job-status.ts';
 import { printable } from '../format.ts';
-import { renderBar } from './bar.ts';
-import { plainLine } from './plain-line.ts';
+import { renderBar, percentOf } from './bar.ts';
 import { RateMeter } from './rate-meter.ts';
 import { averageRates, type ProgressView, progressView } from './view.ts';
 
@@ -94,4 +93,19 @@ export class ProgressReporter {
     this.#lastState = view.state;
     this.#sink.message(plainLine(view));
   }
+}
+
+/** Formats progress as one line for a log file. */
+function plainLine(view: ProgressView): string {
+  const figures = [
+    percentOf(view),
+    view.bytes,
+    view.files,
+    view.failed,
+    view.rate,
+    view.eta,
+    view.peers,
+    view.note,
+  ].filter((part) => part !== '');
+  return `${view.state} ${figures.join(', ')}`;
 }

@@ -8,7 +8,7 @@ import { basename, join } from 'node:path';
 import { failpoint } from '../../../base/failpoint.ts';
 import type { Crc32c } from '../../crc32c.ts';
 import type { Region } from '../../regions/region.ts';
-import { dataPathOf, sidecarPathOf, summaryPathOf } from '../../regions/file-names.ts';
+import { dataPathOf, sidecarPathOf, summaryPathOf } from '../../regions/layout.ts';
 import {
   RECORD_MAX_BYTES,
   RECORD_READ_BYTES,

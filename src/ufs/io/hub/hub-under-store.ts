@@ -2,6 +2,7 @@
  * Repositories of the Hugging Face hub as an under store: what `hf://org/name` contains at one commit.
  * The version of a file is its ETag on the hub, so that a new commit changes only the files that differ.
  */
+import { readFileSync } from 'node:fs';
 import { RingloadError } from '../../../base/errors.ts';
 import { checkRange } from '../../check-range.ts';
 import { parseHubPath } from '../../hub-path.ts';
@@ -19,7 +20,6 @@ import { onMainThread, type StoreFunction, type UnderStoreDependencies } from '.
 import { classifyFailure, type StoreDialect } from '../network/failures.ts';
 import { StoreCalls } from '../network/store-calls.ts';
 import { HubClient } from './hub-client.ts';
-import { hubToken } from './hub-token.ts';
 import { type Snapshot, type SnapshotEntry, Snapshots } from './snapshots.ts';
 
 /** Its statuses say enough. */
@@ -155,4 +155,38 @@ export class HubUnderStore implements UnderStore {
 
 function objectOf(path: string, { size, version }: SnapshotEntry): UfsObject {
   return { path, sizeBytes: size, version, mtimeMs: 0 };
+}
+
+/** What the hub's own clients read. */
+const DEFAULT_VARIABLE = 'HF_TOKEN';
+
+/**
+ * The token that the mount names, or that of HF_TOKEN. Undefined: public repositories only.
+ * @throws ufs_credentials if the named variable is not set or the file cannot be read
+ */
+function hubToken(
+  { path, credentials }: Pick<MountConfig, 'path' | 'credentials'>,
+  env: UnderStoreDependencies['env'],
+): string | undefined {
+  switch (credentials?.kind) {
+    case undefined:
+      return env[DEFAULT_VARIABLE]?.trim() || undefined;
+    case 'env-token': {
+      const token = env[credentials.tokenName]?.trim();
+      if (token) return token;
+      throw missing(path, `the variable ${credentials.tokenName} is not set`);
+    }
+    case 'file-token':
+      try {
+        return readFileSync(credentials.tokenPath, 'utf8').trim();
+      } catch {
+        throw missing(path, `the file ${credentials.tokenPath} cannot be read`);
+      }
+    default:
+      return undefined;
+  }
+}
+
+function missing(path: string, why: string): RingloadError {
+  return new RingloadError('ufs_credentials', `mount ${path} has no token: ${why}`);
 }

@@ -1,9 +1,15 @@
 /**
- * Lists an S3 store: everything below a root for loads, one level for clients. `listing.ts` and
- * `browse.ts` fetch and check a page; `listing-order.ts` continues a listing in stores with an order of
- * their own.
+ * Lists an S3 store: everything below a root for loads, one level for clients. `listing.ts` fetches
+ * and checks a page of a load; `listing-order.ts` continues a listing in stores with an order of their
+ * own.
+ *
+ * A level is listed with a delimiter, so that the store skips the keys within groups. To continue after
+ * a group, StartAfter is a key that sorts after the keys of the group. If a store returns the group
+ * again, `listing-order.ts` leaves it out.
  */
+import { ListObjectsV2Command, type _Object, type S3Client } from '@aws-sdk/client-s3';
 import { RingloadError } from '../../../base/errors.ts';
+import { beyond } from '../../browse.ts';
 import { throwIfCancelled } from '../../cancel.ts';
 import { comparePaths, isAtOrBelow, parsePath } from '../../path.ts';
 import type {
@@ -13,11 +19,12 @@ import type {
   ListRequest,
   UfsObject,
   UnderStore,
+  BrowsedObject,
 } from '../../under-store.ts';
-import { fetchLevel, type BrowsedEntry } from './browse.ts';
-import { ListingOrder, type StorePage } from './listing-order.ts';
-import { fetchKeys } from './listing.ts';
+import { ListingOrder, type StorePage, badListing, type Entry } from './listing-order.ts';
+import { fetchKeys, decoderOf, isLastPage } from './listing.ts';
 import type { S3Parts } from './s3-parts.ts';
+import { versionFrom } from './version.ts';
 
 export class S3Lister {
   readonly #parts: S3Parts;
@@ -178,4 +185,84 @@ function isForbidden(thrown: unknown): boolean {
 
 function isMissing(thrown: unknown): boolean {
   return thrown instanceof RingloadError && thrown.code === 'ufs_not_found';
+}
+
+export interface BrowsedEntry extends Entry {
+  /** Undefined if the entry is a group. */
+  readonly object?: BrowsedObject;
+}
+
+/** @throws ufs_bad_response, and the errors of the SDK */
+async function fetchLevel(
+  client: S3Client,
+  { request, after, token }: { request: BrowseRequest; after?: string; token?: string },
+  signal: AbortSignal,
+): Promise<StorePage<BrowsedEntry>> {
+  const { prefix, delimiter } = request;
+  const { authority: bucket, key: keyPrefix } = parsePath(prefix);
+  const output = await client.send(
+    new ListObjectsV2Command({
+      Bucket: bucket,
+      Prefix: keyPrefix,
+      ...(delimiter !== '' && { Delimiter: delimiter }),
+      ...(after !== undefined && { StartAfter: parsePath(beyond(after, request)).key }),
+      ContinuationToken: token,
+      MaxKeys: request.limit,
+      EncodingType: 'url',
+      ...(request.withOwner && { FetchOwner: true }),
+    }),
+    { abortSignal: signal },
+  );
+  const isLast = isLastPage(output, prefix);
+  const decode = decoderOf(output);
+  const pathOf = (text: string | undefined): string => {
+    const key = text === undefined ? undefined : decode(text);
+    if (key === undefined || key === '') {
+      throw badListing(prefix, 'a key is missing or cannot be decoded');
+    }
+    const path = `s3://${bucket}/${key}`;
+    if (!path.startsWith(prefix)) throw badListing(prefix, 'a key lies outside the prefix');
+    return path;
+  };
+  const objects = (output.Contents ?? []).map((found): BrowsedEntry => {
+    const object = describe(pathOf(found.Key), found);
+    return { path: object.path, object };
+  });
+  const groups = (output.CommonPrefixes ?? []).map(({ Prefix }): BrowsedEntry => ({
+    path: pathOf(Prefix),
+    isGroup: true,
+  }));
+  return { entries: merge(objects, groups), isLast, token: output.NextContinuationToken };
+}
+
+/** In order of paths if both lists are. Otherwise a path is out of order in the result, too. */
+function merge(left: readonly BrowsedEntry[], right: readonly BrowsedEntry[]): BrowsedEntry[] {
+  const merged: BrowsedEntry[] = [];
+  let at = 0;
+  for (const entry of left) {
+    for (let next = right[at]; next && comparePaths(next.path, entry.path) < 0; next = right[at]) {
+      merged.push(next);
+      at += 1;
+    }
+    merged.push(entry);
+  }
+  return [...merged, ...right.slice(at)];
+}
+
+function describe(path: string, found: _Object): BrowsedObject {
+  const { Size: sizeBytes, ETag, LastModified, StorageClass, Owner, ChecksumType } = found;
+  if (sizeBytes === undefined || !Number.isSafeInteger(sizeBytes) || sizeBytes < 0) {
+    throw badListing(path, 'an object has no valid size');
+  }
+  const [algorithm] = found.ChecksumAlgorithm ?? [];
+  return {
+    path,
+    sizeBytes,
+    version: versionFrom(ETag, LastModified),
+    mtimeMs: LastModified?.getTime() ?? 0,
+    ...(StorageClass !== undefined && { storageClass: StorageClass }),
+    ...(Owner?.ID !== undefined && { owner: { id: Owner.ID, displayName: Owner.DisplayName } }),
+    ...(algorithm !== undefined &&
+      ChecksumType !== undefined && { checksums: { algorithm, type: ChecksumType } }),
+  };
 }

@@ -1,9 +1,15 @@
-/** The flags of `serve` and `config`, generated from the configuration schema. */
+/** `serve`, which runs a peer in this process, and `config`. Their flags come from the schema. */
+import { loadConfig, type LoadedConfig } from '../../config/load.ts';
+import { envValue, FAILPOINTS_ENV, readEnv } from '../../config/sources/env-source.ts';
 import type { Flags, FlagValue } from '../../config/sources/flag-source.ts';
 import { CONFIG_OPTIONS, type ConfigOption } from '../../config/schema/option-list.ts';
 import { PRESET_NAMES } from '../../config/schema/presets.ts';
+import { checkTlsFiles } from '../../config/tls.ts';
+import type { CliContext } from '../context.ts';
+import { printable, tableLines } from '../format.ts';
 import type { CommandInput } from '../input.ts';
 import type { OptionSpec } from '../options.ts';
+import { packageVersion } from './version.ts';
 
 const GENERAL_OPTIONS: readonly OptionSpec[] = [
   { flags: '--config <file>', description: 'YAML file with the settings (also: RINGLOAD_CONFIG)' },
@@ -60,4 +66,49 @@ function attributeOf(flagName: string): string {
 function isFlagValue(value: unknown): value is NonNullable<FlagValue> {
   if (Array.isArray(value)) return value.every((item) => typeof item === 'string');
   return typeof value === 'string' || typeof value === 'boolean';
+}
+
+/** The node handles signals, logging and shutdown. Resolves when it has stopped. */
+export async function runServe(_context: CliContext, input: CommandInput): Promise<number> {
+  const env = readEnv();
+  const load = (): Promise<LoadedConfig> => loadConfig({ flags: serverFlags(input), env });
+  const loaded = await load();
+  const { runNode } = await import('../../node/main.ts');
+  const failpoints = envValue(env, FAILPOINTS_ENV);
+  return runNode(loaded, await packageVersion(), load, failpoints);
+}
+
+/**
+ * `config check` and `config show`: show the configuration with which a peer would start, and the
+ * source of each value.
+ */
+export async function runConfigCheck(context: CliContext, input: CommandInput): Promise<number> {
+  const { config, configPath, preset } = await load(input);
+  await checkTlsFiles(config);
+  const file = configPath ?? null;
+  const source = configPath === undefined ? 'no file' : `file ${printable(configPath)}`;
+  await context.print({ valid: true, file, preset }, () => [
+    `the configuration is valid (${source})`,
+  ]);
+  return 0;
+}
+
+export async function runConfigShow(context: CliContext, input: CommandInput): Promise<number> {
+  const loaded = await load(input);
+  const withOrigin = input.flag('origin');
+  const settings = loaded.describeOrigins();
+  const shown = withOrigin ? settings : settings.map(({ key, value }) => ({ key, value }));
+  const rows = settings.map(({ key, value, origin }) => [
+    key,
+    printable(value === '' ? '-' : value),
+    ...(withOrigin ? [printable(origin)] : []),
+  ]);
+  const columns = ['SETTING', 'VALUE', ...(withOrigin ? ['ORIGIN'] : [])];
+  const { configPath: file = null, preset } = loaded;
+  await context.print({ file, preset, settings: shown }, () => tableLines(columns, rows));
+  return 0;
+}
+
+async function load(input: CommandInput): Promise<LoadedConfig> {
+  return loadConfig({ flags: serverFlags(input), env: readEnv() });
 }

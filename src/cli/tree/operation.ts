@@ -1,0 +1,178 @@
+/** Commands for those who operate a cluster: events, checks, access and mounts. */
+import { ROLES } from '../../access/role.ts';
+import type { CommandSpec, ArgumentSpec } from '../command.ts';
+import type { OptionSpec } from '../options.ts';
+
+export const events: CommandSpec = {
+  name: 'events',
+  summary: 'follow the changes of jobs, members, mounts and rules',
+  examples: [
+    { line: 'events', does: 'what there is, then every change, until ^C' },
+    { line: 'events s3://bucket/data --json', does: 'one job; one JSON object a line' },
+    { line: 'events --kind member --new', does: 'members that come and go' },
+    { line: 'events --after 1042', does: 'go on after that number' },
+  ],
+  arguments: [
+    {
+      name: '[job]',
+      description: 'only this job: its id or alias, or a path (its newest job)',
+      completes: 'job',
+    },
+  ],
+  options: [
+    {
+      flags: '--kind <kind>',
+      description: 'only changes of this kind',
+      choices: ['job', 'member', 'mount', 'rule'],
+    },
+    { flags: '--new', description: 'leave out what there is already' },
+    {
+      flags: '--after <number>',
+      description: 'begin after this event; its number is the same on all peers',
+    },
+  ],
+  run: async (context, input) => (await import('../commands/events.ts')).runEvents(context, input),
+};
+
+export const doctor: CommandSpec = {
+  name: 'doctor',
+  summary:
+    'check the cluster from this machine and through every peer; exit 1 if anything is wrong',
+  examples: [
+    { line: 'doctor', does: 'what is wrong comes first, with what mends it' },
+    { line: 'doctor --peer 10.0.0.7:19999 --json', does: 'for programs' },
+  ],
+  run: async (context) => (await import('../checks.ts')).runDoctor(context),
+};
+
+export const support: CommandSpec = {
+  name: 'support',
+  summary: 'pack checks, logs, metrics and state of all peers into one file, without secrets',
+  examples: [
+    { line: 'support', does: 'into ringload-support-TIME.tar.gz' },
+    { line: 'support /tmp/report.tar.gz', does: 'into that file, which must not exist' },
+  ],
+  arguments: [{ name: '[file]', description: 'file to write', completes: 'file' }],
+  run: async (context, input) =>
+    (await import('../commands/support.ts')).runSupport(context, input),
+};
+
+const NAME_ARGUMENT = { name: '<name>', description: 'of a person or program' } as const;
+
+const OPTIONS: readonly OptionSpec[] = [
+  {
+    flags: '--role <role>',
+    description: 'read, load or admin; each includes the one before it. Needed for a new name',
+    choices: ROLES,
+  },
+  {
+    flags: '--path <path>',
+    description: 'only this path and what lies below it; may be repeated (default: all paths)',
+    repeatable: true,
+  },
+  {
+    flags: '--file <file>',
+    description: 'access file to change or create (also: RINGLOAD_ACCESS_FILE)',
+  },
+];
+
+/** Commands for the access file, which holds the principals of a cluster. */
+export const access: CommandSpec = {
+  name: 'access',
+  summary: 'say who may use the cluster: token, key',
+  examples: [
+    { line: 'access token ops --role admin --file access.yaml', does: 'for REST and this program' },
+    { line: 'access key trainer --role load --file access.yaml', does: 'for S3 clients' },
+  ],
+  subcommands: [
+    {
+      name: 'token',
+      summary: 'make a token for REST, print it, and add its hash to the access file',
+      examples: [
+        { line: 'access token ops --role admin --file access.yaml', does: 'a new principal' },
+        { line: 'access token ops --file access.yaml', does: 'one more token for it' },
+      ],
+      arguments: [NAME_ARGUMENT],
+      options: OPTIONS,
+      local: true,
+      run: async (context, input) =>
+        (await import('../commands/access.ts')).runAccessToken(context, input),
+    },
+    {
+      name: 'key',
+      summary: 'make a key pair for S3 clients, print it, and add it to the access file',
+      examples: [
+        {
+          line: 'access key trainer --role load --path s3://data/train --file access.yaml',
+          does: 'for one path',
+        },
+      ],
+      arguments: [NAME_ARGUMENT],
+      options: OPTIONS,
+      local: true,
+      run: async (context, input) =>
+        (await import('../commands/access.ts')).runAccessKey(context, input),
+    },
+  ],
+};
+
+const PATH_ARGUMENT: ArgumentSpec = {
+  name: '<path>',
+  description: 's3://bucket, a prefix such as s3://bucket/data, or hf://organisation',
+};
+const SETTINGS_ARGUMENT: ArgumentSpec = {
+  name: '[settings...]',
+  description:
+    'name=value: endpoint, region, forcePathStyle, credentials, responseChecksums, requestPayer, freshness, writes; see ufs.mounts in docs/CONFIGURATION.md',
+};
+
+/** Commands for the mounts of the cluster. */
+export const mount: CommandSpec = {
+  name: 'mount',
+  summary: 'mounts of the cluster: add, list, set, remove',
+  examples: [
+    { line: 'mount add s3://bucket region=eu-central-1', does: 'on all peers, without a restart' },
+    { line: 'mount list', does: 'whether each peer can use the stores' },
+  ],
+  subcommands: [
+    {
+      name: 'add',
+      summary: 'mount a bucket or a prefix of it on all peers',
+      examples: [
+        { line: 'mount add s3://bucket/data', does: 'with the AWS settings of each peer' },
+        {
+          line: 'mount add s3://bucket endpoint=https://store:9000 credentials=env:ID:SECRET',
+          does: 'each peer reads the keys from its variables ID and SECRET',
+        },
+      ],
+      arguments: [PATH_ARGUMENT, SETTINGS_ARGUMENT],
+      run: async (context, input) =>
+        (await import('../commands/mount.ts')).runMountAdd(context, input),
+    },
+    {
+      name: 'list',
+      summary: 'list the mounts, and whether each peer can use their stores',
+      examples: [{ line: 'mount list --json', does: 'for programs' }],
+      run: async (context) => (await import('../commands/mount.ts')).runMountList(context),
+    },
+    {
+      name: 'set',
+      summary: 'change settings of a mount; the others stay as they are',
+      examples: [
+        { line: 'mount set s3://bucket freshness=30s', does: 'on all peers at once' },
+        { line: 'mount set s3://bucket region=', does: 'back to the default' },
+      ],
+      arguments: [PATH_ARGUMENT, SETTINGS_ARGUMENT],
+      run: async (context, input) =>
+        (await import('../commands/mount.ts')).runMountSet(context, input),
+    },
+    {
+      name: 'remove',
+      summary: 'remove a mount, end the loads below it, and free what is cached of it',
+      examples: [{ line: 'mount remove s3://bucket', does: 'the under store is not changed' }],
+      arguments: [PATH_ARGUMENT],
+      run: async (context, input) =>
+        (await import('../commands/mount.ts')).runMountRemove(context, input),
+    },
+  ],
+};
