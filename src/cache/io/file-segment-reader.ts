@@ -13,10 +13,66 @@ import {
   type SegmentPlace,
   type SegmentReader,
 } from '../segment-store.ts';
-import type { SegmentBody } from '../regions/sidecar-format.ts';
+import { isSameHash, isSameKey } from '../index/key-hash.ts';
+import type { EntryId } from '../index/segment-index.ts';
+import { decodeBody, type SegmentBody } from '../regions/sidecar-format.ts';
 import { dropDamaged, dropUnreadable } from './drop-copy.ts';
 import { readBlocks, type StoredSegment } from './segment-blocks.ts';
-import type { SegmentCopy, StoreParts } from './store-parts.ts';
+import { copyOf, recordName, type SegmentCopy, type StoreParts } from './store-parts.ts';
+
+/**
+ * Opens the segment of an entry, or says why that is not possible.
+ * @throws cache_io
+ */
+export async function openSegment(
+  store: StoreParts,
+  id: EntryId,
+  key: SegmentKey,
+  isCheck = false,
+): Promise<FileSegmentReader | 'damaged' | 'missing'> {
+  const toldKey = isCheck ? undefined : key;
+  const copy = copyOf(store, id);
+  // The entry may be another segment's after the wait for the record.
+  const { table } = store;
+  const [lengthBytes, crc32c] = [table.index.lengthOf(id), table.index.crc32cOf(id)];
+  const loadedBy = table.loadedByOf(id);
+  copy.directory.pin(copy.region);
+  let body: SegmentBody | undefined;
+  try {
+    body = await loadBody(store, copy);
+    if (!body) dropDamaged(store, copy, toldKey);
+  } catch (error) {
+    dropUnreadable(store, copy, error, toldKey);
+    throw error;
+  } finally {
+    if (!body) copy.directory.unpin(copy.region);
+  }
+  if (!body) return 'damaged';
+  if (!isSameKey(body.key, key)) {
+    // Two keys have the same hash, and the other one is resident.
+    copy.directory.unpin(copy.region);
+    return 'missing';
+  }
+  return new FileSegmentReader({ store, copy, body, lengthBytes, crc32c, loadedBy, isCheck });
+}
+
+/** Undefined when the record is damaged. @throws cache_io */
+async function loadBody(
+  { records }: StoreParts,
+  copy: SegmentCopy,
+): Promise<SegmentBody | undefined> {
+  const { region, directory, location, hash } = copy;
+  const name = recordName(region, location.recordOffset);
+  const known = records.use(name);
+  if (known) return known;
+  const record = await directory.attempt(`read a record of region ${region.id}`, () =>
+    directory.files.readRecord(region, location.recordOffset),
+  );
+  if (record?.offset !== location.offset || !isSameHash(record.hash, hash)) return undefined;
+  const body = decodeBody(record);
+  records.set(name, body);
+  return body;
+}
 
 export class FileSegmentReader implements SegmentReader, PlacedSegment {
   readonly key: SegmentKey;

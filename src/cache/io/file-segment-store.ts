@@ -1,13 +1,14 @@
 /**
  * The segment cache on disk: region files in several directories, with one index in memory. This
- * file implements lookups, leases and reservations; `place-finder.ts` decides where a segment goes.
+ * file implements lookups, leases and reservations; `place-finder.ts` decides where a segment goes,
+ * and `file-segment-reader.ts` opens and reads it.
  *
  * Invariant: the data and the record of a segment were durable before `lookup` reports it.
  */
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
-import { checkKey, isSameHash, isSameKey, type HashKey } from '../index/key-hash.ts';
+import { checkKey, type HashKey } from '../index/key-hash.ts';
 import { spaceOf } from '../regions/layout.ts';
 import { AGAIN_AFTER_SHARE, quotaFull, RANK_PINNED, type Retention } from '../index/retention.ts';
 import { NO_ENTRY, type EntryId } from '../index/segment-index.ts';
@@ -23,13 +24,12 @@ import type {
   SegmentKey,
   SegmentStore,
 } from '../segment-store.ts';
-import { decodeBody, type SegmentBody } from '../regions/sidecar-format.ts';
 import type { ChangeSignal } from '../regions/change-signal.ts';
-import { dropDamaged, dropUnreadable, recordDrop } from './drop-copy.ts';
+import { recordDrop } from './drop-copy.ts';
 import type { FilePool } from '../../base/file-pool.ts';
 import { cacheIoError } from './cache-io-error.ts';
 import { FileReservation, type ExtentPlace } from './file-reservation.ts';
-import { FileSegmentReader } from './file-segment-reader.ts';
+import { openSegment, type FileSegmentReader } from './file-segment-reader.ts';
 import { listSegments } from './list-segments.ts';
 import type { AppliedRetention } from './applied-retention.ts';
 import { capacityOf, PlaceFinder } from '../regions/place-finder.ts';
@@ -38,7 +38,7 @@ import type { DiskFile } from './regions/disk.ts';
 import { moveSegment } from './regions/move-segment.ts';
 import type { SegmentPlan } from '../plan/segment-plan.ts';
 import { StorePlan } from './store-plan.ts';
-import { placeOf, recordName, type SegmentCopy, type StoreParts } from './store-parts.ts';
+import { copyOf, recordName, type SegmentCopy, type StoreParts } from './store-parts.ts';
 
 export class FileSegmentStore implements SegmentStore {
   readonly #parts: StoreParts;
@@ -212,7 +212,7 @@ export class FileSegmentStore implements SegmentStore {
     this.#checkOpen();
     const id = this.#find(key) || (await this.#findLater(key));
     if (id === NO_ENTRY) return undefined;
-    const opened = await this.#open(id, key);
+    const opened = await openSegment(this.#parts, id, key);
     if (typeof opened === 'string') return undefined;
     const { hash, location } = opened.copy;
     const { table } = this.#parts;
@@ -255,7 +255,7 @@ export class FileSegmentStore implements SegmentStore {
     const { table } = this.#parts;
     for (const id of ids) {
       if (id > table.index.highestId || !table.index.isLive(id)) continue;
-      table.touch(id, isAgain(this.#copyOf(id), table.index.lengthOf(id)));
+      table.touch(id, isAgain(copyOf(this.#parts, id), table.index.lengthOf(id)));
     }
   }
 
@@ -263,11 +263,11 @@ export class FileSegmentStore implements SegmentStore {
     this.#checkOpen();
     const id = this.#find(key) || (await this.#findLater(key));
     if (id === NO_ENTRY) return { state: 'missing' };
-    const { region, location } = this.#copyOf(id);
+    const { region, location } = copyOf(this.#parts, id);
     // A record from memory would hide that its bytes on the disk are damaged.
     this.#parts.records.delete(recordName(region, location.recordOffset));
     try {
-      const opened = await this.#open(id, key, true);
+      const opened = await openSegment(this.#parts, id, key, true);
       return typeof opened === 'string' ? { state: opened } : await opened.check();
     } catch (error) {
       // The copy is dropped already. Pass on only errors that do not concern this segment.
@@ -281,7 +281,7 @@ export class FileSegmentStore implements SegmentStore {
     this.#checkOpen();
     const id = this.#find(key) || (await this.#findLater(key));
     if (id === NO_ENTRY) return false;
-    const copy = this.#copyOf(id);
+    const copy = copyOf(this.#parts, id);
     this.#parts.table.kill(id);
     this.#changes.notify();
     try {
@@ -308,7 +308,7 @@ export class FileSegmentStore implements SegmentStore {
     if (table.isLeasedBy(id, job)) return true;
     table.lease(id, job);
     if (table.loadedByOf(id) !== job && !this.#isClosed) {
-      const { directory, region, location } = this.#copyOf(id);
+      const { directory, region, location } = copyOf(this.#parts, id);
       leaseRecords.add({ directory, region, recordOffset: location.recordOffset, job });
     }
     return true;
@@ -395,61 +395,6 @@ export class FileSegmentStore implements SegmentStore {
     await this.#pool.close();
   }
 
-  /**
-   * Opens the segment of an entry, or says why that is not possible.
-   * @throws cache_io
-   */
-  async #open(
-    id: EntryId,
-    key: SegmentKey,
-    isCheck = false,
-  ): Promise<FileSegmentReader | 'damaged' | 'missing'> {
-    const toldKey = isCheck ? undefined : key;
-    const copy = this.#copyOf(id);
-    const { lengthBytes, crc32c, loadedBy } = this.#describe(id, key);
-    copy.directory.pin(copy.region);
-    let body: SegmentBody | undefined;
-    try {
-      body = await this.#loadBody(copy);
-      if (!body) dropDamaged(this.#parts, copy, toldKey);
-    } catch (error) {
-      dropUnreadable(this.#parts, copy, error, toldKey);
-      throw error;
-    } finally {
-      if (!body) copy.directory.unpin(copy.region);
-    }
-    if (!body) return 'damaged';
-    if (!isSameKey(body.key, key)) {
-      // Two keys have the same hash, and the other one is resident.
-      copy.directory.unpin(copy.region);
-      return 'missing';
-    }
-    return new FileSegmentReader({
-      store: this.#parts,
-      copy,
-      body,
-      lengthBytes,
-      crc32c,
-      loadedBy,
-      isCheck,
-    });
-  }
-
-  /** Undefined when the record is damaged. @throws cache_io */
-  async #loadBody(copy: SegmentCopy): Promise<SegmentBody | undefined> {
-    const { region, directory, location, hash } = copy;
-    const name = recordName(region, location.recordOffset);
-    const known = this.#parts.records.use(name);
-    if (known) return known;
-    const record = await directory.attempt(`read a record of region ${region.id}`, () =>
-      directory.files.readRecord(region, location.recordOffset),
-    );
-    if (record?.offset !== location.offset || !isSameHash(record.hash, hash)) return undefined;
-    const body = decodeBody(record);
-    this.#parts.records.set(name, body);
-    return body;
-  }
-
   #find(key: SegmentKey): EntryId {
     return this.#parts.table.index.find(this.#hashKey(key));
   }
@@ -473,12 +418,6 @@ export class FileSegmentStore implements SegmentStore {
       crc32c: table.index.crc32cOf(id),
       ...(loadedBy === undefined ? {} : { loadedBy }),
     };
-  }
-
-  #copyOf(id: EntryId): SegmentCopy {
-    const { table } = this.#parts;
-    const location = table.locationOf(id);
-    return { hash: table.index.hashOf(id), location, ...placeOf(this.#parts, location.slot) };
   }
 
   #checkOpen(): void {

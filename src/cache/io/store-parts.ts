@@ -8,7 +8,7 @@ import type { Region } from '../regions/region.ts';
 import type { RegionBoard } from '../regions/region-board.ts';
 import type { SegmentKey } from '../segment-store.ts';
 import type { SegmentTable } from '../index/segment-table.ts';
-import type { SegmentLocation } from '../index/segment-index.ts';
+import type { EntryId, SegmentLocation } from '../index/segment-index.ts';
 import type { KeyHash } from '../index/key-hash.ts';
 import type { CacheDirectory } from './regions/cache-directory.ts';
 import type { LeaseRecords } from './regions/lease-records.ts';
@@ -79,6 +79,13 @@ export interface SegmentCopy {
  */
 export function recordName(region: Region, recordOffset: number): string {
   return `${region.slot}:${region.sequence}:${recordOffset}`;
+}
+
+/** Where the segment of an entry of the index is. */
+export function copyOf(parts: StoreParts, id: EntryId): SegmentCopy {
+  const { table } = parts;
+  const location = table.locationOf(id);
+  return { hash: table.index.hashOf(id), location, ...placeOf(parts, location.slot) };
 }
 
 /** The region with this slot, and its directory. */
