@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto';
 
 import { invariant } from '../base/invariant.ts';
 import { KIB, MIB } from '../base/units.ts';
-import { compareKeys } from './key-order.ts';
+import { compareUtf8 } from '../base/text/utf8-order.ts';
 
 export interface VirtualObject {
   readonly key: string;
@@ -55,13 +55,13 @@ export class ObjectSet implements ObjectSource {
   }
 
   *following(after: string): Generator<VirtualObject> {
-    this.#sortedKeys ??= [...this.#objects.keys()].sort(compareKeys);
+    this.#sortedKeys ??= [...this.#objects.keys()].sort(compareUtf8);
     const keys = this.#sortedKeys;
     let low = 0;
     let high = keys.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if (compareKeys(keys[middle] ?? '', after) <= 0) low = middle + 1;
+      if (compareUtf8(keys[middle] ?? '', after) <= 0) low = middle + 1;
       else high = middle;
     }
     for (; low < keys.length; low++) {

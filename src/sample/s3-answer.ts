@@ -5,7 +5,7 @@
  * S3, and pagination. Credentials and signatures are not checked.
  */
 import { type BucketsDocument, bucketsXml, errorXml, listingXml, locationXml } from '../s3/xml.ts';
-import { compareKeys } from './key-order.ts';
+import { compareUtf8 } from '../base/text/utf8-order.ts';
 import { etagOf, type ObjectSource, type VirtualObject } from './object-set.ts';
 import type { SampleRequest } from './s3-request.ts';
 
@@ -268,7 +268,7 @@ function* startingAt(
   prefix: string,
   after: string,
 ): Generator<VirtualObject, undefined> {
-  const isBefore = compareKeys(after, prefix) < 0;
+  const isBefore = compareUtf8(after, prefix) < 0;
   const exact = isBefore ? source.find(prefix) : undefined;
   if (exact) yield exact;
   yield* source.following(isBefore ? prefix : after);

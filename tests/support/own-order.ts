@@ -4,7 +4,7 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 
-import { compareKeys } from '../../src/sample/key-order.ts';
+import { compareUtf8 } from '../../src/base/text/utf8-order.ts';
 import { etagOf, type ObjectSet } from '../../src/sample/object-set.ts';
 import type { SampleRequest } from '../../src/sample/s3-request.ts';
 import { listingXml } from '../../src/s3/xml.ts';
@@ -26,13 +26,13 @@ export interface OwnOrder {
 /** Directory by directory: `a/1` before `a-x`. */
 export function byDirectory(keys: readonly string[]): readonly string[] {
   const walked = (key: string): string => key.replaceAll('/', '\0');
-  return keys.toSorted((a, b) => compareKeys(walked(a), walked(b)));
+  return keys.toSorted((a, b) => compareUtf8(walked(a), walked(b)));
 }
 
 /** Groups of `size` keys, each in order, from the last to the first. */
 export function byBlocks(size: number): OwnOrder['arrange'] {
   return (keys) => {
-    const sorted = keys.toSorted(compareKeys);
+    const sorted = keys.toSorted(compareUtf8);
     const blocks: string[][] = [];
     while (sorted.length > 0) blocks.unshift(sorted.splice(0, size));
     return blocks.flat();

@@ -1,6 +1,6 @@
 /** More objects for the sample store, and what tests expect of their bytes. */
 import { createHash } from 'node:crypto';
-import { compareKeys } from '../../src/sample/key-order.ts';
+import { compareUtf8 } from '../../src/base/text/utf8-order.ts';
 import { EPOCH_MS, type ObjectSource, type VirtualObject } from '../../src/sample/object-set.ts';
 import { virtualBytes } from '../../src/sample/virtual-bytes.ts';
 
@@ -29,7 +29,7 @@ export class NumberedObjects implements ObjectSource {
     let high = this.#count;
     while (low < high) {
       const middle = Math.floor((low + high) / 2);
-      if (compareKeys(this.#key(middle), after) <= 0) low = middle + 1;
+      if (compareUtf8(this.#key(middle), after) <= 0) low = middle + 1;
       else high = middle;
     }
     for (; low < this.#count; low++) yield this.#object(low);
