@@ -35,7 +35,7 @@ import {
 } from './parameters.ts';
 import { S3Error, toS3Error } from './s3-error.ts';
 import { bucketOfHost, parseTarget, queryValue } from './target.ts';
-import type { ObjectWrites } from './writes/object-writes.ts';
+import type { Writes } from './writes/object-writes.ts';
 import { bucketsXml, errorXml, locationXml, XML_HEAD } from './xml.ts';
 
 export interface S3ServiceOptions {
@@ -43,7 +43,7 @@ export interface S3ServiceOptions {
   readonly stores: UnderStores;
   /** Default: listings fail while their store is away. */
   readonly names?: NamesOfCaches;
-  readonly writes: ObjectWrites;
+  readonly writes: Writes;
   readonly authenticator: Authenticator;
   /** The region that clients are told for every bucket. */
   readonly region: string;
@@ -215,10 +215,10 @@ export class S3Service {
     });
   }
 
-  async #object(call: Call, bucket: Bucket): Promise<S3Answer> {
+  async #object(call: Call, bucket: Bucket): Promise<S3Answer | LongAnswer> {
     const { method, target, headers, caller, via, resumed } = call;
     const isUpload = method === 'GET' && queryValue(target, 'uploadId') !== undefined;
-    if (isUpload) return this.#options.writes.parts(call, bucket);
+    if (isUpload) return this.#options.writes.answer(call, bucket);
     refuseSubResources(target);
     const path = pathOf(bucket, target.key);
     if (!mayUse(principalOf(caller), path)) throw new S3Error('AccessDenied');
