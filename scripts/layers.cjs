@@ -158,6 +158,7 @@ const GROUPS = {
       'base',
       'access',
       'cache/file-catalog.ts',
+      'data/io/store-thread/chunk-port.ts',
       'data/pieces.ts',
       'files/door.ts',
       'types:data',
@@ -168,6 +169,7 @@ const GROUPS = {
       'ufs/store-writer.ts',
       'ufs/under-store.ts',
     ],
+    ioOf: ['data'],
     packages: [],
   },
   mounts: {

@@ -6,12 +6,18 @@ import type { UnderStore, UnderStores } from '../ufs/under-store.ts';
 import { overriding, wrapStores } from '../ufs/wrap-stores.ts';
 import type { Bandwidth } from './bandwidth.ts';
 
-export function limitStores(stores: UnderStores, bandwidth: Bandwidth): UnderStores {
+export function limitStores(
+  stores: UnderStores,
+  bandwidth: Pick<Bandwidth, 'limitsUfs' | 'admit'>,
+): UnderStores {
   if (!bandwidth.limitsUfs) return stores;
   return wrapStores(stores, (store) => limitStore(store, bandwidth));
 }
 
-function limitStore(store: UnderStore, bandwidth: Bandwidth): UnderStore {
+function limitStore(
+  store: UnderStore,
+  bandwidth: Pick<Bandwidth, 'limitsUfs' | 'admit'>,
+): UnderStore {
   return overriding(store, () => ({
     // Its bytes would not be counted.
     moveRange: undefined,

@@ -7,6 +7,7 @@
  */
 import type { RingloadError } from '../base/errors.ts';
 import type { PlacedSegment } from '../cache/segment-store.ts';
+import type { RangeRequest, UnderStores } from '../ufs/under-store.ts';
 import type { BodyWatch } from './peer-segments.ts';
 import type { SegmentRequest } from './segment-request.ts';
 
@@ -14,7 +15,7 @@ export interface Piece {
   readonly length: number;
   /**
    * The bytes on this thread: exactly `length`, or an error. May be called once, and only if
-   * neither `placed` nor `held` is used.
+   * none of `placed`, `held` and `remote` is used.
    */
   chunks(): AsyncIterable<Uint8Array>;
   /**
@@ -27,6 +28,8 @@ export interface Piece {
     /** The thread's number for this read. */
     readonly id: number;
   };
+  /** Present when another thread has the bytes. Connects to it, and returns the port for a receiver. */
+  readonly remote?: { connect(): unknown };
   close(): void;
 }
 
@@ -65,6 +68,24 @@ export interface HeldReads {
 /** How to wait for a piece of another peer, and which thread reads it. */
 export interface PieceWatch extends BodyWatch {
   readonly via?: HeldReads;
+}
+
+/** Opens a range of an under store as one piece whose first chunk has arrived. @throws ufs_* */
+export type OpenStoreRange = (range: RangeRequest, signal: AbortSignal) => Promise<Piece>;
+
+export interface StoreRanges {
+  readonly stores: UnderStores;
+  /** Absent: this thread reads the range from `stores`. */
+  readonly openStoreRange?: OpenStoreRange | undefined;
+}
+
+export function storePiece(
+  { stores, openStoreRange }: StoreRanges,
+  range: RangeRequest,
+  signal: AbortSignal,
+): Promise<Piece> {
+  if (openStoreRange) return openStoreRange(range, signal);
+  return beginPiece(range.length, stores.storeOf(range.path).readRange(range, signal));
 }
 
 /** A piece whose first chunk has arrived. @throws the error that came instead */

@@ -7,7 +7,13 @@
 import { toRingloadError } from '../base/errors.ts';
 import type { ByteRange } from '../base/http/byte-range.ts';
 import type { FileCatalog, FileRecord } from '../cache/file-catalog.ts';
-import { beginPiece, type HeldReads, type Piece, type Pieces } from '../data/pieces.ts';
+import {
+  storePiece,
+  type HeldReads,
+  type Piece,
+  type Pieces,
+  type StoreRanges,
+} from '../data/pieces.ts';
 import { FileFinder, type FileFinderOptions, type MarkedFile } from './file-finder.ts';
 import { listFiles, placementOf, type FilePage, type FilePlacement } from './file-lists.ts';
 import { RangeBody, RangePieces } from './range-body.ts';
@@ -16,7 +22,7 @@ import type { SegmentSources } from './segment-sources.ts';
 import { stitch, type StitchOptions } from './stitch.ts';
 import type { FileSource, OpenRange } from './door.ts';
 
-export interface FileReaderOptions extends FileFinderOptions {
+export interface FileReaderOptions extends FileFinderOptions, StoreRanges {
   readonly catalog: Pick<FileCatalog, 'get' | 'scan'>;
   readonly sources: SegmentSources;
   /** Called with chunks whose memory may be used again. */
@@ -88,10 +94,9 @@ export class FileReader extends FileFinder implements FileSource {
     if (length === 0) return;
     const { path, version, sizeBytes } = record;
     const range = { path, version, sizeBytes, offset, length };
-    const { stores } = this.#options;
     let piece: Piece | undefined;
     try {
-      piece = await beginPiece(length, stores.storeOf(path).readRange(range, signal));
+      piece = await storePiece(this.#options, range, signal);
       const { failure, sentBytes } = yield piece;
       this.#options.onPassedThrough?.(sentBytes);
       if (failure) throw failure;

@@ -11,9 +11,8 @@ import type { Clock } from '../base/clock.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
 import type { SegmentStore } from '../cache/segment-store.ts';
-import { beginPiece, type HeldReads, type Piece } from '../data/pieces.ts';
+import { storePiece, type HeldReads, type Piece, type StoreRanges } from '../data/pieces.ts';
 import type { SegmentLoader } from '../data/segment-loader.ts';
-import type { UnderStores } from '../ufs/under-store.ts';
 import type { Way } from './opening.ts';
 import { PeerReads } from './peer-reads.ts';
 import type { ReadNetwork, ReadPlacement } from './read-network.ts';
@@ -35,12 +34,9 @@ const LINKED_MAX_COUNT = 2;
 const FORMER_OWNER_COUNT = 2;
 const MISSED_FILE_MAX_COUNT = 1000;
 
-export interface WaysOptions {
+export interface WaysOptions extends StoreRanges {
   readonly store: SegmentStore;
   readonly loader: SegmentLoader;
-  readonly stores: UnderStores;
-  /** Called with bytes that came from the under store and go into no cache. */
-  readonly onPastCache?: (bytes: number) => void;
   readonly network: ReadNetwork;
   readonly choice: SourceChoice;
   readonly clock: Clock;
@@ -282,7 +278,6 @@ export class SourceWays {
 
   /** Reads past the cache, in which this peer has no room for the segment. */
   #storeWay(progress: ReadProgress): SourceWay {
-    const { stores, onPastCache } = this.#options;
     const { slice, done } = progress;
     return {
       open: async (signal) => {
@@ -290,20 +285,9 @@ export class SourceWays {
         const start = slice.index * segmentSizeBytes + slice.offset + done;
         const length = slice.length - done;
         const range = { path, version, sizeBytes, offset: start, length };
-        const bytes = counted(stores.storeOf(path).readRange(range, signal), onPastCache);
-        return asSource('ufs', await beginPiece(length, bytes));
+        return asSource('ufs', await storePiece(this.#options, range, signal));
       },
     };
-  }
-}
-
-async function* counted(
-  chunks: AsyncIterable<Uint8Array>,
-  count: ((bytes: number) => void) | undefined,
-): AsyncGenerator<Uint8Array> {
-  for await (const chunk of chunks) {
-    count?.(chunk.length);
-    yield chunk;
   }
 }
 

@@ -8,7 +8,6 @@ const onLinux = requires(process.platform === 'linux' ? undefined : 'Linux');
 
 /** A main thread that moves the bytes has more than 0.4 of the processor time. */
 const MAIN_MAX_SHARE = 0.25;
-const MOVED = /^load/;
 
 onLinux('store thread: the main thread has a small share of every transfer', async (t) => {
   const [, ...rounds] = await measureTransfers({
@@ -24,6 +23,6 @@ onLinux('store thread: the main thread has a small share of every transfer', asy
   for (const { name, mainSeconds, cpuSeconds } of rounds.flat()) {
     const figures = `${name}: ${mainSeconds.toFixed(3)} of ${cpuSeconds.toFixed(2)} s`;
     t.log(figures);
-    if (MOVED.test(name)) t.true(mainSeconds < MAIN_MAX_SHARE * cpuSeconds, figures);
+    t.true(mainSeconds < MAIN_MAX_SHARE * cpuSeconds, figures);
   }
 });

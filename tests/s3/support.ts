@@ -2,6 +2,7 @@
 import { createHash, createHmac } from 'node:crypto';
 import { once } from 'node:events';
 import { request as httpRequest } from 'node:http';
+import { MessageChannel } from 'node:worker_threads';
 import type { Principal } from '../../src/access/principal.ts';
 import type { Field } from '../../src/base/http/header-map.ts';
 import { ManualClock } from '../support/memory/manual-clock.ts';
@@ -11,6 +12,8 @@ import { type AnswerServer, startAnswerServer } from '../../src/serve/io/answer-
 import { AttributeBook } from '../../src/s3/attribute-book.ts';
 import { Authenticator } from '../../src/s3/authenticator.ts';
 import { newRunningSum } from '../../src/s3/io/running-sums.ts';
+import { handleWrites, ThreadWrites } from '../../src/s3/io/thread-writes.ts';
+import { PortCalls } from '../../src/data/io/store-thread/thread-calls.ts';
 import { S3Service } from '../../src/s3/service.ts';
 import { ObjectWrites } from '../../src/s3/writes/object-writes.ts';
 import type { WriteNotices } from '../../src/s3/writes/write-steps.ts';
@@ -83,6 +86,7 @@ export class S3World implements AsyncDisposable {
   readonly clock = new ManualClock();
   readonly authenticator: Authenticator;
   readonly service: S3Service;
+  readonly #channel = new MessageChannel();
   #server: AnswerServer | undefined;
 
   /** What was said about writes, in order: `begin path`, `end path changed`. */
@@ -129,12 +133,7 @@ export class S3World implements AsyncDisposable {
         hasParts: (path) => path.startsWith('s3://'),
         part: ({ path }, number) => Promise.resolve(this.parts.get(path)?.[number - 1]),
       },
-      writes: new ObjectWrites({
-        stores: options.writtenStores ?? stores,
-        notices: this.#notices(),
-        newSum: newRunningSum,
-        clock: this.clock,
-      }),
+      writes: this.#writes(options.writtenStores ?? stores),
       authenticator: this.authenticator,
       region: region ?? 'us-east-1',
       domain: 's3.example',
@@ -162,6 +161,14 @@ export class S3World implements AsyncDisposable {
 
   put(key: string, text = key, bucket = 's3://b'): UfsObject {
     return this.reads.under.put(`${bucket}/${key}`, Buffer.from(text), MTIME_MS);
+  }
+
+  /** Both halves of the writes, as in a peer, but on one thread. */
+  #writes(stores: UnderStores): ThreadWrites {
+    const { port1, port2 } = this.#channel;
+    const parts = { stores, newSum: newRunningSum, clock: this.clock };
+    handleWrites(new PortCalls(port2), async (notices) => new ObjectWrites({ ...parts, notices }));
+    return new ThreadWrites(new PortCalls(port1), this.#notices());
   }
 
   #notices(): WriteNotices {
@@ -229,6 +236,7 @@ export class S3World implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#server?.close();
+    this.#channel.port1.close();
   }
 }
 

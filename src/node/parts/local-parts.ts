@@ -22,6 +22,8 @@ import { DemandCount } from '../../data/demand-count.ts';
 import { peerTimeouts, type PeerAccess } from '../../data/io/data-endpoint.ts';
 import { SegmentClient } from '../../data/io/segment-client.ts';
 import type { StoreThread } from '../../data/io/store-thread/store-thread.ts';
+import { openThreadRange } from '../../data/io/store-thread/thread-ranges.ts';
+import type { OpenStoreRange } from '../../data/pieces.ts';
 import { startSegmentServer, type SegmentServer } from '../../serve/io/segment-server.ts';
 import { limitStores } from '../../data/limited-stores.ts';
 import { SilentPeers } from '../../data/silent-peers.ts';
@@ -55,6 +57,8 @@ export interface LocalParts {
   readonly catalog: FileCatalog;
   readonly store: FileSegmentStore;
   readonly stores: UnderStores;
+  /** Absent: the main thread reads the ranges that go past the caches. */
+  readonly openStoreRange?: OpenStoreRange;
   readonly client: PeerSegments;
   readonly mutes: SilentPeers;
   readonly loader: DrainAwareLoader;
@@ -240,6 +244,7 @@ export async function openLocalParts(
     catalog,
     store,
     stores: limitStores(stores, bandwidth),
+    openStoreRange: (range, signal) => openThreadRange(storeThread, range, signal),
     mounted: stores,
     storeThread,
     health,

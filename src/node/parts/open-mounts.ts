@@ -7,6 +7,7 @@ import { areFailpointsArmed, failpoint } from '../../base/failpoint.ts';
 import type { Bandwidth } from '../../data/bandwidth.ts';
 import type { DemandCount } from '../../data/demand-count.ts';
 import { StoreThread } from '../../data/io/store-thread/store-thread.ts';
+import { handleAdmissions } from '../../data/io/store-thread/thread-ranges.ts';
 import type { DescriptorShares } from '../ports/descriptor-shares.ts';
 import * as calls from './store-calls.ts';
 import { rememberedMounts } from '../../mounts/io/cluster-mounts.ts';
@@ -51,6 +52,7 @@ export async function openMounts(
       directIo: lanes.directIo,
       openFileMaxCount: Math.ceil(descriptors.regionFiles / 4),
       bandwidth: options.bandwidth.memory,
+      limitsUfs: options.bandwidth.limitsUfs,
       demands: options.demands.memory,
       hasFailpoints: areFailpointsArmed(),
     }),
@@ -58,6 +60,10 @@ export async function openMounts(
   });
   thread.handle(calls.ENV, (mount) => env([mount]));
   thread.handle(calls.IS_CACHED, options.isCached);
+  handleAdmissions(thread, options.bandwidth);
+  thread.on(calls.PAST_CACHES, (bytes) => {
+    metrics.count('ufs_bytes_total', {}, bytes);
+  });
   thread.on(calls.THROTTLED, options.onThrottled);
   thread.on(calls.FAILPOINT, failpoint);
   thread.on(calls.LOG, ({ level, message, fields }) => {

@@ -111,7 +111,7 @@ export function openReadParts(
   { local, cluster, readLink, names, written, loaded, metrics, closer, logger }: Context,
   rules: RulesInForce,
 ): ReadParts {
-  const { store, loader, stores } = local;
+  const { store, loader, stores, openStoreRange } = local;
   const { ring, frees } = cluster;
   const placement = () => ring.readPlacement();
   const choice = new SourceChoice({
@@ -139,9 +139,7 @@ export function openReadParts(
     clock: local.clock,
     logger,
     onServed,
-    onPastCache: (bytes) => {
-      metrics.count('ufs_bytes_total', {}, bytes);
-    },
+    openStoreRange,
     onUnreadable: () => {
       metrics.count('cache_requests_total', { result: 'error' });
     },
@@ -151,8 +149,8 @@ export function openReadParts(
   });
   const { load, ufs } = loaded.config;
   const files = new FileReader({
+    openStoreRange,
     onPassedThrough: (bytes) => {
-      metrics.count('ufs_bytes_total', {}, bytes);
       metrics.count('read_bytes_total', { result: 'miss' }, bytes);
     },
     catalog: drainAwareCatalog({

@@ -21,6 +21,7 @@ export interface StoreThreadData {
   readonly directIo: DirectIo;
   readonly openFileMaxCount: number;
   readonly bandwidth: SharedArrayBuffer;
+  readonly limitsUfs: boolean;
   readonly demands: SharedArrayBuffer;
   readonly hasFailpoints: boolean;
 }
@@ -29,6 +30,8 @@ export const MOUNTS: CallName<readonly MountRecord[]> = 'mounts';
 export const ENV: CallName<MountConfig, Environment> = 'env';
 export const IS_CACHED: CallName<string, boolean> = 'is-cached';
 export const THROTTLED: CallName<undefined> = 'throttled';
+/** Bytes that a store has sent for a read past the caches. */
+export const PAST_CACHES: CallName<number> = 'past-caches';
 export const FAILPOINT: CallName<Step> = 'failpoint';
 export const LOG: CallName<{
   readonly level: 'debug' | 'info' | 'warn' | 'error';

@@ -10,8 +10,13 @@ import { TargetFiles } from '../../data/io/lanes/target-files.ts';
 import { CLOSE } from '../../data/io/store-thread/store-thread.ts';
 import { PortCalls } from '../../data/io/store-thread/thread-calls.ts';
 import { handleFills } from '../../data/io/store-thread/thread-fills.ts';
+import { admitOnMainThread, handleRanges } from '../../data/io/store-thread/thread-ranges.ts';
 import { lowerPriority, NICENESS } from '../../data/io/thread-priority.ts';
+import { limitStores } from '../../data/limited-stores.ts';
 import { AHEAD_WRITE_MAX_COUNT, WriteTurns } from '../../data/write-turns.ts';
+import { newRunningSum } from '../../s3/io/running-sums.ts';
+import { handleWrites } from '../../s3/io/thread-writes.ts';
+import { ObjectWrites } from '../../s3/writes/object-writes.ts';
 import { openUnderStore } from '../../ufs/io/open-under-stores.ts';
 import type { MountConfig } from '../../ufs/mounts.ts';
 import type { UnderStore, UnderStores } from '../../ufs/under-store.ts';
@@ -26,6 +31,8 @@ const buckets = new BandwidthBuckets(data.bandwidth);
 const demands = new DemandCount(data.demands);
 // The main thread logs the mounts that cannot be opened.
 const mounted = new LiveMounts({ ...data, open, clock, logger: silentLogger });
+const admit = admitOnMainThread(main, admissionOf);
+const limited = limitStores(mounted, { limitsUfs: data.limitsUfs, admit });
 let { mounts } = data;
 let opened: Promise<void> | undefined;
 
@@ -42,16 +49,28 @@ main.on(calls.MOUNTS, (changed) => {
 });
 main.on(CLOSE, () => void mounted.close());
 handleFills(main, {
-  stores,
+  stores: () => whenOpen(mounted),
   peers: data.peers,
   files: new TargetFiles(data.directIo, data.openFileMaxCount),
   turns: new WriteTurns(() => demands.value > 0, AHEAD_WRITE_MAX_COUNT),
   admissionOf,
 });
+handleRanges(
+  main,
+  () => whenOpen(limited),
+  (bytes) => {
+    main.notify(calls.PAST_CACHES, bytes);
+  },
+);
+handleWrites(
+  main,
+  async (notices) =>
+    new ObjectWrites({ stores: await whenOpen(limited), notices, newSum: newRunningSum, clock }),
+);
 
-async function stores(): Promise<UnderStores> {
+async function whenOpen(stores: UnderStores): Promise<UnderStores> {
   await (opened ??= mounted.use(mounts));
-  return mounted;
+  return stores;
 }
 
 async function open(mount: MountConfig): Promise<UnderStore> {

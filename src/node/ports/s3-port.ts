@@ -14,9 +14,8 @@ import { Authenticator } from '../../s3/authenticator.ts';
 import { newRequestId } from '../../s3/message.ts';
 import type { ObjectSource } from '../../s3/objects.ts';
 import { S3Error, toS3Error } from '../../s3/s3-error.ts';
-import { newRunningSum } from '../../s3/io/running-sums.ts';
+import { ThreadWrites } from '../../s3/io/thread-writes.ts';
 import { errorAnswer, S3Service } from '../../s3/service.ts';
-import { ObjectWrites } from '../../s3/writes/object-writes.ts';
 import type { AccessWatch } from '../../access/io/access-watch.ts';
 import { s3Clients } from '../parts/access-parts.ts';
 import type { Closer } from '../closer.ts';
@@ -237,7 +236,7 @@ function createService(context: Context, authenticator: Authenticator): S3Servic
     stores,
     objects: openObjects(context),
     names,
-    writes: new ObjectWrites({ stores, notices: news, newSum: newRunningSum, clock: local.clock }),
+    writes: new ThreadWrites(local.storeThread, news),
     authenticator,
     region: region === '' ? DEFAULT_REGION : region,
     domain,

@@ -13,11 +13,12 @@ import {
 import { ServingThread } from './serving-thread.ts';
 import { ThreadExchange, type ExchangeUses } from './thread-exchange.ts';
 import { ThreadReads } from './thread-reads.ts';
-import type {
-  AnswerOptions,
-  FromAnswering,
-  HandedConnection,
-  ToAnswering,
+import {
+  portOf,
+  type AnswerOptions,
+  type FromAnswering,
+  type HandedConnection,
+  type ToAnswering,
 } from './threads/clients/answer-messages.ts';
 import { TIMED_OUT } from './threads/clients/plain-connection.ts';
 
@@ -86,7 +87,7 @@ export class AnswerThread {
       logger,
     });
     const post = (message: ToAnswering): void => {
-      this.#thread.post(message);
+      this.#thread.post(message, portOf(message));
     };
     this.#reads = new ThreadReads(token, post);
     this.#uses = { post, via: this.#reads, recycle: options.recycle, logger };
@@ -135,10 +136,8 @@ export class AnswerThread {
       case 'request':
         this.#take(message);
         break;
-      case 'body':
-      case 'body-end':
       case 'ended':
-        this.#exchanges.get(message.id)?.receive(message);
+        this.#exchanges.get(message.id)?.ended(message.end);
         break;
       case 'over':
         this.#over(message.id);

@@ -2,7 +2,7 @@
  * A thread that listens on a port of its own, as the main thread sees it. Messages travel in
  * groups. A thread that breaks is started again on the same port.
  */
-import { Worker } from 'node:worker_threads';
+import { Worker, type MessagePort } from 'node:worker_threads';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Grace } from '../../base/http/progress.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -44,6 +44,7 @@ export class ServingThread<To, From extends { readonly kind: string }> {
   readonly #options: ServingThreadOptions<From>;
   #worker: Worker | undefined;
   #messages: (To | CloseOrder)[] = [];
+  #ports: MessagePort[] = [];
   #listenerFd: number | undefined;
   #restart: NodeJS.Timeout | undefined;
   #hasListened = false;
@@ -91,14 +92,17 @@ export class ServingThread<To, From extends { readonly kind: string }> {
     return this.#hasListened && !this.#isClosed;
   }
 
-  post(message: To | CloseOrder): void {
+  /** @param port moves to the thread with the message */
+  post(message: To | CloseOrder, port?: MessagePort): void {
     if (this.#messages.length === 0) {
       queueMicrotask(() => {
-        this.#worker?.postMessage(this.#messages);
+        this.#worker?.postMessage(this.#messages, this.#ports);
+        this.#ports = [];
         this.#messages = [];
       });
     }
     this.#messages.push(message);
+    if (port) this.#ports.push(port);
   }
 
   /** Lets the thread accept nothing more, and waits for its responses as long as `grace` allows. */

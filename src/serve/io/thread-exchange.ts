@@ -3,22 +3,22 @@
  * responses go back whole. A range goes in pieces, which the thread reads, checks and sends; a piece keeps
  * its place until the thread reports how it ended.
  */
+import type { MessagePort } from 'node:worker_threads';
 import { fromWireError, RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Field } from '../../base/http/header-map.ts';
 import type { Logger } from '../../base/logger.ts';
+import { GONE, RemoteChunks } from '../../data/io/store-thread/chunk-port.ts';
 import type { HeldReads, Piece, PieceFlow, PieceReport } from '../../data/pieces.ts';
 import { pairsOf, type ThreadAnswer, type ThreadRead } from '../own-answers.ts';
 import { servedRange } from '../served-range.ts';
-import { RequestBody } from './request-body.ts';
-import type {
-  FromAnswering,
-  PieceEnd,
-  PlainAnswer,
-  SentPiece,
-  ToAnswering,
+import {
+  portOf,
+  type FromAnswering,
+  type PieceEnd,
+  type PlainAnswer,
+  type SentPiece,
+  type ToAnswering,
 } from './threads/clients/answer-messages.ts';
-
-const GONE = new RingloadError('cancelled', 'the client went away');
 
 export interface ThreadRequest extends ThreadRead {
   readonly method: string;
@@ -51,7 +51,6 @@ export class ThreadExchange {
   onOver: () => void = () => undefined;
   readonly #id: number;
   readonly #uses: ExchangeUses;
-  readonly #body: RequestBody | undefined;
   /** Goes with the next piece. */
   #head: (PlainAnswer & { readonly length: number }) | undefined;
   #isOver = false;
@@ -62,23 +61,20 @@ export class ThreadExchange {
     const { id, method, target, hasBody, resumed } = message;
     this.#id = id;
     this.#uses = uses;
-    const taken = (bytes: number): void => {
-      uses.post({ kind: 'taken', id, bytes });
+    const handOver = (port: MessagePort): void => {
+      this.#post({ kind: 'body', id, port });
     };
-    const body = (this.#body = hasBody ? new RequestBody(taken) : undefined);
+    const body = hasBody ? new RemoteChunks(handOver, GONE) : undefined;
     const more = { ...(body && { body }), ...(resumed && { resumed }) };
     this.request = { method, target, headers: pairsOf(message.headers), via: uses.via, ...more };
   }
 
-  receive(message: Extract<FromAnswering, { kind: 'body' | 'body-end' | 'ended' }>): void {
-    if (message.kind === 'body') this.#body?.push(message.bytes);
-    else if (message.kind === 'body-end') this.#body?.end(message.isWhole ? undefined : GONE);
-    else this.#onEnd?.(message.end);
+  ended(end: PieceEnd): void {
+    this.#onEnd?.(end);
   }
 
   over(): void {
     this.#isOver = true;
-    this.#body?.end(GONE);
     this.#onEnd?.('gone');
     this.onOver();
   }
@@ -160,12 +156,13 @@ export class ThreadExchange {
   }
 
   async #sendPiece(piece: Piece): Promise<PieceReport> {
-    const { placed, held } = piece;
-    if (!placed && !held) return this.#sendChunks(piece);
+    const { placed, held, remote } = piece;
+    if (!placed && !held && !remote) return this.#sendChunks(piece);
     const ended = this.#nextEnd();
     if (placed)
       this.#send({ kind: 'place', range: servedRange(placed.segment, placed.from, piece.length) });
     else if (held) this.#send({ kind: 'held', heldId: held.id });
+    else if (remote) this.#send({ kind: 'remote', port: remote.connect() as MessagePort });
     const end = await ended;
     if (end === 'gone') return { sentBytes: 0, failure: GONE };
     const { sentBytes, fault } = end;
@@ -219,7 +216,8 @@ export class ThreadExchange {
   }
 
   #post(message: ToAnswering): void {
-    if (!this.#isOver) this.#uses.post(message);
+    if (this.#isOver) portOf(message)?.close();
+    else this.#uses.post(message);
   }
 
   #nextEnd(): Promise<PieceEnd | 'gone'> {

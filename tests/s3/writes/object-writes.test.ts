@@ -343,6 +343,7 @@ for (const [what, code, headers] of [
     'NotImplemented',
     [['x-amz-server-side-encryption-customer-key', 'a']],
   ],
+  ['an append', 'NotImplemented', [['x-amz-write-offset-bytes', '0']]],
   ['a copy with a body', 'InvalidRequest', [['x-amz-copy-source', '/b/c']]],
   ['metadata beyond ASCII', 'InvalidArgument', [['x-amz-meta-name', 'gr\u00fc\u00dfe']]],
   ['an MD5 that is none', 'InvalidDigest', [['content-md5', 'abc']]],

@@ -18,7 +18,7 @@ export type CallName<Input, Result = void, Event = never, Reply = never> = strin
 export interface RunningCall<Event, Reply> {
   /** Aborts if the caller cancels, or if its thread ends. */
   readonly signal: AbortSignal;
-  /** Undefined if the caller's thread ends without a reply. */
+  /** Undefined if the signal aborts before the reply. */
   readonly reply: Promise<Reply | undefined>;
   readonly emit: (event: Event) => void;
 }
@@ -32,7 +32,10 @@ export interface CallOptions<Event> {
 
 export interface StartedCall<Result, Reply> {
   readonly result: Promise<Result>;
-  readonly reply: (reply: Reply) => void;
+  /** Returns false if the call has ended or was cancelled: the reply is dropped then. */
+  readonly reply: (reply: Reply, transfer?: readonly MessagePort[]) => boolean;
+  /** As an abort of the signal. */
+  readonly cancel: () => void;
 }
 
 export type CallMessage =
@@ -50,7 +53,7 @@ interface Outgoing {
 }
 
 interface Incoming {
-  readonly controller: AbortController;
+  readonly abort: (reason: RingloadError) => void;
   readonly onReply: (reply: unknown) => void;
 }
 
@@ -87,11 +90,11 @@ export abstract class ThreadCalls {
     { signal, onEvent, transfer }: CallOptions<Event> = {},
   ): StartedCall<Result, Reply> {
     const id = ++this.#lastId;
-    const send = (message: CallMessage): void => {
-      if (this.#outgoing.has(id)) this.post(message);
-    };
+    let isCancelled = false;
+    const isRunning = (): boolean => !isCancelled && this.#outgoing.has(id);
     const abort = (): void => {
-      send({ kind: 'abort', id, error: toWireError(cancellation(signal)) });
+      if (isRunning()) this.post({ kind: 'abort', id, error: toWireError(cancellation(signal)) });
+      isCancelled = true;
     };
     const result = new Promise((resolve, reject) => {
       if (signal?.aborted) throw cancellation(signal);
@@ -101,9 +104,11 @@ export abstract class ThreadCalls {
     }).finally(() => signal?.removeEventListener('abort', abort));
     return {
       result: result as Promise<Result>,
-      reply: (reply) => {
-        send({ kind: 'reply', id, value: reply });
+      reply: (reply, ports) => {
+        if (isRunning()) this.post({ kind: 'reply', id, value: reply }, ports);
+        return isRunning();
       },
+      cancel: abort,
     };
   }
 
@@ -136,7 +141,7 @@ export abstract class ThreadCalls {
         void this.#run(message);
         break;
       case 'abort':
-        this.#incoming.get(message.id)?.controller.abort(fromWireError(message.error));
+        this.#incoming.get(message.id)?.abort(fromWireError(message.error));
         break;
       case 'reply':
         this.#incoming.get(message.id)?.onReply(message.value);
@@ -160,10 +165,7 @@ export abstract class ThreadCalls {
     this.#incoming = new Map();
     for (const { reject } of this.#outgoing.values()) reject(error);
     this.#outgoing.clear();
-    for (const { controller, onReply } of incoming.values()) {
-      controller.abort(error);
-      onReply(undefined);
-    }
+    for (const { abort } of incoming.values()) abort(error);
   }
 
   async #run({ id, name, value }: Extract<CallMessage, { kind: 'call' }>): Promise<void> {
@@ -176,7 +178,13 @@ export abstract class ThreadCalls {
       send({ kind: 'event', id, value: event });
     };
     const controller = new AbortController();
-    const reply = new Promise((onReply) => incoming.set(id, { controller, onReply }));
+    const reply = new Promise((onReply) => {
+      const abort = (reason: RingloadError): void => {
+        controller.abort(reason);
+        onReply(undefined);
+      };
+      incoming.set(id, { abort, onReply });
+    });
     try {
       const handler = this.#handlers.get(name);
       if (!handler) throw new RingloadError('internal', `the call ${name} has no handler`);

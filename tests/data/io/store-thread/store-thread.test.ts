@@ -3,7 +3,7 @@ import { RingloadError } from '../../../../src/base/errors.ts';
 import { silentLogger } from '../../../../src/base/logger.ts';
 import { StoreThread } from '../../../../src/data/io/store-thread/store-thread.ts';
 import { waitFor } from '../../../support/wait-for.ts';
-import { CRASH, HOLD, TAKE, THREAD_ID, WAIT } from './trial-worker.ts';
+import { CRASH, GO_ON, HOLD, TAKE, THREAD_ID, WAIT } from './trial-worker.ts';
 
 function threadFor(t: ExecutionContext) {
   const seen = { startCount: 0, errors: [] as unknown[] };
@@ -42,7 +42,7 @@ test('store thread: a cancelled call ends only when its handler has, with the re
   controller.abort(new RingloadError('deadline_exceeded', 'too late'));
   await waitFor(() => events.length > 1, { what: 'the abort' });
   t.deepEqual(events, ['begun', 'aborted']);
-  call.reply(true);
+  thread.notify(GO_ON, undefined);
   t.like(await failure, { code: 'deadline_exceeded', details: { receivedBytes: 7 } });
 });
 

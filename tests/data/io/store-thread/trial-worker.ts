@@ -6,8 +6,9 @@ import { PortCalls, type CallName } from '../../../../src/data/io/store-thread/t
 
 export const THREAD_ID: CallName<undefined, number> = 'thread-id';
 export const CRASH: CallName<undefined> = 'crash';
-/** Ends when it is aborted, and then only after a reply. */
-export const WAIT: CallName<undefined, void, 'begun' | 'aborted', true> = 'wait';
+/** Ends when it is aborted, and then only after `GO_ON`. */
+export const WAIT: CallName<undefined, void, 'begun' | 'aborted'> = 'wait';
+export const GO_ON: CallName<undefined> = 'go-on';
 /** Calls `HOLD` in the main thread, and never replies. */
 export const TAKE: CallName<undefined> = 'take';
 export const HOLD: CallName<undefined, void, true, true> = 'hold';
@@ -19,11 +20,13 @@ if (workerData === 'trial') {
   main.on(CRASH, () => {
     throw new Error('a planted crash');
   });
-  main.handle(WAIT, async (_, { signal, emit, reply }) => {
+  main.handle(WAIT, async (_, { signal, emit }) => {
     emit('begun');
     await once(signal, 'abort');
     emit('aborted');
-    await reply;
+    await new Promise((resolve) => {
+      main.on(GO_ON, resolve);
+    });
     const { code, message } = signal.reason as RingloadError;
     throw new RingloadError(code, message, { details: { receivedBytes: 7 } });
   });

@@ -6,6 +6,7 @@
  * given in pieces, one after another, and the thread tells how each ended. Heads wait in the thread
  * for the first bytes, so that until then another answer may take their place.
  */
+import type { MessagePort } from 'node:worker_threads';
 import type { GateBounds } from '../../../../base/descriptors.ts';
 import type { WireError } from '../../../../base/errors.ts';
 import type { TlsPort } from '../../../../base/tls-files.ts';
@@ -69,6 +70,8 @@ export type SentPiece =
   | { readonly kind: 'place'; readonly range: ServedRange }
   /** What another peer answers to `open` with this id. */
   | { readonly kind: 'held'; readonly heldId: number }
+  /** Of another thread, see `chunk-port.ts`. */
+  | { readonly kind: 'remote'; readonly port: MessagePort }
   | { readonly kind: 'chunk'; readonly bytes: Uint8Array };
 
 export type ToAnswering =
@@ -93,8 +96,8 @@ export type ToAnswering =
     }
   /** What was sent cannot be completed. */
   | { readonly kind: 'cut'; readonly id: number }
-  /** So many bytes of the request's body were taken. The first message says that it is wanted. */
-  | { readonly kind: 'taken'; readonly id: number; readonly bytes: number }
+  /** The request's body goes into this port, see `chunk-port.ts`. */
+  | { readonly kind: 'body'; readonly id: number; readonly port: MessagePort }
   | {
       readonly kind: 'open';
       readonly heldId: number;
@@ -129,8 +132,6 @@ export type FromAnswering =
       /** Present for an inner request: the request whose body needs it. */
       readonly outerId?: number | undefined;
     }
-  | { readonly kind: 'body'; readonly id: number; readonly bytes: Uint8Array }
-  | { readonly kind: 'body-end'; readonly id: number; readonly isWhole: boolean }
   /** A piece has ended. */
   | { readonly kind: 'ended'; readonly id: number; readonly end: PieceEnd }
   /** The answer was sent, or the client is gone. The last message about this request. */
@@ -149,4 +150,12 @@ export interface PieceEnd {
     | { readonly kind: 'damaged' }
     | { readonly kind: 'unread'; readonly systemCode: string; readonly message: string }
     | { readonly kind: 'broken'; readonly error: WireError };
+}
+
+/** The port that a message takes along. Whoever drops the message has to close it. */
+export function portOf(message: ToAnswering): MessagePort | undefined {
+  if (message.kind === 'body') return message.port;
+  return message.kind === 'piece' && message.piece.kind === 'remote'
+    ? message.piece.port
+    : undefined;
 }

@@ -15,7 +15,12 @@ import type { CloseOrder, ThreadNews } from '../../serving-thread.ts';
 import { HotBlocks, HOT_AGE_MS } from '../sending/hot-blocks.ts';
 import { SendBuffers } from '../sending/send-buffers.ts';
 import { SourceFiles } from '../sending/source-files.ts';
-import type { AnswerOptions, FromAnswering, ToAnswering } from './answer-messages.ts';
+import {
+  portOf,
+  type AnswerOptions,
+  type FromAnswering,
+  type ToAnswering,
+} from './answer-messages.ts';
 import { ClientPorts, type ClientRequest } from './client-ports.ts';
 import { HttpExchange, type ExchangeParts, type ForwardedRequest } from './http-exchange.ts';
 import { InnerWriter } from './inner-response.ts';
@@ -216,6 +221,7 @@ export class Answering {
         this.#endIfDone();
         break;
       default:
+        if (!this.#exchanges.has(message.id)) portOf(message)?.close();
         this.#exchanges.get(message.id)?.hear(message);
     }
   }

@@ -3,7 +3,14 @@
  * another, and whatever cannot be completed costs the client its connection.
  */
 import type { IncomingMessage } from 'node:http';
+import type { MessagePort } from 'node:worker_threads';
 import { RingloadError, toRingloadError, toWireError } from '../../../../base/errors.ts';
+import {
+  ChunkReceiver,
+  ChunkSender,
+  GONE,
+  INTERRUPTED,
+} from '../../../../data/io/store-thread/chunk-port.ts';
 import type { Resumed } from '../../../../data/pieces.ts';
 import type { GuestClient, ProducedBody, RequestHead } from '../../../own-answers.ts';
 import type {
@@ -42,8 +49,6 @@ export interface ForwardedRequest {
   readonly outerId?: number | undefined;
 }
 
-/** Most bytes of a request's body that are on their way to the main thread. */
-const WINDOW_BYTES = 1024 * 1024;
 /** Most bytes of an unwanted body that are thrown away before the client is cut off. */
 const UNWANTED_MAX_BYTES = 64 * 1024 * 1024;
 
@@ -62,7 +67,8 @@ export class HttpExchange implements SendOutlet {
   #sentBytes = 0;
   /** Ends what is being sent. */
   #stop: (() => void) | undefined;
-  #untakenBytes = 0;
+  /** Passes the body on to the thread that reads it. */
+  #sender: ChunkSender | undefined;
   #unwantedBytes = 0;
   #wantsBody: boolean;
   /** The answer is given: what still comes is thrown away. */
@@ -105,13 +111,13 @@ export class HttpExchange implements SendOutlet {
         break;
       case 'produce':
         this.#head = { ...message.head, length: Infinity };
-        void this.#produce(message.order);
+        void this.#sendAll(() => this.#parts.produce(message.order, this.id));
         break;
       case 'cut':
         this.#response.destroy();
         break;
-      case 'taken':
-        this.#taken(message.bytes);
+      case 'body':
+        this.#connectBody(message.port);
     }
   }
 
@@ -130,40 +136,42 @@ export class HttpExchange implements SendOutlet {
     else response.write(bytes, done);
   }
 
+  /** The body waits until a reader is connected. */
   #takeBody(request: IncomingMessage): void {
-    const { tell } = this.#parts;
     request.on('error', ignore);
     request.on('data', (bytes: Buffer) => {
-      if (this.#isOver) return;
-      if (this.#isAnswered) {
-        this.#throwAway(bytes.length);
-        return;
-      }
-      this.#untakenBytes += bytes.length;
-      if (this.#untakenBytes >= WINDOW_BYTES) this.#rest();
-      tell({ kind: 'body', id: this.id, bytes });
+      if (this.#isAnswered) this.#throwAway(bytes.length);
+      else this.#sender?.write(bytes);
+      if (this.#sender?.hasRoom !== true) this.#adjustFlow();
     });
     request.once('end', () => {
       if (!this.#isAnswered) this.#response.socket?.setTimeout(0);
-      tell({ kind: 'body-end', id: this.id, isWhole: true });
-    });
-    request.once('close', () => {
-      if (!request.complete) tell({ kind: 'body-end', id: this.id, isWhole: false });
+      this.#sender?.end();
     });
     request.pause();
-    if (this.#wantsBody) this.#receive();
   }
 
-  #receive(): void {
-    const isWhole = this.#body?.complete === true;
-    this.#response.socket?.setTimeout(isWhole ? 0 : this.#parts.bodyStallMs);
-    this.#body?.resume();
+  #connectBody(port: MessagePort): void {
+    this.#sender = new ChunkSender(port, () => {
+      this.#adjustFlow();
+    });
+    if (this.#isAnswered) this.#sender.end(GONE);
+    else if (this.#body?.readableEnded !== false) this.#sender.end();
+    this.#adjustFlow();
   }
 
-  /** Stops the time-out of the body: the client is not the cause of this wait. */
-  #rest(): void {
-    this.#body?.pause();
-    this.#response.socket?.setTimeout(0);
+  /** Receives the body while its reader has room. Only then does the client's time run. */
+  #adjustFlow(): void {
+    const body = this.#body;
+    if (!body || body.readableEnded || this.#isAnswered || this.#isOver) return;
+    if (!this.#wantsBody && this.#sender?.isWanted === true) {
+      this.#wantsBody = true;
+      this.#response.writeContinue();
+    }
+    const isFlowing = this.#wantsBody && this.#sender?.hasRoom === true;
+    this.#response.socket?.setTimeout(isFlowing && !body.complete ? this.#parts.bodyStallMs : 0);
+    if (isFlowing) body.resume();
+    else body.pause();
   }
 
   #throwAway(bytes: number): void {
@@ -171,26 +179,19 @@ export class HttpExchange implements SendOutlet {
     if (this.#unwantedBytes > UNWANTED_MAX_BYTES) this.#body?.destroy();
   }
 
-  #taken(bytes: number): void {
-    if (!this.#wantsBody) {
-      this.#wantsBody = true;
-      this.#response.writeContinue();
-    }
-    this.#untakenBytes -= bytes;
-    if (this.#untakenBytes < WINDOW_BYTES) this.#receive();
-  }
-
   #answer({ status, headers, body }: PlainAnswer): void {
     const response = this.#response;
     if (response.headersSent) return void response.destroy();
     this.#watch();
     const request = this.#body;
+    this.#isAnswered = true;
+    this.#sender?.end(GONE);
     if (!request || request.complete) {
+      request?.resume();
       response.writeHead(status, headers as string[]);
       response.end(body);
       return;
     }
-    this.#isAnswered = true;
     // A client that waits for `100 Continue` may or may not send its body: the next bytes are unknown.
     const fields = this.#wantsBody ? headers : [...headers, 'connection', 'close'];
     response.writeHead(status, fields as string[]);
@@ -220,7 +221,8 @@ export class HttpExchange implements SendOutlet {
     this.#watch();
     if (piece.kind === 'place') this.#sendPlace(piece.range);
     else if (piece.kind === 'held') this.#sendHeld(piece.heldId);
-    else this.#sendChunk(piece.bytes);
+    else if (piece.kind === 'chunk') this.#sendChunk(piece.bytes);
+    else void this.#sendAll(() => new ChunkReceiver(piece.port, INTERRUPTED));
   }
 
   #sendPlace(range: Extract<SentPiece, { kind: 'place' }>['range']): void {
@@ -258,15 +260,17 @@ export class HttpExchange implements SendOutlet {
     });
   }
 
-  /** Never rejects. */
-  async #produce(order: unknown): Promise<void> {
+  /** Sends chunks as one piece. Never rejects. */
+  async #sendAll(
+    open: () => AsyncIterable<Uint8Array> & Partial<Pick<ProducedBody, 'recycle'>>,
+  ): Promise<void> {
     let sentBytes = 0;
     try {
-      const body = this.#parts.produce(order, this.id);
+      const body = open();
       for await (const chunk of body) {
         if (!(await this.#sendProduced(chunk))) return;
         sentBytes += chunk.length;
-        body.recycle(chunk);
+        body.recycle?.(chunk);
       }
       this.#ended({ sentBytes });
     } catch (thrown) {
@@ -284,7 +288,7 @@ export class HttpExchange implements SendOutlet {
       };
       this.#watch();
       this.write(Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length), (error) => {
-        this.#response.socket?.setTimeout(0);
+        if (this.#sentBytes !== this.#head?.length) this.#response.socket?.setTimeout(0);
         resolve(!error);
       });
     });
@@ -304,6 +308,7 @@ export class HttpExchange implements SendOutlet {
 
   #over(): void {
     this.#isOver = true;
+    this.#sender?.end(GONE);
     this.#stop?.();
     this.#stop = undefined;
     this.#parts.tell({ kind: 'over', id: this.id });

@@ -1,0 +1,144 @@
+/**
+ * A stream of bytes from one thread to another, through a message channel of its own. The main thread
+ * creates the channel and hands out its ends, so the bytes do not pass it.
+ *
+ * The sender posts chunks, then the end. The receiver posts how many bytes it has taken, first 0. At most
+ * a window of bytes is in transit. A port that closes before the end is an error for the receiver.
+ */
+import { MessageChannel, type MessagePort } from 'node:worker_threads';
+import { fromWireError, toWireError, RingloadError, type WireError } from '../../../base/errors.ts';
+
+const WINDOW_BYTES = 1024 * 1024;
+
+/** The end of a request's body that did not arrive whole. */
+export const GONE = new RingloadError('cancelled', 'the client went away');
+/** The end of a range whose sender has stopped. */
+export const INTERRUPTED = new RingloadError(
+  'ufs_unavailable',
+  'the read of the store was interrupted',
+);
+
+type ToReceiver = Uint8Array | { readonly error: WireError | undefined };
+
+export class ChunkSender {
+  readonly #port: MessagePort;
+  #untakenBytes = 0;
+  #isWanted = false;
+  #isClosed = false;
+
+  /** @param onChange called when the receiver takes bytes, and when the port closes */
+  constructor(port: MessagePort, onChange: () => void) {
+    this.#port = port;
+    port.on('message', (takenBytes: number) => {
+      this.#isWanted = true;
+      this.#untakenBytes -= takenBytes;
+      onChange();
+    });
+    port.once('close', () => {
+      this.#isClosed = true;
+      onChange();
+    });
+  }
+
+  /** Whether the receiver has begun to read. */
+  get isWanted(): boolean {
+    return this.#isWanted;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  get hasRoom(): boolean {
+    return !this.#isClosed && this.#untakenBytes < WINDOW_BYTES;
+  }
+
+  /** Takes the memory of `bytes` away from the caller, unless they are part of a larger buffer. */
+  write(bytes: Uint8Array): void {
+    const own = bytes.length === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes);
+    this.#untakenBytes += bytes.length;
+    this.#port.postMessage(own, [own.buffer as ArrayBuffer]);
+  }
+
+  /** Only the first call counts. */
+  end(error?: unknown): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#port.postMessage({ error: error === undefined ? undefined : toWireError(error) });
+    this.#port.close();
+  }
+}
+
+export class ChunkReceiver implements AsyncIterableIterator<Uint8Array> {
+  readonly #port: MessagePort;
+  readonly #lost: RingloadError;
+  #chunks: Uint8Array[] = [];
+  #isBegun = false;
+  #end: { readonly error: RingloadError | undefined } | undefined;
+  #wake: () => void = () => undefined;
+
+  /** @param lost the error if the sender's port closes before the end */
+  constructor(port: MessagePort, lost: RingloadError) {
+    this.#port = port;
+    this.#lost = lost;
+    port.on('message', (message: ToReceiver) => {
+      if (message instanceof Uint8Array) this.#chunks.push(message);
+      else this.#end ??= { error: message.error && fromWireError(message.error) };
+      this.#wake();
+    });
+    port.once('close', () => {
+      this.#end ??= { error: lost };
+      this.#wake();
+    });
+  }
+
+  /** Returns all that has arrived as one chunk: a slow consumer then needs fewer system calls. */
+  async next(): Promise<IteratorResult<Uint8Array>> {
+    if (!this.#isBegun) this.#port.postMessage(0);
+    this.#isBegun = true;
+    while (this.#chunks.length === 0) {
+      if (this.#end?.error) throw this.#end.error;
+      if (this.#end) return { done: true, value: undefined };
+      await new Promise<void>((resolve) => (this.#wake = resolve));
+    }
+    const [first, second] = this.#chunks;
+    const value = first && !second ? first : Buffer.concat(this.#chunks);
+    this.#chunks = [];
+    this.#port.postMessage(value.length);
+    return { done: false, value };
+  }
+
+  /** Stops reading. A waiting `next` fails. */
+  return(): Promise<IteratorResult<Uint8Array>> {
+    this.#end ??= { error: this.#lost };
+    this.#port.close();
+    return Promise.resolve({ done: true, value: undefined });
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+}
+
+/** Bytes that another thread has. Either read them here, or connect a third thread; only once. */
+export class RemoteChunks implements AsyncIterable<Uint8Array> {
+  readonly #handOver: (port: MessagePort) => void;
+  readonly #lost: RingloadError;
+
+  /** @param handOver gives the port to the sender, or closes it if the sender is gone */
+  constructor(handOver: (port: MessagePort) => void, lost: RingloadError) {
+    this.#handOver = handOver;
+    this.#lost = lost;
+  }
+
+  /** The receiver's port. Post it in this turn of the event loop: later it may be closed. */
+  connect(): MessagePort {
+    const { port1, port2 } = new MessageChannel();
+    this.#handOver(port1);
+    return port2;
+  }
+
+  [Symbol.asyncIterator](): ChunkReceiver {
+    return new ChunkReceiver(this.connect(), this.#lost);
+  }
+}
