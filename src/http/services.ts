@@ -16,6 +16,7 @@ import type { CheckEvent, CheckList, FreeEvent, FreeStatus } from '../cached/rep
 import type { LinkLimit } from '../ufs/under-store.ts';
 import type { VerifyEvent } from '../verify/report.ts';
 import type * as schemas from './schemas/cluster.ts';
+import type { children } from './schemas/files.ts';
 import type { ValueOf } from './schemas/json-schema.ts';
 
 export type { JobRef, MountRecord };
@@ -151,12 +152,8 @@ export interface ChildrenRequest extends LinkLimit {
   readonly isRecursive?: boolean;
 }
 
-export interface ChildrenPage {
-  readonly directories: readonly string[];
-  readonly files: readonly Pick<FileRecord, 'path' | 'sizeBytes' | 'mtimeMs' | 'version'>[];
-  /** Absent on the last page. */
-  readonly next?: string;
-}
+/** `next` is absent on the last page. */
+export type ChildrenPage = ValueOf<typeof children>;
 
 export interface DirectoryService {
   /**

@@ -13,9 +13,10 @@ import {
   type JobStatus,
   type TaskIncident,
 } from '../../job/report/job-status.ts';
+import type { LoadPlan, PlannedEviction } from '../../job/report/load-plan.ts';
 import type { JobSpec } from '../../job/spec/spec.ts';
 import type { VerifyEvent } from '../../verify/report.ts';
-import type { JobService } from '../services.ts';
+import type { JobService, PlanService } from '../services.ts';
 import { requireAdmin, requirePath, type Use } from './use.ts';
 
 const TASK_PATH = /UfsPath=(.*?), ShardingKey=/s;
@@ -31,7 +32,7 @@ export class CallerJobs implements JobService {
 
   async submit(spec: JobSpec): ReturnType<JobService['submit']> {
     const roots = rootsOf(spec);
-    const answer = await this.#jobs.submit(await specFor(this.#use, spec), this.#mayLoad());
+    const answer = await this.#jobs.submit(await specFor(this.#use, spec), mayLoad(this.#use));
     if (answer.outcome !== 'already-running') {
       const more = roots.length > 1 ? ` and ${String(roots.length - 1)} more` : '';
       this.#use.note({ action: 'submit', subject: `${spec.path}${more}`, details: answer.jobId });
@@ -59,7 +60,7 @@ export class CallerJobs implements JobService {
   async retry(ref: JobRef): ReturnType<JobService['retry']> {
     const own = await this.#own(ref);
     if (!own) throw missing(ref);
-    const answer = await this.#jobs.retry(own, this.#mayLoad());
+    const answer = await this.#jobs.retry(own, mayLoad(this.#use));
     this.#use.note({ action: 'retry', subject: refText(ref), details: answer.jobId });
     return answer;
   }
@@ -137,14 +138,6 @@ export class CallerJobs implements JobService {
     return this.#use.caller.paths !== undefined;
   }
 
-  /** Checks the lines of an index file, which only the service reads. */
-  #mayLoad(): ((path: string) => void) | undefined {
-    if (!this.#isLimited) return undefined;
-    return (path) => {
-      requirePath(this.#use, path);
-    };
-  }
-
   #sees({ spec }: JobStatus): boolean {
     return rootsOf(spec).every((path) => mayUse(this.#use.caller, path));
   }
@@ -157,8 +150,43 @@ export class CallerJobs implements JobService {
   }
 }
 
+/** Plans of the loads that the caller may submit. Evictions of other paths are shown without names. */
+export function plansFor(plans: PlanService, use: Use): PlanService {
+  const { caller } = use;
+  if (caller.paths === undefined) return plans;
+  return {
+    plan: async (spec, withinMs, signal) => {
+      const plan = await plans.plan(await specFor(use, spec), withinMs, signal, mayLoad(use));
+      return {
+        ...plan,
+        spec: shownSpec(plan.spec),
+        warnings: plan.warnings.map((warning) => textFor(caller, warning)),
+        failedFiles: await failuresFor(use, plan.failedFiles, true),
+        evictions: plan.evictions.map((each) => withoutNames(each, use)),
+      } satisfies LoadPlan;
+    },
+  };
+}
+
+function withoutNames(eviction: PlannedEviction, { caller }: Use): PlannedEviction {
+  const { path, rule, ...rest } = eviction;
+  return {
+    ...rest,
+    ...(path !== undefined && mayUse(caller, path) && { path }),
+    ...(rule !== undefined && mayUse(caller, rule) && { rule }),
+  };
+}
+
+/** Checks the lines of an index file, which only the service reads. */
+function mayLoad(use: Use): ((path: string) => void) | undefined {
+  if (use.caller.paths === undefined) return undefined;
+  return (path) => {
+    requirePath(use, path);
+  };
+}
+
 /** The load as the caller may have it done. @throws forbidden for a path of others */
-export async function specFor(use: Use, spec: JobSpec): Promise<JobSpec> {
+async function specFor(use: Use, spec: JobSpec): Promise<JobSpec> {
   const roots = rootsOf(spec);
   for (const path of roots) requirePath(use, path);
   if (spec.evenPinned) requireAdmin(use, 'load with evenPinned');
@@ -168,7 +196,7 @@ export async function specFor(use: Use, spec: JobSpec): Promise<JobSpec> {
 }
 
 /** Others may see the job, and must not learn the paths of who submitted it. */
-export function shownSpec({ linksWithin: _, ...spec }: JobSpec): JobSpec {
+function shownSpec({ linksWithin: _, ...spec }: JobSpec): JobSpec {
   return spec;
 }
 
@@ -176,7 +204,7 @@ export function shownSpec({ linksWithin: _, ...spec }: JobSpec): JobSpec {
  * The job of another principal may have followed links or the lines of an index file to any file.
  * @param isConfined the job has followed no link out of the caller's paths
  */
-export async function failuresFor<
+async function failuresFor<
   Failure extends Pick<FailedFile, 'path'> & { readonly message?: string },
 >(
   { caller, links }: Use,

@@ -2,7 +2,7 @@
  * The services as one caller may use them: what it may not use is refused or left out, and what it
  * changes is noted. Routes have no other way to files, jobs, caches and the cluster.
  */
-import { mayUse } from '../../access/principal.ts';
+import { mayUse, partsOf } from '../../access/principal.ts';
 import { messageFor, textFor } from '../../access/shown-text.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { ClusterEvent } from '../../cluster/cluster-events.ts';
@@ -13,13 +13,13 @@ import type {
   DoctorService,
   EventService,
   HttpServices,
+  MountAnswer,
+  MountService,
   SupportService,
 } from '../services.ts';
 import { CallerCache } from './caller-cache.ts';
 import { CallerFiles, directoriesFor } from './caller-files.ts';
-import { CallerJobs } from './caller-jobs.ts';
-import { CallerMounts } from './caller-mounts.ts';
-import { plansFor } from './caller-plans.ts';
+import { CallerJobs, plansFor } from './caller-jobs.ts';
 import type { Use } from './use.ts';
 
 export type CallerServices = Omit<
@@ -35,7 +35,7 @@ export function servicesFor(services: CallerServices, use: Use): CallerServices 
     directories: directoriesFor(services.directories, use),
     cache: new CallerCache(services.cache, use),
     cluster: notedCluster(services.cluster, use),
-    mounts: new CallerMounts(services.mounts, use),
+    mounts: mountsFor(services.mounts, use),
     audit: auditFor(services.audit, use),
     events: eventsFor(services.events, use),
     history: services.history,
@@ -129,6 +129,50 @@ function notedCluster(cluster: ClusterService, { caller, note }: Use): ClusterSe
     remove: async (id, options) => {
       await cluster.remove(id, options);
       note({ action: 'remove', subject: id, ...(options.force && { details: 'force' }) });
+    },
+  };
+}
+
+/** Lists show the mounts that contain the caller's paths or lie below them. */
+function mountsFor(mounts: MountService, { caller, note }: Use): MountService {
+  // The message does not repeat the path, because a key may have been typed into it.
+  const requireOwn = (path: string): void => {
+    if (mayUse(caller, path)) return;
+    const own = caller.paths?.join(', ') ?? '';
+    throw new RingloadError('forbidden', `${caller.name} may only mount below ${own}`);
+  };
+  const noted = (answer: MountAnswer): MountAnswer => {
+    const { path, ...settings } = answer.mount;
+    note({ action: 'mount', subject: path, details: JSON.stringify(settings) });
+    return answer;
+  };
+  return {
+    list: async () => {
+      const list = await mounts.list();
+      const shown = list.mounts
+        .filter(({ path }) => partsOf(caller, path).length > 0)
+        .map((mount) => ({
+          ...mount,
+          // The reason is the error of the last request to the store, whoever caused it.
+          peers: mount.peers.map((peer) =>
+            peer.reason === undefined ? peer : { ...peer, reason: textFor(caller, peer.reason) },
+          ),
+        }));
+      return { ...list, mounts: shown };
+    },
+    add: async (path, settings) => {
+      requireOwn(path);
+      return noted(await mounts.add(path, settings));
+    },
+    set: async (path, changes) => {
+      requireOwn(path);
+      return noted(await mounts.set(path, changes));
+    },
+    remove: async (path) => {
+      requireOwn(path);
+      const answer = await mounts.remove(path);
+      if (answer.removed) note({ action: 'mount', subject: path, details: 'removed' });
+      return answer;
     },
   };
 }
