@@ -62,3 +62,37 @@ export async function withTimeout<T>(
     timer.cancel();
   }
 }
+
+/** Calls `work` again and again, each time `pauseMs` after the last call has ended, until cancelled. */
+export function repeat(clock: Clock, pauseMs: number, work: () => Promise<void> | void): Timer {
+  let timer: Timer | undefined;
+  const run = (): void => {
+    const running = work();
+    if (running) void running.finally(next);
+    else next();
+  };
+  const next = (): void => {
+    timer &&= clock.setTimer(pauseMs, run);
+  };
+  timer = clock.setTimer(pauseMs, run);
+  return {
+    cancel: () => {
+      timer?.cancel();
+      timer = undefined;
+    },
+  };
+}
+
+/** Checks the condition every 10 ms. Resolves with false if it does not hold within `timeoutMs`. */
+export async function pollUntil(
+  clock: Clock,
+  timeoutMs: number,
+  holds: () => boolean,
+): Promise<boolean> {
+  const untilMs = clock.nowMs() + timeoutMs;
+  while (!holds()) {
+    if (clock.nowMs() > untilMs) return false;
+    await sleep(clock, 10);
+  }
+  return true;
+}

@@ -89,3 +89,16 @@ export class WorkLimit {
     next.begin();
   };
 }
+
+/** Works on the items in their order, on `maxCount` at a time. Rejects with the first error. */
+export async function forEachAtOnce<T>(
+  items: readonly T[],
+  maxCount: number,
+  work: (item: T, index: number) => Promise<void>,
+): Promise<void> {
+  const left = items.entries();
+  const worker = async (): Promise<void> => {
+    for (const [index, item] of left) await work(item, index);
+  };
+  await Promise.all(Array.from({ length: Math.min(maxCount, items.length) }, worker));
+}

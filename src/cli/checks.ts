@@ -1,5 +1,6 @@
 /** `doctor`: gathers the checks of all peers and those from this machine, and writes them as lines. */
 import { type RingloadError, toRingloadError } from '../base/errors.ts';
+import { forEachAtOnce } from '../base/work-limit.ts';
 import type { CheckLevel, CheckResult, ClusterChecks, ClusterView } from '../http/services.ts';
 import type { RingloadClient } from './client/client.ts';
 import type { CliContext } from './context.ts';
@@ -96,19 +97,15 @@ async function waysFromHere(
   let slowestMs = 0;
   // The peers report a member that they cannot reach either.
   const running = members.filter(({ reachable }) => reachable !== false);
-  const left = running.values();
-  const inTurns = async (): Promise<void> => {
-    for (const { address } of left) {
-      try {
-        slowestMs = Math.max(slowestMs, await client.reach(address));
-      } catch (thrown) {
-        const text = `this machine cannot reach peer ${toRingloadError(thrown).message}`;
-        const remedy = 'open its REST port for clients, or leave this peer out of --peer';
-        failed.push(at(HERE, { level: 'note', subject: 'network', text, remedy }));
-      }
+  await forEachAtOnce(running, TURN_COUNT, async ({ address }) => {
+    try {
+      slowestMs = Math.max(slowestMs, await client.reach(address));
+    } catch (thrown) {
+      const text = `this machine cannot reach peer ${toRingloadError(thrown).message}`;
+      const remedy = 'open its REST port for clients, or leave this peer out of --peer';
+      failed.push(at(HERE, { level: 'note', subject: 'network', text, remedy }));
     }
-  };
-  await Promise.all(Array.from({ length: TURN_COUNT }, inTurns));
+  });
   if (failed.length > 0) return failed;
   const which = running.length < members.length ? 'the peers that run' : 'every peer';
   const text = `this machine reaches ${which}, within ${formatDuration(slowestMs)}`;

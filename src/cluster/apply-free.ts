@@ -10,7 +10,7 @@ import type { ClusterState } from './cluster-state.ts';
 import type { CommandOf } from './commands.ts';
 import type { FreeRecord } from './frees.ts';
 import { isActiveState, rootsOf } from './job-record.ts';
-import { isPresent } from './member.ts';
+import { isPresent, presentIds } from './member.ts';
 import { RootSearch } from './root-search.ts';
 
 /** Most frees that may wait for members. Beyond it a free is refused until the absent members are back or removed. */
@@ -54,7 +54,7 @@ function free(
     pins: [...state.rules.values()].flatMap(({ path: above, pinned }) =>
       !evenPinned && pinned !== undefined && touches(above) ? [{ path: above, pinned }] : [],
     ),
-    waitsFor: [...state.members.values()].filter(isPresent).map(({ id }) => id),
+    waitsFor: presentIds(state.members),
   };
   const jobs = withLastFree(state.jobs, record);
   const frees = bounded([...state.frees, record]);

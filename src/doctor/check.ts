@@ -1,6 +1,7 @@
 /** Forms the results of checks. */
 import { withTimeout, type Clock } from '../base/clock.ts';
 import { toRingloadError } from '../base/errors.ts';
+import { unlessAborted } from '../base/stop-signal.ts';
 import type { CheckResult } from '../http/services.ts';
 
 export function ok(subject: string, text: string): CheckResult {
@@ -30,21 +31,11 @@ export async function inTime(
   work: (signal: AbortSignal) => Promise<readonly CheckResult[]>,
 ): Promise<readonly CheckResult[]> {
   try {
-    return await withTimeout(clock, maxMs, (signal) =>
-      Promise.race([work(signal), untilAborted(signal)]),
-    );
+    return await withTimeout(clock, maxMs, (signal) => unlessAborted(work(signal), signal));
   } catch (thrown) {
     const { code, message } = toRingloadError(thrown);
     const isLate = code === 'deadline_exceeded';
     const text = isLate ? `no result within ${String(maxMs / 1000)} s` : message;
     return [wrong(subject, text, `see the log of the peer`)];
   }
-}
-
-function untilAborted(signal: AbortSignal): Promise<never> {
-  return new Promise((_, reject) => {
-    signal.addEventListener('abort', () => {
-      reject(toRingloadError(signal.reason));
-    });
-  });
 }

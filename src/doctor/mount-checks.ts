@@ -2,6 +2,7 @@
 import { type Clock, withTimeout } from '../base/clock.ts';
 import { type RingloadError, toRingloadError } from '../base/errors.ts';
 import { formatSize, MIB } from '../base/units.ts';
+import { forEachAtOnce } from '../base/work-limit.ts';
 import type { CheckResult } from '../http/services.ts';
 import type { UfsObject, UnderStore, UnderStores } from '../ufs/under-store.ts';
 import { note, ok, wrong } from './check.ts';
@@ -27,19 +28,11 @@ export async function checkMounts(options: MountOptions): Promise<readonly Check
   if (mounts.length === 0) {
     return [note(MOUNT, 'there is no mount', 'ringload mount add s3://bucket')];
   }
-  const results = new Map<string, readonly CheckResult[]>();
-  const left = mounts.values();
-  const inTurns = async (): Promise<void> => {
-    for (const path of left) {
-      const checks = await checkMount(path, options);
-      results.set(
-        path,
-        checks.map((check) => ({ ...check, path })),
-      );
-    }
-  };
-  await Promise.all(Array.from({ length: TURN_COUNT }, inTurns));
-  return mounts.flatMap((path) => results.get(path) ?? []);
+  const results: CheckResult[][] = [];
+  await forEachAtOnce(mounts, TURN_COUNT, async (path, at) => {
+    results[at] = (await checkMount(path, options)).map((check) => ({ ...check, path }));
+  });
+  return results.flat();
 }
 
 async function checkMount(path: string, options: MountOptions): Promise<readonly CheckResult[]> {

@@ -1,6 +1,7 @@
 /** Checks whether this peer reaches the others: by links, and at their data ports. */
 import { connect } from 'node:net';
 import type { PeerId } from '../base/ids.ts';
+import { forEachAtOnce } from '../base/work-limit.ts';
 import type { Member } from '../cluster/member.ts';
 import type { CheckResult } from '../http/services.ts';
 import { REFUSALS, type RefusalReason } from '../peer/handshake/refusal.ts';
@@ -46,11 +47,9 @@ export async function checkReach(
 ): Promise<readonly CheckResult[]> {
   const others = members.filter(({ id }) => id !== self);
   const results: CheckResult[] = [];
-  const left = others.values();
-  const inTurns = async (): Promise<void> => {
-    for (const member of left) results.push(...(await checkMember(member, network, hasLeader)));
-  };
-  await Promise.all(Array.from({ length: TURN_COUNT }, inTurns));
+  await forEachAtOnce(others, TURN_COUNT, async (member) => {
+    results.push(...(await checkMember(member, network, hasLeader)));
+  });
   if (results.length > 0 || others.length === 0) return results;
   return [ok(NETWORK, 'reaches the REST and the data port of every other peer')];
 }

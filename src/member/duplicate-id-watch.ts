@@ -14,7 +14,7 @@
  * timeout. So only a process that one member names for longer than that counts as a twin. The time is
  * counted in answers, so that a stall of this peer or of the member adds nothing to it.
  */
-import { sleep, type Clock, type Timer } from '../base/clock.ts';
+import { sleep, type Clock, type Timer, repeat } from '../base/clock.ts';
 import { RingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
 import { gather } from '../base/peer-call.ts';
@@ -68,8 +68,7 @@ export async function refuseDuplicateId(
 /** Asks every two seconds, for as long as this peer runs. */
 export class DuplicateIdWatch {
   readonly #options: DuplicateIdOptions;
-  #timer: Timer | undefined;
-  #closed = false;
+  readonly #timer: Timer;
   #counts: Sightings = new Map();
   #find: (error: RingloadError) => void = () => undefined;
 
@@ -87,21 +86,11 @@ export class DuplicateIdWatch {
 
   constructor(options: DuplicateIdOptions) {
     this.#options = options;
-    this.#next();
+    this.#timer = repeat(options.clock, WATCH_MS, () => this.#look());
   }
 
   close(): void {
-    this.#closed = true;
-    this.#timer?.cancel();
-  }
-
-  #next(): void {
-    if (this.#closed) return;
-    this.#timer = this.#options.clock.setTimer(WATCH_MS, () => {
-      void this.#look().then(() => {
-        this.#next();
-      });
-    });
+    this.#timer.cancel();
   }
 
   async #look(): Promise<void> {

@@ -6,7 +6,7 @@
  * is itself, and they answer with their own address and those of all members that have asked. So one
  * address that leads to a member is enough for all.
  */
-import type { Clock, Timer } from '../base/clock.ts';
+import { type Clock, type Timer, repeat } from '../base/clock.ts';
 import type { PeerId } from '../base/ids.ts';
 import type { AddressBook, Place } from './address-book.ts';
 import type { PeerCalls } from './peer-calls.ts';
@@ -30,8 +30,7 @@ export interface SearchOptions {
 
 export class MemberSearch {
   readonly #options: SearchOptions;
-  #timer: Timer | undefined;
-  #isClosed = false;
+  readonly #timer: Timer | undefined;
 
   constructor(options: SearchOptions) {
     this.#options = options;
@@ -39,21 +38,12 @@ export class MemberSearch {
       this.#note(places);
       return this.#places();
     });
-    if (options.addresses.length > 0) this.#next();
+    if (options.addresses.length === 0) return;
+    this.#timer = repeat(options.clock, SEARCH_EVERY_MS, () => this.#search());
   }
 
   close(): void {
-    this.#isClosed = true;
     this.#timer?.cancel();
-  }
-
-  #next(): void {
-    if (this.#isClosed) return;
-    this.#timer = this.#options.clock.setTimer(SEARCH_EVERY_MS, () => {
-      void this.#search().then(() => {
-        this.#next();
-      });
-    });
   }
 
   async #search(): Promise<void> {

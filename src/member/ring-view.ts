@@ -1,6 +1,6 @@
 /** The current ring and which of its members can be reached, as schedulers, readers and repair need it. */
 import type { PeerId } from '../base/ids.ts';
-import { isOnRing, isPresent } from '../cluster/member.ts';
+import { isOnRing, presentIds } from '../cluster/member.ts';
 import type { ClusterState } from '../cluster/cluster-state.ts';
 import type { Placement } from '../job/placement.ts';
 import type { FirstOwners } from './first-owners.ts';
@@ -94,7 +94,7 @@ export class RingView {
   }
 
   #present(): PeerId[] {
-    return [...this.#state().members.values()].filter(isPresent).map(({ id }) => id);
+    return presentIds(this.#state().members);
   }
 
   #draining(): PeerId[] {

@@ -2,8 +2,9 @@
  * Whether each mount's store can be reached from this peer. Every call to a store tells it; an S3 store that
  * got no request for a minute is asked for one key.
  */
-import { sleep, withTimeout, type Clock, type Timer } from '../base/clock.ts';
+import { sleep, withTimeout, type Clock, type Timer, repeat } from '../base/clock.ts';
 import { toRingloadError, type ErrorCode, type RingloadError } from '../base/errors.ts';
+import { forEachAtOnce } from '../base/work-limit.ts';
 import type { UnderStores } from '../ufs/under-store.ts';
 
 export interface StoreState {
@@ -43,7 +44,7 @@ export class MountHealth {
   /** Begins to look after the stores that are not used. */
   watch(stores: UnderStores): void {
     this.#stores = stores;
-    this.#lookLater();
+    this.#timer = repeat(this.#clock, LOOK_INTERVAL_MS, () => this.#probeIdle());
   }
 
   /** A call to the store of the mount has ended. */
@@ -85,18 +86,14 @@ export class MountHealth {
     this.#stores = undefined;
   }
 
-  #lookLater(): void {
-    this.#timer = this.#clock.setTimer(LOOK_INTERVAL_MS, () => {
-      const mounts = this.#stores?.mounts ?? [];
-      for (const mount of this.#heard.keys())
-        if (!mounts.includes(mount)) this.#heard.delete(mount);
-      // One key of a directory or of a repository may cost a look at all of it.
-      const idle = mounts.filter(
-        (mount) => mount.startsWith('s3://') && this.#isOlder(mount, LOOK_INTERVAL_MS),
-      );
-      void this.#probeAll(idle);
-      if (this.#stores) this.#lookLater();
-    });
+  #probeIdle(): void {
+    const mounts = this.#stores?.mounts ?? [];
+    for (const mount of this.#heard.keys()) if (!mounts.includes(mount)) this.#heard.delete(mount);
+    // One key of a directory or of a repository may cost a look at all of it.
+    const idle = mounts.filter(
+      (mount) => mount.startsWith('s3://') && this.#isOlder(mount, LOOK_INTERVAL_MS),
+    );
+    void this.#probeAll(idle);
   }
 
   #isOlder(mount: string, ageMs: number): boolean {
@@ -104,12 +101,8 @@ export class MountHealth {
     return heard === undefined || this.#clock.nowMs() - heard.atMs > ageMs;
   }
 
-  async #probeAll(mounts: readonly string[]): Promise<void> {
-    const left = mounts.values();
-    const inTurns = async (): Promise<void> => {
-      for (const mount of left) await this.#probe(mount);
-    };
-    await Promise.all(Array.from({ length: PROBE_MAX_COUNT }, inTurns));
+  #probeAll(mounts: readonly string[]): Promise<void> {
+    return forEachAtOnce(mounts, PROBE_MAX_COUNT, (mount) => this.#probe(mount));
   }
 
   /** The call tells {@link note} its end, as all calls do. */

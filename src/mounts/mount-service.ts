@@ -1,5 +1,5 @@
 /** Changes the mounts of the cluster through Raft, and shows what each peer says about them. */
-import { sleep, type Clock } from '../base/clock.ts';
+import { type Clock, pollUntil } from '../base/clock.ts';
 import type { PeerId } from '../base/ids.ts';
 import type { ClusterState } from '../cluster/cluster-state.ts';
 import { presentIds } from '../cluster/member.ts';
@@ -18,7 +18,6 @@ import { canonicalRoot, isAtOrBelow } from '../ufs/path.ts';
 import type { LiveMounts } from './live-mounts.ts';
 
 const COMMIT_DEADLINE_MS = 15_000;
-const LOOK_MS = 10;
 
 export interface MountServiceOptions extends Pick<ClusterParts, 'calls' | 'proposer'> {
   readonly state: () => ClusterState;
@@ -101,15 +100,11 @@ export class NodeMountService implements MountService {
     return members.filter((id) => responses.get(id) !== true);
   }
 
-  async #isInForce({ path, mount }: Expected): Promise<boolean> {
+  #isInForce({ path, mount }: Expected): Promise<boolean> {
     const { mounted, clock, calls } = this.#options;
     const wanted = JSON.stringify(mount);
-    const untilMs = clock.nowMs() + calls.mountInForce.deadlineMs / 2;
-    while (JSON.stringify(mounted.ofCluster(path) ?? null) !== wanted) {
-      if (clock.nowMs() > untilMs) return false;
-      await sleep(clock, LOOK_MS);
-    }
-    return true;
+    const isThere = (): boolean => JSON.stringify(mounted.ofCluster(path) ?? null) === wanted;
+    return pollUntil(clock, calls.mountInForce.deadlineMs / 2, isThere);
   }
 
   #members(): PeerId[] {

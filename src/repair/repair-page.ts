@@ -10,6 +10,7 @@
 import { toRingloadError } from '../base/errors.ts';
 import type { JobId, PeerId } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
+import { forEachAtOnce } from '../base/work-limit.ts';
 import type { FileCatalog, FileRecord } from '../cache/file-catalog.ts';
 import { expectedCopies } from './expected-copies.ts';
 import { bytesOf, placedAmong, planCopies, segmentCountOf } from './plan-copies.ts';
@@ -163,18 +164,15 @@ class PageRepair {
       .filter(({ path }) => !this.#outdated.has(path));
     const placed = await placedAmong(records, this.#ring, this.#options.network);
     for (const record of placed) this.#replaceForecast(record);
-    const waiting = records.filter((record) => !placed.has(record)).values();
-    const lane = async (): Promise<void> => {
-      for (const record of waiting) {
-        this.#signal.throwIfAborted();
-        try {
-          if (!(await this.#repairFile(record))) this.#unfinished.add(record.path);
-        } catch (thrown) {
-          this.#postpone(record, thrown);
-        }
+    const waiting = records.filter((record) => !placed.has(record));
+    await forEachAtOnce(waiting, FILES_AT_ONCE, async (record) => {
+      this.#signal.throwIfAborted();
+      try {
+        if (!(await this.#repairFile(record))) this.#unfinished.add(record.path);
+      } catch (thrown) {
+        this.#postpone(record, thrown);
       }
-    };
-    await Promise.all(Array.from({ length: FILES_AT_ONCE }, lane));
+    });
   }
 
   /** True when every owner has every segment that any peer holds. */

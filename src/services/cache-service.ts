@@ -2,7 +2,7 @@
  * Requests of users about the caches. Rules are changed through Raft; all other requests go to the
  * peers.
  */
-import { sleep } from '../base/clock.ts';
+import { pollUntil } from '../base/clock.ts';
 import type { PathRule, RuleChanges } from '../base/path-rule.ts';
 import type { CacheService } from '../http/services.ts';
 import { isAtOrBelow } from '../ufs/path.ts';
@@ -12,7 +12,6 @@ import type { RulesInForce } from '../cluster/rules-in-force.ts';
 const COMMIT_DEADLINE_MS = 15_000;
 /** Longest time to wait until this peer has applied the change that the leader committed. */
 const APPLY_WAIT_MS = 2000;
-const APPLY_LOOK_MS = 20;
 
 export interface CacheServiceOptions extends CachedPathOptions {
   readonly rules: RulesInForce;
@@ -35,24 +34,16 @@ export class NodeCacheService extends CachedPathService implements CacheService 
   }
 
   async setRule(path: string, changes: RuleChanges): Promise<PathRule | null> {
-    const { proposer, stores } = this.#options;
+    const { proposer, stores, state, clock } = this.#options;
     stores.storeOf(path);
     const command = { kind: 'rule.set', path, changes } as const;
     const { rule } = (await proposer.commit(command, COMMIT_DEADLINE_MS)) as {
       rule: PathRule | null;
     };
-    await this.#untilApplied(path, rule);
-    return rule;
-  }
-
-  /** Waits until this peer has applied the rule, so that the next request to this peer sees it. */
-  async #untilApplied(path: string, rule: PathRule | null): Promise<void> {
-    const { state, clock } = this.#options;
-    const untilMs = clock.nowMs() + APPLY_WAIT_MS;
+    // The next request to this peer should see the rule.
     const wanted = JSON.stringify(rule);
-    while (JSON.stringify(state.current.rules.get(path) ?? null) !== wanted) {
-      if (clock.nowMs() > untilMs) return;
-      await sleep(clock, APPLY_LOOK_MS);
-    }
+    const isApplied = () => JSON.stringify(state.current.rules.get(path) ?? null) === wanted;
+    await pollUntil(clock, APPLY_WAIT_MS, isApplied);
+    return rule;
   }
 }

@@ -1,7 +1,7 @@
 /** Shows the cluster and carries out the requests of operators, on any peer. */
 import type { ClusterParts } from '../member/cluster-parts.ts';
 import type { RepairReport, PeerFacts } from '../member/peer-calls.ts';
-import { sleep, type Clock } from '../base/clock.ts';
+import { type Clock, pollUntil } from '../base/clock.ts';
 import { RingloadError } from '../base/errors.ts';
 import { clusterId, type PeerId } from '../base/ids.ts';
 import type { FileCatalog } from '../cache/file-catalog.ts';
@@ -16,7 +16,6 @@ import { differencesOf } from './peer-differences.ts';
 const COMMIT_DEADLINE_MS = 15_000;
 /** Short, because reports are only displayed: an unreachable member must not delay the answer. */
 const REPORT_DEADLINE_MS = 500;
-const POLL_MS = 5;
 
 export interface ClusterServiceOptions extends Pick<
   ClusterParts,
@@ -134,12 +133,8 @@ export class NodeClusterService implements ClusterService {
     if (to === undefined) return false;
     try {
       const index = await calls.readIndex.ask(to, null);
-      const untilMs = clock.nowMs() + calls.readIndex.deadlineMs;
-      while (consensus.status().appliedIndex < index) {
-        if (clock.nowMs() > untilMs) return false;
-        await sleep(clock, POLL_MS);
-      }
-      return true;
+      const isApplied = (): boolean => consensus.status().appliedIndex >= index;
+      return await pollUntil(clock, calls.readIndex.deadlineMs, isApplied);
     } catch {
       return false;
     }

@@ -5,6 +5,7 @@
 import { type Clock, withTimeout } from '../base/clock.ts';
 import { toRingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
+import { forEachAtOnce } from '../base/work-limit.ts';
 import { segmentKeyOf, type SegmentCheck, type SegmentStore } from '../cache/segment-store.ts';
 import type { SegmentLoader } from '../data/segment-loader.ts';
 import type { Restored, RestoreOrder, SegmentList } from './verify-network.ts';
@@ -36,13 +37,9 @@ export class LocalVerifier {
       indexes.map((index) => segmentKeyOf(record, index)),
     );
     const checks: SegmentCheck[] = [];
-    const entries = keys.entries();
-    const lane = async (): Promise<void> => {
-      for (const [position, key] of entries) {
-        checks[position] = await this.#options.store.check(key);
-      }
-    };
-    await Promise.all(Array.from({ length: LANES }, lane));
+    await forEachAtOnce(keys, LANES, async (key, at) => {
+      checks[at] = await this.#options.store.check(key);
+    });
     return checks;
   }
 

@@ -6,6 +6,7 @@
  */
 import { toRingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
+import { forEachAtOnce } from '../base/work-limit.ts';
 import type { CheckedSegment } from './checked-segment.ts';
 import type { VerifyNetwork, VerifyPlacement } from './verify-network.ts';
 
@@ -32,14 +33,10 @@ export class SegmentRestorer {
     for (const segment of segments) this.#giveUpOnTheRest(segment);
     const rankCount = Math.max(0, ...segments.map(({ owners }) => owners.length));
     for (let rank = 0; rank < rankCount; rank += 1) {
-      const orders = this.#ordersFor(segments, rank).values();
-      const lane = async (): Promise<void> => {
-        for (const order of orders) {
-          signal.throwIfAborted();
-          await this.#send(order);
-        }
-      };
-      await Promise.all(Array.from({ length: ORDERS_AT_ONCE }, lane));
+      await forEachAtOnce(this.#ordersFor(segments, rank), ORDERS_AT_ONCE, (order) => {
+        signal.throwIfAborted();
+        return this.#send(order);
+      });
     }
   }
 

@@ -4,7 +4,7 @@
  */
 import { stat } from 'node:fs/promises';
 import type { AccessList } from '../access-list.ts';
-import type { Clock, Timer } from '../../base/clock.ts';
+import { type Clock, type Timer, repeat } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 
@@ -29,13 +29,12 @@ export class AccessWatch {
   /** The state of the file at the last look, and when it was read last. */
   #seen = '';
   #read: string | undefined;
-  #timer: Timer | undefined;
-  #isClosed = false;
+  readonly #timer: Timer | undefined;
 
   constructor(options: AccessWatchOptions) {
     this.#options = options;
     this.#list = options.list;
-    if (options.list) this.#wait();
+    if (options.list) this.#timer = repeat(options.clock, LOOK_MS, () => this.#look());
   }
 
   get list(): AccessList | undefined {
@@ -72,17 +71,7 @@ export class AccessWatch {
   }
 
   close(): void {
-    this.#isClosed = true;
     this.#timer?.cancel();
-  }
-
-  #wait(): void {
-    if (this.#isClosed) return;
-    this.#timer = this.#options.clock.setTimer(LOOK_MS, () => {
-      void this.#look().finally(() => {
-        this.#wait();
-      });
-    });
   }
 
   async #look(): Promise<void> {

@@ -7,7 +7,7 @@
  * Then all other peers forget the written paths once more, because the member may have sent them
  * old records. The waiting messages outlive a restart of the writing peer.
  */
-import type { Clock, Timer } from '../../base/clock.ts';
+import { type Clock, type Timer, repeat } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -53,7 +53,7 @@ export class WriteNotifier {
   readonly #untold: UnsentWrites;
   readonly #forgetters: ((path: string) => void)[] = [];
   #count = 0;
-  #sweep: Timer | undefined;
+  readonly #sweep: Timer;
   #isClosed = false;
 
   constructor(options: WriteNotifierOptions) {
@@ -71,7 +71,11 @@ export class WriteNotifier {
     });
     // Links may be open already, and the journal may have writes for them.
     for (const peer of options.members()) void this.#tellUntold(peer);
-    this.#sweepLater();
+    this.#sweep = repeat(options.clock, SWEEP_MS, () =>
+      this.#settle().catch((thrown: unknown) => {
+        this.#warn('could not check the records of written files', thrown);
+      }),
+    );
   }
 
   async begin(paths: readonly string[]): Promise<{ end(mayHaveChanged: boolean): Promise<void> }> {
@@ -93,7 +97,7 @@ export class WriteNotifier {
 
   close(): void {
     this.#isClosed = true;
-    this.#sweep?.cancel();
+    this.#sweep.cancel();
   }
 
   /** @param untold members that were not told of the start of the write. */
@@ -172,19 +176,6 @@ export class WriteNotifier {
     for (const { path, write } of written.openOf((one) => one.startsWith(`${peer} `))) {
       if (about.has(path)) written.end(path, write, true);
     }
-  }
-
-  #sweepLater(): void {
-    if (this.#isClosed) return;
-    this.#sweep = this.#options.clock.setTimer(SWEEP_MS, () => {
-      void this.#settle()
-        .catch((thrown: unknown) => {
-          this.#warn('could not check the records of written files', thrown);
-        })
-        .finally(() => {
-          this.#sweepLater();
-        });
-    });
   }
 
   /**

@@ -2,7 +2,7 @@
  * How a peer that lost its data directory learns where it belongs: the members still dial it, are refused
  * because it has no cluster or another one, and then tell it theirs.
  */
-import type { Clock, Timer } from '../../base/clock.ts';
+import { type Clock, type Timer, repeat } from '../../base/clock.ts';
 import type { ClusterId } from '../../base/ids.ts';
 import type { PeerAddress, PeerNetwork } from '../../peer/peer-network.ts';
 import type { Home, PeerCalls } from '../peer-calls.ts';
@@ -24,26 +24,15 @@ export interface HomeCallsOptions {
 /** Calls peers that are at the address of a member and do not belong to the cluster. */
 export class HomeCalls {
   readonly #options: HomeCallsOptions;
-  #timer: Timer | undefined;
-  #isClosed = false;
+  readonly #timer: Timer;
 
   constructor(options: HomeCallsOptions) {
     this.#options = options;
-    this.#next();
+    this.#timer = repeat(options.clock, CALL_EVERY_MS, () => this.#callAll());
   }
 
   close(): void {
-    this.#isClosed = true;
-    this.#timer?.cancel();
-  }
-
-  #next(): void {
-    if (this.#isClosed) return;
-    this.#timer = this.#options.clock.setTimer(CALL_EVERY_MS, () => {
-      void this.#callAll().then(() => {
-        this.#next();
-      });
-    });
+    this.#timer.cancel();
   }
 
   async #callAll(): Promise<void> {

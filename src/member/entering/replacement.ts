@@ -4,7 +4,7 @@
  * one does not run any more. The leader has to find the old member down as well: hosts that are all
  * configured with the same address by mistake do not remove each other.
  */
-import type { Clock, Timer } from '../../base/clock.ts';
+import { type Clock, type Timer, repeat } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -33,8 +33,7 @@ export interface ReplacementOptions {
 export class Replacement {
   readonly #options: ReplacementOptions;
   #replaced: readonly PeerId[];
-  #timer: Timer | undefined;
-  #isClosed = false;
+  readonly #timer: Timer | undefined;
   readonly #sinceMs: number;
 
   constructor(options: ReplacementOptions) {
@@ -44,21 +43,11 @@ export class Replacement {
     this.#replaced = members
       .filter(({ id, address }) => id !== self.id && address === self.address)
       .map(({ id }) => id);
-    this.#next();
+    if (this.#replaced.length > 0) this.#timer = repeat(clock, LOOK_EVERY_MS, () => this.#look());
   }
 
   close(): void {
-    this.#isClosed = true;
     this.#timer?.cancel();
-  }
-
-  #next(): void {
-    if (this.#isClosed || this.#replaced.length === 0) return;
-    this.#timer = this.#options.clock.setTimer(LOOK_EVERY_MS, () => {
-      void this.#look().then(() => {
-        this.#next();
-      });
-    });
   }
 
   async #look(): Promise<void> {
@@ -69,6 +58,7 @@ export class Replacement {
       // Why the address: the old peer may have come back with its data at another one.
       return !member || (member.state !== 'left' && member.address === self.address);
     });
+    if (this.#replaced.length === 0) this.close();
     for (const id of this.#replaced) {
       if (!this.#isGone(members.get(id)?.state)) continue;
       try {

@@ -3,7 +3,7 @@
  * leader a few times per second; the leader grants the leases. Inactive without
  * `ufs.clusterBandwidthBps`.
  */
-import type { Clock, Timer } from '../../base/clock.ts';
+import { type Clock, type Timer, repeat } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { PeerId, Term } from '../../base/ids.ts';
 import type { ClusterState } from '../../cluster/cluster-state.ts';
@@ -45,11 +45,10 @@ export class BandwidthLeases {
   readonly #ownBps: number;
   #book: { readonly book: LeaseBook; readonly term: Term } | undefined;
   #last: LeaseId | undefined;
-  #timer: Timer | undefined;
+  readonly #timer: Timer | undefined;
   #isAsking = false;
   #askedMs = -Infinity;
   #demandBps = 0;
-  #closed = false;
 
   constructor(options: BandwidthLeaseOptions) {
     this.#options = options;
@@ -60,21 +59,17 @@ export class BandwidthLeases {
     if (clusterBandwidthBps === 0) return;
     options.calls.bandwidthLease.handle((request, from) => this.#grant(from, request));
     this.#look();
+    this.#timer = repeat(options.clock, LOOK_MS, () => this.#look());
   }
 
   close(): void {
-    this.#closed = true;
     this.#timer?.cancel();
   }
 
   #look(): void {
-    if (this.#closed) return;
     const { clock } = this.#options;
     this.#applyRate();
     if (!this.#isAsking && clock.nowMs() - this.#askedMs >= RENEW_MS) void this.#renew();
-    this.#timer = clock.setTimer(LOOK_MS, () => {
-      this.#look();
-    });
   }
 
   #rateBps(laterMs = 0): number {

@@ -4,10 +4,11 @@
  * The last ones that this peer knew are in a file of its data directory. Without it a peer that starts
  * while the cluster has no quorum could not serve what it has cached of them.
  */
-import { open, readFile, rename } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { toRingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
+import { replaceFile } from '../../base/io/replace-file.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { ClusterState } from '../../cluster/cluster-state.ts';
 import type { MountRecord } from '../../cluster/mount-record.ts';
@@ -72,16 +73,8 @@ export function followClusterMounts(mounts: LiveMounts, options: FollowOptions):
   look(state.current);
 }
 
-async function remember(dataDir: string, mounts: readonly MountRecord[]): Promise<void> {
-  const path = pathIn(dataDir);
-  const file = await open(`${path}.tmp`, 'w', 0o600);
-  try {
-    await file.writeFile(`${JSON.stringify({ mounts }, undefined, 2)}\n`);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
-  await rename(`${path}.tmp`, path);
+function remember(dataDir: string, mounts: readonly MountRecord[]): Promise<void> {
+  return replaceFile(pathIn(dataDir), `${JSON.stringify({ mounts }, undefined, 2)}\n`);
 }
 
 function pathIn(dataDir: string): string {

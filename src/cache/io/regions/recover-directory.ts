@@ -3,6 +3,7 @@
  * which is filled further. Of the others it reads the summaries; the rest is read afterwards, see
  * `late-reading.ts`.
  */
+import { forEachAtOnce } from '../../../base/work-limit.ts';
 import type { Crc32c } from '../../crc32c.ts';
 import type { Region } from '../../regions/region.ts';
 import { SIDECAR_HEADER_BYTES, decodeHeader } from '../../regions/sidecar-format.ts';
@@ -45,19 +46,8 @@ export async function recoverDirectory(
   if (newest) newest.isSparse = await files.isSparse(newest).catch(() => false);
   await directory.room.fit();
   const unread = named.map((region) => new UnreadRegion(directory, region));
-  await forEachAtOnce(unread, (each) => each.readSummary(parts.crc32c));
+  await forEachAtOnce(unread, FILES_AT_ONCE, (each) => each.readSummary(parts.crc32c));
   return { read, unread, damagedCount };
-}
-
-async function forEachAtOnce<T>(
-  things: readonly T[],
-  work: (thing: T) => Promise<void>,
-): Promise<void> {
-  const left = things.values();
-  const worker = async (): Promise<void> => {
-    for (const thing of left) await work(thing);
-  };
-  await Promise.all(Array.from({ length: FILES_AT_ONCE }, worker));
 }
 
 async function readHeaders(
@@ -67,7 +57,7 @@ async function readHeaders(
   const named: Region[] = [];
   let damagedCount = 0;
   const present = directory.set.regions.filter(({ isAllocated }) => isAllocated);
-  await forEachAtOnce(present, async (region) => {
+  await forEachAtOnce(present, FILES_AT_ONCE, async (region) => {
     const header = await readHeader(directory, region, crc32c);
     if (header === 'sound') named.push(region);
     if (header === 'damaged') damagedCount++;
