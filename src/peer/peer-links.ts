@@ -11,18 +11,17 @@ import { invariant } from '../base/invariant.ts';
 import type { Logger } from '../base/logger.ts';
 import type { Random } from '../base/random.ts';
 import { CallLinks } from './links/call-links.ts';
-import { countRefusal, createPeerCounters, type PeerCounters } from './counters.ts';
+import { countRefusal, type PeerCounters } from './counters.ts';
 import { isFrameType } from './frames/frame.ts';
 import type { PeerLimits } from './limits.ts';
 import { LinkDialler } from './links/link-dialler.ts';
 import { LinkTable } from './links/link-table.ts';
-import { createWirePair, type Parcel } from './frames/memory-wire.ts';
 import type { LinkStatus, PeerAddress, PeerIdentity, PeerNetwork } from './peer-network.ts';
 import type { MessageHandler, RequestHandler } from '../base/peer-call.ts';
 import { diagnosisOf, type LinkDiagnosis } from './links/peer-slot.ts';
 import { refusalOf, type RefusalReason } from './handshake/refusal.ts';
-import { LinkSession, type SessionContext } from './links/session.ts';
-import type { Admission, Dialler, Hello, RemotePeer, Wire } from './frames/wire.ts';
+import { type LinkSession, type SessionContext } from './links/session.ts';
+import type { Admission, Dialler, Hello, Wire } from './frames/wire.ts';
 
 export interface PeerLinksOptions {
   readonly identity: PeerIdentity;
@@ -52,7 +51,6 @@ export class PeerLinks implements PeerNetwork, Admission {
   readonly #links: LinkTable;
   readonly #dialling: LinkDialler;
   readonly #calls: CallLinks;
-  readonly #loopback: LinkSession;
   /** Peers and types of messages that were too large, as far as they are logged. */
   readonly #tooLarge = new Set<string>();
   #dialCount = 0;
@@ -104,10 +102,6 @@ export class PeerLinks implements PeerNetwork, Admission {
         (caller.clusterId !== undefined && options.isMember(caller.id)) ||
         options.joinRequestTypes.includes(type),
     });
-    this.#loopback = createLoopback(
-      { ...options.identity, instance: options.instance },
-      this.#context,
-    );
   }
 
   setPeers(peers: readonly PeerAddress[]): void {
@@ -217,7 +211,6 @@ export class PeerLinks implements PeerNetwork, Admission {
     this.#calls.abortAll();
     this.#dialling.close();
     this.#links.closeAll();
-    this.#loopback.close('closed');
     return Promise.resolve();
   }
 
@@ -259,8 +252,7 @@ export class PeerLinks implements PeerNetwork, Admission {
   }
 
   #sessionTo(to: PeerId): LinkSession | undefined {
-    if (this.#closed) return undefined;
-    return to === this.#self ? this.#loopback : this.#links.get(to)?.current;
+    return this.#closed ? undefined : this.#links.get(to)?.current;
   }
 
   #noLink(to: PeerId): RingloadError {
@@ -291,36 +283,4 @@ function unreachable(address: string, why: string): RingloadError {
   return new RingloadError('peer_unreachable', `reach ${address}: ${why}`, {
     details: { address },
   });
-}
-
-/**
- * Creates a peer's link to itself, so that callers can treat this peer like any other owner of a key.
- * Returns the requesting end. It has the same limits and error rules as a link over the network.
- */
-function createLoopback(self: RemotePeer, context: SessionContext): LinkSession {
-  // Why: frames that stay in this process must not count as network traffic.
-  const quiet: SessionContext = { ...context, counters: createPeerCounters() };
-  const end = {
-    limits: context.limits,
-    counters: quiet.counters,
-    carrier: (parcel: Parcel) => {
-      queueMicrotask(() => {
-        parcel.leave();
-        parcel.arrive();
-      });
-    },
-  };
-  const [asking, answering] = createWirePair(end, end);
-  const shared = {
-    remote: self,
-    purpose: 'link',
-    mayRequest: () => true,
-    mayMessage: true,
-    context: quiet,
-    dialNumber: 0,
-    onFirstFrame: () => undefined,
-    onEnd: () => undefined,
-  } as const;
-  new LinkSession({ ...shared, wire: answering, dialledBySelf: false });
-  return new LinkSession({ ...shared, wire: asking, dialledBySelf: true });
 }

@@ -222,7 +222,7 @@ async function runChaos(seed: number): Promise<ChaosOutcome> {
     () => allLinked([...running.values()]) && outcome.ended === outcome.asked,
   );
   for (const peer of running.values()) {
-    for (const { id } of addresses) {
+    for (const { id } of addresses.filter((other) => other.id !== peer.id)) {
       const answer = await world.settle(peer.network.request(id, 'id', 1, 5_000));
       if (answer !== id)
         outcome.problems.push(`${peer.id} asked ${id}, ${String(answer)} answered`);

@@ -98,20 +98,6 @@ export function testPeerNetworkCompliance(label: string, createWorld: WorldFacto
     t.is((await world.settle(pending)).code, 'peer_unreachable');
   });
 
-  story('request: to itself is answered with the rules of a link', async (t, world) => {
-    const a = await world.start({ name: 'a' });
-    a.network.onRequest('echo', (from, payload) => Promise.resolve([from, payload]));
-    const sent = { list: [1] };
-    const answer = (await a.network.request(a.id, 'echo', sent, PATIENT_MS)) as unknown[];
-    t.deepEqual(answer, [a.id, sent]);
-    t.not(answer[1], sent);
-    t.is(
-      (await errorOf(a.network.request(a.id, 'nobody', 1, PATIENT_MS))).code,
-      'method_not_allowed',
-    );
-    t.deepEqual(a.network.links(), []);
-  });
-
   story(
     'request: more than the bound at a time are answered with overloaded',
     async (t, world) => {
