@@ -1,7 +1,7 @@
 /** Dials that the network held up and delivers when their dialler has given them up. */
 import test from 'ava';
 import type { PeerLimits } from '../../src/peer/limits.ts';
-import { createWirePair } from '../../src/peer/frames/memory-wire.ts';
+import { createWirePair } from '../support/memory/memory-wire.ts';
 import { resolvePeerLimits } from '../../src/peer/limits.ts';
 import { createPeerCounters } from '../../src/peer/counters.ts';
 import type { Hello, Wire } from '../../src/peer/frames/wire.ts';

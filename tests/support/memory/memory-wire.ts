@@ -3,11 +3,11 @@
  * only JSON passes and the two sides never share an object. The carrier decides whether and when a
  * frame arrives.
  */
-import type { PeerCounters } from '../counters.ts';
-import { decodeFrame, encodeFrame, type Frame } from './frame.ts';
-import type { PeerLimits } from '../limits.ts';
-import { SendBudget } from './send-budget.ts';
-import type { SendUrgency, Wire, WireEnd, WireEvents } from './wire.ts';
+import type { PeerCounters } from '../../../src/peer/counters.ts';
+import { decodeFrame, encodeFrame, type Frame } from '../../../src/peer/frames/frame.ts';
+import type { PeerLimits } from '../../../src/peer/limits.ts';
+import { SendBudget } from '../../../src/peer/frames/send-budget.ts';
+import type { SendUrgency, Wire, WireEnd, WireEvents } from '../../../src/peer/frames/wire.ts';
 
 export interface Parcel {
   /** Called when the bytes leave the sender's buffer; at most once. */
