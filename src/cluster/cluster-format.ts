@@ -15,6 +15,7 @@
  */
 import { RingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
+import type { ClusterState } from './cluster-state.ts';
 import type { Command } from './commands.ts';
 import { isPresent, type Announcement, type Member } from './member.ts';
 
@@ -80,4 +81,19 @@ export function membersWithout({ members }: State, format: number): Member[] {
 /** The start generation of each member: it changes whenever a member may have another version. */
 export function startsOf({ members }: State): [PeerId, number][] {
   return [...members.values()].filter(isPresent).map(({ id, generation }) => [id, generation]);
+}
+
+/** The first cluster format whose peers know the request. */
+const BATCH_FORMAT = 2;
+
+/**
+ * Whether the peer responds to requests for many small segments, see `data/batch-request.ts`.
+ * @param endpoint the data endpoint of the peer, with `http:` or `https:`
+ */
+export function knowsBatches({ members }: ClusterState, endpoint: string): boolean {
+  const announced = endpoint.replace(/^https:/, 'http:');
+  for (const member of members.values()) {
+    if (member.dataEndpoint === announced) return readsFormat(member, BATCH_FORMAT);
+  }
+  return false;
 }

@@ -14,7 +14,6 @@ import type { UfsConfig } from '../config/schema/schema.ts';
 import { MountTable, type MountConfig } from '../ufs/mounts.ts';
 import { canonicalRoot } from '../ufs/path.ts';
 import type { UnderStore, UnderStores } from '../ufs/under-store.ts';
-import { refusingStore } from './refusing-store.ts';
 
 /** Fewest sockets of a mount, even when there are many mounts. */
 const SOCKET_MIN_COUNT = 4;
@@ -193,4 +192,16 @@ function mountConfigs(
     ...mount,
     limits: { ...shared, connectionMaxCount },
   }));
+}
+
+/** An under store that cannot be used: each call fails with the reason. */
+export function refusingStore(reason: () => Error): UnderStore {
+  const refuse = (): Promise<never> => Promise.reject(reason());
+  return {
+    list: refuse,
+    stat: refuse,
+    checksum: refuse,
+    readRange: () => ({ [Symbol.asyncIterator]: () => ({ next: refuse }) }),
+    close: () => Promise.resolve(),
+  };
 }

@@ -8,6 +8,7 @@
  */
 import { sleep } from '../base/clock.ts';
 import type { ClusterId, PeerId } from '../base/ids.ts';
+import { knowsBatches } from '../cluster/cluster-format.ts';
 import { isRestOpen } from '../config/trust.ts';
 import { FailureFile } from '../job/leader/io/failure-file.ts';
 import { WrittenPaths } from '../files/written-paths.ts';
@@ -34,9 +35,7 @@ import { openClientThreads } from './ports/s3-port.ts';
 import { openTls } from './ports/tls.ts';
 import { openWorkerPort } from './ports/worker-port.ts';
 import { openWriteNotifier } from './parts/write-parts.ts';
-import { knowsBatches } from '../cluster/batch-peers.ts';
-import { shareDemands } from '../member/limits/demand-messages.ts';
-import { shareSlowDown } from '../member/limits/slow-down-messages.ts';
+import { shareDemands, shareSlowDown } from '../member/limits/demand-messages.ts';
 
 export interface Node extends AsyncDisposable {
   readonly peerId: PeerId;

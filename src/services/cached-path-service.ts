@@ -1,15 +1,15 @@
 /**
- * Frees paths and checks what is cached of them, on any peer. Also does this peer's part of the
- * frees and checks that other peers started.
+ * Frees paths, checks what is cached of them and sets their rules, on any peer. Also does this peer's
+ * part of the frees that other peers started.
  */
 import { unlessAborted } from '../base/stop-signal.ts';
-import type { Clock } from '../base/clock.ts';
+import { type Clock, pollUntil } from '../base/clock.ts';
 import type { FileCatalog, FileRecord } from '../cache/file-catalog.ts';
 import type { SegmentStore } from '../cache/segment-store.ts';
 import type { Logger } from '../base/logger.ts';
 import type { ClusterParts } from '../member/cluster-parts.ts';
 import { mergeRecords, type JobOrder } from '../repair/record-order.ts';
-import type { CheckRequest } from '../http/services.ts';
+import type { CheckRequest, CacheService } from '../http/services.ts';
 import { checkPath, listed } from '../cached/check-path.ts';
 import { FreeExecutor } from '../cached/free-executor.ts';
 import { freePath, type FreeRequest } from '../cached/free-path.ts';
@@ -18,13 +18,19 @@ import type { CacheNetwork } from '../cached/cache-network.ts';
 import type { UnderStores } from '../ufs/under-store.ts';
 import { SubmittedFrees } from '../cached/submitted-frees.ts';
 import type { ReadLink } from '../files/read-link.ts';
+import type { PathRule, RuleChanges } from '../base/path-rule.ts';
+import type { RulesInForce } from '../cluster/rules-in-force.ts';
+import { isAtOrBelow } from '../ufs/path.ts';
 
 const COMMIT_DEADLINE_MS = 15_000;
+/** Longest time to wait until this peer has applied the change that the leader committed. */
+const APPLY_WAIT_MS = 2000;
 
 export interface CachedPathOptions extends Pick<
   ClusterParts,
   'self' | 'calls' | 'state' | 'proposer' | 'ring'
 > {
+  readonly rules: RulesInForce;
   readonly readLink: ReadLink;
   readonly catalog: FileCatalog;
   readonly store: SegmentStore;
@@ -37,7 +43,7 @@ export interface CachedPathOptions extends Pick<
   readonly logger: Logger;
 }
 
-export class CachedPathService {
+export class NodeCacheService implements CacheService {
   readonly #options: CachedPathOptions;
   readonly #frees: SubmittedFrees;
   readonly #duty: FreeExecutor;
@@ -124,6 +130,28 @@ export class CachedPathService {
       signal,
     );
     return listed(request, events);
+  }
+
+  rules(): readonly PathRule[] {
+    return this.#options.rules.book.rules;
+  }
+
+  rulesFor(path: string): readonly PathRule[] {
+    return this.rules().filter((rule) => isAtOrBelow(rule.path, path));
+  }
+
+  async setRule(path: string, changes: RuleChanges): Promise<PathRule | null> {
+    const { proposer, stores, state, clock } = this.#options;
+    stores.storeOf(path);
+    const command = { kind: 'rule.set', path, changes } as const;
+    const { rule } = (await proposer.commit(command, COMMIT_DEADLINE_MS)) as {
+      rule: PathRule | null;
+    };
+    // The next request to this peer should see the rule.
+    const wanted = JSON.stringify(rule);
+    const isApplied = () => JSON.stringify(state.current.rules.get(path) ?? null) === wanted;
+    await pollUntil(clock, APPLY_WAIT_MS, isApplied);
+    return rule;
   }
 
   close(): void {

@@ -1,4 +1,5 @@
 /** Shows the cluster and carries out the requests of operators, on any peer. */
+import type { MountRecord } from '../cluster/mount-record.ts';
 import type { ClusterParts } from '../member/cluster-parts.ts';
 import type { RepairReport, PeerFacts } from '../member/peer-calls.ts';
 import { type Clock, pollUntil } from '../base/clock.ts';
@@ -8,10 +9,15 @@ import type { FileCatalog } from '../cache/file-catalog.ts';
 import type { CacheUsage, SegmentStore } from '../cache/segment-store.ts';
 import type { ClusterState } from '../cluster/cluster-state.ts';
 import { isPresent, type Member } from '../cluster/member.ts';
-import type { ClusterService, ClusterView, MemberView, RepairView } from '../http/services.ts';
+import type {
+  ClusterService,
+  ClusterView,
+  MemberView,
+  RepairView,
+  DifferenceView,
+} from '../http/services.ts';
 import { forceOut } from '../member/forced-removals.ts';
 import { checkLeave } from '../member/leave-check.ts';
-import { differencesOf } from './peer-differences.ts';
 
 const COMMIT_DEADLINE_MS = 15_000;
 /** Short, because reports are only displayed: an unreachable member must not delay the answer. */
@@ -191,4 +197,44 @@ function viewOfRepair(id: PeerId, report: RepairReport): RepairView {
     bytesPerSecond: report.bytesPerSecond,
     missingSegments: report.missingSegmentCount,
   };
+}
+
+const NOT_MOUNTED = 'not mounted';
+
+/** Each setting that has several values, with the peers that use each value. */
+export function differencesOf(facts: ReadonlyMap<PeerId, PeerFacts>): readonly DifferenceView[] {
+  const told = [...facts].map(([id, peer]) => ({ id, values: valuesOf(peer) }));
+  const names = new Set(told.flatMap(({ values }) => [...values.keys()]));
+  const differences: DifferenceView[] = [];
+  for (const setting of [...names].sort()) {
+    const peersOf = new Map<string, PeerId[]>();
+    for (const { id, values } of told) {
+      // A peer of another version may not have the option, but every peer can have every mount.
+      const value = values.get(setting) ?? (setting.startsWith('mount ') ? NOT_MOUNTED : undefined);
+      if (value !== undefined) peersOf.set(value, [...(peersOf.get(value) ?? []), id]);
+    }
+    if (peersOf.size < 2) continue;
+    differences.push({
+      setting,
+      values: [...peersOf].map(([value, peers]) => ({ value, peers })),
+    });
+  }
+  return differences;
+}
+
+function valuesOf({ settings, mounts }: PeerFacts): Map<string, string> {
+  const values = new Map(Object.entries(settings));
+  for (const { mount, endpoint } of mounts) {
+    values.set(`mount ${mount.path}`, rulesOf(mount));
+    if (endpoint !== undefined) values.set(`endpoint of ${mount.path}`, endpoint);
+  }
+  return values;
+}
+
+/** What decides which bytes clients get. How a peer reaches the store may differ. */
+function rulesOf({ freshness, writes, responseChecksums, inodes }: MountRecord): string {
+  const rules = Object.entries({ freshness, writes, responseChecksums, inodes }).flatMap(
+    ([name, value]) => (typeof value === 'string' ? [`${name}=${value}`] : []),
+  );
+  return rules.length === 0 ? 'default settings' : rules.join(' ');
 }

@@ -6,7 +6,7 @@ import { checkOpenFileLimit } from '../../src/config/system-limits.ts';
 import { checkLimits } from '../../src/doctor/limit-checks.ts';
 import { checkMounts } from '../../src/doctor/mount-checks.ts';
 import { checkReach } from '../../src/doctor/reach-checks.ts';
-import { refusingStore } from '../../src/mounts/refusing-store.ts';
+import { refusingStore } from '../../src/mounts/live-mounts.ts';
 import { systemClock } from '../../src/node/system.ts';
 import { freePort } from '../support/free-port.ts';
 

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { membersSeen, votersSeen } from '../../src/member/seen-from-here.ts';
+import { membersSeen, votersSeen } from '../../src/services/health-service.ts';
 import { idOf, memberOf, numberOf } from '../node/support/fakes.ts';
 
 test('members: without a quorum the links of this peer decide who is up', (t) => {

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { SeededRandom } from '../../src/base/random.ts';
-import { nextDialDelayMs } from '../../src/peer/links/back-off.ts';
 import { DEFAULT_PEER_LIMITS, resolvePeerLimits } from '../../src/peer/limits.ts';
+import { nextDialDelayMs } from '../../src/peer/links/link-dialler.ts';
 
 const limits = resolvePeerLimits({
   dialBackoffMinMs: 50,

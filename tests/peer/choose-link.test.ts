@@ -1,6 +1,5 @@
 import test from 'ava';
-import { chooseLink } from '../../src/peer/links/choose-link.ts';
-import type { LinkChoice, LinkFacts } from '../../src/peer/links/choose-link.ts';
+import { chooseLink, type LinkChoice, type LinkFacts } from '../../src/peer/links/link-table.ts';
 import { idOf } from './support/world.ts';
 
 const SMALL = idOf('a');

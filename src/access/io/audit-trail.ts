@@ -1,11 +1,11 @@
 /** Notes the changes that clients make at this peer, and shows those of all peers. */
 import { join } from 'node:path';
+import { appendFile, readFile, rename, writeFile } from 'node:fs/promises';
 import { AUDIT_MAX_COUNT, newestOf, type AuditEntry } from '../audit.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Call } from '../../base/peer-call.ts';
-import { AuditFile } from './audit-file.ts';
 
 export interface AuditTrailOptions {
   readonly calls: { readonly audit: Call<null, readonly AuditEntry[]> };
@@ -78,4 +78,51 @@ export class AuditTrail {
       this.#options.logger.warn('the file of audit entries cannot be used', { reason });
     }
   }
+}
+
+/** The file is cut back to {@link AUDIT_MAX_COUNT} lines when it has so many. */
+const LINE_MAX_COUNT = 4 * AUDIT_MAX_COUNT;
+
+/** Keeps the newest audit entries of this peer on its disk, one JSON document per line. */
+class AuditFile {
+  readonly #path: string;
+  #lineCount = 0;
+
+  constructor(path: string) {
+    this.#path = path;
+  }
+
+  /** The newest entries, oldest first. A line that was not written completely is left out. */
+  async read(): Promise<readonly AuditEntry[]> {
+    const text = await readFile(this.#path, 'utf8').catch((error: unknown) => {
+      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return '';
+      throw error;
+    });
+    const lines = text.split('\n').filter((line) => line !== '');
+    this.#lineCount = lines.length;
+    return lines.slice(-AUDIT_MAX_COUNT).flatMap((line) => {
+      try {
+        return [JSON.parse(line) as AuditEntry];
+      } catch {
+        return [];
+      }
+    });
+  }
+
+  /** @param all the newest entries, including `added`. Calls must not overlap. */
+  async append(added: readonly AuditEntry[], all: readonly AuditEntry[]): Promise<void> {
+    this.#lineCount += added.length;
+    if (this.#lineCount <= LINE_MAX_COUNT) {
+      // The line break comes first too: the last line may not have been written completely.
+      await appendFile(this.#path, `\n${textOf(added)}`, { mode: 0o600 });
+      return;
+    }
+    await writeFile(`${this.#path}.new`, textOf(all), { mode: 0o600 });
+    await rename(`${this.#path}.new`, this.#path);
+    this.#lineCount = all.length;
+  }
+}
+
+function textOf(entries: readonly AuditEntry[]): string {
+  return entries.map((entry) => `${JSON.stringify(entry)}\n`).join('');
 }

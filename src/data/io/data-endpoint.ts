@@ -3,7 +3,9 @@
  * the timeouts. `peer-connections.ts` reads ranges for readers; `lanes/peer-copy.ts` copies segments
  * into the cache, with the connections and buffers of a lane thread.
  */
+import { createHmac } from 'node:crypto';
 import { fromWireError, RingloadError, type WireError } from '../../base/errors.ts';
+import type { ClusterId } from '../../base/ids.ts';
 import type { TlsFiles } from '../../base/tls-files.ts';
 import type { ResponseHead } from '../../wire/http-head.ts';
 import {
@@ -103,4 +105,16 @@ export function asUnreachable(thrown: unknown, endpoint: string): RingloadError 
   return new RingloadError('peer_unreachable', `read from ${endpoint}: ${reason}`, {
     cause: thrown,
   });
+}
+
+/** One token for each secret, with commas between. */
+export function dataTokens(secrets: readonly string[], cluster: ClusterId): string {
+  return secrets.map((secret) => dataToken(secret, cluster)).join(',');
+}
+
+/** The bearer token of data endpoints. It proves knowledge of a secret, and is valid in one cluster. */
+export function dataToken(secret: string, cluster: ClusterId): string {
+  return createHmac('sha256', secret)
+    .update(`ringload data endpoint\0${cluster}`)
+    .digest('base64url');
 }

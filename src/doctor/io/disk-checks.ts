@@ -1,13 +1,15 @@
 /** Checks the directories of this peer: state, room, file system, speed. */
-import { stat, statfs } from 'node:fs/promises';
+import { stat, statfs, type FileHandle, open, rm } from 'node:fs/promises';
+import { constants } from 'node:fs';
+import { join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import { shortageText } from '../../base/disk-shortage.ts';
 import { formatSize, MIB } from '../../base/units.ts';
 import type { CacheUsage } from '../../cache/segment-store.ts';
+import { LARGE_BUFFER_BYTES, PageBuffers } from '../../data/io/lanes/page-buffers.ts';
 import type { CheckResult } from '../../http/services.ts';
 import { directoryHealth, directoryTrouble } from '../directory-health.ts';
 import { note, ok, wrong } from '../check.ts';
-import { type DiskSpeed, measureDisk, PROBE_MAX_BYTES } from './disk-speed.ts';
 
 export interface DiskOptions {
   readonly dataDir: string;
@@ -19,6 +21,8 @@ const DISK = 'disk';
 const SLOW_BYTES_PER_SECOND = 50 * MIB;
 /** Every commit of the cluster waits for a sync of a majority. */
 const SLOW_SYNC_MS = 50;
+/** Written and read at most. A slow disk gets less. */
+const PROBE_MAX_BYTES = 16 * MIB;
 /** With less room nothing is written to measure. */
 const SPARE_BYTES = 8 * PROBE_MAX_BYTES;
 
@@ -130,4 +134,74 @@ function speedText({ writeBytesPerSecond, readBytesPerSecond, syncMs }: DiskSpee
       ? 'no direct I/O'
       : `reads ${formatSize(readBytesPerSecond)}/s, direct I/O`;
   return `writes ${formatSize(writeBytesPerSecond)}/s, ${read}, sync ${syncMs.toFixed(1)} ms`;
+}
+
+interface DiskSpeed {
+  readonly writeBytesPerSecond: number;
+  /** Absent without direct I/O: the bytes would come from memory. */
+  readonly readBytesPerSecond?: number;
+  /** Duration of a write of 4 KiB that is synced: the median of some. */
+  readonly syncMs: number;
+}
+
+const FILE_NAME = '.doctor-probe';
+const PART_MAX_MS = 700;
+const SYNC_COUNT = 5;
+const SYNC_BYTES = 4096;
+
+/** Measures a disk with a small file, and removes the file. @throws Node's errors */
+async function measureDisk(directory: string, clock: Clock): Promise<DiskSpeed> {
+  const path = join(directory, FILE_NAME);
+  const buffer = new PageBuffers().take(LARGE_BUFFER_BYTES);
+  const create = constants.O_RDWR | constants.O_CREAT | constants.O_TRUNC;
+  let isDirect = true;
+  let file = await open(path, create | constants.O_DIRECT, 0o600).catch(() => undefined);
+  try {
+    if (!file) {
+      isDirect = false;
+      file = await open(path, create, 0o600);
+    }
+    const syncMs = await syncDuration(file, buffer, clock);
+    const written = await transfer(clock, PROBE_MAX_BYTES, async (at) => {
+      await file?.write(buffer, 0, buffer.length, at);
+      await file?.datasync();
+    });
+    const speed = { writeBytesPerSecond: written.bytesPerSecond, syncMs };
+    if (!isDirect) return speed;
+    const read = await transfer(clock, written.bytes, (at) =>
+      file?.read(buffer, 0, buffer.length, at),
+    );
+    return { ...speed, readBytesPerSecond: read.bytesPerSecond };
+  } finally {
+    await file?.close();
+    await rm(path, { force: true });
+  }
+}
+
+async function syncDuration(file: FileHandle, buffer: Buffer, clock: Clock): Promise<number> {
+  const durations: number[] = [];
+  const startedMs = clock.nowMs();
+  while (durations.length < SYNC_COUNT && clock.nowMs() - startedMs < PART_MAX_MS) {
+    const beganMs = clock.nowMs();
+    await file.write(buffer, 0, SYNC_BYTES, 0);
+    await file.datasync();
+    durations.push(clock.nowMs() - beganMs);
+  }
+  return durations.sort((a, b) => a - b)[Math.floor(durations.length / 2)] ?? 0;
+}
+
+/** Moves one buffer after the other until all bytes are moved or the time is over. */
+async function transfer(
+  clock: Clock,
+  maxBytes: number,
+  move: (at: number) => Promise<unknown> | undefined,
+): Promise<{ readonly bytes: number; readonly bytesPerSecond: number }> {
+  const startedMs = clock.nowMs();
+  let bytes = 0;
+  while (bytes < maxBytes && clock.nowMs() - startedMs < PART_MAX_MS) {
+    await move(bytes);
+    bytes += LARGE_BUFFER_BYTES;
+  }
+  const seconds = Math.max(1e-6, (clock.nowMs() - startedMs) / 1000);
+  return { bytes, bytesPerSecond: bytes / seconds };
 }

@@ -1,11 +1,9 @@
-/**
- * Peers on one host share its disk, line and processors. So they tell each other when a reader waits
- * for a fill, and their loads give way as for a reader of their own. Older peers ignore the message.
- */
+/** Messages with which the loads of all peers give way: to readers, and to an overloaded store. */
 import type { Clock } from '../../base/clock.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { ClusterState } from '../../cluster/cluster-state.ts';
 import type { DemandCount } from '../../data/demand-count.ts';
+import type { SlowDown } from '../../data/slow-down.ts';
 import type { PeerCalls } from '../peer-calls.ts';
 
 /** How long a message counts, and the least time between two: about what a miss takes. */
@@ -17,6 +15,10 @@ interface Parts {
   readonly state: { readonly current: ClusterState };
 }
 
+/**
+ * Peers on one host share its disk, line and processors. So they tell each other when a reader waits
+ * for a fill, and their loads give way as for a reader of their own. Older peers ignore the message.
+ */
 export function shareDemands(
   demands: DemandCount,
   clock: Clock,
@@ -40,4 +42,15 @@ export function shareDemands(
 
 function hostOf(address: string): string {
   return address.slice(0, address.lastIndexOf(':'));
+}
+
+/**
+ * Slows this peer down together with the other members.
+ * @returns a function to call when an under store asks this peer to slow down
+ */
+export function shareSlowDown(slowDown: SlowDown, calls: PeerCalls): () => void {
+  calls.slowDown.handle(() => slowDown.complain());
+  return () => {
+    if (slowDown.complain()) calls.slowDown.broadcast(null);
+  };
 }

@@ -13,15 +13,20 @@ import type { RunTimes } from '../../job/leader/run-times.ts';
 import { failureListPath } from '../../job/leader/io/failure-file.ts';
 import type { WrittenPaths } from '../../files/written-paths.ts';
 import type { ClusterParts } from '../../member/cluster-parts.ts';
-import { NodeCacheService } from '../../services/cache-service.ts';
 import type { AccessWatch } from '../../access/io/access-watch.ts';
 import { AuditTrail } from '../../access/io/audit-trail.ts';
+import { NodeCacheService } from '../../services/cached-path-service.ts';
 import type { Closer } from '../closer.ts';
 import { NodeClusterService } from '../../services/cluster-service.ts';
 import { restCallers } from './access-parts.ts';
 import { openDoctor } from './doctor-parts.ts';
 import type { SecondCluster } from '../../member/entering/second-cluster.ts';
-import { NodeHealthService } from '../../services/health-service.ts';
+import {
+  NodeHealthService,
+  membersSeen,
+  type Sight,
+  votersSeen,
+} from '../../services/health-service.ts';
 import type { PreflightOptions } from '../../job/listing/job-preflight.ts';
 import { NodeJobService } from '../../services/job-service.ts';
 import { NodeDirectoryService } from '../../services/directory-service.ts';
@@ -30,7 +35,6 @@ import { EventBook } from '../../services/event-book.ts';
 import { NodeHistoryService } from '../../services/history-service.ts';
 import { JobWaits } from '../../services/job-waits.ts';
 import { NodeMountService } from '../../mounts/mount-service.ts';
-import { membersSeen, type Sight, votersSeen } from '../../member/seen-from-here.ts';
 import { openPlans } from './plan-parts.ts';
 import { RetentionKeeper } from '../../cached/retention-keeper.ts';
 import type { OpenedLocalParts } from './local-parts.ts';

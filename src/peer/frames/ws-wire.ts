@@ -11,8 +11,7 @@ import { decodeFrame, encodeFrame, type Frame } from './frame.ts';
 import type { PeerLimits } from '../limits.ts';
 import { PartCutter, PartJoiner } from './message-parts.ts';
 import type { FrameForm, FrameSeal } from './seal.ts';
-import { SendBudget } from './send-budget.ts';
-import type { SendUrgency, Wire, WireEnd, WireEvents } from './wire.ts';
+import { type SendUrgency, type Wire, type WireEnd, type WireEvents, SendBudget } from './wire.ts';
 
 /**
  * Limit of part bytes that wait in the socket. With more, small frames would wait too long behind

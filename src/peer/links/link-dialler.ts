@@ -1,9 +1,10 @@
 /** Dials every wanted peer that has no link; the delay between dials grows with each failure. */
+import { backoff } from '../../base/clock.ts';
 import type { RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
-import type { Random } from '../../base/random.ts';
-import { nextDialDelayMs } from './back-off.ts';
+import { type Random, jitter } from '../../base/random.ts';
+import type { PeerLimits } from '../limits.ts';
 import { countRefusal } from '../counters.ts';
 import type { SessionContext } from './session.ts';
 import { type PeerSlot, stopDialling } from './peer-slot.ts';
@@ -109,4 +110,28 @@ export class LinkDialler {
     slot.failuresCount++;
     this.plan(slot);
   }
+}
+
+interface DialHistory {
+  /** Failed dials and short-lived links since the last link that lasted. */
+  readonly failuresCount: number;
+  /** True when the last dial was refused for a reason that only a person can remove. */
+  readonly lastingRefusal: boolean;
+  /**
+   * True when the other peer has the smaller id: it is expected to dial, so this peer waits a
+   * little.
+   */
+  readonly courtesy: boolean;
+}
+
+/**
+ * Decides when to dial a peer again. Pure. The delays are short so that a restarted peer is linked
+ * again quickly.
+ */
+export function nextDialDelayMs(history: DialHistory, limits: PeerLimits, random: Random): number {
+  const courtesyMs = history.courtesy ? limits.dialCourtesyMs : 0;
+  if (history.failuresCount === 0) return courtesyMs;
+  const { dialBackoffMinMs: minMs, dialBackoffMaxMs: maxMs } = limits;
+  const delayMs = history.lastingRefusal ? maxMs : backoff(history.failuresCount, minMs, maxMs);
+  return courtesyMs + jitter(random, delayMs);
 }

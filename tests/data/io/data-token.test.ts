@@ -1,6 +1,6 @@
 import test from 'ava';
 import { clusterId } from '../../../src/base/ids.ts';
-import { dataToken } from '../../../src/data/io/data-token.ts';
+import { dataToken } from '../../../src/data/io/data-endpoint.ts';
 
 const [one, other] = ['1', '2'].map((end) =>
   clusterId(`c0000000-0000-4000-8000-00000000000${end}`),

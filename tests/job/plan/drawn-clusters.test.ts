@@ -1,8 +1,8 @@
 /** Plans of drawn loads in drawn clusters, compared with what the load then does. */
 import test, { type ExecutionContext } from 'ava';
 import { randomInt, SeededRandom } from '../../../src/base/random.ts';
+import { retentionOf } from '../../../src/cached/retention-keeper.ts';
 import type { JobSpec } from '../../../src/job/spec/spec.ts';
-import { retentionOf } from '../../../src/cached/retention-of.ts';
 import { RuleBook } from '../../../src/cluster/rule-book.ts';
 import { sampleOf } from '../../support/depth.ts';
 import { PlanCluster } from './plan-cluster.ts';

@@ -6,8 +6,13 @@
 import type { PeerCounters } from '../../../src/peer/counters.ts';
 import { decodeFrame, encodeFrame, type Frame } from '../../../src/peer/frames/frame.ts';
 import type { PeerLimits } from '../../../src/peer/limits.ts';
-import { SendBudget } from '../../../src/peer/frames/send-budget.ts';
-import type { SendUrgency, Wire, WireEnd, WireEvents } from '../../../src/peer/frames/wire.ts';
+import {
+  type SendUrgency,
+  type Wire,
+  type WireEnd,
+  type WireEvents,
+  SendBudget,
+} from '../../../src/peer/frames/wire.ts';
 
 export interface Parcel {
   /** Called when the bytes leave the sender's buffer; at most once. */
