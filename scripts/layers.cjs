@@ -188,6 +188,7 @@ const GROUPS = {
   doctor: {
     imports: [
       'base',
+      'types:access',
       'types:cache',
       'types:ufs',
       'cluster',

@@ -1,25 +1,33 @@
 /** Answers with the log, metrics, settings and state of any peer, without secrets. */
 import { cpus, loadavg, release, totalmem } from 'node:os';
+import { readFile } from 'node:fs/promises';
+import type { AccessList } from '../access/access-list.ts';
 import { RingloadError } from '../base/errors.ts';
 import type { CacheUsage } from '../cache/segment-store.ts';
 import type { LoadedConfig } from '../config/load.ts';
+import type { Environment } from '../config/sources/env-source.ts';
 import type { PeerReport, SupportService } from '../http/services.ts';
 import type { Metrics } from '../obs/metrics.ts';
 import { withoutSecrets } from '../obs/redact.ts';
 import type { ClusterParts } from '../member/cluster-parts.ts';
+import type { MountConfig } from '../ufs/mounts.ts';
+
+const SECRET_VARIABLE = /secret|token|password|access_?key|credential/i;
 
 export interface SupportOptions extends Pick<
   ClusterParts,
   'self' | 'network' | 'calls' | 'state' | 'consensus'
 > {
-  readonly loaded: Pick<LoadedConfig, 'describeOrigins'>;
+  readonly loaded: Pick<LoadedConfig, 'describeOrigins' | 'secrets'>;
   readonly metrics: Pick<Metrics, 'render'>;
   readonly usage: () => CacheUsage;
   readonly version: string;
   /** The last lines of the log; undefined if none are kept. */
-  readonly recentLog: (() => string) | undefined;
-  /** What must not leave this peer. */
-  readonly secrets: () => Promise<readonly string[]>;
+  readonly recentLog?: () => string;
+  readonly mounted: { readonly inForce: readonly MountConfig[] };
+  readonly access: { readonly list: AccessList | undefined };
+  /** The environment variables that these mounts use. */
+  readonly env: (mounts: readonly MountConfig[]) => Environment;
 }
 
 export class NodeSupportService implements SupportService {
@@ -39,14 +47,14 @@ export class NodeSupportService implements SupportService {
   }
 
   async #own(): Promise<PeerReport['files']> {
-    const { metrics, recentLog, secrets } = this.#options;
+    const { metrics, recentLog } = this.#options;
     const texts = {
       'log.txt': recentLog?.() ?? '',
       'metrics.txt': await metrics.render(),
       'settings.txt': this.#settings(),
       'state.json': `${JSON.stringify(this.#state(), null, 2)}\n`,
     };
-    const hidden = await secrets();
+    const hidden = await secretsOf(this.#options);
     return Object.entries(texts).map(([name, text]) => ({
       name,
       text: withoutSecrets(text, hidden),
@@ -77,4 +85,36 @@ export class NodeSupportService implements SupportService {
       cache: usage(),
     };
   }
+}
+
+/** The secrets that must not leave this peer: those of the cluster and its clients, and the keys of the under stores. */
+async function secretsOf({
+  loaded,
+  mounted,
+  access,
+  env,
+}: SupportOptions): Promise<readonly string[]> {
+  const { secrets } = loaded;
+  const mounts = mounted.inForce;
+  const files: string[] = [];
+  const named = new Set<string>();
+  for (const { credentials } of mounts) {
+    for (const [field, place] of Object.entries(credentials ?? {})) {
+      if (field.endsWith('Path')) files.push(place);
+      if (field.endsWith('Name')) named.add(place);
+    }
+  }
+  const variables = Object.entries(env(mounts)).flatMap(([name, value]) => {
+    if (value === undefined) return [];
+    if (named.has(name) || SECRET_VARIABLE.test(name)) return [value];
+    return URL.canParse(value) ? [decodeURIComponent(new URL(value).password)] : [];
+  });
+  const read = await Promise.all(files.map((file) => readFile(file, 'utf8').catch(() => '')));
+  return [
+    ...secrets.values(),
+    ...secrets.s3AccessKeys.keys(),
+    ...[...(access.list?.keys ?? [])].flatMap(([id, { secret }]) => [id, secret]),
+    ...variables,
+    ...read.map((text) => text.trim()),
+  ];
 }

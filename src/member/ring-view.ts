@@ -1,8 +1,10 @@
 /** The current ring and which of its members can be reached, as schedulers, readers and repair need it. */
+import type { Clock } from '../base/clock.ts';
 import type { PeerId } from '../base/ids.ts';
 import { isOnRing, presentIds } from '../cluster/member.ts';
 import type { ClusterState } from '../cluster/cluster-state.ts';
 import type { Placement } from '../job/placement.ts';
+import type { PeerNetwork } from '../peer/peer-network.ts';
 import type { FirstOwners } from './first-owners.ts';
 import type { ReadPlacement } from '../files/read-network.ts';
 import type { RepairPlacement } from '../repair/repair-network.ts';
@@ -125,4 +127,21 @@ export class RingView {
       isReachable: (peer) => peer === this.#self || this.#links.isConnected(peer),
     };
   }
+}
+
+export function linkView(
+  network: Pick<PeerNetwork, 'linkTo'>,
+  { suspectAfterMs }: { readonly suspectAfterMs: number },
+  clock: Clock,
+): LinkView {
+  return {
+    isConnected: (peer) => network.linkTo(peer)?.connected === true,
+    wasHeardLately: (peer) => {
+      const link = network.linkTo(peer);
+      if (link?.lastHeardMs === undefined) return false;
+      // Without a link there is no grace: a stall of this process must not bring a dead peer back.
+      const graceMs = link.connected ? (link.graceMs ?? 0) : 0;
+      return clock.nowMs() - link.lastHeardMs < suspectAfterMs + graceMs;
+    },
+  };
 }

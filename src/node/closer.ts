@@ -38,6 +38,12 @@ export class Closer {
     this.#parts.push({ name, close, deadlineMs: PART_DEADLINE_MS });
   }
 
+  /** Adds a part that has a `close` of its own, and returns it. */
+  own<Part extends { close: Close }>(name: string, part: Part): Part {
+    this.add(name, () => part.close());
+    return part;
+  }
+
   /** Adds a part that waits with a {@link newGrace}. */
   addPort(name: string, close: Close): void {
     this.#parts.push({ name, close, deadlineMs: this.#timeoutMs + PART_DEADLINE_MS });

@@ -53,7 +53,7 @@ export class NodePlanService implements PlanService {
   ): Promise<LoadPlan> {
     const { keepMs: _, ...spec } = await this.#preflight.check(asked);
     if (mayLoad) await this.#preflight.checkIndex(spec, mayLoad);
-    const { calls, ring, state } = this.#options;
+    const { calls, ring, state, stores, caches, limits, clock, random, logger } = this.#options;
     const leader = this.#options.leader();
     // If no leader can be asked, the plan looks for segments on more peers.
     const isInOrder =
@@ -62,7 +62,12 @@ export class NodePlanService implements PlanService {
       spec,
       withinMs,
       {
-        ...this.#options,
+        stores,
+        caches,
+        limits,
+        clock,
+        random,
+        logger,
         state: state(),
         placement: ring.placement(isInOrder),
         owners: this.#transportOf(randomUUID()),

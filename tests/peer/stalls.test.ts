@@ -1,6 +1,6 @@
 /** Links on a host where processes stand still. */
 import test from 'ava';
-import { linkView } from '../../src/node/parts/form-cluster.ts';
+import { linkView } from '../../src/member/ring-view.ts';
 import { allLinked, isLinked, MemoryWorld, mesh } from './support/world.ts';
 
 async function linkedPair() {

@@ -7,12 +7,14 @@
  * All that this peer promises is durable before another peer hears of it, and written in turn.
  */
 import { sleep, type Clock } from '../../base/clock.ts';
-import { toRingloadError } from '../../base/errors.ts';
+import { toRingloadError, RingloadError } from '../../base/errors.ts';
 import type { ClusterId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
-import type { Announcement } from '../../cluster/member.ts';
+import type { ClusterState } from '../../cluster/cluster-state.ts';
+import { type Announcement, isPresent } from '../../cluster/member.ts';
 import type { MeetReply, JoinReply, PeerCalls } from '../peer-calls.ts';
+import type { Proposer } from '../proposer.ts';
 import {
   agreementAfter,
   emptyPeers,
@@ -47,6 +49,8 @@ export interface EntranceOptions {
   readonly signal: StopSignal;
 }
 
+/** Shorter than the deadline of the peer that asks for admission. */
+const COMMIT_DEADLINE_MS = 4000;
 const ADMIT_EVERY_MS = 250;
 /** A reason to wait that lasts for so long is logged: hosts that start together wait only moments. */
 const PATIENCE_MS = 3000;
@@ -240,4 +244,28 @@ export class Entrance {
     this.#said.add(text);
     logger.info('waiting for a cluster', { reason: text });
   }
+}
+
+/** The other side: a member has the cluster admit the peers that ask it. */
+export function admitJoiners(options: {
+  readonly calls: PeerCalls;
+  readonly proposer: Proposer;
+  readonly state: () => ClusterState;
+  readonly clock: Clock;
+}): void {
+  const { calls, proposer, state, clock } = options;
+  calls.join.handle(async (member, from) => {
+    if (member.id !== from)
+      throw new RingloadError('forbidden', `peer ${from} asked to admit a different peer`);
+    const command = { kind: 'member.admit', member, atMs: clock.wallMs() } as const;
+    const { raftId } = (await proposer.commit(command, COMMIT_DEADLINE_MS)) as Pick<
+      JoinReply,
+      'raftId'
+    >;
+    const { clusterId, members } = state();
+    if (clusterId === undefined)
+      throw new RingloadError('no_leader', 'the cluster is still being founded');
+    const present = [...members.values()].filter(isPresent);
+    return { clusterId, raftId, members: present.map(({ id, address }) => ({ id, address })) };
+  });
 }

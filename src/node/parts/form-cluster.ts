@@ -2,11 +2,12 @@
  * Connects a peer to its cluster: membership, consensus and ring. Works over any transport and log
  * storage.
  */
-import { RingloadError } from '../../base/errors.ts';
 import type { ClusterId, PeerId } from '../../base/ids.ts';
-import type { Clock } from '../../base/clock.ts';
-import { isPresent, type Announcement } from '../../cluster/member.ts';
-import type { LivenessConfig, RingloadConfig } from '../../config/schema/schema.ts';
+import { isPresent, type Announcement, presentIds } from '../../cluster/member.ts';
+import type { RingloadConfig } from '../../config/schema/schema.ts';
+import { admitJoiners } from '../../member/entering/entrance.ts';
+import { Replacement } from '../../member/entering/replacement.ts';
+import { MemberSearch } from '../../member/member-search.ts';
 import type { PeerNetwork } from '../../peer/peer-network.ts';
 import { createConsensus } from '../../raft/create-consensus.ts';
 import type { LogStorage } from '../../raft/log/log-storage.ts';
@@ -21,14 +22,13 @@ import {
 } from '../../member/membership.ts';
 import { answerAsMember, enterCluster, type EnterOptions } from './enter-cluster.ts';
 import type { LocalParts } from './local-parts.ts';
-import { keepTogether } from './keep-together.ts';
 import { AddressBook } from '../../member/address-book.ts';
-import { type JoinReply, OPEN_CALLS, peerCalls, type PeerCalls } from '../../member/peer-calls.ts';
-import { HomeListener } from '../../member/entering/home-calls.ts';
+import { OPEN_CALLS, peerCalls } from '../../member/peer-calls.ts';
+import { HomeListener, HomeCalls } from '../../member/entering/home-calls.ts';
 import { Proposer } from '../../member/proposer.ts';
 import { RaftLink } from '../../member/raft-link.ts';
 import type { ReplicatedState } from '../../member/replicated-state.ts';
-import { RingView, type LinkView } from '../../member/ring-view.ts';
+import { RingView, linkView } from '../../member/ring-view.ts';
 import {
   answerAlive,
   refuseDuplicateId,
@@ -63,8 +63,6 @@ export interface FormOptions extends EnterOptions {
   /** Characters of the cluster state in one message of a snapshot. Default 512 Ki. */
   readonly snapshotPieceMaxChars?: number;
 }
-
-const ADMIT_DEADLINE_MS = 4000;
 
 /** @throws peer_refused, data_dir_foreign, data_corrupt */
 export async function formCluster(options: FormOptions): Promise<ClusterParts> {
@@ -124,38 +122,42 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
   };
   followMembers();
   state.onChange(followMembers);
-  const duplicateId = new DuplicateIdWatch(duplicateIdOptions);
-  closer.add('watch for a duplicate id', () => duplicateId.close());
+  const duplicateId = closer.own(
+    'watch for a duplicate id',
+    new DuplicateIdWatch(duplicateIdOptions),
+  );
 
   const leader = (): PeerId | undefined => {
     const { leaderId } = consensus.status();
     if (leaderId === undefined) return undefined;
     return leaderId === membership.raftId ? self : raftLink.peerOf(leaderId);
   };
-  const proposer = new Proposer({
-    consensus,
-    calls,
-    clock,
-    leader,
-    self,
-    state: () => state.current,
-  });
-  admitJoiners(calls, proposer, state, clock);
-  keepTogether({
-    clusterId: membership.clusterId,
-    onMoved: followMembers,
-    announcement,
-    joinAddresses,
+  const shared = {
     network,
     calls,
-    state,
+    state: () => state.current,
     leader,
     others,
     book,
     clock,
     logger,
-    closer,
+  };
+  const proposer = new Proposer({ ...shared, consensus, self });
+  admitJoiners({ ...shared, proposer });
+  // These bring members back together: after a move to other addresses, and after a lost disk.
+  const search = new MemberSearch({
+    ...shared,
+    self: announcement,
+    addresses: joinAddresses,
+    isMember: (id) => presentIds(state.current.members).includes(id),
+    hasLeader: () => leader() !== undefined,
+    onFound: followMembers,
   });
+  closer.own('search for members', search);
+  const { clusterId } = membership;
+  const { address } = announcement;
+  closer.own('calls to lost peers', new HomeCalls({ ...shared, clusterId, address }));
+  closer.own('replacement', new Replacement({ ...shared, self: announcement, members: book.told }));
   return {
     self,
     membership,
@@ -191,23 +193,6 @@ function settled({ peerId, generation }: Identity, { clusterId, raftId }: Member
   return { peerId, generation, membership: { clusterId, raftId } };
 }
 
-export function linkView(
-  network: Pick<PeerNetwork, 'linkTo'>,
-  { suspectAfterMs }: Pick<LivenessConfig, 'suspectAfterMs'>,
-  clock: Clock,
-): LinkView {
-  return {
-    isConnected: (peer) => network.linkTo(peer)?.connected === true,
-    wasHeardLately: (peer) => {
-      const link = network.linkTo(peer);
-      if (link?.lastHeardMs === undefined) return false;
-      // Without a link there is no grace: a stall of this process must not bring a dead peer back.
-      const graceMs = link.connected ? (link.graceMs ?? 0) : 0;
-      return clock.nowMs() - link.lastHeardMs < suspectAfterMs + graceMs;
-    },
-  };
-}
-
 function linkRules(
   local: FormOptions['local'],
   state: ReplicatedState,
@@ -225,26 +210,4 @@ function linkRules(
     },
     joinRequestTypes: OPEN_CALLS,
   };
-}
-
-function admitJoiners(
-  calls: PeerCalls,
-  proposer: Proposer,
-  state: ReplicatedState,
-  clock: Clock,
-): void {
-  calls.join.handle(async (member, from) => {
-    if (member.id !== from)
-      throw new RingloadError('forbidden', `peer ${from} asked to admit a different peer`);
-    const command = { kind: 'member.admit', member, atMs: clock.wallMs() } as const;
-    const { raftId } = (await proposer.commit(command, ADMIT_DEADLINE_MS)) as Pick<
-      JoinReply,
-      'raftId'
-    >;
-    const { clusterId, members } = state.current;
-    if (clusterId === undefined)
-      throw new RingloadError('no_leader', 'the cluster is still being founded');
-    const present = [...members.values()].filter(isPresent);
-    return { clusterId, raftId, members: present.map(({ id, address }) => ({ id, address })) };
-  });
 }

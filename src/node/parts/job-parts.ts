@@ -4,6 +4,7 @@
  */
 import type { JobId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
+import type { ClusterState } from '../../cluster/cluster-state.ts';
 import type { Command } from '../../cluster/commands.ts';
 import { isActiveState } from '../../cluster/job-record.ts';
 import type { RingloadConfig } from '../../config/schema/schema.ts';
@@ -205,4 +206,12 @@ function openExecutor(
   });
   closer.add('executor', () => executor.close());
   return executor;
+}
+
+/** Releases leases that were restored at a restart but belong to jobs that have ended. */
+export function releaseEndedJobLeases(store: LocalParts['store'], { jobs }: ClusterState): void {
+  for (const holder of store.leaseHolders()) {
+    const job = jobs.get(holder.split('/')[0] as JobId);
+    if (!job || !isActiveState(job.state)) store.releaseLease(holder);
+  }
 }

@@ -3,8 +3,10 @@ import { randomUUID } from 'node:crypto';
 import { linkResolver } from '../../access/link-rights.ts';
 import { jobId as asJobId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
+import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { KnownNames } from '../../cached/known-names.ts';
 import { presentIds } from '../../cluster/member.ts';
+import { NodeSupportService } from '../../doctor/support-service.ts';
 import { createHttpApp } from '../../http/app.ts';
 import type { HttpServices } from '../../http/services.ts';
 import type { Coordinator } from '../../job/leader/coordinator.ts';
@@ -12,12 +14,15 @@ import type { Caches } from '../../job/leader/deleted-files.ts';
 import type { RunTimes } from '../../job/leader/run-times.ts';
 import { failureListPath } from '../../job/leader/io/failure-file.ts';
 import type { WrittenPaths } from '../../files/written-paths.ts';
+import { PlannedTasks } from '../../job/owner/planned-tasks.ts';
 import type { ClusterParts } from '../../member/cluster-parts.ts';
 import type { AccessWatch } from '../../access/io/access-watch.ts';
 import { AuditTrail } from '../../access/io/audit-trail.ts';
 import { NodeCacheService } from '../../services/cached-path-service.ts';
+import { NodePlanService } from '../../services/plan-service.ts';
 import type { Closer } from '../closer.ts';
 import { NodeClusterService } from '../../services/cluster-service.ts';
+import { runLimits } from '../limits.ts';
 import { restCallers } from './access-parts.ts';
 import { openDoctor } from './doctor-parts.ts';
 import type { SecondCluster } from '../../member/entering/second-cluster.ts';
@@ -27,7 +32,6 @@ import {
   type Sight,
   votersSeen,
 } from '../../services/health-service.ts';
-import type { PreflightOptions } from '../../job/listing/job-preflight.ts';
 import { NodeJobService } from '../../services/job-service.ts';
 import { NodeDirectoryService } from '../../services/directory-service.ts';
 import { directoryHealth } from '../../doctor/directory-health.ts';
@@ -35,11 +39,9 @@ import { EventBook } from '../../services/event-book.ts';
 import { NodeHistoryService } from '../../services/history-service.ts';
 import { JobWaits } from '../../services/job-waits.ts';
 import { NodeMountService } from '../../mounts/mount-service.ts';
-import { openPlans } from './plan-parts.ts';
 import { RetentionKeeper } from '../../cached/retention-keeper.ts';
 import type { OpenedLocalParts } from './local-parts.ts';
 import type { NodeOptions } from '../node-options.ts';
-import { openSupport } from './support-parts.ts';
 import type { RepairParts } from './repair-parts.ts';
 import { ownNames } from '../ports/own-names.ts';
 import type { RestPort } from '../ports/rest-port.ts';
@@ -74,49 +76,67 @@ export interface Services extends ReadParts {
 }
 
 export function openServices(context: Context): Services {
-  const { local, cluster, metrics, logger, repair, names } = context;
-  const { state, consensus, network, ring, self } = cluster;
-  const { http, load } = context.loaded.config;
+  const { local, cluster, metrics, repair, names, closer, logger } = context;
+  const { state, consensus, network, calls, ring, self } = cluster;
+  const { clock, store } = local;
+  const { http, load, cache, peer } = context.loaded.config;
+  const { dataDir } = peer;
   const readState = () => state.current;
+  const share = () => ring.ring().shares().get(self) ?? 0;
   const rules = new RulesInForce(readState, () => local.mounted.inForce);
-  keepRetention(context, rules);
+  const book = () => rules.book;
+  closer.own('retention', new RetentionKeeper({ store, state, book, share, clock, logger }));
   const reads = openReadParts(context, rules);
   const { files } = reads;
-  const waits = new JobWaits({ state, clock: local.clock });
-  context.closer.add('waits for jobs', () => waits.close());
-  const events = new EventBook(state);
-  context.closer.add('events', () => events.close());
-  const history = new NodeHistoryService({ ...cluster, metrics, clock: local.clock });
-  context.closer.add('history', () => history.close());
-  const audit = new AuditTrail({
-    calls: cluster.calls,
-    members: () => presentIds(state.current.members),
-    dataDir: context.loaded.config.peer.dataDir,
-    logger,
-  });
-  context.closer.add('audit', () => audit.close());
-  const clusterService = new NodeClusterService({
-    ...cluster,
-    state: readState,
-    store: local.store,
-    catalog: local.catalog,
-    clock: local.clock,
-  });
-  const health = new NodeHealthService({
-    self,
-    state: readState,
-    leader: cluster.leader,
-    store: local.store,
-    obstacle: context.obstacle,
-    troubles: context.troubles,
-    secondCluster: () => cluster.second.obstacle(),
-  });
   const isCached = async (root: string): Promise<boolean> =>
     (await files.list({ root, limit: 1 })).files.length > 0;
   local.caches.have = isCached;
+  // Each service takes what its options name.
+  const parts = {
+    ...local,
+    ...cluster,
+    ...context,
+    state: readState,
+    jobOrder: repair.jobOrder,
+    isFreed: (record: FileRecord) => cluster.frees.isFreed(record),
+    isSkipped: (path: string) => rules.freshnessOf(path) === 'skip',
+    isCached,
+    segmentMaxBytes: cache.regionSizeBytes,
+  };
+  const waits = closer.own('waits for jobs', new JobWaits({ state, clock }));
+  const events = closer.own('events', new EventBook(state));
+  const history = closer.own('history', new NodeHistoryService({ ...parts, state }));
+  const members = () => presentIds(state.current.members);
+  const audit = closer.own('audit', new AuditTrail({ calls, members, dataDir, logger }));
+  const clusterService = new NodeClusterService(parts);
+  const health = new NodeHealthService({
+    ...parts,
+    secondCluster: () => cluster.second.obstacle(),
+  });
+  const jobs = new NodeJobService({
+    ...parts,
+    verifier: new VerifyService({ ...parts, here: new LocalVerifier(parts) }),
+    newJobId: () => asJobId(randomUUID()),
+    activeMaxCount: load.maxActiveJobs,
+    failureListOf: (jobId) => failureListPath(dataDir, jobId),
+  });
+  calls.placementInOrder.handle(context.isPlacementInOrder);
+  const plans = new NodePlanService({
+    ...parts,
+    tasks: closer.own('plans', new PlannedTasks(local)),
+    limits: runLimits(load),
+    random: local.random(),
+  });
+  const cacheService = new NodeCacheService({
+    ...parts,
+    state,
+    rules,
+    generation: local.identity.generation,
+    segmentSizeBytes: load.segmentSizeBytes,
+  });
   const services: HttpServices = {
-    jobs: openJobService({ ...context, isCached }, rules),
-    plans: openPlans({ ...context, rules, isCached, config: context.loaded.config }),
+    jobs,
+    plans,
     waits,
     cluster: clusterService,
     files: {
@@ -129,18 +149,13 @@ export function openServices(context: Context): Services {
       },
     },
     directories: new NodeDirectoryService(local.stores, names),
-    cache: openCacheService(context, rules),
+    cache: closer.own('frees', cacheService),
     audit,
     events,
     history,
     doctor: openDoctor({ ...context, services: { cluster: clusterService, health } }),
-    support: openSupport(context),
-    mounts: new NodeMountService({
-      ...cluster,
-      state: readState,
-      mounted: local.mounted,
-      clock: local.clock,
-    }),
+    support: new NodeSupportService({ ...parts, state, usage: () => store.usage() }),
+    mounts: new NodeMountService(parts),
     resolveLinks: linkResolver(local.stores, local.clock),
     health,
     metrics,
@@ -152,7 +167,7 @@ export function openServices(context: Context): Services {
   };
   const app = createHttpApp(services, {
     logger,
-    clock: local.clock,
+    clock,
     version: context.version,
     hosts: ownNames(context.loaded.config),
     hubPrefix: context.loaded.config.hf.repositories,
@@ -163,7 +178,6 @@ export function openServices(context: Context): Services {
   });
   const answer = app.callback();
   cluster.rest.answerWith((request, response) => void answer(request, response));
-  const { dataDir } = context.loaded.config.peer;
   const sight = (): Sight => ({
     self,
     members: [...state.current.members.values()],
@@ -179,69 +193,9 @@ export function openServices(context: Context): Services {
     members: () => membersSeen(sight()),
     links: () => network.links(),
     jobs: () => [...state.current.jobs.values()],
-    ring: () => ({ epoch: state.current.epoch, share: ring.ring().shares().get(self) ?? 0 }),
+    ring: () => ({ epoch: state.current.epoch, share: share() }),
     repair: () => ({ copiedSegmentCount: repair.copiedSegmentCount() }),
     isRestOpen: () => repair.report().isRestOpen === true,
   });
   return { ...reads, services };
-}
-
-function openJobService(
-  context: Context & Required<Pick<PreflightOptions, 'isCached'>>,
-  rules: RulesInForce,
-): NodeJobService {
-  const { local, cluster, coordinator, times, repair } = context;
-  const { config } = context.loaded;
-  const verifier = new VerifyService({
-    ...local,
-    ...cluster,
-    here: new LocalVerifier({ ...local, ...cluster }),
-    jobOrder: repair.jobOrder,
-    isFreed: (record) => cluster.frees.isFreed(record),
-  });
-  return new NodeJobService({
-    ...cluster,
-    isSkipped: (path) => rules.freshnessOf(path) === 'skip',
-    isCached: context.isCached,
-    verifier,
-    coordinator,
-    times,
-    stores: local.stores,
-    state: () => cluster.state.current,
-    clock: local.clock,
-    expectLoad: local.expectLoad,
-    newJobId: () => asJobId(randomUUID()),
-    activeMaxCount: config.load.maxActiveJobs,
-    segmentMaxBytes: config.cache.regionSizeBytes,
-    failureListOf: (jobId) => failureListPath(config.peer.dataDir, jobId),
-  });
-}
-
-function keepRetention({ local, cluster, closer, logger }: Context, rules: RulesInForce): void {
-  const { state, ring, self } = cluster;
-  const keeper = new RetentionKeeper({
-    store: local.store,
-    state,
-    book: () => rules.book,
-    share: () => ring.ring().shares().get(self) ?? 0,
-    clock: local.clock,
-    logger,
-  });
-  closer.add('retention', () => keeper.close());
-}
-
-function openCacheService(context: Context, rules: RulesInForce): NodeCacheService {
-  const { local, cluster, readLink, repair, loaded, closer, logger } = context;
-  const service = new NodeCacheService({
-    ...local,
-    ...cluster,
-    rules,
-    readLink,
-    logger,
-    generation: local.identity.generation,
-    jobOrder: repair.jobOrder,
-    segmentSizeBytes: loaded.config.load.segmentSizeBytes,
-  });
-  closer.add('frees', () => service.close());
-  return service;
 }
