@@ -34,7 +34,7 @@ import { openClientThreads } from './ports/s3-port.ts';
 import { openTls } from './ports/tls.ts';
 import { openWorkerPort } from './ports/worker-port.ts';
 import { openWriteNotifier } from './parts/write-parts.ts';
-import { shareDemands, shareSlowDown } from '../member/limits/demand-messages.ts';
+import { shareDemands, shareSlowDown } from '../member/limits/give-way.ts';
 
 export interface Node extends AsyncDisposable {
   readonly peerId: PeerId;

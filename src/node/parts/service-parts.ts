@@ -18,7 +18,7 @@ import { PlannedTasks } from '../../job/owner/planned-tasks.ts';
 import type { ClusterParts } from '../../member/cluster-parts.ts';
 import type { AccessWatch } from '../../access/io/access-watch.ts';
 import { AuditTrail } from '../../access/io/audit-trail.ts';
-import { NodeCacheService } from '../../services/cached-path-service.ts';
+import { NodeCacheService } from '../../services/cache-service.ts';
 import { NodePlanService } from '../../services/plan-service.ts';
 import type { Closer } from '../closer.ts';
 import { NodeClusterService } from '../../services/cluster-service.ts';

@@ -11,7 +11,7 @@ import { RulesInForce } from '../../../src/cluster/rules-in-force.ts';
 import { FileReader } from '../../../src/files/file-reader.ts';
 import { SegmentSources } from '../../../src/files/segment-sources.ts';
 import { SourceChoice } from '../../../src/files/source-choice.ts';
-import { NodeCacheService } from '../../../src/services/cached-path-service.ts';
+import { NodeCacheService } from '../../../src/services/cache-service.ts';
 import type { SimConfig } from './sim-config.ts';
 
 export interface ReadingParts {
