@@ -1,18 +1,13 @@
-/** Opens the names that the caches know, with the notes of writes: their file, and their exchange. */
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { toRingloadError } from '../../base/errors.ts';
+/** Opens the names that the caches know, with the notes of writes that peers exchange. */
 import type { Logger } from '../../base/logger.ts';
 import { KnownNames } from '../../cached/known-names.ts';
-import { type WriteNote, WrittenNames } from '../../cached/written-names.ts';
+import { openNotesFile } from '../../cached/writes/io/unsent-journal.ts';
+import { WrittenNames } from '../../cached/written-names.ts';
 import type { FileReader } from '../../files/file-reader.ts';
 import type { ClusterParts } from '../../member/cluster-parts.ts';
 import { isAtOrBelow } from '../../ufs/path.ts';
 import type { NodeOptions } from '../node-options.ts';
-import { replaceFile } from '../../base/io/replace-file.ts';
 import type { LocalParts } from './local-parts.ts';
-
-const FORMAT = 1;
 
 interface Context extends Pick<NodeOptions, 'loaded' | 'metrics'> {
   readonly local: Pick<LocalParts, 'clock' | 'stores'>;
@@ -29,18 +24,8 @@ export function openNames(context: Context): {
   const { local, cluster, files, metrics, logger } = context;
   const { self, calls, ring } = cluster;
   const state = () => cluster.state.current;
-  const path = join(context.loaded.config.peer.dataDir, 'written-names.json');
-  const warn = (message: string, thrown: unknown): void => {
-    logger.warn(message, { file: path, reason: toRingloadError(thrown).message });
-  };
-  const writtenNames = new WrittenNames({
-    state,
-    stored: readNotes(path, warn),
-    save: (notes) =>
-      replaceFile(path, JSON.stringify({ format: FORMAT, notes })).catch((thrown: unknown) => {
-        warn('the notes of writes are not stored', thrown);
-      }),
-  });
+  const file = openNotesFile(context.loaded.config.peer.dataDir, logger);
+  const writtenNames = new WrittenNames({ state, ...file });
   calls.writeNotes.handle(() => writtenNames.notes);
   const reachable = () => {
     const { members, isReachable } = ring.readPlacement();
@@ -72,20 +57,4 @@ export function openNames(context: Context): {
     },
   });
   return { names, writtenNames };
-}
-
-function readNotes(path: string, warn: (message: string, thrown: unknown) => void): WriteNote[] {
-  try {
-    const { format, notes } = JSON.parse(readFileSync(path, 'utf8')) as Record<string, unknown>;
-    if (format === FORMAT && Array.isArray(notes) && notes.every(isNote)) return notes;
-    throw new Error(`it is not in format ${String(FORMAT)}`);
-  } catch (thrown) {
-    if ((thrown as NodeJS.ErrnoException).code !== 'ENOENT')
-      warn('the notes of writes cannot be read: those of other peers are used', thrown);
-    return [];
-  }
-}
-
-function isNote(note: unknown): note is WriteNote {
-  return Array.isArray(note) && typeof note[0] === 'string' && typeof note[1] === 'number';
 }

@@ -1,15 +1,19 @@
-/**
- * Keeps the writes that members have missed across a restart of this peer: one line of JSON for each
- * addition. The file exists only while a member has to be told.
- */
+/** The two files that keep what a peer knows of writes across its restarts. */
 import { readFileSync } from 'node:fs';
 import { appendFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { toRingloadError } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { replaceFile } from '../../../base/io/replace-file.ts';
+import type { WriteNote } from '../../written-names.ts';
 import type { UnsentEntry, UnsentJournal } from '../unsent-writes.ts';
 
+const NOTES_FORMAT = 1;
+
+/**
+ * The writes that members have missed: one line of JSON for each addition. The file exists only while a
+ * member has to be told.
+ */
 export function openUnsentJournal(dataDir: string, logger: Logger): UnsentJournal {
   const file = join(dataDir, 'unsent-writes.jsonl');
   const warn = (thrown: unknown): void => {
@@ -50,4 +54,40 @@ function read(file: string, warn: (thrown: unknown) => void): UnsentEntry[] {
     }
   });
   return entries;
+}
+
+/** The notes of `WrittenNames`. */
+export function openNotesFile(
+  dataDir: string,
+  logger: Logger,
+): { readonly stored: WriteNote[]; readonly save: (notes: readonly WriteNote[]) => Promise<void> } {
+  const path = join(dataDir, 'written-names.json');
+  const warn = (message: string, thrown: unknown): void => {
+    logger.warn(message, { file: path, reason: toRingloadError(thrown).message });
+  };
+  return {
+    stored: readNotes(path, warn),
+    save: (notes) =>
+      replaceFile(path, JSON.stringify({ format: NOTES_FORMAT, notes })).catch(
+        (thrown: unknown) => {
+          warn('the notes of writes are not stored', thrown);
+        },
+      ),
+  };
+}
+
+function readNotes(path: string, warn: (message: string, thrown: unknown) => void): WriteNote[] {
+  try {
+    const { format, notes } = JSON.parse(readFileSync(path, 'utf8')) as Record<string, unknown>;
+    if (format === NOTES_FORMAT && Array.isArray(notes) && notes.every(isNote)) return notes;
+    throw new Error(`it is not in format ${String(NOTES_FORMAT)}`);
+  } catch (thrown) {
+    if ((thrown as NodeJS.ErrnoException).code !== 'ENOENT')
+      warn('the notes of writes cannot be read: those of other peers are used', thrown);
+    return [];
+  }
+}
+
+function isNote(note: unknown): note is WriteNote {
+  return Array.isArray(note) && typeof note[0] === 'string' && typeof note[1] === 'number';
 }
