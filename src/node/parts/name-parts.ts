@@ -1,7 +1,7 @@
 /** Opens the names that the caches know, with the notes of writes that peers exchange. */
 import type { Logger } from '../../base/logger.ts';
 import { KnownNames } from '../../cached/known-names.ts';
-import { openNotesFile } from '../../cached/writes/io/unsent-journal.ts';
+import { openNotesFile } from '../../cached/writes/io/write-files.ts';
 import { WrittenNames } from '../../cached/written-names.ts';
 import type { FileReader } from '../../files/file-reader.ts';
 import type { ClusterParts } from '../../member/cluster-parts.ts';

@@ -13,7 +13,7 @@ import type { WrittenPaths } from '../../files/written-paths.ts';
 import type { ClusterParts } from '../../member/cluster-parts.ts';
 import type { Closer } from '../closer.ts';
 import type { LocalParts } from './local-parts.ts';
-import { openUnsentJournal } from '../../cached/writes/io/unsent-journal.ts';
+import { openUnsentJournal } from '../../cached/writes/io/write-files.ts';
 import { WriteNotifier } from '../../cached/writes/write-notifier.ts';
 
 const STAT_TIMEOUT_MS = 20_000;
