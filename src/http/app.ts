@@ -22,7 +22,7 @@ import { refuseForeignPages } from './foreign-pages.ts';
 import { hubRoutes } from './hub/routes.ts';
 import { answerErrors, checkRequest, refuseUnrouted } from './middleware.ts';
 import { RequestLimits } from './request-limits.ts';
-import { methodAndPath, serve, type Route, type RouteContext } from './route.ts';
+import { methodAndPath, serve, type Route } from './route.ts';
 import type { HttpServices } from './services.ts';
 
 export interface HttpAppOptions {
@@ -61,8 +61,8 @@ export function createHttpApp(services: HttpServices, options: HttpAppOptions): 
   for (const route of routeTable(deps, limited, options)) {
     const [method, path] = methodAndPath(route);
     router[method.toLowerCase() as Lowercase<typeof method>](route.pattern ?? path, (ctx) => {
-      guard(ctx as RouteContext, route, callers);
-      return serve(route, ctx as RouteContext, deps);
+      guard(ctx, route, callers);
+      return serve(route, ctx, deps);
     });
   }
   const app = new Koa<HttpState>();

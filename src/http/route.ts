@@ -111,7 +111,8 @@ type ParsedInput<Input extends Parameters> = { [Name in keyof Input]: z.output<I
 export function route<
   Name extends RouteName,
   Result,
-  Input extends Parameters = Readonly<Record<never, never>>,
+  // eslint-disable-next-line @typescript-eslint/no-empty-object-type -- a route without parameters
+  Input extends Parameters = {},
   Value = never,
   Sent = never,
   Parsed = undefined,

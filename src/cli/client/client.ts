@@ -372,7 +372,7 @@ export class RingloadClient implements AsyncDisposable {
     try {
       for await (const text of linesOf(body)) {
         const line = checked(schema, JSON.parse(text));
-        await onLine?.(line as Routes[Name]['response']);
+        await onLine?.(line);
         if (line.error) throw new RingloadError(line.error.code, line.error.detail);
         if (line.report) return line.report;
       }
