@@ -21,7 +21,8 @@ const MASK_64 = (1n << 64n) - 1n;
  */
 export function segmentDigest(key: SegmentKey, lengthBytes: number, crc32c: number): bigint {
   const { segmentSizeBytes, index } = key;
-  return digestOf(`${nameOf(key)}${segmentSizeBytes}\0${index}\0${lengthBytes}\0${crc32c}\0`);
+  const text = `${nameOf(key)}${segmentSizeBytes}\0${index}\0${lengthBytes}\0${crc32c}\0`;
+  return BigInt(`0x${digestOf(text)}`);
 }
 
 /**
@@ -30,6 +31,11 @@ export function segmentDigest(key: SegmentKey, lengthBytes: number, crc32c: numb
  * cached.
  */
 export function recordDigest(record: FileRecord): bigint {
+  return BigInt(`0x${recordDigestText(record)}`);
+}
+
+/** {@link recordDigest} as 16 lower-case hex digits. */
+export function recordDigestText(record: FileRecord): string {
   const { sizeBytes, segmentSizeBytes, segmented } = record;
   return digestOf(`record\0${nameOf(record)}${sizeBytes}\0${segmentSizeBytes}\0${segmented}\0`);
 }
@@ -38,8 +44,8 @@ function nameOf({ path, version }: { readonly path: string; readonly version: st
   return `${Buffer.byteLength(path)}\0${path}\0${Buffer.byteLength(version)}\0${version}\0`;
 }
 
-function digestOf(text: string): bigint {
-  return BigInt(`0x${hash('sha256', text, 'hex').slice(0, DIGEST_LENGTH)}`);
+function digestOf(text: string): string {
+  return hash('sha256', text, 'hex').slice(0, DIGEST_LENGTH);
 }
 
 /** The sum modulo 2^64: the digest of the union of two disjoint sets. */

@@ -214,6 +214,11 @@ export interface SegmentStore {
     loadedBy?: JobId,
     admission?: Admission,
   ): Promise<Reservation>;
+  /**
+   * As {@link reserve}, without waiting. Undefined when the segment may be resident, or when space
+   * has to be made first.
+   */
+  reserveNew(key: SegmentKey, lengthBytes: number, loadedBy?: JobId): Reservation | undefined;
   open(key: SegmentKey): Promise<SegmentReader | undefined>;
   /**
    * Reads the segment and its record from the disk and checks both, without the copies in memory.

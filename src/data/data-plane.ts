@@ -4,7 +4,7 @@
  */
 import { failpoint } from '../base/failpoint.ts';
 import type { StopSignal } from '../base/stop-signal.ts';
-import type { RingloadError } from '../base/errors.ts';
+import { toRingloadError, type RingloadError } from '../base/errors.ts';
 import type { CombinableSum } from '../base/checksums/crc-combine.ts';
 import type { ObjectAttributes } from '../base/object-attributes.ts';
 import type { Extent, SegmentChecksums, SegmentKey } from '../cache/segment-store.ts';
@@ -53,13 +53,63 @@ export interface FillResult extends SegmentChecksums {
   /** The segment is a whole object and matched the checksum that the under store sent with it. */
   readonly isChecked?: boolean;
   /** Attributes of the object, from the under store. Present when its first bytes were read. */
-  readonly attributes?: ObjectAttributes;
+  readonly attributes?: ObjectAttributes | undefined;
 }
+
+/** The end of one of several fills. */
+export interface Filled<Command> {
+  readonly command: Command;
+  readonly result: FillResult | RingloadError;
+}
+
+export type OnFilled<Command> = (filled: readonly Filled<Command>[]) => void;
 
 export interface DataPlane {
   /** @throws ufs_*, peer_unreachable, segment_corrupt, not_found, cache_io, cancelled. */
   fill(command: FillCommand, signal: StopSignal): Promise<FillResult>;
+  /** See {@link fillAll}. Absent: the plane has no cheaper way than `fill` for each. */
+  fillAll?<Command extends FillCommand>(
+    commands: readonly Command[],
+    signal: StopSignal,
+    onFilled: OnFilled<Command>,
+  ): void;
   close(): Promise<void>;
+}
+
+/**
+ * Fills small segments from one kind of source. The commands have a source, an extent and an
+ * urgency, and nothing else. Each goes to `onFilled` once, with those that end at the same time.
+ */
+export function fillAll<Command extends FillCommand>(
+  plane: DataPlane,
+  commands: readonly Command[],
+  signal: StopSignal,
+  onFilled: OnFilled<Command>,
+): void {
+  if (plane.fillAll) plane.fillAll(commands, signal, onFilled);
+  else fillEach(commands, (command) => plane.fill(command, signal), onFilled);
+}
+
+/** Does what {@link fillAll} does by one call of `fill` for each command. */
+export function fillEach<Command>(
+  commands: readonly Command[],
+  fill: (command: Command) => Promise<FillResult>,
+  onFilled: OnFilled<Command>,
+): void {
+  const filled: Filled<Command>[] = [];
+  const run = async (command: Command): Promise<void> => {
+    let result: FillResult | RingloadError;
+    try {
+      result = await fill(command);
+    } catch (thrown) {
+      result = toRingloadError(thrown);
+    }
+    if (filled.push({ command, result }) > 1) return;
+    // Fills that ended together with this one come meanwhile.
+    await Promise.resolve();
+    onFilled(filled.splice(0));
+  };
+  for (const command of commands) void run(command);
 }
 
 /** Writes into a reserved extent; implemented by the cache's files, used by the data plane. */

@@ -5,7 +5,14 @@
 import type { StopSignal } from '../base/stop-signal.ts';
 import type { Bandwidth } from './bandwidth.ts';
 import type { SlowDown } from './slow-down.ts';
-import type { DataPlane, FillCommand, FillResult } from './data-plane.ts';
+import {
+  fillAll,
+  fillEach,
+  type DataPlane,
+  type FillCommand,
+  type FillResult,
+  type OnFilled,
+} from './data-plane.ts';
 
 export class LimitedDataPlane implements DataPlane {
   readonly #plane: DataPlane;
@@ -22,6 +29,23 @@ export class LimitedDataPlane implements DataPlane {
     const fill = (): Promise<FillResult> => this.#fillInLimits(command, signal);
     const waitsForOthers = command.urgency?.isUrgent === false && command.source.kind === 'ufs';
     return waitsForOthers ? this.#slowDown.run(fill, signal, command.urgency) : fill();
+  }
+
+  fillAll<Command extends FillCommand>(
+    commands: readonly Command[],
+    signal: StopSignal,
+    onFilled: OnFilled<Command>,
+  ): void {
+    if (commands[0]?.source.kind === 'peer') {
+      fillAll(this.#plane, commands, signal, onFilled);
+    } else if (this.#bandwidth.limitsUfs || !this.#slowDown.beginAll(commands.length)) {
+      fillEach(commands, (command) => this.fill(command, signal), onFilled);
+    } else {
+      fillAll(this.#plane, commands, signal, (filled) => {
+        this.#slowDown.ended(filled.length);
+        onFilled(filled);
+      });
+    }
   }
 
   #fillInLimits(command: FillCommand, signal: StopSignal): Promise<FillResult> {

@@ -21,6 +21,7 @@ function limitStore(
   return overriding(store, () => ({
     // Its bytes would not be counted.
     moveRange: undefined,
+    directReads: undefined,
     async *readRange(request, signal) {
       const { length } = request;
       const fill = { lengthBytes: length, isFromUfs: true, isPrefetch: false };

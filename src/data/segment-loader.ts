@@ -6,10 +6,8 @@
  */
 import { BoundedMap } from '../base/bounded-map.ts';
 import type { StopSignal } from '../base/stop-signal.ts';
-import type { CombinableSum } from '../base/checksums/crc-combine.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import { failpoint, pausePoint } from '../base/failpoint.ts';
-import type { JobId } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
 import type { ObjectAttributes } from '../base/object-attributes.ts';
 import {
@@ -23,46 +21,18 @@ import type { DataPlane, FillSource } from './data-plane.ts';
 import type { DemandCount } from './demand-count.ts';
 import type { SilentPeers } from './silent-peers.ts';
 import { FillTrail, type Following } from './fill-trail.ts';
+import { FillGroups } from './fill-groups.ts';
+import {
+  outcomeOf,
+  storeSourceOf,
+  type FillObserver,
+  type Loaded,
+  type LoadOutcome,
+  type LoadRequest,
+} from './load-request.ts';
 import { Urgency } from './urgency.ts';
 
-export interface LoadRequest {
-  readonly key: SegmentKey;
-  readonly lengthBytes: number;
-  /** Size of the whole file, as listed. */
-  readonly fileSizeBytes: number;
-  /** Data endpoints of peers that may hold the segment, tried in order before the UFS. */
-  readonly peerEndpoints: readonly string[];
-  /** False: never touch the under store; `not_found` when no peer has the segment. */
-  readonly allowUfs: boolean;
-  /** Ask the peers for the bytes of fills that they are running, as they arrive. */
-  readonly follows?: boolean;
-  /**
-   * Called when other peers may follow this fill: bytes arrive from the under store, and can be
-   * passed on.
-   */
-  readonly onBegun?: () => void;
-  /** If a peer could not be reached, fail with that error instead of reading the UFS. */
-  readonly waitForPeers?: boolean;
-  /** The job that loads the segment; absent for read-through. */
-  readonly job?: JobId;
-  /**
-   * No job loads the segment, but it belongs in the cache: it is not on trial like segments that
-   * readers read through.
-   */
-  readonly isWanted?: boolean;
-  /** A copy that restores placement. No reader waits for it. */
-  readonly isRepair?: boolean;
-  /** Fetch again although resident, unless this job put it there. */
-  readonly reload?: boolean;
-  /** Read and check a resident copy before trusting it. */
-  readonly deepVerify?: boolean;
-  /** A second checksum to compute during the fill. */
-  readonly sum?: CombinableSum;
-  readonly bandwidthBps?: number;
-  readonly bandwidthGroup?: string;
-  /** Called with the bytes received for this request, also when the fill failed. */
-  readonly meter?: (from: FillSource['kind'], receivedBytes: number) => void;
-}
+export type { LoadOutcome, LoadRequest } from './load-request.ts';
 
 /** A fill, with the request that began it. */
 interface Fill {
@@ -74,34 +44,8 @@ interface Fill {
   readonly signal: StopSignal;
 }
 
-export interface LoadOutcome {
-  readonly segment: ResidentSegment;
-  /** False: the segment was resident already. */
-  readonly filled: boolean;
-  /** False: it shared the fill of another request. */
-  readonly own: boolean;
-  /** Digest of the segment (see `segmentDigest`), when it was stored just now. */
-  readonly digest?: bigint;
-  /** The second checksum, of the kind that the request which began the fill asked for. */
-  readonly sum?: string;
-  /** The segment is a whole object and matched the checksum of its under store. */
-  readonly isChecked?: boolean;
-  /**
-   * Attributes of the object, from the under store. Present when the fill read the object's first
-   * bytes.
-   */
-  readonly attributes?: ObjectAttributes;
-}
-
 /** Followers ask within moments, so few entries are enough. */
 const TOLD_MAX_COUNT = 1024;
-
-/** Called after every fill, for metrics. */
-export type FillObserver = (fill: {
-  readonly from: FillSource['kind'];
-  readonly receivedBytes: number;
-  readonly error?: RingloadError;
-}) => void;
 
 export class SegmentLoader {
   readonly #store: SegmentStore;
@@ -111,13 +55,14 @@ export class SegmentLoader {
   readonly #observe: FillObserver;
   readonly #demands: DemandCount | undefined;
   readonly #flights = new SingleFlight<LoadOutcome>();
-  /** Fills that run, by segment name. */
+  readonly #groups: FillGroups;
+  /** Fills that run alone, by segment name. */
   readonly #urgencies = new Map<string, Urgency>();
   /** Fills that other peers may follow, by segment name. */
   readonly #trails = new Map<string, FillTrail>();
   /** Attributes of objects whose fills were followed a moment ago, by segment name. */
   readonly #told = new BoundedMap<string, ObjectAttributes>(TOLD_MAX_COUNT);
-  /** Segments that were stored so far. */
+  /** Grows whenever segments were stored. */
   #commitCount = 0;
 
   constructor(options: {
@@ -135,6 +80,40 @@ export class SegmentLoader {
     this.#logger = options.logger;
     this.#observe = options.observe ?? (() => undefined);
     this.#demands = options.demands;
+    this.#groups = new FillGroups({
+      ...options,
+      observe: this.#observe,
+      isLoadedAlone: (name) => this.#urgencies.has(name),
+      onCommitted: () => {
+        this.#commitCount++;
+      },
+    });
+  }
+
+  /**
+   * Loads segments as {@link load} does, and small ones at a lower cost (`fill-groups.ts`). Each
+   * request goes to `onLoaded` once, together with those that end at the same time.
+   */
+  loadAll<Request extends LoadRequest>(
+    requests: readonly Request[],
+    signal: StopSignal,
+    onLoaded: (loaded: readonly Loaded<Request>[]) => void,
+  ): void {
+    const loadAlone = (request: Request, copyFailure?: RingloadError): void => {
+      void this.load(copyFailure ? { ...request, copyFailure } : request, signal)
+        .catch(toRingloadError)
+        .then((outcome) => {
+          onLoaded([{ request, outcome }]);
+        });
+    };
+    if (requests.length > 1 && this.mayGroup())
+      void this.#groups.load(requests, { signal, onLoaded, loadAlone });
+    else for (const request of requests) loadAlone(request);
+  }
+
+  /** False: every request has to pass {@link load}. */
+  protected mayGroup(): boolean {
+    return true;
   }
 
   /** @throws ufs_*, peer_unreachable, not_found, cache_full, cache_io, cancelled. */
@@ -168,7 +147,8 @@ export class SegmentLoader {
 
   /** Whether a fill of that segment runs, no matter which request began it. */
   isLoading(key: SegmentKey): boolean {
-    return this.#urgencies.has(segmentName(key));
+    const name = segmentName(key);
+    return this.#urgencies.has(name) || this.#groups.has(name);
   }
 
   /** Attributes of an object whose first segment was followed a moment ago. */
@@ -218,6 +198,10 @@ export class SegmentLoader {
       demandEnds = this.#demands?.begin();
     });
     try {
+      const grouped = this.#groups.join(name, urgency);
+      const shared = grouped && (await grouped);
+      if (shared && (await this.#isUsable(shared.segment, request)))
+        return { ...shared, own: false };
       // A fill that has ended since then may have stored this segment.
       const resident = commitCount !== this.#commitCount && (await this.#store.lookup(request.key));
       if (resident && (await this.#isUsable(resident, request)))
@@ -243,8 +227,10 @@ export class SegmentLoader {
     let unreached: RingloadError | undefined;
     let failure: RingloadError | undefined;
     for (const endpoint of request.peerEndpoints) {
-      let isAsked = false;
+      const earlier = failure ? undefined : request.copyFailure;
+      let isAsked = earlier !== undefined;
       try {
+        if (earlier) throw earlier;
         if (!this.#mutes.mayAsk(endpoint)) {
           throw new RingloadError('deadline_exceeded', `${endpoint} did not answer a moment ago`);
         }
@@ -313,17 +299,7 @@ export class SegmentLoader {
       if (trail) await trail.keep(() => this.#store.open(key));
       request.meter?.(source.kind, receivedBytes);
       this.#observe({ from: source.kind, receivedBytes });
-      const { crc32c, sum, isChecked, attributes } = filled;
-      const segment = { key, lengthBytes, crc32c, ...(job !== undefined && { loadedBy: job }) };
-      return {
-        segment,
-        filled: true,
-        own: true,
-        digest,
-        ...(sum !== undefined && { sum }),
-        ...(isChecked === true && { isChecked }),
-        ...(attributes && { attributes }),
-      };
+      return outcomeOf(request, filled, digest);
     } catch (thrown) {
       trail?.fail();
       reservation.abort();
@@ -348,15 +324,6 @@ export class SegmentLoader {
 
 function noHolder({ index, path }: SegmentKey): RingloadError {
   return new RingloadError('not_found', `no peer holds segment ${String(index)} of ${path}`);
-}
-
-function storeSourceOf({ key, lengthBytes, fileSizeBytes }: LoadRequest): FillSource {
-  const { path, version, index, segmentSizeBytes } = key;
-  const offset = index * segmentSizeBytes;
-  return {
-    kind: 'ufs',
-    range: { path, version, sizeBytes: fileSizeBytes, offset, length: lengthBytes },
-  };
 }
 
 /** The peer did not say that it lacks the segment: it may hold it. */

@@ -68,6 +68,18 @@ export class SlowDown {
     }
   }
 
+  /** Counts so many fills as under way until {@link ended}. False: the limit has no room for all. */
+  beginAll(count: number): boolean {
+    if (this.#underWayCount + count > this.#limit) return false;
+    this.#underWayCount += count;
+    this.#notePeak();
+    return true;
+  }
+
+  ended(count: number): void {
+    this.#underWayCount -= count;
+  }
+
   #notePeak(): void {
     const nowMs = this.#clock.nowMs();
     if (this.#underWayCount < this.#peakCount && nowMs - this.#peakMs < STEP_MS) return;

@@ -32,6 +32,11 @@ export class Fifo<T> {
     this.#head = 0;
   }
 
+  /** Several times as fast as the iterator. */
+  forEach(visit: (item: T) => void): void {
+    for (let at = this.#head; at < this.#items.length; at += 1) visit(this.#items[at] as T);
+  }
+
   *[Symbol.iterator](): IterableIterator<T> {
     for (let at = this.#head; at < this.#items.length; at += 1) yield this.#items[at] as T;
   }

@@ -1,12 +1,14 @@
 import { asAbortSignal, StopController } from '../base/stop-signal.ts';
 
+type OpenTasks = Iterable<{ readonly id: number }>;
+
 /**
- * Gives each piece of work its own stop signal. A signal can be aborted by its id, because single
- * tasks may be recalled; or all signals can be aborted together.
+ * Gives each piece of work its own stop signal. A signal can be aborted by the ids of its tasks,
+ * because tasks may be recalled; or all signals can be aborted together.
  */
 export class TaskSignals {
-  /** With the id of each piece of work. */
-  readonly #running = new Map<StopController, number | undefined>();
+  /** With the tasks that each piece of work has not ended yet. */
+  readonly #running = new Map<StopController, OpenTasks | undefined>();
   #reason: Error | undefined;
 
   get isAborted(): boolean {
@@ -20,12 +22,12 @@ export class TaskSignals {
   /**
    * The signal of one piece of work, which has to call {@link end}. After a call of `abort`, new
    * signals are aborted from the start.
-   * @param id for {@link abortOne}.
+   * @param tasks for {@link abortTasks}.
    */
-  begin(id?: number): StopController {
+  begin(tasks?: OpenTasks): StopController {
     const signal = new StopController();
     if (this.#reason) signal.abort(this.#reason);
-    this.#running.set(signal, id);
+    this.#running.set(signal, tasks);
     return signal;
   }
 
@@ -43,8 +45,11 @@ export class TaskSignals {
     }
   }
 
-  abortOne(id: number, reason: Error): void {
-    for (const [signal, known] of this.#running) if (known === id) signal.abort(reason);
+  /** Aborts the work that has no other tasks than these. */
+  abortTasks(ids: ReadonlySet<number>, reason: Error): void {
+    for (const [signal, tasks] of this.#running) {
+      if (tasks && [...tasks].every(({ id }) => ids.has(id))) signal.abort(reason);
+    }
   }
 
   /** Only the first call has an effect. */

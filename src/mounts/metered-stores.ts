@@ -3,7 +3,7 @@ import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Metrics, UfsOperation } from '../obs/metrics.ts';
 import type { StoreWriter, UploadWriter } from '../ufs/store-writer.ts';
-import type { UnderStore } from '../ufs/under-store.ts';
+import type { DirectReads, UnderStore } from '../ufs/under-store.ts';
 import { overriding } from '../ufs/wrap-stores.ts';
 
 /** The reader of a body stopped early. */
@@ -36,6 +36,18 @@ export function meterStore(store: UnderStore, { metrics, clock, note }: StoreMet
       throw error;
     }
   };
+  const meterReads = (reads: DirectReads): DirectReads => {
+    const end = begin('read');
+    return {
+      ...reads,
+      accept: (range, outcome, crc32c) => {
+        const facts = reads.accept(range, outcome, crc32c);
+        if (facts) end();
+        return facts;
+      },
+      resume: (range, mover, signal) => time('read', () => reads.resume(range, mover, signal)),
+    };
+  };
   return overriding(store, (inner) => ({
     writer: store.writer && meterWriter(store.writer, time),
     list: (request, signal) => time('list', () => inner.list(request, signal)),
@@ -57,6 +69,7 @@ export function meterStore(store: UnderStore, { metrics, clock, note }: StoreMet
     },
     moveRange: (request, mover, signal) =>
       time('read', () => inner.moveRange(request, mover, signal)),
+    directReads: (path) => inner.directReads(path).then((reads) => reads && meterReads(reads)),
     checksum: (object, signal) => time('stat', () => inner.checksum(object, signal)),
   }));
 }

@@ -80,7 +80,9 @@ export class Ring {
 
   /** The first `count` (an integer >= 0) owners of a key; fewer when there are fewer members. */
   ownersOf(key: string, count: number): PeerId[] {
-    return this.ownersAt(pointOf(key), count);
+    // One member owns every point, so the hash is not needed.
+    const only = this.members.length === 1 && count > 0 ? this.members[0] : undefined;
+    return only ? [only.id] : this.ownersAt(pointOf(key), count);
   }
 
   /** The same as {@link ownersOf}, for a point that is already computed (see `pointOf`). */

@@ -26,6 +26,8 @@ export const PATH_MAX_BYTES = 2048;
 
 const UNPAIRED_SURROGATE = /\p{Surrogate}/u;
 const BUCKET = /^[A-Za-z0-9._-]{1,255}$/;
+/** Passes all checks. A load parses the path of each object several times. */
+const USUAL_S3_PATH = /^s3:\/\/([A-Za-z0-9][\w.-]{0,254})\/([ -~]{0,1024})$/;
 const SHOWN_MAX_LENGTH = 200;
 const encoder = new TextEncoder();
 /** The most UTF-8 bytes that one UTF-16 code unit becomes (a surrogate pair becomes four). */
@@ -36,6 +38,8 @@ const UTF8_MAX_BYTES = 3;
  * @throws invalid_argument naming the value and the rule that it breaks.
  */
 export function parsePath(text: string): UfsPath {
+  const usual = USUAL_S3_PATH.exec(text);
+  if (usual) return { scheme: 's3', authority: usual[1] ?? '', key: usual[2] ?? '' };
   const parts = splitPath(text);
   if (!parts) {
     throw refused(text, 'has no scheme: write s3://bucket/key, file:///directory or hf://org/name');

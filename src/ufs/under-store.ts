@@ -205,6 +205,11 @@ export interface UnderStore {
    */
   moveRange?(request: RangeRequest, mover: RangeMover, signal: StopSignal): Promise<boolean>;
   /**
+   * Prepares what the requests for many objects of the bucket of this path share. Undefined if they
+   * need {@link readRange}. Absent together with {@link moveRange}.
+   */
+  directReads?(path: string): Promise<DirectReads | undefined>;
+  /**
    * The store's checksum of that version of the whole object; undefined if the store has none, or
    * none of a kind that can be compared. @throws as `stat`, and ufs_changed
    */
@@ -213,6 +218,28 @@ export interface UnderStore {
     signal: AbortSignal,
   ): Promise<ObjectChecksum | undefined>;
   close(): Promise<void>;
+}
+
+/** What a response has told of an object besides its bytes. */
+export interface ObjectFacts {
+  /** The bytes match the checksum in the response. */
+  readonly isChecked: boolean;
+  readonly attributes: ObjectAttributes | undefined;
+}
+
+/** The steps of {@link UnderStore.moveRange} one by one, for requests that are sent at once. */
+export interface DirectReads {
+  readonly endpoint: DirectEndpoint;
+  readonly watch: AnswerWatch;
+  /** The head of the first request for the range. Undefined: the range needs `moveRange`. */
+  headOf(range: RangeRequest): string | undefined;
+  /**
+   * Judges the result of that request. Undefined: it is not a success, and has to go to `resume`.
+   * @param crc32c of the body
+   */
+  accept(range: RangeRequest, outcome: MoveOutcome, crc32c: number): ObjectFacts | undefined;
+  /** As `moveRange`, with a `mover` whose first call returns the result that was not accepted. */
+  resume(range: RangeRequest, mover: RangeMover, signal: StopSignal): Promise<boolean>;
 }
 
 /** The HTTP request for a range, ready to be sent by a {@link RangeMover}. */

@@ -87,8 +87,8 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     name: 'owner: what is acknowledged is not leased',
     breaks: 'S3',
     file: 'job/owner/task-performer.ts',
-    find: 'if (store.lease(key, holder)) return this.#report(',
-    replace: 'return this.#report(',
+    find: 'if (this.#options.store.lease(key, holder)) {',
+    replace: 'if (holder) {',
     tests: ['job/owner/executor.test.js'],
   },
   {

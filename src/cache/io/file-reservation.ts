@@ -8,6 +8,7 @@ import { invariant } from '../../base/invariant.ts';
 import { segmentDigest } from '../digest.ts';
 import type { KeyHash } from '../index/key-hash.ts';
 import { LARGE_SEGMENT_MIN_BYTES } from '../regions/layout.ts';
+import type { FoundPlace } from '../regions/place-finder.ts';
 import type { Place } from '../regions/region.ts';
 import {
   CHECKSUM_BLOCK_BYTES,
@@ -33,45 +34,47 @@ export interface ExtentPlace {
   readonly hash: KeyHash;
 }
 
-interface ReservedSegment {
+export interface ReservedSegment {
   readonly key: SegmentKey;
   readonly hash: KeyHash;
   readonly lengthBytes: number;
   readonly loadedBy: JobId | undefined;
   readonly isOnTrial: boolean;
+  /** The group of paths in whose quotas the reservation counts. */
+  readonly quotaGroup: string;
+}
+
+/** What all reservations of a store share. */
+export interface Reserver {
+  readonly store: StoreParts;
   readonly stamp: () => number;
+  readonly onEnd: (extent: Extent, segment: ReservedSegment) => void;
 }
 
 export class FileReservation implements Reservation {
   readonly extent: Extent;
-  readonly #store: StoreParts;
+  readonly #reserver: Reserver;
   readonly #directory: CacheDirectory;
   readonly #place: Place;
-  readonly #segment: Pick<ReservedSegment, 'key' | 'hash' | 'loadedBy' | 'isOnTrial' | 'stamp'>;
-  readonly #onEnd: () => void;
+  readonly #segment: ReservedSegment;
   #state: 'open' | 'committing' | 'ended' = 'open';
   #writeCount = 0;
 
   /** Takes over the pin of the place's region. */
   constructor(
-    parts: ReservedSegment & {
-      readonly store: StoreParts;
-      readonly directory: CacheDirectory;
-      readonly place: Place;
-      readonly onEnd: () => void;
-    },
+    reserver: Reserver,
+    { directory, place }: FoundPlace<CacheDirectory>,
+    segment: ReservedSegment,
   ) {
-    this.#store = parts.store;
-    this.#directory = parts.directory;
-    this.#place = parts.place;
-    const { key, hash, loadedBy, isOnTrial, stamp } = parts;
-    this.#segment = { key, hash, loadedBy, isOnTrial, stamp };
-    this.#onEnd = parts.onEnd;
+    this.#reserver = reserver;
+    this.#directory = directory;
+    this.#place = place;
+    this.#segment = segment;
     this.extent = {
-      directoryIndex: parts.directory.index,
-      regionId: parts.place.region.id,
-      offset: parts.place.offset,
-      lengthBytes: parts.lengthBytes,
+      directoryIndex: directory.index,
+      regionId: place.region.id,
+      offset: place.offset,
+      lengthBytes: segment.lengthBytes,
     };
   }
 
@@ -124,7 +127,7 @@ export class FileReservation implements Reservation {
     );
     this.#state = 'committing';
     const { region, offset } = this.#place;
-    const { key, hash, loadedBy, isOnTrial, stamp } = this.#segment;
+    const { key, hash, loadedBy, isOnTrial } = this.#segment;
     const { crc32c, blockCrc32c } = checksums;
     const digest = segmentDigest(key, lengthBytes, crc32c);
     try {
@@ -135,14 +138,14 @@ export class FileReservation implements Reservation {
         encode: () =>
           encodeSegmentRecord(
             { key, hash, digest, offset, lengthBytes, crc32c, blockCrc32c, loadedBy },
-            { salt: region.salt, crc32c: this.#store.crc32c },
+            { salt: region.salt, crc32c: this.#reserver.store.crc32c },
           ),
         apply: (recordOffset) => {
-          const group = this.#store.retention.groupOf(key.path);
+          const group = this.#reserver.store.retention.groupOf(key.path);
           this.#apply({
             group,
             isOnTrial,
-            stamp: stamp(),
+            stamp: this.#reserver.stamp(),
             slot: region.slot,
             recordOffset,
             hash,
@@ -157,7 +160,7 @@ export class FileReservation implements Reservation {
       return digest;
     } finally {
       this.#state = 'ended';
-      this.#onEnd();
+      this.#reserver.onEnd(this.extent, this.#segment);
       this.#directory.unpin(region);
     }
   }
@@ -168,7 +171,7 @@ export class FileReservation implements Reservation {
   abort(): void {
     if (this.#state !== 'open') return;
     this.#state = 'ended';
-    this.#onEnd();
+    this.#reserver.onEnd(this.extent, this.#segment);
     if (this.#writeCount === 0) this.#giveBack();
   }
 
@@ -183,7 +186,7 @@ export class FileReservation implements Reservation {
   }
 
   #apply(segment: Parameters<StoreParts['table']['put']>[0]): void {
-    const { replaced } = this.#store.table.put(segment);
-    if (replaced) recordReplaced(this.#store, segment.hash, replaced);
+    const { replaced } = this.#reserver.store.table.put(segment);
+    if (replaced) recordReplaced(this.#reserver.store, segment.hash, replaced);
   }
 }

@@ -13,26 +13,32 @@ import { spaceOf } from '../regions/layout.ts';
 import { AGAIN_AFTER_SHARE, quotaFull, RANK_PINNED, type Retention } from '../index/retention.ts';
 import { NO_ENTRY, type EntryId } from '../index/segment-index.ts';
 import type { SharedSegmentCache } from '../index/shared-segments.ts';
-import type {
-  Admission,
-  CacheUsage,
-  Extent,
-  Inventory,
-  Reservation,
-  ResidentSegment,
-  SegmentCheck,
-  SegmentKey,
-  SegmentStore,
+import {
+  segmentKeyOf,
+  type Admission,
+  type CacheUsage,
+  type Extent,
+  type Inventory,
+  type Reservation,
+  type ResidentSegment,
+  type SegmentCheck,
+  type SegmentKey,
+  type SegmentStore,
 } from '../segment-store.ts';
 import type { ChangeSignal } from '../regions/change-signal.ts';
 import { recordDrop } from './drop-copy.ts';
 import type { FilePool } from '../../base/file-pool.ts';
 import { cacheIoError } from './cache-io-error.ts';
-import { FileReservation, type ExtentPlace } from './file-reservation.ts';
+import {
+  FileReservation,
+  type ExtentPlace,
+  type ReservedSegment,
+  type Reserver,
+} from './file-reservation.ts';
 import { openSegment, type FileSegmentReader } from './file-segment-reader.ts';
 import { listSegments } from './list-segments.ts';
 import type { AppliedRetention } from './applied-retention.ts';
-import { capacityOf, PlaceFinder } from '../regions/place-finder.ts';
+import { capacityOf, PlaceFinder, type FoundPlace } from '../regions/place-finder.ts';
 import type { CacheDirectory } from './regions/cache-directory.ts';
 import type { DiskFile } from './regions/disk.ts';
 import { moveSegment } from './regions/move-segment.ts';
@@ -48,7 +54,8 @@ export class FileSegmentStore implements SegmentStore {
   readonly #regionSizeBytes: number;
   readonly #hashKey: HashKey;
   readonly #places: PlaceFinder<CacheDirectory>;
-  readonly #reservations = new Map<string, FileReservation>();
+  readonly #reservations = new Map<Extent, FileReservation>();
+  readonly #reserver: Reserver;
   readonly #stamp: () => number;
   #isClosed = false;
 
@@ -71,6 +78,14 @@ export class FileSegmentStore implements SegmentStore {
     const openedMs = wiring.clock.nowMs();
     // The age of a segment that was found at the start is not known. It counts from the start.
     this.#stamp = () => Math.floor((wiring.clock.nowMs() - openedMs) / 1000);
+    this.#reserver = {
+      store: wiring.parts,
+      stamp: this.#stamp,
+      onEnd: (extent, segment) => {
+        this.#giveBackQuota(segment);
+        this.#reservations.delete(extent);
+      },
+    };
     this.#places = new PlaceFinder({
       ...wiring,
       moveSegment: (move) => moveSegment({ ...move, store: wiring.parts }),
@@ -98,6 +113,29 @@ export class FileSegmentStore implements SegmentStore {
     loadedBy?: JobId,
     admission: Admission = 'wanted',
   ): Promise<Reservation> {
+    this.#checkReservable(key, lengthBytes);
+    // Before that the bytes below a quota are not known.
+    if (this.#retention.hasQuota(key.path)) await this.#parts.reading.done;
+    const segment = this.#reserveQuota(key, lengthBytes, loadedBy, admission);
+    const found =
+      this.#places.findNow(lengthBytes) ??
+      (await this.#places.find(lengthBytes).catch((error: unknown) => {
+        this.#giveBackQuota(segment);
+        throw error;
+      }));
+    return this.#reserveAt(found, segment);
+  }
+
+  reserveNew(key: SegmentKey, lengthBytes: number, loadedBy?: JobId): Reservation | undefined {
+    this.#checkReservable(key, lengthBytes);
+    if (!this.#parts.reading.isDone || this.#find(key) !== NO_ENTRY) return undefined;
+    const segment = this.#reserveQuota(key, lengthBytes, loadedBy, 'wanted');
+    const found = this.#places.findNow(lengthBytes);
+    if (!found) this.#giveBackQuota(segment);
+    return found && this.#reserveAt(found, segment);
+  }
+
+  #checkReservable(key: SegmentKey, lengthBytes: number): void {
     this.#checkOpen();
     checkKey(key);
     if (!Number.isSafeInteger(lengthBytes) || lengthBytes < 0) {
@@ -109,50 +147,38 @@ export class FileSegmentStore implements SegmentStore {
         `cannot reserve ${lengthBytes} bytes for a segment: a region has ${this.#regionSizeBytes}`,
       );
     }
-    // Before that the bytes below a quota are not known.
-    if (this.#retention.hasQuota(key.path)) await this.#parts.reading.done;
-    const giveBack = this.#reserveQuota(key.path, lengthBytes);
-    const { directory, place } =
-      this.#places.findNow(lengthBytes) ??
-      (await this.#places.find(lengthBytes).catch((error: unknown) => {
-        giveBack();
-        throw error;
-      }));
-    const name = `${directory.index}:${place.region.id}:${place.offset}`;
-    const reservation: FileReservation = new FileReservation({
-      store: this.#parts,
-      directory,
-      place,
-      key: { ...key },
+  }
+
+  /**
+   * Counts the bytes in the quotas of the path until they are given back.
+   * @throws cache_full
+   */
+  #reserveQuota(
+    key: SegmentKey,
+    lengthBytes: number,
+    loadedBy: JobId | undefined,
+    admission: Admission,
+  ): ReservedSegment {
+    const quota = this.#retention.reserve(this.#parts, key.path, spaceOf(lengthBytes));
+    if (quota) throw quotaFull(key.path, lengthBytes, quota);
+    return {
+      key: segmentKeyOf(key, key.index),
       hash: this.#hashKey(key),
       lengthBytes,
       loadedBy,
       isOnTrial: admission === 'trial',
-      stamp: this.#stamp,
-      onEnd: () => {
-        giveBack();
-        if (this.#reservations.get(name) === reservation) this.#reservations.delete(name);
-      },
-    });
-    // Empty segments are left out: they have nothing to write, and the next extent has the same
-    // offset.
-    if (lengthBytes > 0) this.#reservations.set(name, reservation);
-    return reservation;
+      quotaGroup: this.#retention.groupOf(key.path),
+    };
   }
 
-  /**
-   * Counts the bytes in the quotas of the path until the returned function is called.
-   * @throws cache_full
-   */
-  #reserveQuota(path: string, lengthBytes: number): () => void {
-    const retention = this.#retention;
-    const space = spaceOf(lengthBytes);
-    const quota = retention.reserve(this.#parts, path, space);
-    if (quota) throw quotaFull(path, lengthBytes, quota);
-    const group = retention.groupOf(path);
-    return () => {
-      retention.giveBack(group, space);
-    };
+  #giveBackQuota({ quotaGroup, lengthBytes }: ReservedSegment): void {
+    this.#retention.giveBack(quotaGroup, spaceOf(lengthBytes));
+  }
+
+  #reserveAt(found: FoundPlace<CacheDirectory>, segment: ReservedSegment): Reservation {
+    const reservation = new FileReservation(this.#reserver, found, segment);
+    this.#reservations.set(reservation.extent, reservation);
+    return reservation;
   }
 
   /**
@@ -190,9 +216,9 @@ export class FileSegmentStore implements SegmentStore {
 
   #reservationOf(extent: Extent): FileReservation {
     this.#checkOpen();
+    const reservation = this.#reservations.get(extent);
+    if (reservation) return reservation;
     const name = `${extent.directoryIndex}:${extent.regionId}:${extent.offset}`;
-    const reservation = this.#reservations.get(name);
-    if (reservation?.extent.lengthBytes === extent.lengthBytes) return reservation;
     throw new RingloadError('cache_io', `cannot write to extent ${name}: it is not reserved`);
   }
 

@@ -331,7 +331,7 @@ export const load = z.strictObject({
   }),
   windowTasks: integer({
     description: 'Most unfinished tasks at one owner.',
-    default: 512,
+    default: 1_024,
     min: 1,
     max: 100_000,
   }),

@@ -58,17 +58,16 @@ export interface PassFile {
   discardCount: number;
   /** The file did not match its checksum once, and is being loaded for the second time. */
   isRefetched: boolean;
-  /** The file's part of the job's counters. Final once the file is settled. */
-  readonly counted: MutableCounters;
+  /**
+   * The file's part of the job's counters, final once the file is settled: see {@link countedOf}.
+   * Undefined while it is only listed, as most files of a window are.
+   */
+  counted: MutableCounters | undefined;
   /** What each owner acknowledged to hold of the file: one sum for each owner. */
   acknowledged: AcknowledgedSum[];
 }
 
 export function openFile(object: UfsObject, unitCount: number): PassFile {
-  const counted = zeroCounters();
-  counted.listedFiles = 1;
-  if (object.isRemembered === true) counted.uncomparedFiles = 1;
-  counted.listedBytes = object.sizeBytes;
   return {
     object,
     unitCount,
@@ -85,9 +84,20 @@ export function openFile(object: UfsObject, unitCount: number): PassFile {
     isChecked: false,
     discardCount: 0,
     isRefetched: false,
-    counted,
+    counted: undefined,
     acknowledged: [],
   };
+}
+
+export function countedOf(file: PassFile): MutableCounters {
+  return (file.counted ??= addListed(zeroCounters(), file.object));
+}
+
+function addListed(counters: MutableCounters, object: UfsObject): MutableCounters {
+  counters.listedFiles += 1;
+  counters.listedBytes += object.sizeBytes;
+  if (object.isRemembered === true) counters.uncomparedFiles += 1;
+  return counters;
 }
 
 /** The files between the cursor of the checkpoint and the end of what was listed. */
@@ -119,7 +129,10 @@ export class FileWindow {
   /** Counters of all listed files, settled or not. They are added up on each access. */
   get live(): JobCounters {
     const live = { ...this.settled };
-    for (const file of this.#files) addCounters(live, file.counted);
+    this.#files.forEach(({ counted, object }) => {
+      if (counted) addCounters(live, counted);
+      else addListed(live, object);
+    });
     return live;
   }
 
@@ -130,23 +143,25 @@ export class FileWindow {
 
   add(file: PassFile): void {
     this.#files.push(file);
-    this.#openListedBytes += file.counted.listedBytes;
+    this.#openListedBytes += file.counted?.listedBytes ?? file.object.sizeBytes;
   }
 
   /** Adds a file that the filter excludes: it is counted, but not loaded. */
   addFiltered(object: UfsObject): void {
     const file = openFile(object, 0);
-    file.counted.listedBytes = 0;
-    file.counted.filteredFiles = 1;
+    const counted = countedOf(file);
+    counted.listedBytes = 0;
+    counted.filteredFiles = 1;
     file.settled = true;
     this.add(file);
     this.mergeSettled();
   }
 
-  /** Corrects the size of an open file whose object has changed. */
+  /** Corrects the size of an open file. Call it before the file gets its changed object. */
   resize(file: PassFile, sizeBytes: number): void {
-    this.#openListedBytes += sizeBytes - file.counted.listedBytes;
-    file.counted.listedBytes = sizeBytes;
+    const counted = countedOf(file);
+    this.#openListedBytes += sizeBytes - counted.listedBytes;
+    counted.listedBytes = sizeBytes;
   }
 
   /**
@@ -176,8 +191,9 @@ export class FileWindow {
     for (let file = this.#files.peek(); file?.settled; file = this.#files.peek()) {
       this.#files.shift();
       file.merged = true;
-      this.#openListedBytes -= file.counted.listedBytes;
-      addCounters(this.settled, file.counted);
+      const counted = countedOf(file);
+      this.#openListedBytes -= counted.listedBytes;
+      addCounters(this.settled, counted);
       for (const { owner, sum } of file.acknowledged) sumOf(this.#expected, owner).addAll(sum);
       this.cursor = file.object.path;
     }

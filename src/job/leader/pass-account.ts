@@ -9,7 +9,7 @@ import { invariant } from '../../base/invariant.ts';
 import { withAttributes } from '../../base/object-attributes.ts';
 import type { WireError } from '../../base/errors.ts';
 import type { UfsObject } from '../../ufs/under-store.ts';
-import type { PassFile, FileWindow } from './file-window.ts';
+import { countedOf, type PassFile, type FileWindow } from './file-window.ts';
 import type { TaskResult } from '../protocol.ts';
 import type { PassTask, Unit } from './tasks/unit.ts';
 
@@ -63,7 +63,7 @@ export class PassAccount {
 
   #countStored(unit: Unit, loaded: boolean, relayed: boolean): void {
     const { file } = unit;
-    const { counted } = file;
+    const counted = countedOf(file);
     const isFirst = !unit.counted;
     unit.counted = true;
     counted.taskCount += 1;
@@ -75,12 +75,12 @@ export class PassAccount {
     file.loaded ||= loaded;
   }
 
-  countRetry({ counted }: PassFile): void {
-    counted.retriedTaskCount += 1;
+  countRetry(file: PassFile): void {
+    countedOf(file).retriedTaskCount += 1;
   }
 
-  countMoved({ counted }: PassFile): void {
-    counted.movedTaskCount += 1;
+  countMoved(file: PassFile): void {
+    countedOf(file).movedTaskCount += 1;
   }
 
   unitSettled({ file }: Unit): void {
@@ -93,7 +93,7 @@ export class PassAccount {
     invariant(!file.failure, `${file.object.path} failed twice`);
     file.failure = { code, message };
     this.#failing.add(file);
-    const { counted } = file;
+    const counted = countedOf(file);
     counted.failedTaskCount += 1;
     counted.taskCount += 1;
     counted.failedBytes = file.object.sizeBytes;
@@ -103,6 +103,7 @@ export class PassAccount {
 
   /** The file starts over with another version, which has `unitCount` units. */
   restart(file: PassFile, found: UfsObject, unitCount: number): void {
+    this.#window.resize(file, found.sizeBytes);
     file.object = found;
     file.unitCount = unitCount;
     file.openedCount = 0;
@@ -111,8 +112,7 @@ export class PassAccount {
     // Segments of the old version stay leased. The record of the old version is replaced by the new
     // one.
     for (const { sum } of file.acknowledged) sum.forgetRecords();
-    this.#window.resize(file, found.sizeBytes);
-    const { counted } = file;
+    const counted = countedOf(file);
     counted.loadedBytes = 0;
     counted.skippedBytes = 0;
     counted.replicaBytes = 0;
@@ -126,7 +126,7 @@ export class PassAccount {
     if (!file.failure && !this.#options.isSound(file)) return;
     file.settled = true;
     this.#failing.delete(file);
-    const { counted } = file;
+    const counted = countedOf(file);
     if (file.failure) counted.failedFiles = 1;
     else if (file.loaded) counted.loadedFiles = 1;
     else counted.skippedFiles = 1;

@@ -5,8 +5,7 @@
  * Bounded: it grants the leader a window. Fenced: it refuses an order of a lower term, and an order
  * of a run that has ended.
  */
-import type { StopSignal } from '../../base/stop-signal.ts';
-import { RingloadError, toRingloadError, toWireError } from '../../base/errors.ts';
+import { RingloadError, toWireError } from '../../base/errors.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import type { JobId, PeerId, Term } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -27,8 +26,8 @@ import {
 } from '../protocol.ts';
 import { ResultOutbox } from './result-outbox.ts';
 import { SharedCount } from './shared-count.ts';
-import { TaskPerformer, type PerformerOptions } from './task-performer.ts';
-import { TaskQueue, type Order, type QueuedTask, type TaskQueueLimits } from './task-queue.ts';
+import { TaskPerformer, type EndedTask, type PerformerOptions } from './task-performer.ts';
+import { TaskQueue, type Order, type TaskQueueLimits } from './task-queue.ts';
 import { TaskSignals } from '../task-signals.ts';
 
 export interface ExecutorLimits extends TaskQueueLimits {
@@ -61,8 +60,6 @@ export interface ExecutorOptions extends PerformerOptions {
   readonly generation: number;
   /** Called for every batch that comes from a deposed leader or for an ended run. */
   readonly onRefused?: () => void;
-  /** Resolves when this peer has deleted what frees up to `afterFree` cover at the path. */
-  readonly whenFreed?: (path: string, afterFree: number, signal: StopSignal) => Promise<void>;
   /** Whether this peer has deleted everything that frees up to this number cover. */
   readonly hasLetGo?: (afterFree: number) => boolean;
   /** Highest Raft term that this peer knows. */
@@ -92,7 +89,7 @@ export class Executor {
   constructor(options: ExecutorOptions) {
     this.#options = options;
     this.#performer = new TaskPerformer(options);
-    this.#queue = new TaskQueue(options.limits, (queued) => this.#run(queued), options);
+    this.#queue = new TaskQueue(options.limits, this.#run.bind(this), options);
     this.#scheduleSweep();
   }
 
@@ -147,16 +144,17 @@ export class Executor {
 
   /**
    * Drops these tasks of an order and answers them as cancelled, because the leader has a faster
-   * peer for them. A segment that is already stored stays and is reported as stored.
+   * peer for them. A segment that is already stored stays and is reported as stored. A group of
+   * small objects is stopped only if all its running tasks are recalled.
    */
   recall(from: PeerId, { taskIds, alsoRunning, ...pass }: TaskRecall): void {
     const order = this.#orders.get(pass.jobId);
     if (!order || order.abandoned || order.leader !== from || !samePass(order.pass, pass)) return;
     const recalled = new Set(taskIds);
     for (const queued of this.#queue.takeBack(order, recalled)) {
-      this.#answer(queued, failureOf(queued.task, RECALLED));
+      this.#answer(order, failureOf(queued.task, RECALLED));
     }
-    if (alsoRunning) for (const id of recalled) order.signals.abortOne(id, RECALLED);
+    if (alsoRunning) order.signals.abortTasks(recalled, RECALLED);
   }
 
   /** Drops all waiting and running tasks of this run of the job. */
@@ -262,25 +260,27 @@ export class Executor {
     if (this.#orders.get(order.pass.jobId) === order) this.#orders.delete(order.pass.jobId);
   }
 
-  async #run(queued: QueuedTask): Promise<void> {
-    const { order, batch, task } = queued;
-    const signal = order.signals.begin(task.id);
-    const onBegun = (): void => {
-      if (!order.abandoned) order.outbox.begun(task.id);
+  #run(order: Order, batch: TaskBatch, tasks: readonly Task[]): void {
+    const open = new Set(tasks);
+    const signal = order.signals.begin(open);
+    const onBegun = ({ id }: Task): void => {
+      if (!order.abandoned) order.outbox.begun(id);
     };
-    let result: TaskResult;
-    try {
-      const path = batch.files[task.file]?.path ?? '';
-      await this.#options.whenFreed?.(path, batch.afterFree ?? 0, signal);
-      result = await this.#performer.perform({ pass: order.pass, batch, task, signal, onBegun });
-    } catch (thrown) {
-      const error = toRingloadError(thrown);
-      if (error.code === 'internal')
-        this.#options.logger.error('task failed', { message: error.message });
-      result = failureOf(task, this.#named(error));
-    }
-    order.signals.end(signal);
-    this.#answer(queued, result);
+    const onEnded = (ended: readonly EndedTask[]): void => {
+      for (const { task, result } of ended) {
+        open.delete(task);
+        this.#answer(order, result instanceof RingloadError ? this.#failed(task, result) : result);
+      }
+      if (open.size === 0) order.signals.end(signal);
+      this.#queue.ended(ended.map(({ task }) => task));
+    };
+    void this.#performer.perform({ pass: order.pass, batch, tasks, signal, onBegun, onEnded });
+  }
+
+  #failed(task: Task, error: RingloadError): TaskResult {
+    const { code, message } = error;
+    if (code === 'internal') this.#options.logger.error('task failed', { message });
+    return failureOf(task, this.#named(error));
   }
 
   /** Errors of this peer's cache name the peer, because reports show them without it. */
@@ -291,7 +291,7 @@ export class Executor {
     return new RingloadError(code, `peer ${address}: ${message}`, { details, cause: error });
   }
 
-  #answer({ order }: QueuedTask, result: TaskResult): void {
+  #answer(order: Order, result: TaskResult): void {
     order.pendingCount -= 1;
     if (!order.abandoned) order.outbox.add(result);
   }

@@ -12,16 +12,12 @@ import {
   type HeldRecord,
 } from '../../cache/file-catalog.ts';
 
-/** A record that a task wants to store, and the pass that holds it. */
-interface Wanted {
-  readonly record: FileRecord;
+/** Records that tasks want to store, and the pass that holds them. */
+interface Waiting {
+  readonly records: readonly FileRecord[];
   readonly reload: boolean;
   readonly holder: JobId;
-}
-
-interface Waiting {
-  readonly wanted: Wanted;
-  readonly resolve: (stored: FileRecord) => void;
+  readonly resolve: (stored: FileRecord[]) => void;
   readonly reject: (error: unknown) => void;
 }
 
@@ -35,15 +31,15 @@ export class RecordWriter {
   }
 
   /**
-   * Stores the record unless an equal one exists, and holds it for `holder`. Resolves with the
-   * stored record once it is durable.
+   * Stores each record unless an equal one exists, and holds it for `holder`. Resolves with the
+   * stored records once they are durable.
    *
    * If another job has stored an equal record, the name of that job stays in it, and the number of
    * replicas is never reduced. The attributes of both records are kept.
    */
-  put(record: FileRecord, reload: boolean, holder: JobId): Promise<FileRecord> {
+  put(records: readonly FileRecord[], reload: boolean, holder: JobId): Promise<FileRecord[]> {
     return new Promise((resolve, reject) => {
-      this.#waiting.push({ wanted: { record, reload, holder }, resolve, reject });
+      this.#waiting.push({ records, reload, holder, resolve, reject });
       void this.#flush();
     });
   }
@@ -55,9 +51,8 @@ export class RecordWriter {
       const group = this.#waiting;
       this.#waiting = [];
       try {
-        const stored = await this.#write(group.map(({ wanted }) => wanted));
-        for (const [position, { wanted, resolve }] of group.entries())
-          resolve(stored[position] ?? wanted.record);
+        const stored = await this.#write(group);
+        for (const { records, resolve } of group) resolve(stored.splice(0, records.length));
       } catch (error) {
         for (const { reject } of group) reject(error);
       }
@@ -65,33 +60,33 @@ export class RecordWriter {
     this.#writing = false;
   }
 
-  async #write(group: readonly Wanted[]): Promise<FileRecord[]> {
-    const known = await this.#catalog.getAll(group.map(({ record }) => record.path));
-    const byPath = new Map(group.map(({ record: { path } }, position) => [path, known[position]]));
-    const held = group.map((wanted): HeldRecord => {
-      const { path } = wanted.record;
-      const change = changeOf(byPath.get(path), wanted);
-      // A later record of this group may have the same path.
-      byPath.set(path, change.record);
-      return { holder: wanted.holder, ...change };
-    });
+  async #write(group: readonly Waiting[]): Promise<FileRecord[]> {
+    const paths = group.flatMap(({ records }) => records.map(({ path }) => path));
+    const known = await this.#catalog.getAll(paths);
+    // A later record of this group may have the same path.
+    const written = new Map<string, FileRecord>();
+    const held: HeldRecord[] = [];
+    for (const { records, reload, holder } of group) {
+      for (const wanted of records) {
+        const before = written.get(wanted.path) ?? known[held.length];
+        const record = changed(before, wanted, reload);
+        written.set(wanted.path, record);
+        held.push({ holder, record, isNew: record !== before });
+      }
+    }
     await this.#catalog.hold(held);
     return held.map(({ record }) => record);
   }
 }
 
-/** The record to store, given the record that may be known already. */
-function changeOf(
-  known: FileRecord | undefined,
-  { record, reload }: Wanted,
-): Pick<HeldRecord, 'record' | 'isNew'> {
-  if (!known || !isSameContent(known, record)) return { record, isNew: true };
+/** The record to store, given the record that may be known already: that one, if nothing changes. */
+function changed(known: FileRecord | undefined, record: FileRecord, reload: boolean): FileRecord {
+  if (!known || !isSameContent(known, record)) return record;
   const { attributes = known.attributes } = record;
-  if (reload) return { record: attributed(record, attributes), isNew: true };
+  if (reload) return attributed(record, attributes);
   const { replicaCount } = record;
   const more = known.replicaCount < replicaCount ? withReplicas(known, record) : known;
-  const stored = withLinkTarget(attributed(more, attributes), record.linkTarget);
-  return { record: stored, isNew: stored !== known };
+  return withLinkTarget(attributed(more, attributes), record.linkTarget);
 }
 
 /** The wanted record, with the job that loaded the file as it is known. */

@@ -1,6 +1,7 @@
 /**
- * Performs one task of an owner: stores the segment, writes the file's record, leases both for the
- * pass, and returns what is stored. Also keeps the totals of the work for each job.
+ * Performs the tasks of an owner: stores the segment, writes the file's record, leases both for the
+ * pass, and reports what is stored. Tasks that reach a step together take it together. Also keeps the
+ * totals of the work for each job.
  *
  * Invariant: a segment or record that is reported as stored is durable and leased, so it is not
  * evicted before the verdict.
@@ -8,9 +9,9 @@
 import { BoundedMap } from '../../base/bounded-map.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import { formatSum, type CombinableSum } from '../../base/checksums/crc-combine.ts';
-import { invalidArgument, RingloadError } from '../../base/errors.ts';
+import { invalidArgument, RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { JobId, PeerId } from '../../base/ids.ts';
-import { formatDigest, recordDigest, segmentDigest } from '../../cache/digest.ts';
+import { formatDigest, recordDigestText, segmentDigest } from '../../cache/digest.ts';
 import { withAttributes, type ObjectAttributes } from '../../base/object-attributes.ts';
 import type { FileCatalog, FileRecord } from '../../cache/file-catalog.ts';
 import {
@@ -20,7 +21,8 @@ import {
   type SegmentStore,
 } from '../../cache/segment-store.ts';
 import type { TallyCounts } from '../../cluster/job-record.ts';
-import type { LoadOutcome, LoadRequest, SegmentLoader } from '../../data/segment-loader.ts';
+import type { Loaded, LoadOutcome, LoadRequest } from '../../data/load-request.ts';
+import type { SegmentLoader } from '../../data/segment-loader.ts';
 import {
   leaseOf,
   METADATA_ONLY_INDEX,
@@ -38,6 +40,15 @@ export interface PerformerOptions {
   readonly loader: SegmentLoader;
   /** Computes a checksum of the bytes, in hex digits. */
   readonly sumOf: (algorithm: CombinableSum, chunks: AsyncIterable<Uint8Array>) => Promise<string>;
+  /**
+   * Resolves when this peer has deleted what frees up to `afterFree` cover at the path. Undefined:
+   * it has.
+   */
+  readonly whenFreed?: (
+    path: string,
+    afterFree: number,
+    signal: StopSignal,
+  ) => Promise<void> | undefined;
   /** Data endpoint of a member. Undefined when it is unknown. */
   readonly endpointOf: (peer: PeerId) => string | undefined;
   /**
@@ -48,16 +59,36 @@ export interface PerformerOptions {
   readonly attributesAt?: (peer: PeerId, key: SegmentKey) => Promise<ObjectAttributes | undefined>;
 }
 
-/** One task of a batch, with its signal and callback. */
-export interface TaskContext {
+/** Tasks of one batch that run together and share a signal. */
+export interface TaskGroup {
   readonly pass: PassRef;
   readonly batch: TaskBatch;
-  readonly task: Task;
+  readonly tasks: readonly Task[];
   readonly signal: StopSignal;
   /** Called when the under store starts to send the segment, so that owners can follow. */
-  readonly onBegun: () => void;
+  readonly onBegun: (task: Task) => void;
+  /** Each task comes here once, together with those that end at the same time. */
+  readonly onEnded: (ended: readonly EndedTask[]) => void;
 }
 
+export interface EndedTask {
+  readonly task: Task;
+  readonly result: TaskResult | RingloadError;
+}
+
+/** The request of a task for its segment. */
+interface Work extends LoadRequest {
+  readonly task: Task;
+  record: FileRecord;
+  loadCount: number;
+}
+
+interface StoredWork {
+  readonly work: Work;
+  readonly outcome: LoadOutcome;
+}
+
+type Meter = NonNullable<LoadRequest['meter']>;
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
 /** Number of jobs whose totals are kept. */
@@ -75,69 +106,112 @@ export class TaskPerformer {
     this.#records = new RecordWriter(options.catalog);
   }
 
-  /** @throws the error that the leader receives as the failure of the task. */
-  perform(context: TaskContext): Promise<TaskResult> {
-    return context.task.index === METADATA_ONLY_INDEX
-      ? this.#storeRecord(context)
-      : this.#storeSegment(context);
+  /** Never rejects. `onEnded` is not called before this call has returned. */
+  async perform(group: TaskGroup): Promise<void> {
+    const { batch, signal } = group;
+    const { store, whenFreed } = this.#options;
+    const meter = this.#meterOf(batch.jobId);
+    const works: Work[] = [];
+    await Promise.resolve();
+    for (const task of group.tasks) {
+      try {
+        const record = recordOf(batch, task);
+        const freed = whenFreed?.(record.path, batch.afterFree ?? 0, signal);
+        if (freed) await freed;
+        if (task.index === METADATA_ONLY_INDEX) {
+          group.onEnded([{ task, result: await this.#storeRecord(group, task, record) }]);
+          continue;
+        }
+        const work = this.#workOf(group, task, record, meter);
+        if (batch.files[task.file]?.isRefetched === true) await store.drop(work.key);
+        works.push(work);
+      } catch (thrown) {
+        group.onEnded([{ task, result: toRingloadError(thrown) }]);
+      }
+    }
+    this.#load(group, works);
   }
 
-  async #storeRecord({ pass, batch, task }: TaskContext): Promise<TaskResult> {
-    const record = recordOf(batch, task);
-    const { loadedBy } = await this.#records.put(record, batch.options.reload, leaseOf(pass));
-    return resultOf(task, record, loadedBy === batch.jobId);
+  async #storeRecord(
+    { pass, batch }: TaskGroup,
+    task: Task,
+    record: FileRecord,
+  ): Promise<TaskResult> {
+    const [stored] = await this.#records.put([record], batch.options.reload, leaseOf(pass));
+    return resultOf(task, record, stored?.loadedBy === batch.jobId);
+  }
+
+  #load(group: TaskGroup, works: readonly Work[]): void {
+    this.#options.loader.loadAll(works, group.signal, (loaded) => void this.#keep(group, loaded));
   }
 
   /**
-   * Loads the segment and leases it. If it is evicted between the two, it is loaded again. The
-   * lease comes last, because leased segments count in the inventory: no step that can fail may
-   * come after it.
+   * Writes the records of loaded segments and leases the segments. One that was evicted before its
+   * lease is loaded again. The lease comes last, because leased segments count in the inventory: no
+   * step that can fail may come after it.
    */
-  async #storeSegment(context: TaskContext): Promise<TaskResult> {
-    const { pass, batch, task, signal } = context;
-    const { store, loader } = this.#options;
-    const holder = leaseOf(pass);
-    let record = recordOf(batch, task);
-    const key = segmentKeyOf(record, task.index);
-    const request = this.#requestOf(context, key);
-    if (batch.files[task.file]?.isRefetched === true) await store.drop(key);
-    for (let attempt = 0; attempt < LOAD_MAX_COUNT; attempt += 1) {
-      const outcome = await loader.load(request, signal);
+  async #keep(group: TaskGroup, loaded: readonly Loaded<Work>[]): Promise<void> {
+    const { batch } = group;
+    const holder = leaseOf(group.pass);
+    const ended: EndedTask[] = [];
+    let stored: StoredWork[] = [];
+    for (const { request: work, outcome } of loaded) {
+      if (outcome instanceof RingloadError) ended.push({ task: work.task, result: outcome });
+      else stored.push({ work, outcome });
+    }
+    try {
+      await this.#writeRecords(batch.jobId, stored, holder);
+      group.signal.throwIfAborted();
+    } catch (thrown) {
+      for (const { work } of stored)
+        ended.push({ task: work.task, result: toRingloadError(thrown) });
+      stored = [];
+    }
+    for (const { work, outcome } of stored) {
+      const { task, key } = work;
+      if (this.#options.store.lease(key, holder)) {
+        const result = segmentResultOf(batch, work, outcome);
+        const wanted = batch.files[task.file]?.sum;
+        const sum =
+          wanted &&
+          (outcome.sum ??
+            (await this.#knownSum(wanted, { batch, task, segment: outcome.segment })));
+        if (sum !== undefined) result.sum = sum;
+        ended.push({ task, result });
+      } else if (++work.loadCount < LOAD_MAX_COUNT) {
+        this.#load(group, [work]);
+      } else {
+        const message = `segment ${String(key.index)} of ${key.path} was evicted several times before it could be leased`;
+        ended.push({ task, result: new RingloadError('cache_io', message) });
+      }
+    }
+    if (ended.length > 0) group.onEnded(ended);
+  }
+
+  /** Counts the segments as work of the job, and stores the records that their tasks carry. */
+  async #writeRecords(jobId: JobId, stored: readonly StoredWork[], holder: JobId): Promise<void> {
+    const tally = this.tallyOf(jobId);
+    const homed: Work[] = [];
+    for (const { work, outcome } of stored) {
+      const { task } = work;
       if (outcome.own && outcome.filled) {
-        const tally = this.tallyOf(batch.jobId);
         tally.segmentCount += 1;
         tally.storedBytes += task.length;
       }
       const isAsked = outcome.attributes === undefined && task.follows === true && task.record;
-      const attributes = isAsked ? await this.#attributesFromSource(task, key) : outcome.attributes;
-      if (attributes) record = withAttributes(record, attributes);
-      if (task.record) record = await this.#records.put(record, false, holder);
-      signal.throwIfAborted();
-      if (store.lease(key, holder)) return this.#report(context, record, outcome);
+      const attributes = isAsked
+        ? await this.#attributesFromSource(task, work.key)
+        : outcome.attributes;
+      if (attributes) work.record = withAttributes(work.record, attributes);
+      if (task.record) homed.push(work);
     }
-    throw new RingloadError(
-      'cache_io',
-      `segment ${String(key.index)} of ${key.path} was evicted several times before it could be leased`,
+    if (homed.length === 0) return;
+    const records = await this.#records.put(
+      homed.map(({ record }) => record),
+      false,
+      holder,
     );
-  }
-
-  #report(
-    { batch, task }: TaskContext,
-    record: FileRecord,
-    outcome: LoadOutcome,
-  ): TaskResult | Promise<TaskResult> {
-    const { segment } = outcome;
-    const { key, lengthBytes, crc32c, loadedBy } = segment;
-    const result = resultOf(task, record, loadedBy === batch.jobId);
-    result.digest = formatDigest(outcome.digest ?? segmentDigest(key, lengthBytes, crc32c));
-    if (outcome.isChecked === true) result.isChecked = true;
-    if (record.attributes && areAttributesNews(batch, task)) result.attributes = record.attributes;
-    const wanted = batch.files[task.file]?.sum;
-    if (wanted === undefined) return result;
-    const withSum = (sum: string | undefined): TaskResult =>
-      sum === undefined ? result : { sum, ...result };
-    if (outcome.sum !== undefined) return withSum(outcome.sum);
-    return this.#knownSum(wanted, { batch, task, segment }).then(withSum);
+    homed.forEach((work, position) => (work.record = records[position] ?? work.record));
   }
 
   /** Asks the source for the attributes of a followed object, which the leader did not know. */
@@ -172,17 +246,17 @@ export class TaskPerformer {
   }
 
   /** @throws peer_unreachable while the addresses of the sources are not known */
-  #requestOf({ batch, task, onBegun }: TaskContext, key: SegmentKey): LoadRequest {
-    const { options } = batch;
-    const { followMinBytes = Infinity } = options;
-    const file = batch.files[task.file];
-    // No checksum is computed for a copy: its source has reported the checksum already, and copies
-    // are compared by CRC32C.
-    const sum = file?.sum === 'crc32c' || task.copy ? undefined : file?.sum;
-    const tally = this.tallyOf(batch.jobId);
+  #workOf({ batch, onBegun }: TaskGroup, task: Task, record: FileRecord, meter: Meter): Work {
+    const { options, jobId } = batch;
+    const { followMinBytes = Infinity, bandwidthBps } = options;
+    const wanted = batch.files[task.file]?.sum;
     const isPatient = task.attempt < options.patientAttemptCount;
     const sources = sourcesOf(task, options);
-    const peerEndpoints = sources.flatMap((peer) => this.#options.endpointOf(peer) ?? []);
+    const peerEndpoints: string[] = [];
+    for (const peer of sources) {
+      const endpoint = this.#options.endpointOf(peer);
+      if (endpoint !== undefined) peerEndpoints.push(endpoint);
+    }
     if (isPatient && peerEndpoints.length === 0 && sources.length > 0) {
       // The source may be a new member that this peer will know soon.
       throw new RingloadError(
@@ -191,26 +265,35 @@ export class TaskPerformer {
       );
     }
     return {
-      key,
+      key: segmentKeyOf(record, task.index),
       lengthBytes: task.length,
-      fileSizeBytes: file?.sizeBytes ?? 0,
+      fileSizeBytes: record.sizeBytes,
       peerEndpoints,
       allowUfs: task.follows !== true,
       waitForPeers: isPatient,
-      job: batch.jobId,
+      job: jobId,
       reload: options.reload,
       deepVerify: options.deepVerify,
-      meter: (from, receivedBytes) => {
-        if (from === 'ufs') tally.ufsBytes += receivedBytes;
-        else tally.copiedBytes += receivedBytes;
-      },
-      ...(sum !== undefined && { sum }),
-      ...(task.follows && { follows: true }),
-      ...(!task.copy && task.length >= followMinBytes && { onBegun }),
-      ...(options.bandwidthBps !== undefined && {
-        bandwidthBps: options.bandwidthBps,
-        bandwidthGroup: batch.jobId,
-      }),
+      meter,
+      // No checksum is computed for a copy: its source has reported the checksum already, and copies
+      // are compared by CRC32C.
+      sum: wanted === 'crc32c' || task.copy ? undefined : wanted,
+      follows: task.follows,
+      onBegun:
+        !task.copy && task.length >= followMinBytes ? onBegun.bind(undefined, task) : undefined,
+      bandwidthBps,
+      bandwidthGroup: bandwidthBps === undefined ? undefined : jobId,
+      task,
+      record,
+      loadCount: 0,
+    };
+  }
+
+  #meterOf(jobId: JobId): Meter {
+    const tally = this.tallyOf(jobId);
+    return (from, receivedBytes) => {
+      if (from === 'ufs') tally.ufsBytes += receivedBytes;
+      else tally.copiedBytes += receivedBytes;
     };
   }
 
@@ -229,7 +312,20 @@ export class TaskPerformer {
 /** @param isOurs this job has stored it, now or earlier */
 function resultOf(task: Task, record: FileRecord, isOurs: boolean): Mutable<TaskResult> {
   const result: Mutable<TaskResult> = { id: task.id, status: isOurs ? 'loaded' : 'resident' };
-  if (task.record) result.recordDigest = formatDigest(recordDigest(record));
+  if (task.record) result.recordDigest = recordDigestText(record);
+  return result;
+}
+
+function segmentResultOf(
+  batch: TaskBatch,
+  { task, record }: Work,
+  outcome: LoadOutcome,
+): Mutable<TaskResult> {
+  const { key, lengthBytes, crc32c, loadedBy } = outcome.segment;
+  const result = resultOf(task, record, loadedBy === batch.jobId);
+  result.digest = formatDigest(outcome.digest ?? segmentDigest(key, lengthBytes, crc32c));
+  if (outcome.isChecked === true) result.isChecked = true;
+  if (record.attributes && areAttributesNews(batch, task)) result.attributes = record.attributes;
   return result;
 }
 
@@ -260,12 +356,19 @@ export function recordOf(batch: TaskBatch, task: Task): FileRecord {
   }
   const { segmentSizeBytes, segmented, replicaCount } = batch.options;
   const { afterFree = 0, jobId } = batch;
-  return {
+  const { path, version, sizeBytes, mtimeMs, linkTarget, attributes } = file;
+  const record: Mutable<FileRecord> = {
     segmentSizeBytes,
     segmented,
     replicaCount,
     loadedBy: jobId,
-    ...file,
-    ...(afterFree > 0 && { afterFree }),
+    path,
+    version,
+    sizeBytes,
+    mtimeMs,
   };
+  if (linkTarget !== undefined) record.linkTarget = linkTarget;
+  if (attributes) record.attributes = attributes;
+  if (afterFree > 0) record.afterFree = afterFree;
+  return record;
 }

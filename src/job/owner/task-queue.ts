@@ -4,7 +4,10 @@
  * Copies run before fetches, because a segment that only one peer has is lost with that peer. Tasks
  * that follow the fetch of another peer have their own limits: they are as slow as that fetch, and
  * must not delay the other tasks.
+ *
+ * Small objects of one batch that start at the same time run as a group.
  */
+import { BATCHED_MAX_BYTES } from '../../data/batch-request.ts';
 import { UrgentFirst } from '../fifo.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { PassRef, Task, TaskBatch } from '../protocol.ts';
@@ -45,17 +48,15 @@ export interface QueuedTask {
   readonly task: Task;
 }
 
+/** Starts a group of tasks. Each of them has to come to {@link TaskQueue.ended} later. */
+export type RunTasks = (order: Order, batch: TaskBatch, tasks: readonly Task[]) => void;
+
 export class TaskQueue {
   readonly #work: Places;
   readonly #following: Places;
   readonly #pace: TaskPace;
 
-  /** @param run never rejects. */
-  constructor(
-    limits: TaskQueueLimits,
-    run: (queued: QueuedTask) => Promise<void>,
-    paceBy: Omit<TaskPaceOptions, 'maxCount'>,
-  ) {
+  constructor(limits: TaskQueueLimits, run: RunTasks, paceBy: Omit<TaskPaceOptions, 'maxCount'>) {
     this.#pace = new TaskPace({ ...paceBy, maxCount: limits.parallelTasks }, () => {
       this.#startTasks();
     });
@@ -69,10 +70,12 @@ export class TaskQueue {
   }
 
   add(order: Order, batch: TaskBatch): void {
-    for (const task of batch.tasks) {
-      const places = task.follows === true ? this.#following : this.#work;
-      places.push({ order, batch, task });
-    }
+    for (const task of batch.tasks) this.#placesOf(task).push({ order, batch, task });
+    this.#startTasks();
+  }
+
+  ended(tasks: readonly Task[]): void {
+    for (const task of tasks) this.#placesOf(task).ended(task);
     this.#startTasks();
   }
 
@@ -88,6 +91,10 @@ export class TaskQueue {
     this.#pace.close();
   }
 
+  #placesOf({ follows }: Task): Places {
+    return follows === true ? this.#following : this.#work;
+  }
+
   #startTasks(): void {
     this.#work.startTasks();
     this.#following.startTasks();
@@ -96,13 +103,13 @@ export class TaskQueue {
 
 class Places {
   readonly #limits: TaskQueueLimits;
-  readonly #run: (queued: QueuedTask) => Promise<void>;
+  readonly #run: RunTasks;
   readonly #pace: TaskPace;
   readonly #waiting = new UrgentFirst<QueuedTask>();
   #runningCount = 0;
   #runningBytes = 0;
 
-  constructor(limits: TaskQueueLimits, run: (queued: QueuedTask) => Promise<void>, pace: TaskPace) {
+  constructor(limits: TaskQueueLimits, run: RunTasks, pace: TaskPace) {
     this.#limits = limits;
     this.#run = run;
     this.#pace = pace;
@@ -132,26 +139,47 @@ class Places {
     this.#waiting.clear();
   }
 
+  ended({ length }: Task): void {
+    this.#runningCount -= 1;
+    this.#runningBytes -= length;
+    this.#pace.ended();
+  }
+
   startTasks(): void {
-    const { parallelBytes } = this.#limits;
-    for (let next = this.#waiting.peek(); next; next = this.#waiting.peek()) {
-      if (next.order.abandoned) {
-        this.#waiting.shift();
-        continue;
+    for (let first = this.#take(); first; first = this.#take()) {
+      const { order, batch, task } = first;
+      const tasks = [task];
+      const goesAlong = (next: QueuedTask): boolean =>
+        next.batch === batch && next.task.copy === task.copy && isSmallObject(next);
+      if (isSmallObject(first)) {
+        for (let next = this.#take(goesAlong); next; next = this.#take(goesAlong))
+          tasks.push(next.task);
       }
-      const { length } = next.task;
-      const fits = this.#runningBytes === 0 || this.#runningBytes + length <= parallelBytes;
-      if (this.#runningCount >= this.#pace.limit || !fits) return;
-      this.#waiting.shift();
-      this.#runningCount += 1;
-      this.#runningBytes += length;
-      this.#pace.began();
-      void this.#run(next).then(() => {
-        this.#runningCount -= 1;
-        this.#runningBytes -= length;
-        this.#pace.ended();
-        this.startTasks();
-      });
+      this.#run(order, batch, tasks);
     }
   }
+
+  /** The next task, if it may start now. From then on it counts as running. */
+  #take(isWanted?: (next: QueuedTask) => boolean): QueuedTask | undefined {
+    let next = this.#waiting.peek();
+    for (; next?.order.abandoned === true; next = this.#waiting.peek()) this.#waiting.shift();
+    if (!next || isWanted?.(next) === false) return undefined;
+    const { length } = next.task;
+    const fits =
+      this.#runningBytes === 0 || this.#runningBytes + length <= this.#limits.parallelBytes;
+    if (this.#runningCount >= this.#pace.limit || !fits) return undefined;
+    this.#waiting.shift();
+    this.#runningCount += 1;
+    this.#runningBytes += length;
+    this.#pace.began();
+    return next;
+  }
+}
+
+/** Whether the task is a whole file that needs nothing but its bytes and its record. */
+function isSmallObject({ batch, task }: QueuedTask): boolean {
+  const { length } = task;
+  const file = batch.files[task.file];
+  const isSmall = length > 0 && length <= BATCHED_MAX_BYTES && length === file?.sizeBytes;
+  return isSmall && task.follows !== true && file.sum === undefined && file.isRefetched !== true;
 }

@@ -19,6 +19,10 @@ export class DrainAwareLoader extends SegmentLoader {
     const peerEndpoints = [...new Set([...request.peerEndpoints, ...endpoints])];
     return super.load({ ...request, peerEndpoints }, signal);
   }
+
+  protected override mayGroup(): boolean {
+    return this.drainingEndpoints().length === 0;
+  }
 }
 
 type ReadCatalog = Pick<FileCatalog, 'get' | 'scan'>;

@@ -180,7 +180,10 @@ function openExecutor(
     limits: limits.owner,
     generation: local.identity.generation,
     address: () => state.current.members.get(cluster.self)?.address ?? '',
-    whenFreed: (path, afterFree, signal) => frees.whenMayStore({ path, afterFree }, signal),
+    whenFreed: (path, afterFree, signal) =>
+      frees.mayStore({ path, afterFree })
+        ? undefined
+        : frees.whenMayStore({ path, afterFree }, signal),
     hasLetGo: (afterFree) => frees.hasLetGo(afterFree),
     currentTerm: () => consensus.status().term,
     endpointOf,

@@ -578,3 +578,78 @@ test('executor: nothing is counted before what was freed is gone', async (t) => 
   t.is((await executor.inventory({ ...order, afterFree: 3 })).inventory.segmentCount, 1);
   await t.throwsAsync(executor.inventory({ ...order, afterFree: 4 }), { message: /free 4 / });
 });
+
+/** Each task is a whole small file. */
+function smallBatch(ids: readonly number[], changes: Partial<Task> = {}): TaskBatch {
+  const files = ids.map((id) => ({
+    path: `s3://b/${id}`,
+    version: 'v1',
+    sizeBytes: SEGMENT_BYTES,
+    mtimeMs: 1,
+  }));
+  return batch(
+    ids.map((id, file) => task(id, { file, ...changes })),
+    { files },
+  );
+}
+
+test('executor: small objects share one write of the catalogue, and are all leased', async (t) => {
+  const { executor, catalog, results, pass } = open({ parallelTasks: 8 });
+  const writes: number[] = [];
+  const hold = catalog.hold.bind(catalog);
+  catalog.hold = (held) => {
+    writes.push(held.length);
+    return hold(held);
+  };
+  const order = smallBatch([1, 2, 3, 4, 5]);
+  executor.accept(LEADER, order);
+  await pass(50);
+  t.deepEqual(writes, [5]);
+  t.deepEqual(
+    results().map(({ status }) => status),
+    Array(5).fill('loaded'),
+  );
+  t.like(await executor.inventory(order), {
+    inventory: { segmentCount: 5 },
+    records: { recordCount: 5 },
+  });
+  t.is(executor.pendingCount, 0);
+});
+
+test('executor: a small copy that fails goes on with the next source', async (t) => {
+  const { executor, plane, results, pass } = open();
+  plane.before = (source) => {
+    const isLacking =
+      source.kind === 'peer' && source.endpoint === 'http://a' && source.key.path === 's3://b/2';
+    if (isLacking) throw new RingloadError('not_found', 'not here');
+  };
+  executor.accept(LEADER, smallBatch([1, 2], { copy: true, sources: [peerId('a'), peerId('b')] }));
+  await pass(50);
+  t.deepEqual(plane.asked, ['http://a', 'http://a', 'http://b']);
+  t.deepEqual(
+    results().map(({ status }) => status),
+    ['loaded', 'loaded'],
+  );
+});
+
+test('executor: a group of small objects is stopped only when all of it is recalled', async (t) => {
+  const { executor, plane, results, pass } = open();
+  plane.before = (_source, signal) =>
+    new Promise((_resolve, reject) => {
+      signal.addEventListener('abort', () => {
+        reject(signal.reason as Error);
+      });
+    });
+  const order = smallBatch([1, 2]);
+  executor.accept(LEADER, order);
+  await pass(20);
+  executor.recall(LEADER, { ...order, taskIds: [1], alsoRunning: true });
+  await pass(20);
+  t.deepEqual(results(), []);
+  executor.recall(LEADER, { ...order, taskIds: [1, 2], alsoRunning: true });
+  await pass(20);
+  t.deepEqual(
+    results().map(({ error }) => error?.code),
+    ['cancelled', 'cancelled'],
+  );
+});

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { jobId } from '../../../src/base/ids.ts';
+import { jobId, type JobId } from '../../../src/base/ids.ts';
 import { formatDigest, recordDigest } from '../../../src/cache/digest.ts';
 import type { FileRecord } from '../../../src/cache/file-catalog.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
@@ -22,6 +22,16 @@ function record(changes: Partial<FileRecord> = {}): FileRecord {
   };
 }
 
+async function put(
+  writer: RecordWriter,
+  wanted: FileRecord,
+  reload: boolean,
+  holder: JobId,
+): Promise<FileRecord> {
+  const [stored] = await writer.put([wanted], reload, holder);
+  return stored!;
+}
+
 test('record writer: what arrives during a write shares the next one', async (t) => {
   const catalog = new MemoryFileCatalog();
   const groups: number[] = [];
@@ -33,7 +43,7 @@ test('record writer: what arrives during a write shares the next one', async (t)
   };
   const writer = new RecordWriter(catalog);
   const puts = Array.from({ length: 50 }, (_, n) =>
-    writer.put(record({ path: `p${n}` }), false, HOLDER),
+    put(writer, record({ path: `p${n}` }), false, HOLDER),
   );
   await Promise.all(puts);
   t.deepEqual(groups, [1, 49]);
@@ -50,8 +60,8 @@ test('record writer: a failed write fails those who wait for it, and no others',
     await hold(held);
   };
   const writer = new RecordWriter(catalog);
-  const first = writer.put(record({ path: 'p1' }), false, HOLDER);
-  const second = writer.put(record({ path: 'p2' }), false, HOLDER);
+  const first = put(writer, record({ path: 'p1' }), false, HOLDER);
+  const second = put(writer, record({ path: 'p2' }), false, HOLDER);
   await t.throwsAsync(first, { message: 'disk' });
   t.is((await second).path, 'p2');
   t.is(await catalog.get('p1'), undefined);
@@ -61,23 +71,23 @@ test('record writer: an equal record of another job stays theirs, with the most 
   const catalog = new MemoryFileCatalog();
   const writer = new RecordWriter(catalog);
   const ours = record();
-  t.is((await writer.put(ours, false, HOLDER)).loadedBy, ours.loadedBy);
-  t.is((await writer.put(ours, false, HOLDER)).loadedBy, ours.loadedBy, 'ours, before or now');
+  t.is((await put(writer, ours, false, HOLDER)).loadedBy, ours.loadedBy);
+  t.is((await put(writer, ours, false, HOLDER)).loadedBy, ours.loadedBy, 'ours, before or now');
   const other = record({ loadedBy: jobId('b') });
-  t.is((await writer.put(other, false, HOLDER)).loadedBy, ours.loadedBy);
-  t.like(await writer.put({ ...other, replicaCount: 3 }, false, HOLDER), {
+  t.is((await put(writer, other, false, HOLDER)).loadedBy, ours.loadedBy);
+  t.like(await put(writer, { ...other, replicaCount: 3 }, false, HOLDER), {
     loadedBy: ours.loadedBy,
     replicaCount: 3,
   });
   t.like(await catalog.get('s3://b/a'), { loadedBy: jobId('a'), replicaCount: 3 });
-  t.is((await writer.put({ ...other, replicaCount: 2 }, false, HOLDER)).replicaCount, 3);
+  t.is((await put(writer, { ...other, replicaCount: 2 }, false, HOLDER)).replicaCount, 3);
   t.is((await catalog.get('s3://b/a'))?.replicaCount, 3);
 });
 
 test('record writer: another version, cut or a reload replaces what was there', async (t) => {
   const catalog = new MemoryFileCatalog();
   const writer = new RecordWriter(catalog);
-  await writer.put(record(), false, HOLDER);
+  await put(writer, record(), false, HOLDER);
   for (const change of [
     { version: 'v2' },
     { segmentSizeBytes: 4 },
@@ -85,11 +95,11 @@ test('record writer: another version, cut or a reload replaces what was there', 
     { sizeBytes: 9 },
   ]) {
     const next = record({ ...change, loadedBy: jobId('b') });
-    t.is(await writer.put(next, false, HOLDER), next);
+    t.is(await put(writer, next, false, HOLDER), next);
     t.deepEqual(await catalog.get('s3://b/a'), next);
   }
   const again = record({ sizeBytes: 9, loadedBy: jobId('c') });
-  t.is(await writer.put(again, true, HOLDER), again);
+  t.is(await put(writer, again, true, HOLDER), again);
   t.is((await catalog.get('s3://b/a'))?.loadedBy, jobId('c'));
 });
 
@@ -97,9 +107,9 @@ test('record writer: what is held is counted as it is stored now, new or not', a
   const catalog = new MemoryFileCatalog();
   const writer = new RecordWriter(catalog);
   const other = jobId('b/1.1');
-  await writer.put(record(), false, HOLDER);
-  await writer.put(record({ path: 's3://b/c', loadedBy: jobId('b') }), false, other);
-  await writer.put(record({ loadedBy: jobId('b') }), false, other);
+  await put(writer, record(), false, HOLDER);
+  await put(writer, record({ path: 's3://b/c', loadedBy: jobId('b') }), false, other);
+  await put(writer, record({ loadedBy: jobId('b') }), false, other);
   const digest = formatDigest(recordDigest(record()));
   t.deepEqual(await catalog.heldInventory(HOLDER, 's3://b'), { recordCount: 1, digest });
   t.is((await catalog.heldInventory(other, 's3://b')).recordCount, 2);
@@ -110,10 +120,10 @@ test('record writer: what is held is counted as it is stored now, new or not', a
 test('record writer: two jobs that bring the same file at once agree on one record', async (t) => {
   const catalog = new MemoryFileCatalog();
   const writer = new RecordWriter(catalog);
-  const busy = writer.put(record({ path: 'other' }), false, HOLDER);
-  const first = writer.put(record(), false, HOLDER);
+  const busy = put(writer, record({ path: 'other' }), false, HOLDER);
+  const first = put(writer, record(), false, HOLDER);
   const more = record({ loadedBy: jobId('b'), replicaCount: 2 });
-  const second = writer.put(more, false, jobId('b/1.1'));
+  const second = put(writer, more, false, jobId('b/1.1'));
   const stored = await Promise.all([busy, first, second]);
   t.deepEqual(
     stored.map(({ loadedBy }) => loadedBy),
@@ -131,16 +141,16 @@ test('record writer: what is known of an object besides is kept, and the newest 
   const stored = async (): Promise<unknown> => (await catalog.get(record().path))?.attributes;
   const png = [['content-type', 'image/png']] as const;
   const gif = [['content-type', 'image/gif']] as const;
-  await writer.put(record(), false, HOLDER);
-  await writer.put(record({ attributes: png, loadedBy: jobId('b') }), false, HOLDER);
+  await put(writer, record(), false, HOLDER);
+  await put(writer, record({ attributes: png, loadedBy: jobId('b') }), false, HOLDER);
   t.deepEqual(await stored(), png);
   t.is((await catalog.get(record().path))?.loadedBy, jobId('a'));
-  await writer.put(record({ replicaCount: 3 }), false, HOLDER);
+  await put(writer, record({ replicaCount: 3 }), false, HOLDER);
   t.deepEqual(await stored(), png, 'with more replicas');
-  await writer.put(record({ loadedBy: jobId('c') }), true, HOLDER);
+  await put(writer, record({ loadedBy: jobId('c') }), true, HOLDER);
   t.deepEqual(await stored(), png, 'after a reload of the same version');
-  await writer.put(record({ attributes: gif }), false, HOLDER);
+  await put(writer, record({ attributes: gif }), false, HOLDER);
   t.deepEqual(await stored(), gif);
-  await writer.put(record({ version: 'v2' }), false, HOLDER);
+  await put(writer, record({ version: 'v2' }), false, HOLDER);
   t.is(await stored(), undefined, 'of another version');
 });

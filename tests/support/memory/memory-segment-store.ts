@@ -68,6 +68,22 @@ export class MemorySegmentStore implements SegmentStore {
     admission: Admission = 'wanted',
   ): Promise<Reservation> {
     await Promise.resolve();
+    return this.#reserve(key, lengthBytes, loadedBy, admission);
+  }
+
+  reserveNew(key: SegmentKey, lengthBytes: number, loadedBy?: JobId): Reservation | undefined {
+    const { takenBytes, capacityBytes } = this.#contents;
+    if (this.#contents.find(key) || takenBytes + spaceOf(lengthBytes) > capacityBytes)
+      return undefined;
+    return this.#reserve(key, lengthBytes, loadedBy, 'wanted');
+  }
+
+  #reserve(
+    key: SegmentKey,
+    lengthBytes: number,
+    loadedBy: JobId | undefined,
+    admission: Admission,
+  ): Reservation {
     this.#checkOpen();
     checkKey(key);
     const space = spaceOf(lengthBytes);

@@ -5,6 +5,7 @@ import type { Logger } from '../../../base/logger.ts';
 import { endOfPrefix, withHolder, type FileRecord, type HeldRecord } from '../../file-catalog.ts';
 import { cacheIoError } from '../cache-io-error.ts';
 import { openLevel, type Level } from './open-level.ts';
+import { SEAL_LENGTH } from './sealed-entry.ts';
 
 /** In front of the path in the key of a file. */
 export const FILE = 'f';
@@ -21,10 +22,19 @@ export function changedEntry(
   known: Entry | undefined,
   { record, holder, isNew }: EntryChange,
 ): Entry {
-  const heldBy = known?.heldBy ?? [];
-  const content = known && !isNew ? recordOf(known) : record;
+  if (!known) return holder === undefined ? record : { heldBy: [holder], ...record };
+  const heldBy = known.heldBy ?? [];
+  const content = isNew ? record : recordOf(known);
   const holders = holder === undefined ? heldBy : withHolder(heldBy, holder);
   return holders.length === 0 ? content : { heldBy: holders, ...content };
+}
+
+/**
+ * Tells from the start of its stored text, without parsing it, that an entry has only this holder.
+ */
+export function heldOnlyBy(holder: JobId): (sealed: string) => boolean {
+  const start = `{"heldBy":${JSON.stringify([holder])},`;
+  return (sealed) => sealed.startsWith(start, SEAL_LENGTH);
 }
 
 export function recordOf(entry: Entry): FileRecord {

@@ -12,7 +12,8 @@ import { RingloadError } from '../../../base/errors.ts';
 import { failpoint } from '../../../base/failpoint.ts';
 import { silentLogger, type Logger } from '../../../base/logger.ts';
 import type { JobId } from '../../../base/ids.ts';
-import { addDigests, formatDigest, recordDigest } from '../../digest.ts';
+import { DigestSum } from '../../digest-sum.ts';
+import { recordDigestText } from '../../digest.ts';
 import {
   catalogRange,
   endOfPrefix,
@@ -29,6 +30,7 @@ import {
   changedEntry,
   COUNT_KEY,
   FILE,
+  heldOnlyBy,
   openDatabase,
   recordOf,
   type Entry,
@@ -40,10 +42,14 @@ import { openEntry, sealEntry } from './sealed-entry.ts';
 
 /** Number of entries that an inventory reads at once. */
 const INVENTORY_PAGE_COUNT = 1000;
+/** Bytes of entries that one call of the database reads. Its default is room for 50 entries. */
+const READ_BYTES = 512 * 1024;
 const MEND_INTERVAL_MS = 1_000;
 
 interface PlannedChange {
   readonly operations: readonly Operation[];
+  /** Of the files whose entries change. */
+  readonly paths: readonly string[];
   readonly addedCount: number;
   readonly isDurable: boolean;
   /** The records that the operations store. */
@@ -147,7 +153,7 @@ export class LevelFileCatalog implements FileCatalog {
   async heldInventory(holder: JobId, root: string): Promise<RecordInventory> {
     await this.#lastChange;
     let recordCount = 0;
-    let digest = 0n;
+    const digest = new DigestSum();
     let after: string | undefined;
     for (;;) {
       const request = { root, limit: INVENTORY_PAGE_COUNT };
@@ -155,12 +161,12 @@ export class LevelFileCatalog implements FileCatalog {
       for (const entry of page) {
         if (!entry.heldBy?.includes(holder)) continue;
         recordCount++;
-        digest = addDigests(digest, recordDigest(entry));
+        digest.add(recordDigestText(entry));
       }
       if (page.length < INVENTORY_PAGE_COUNT) break;
       after = page.at(-1)?.path;
     }
-    return { recordCount, digest: formatDigest(digest) };
+    return { recordCount, digest: digest.toString() };
   }
 
   async delete(path: string): Promise<void> {
@@ -178,7 +184,7 @@ export class LevelFileCatalog implements FileCatalog {
       // draining peers.
       await this.#recent.changing(paths, () => Promise.resolve());
       if (operations.length === 0) return undefined;
-      return { operations, addedCount: -operations.length, isDurable: true };
+      return { operations, paths, addedCount: -operations.length, isDurable: true };
     });
   }
 
@@ -208,6 +214,7 @@ export class LevelFileCatalog implements FileCatalog {
     const isWanted = (entry: Entry | undefined): entry is Entry =>
       entry !== undefined &&
       (notHeldBy === undefined || entry.heldBy?.includes(notHeldBy) !== true);
+    const isSkipped = notHeldBy === undefined ? undefined : heldOnlyBy(notHeldBy);
     const { exact, prefix } = catalogRange(root);
     const after = request.after === undefined ? undefined : FILE + request.after;
     const found: Entry[] = [];
@@ -221,11 +228,12 @@ export class LevelFileCatalog implements FileCatalog {
     if (after !== undefined && !isAfter(first, after)) start = { gt: after };
     while (found.length < limit) {
       if ('gt' in start && !isAfter(lt, start.gt)) break;
-      const range = { ...start, lt, limit };
+      const range = { ...start, lt, limit, highWaterMarkBytes: READ_BYTES };
       const page = await this.#attempt('scan the file catalog', () =>
         this.#level.iterator(range).all(),
       );
       for (const [key, sealed] of page) {
+        if (isSkipped?.(sealed) === true) continue;
         const entry = this.#open(key.slice(FILE.length), sealed);
         if (isWanted(entry)) found.push(entry);
       }
@@ -274,23 +282,28 @@ export class LevelFileCatalog implements FileCatalog {
     await this.#change(async () => {
       const paths = [...new Set(changes.map(({ record }) => record.path))];
       const known = await this.#readSealed(paths);
-      const entries = new Map(
-        paths.map((path, position) => [path, this.#openKnown(path, known[position])]),
-      );
+      const entries = new Map<string, Entry>();
+      const records = new Map<string, FileRecord>();
+      let isDurable = false;
       for (const change of changes) {
         const { path } = change.record;
-        entries.set(path, changedEntry(entries.get(path), change));
+        // `paths` has the order in which the paths come first.
+        const before = entries.get(path) ?? this.#openKnown(path, known[entries.size]);
+        const entry = changedEntry(before, change);
+        entries.set(path, entry);
+        records.set(path, before && !change.isNew ? recordOf(entry) : change.record);
+        isDurable ||= change.isNew;
       }
-      const operations = [...entries].map(([path, entry]): Operation => ({
-        type: 'put',
-        key: FILE + path,
-        value: sealEntry(path, entry),
-      }));
       return {
-        operations,
+        operations: paths.map((path): Operation => ({
+          type: 'put',
+          key: FILE + path,
+          value: sealEntry(path, entries.get(path)),
+        })),
+        paths,
         addedCount: known.filter((sealed) => sealed === undefined).length,
-        isDurable: changes.some(({ isNew }) => isNew),
-        records: [...entries.values()].flatMap((entry) => (entry ? [recordOf(entry)] : [])),
+        isDurable,
+        records: [...records.values()],
       };
     });
   }
@@ -307,9 +320,10 @@ export class LevelFileCatalog implements FileCatalog {
         failpoint('catalog.batch.begin');
         try {
           const sync = planned.isDurable;
-          const paths = planned.operations.map(({ key }) => key.slice(FILE.length));
           const operations = [...planned.operations, countOperation];
-          await this.#recent.changing(paths, () => writeBatch(this.#level, operations, { sync }));
+          await this.#recent.changing(planned.paths, () =>
+            writeBatch(this.#level, operations, { sync }),
+          );
         } catch (error) {
           this.#mustMend = true;
           this.#mended.reason = String(error);

@@ -2,9 +2,9 @@
  * A JSON value after a checksum that covers the value and its key. A value that is damaged or
  * stored under another key does not pass the check.
  */
-import { nativeCrc32c } from '../native-crc32c.ts';
+import { crc32c } from '@node-rs/crc32';
 
-const SEAL_LENGTH = 8;
+export const SEAL_LENGTH = 8;
 
 export function sealEntry(key: string, value: unknown): string {
   const text = JSON.stringify(value);
@@ -20,6 +20,6 @@ export function openEntry(key: string, sealed: string): unknown {
 function sealOf(key: string, text: string): string {
   // The zero byte separates key and text, so that moving characters from one to the other changes
   // the checksum.
-  const crc = nativeCrc32c(Buffer.from(`${key}\0${text}`));
+  const crc = crc32c(`${key}\0${text}`);
   return crc.toString(16).padStart(SEAL_LENGTH, '0');
 }

@@ -28,7 +28,7 @@ const GROUP_MAX_COUNT = 4096;
  * Number of records that take effect in one turn of the event loop: each of them starts further
  * work.
  */
-const TURN_MAX_COUNT = 16;
+const TURN_MAX_COUNT = 32;
 /**
  * How long a group is held back for readers at most, and how often it checks whether readers still
  * wait.

@@ -33,7 +33,10 @@ export interface CopyBatchesOptions {
 }
 
 /** Where a segment goes, and how the peer finds it. */
-export type BatchTarget = LaneTarget & { readonly hash: Uint32Array };
+export interface BatchTarget {
+  readonly place: LaneTarget;
+  readonly hash: Uint32Array;
+}
 
 interface Copy {
   readonly command: FillCommand;
@@ -128,21 +131,21 @@ export class CopyBatches {
   ): Promise<LaneReport> {
     const stop = new StopController();
     const urgency = new Urgency(false);
-    let wantedCount = copies.length;
+    const signals = new Set(copies.map(({ signal }) => signal));
+    let wantedCount = signals.size;
     const cancel = (): void => {
       if (--wantedCount === 0) stop.abort();
     };
-    const calms = copies.map(({ command, signal }) => {
-      signal.addEventListener('abort', cancel, { once: true });
-      return command.urgency?.onRaised(() => {
-        urgency.raise();
-      });
-    });
-    const target = copies.map(({ target: { hash: _, ...place } }) => place);
+    const raise = (): void => {
+      urgency.raise();
+    };
+    for (const signal of signals) signal.addEventListener('abort', cancel, { once: true });
+    // These listeners stay: raising the urgency of a request that has ended has no effect.
+    for (const { command } of copies) command.urgency?.onRaised(raise);
+    const target = copies.map(({ target }) => target.place);
     const order = { request, start: 0, watch: watchOf(this.#options.peers), target };
     const report = await this.#options.threads.run(order, stop, { urgency });
-    for (const { signal } of copies) signal.removeEventListener('abort', cancel);
-    for (const calm of calms) calm?.();
+    for (const signal of signals) signal.removeEventListener('abort', cancel);
     return report;
   }
 
@@ -152,17 +155,17 @@ export class CopyBatches {
     const { states, failure, blocks } = isReceived ? report : {};
     let firstBlock = 0;
     for (const [index, { command, target, signal, resolve, reject }] of copies.entries()) {
-      const { length } = target;
+      const { length } = target.place;
       const endBlock = firstBlock + Math.ceil(length / CHECKSUM_BLOCK_BYTES);
       const state = states?.[index];
       if (signal.aborted || report.kind === 'cancelled') {
         reject(asCancelled(signal));
       } else if (state === PART.stored && blocks) {
-        const checksums = checksumsOf(
+        const { crc32c, blockCrc32c } = checksumsOf(
           new Uint32Array(blocks.crc32c.slice(firstBlock, endBlock)),
           length,
         );
-        resolve({ lengthBytes: length, receivedBytes: length, ...checksums });
+        resolve({ crc32c, blockCrc32c, lengthBytes: length, receivedBytes: length });
       } else if (state === PART.unwritten && failure) {
         const { systemCode, message } = failure;
         reject(this.#options.placer.writeFailed(command.extent, systemCode, message));
@@ -179,7 +182,7 @@ function next({ waiting }: Queue): readonly Copy[] {
   const copies: Copy[] = [];
   let bytes = 0;
   for (const copy of waiting) {
-    bytes += copy.target.length;
+    bytes += copy.target.place.length;
     if (copies.length === BATCH_MAX_COUNT || bytes > BATCH_MAX_BYTES) break;
     waiting.delete(copy);
     if (copy.signal.aborted) copy.reject(asCancelled(copy.signal));

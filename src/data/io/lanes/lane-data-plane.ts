@@ -1,21 +1,33 @@
 /**
  * The data plane over lane threads: bulk bytes never pass the main thread. Sources that lanes
  * cannot read (not S3, chunked answers) are read through streams.
+ *
+ * A group of small objects is one message to a lane thread. An object whose first response is not a
+ * success goes on alone from that response, with the retries and errors of any other fill.
  */
 import type { StopSignal } from '../../../base/stop-signal.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { ObjectAttributes } from '../../../base/object-attributes.ts';
-import type { RangeRequest, UnderStores } from '../../../ufs/under-store.ts';
 import type {
-  DataPlane,
-  ExtentPlacer,
-  FillCommand,
-  FillResult,
-  FillSource,
+  DirectReads,
+  RangeRequest,
+  UnderStore,
+  UnderStores,
+} from '../../../ufs/under-store.ts';
+import {
+  fillEach,
+  type DataPlane,
+  type ExtentPlacer,
+  type FillCommand,
+  type Filled,
+  type FillResult,
+  type FillSource,
+  type OnFilled,
 } from '../../data-plane.ts';
+import { checksumsOf } from '../checksummer.ts';
 import { ExtentMover } from './extent-mover.ts';
-import type { LaneTarget } from './lane-orders.ts';
-import type { LaneThreads } from './lane-threads.ts';
+import type { LaneReport, LaneTarget } from './lane-orders.ts';
+import type { LaneThreads, Outcome } from './lane-threads.ts';
 import type { PeerAccess } from '../data-endpoint.ts';
 import { CopyBatches } from './copy-batches.ts';
 import { copyFromPeer } from './peer-copy.ts';
@@ -36,6 +48,12 @@ export interface LaneDataPlaneOptions {
 /** Called by the under store with more than bytes. */
 type Hearing = Required<Pick<RangeRequest, 'onChecked' | 'onAttributes'>>;
 
+/** The first request for an object of a group, and its result. */
+interface FirstAttempt {
+  readonly reads: DirectReads;
+  readonly report: LaneReport;
+}
+
 export class LaneDataPlane implements DataPlane {
   readonly #options: LaneDataPlaneOptions;
   readonly #batches: CopyBatches;
@@ -51,11 +69,118 @@ export class LaneDataPlane implements DataPlane {
       : this.#fillAlone(command, signal);
   }
 
+  fillAll<Command extends FillCommand>(
+    commands: readonly Command[],
+    signal: StopSignal,
+    onFilled: OnFilled<Command>,
+  ): void {
+    const fillAlone = (alone: readonly Command[]): void => {
+      fillEach(alone, (command) => this.fill(command, signal), onFilled);
+    };
+    // A failure of the store is met again, and reported, by each fill.
+    void this.#readsOf(commands[0]?.source)
+      .catch(() => undefined)
+      .then((found) => {
+        fillAlone(
+          found && !signal.aborted ? this.#fetchAll(commands, found, signal, onFilled) : commands,
+        );
+      });
+  }
+
+  async #readsOf(source: FillSource | undefined): Promise<[UnderStore, DirectReads] | undefined> {
+    if (source?.kind !== 'ufs') return undefined;
+    const store = this.#options.stores.storeOf(source.range.path);
+    const reads = await store.directReads?.(source.range.path);
+    return reads && [store, reads];
+  }
+
+  /** @returns the commands that cannot be part of the group */
+  #fetchAll<Command extends FillCommand>(
+    commands: readonly Command[],
+    [store, reads]: [UnderStore, DirectReads],
+    signal: StopSignal,
+    onFilled: OnFilled<Command>,
+  ): Command[] {
+    const { stores, placer, threads } = this.#options;
+    const sent: Command[] = [];
+    const others: Command[] = [];
+    const heads: string[] = [];
+    const targets: LaneTarget[] = [];
+    for (const command of commands) {
+      const { source, urgency, extent } = command;
+      try {
+        const isFit =
+          source.kind === 'ufs' &&
+          urgency?.isUrgent === false &&
+          stores.storeOf(source.range.path) === store;
+        const head = isFit ? reads.headOf(source.range) : undefined;
+        if (head !== undefined) {
+          targets.push(this.#targetOf(placer.place(extent)));
+          heads.push(head);
+          sent.push(command);
+          continue;
+        }
+      } catch {
+        // The fill meets the same error, and reports it.
+      }
+      others.push(command);
+    }
+    if (sent.length === 0) return others;
+    const group = { endpoint: reads.endpoint, watch: reads.watch, heads, targets };
+    const hurry = threads.runAll(group, signal, (outcomes, firstId) => {
+      const filled: Filled<Command>[] = [];
+      for (const outcome of outcomes) {
+        const command = sent[outcome.id - firstId];
+        if (!command) continue;
+        const result = this.#accept(command, reads, outcome);
+        if (result) filled.push({ command, result });
+        else {
+          const first = outcome.kind === 'recalled' ? undefined : { reads, report: outcome };
+          fillEach([command], () => this.#fillAlone(command, signal, first), onFilled);
+        }
+      }
+      if (filled.length > 0) onFilled(filled);
+    });
+    sent.forEach(({ urgency }, position) => {
+      urgency?.onRaised(() => {
+        hurry(position);
+      });
+    });
+    return others;
+  }
+
+  /** Undefined: the first request was not a success. */
+  #accept(
+    { source, extent }: FillCommand,
+    reads: DirectReads,
+    outcome: Outcome,
+  ): FillResult | undefined {
+    if (outcome.kind !== 'moved' || source.kind !== 'ufs') return undefined;
+    const { lengthBytes } = extent;
+    const { crc32c, blockCrc32c } = checksumsOf(
+      new Uint32Array(outcome.blocks.crc32c),
+      lengthBytes,
+    );
+    const facts = reads.accept(source.range, outcome, crc32c);
+    if (!facts) return undefined;
+    this.#options.placer.written(extent);
+    const { receivedBytes } = outcome;
+    const attributes = source.range.offset === 0 ? facts.attributes : undefined;
+    return {
+      crc32c,
+      blockCrc32c,
+      lengthBytes,
+      receivedBytes,
+      isChecked: facts.isChecked,
+      attributes,
+    };
+  }
+
   async #fillInBatch(command: FillCommand, signal: StopSignal): Promise<FillResult> {
     const place = this.#options.placer.place(command.extent);
     const filled = await this.#batches.fill(
       command,
-      { hash: place.hash, ...this.#targetOf(place) },
+      { hash: place.hash, place: this.#targetOf(place) },
       signal,
     );
     if (!filled) return this.#fillAlone(command, signal);
@@ -63,8 +188,12 @@ export class LaneDataPlane implements DataPlane {
     return filled;
   }
 
-  async #fillAlone(command: FillCommand, signal: StopSignal): Promise<FillResult> {
-    const mover = this.#moverFor(command);
+  async #fillAlone(
+    command: FillCommand,
+    signal: StopSignal,
+    first?: FirstAttempt,
+  ): Promise<FillResult> {
+    const mover = this.#moverFor(command, first?.report);
     let isChecked = false;
     let attributes: ObjectAttributes | undefined;
     const hear: Hearing = {
@@ -76,7 +205,7 @@ export class LaneDataPlane implements DataPlane {
       },
     };
     try {
-      const moving = this.#move(command, mover, hear, signal);
+      const moving = this.#move(command, mover, { hear, reads: first?.reads }, signal);
       if ((await moving) !== true) {
         if (moving) this.#options.onFallback(command.source.kind);
         command.trail?.fail();
@@ -119,12 +248,14 @@ export class LaneDataPlane implements DataPlane {
     };
   }
 
-  #moverFor(command: FillCommand): ExtentMover {
+  /** @param first what its first request results in, without being sent again */
+  #moverFor(command: FillCommand, first: LaneReport | undefined): ExtentMover {
+    const known = first ? [first] : [];
     const { extent, sum, admission, urgency, trail } = command;
     const { threads, placer } = this.#options;
     return new ExtentMover({
       target: this.#targetOf(placer.place(extent)),
-      run: (order, signal) => threads.run(order, signal, { urgency, trail }),
+      run: async (order, signal) => known.pop() ?? threads.run(order, signal, { urgency, trail }),
       writeFailed: (systemCode, message) => placer.writeFailed(extent, systemCode, message),
       sum,
       buckets: admission?.buckets,
@@ -135,7 +266,7 @@ export class LaneDataPlane implements DataPlane {
   #move(
     { source, urgency }: FillCommand,
     mover: ExtentMover,
-    { onChecked, onAttributes }: Hearing,
+    { hear: { onChecked, onAttributes }, reads }: { hear: Hearing; reads: DirectReads | undefined },
     signal: StopSignal,
   ): Promise<boolean> | undefined {
     const { stores, peers } = this.#options;
@@ -150,6 +281,7 @@ export class LaneDataPlane implements DataPlane {
     const { range } = source;
     const heard =
       range.offset === 0 ? { onChecked, onAttributes, ...range } : { onChecked, ...range };
+    if (reads) return reads.resume(heard, mover, signal);
     return stores.storeOf(range.path).moveRange?.(heard, mover, signal);
   }
 }

@@ -33,6 +33,14 @@ export interface LaneOrder {
 /** An order without its number and urgency, which `LaneThreads` adds. */
 export type UnnumberedOrder = Omit<LaneOrder, 'id' | 'isPrefetch'>;
 
+/** Orders for small objects of one endpoint, which no reader waits for. Their ids follow `id`. */
+export interface GroupOrder extends Pick<LaneOrder, 'id' | 'watch'> {
+  readonly endpoint: DirectRequest['endpoint'];
+  readonly heads: readonly string[];
+  readonly targets: readonly LaneTarget[];
+  readonly tellsMiddle: boolean;
+}
+
 export interface LaneTarget {
   readonly path: string;
   readonly offset: number;
@@ -45,6 +53,7 @@ export interface LaneTarget {
 
 export type LaneRequest =
   | { readonly kind: 'order'; readonly order: LaneOrder }
+  | { readonly kind: 'group'; readonly order: GroupOrder }
   | { readonly kind: 'cancel'; readonly id: number }
   /** A reader waits for the order now. */
   | { readonly kind: 'hurry'; readonly id: number }

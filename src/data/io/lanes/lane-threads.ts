@@ -16,6 +16,7 @@ import type { Urgency } from '../../urgency.ts';
 import { AHEAD_WRITE_MAX_COUNT } from '../../write-turns.ts';
 import type {
   FromLanes,
+  GroupOrder,
   LaneCrew,
   LaneNews,
   LaneOrder,
@@ -32,7 +33,8 @@ import type {
  */
 const READERS_EXPECTED_MS = 2_000;
 
-type Outcome = Exclude<FromLanes, LaneNews>;
+/** How an order ends in a thread. */
+export type Outcome = Exclude<FromLanes, LaneNews>;
 
 interface Pending {
   readonly begun: () => void;
@@ -86,7 +88,7 @@ class LaneThread {
         this.#post({ kind: 'cancel', id: order.id });
       };
       const calm = urgency?.onRaised(() => {
-        this.#post({ kind: 'hurry', id: order.id });
+        this.hurry(order.id);
       });
       signal.addEventListener('abort', cancel, { once: true });
       const { target } = order;
@@ -106,6 +108,36 @@ class LaneThread {
       if (this.#pending.size === 1) this.#worker.ref();
       this.#post({ kind: 'order', order });
     });
+  }
+
+  runAll(order: GroupOrder, signal: StopSignal, onOutcomes: (outcomes: Outcome[]) => void): void {
+    const ids = order.targets.map((_, position) => order.id + position);
+    const outcomes: Outcome[] = [];
+    let openCount = ids.length;
+    const cancel = (): void => {
+      // The last ones first: they wait, and would take the lanes of the first ones.
+      for (const id of ids.toReversed())
+        if (this.#pending.has(id)) this.#post({ kind: 'cancel', id });
+    };
+    const handOn = (): void => {
+      openCount -= outcomes.length;
+      if (openCount === 0) signal.removeEventListener('abort', cancel);
+      onOutcomes(outcomes.splice(0));
+    };
+    const pending: Pending = {
+      begun: () => undefined,
+      settle: (outcome) => {
+        if (outcomes.push(outcome) === 1) queueMicrotask(handOn);
+      },
+    };
+    signal.addEventListener('abort', cancel, { once: true });
+    for (const id of ids) this.#pending.set(id, pending);
+    this.#worker.ref();
+    this.#post({ kind: 'group', order });
+  }
+
+  hurry(id: number): void {
+    if (this.#pending.has(id)) this.#post({ kind: 'hurry', id });
   }
 
   async close(): Promise<void> {
@@ -187,6 +219,29 @@ export class LaneThreads {
     }
   }
 
+  /**
+   * Runs the orders of a group, whose signal is not aborted. The `id` of an outcome, less the id
+   * that comes with it, is the position of its order. An order is recalled if it is hurried before
+   * it has a lane.
+   * @returns a function that hurries the order at a position
+   */
+  runAll(
+    group: Omit<GroupOrder, 'id' | 'tellsMiddle'>,
+    signal: StopSignal,
+    onOutcomes: (outcomes: readonly Outcome[], firstId: number) => void,
+  ): (position: number) => void {
+    const id = this.#nextId;
+    this.#nextId += group.targets.length;
+    const thread = this.#leastBusy('loads');
+    thread.runAll({ id, tellsMiddle: areFailpointsArmed(), ...group }, signal, (outcomes) => {
+      this.#expectReaders();
+      onOutcomes(outcomes, id);
+    });
+    return (position) => {
+      thread.hurry(id + position);
+    };
+  }
+
   /** Ends the threads. Their orders end as cancelled. */
   async close(): Promise<void> {
     this.#isClosed = true;
@@ -196,7 +251,7 @@ export class LaneThreads {
   }
 
   #expectReaders(): void {
-    if (this.#crews.readers[0] || this.#readersTimer) return;
+    if (this.#crews.readers[0] || this.#readersTimer || this.#isClosed) return;
     this.#readersTimer = setTimeout(() => {
       this.#readersTimer = undefined;
       const isLoading = this.#crews.loads.some((thread) => (thread?.pendingCount ?? 0) > 0);

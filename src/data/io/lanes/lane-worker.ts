@@ -13,12 +13,21 @@ import { WriteTurns } from '../../write-turns.ts';
 import { DemandPause } from './demand-pause.ts';
 import { LANE_SCRATCH } from './exchange.ts';
 import { LaneLimit } from './lane-limit.ts';
-import type { FromLanes, LaneCrew, LaneRequest, LaneThreadOptions } from './lane-orders.ts';
+import type {
+  FromLanes,
+  GroupOrder,
+  LaneCrew,
+  LaneRequest,
+  LaneThreadOptions,
+} from './lane-orders.ts';
 import { LaneSet } from './lane-set.ts';
 import { PageBuffers } from './page-buffers.ts';
 import { TargetFiles } from './target-files.ts';
 
 const CHECK_MS = 250;
+/** Reports of a group wait for others, so that the main thread handles many at once. */
+const GATHER_MS = 40;
+const GATHER_MAX_COUNT = 128;
 /** Object stores close idle connections after 10 to 60 s. */
 const IDLE_MAX_MS = 8000;
 
@@ -51,6 +60,10 @@ const parts = {
   tell,
 };
 let reports: FromLanes[] = [];
+/** Ids of the orders of groups that have no report yet. */
+const grouped = new Set<number>();
+let sending: NodeJS.Immediate | undefined;
+let gathering: NodeJS.Timeout | undefined;
 
 parentPort?.on('message', (requests: readonly LaneRequest[]) => {
   for (const request of requests) {
@@ -58,10 +71,12 @@ parentPort?.on('message', (requests: readonly LaneRequest[]) => {
       for (const set of sets.values()) set.cancel(request.id);
     } else if (request.kind === 'hurry') {
       const { id } = request;
-      if ([...sets.values()].some((set) => set.recall(id))) tell({ kind: 'recalled', id });
+      if ([...sets.values()].some((set) => set.recall(id))) gather({ kind: 'recalled', id });
       else for (const set of sets.values()) set.exchangeOf(id)?.hurry();
     } else if (request.kind === 'follow') {
       for (const set of sets.values()) set.exchangeOf(request.id)?.follow(request.trail);
+    } else if (request.kind === 'group') {
+      runGroup(request.order);
     } else {
       setOf(request.order.request.endpoint).run(request.order, tell);
     }
@@ -78,13 +93,39 @@ setInterval(() => {
 }, CHECK_MS).unref();
 
 function tell(report: FromLanes): void {
-  if (reports.length === 0) {
-    setImmediate(() => {
-      parentPort?.postMessage(reports);
-      reports = [];
-    });
+  reports.push(report);
+  sending ??= setImmediate(send);
+}
+
+function send(): void {
+  clearImmediate(sending);
+  clearTimeout(gathering);
+  sending = gathering = undefined;
+  parentPort?.postMessage(reports);
+  reports = [];
+}
+
+function gather(report: FromLanes): void {
+  grouped.delete(report.id);
+  const isAwaited = report.kind === 'recalled' || pause.isOn;
+  if (isAwaited || grouped.size === 0 || reports.length + 1 >= GATHER_MAX_COUNT) {
+    tell(report);
+    return;
   }
   reports.push(report);
+  gathering ??= setTimeout(send, GATHER_MS);
+}
+
+function runGroup({ id, endpoint, watch, heads, targets, tellsMiddle }: GroupOrder): void {
+  const set = setOf(endpoint);
+  for (let position = 0; position < targets.length; position++) grouped.add(id + position);
+  targets.forEach((target, position) => {
+    const request = { endpoint, head: heads[position] ?? '' };
+    set.run(
+      { id: id + position, request, watch, target, start: 0, isPrefetch: true, tellsMiddle },
+      gather,
+    );
+  });
 }
 
 function setOf(endpoint: DirectEndpoint): LaneSet {

@@ -18,6 +18,20 @@ export interface BatchContext {
   readonly followMinBytes: number;
 }
 
+function taskFileOf({ object, check, isRefetched }: PassFile): TaskFile {
+  const { path, version, sizeBytes, mtimeMs, linkTarget } = object;
+  const file: { -readonly [Key in keyof TaskFile]: TaskFile[Key] } = {
+    path,
+    version,
+    sizeBytes,
+    mtimeMs,
+  };
+  if (linkTarget !== undefined) file.linkTarget = linkTarget;
+  if (check) file.sum = check.algorithm;
+  if (isRefetched) file.isRefetched = true;
+  return file;
+}
+
 /** Each file is listed once, even if the batch has several of its segments. */
 export function buildBatch(context: BatchContext, { tasks }: OwnerBatch): TaskBatch {
   const { pass, epoch, spec } = context;
@@ -26,17 +40,7 @@ export function buildBatch(context: BatchContext, { tasks }: OwnerBatch): TaskBa
   const positionOf = (file: PassFile): number => {
     const known = positions.get(file);
     if (known !== undefined) return known;
-    const { path, version, sizeBytes, mtimeMs, linkTarget } = file.object;
-    const position =
-      files.push({
-        path,
-        version,
-        sizeBytes,
-        mtimeMs,
-        ...(linkTarget !== undefined && { linkTarget }),
-        ...(file.check && { sum: file.check.algorithm }),
-        ...(file.isRefetched && { isRefetched: true }),
-      }) - 1;
+    const position = files.push(taskFileOf(file)) - 1;
     positions.set(file, position);
     return position;
   };
@@ -52,17 +56,8 @@ export function buildBatch(context: BatchContext, { tasks }: OwnerBatch): TaskBa
       const known = files[file];
       const { attributes } = unit.file.object;
       if (record && known && attributes) files[file] = withAttributes(known, attributes);
-      return {
-        id,
-        attempt,
-        file,
-        index,
-        length,
-        record,
-        sources,
-        copy,
-        ...(follows && { follows }),
-      };
+      const task = { id, attempt, file, index, length, record, sources, copy };
+      return follows ? { ...task, follows } : task;
     }),
     files,
     options: {

@@ -18,9 +18,10 @@ import type { RetryLoop } from '../../retry.ts';
 import type {
   AnswerWatch,
   DirectEndpoint,
-  DirectRequest,
+  DirectReads,
   MoveOutcome,
   ObjectChecksum,
+  ObjectFacts,
   RangeMover,
   RangeRequest,
 } from '../../under-store.ts';
@@ -45,6 +46,34 @@ const CLOCK_TOLERANCE_MS = 5 * 60_000;
 /** The data plane tells only the code of an error. For these, a request of the SDK tells more. */
 const TOLD_BY_SDK = new Set([PROXY_REFUSAL, 'ERR_SSL_WRONG_VERSION_NUMBER']);
 
+/** The header lines that say who asks, for the path of a request. */
+type Identity = (path: string) => string;
+
+/** What requests to one bucket at one moment have in common. */
+interface Route {
+  readonly endpoint: DirectEndpoint;
+  /** `s3://bucket/`. */
+  readonly root: string;
+  /** Before the path in the request line: only a proxy needs it. */
+  readonly origin: string;
+  readonly prefix: string;
+  /** Header lines that are not signed. */
+  readonly lines: string;
+  readonly identityWith: (amzHeaders: Readonly<Record<string, string>>) => Identity;
+  identity?: Identity;
+  /** For requests that ask for the object's checksum. */
+  checkedIdentity?: Identity;
+}
+
+interface Attempt {
+  readonly outcome: MoveOutcome;
+  readonly request: RangeRequest;
+  /** Bytes of the range that earlier attempts have received. */
+  readonly start: number;
+  /** Of the whole range, if it has arrived. */
+  readonly crc32c: number;
+}
+
 export class S3Direct {
   readonly #parts: S3Parts;
   readonly #signer = new Sigv4Signer();
@@ -52,7 +81,7 @@ export class S3Direct {
   readonly #endpoints = new BucketEndpoints();
   readonly #watch: AnswerWatch;
   /** The same object for the same address: a message to a lane thread then has it once. */
-  #route: { readonly url: URL; readonly endpoint: DirectEndpoint } | undefined;
+  #last: { readonly url: URL; readonly endpoint: DirectEndpoint } | undefined;
   /** The Date header by which the clock offset of a client was checked last. */
   #checked: { readonly client: S3Client; readonly date: string } | undefined;
 
@@ -69,22 +98,37 @@ export class S3Direct {
     };
   }
 
-  /** Returns false if this range has to be read through the SDK. @throws as `readRange` does */
-  async move(request: RangeRequest, mover: RangeMover, signal: StopSignal): Promise<boolean> {
+  /**
+   * Returns false if this range has to be read through the SDK.
+   * @param sent how the first request was made, if `mover` has its result already
+   * @throws as `readRange` does
+   */
+  async move(
+    request: RangeRequest,
+    mover: RangeMover,
+    signal: StopSignal,
+    sent?: { readonly client: S3Client; readonly route: Route },
+  ): Promise<boolean> {
     let retries: RetryLoop | undefined;
     let start = 0;
-    for (;;) {
-      const { client } = this.#parts.current;
+    for (let known = sent; ; known = undefined) {
+      const { client } = known ?? this.#parts.current;
       try {
-        const prepared = await this.#prepare(client, request, start);
-        if (!prepared) return false;
-        const outcome = await mover.move(prepared, start, this.#watch, signal);
-        if (outcome.kind === 'unfit') return false;
+        const route = known?.route ?? (await this.#routeOf(client, request.path));
+        const head = route && this.#headOf(route, request, start);
+        if (!route || head === undefined) return false;
+        const outcome = await mover.move(
+          { endpoint: route.endpoint, head },
+          start,
+          this.#watch,
+          signal,
+        );
         if (outcome.kind === 'broken') start = outcome.keptBytes;
-        else this.#correctClock(client, outcome.head);
-        if (!this.#judge(outcome, request, start, mover)) return false;
-        this.#parts.current.succeeded();
-        return true;
+        const crc32c = outcome.kind === 'moved' ? mover.crc32c() : 0;
+        const facts = this.#judge(client, { outcome, request, start, crc32c });
+        if (facts?.isChecked === true) request.onChecked?.();
+        if (facts?.attributes) request.onAttributes?.(facts.attributes);
+        return facts !== undefined;
       } catch (thrown) {
         if (signal.aborted || isOurs(thrown)) throw thrown;
         const failure = await this.#parts.current.failureOf(thrown, `read ${request.path}`, client);
@@ -94,63 +138,53 @@ export class S3Direct {
     }
   }
 
+  /** @throws what the SDK throws when it finds no credentials or no address */
+  async readsOf(path: string): Promise<DirectReads | undefined> {
+    const { client } = this.#parts.current;
+    const route = await this.#routeOf(client, path);
+    if (!route) return undefined;
+    return {
+      endpoint: route.endpoint,
+      watch: this.#watch,
+      headOf: (range) =>
+        range.path.startsWith(route.root) ? this.#headOf(route, range, 0) : undefined,
+      accept: (request, outcome, crc32c) => {
+        try {
+          return this.#judge(client, { outcome, request, start: 0, crc32c });
+        } catch {
+          // `move` meets the same error, and knows what follows from it.
+          return undefined;
+        }
+      },
+      resume: (range, mover, signal) => this.move(range, mover, signal, { client, route }),
+    };
+  }
+
   /**
-   * Returns false if the body has a checksum that only a read through the SDK can compare, or the store
-   * has unpacked it, or the SDK has to find the reason of a failure.
-   * @throws the error that the answer means
+   * Undefined if the body has a checksum that only a read through the SDK can compare, or the store
+   * has unpacked it, or the SDK has to read the response or find the reason of a failure.
+   * @throws the error that the response means
    */
-  #judge(
-    outcome: Exclude<MoveOutcome, { kind: 'unfit' }>,
-    request: RangeRequest,
-    start: number,
-    mover: RangeMover,
-  ): boolean {
+  #judge(client: S3Client, { outcome, request, start, crc32c }: Attempt): ObjectFacts | undefined {
+    if (outcome.kind === 'unfit') return undefined;
     if (outcome.kind === 'broken') {
-      if (TOLD_BY_SDK.has(outcome.systemCode)) return false;
+      if (TOLD_BY_SDK.has(outcome.systemCode)) return undefined;
       throw Object.assign(new Error(outcome.systemCode), { code: outcome.systemCode });
     }
     const { head } = outcome;
-    if (isUnpacked(head.headers)) return false;
+    this.#correctClock(client, head);
+    if (isUnpacked(head.headers)) return undefined;
     if (outcome.kind === 'answered' && head.status >= 300) throw serviceError(head, outcome.body);
     checkHead(asOutput(head, request.version), request, request.offset + start);
     if (outcome.kind === 'answered') {
       throw new RingloadError('ufs_bad_response', `the body of ${request.path} has a wrong length`);
     }
-    if (!this.#checkBody(outcome, request, start, mover)) return false;
     const isWhole = start === 0 && request.length === request.sizeBytes;
-    const attributes =
-      request.onAttributes && attributesOfBody(attributesIn(head.headers), isWhole);
-    if (attributes) request.onAttributes(attributes);
-    return true;
-  }
-
-  #checkBody(
-    { head, sum }: Extract<MoveOutcome, { kind: 'moved' }>,
-    request: RangeRequest,
-    start: number,
-    mover: RangeMover,
-  ): boolean {
-    const isWhole = start === 0 && request.length === request.sizeBytes;
-    const { headers } = head;
-    if (!isWhole || this.#parts.mount.responseChecksums === 'ignore') return true;
-    const given = objectChecksumOf({
-      ChecksumCRC32C: headers['x-amz-checksum-crc32c'],
-      ChecksumCRC32: headers['x-amz-checksum-crc32'],
-      ChecksumCRC64NVME: headers['x-amz-checksum-crc64nvme'],
-      ChecksumType: headers['x-amz-checksum-type'],
-    });
-    if (!given) {
-      if (headers['x-amz-checksum-type'] === 'COMPOSITE') return true;
-      return !('x-amz-checksum-sha256' in headers || 'x-amz-checksum-sha1' in headers);
-    }
-    const { algorithm, value } = given;
-    const own = algorithm === 'crc32c' ? hexOf(mover.crc32c()) : sumOf(sum, algorithm);
-    if (own === undefined) return true;
-    if (own !== value) {
-      throw new RingloadError('ufs_corrupt', `${request.path} does not match its ${algorithm}`);
-    }
-    request.onChecked?.();
-    return true;
+    const isCompared = isWhole && this.#parts.mount.responseChecksums !== 'ignore';
+    const isChecked = isCompared && checkBody(outcome, request.path, crc32c);
+    if (isChecked === undefined) return undefined;
+    this.#parts.current.succeeded();
+    return { isChecked, attributes: attributesOfBody(attributesIn(head.headers), isWhole) };
   }
 
   /**
@@ -169,57 +203,59 @@ export class S3Direct {
     if (changeMs > CLOCK_TOLERANCE_MS) client.config.systemClockOffset = offsetMs;
   }
 
-  async #prepare(
-    client: S3Client,
-    request: RangeRequest,
-    start: number,
-  ): Promise<DirectRequest | undefined> {
-    const { authority: bucket, key } = parsePath(request.path);
+  /** Undefined if only the SDK can reach the bucket of that path. */
+  async #routeOf(client: S3Client, path: string): Promise<Route | undefined> {
+    const { authority: bucket } = parsePath(path);
     const place = await this.#endpoints.of(client, bucket);
     if (!place) return undefined;
     const { url, prefix, region } = place;
-    const path = `${prefix}/${encodeKey(key)}`;
-    const from = request.offset + start;
-    const end = request.offset + request.length;
-    const isWhole = from === 0 && end === request.sizeBytes;
-    const { responseChecksums, requestPayer } = this.#parts.mount;
-    if (isWhole && responseChecksums === 'thorough' && isMd5(request.version)) return undefined;
-    const wantsChecksum = isWhole && responseChecksums !== 'ignore';
-    const amzHeaders = {
-      ...(wantsChecksum && { 'x-amz-checksum-mode': 'ENABLED' }),
-      ...(requestPayer !== undefined && { [REQUEST_PAYER]: requestPayer }),
-    };
-    const identity =
-      this.#parts.mount.credentials?.kind === 'anonymous'
-        ? { host: url.host, ...amzHeaders }
-        : await this.#sign(client, { host: url.host, path, region, amzHeaders });
-    const lines =
-      linesOf(identity) +
-      linesOf(conditionHeader(request.version)) +
-      linesOf(storedEncodingHeaders(client));
-    // No range for a whole object: stores send the object's checksum only without a range.
-    const rangeLine = isWhole ? '' : `range: bytes=${from}-${end - 1}\r\n`;
-    const proxy = this.#parts.current.network.proxies.of(url);
+    const { mount, current, dependencies } = this.#parts;
+    const isAnonymous = mount.credentials?.kind === 'anonymous';
+    const credentials = isAnonymous ? undefined : await client.config.credentials();
+    const proxy = current.network.proxies.of(url);
     const isForwarded = proxy !== undefined && url.protocol === 'http:';
-    const target = isForwarded ? `${url.origin}${path}` : path;
-    const proxyLines = isForwarded ? linesOf(proxyHeaders(proxy)) : '';
     const address = await this.#addresses.lookup(proxy?.host ?? hostOf(url));
-    if (this.#route?.url !== url || this.#route.endpoint.address !== address) {
-      this.#route = { url, endpoint: this.#endpointOf(url, proxy, address) };
+    if (this.#last?.url !== url || this.#last.endpoint.address !== address) {
+      this.#last = { url, endpoint: this.#endpointOf(url, proxy, address) };
     }
+    const atMs = dependencies.clock.wallMs() + client.config.systemClockOffset;
+    const identityWith = (more: Readonly<Record<string, string>>): Identity => {
+      const { requestPayer } = mount;
+      const amzHeaders =
+        requestPayer === undefined ? more : { ...more, [REQUEST_PAYER]: requestPayer };
+      const { host } = url;
+      if (credentials)
+        return this.#signer.linesFor({ host, region, atMs, amzHeaders }, credentials);
+      const lines = linesOf({ host, ...amzHeaders });
+      return () => lines;
+    };
     return {
-      endpoint: this.#route.endpoint,
-      head: `GET ${target} HTTP/1.1\r\n${lines}${proxyLines}${rangeLine}\r\n`,
+      endpoint: this.#last.endpoint,
+      root: `s3://${bucket}/`,
+      origin: isForwarded ? url.origin : '',
+      prefix,
+      lines:
+        linesOf(storedEncodingHeaders(client)) + (isForwarded ? linesOf(proxyHeaders(proxy)) : ''),
+      identityWith,
     };
   }
 
-  async #sign(
-    client: S3Client,
-    request: { host: string; path: string; region: string; amzHeaders: Record<string, string> },
-  ): Promise<Record<string, string>> {
-    const credentials = await client.config.credentials();
-    const atMs = this.#parts.dependencies.clock.wallMs() + client.config.systemClockOffset;
-    return this.#signer.sign({ atMs, ...request }, credentials);
+  /** Undefined if the range has to be read through the SDK. */
+  #headOf(route: Route, request: RangeRequest, start: number): string | undefined {
+    const path = `${route.prefix}/${encodeKey(request.path.slice(route.root.length))}`;
+    const from = request.offset + start;
+    const end = request.offset + request.length;
+    const isWhole = from === 0 && end === request.sizeBytes;
+    const { responseChecksums } = this.#parts.mount;
+    if (isWhole && responseChecksums === 'thorough' && isMd5(request.version)) return undefined;
+    const identity =
+      isWhole && responseChecksums !== 'ignore'
+        ? (route.checkedIdentity ??= route.identityWith({ 'x-amz-checksum-mode': 'ENABLED' }))
+        : (route.identity ??= route.identityWith({}));
+    const lines = identity(path) + linesOf(conditionHeader(request.version)) + route.lines;
+    // No range for a whole object: stores send the object's checksum only without a range.
+    const rangeLine = isWhole ? '' : `range: bytes=${from}-${end - 1}\r\n`;
+    return `GET ${route.origin}${path} HTTP/1.1\r\n${lines}${rangeLine}\r\n`;
   }
 
   #endpointOf(url: URL, proxy: HttpProxy | undefined, address: string): DirectEndpoint {
@@ -234,6 +270,35 @@ export class S3Direct {
     if (!proxy || !isTls) return { ...endpoint, tls };
     return { ...endpoint, tls, tunnel: { proxy, target: `${url.hostname}:${port}` } };
   }
+}
+
+/**
+ * Whether a whole object was compared with a checksum. Undefined if only the SDK can compare it.
+ * @throws ufs_corrupt
+ */
+function checkBody(
+  { head: { headers }, sum }: Extract<MoveOutcome, { kind: 'moved' }>,
+  path: string,
+  crc32c: number,
+): boolean | undefined {
+  const given = objectChecksumOf({
+    ChecksumCRC32C: headers['x-amz-checksum-crc32c'],
+    ChecksumCRC32: headers['x-amz-checksum-crc32'],
+    ChecksumCRC64NVME: headers['x-amz-checksum-crc64nvme'],
+    ChecksumType: headers['x-amz-checksum-type'],
+  });
+  if (!given) {
+    if (headers['x-amz-checksum-type'] === 'COMPOSITE') return false;
+    return 'x-amz-checksum-sha256' in headers || 'x-amz-checksum-sha1' in headers
+      ? undefined
+      : false;
+  }
+  const { algorithm, value } = given;
+  const own = algorithm === 'crc32c' ? hexOf(crc32c) : sumOf(sum, algorithm);
+  if (own === undefined) return false;
+  if (own !== value)
+    throw new RingloadError('ufs_corrupt', `${path} does not match its ${algorithm}`);
+  return true;
 }
 
 /** Without the brackets of an IPv6 address. */

@@ -59,13 +59,13 @@ export async function fetchKeys(
     if (sizeBytes === undefined || !Number.isSafeInteger(sizeBytes) || sizeBytes < 0) {
       throw badListing(where, 'an object has no valid size');
     }
-    return {
+    const object = {
       path: `s3://${range.bucket}/${key}`,
       sizeBytes,
       version: versionFrom(content.ETag, content.LastModified),
       mtimeMs: content.LastModified?.getTime() ?? 0,
-      ...(isChecked(content) && { mayHaveChecksum: true }),
     };
+    return isChecked(content) ? { mayHaveChecksum: true, ...object } : object;
   });
   return { entries, isLast, token: output.NextContinuationToken };
 }
@@ -97,6 +97,7 @@ function isChecked({ ChecksumAlgorithm, ChecksumType }: _Object): boolean {
 
 /** Decodes EncodingType `url`. Servers use form encoding for it: a blank is `+` or `%20`. */
 export function decodeUrlEncoded(text: string): string | undefined {
+  if (!text.includes('%') && !text.includes('+')) return text;
   try {
     return decodeURIComponent(text.replaceAll('+', ' '));
   } catch {

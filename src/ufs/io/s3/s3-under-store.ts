@@ -12,6 +12,7 @@ import { checkMount, UFS_DEFAULT_LIMITS, type MountConfig } from '../../mounts.t
 import type {
   BrowsePage,
   BrowseRequest,
+  DirectReads,
   ListPage,
   ListRequest,
   RangeMover,
@@ -127,6 +128,11 @@ export class S3UnderStore implements UnderStore {
     checkRange(request);
     throwIfCancelled(this.#closing.signal);
     return this.#direct.move(request, mover, signal);
+  }
+
+  async directReads(path: string): Promise<DirectReads | undefined> {
+    throwIfCancelled(this.#closing.signal);
+    return this.#direct.readsOf(path);
   }
 
   close(): Promise<void> {

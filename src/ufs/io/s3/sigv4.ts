@@ -12,10 +12,8 @@ export interface Credentials {
   readonly sessionToken?: string | undefined;
 }
 
-export interface GetRequest {
+export interface GetRequests {
   readonly host: string;
-  /** Percent-encoded, as in the request line. */
-  readonly path: string;
   readonly region: string;
   readonly atMs: number;
   /** More `x-amz-` headers to sign, with lower-case names. */
@@ -27,12 +25,16 @@ const EMPTY_SHA256 = hash('sha256', '');
 export class Sigv4Signer {
   #key: { readonly of: string; readonly bytes: Buffer } | undefined;
 
-  /** Returns all signed headers and `authorization`. */
-  sign(request: GetRequest, credentials: Credentials): Record<string, string> {
-    const { host, path, region, atMs } = request;
+  /**
+   * Prepares what the signatures of requests at one moment share.
+   * @returns the lines of all signed headers and of `authorization` for a path, which is
+   *   percent-encoded as in the request line
+   */
+  linesFor(request: GetRequests, credentials: Credentials): (path: string) => string {
+    const { host, region, atMs } = request;
     const time = new Date(atMs).toISOString().replace(/[-:]|\.\d{3}/g, '');
     const day = time.slice(0, 8);
-    const headers: Record<string, string> = {
+    const headers = Object.entries({
       host,
       'x-amz-content-sha256': EMPTY_SHA256,
       'x-amz-date': time,
@@ -40,19 +42,19 @@ export class Sigv4Signer {
       ...(credentials.sessionToken !== undefined && {
         'x-amz-security-token': credentials.sessionToken,
       }),
-    };
-    const names = Object.keys(headers).sort();
-    const lines = names.map((name) => `${name}:${headers[name] ?? ''}\n`).join('');
-    const signed = names.join(';');
-    const canonical = `GET\n${path}\n\n${lines}\n${signed}\n${EMPTY_SHA256}`;
+    }).sort(([left], [right]) => (left < right ? -1 : 1));
+    const canonical = headers.map(([name, value]) => `${name}:${value}\n`).join('');
+    const lines = headers.map(([name, value]) => `${name}: ${value}\r\n`).join('');
+    const signed = headers.map(([name]) => name).join(';');
     const scope = `${day}/${region}/s3/aws4_request`;
-    const toSign = `AWS4-HMAC-SHA256\n${time}\n${scope}\n${hash('sha256', canonical)}`;
     const key = this.#signingKey(credentials.secretAccessKey, day, region);
-    const signature = createHmac('sha256', key).update(toSign).digest('hex');
-    const credential = `${credentials.accessKeyId}/${scope}`;
-    headers['authorization'] =
-      `AWS4-HMAC-SHA256 Credential=${credential},SignedHeaders=${signed},Signature=${signature}`;
-    return headers;
+    const authorization = `AWS4-HMAC-SHA256 Credential=${credentials.accessKeyId}/${scope},SignedHeaders=${signed}`;
+    return (path) => {
+      const digest = hash('sha256', `GET\n${path}\n\n${canonical}\n${signed}\n${EMPTY_SHA256}`);
+      const toSign = `AWS4-HMAC-SHA256\n${time}\n${scope}\n${digest}`;
+      const signature = createHmac('sha256', key).update(toSign).digest('hex');
+      return `${lines}authorization: ${authorization},Signature=${signature}\r\n`;
+    };
   }
 
   #signingKey(secret: string, day: string, region: string): Buffer {

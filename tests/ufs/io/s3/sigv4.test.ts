@@ -1,5 +1,10 @@
 import test from 'ava';
-import { encodeKey, Sigv4Signer } from '../../../../src/ufs/io/s3/sigv4.ts';
+import {
+  encodeKey,
+  Sigv4Signer,
+  type Credentials,
+  type GetRequests,
+} from '../../../../src/ufs/io/s3/sigv4.ts';
 
 // The identity of the examples in the documentation of Signature Version 4.
 const CREDENTIALS = {
@@ -13,9 +18,20 @@ const REQUEST = {
   atMs: Date.UTC(2013, 4, 24),
 };
 
+/** The headers by name. */
+function sign(
+  signer: Sigv4Signer,
+  request: GetRequests & { path: string },
+  credentials: Credentials,
+): Record<string, string> {
+  const lines = signer.linesFor(request, credentials)(request.path).trimEnd().split('\r\n');
+  return Object.fromEntries(lines.map((line) => line.split(': ') as [string, string]));
+}
+
 test('sigv4: the example of the documentation, byte for byte', (t) => {
   // "GET Object" there signs its Range too: https://docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-header-based-auth.html
-  const headers = new Sigv4Signer().sign(
+  const headers = sign(
+    new Sigv4Signer(),
     { ...REQUEST, amzHeaders: { range: 'bytes=0-9' } },
     CREDENTIALS,
   );
@@ -29,7 +45,7 @@ test('sigv4: the example of the documentation, byte for byte', (t) => {
 test('sigv4: a key of another day, region or identity is another key', (t) => {
   const signer = new Sigv4Signer();
   const signature = (request: typeof REQUEST, credentials = CREDENTIALS): string =>
-    signer.sign(request, credentials)['authorization']?.split('Signature=')[1] ?? '';
+    sign(signer, request, credentials)['authorization']?.split('Signature=')[1] ?? '';
   const first = signature(REQUEST);
   const others = [
     signature({ ...REQUEST, atMs: REQUEST.atMs + 86_400_000 }),
@@ -42,7 +58,7 @@ test('sigv4: a key of another day, region or identity is another key', (t) => {
 });
 
 test('sigv4: a session token is sent and signed', (t) => {
-  const headers = new Sigv4Signer().sign(REQUEST, { ...CREDENTIALS, sessionToken: 'token' });
+  const headers = sign(new Sigv4Signer(), REQUEST, { ...CREDENTIALS, sessionToken: 'token' });
   t.is(headers['x-amz-security-token'], 'token');
   t.regex(headers['authorization'] ?? '', /SignedHeaders=[^,]*x-amz-security-token/);
 });

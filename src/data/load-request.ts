@@ -1,0 +1,109 @@
+/** What is asked of the segment loader, and what it returns. */
+import type { CombinableSum } from '../base/checksums/crc-combine.ts';
+import type { RingloadError } from '../base/errors.ts';
+import type { JobId } from '../base/ids.ts';
+import type { ObjectAttributes } from '../base/object-attributes.ts';
+import type { ResidentSegment, SegmentKey } from '../cache/segment-store.ts';
+import type { FillResult, FillSource } from './data-plane.ts';
+
+export interface LoadRequest {
+  readonly key: SegmentKey;
+  readonly lengthBytes: number;
+  /** Size of the whole file, as listed. */
+  readonly fileSizeBytes: number;
+  /** Data endpoints of peers that may hold the segment, tried in order before the UFS. */
+  readonly peerEndpoints: readonly string[];
+  /** Why the first of `peerEndpoints` did not send the segment, if it was asked already. */
+  readonly copyFailure?: RingloadError;
+  /** False: never touch the under store; `not_found` when no peer has the segment. */
+  readonly allowUfs: boolean;
+  /** Ask the peers for the bytes of fills that they are running, as they arrive. */
+  readonly follows?: boolean | undefined;
+  /**
+   * Called when other peers may follow this fill: bytes arrive from the under store, and can be
+   * passed on.
+   */
+  readonly onBegun?: (() => void) | undefined;
+  /** If a peer could not be reached, fail with that error instead of reading the UFS. */
+  readonly waitForPeers?: boolean;
+  /** The job that loads the segment; absent for read-through. */
+  readonly job?: JobId;
+  /**
+   * No job loads the segment, but it belongs in the cache: it is not on trial like segments that
+   * readers read through.
+   */
+  readonly isWanted?: boolean;
+  /** A copy that restores placement. No reader waits for it. */
+  readonly isRepair?: boolean;
+  /** Fetch again although resident, unless this job put it there. */
+  readonly reload?: boolean;
+  /** Read and check a resident copy before trusting it. */
+  readonly deepVerify?: boolean;
+  /** A second checksum to compute during the fill. */
+  readonly sum?: CombinableSum | undefined;
+  readonly bandwidthBps?: number | undefined;
+  readonly bandwidthGroup?: string | undefined;
+  /** Called with the bytes received for this request, also when the fill failed. */
+  readonly meter?: (from: FillSource['kind'], receivedBytes: number) => void;
+}
+
+export interface LoadOutcome {
+  readonly segment: ResidentSegment;
+  /** False: the segment was resident already. */
+  readonly filled: boolean;
+  /** False: it shared the fill of another request. */
+  readonly own: boolean;
+  /** Digest of the segment (see `segmentDigest`), when it was stored just now. */
+  readonly digest?: bigint;
+  /** The second checksum, of the kind that the request which began the fill asked for. */
+  readonly sum?: string | undefined;
+  /** The segment is a whole object and matched the checksum of its under store. */
+  readonly isChecked?: boolean | undefined;
+  /**
+   * Attributes of the object, from the under store. Present when the fill read the object's first
+   * bytes.
+   */
+  readonly attributes?: ObjectAttributes | undefined;
+}
+
+/** The end of one of several requests. */
+export interface Loaded<Request> {
+  readonly request: Request;
+  readonly outcome: LoadOutcome | RingloadError;
+}
+
+/** Called after every fill, or once for fills that ended together, for metrics. */
+export type FillObserver = (fill: {
+  readonly from: FillSource['kind'];
+  readonly receivedBytes: number;
+  readonly error?: RingloadError;
+}) => void;
+
+export function storeSourceOf({ key, lengthBytes, fileSizeBytes }: LoadRequest): FillSource {
+  const { path, version, index, segmentSizeBytes } = key;
+  const offset = index * segmentSizeBytes;
+  return {
+    kind: 'ufs',
+    range: { path, version, sizeBytes: fileSizeBytes, offset, length: lengthBytes },
+  };
+}
+
+/** The outcome of the request whose fill was committed. */
+export function outcomeOf(
+  { key, lengthBytes, job }: LoadRequest,
+  { crc32c, sum, isChecked, attributes }: FillResult,
+  digest: bigint,
+): LoadOutcome {
+  const segment =
+    job === undefined ? { key, lengthBytes, crc32c } : { key, lengthBytes, crc32c, loadedBy: job };
+  const outcome: { -readonly [Key in keyof LoadOutcome]: LoadOutcome[Key] } = {
+    segment,
+    filled: true,
+    own: true,
+    digest,
+  };
+  if (sum !== undefined) outcome.sum = sum;
+  if (isChecked === true) outcome.isChecked = true;
+  if (attributes) outcome.attributes = attributes;
+  return outcome;
+}
