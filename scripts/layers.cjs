@@ -63,7 +63,7 @@ const GROUPS = {
   cluster: { core: true, imports: ['base', 'ring', 'types:ufs', 'ufs/path.ts'] },
   job: {
     core: true,
-    imports: ['base', 'cache', 'ufs', 'cluster', 'types:data'],
+    imports: ['base', 'cache', 'ufs', 'cluster', 'types:data', 'data/load-request.ts'],
     packages: ['re2js'],
   },
   files: {

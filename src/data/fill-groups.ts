@@ -16,6 +16,7 @@ import type { StopSignal } from '../base/stop-signal.ts';
 import { segmentName, type Reservation, type SegmentStore } from '../cache/segment-store.ts';
 import { fillAll, type DataPlane, type FillCommand, type Filled } from './data-plane.ts';
 import {
+  isSmallObject,
   outcomeOf,
   storeSourceOf,
   type FillObserver,
@@ -207,9 +208,10 @@ export class FillGroups {
   }
 }
 
-/** Whether a job wants the segment, and nothing but the segment. */
+/** Whether a job wants a small object, and nothing but its bytes. */
 function isUsual(request: LoadRequest): boolean {
   return (
+    isSmallObject(request.lengthBytes, request.fileSizeBytes) &&
     request.job !== undefined &&
     request.allowUfs &&
     request.reload !== true &&

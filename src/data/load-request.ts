@@ -4,6 +4,7 @@ import type { RingloadError } from '../base/errors.ts';
 import type { JobId } from '../base/ids.ts';
 import type { ObjectAttributes } from '../base/object-attributes.ts';
 import type { ResidentSegment, SegmentKey } from '../cache/segment-store.ts';
+import { BATCHED_MAX_BYTES } from './batch-request.ts';
 import type { FillResult, FillSource } from './data-plane.ts';
 
 export interface LoadRequest {
@@ -78,6 +79,11 @@ export type FillObserver = (fill: {
   readonly receivedBytes: number;
   readonly error?: RingloadError;
 }) => void;
+
+/** Whether a segment of that length is a whole file, and small enough for a group. */
+export function isSmallObject(lengthBytes: number, fileSizeBytes: number | undefined): boolean {
+  return lengthBytes > 0 && lengthBytes <= BATCHED_MAX_BYTES && lengthBytes === fileSizeBytes;
+}
 
 export function storeSourceOf({ key, lengthBytes, fileSizeBytes }: LoadRequest): FillSource {
   const { path, version, index, segmentSizeBytes } = key;

@@ -106,8 +106,7 @@ export class SegmentLoader {
           onLoaded([{ request, outcome }]);
         });
     };
-    if (requests.length > 1 && this.mayGroup())
-      void this.#groups.load(requests, { signal, onLoaded, loadAlone });
+    if (this.mayGroup()) void this.#groups.load(requests, { signal, onLoaded, loadAlone });
     else for (const request of requests) loadAlone(request);
   }
 

@@ -7,7 +7,7 @@
  *
  * Small objects of one batch that start at the same time run as a group.
  */
-import { BATCHED_MAX_BYTES } from '../../data/batch-request.ts';
+import { isSmallObject } from '../../data/load-request.ts';
 import { UrgentFirst } from '../fifo.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { PassRef, Task, TaskBatch } from '../protocol.ts';
@@ -47,6 +47,9 @@ export interface QueuedTask {
   readonly batch: TaskBatch;
   readonly task: Task;
 }
+
+/** Small objects wait until this share of the places is free. */
+const GROUP_MIN_SHARE = 1 / 4;
 
 /** Starts a group of tasks. Each of them has to come to {@link TaskQueue.ended} later. */
 export type RunTasks = (order: Order, batch: TaskBatch, tasks: readonly Task[]) => void;
@@ -146,12 +149,16 @@ class Places {
   }
 
   startTasks(): void {
+    const { limit } = this.#pace;
+    const waiting = this.#waiting.peek();
+    // Groups end in parts. If each part started the next group, groups would become ever smaller.
+    if (waiting && limit - this.#runningCount < limit * GROUP_MIN_SHARE && goesInGroup(waiting)) return;
     for (let first = this.#take(); first; first = this.#take()) {
       const { order, batch, task } = first;
       const tasks = [task];
       const goesAlong = (next: QueuedTask): boolean =>
-        next.batch === batch && next.task.copy === task.copy && isSmallObject(next);
-      if (isSmallObject(first)) {
+        next.batch === batch && next.task.copy === task.copy && goesInGroup(next);
+      if (goesInGroup(first)) {
         for (let next = this.#take(goesAlong); next; next = this.#take(goesAlong))
           tasks.push(next.task);
       }
@@ -177,9 +184,8 @@ class Places {
 }
 
 /** Whether the task is a whole file that needs nothing but its bytes and its record. */
-function isSmallObject({ batch, task }: QueuedTask): boolean {
-  const { length } = task;
+function goesInGroup({ batch, task }: QueuedTask): boolean {
   const file = batch.files[task.file];
-  const isSmall = length > 0 && length <= BATCHED_MAX_BYTES && length === file?.sizeBytes;
-  return isSmall && task.follows !== true && file.sum === undefined && file.isRefetched !== true;
+  if (!file || !isSmallObject(task.length, file.sizeBytes)) return false;
+  return task.follows !== true && file.sum === undefined && file.isRefetched !== true;
 }

@@ -12,6 +12,9 @@ const BATCH_TEXT_MAX_LENGTH = 1024 * 1024;
  */
 const COPY_SHARE = 0.75;
 
+/** A batch waits until this share of the window is free: an owner pays for each batch of small tasks. */
+const BATCH_MIN_SHARE = 1 / 8;
+
 export class OwnerQueue {
   readonly owner: PeerId;
   /**
@@ -111,6 +114,7 @@ export class OwnerQueue {
     let textLength = 0;
     const taskRoom = Math.max(1, Math.floor(this.windowTasks * throttle));
     const byteRoom = this.windowBytes * throttle;
+    if (taskRoom - this.out.size < Math.min(maxCount, taskRoom * BATCH_MIN_SHARE)) return batch;
     while (batch.length < maxCount && this.out.size < taskRoom) {
       const next = this.#peek(fetchMaxCount, taskRoom, byteRoom);
       if (!next) break;
