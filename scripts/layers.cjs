@@ -109,7 +109,6 @@ const GROUPS = {
       'types:cached',
       'types:data',
       'data/lease-book.ts',
-      'data/lease-holder.ts',
       'types:job',
       'types:files',
       'types:repair',

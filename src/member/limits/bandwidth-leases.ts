@@ -12,12 +12,11 @@ import {
   LEASE_DEADLINE_MS,
   LEASE_FORESIGHT_MS,
   LEASE_MS,
-  LeaseBook,
+  LeaseBook, LeaseHolder,
   type Lease,
   type LeaseId,
   type LeaseRequest,
 } from '../../data/lease-book.ts';
-import { LeaseHolder } from '../../data/lease-holder.ts';
 import type { PeerCalls } from '../peer-calls.ts';
 import type { Consensus } from '../../raft/consensus.ts';
 

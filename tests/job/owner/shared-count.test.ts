@@ -1,5 +1,5 @@
 import test from 'ava';
-import { SharedCount } from '../../../src/job/owner/shared-count.ts';
+import { SharedCount } from '../../../src/job/owner/executor.ts';
 import { settle } from '../../data/support.ts';
 
 test('shared count: one at a time, and the answer is younger than the question', async (t) => {

@@ -15,9 +15,8 @@ import type { OwnerQueue } from './owner-queue.ts';
 import type { PaceLimits } from './pace-watch.ts';
 import { hasSameOwners, type Placement } from '../../placement.ts';
 import { METADATA_ONLY_INDEX } from '../../protocol.ts';
-import { type RetryDelays, RetryQueue } from './retry-queue.ts';
+import { type RetryDelays, RetryQueue, Throttle } from './back-off.ts';
 import { type AnsweredTask, PassTasks } from './pass-tasks.ts';
-import { Throttle } from './throttle.ts';
 import { taskFor, type PassTask, type Unit, without } from './unit.ts';
 import { OwnerLookup } from './owner-lookup.ts';
 

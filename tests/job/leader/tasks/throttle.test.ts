@@ -1,5 +1,5 @@
 import test from 'ava';
-import { Throttle } from '../../../../src/job/leader/tasks/throttle.ts';
+import { Throttle } from '../../../../src/job/leader/tasks/back-off.ts';
 
 test('throttle: complaints that go on halve the share step by step down to its minimum', (t) => {
   const throttle = new Throttle();
