@@ -142,10 +142,9 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: 'leader: a pass that saw the ring change proves replicas all the same',
     breaks: 'S3',
-    file: 'job/leader/job-run.ts',
-    find: '        this.#takeRing(event.placement);\n',
-    replace:
-      '        this.#takeRing(event.placement);\n        this.#passEpoch = event.placement.epoch;\n',
+    file: 'job/leader/run-ring.ts',
+    find: '    this.#ring = ring;\n',
+    replace: '    this.#ring = ring;\n    this.#passEpoch = ring.epoch;\n',
     tests: ['job/leader/job-run.test.js', 'job/leader/job-run.property.test.js'],
   },
   {

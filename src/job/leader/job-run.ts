@@ -18,7 +18,6 @@ import { invariant, unreachable } from '../../base/invariant.ts';
 import {
   type JobCheckpoint,
   type KeptFiles,
-  NO_EPOCH,
   type PeerTally,
 } from '../../cluster/job-record.ts';
 import { buildCheckpoint, finalCheckpoint } from './checkpoint.ts';
@@ -36,16 +35,15 @@ import { FileWindow } from './file-window.ts';
 import { IncidentLog } from './incident-log.ts';
 import type { FailedFile, JobCounters, TaskIncident } from '../report/job-status.ts';
 import { Pass } from './pass.ts';
-import { type Placement, withoutPeers } from '../placement.ts';
 import type { PassRef, ResultFrame } from '../protocol.ts';
 import type { RunLimits, RunStart, RunView } from './run-contract.ts';
 import { isWireError, type RunEffect, type RunEvent } from './run-events.ts';
+import { RunRing } from './run-ring.ts';
 
 /** `succeeded`: the verdict is not committed yet, and is refused when a free comes first. */
 type Phase = 'loading' | 'removing' | 'comparing' | 'succeeded' | 'failed';
 
 const NOTHING_REPORTED: PeerTally = { generation: 0, previous: ZERO_TALLY, current: ZERO_TALLY };
-const NOBODY: ReadonlySet<PeerId> = new Set();
 
 /** The job fails when frees have invalidated so many comparisons. */
 export const OVERTAKEN_MAX_COUNT = 1000;
@@ -53,20 +51,10 @@ export const OVERTAKEN_MAX_COUNT = 1000;
 export class JobRun implements RunView {
   readonly #start: RunStart;
   readonly #limits: RunLimits;
-  /** The ring as it is. */
-  #ring: Placement;
-  /** The ring as this run uses it: without silent peers that alone hold it up. */
-  #placement: Placement;
+  readonly #ring: RunRing;
   #phase: Phase = 'loading';
   #pass: Pass;
   #passNumber: number;
-  /**
-   * Ring epoch at the start of the pass. If the ring changes during the pass, the pass does not
-   * prove that all replicas exist.
-   */
-  #passEpoch: number;
-  /** Owners were replaced during the pass: some copies are on peers that stood in for them. */
-  #hasPassStandIns = false;
   #lastPassCounters: Readonly<Record<string, number>> | undefined;
   /** What the removal after this pass has left. */
   #kept: KeptFiles | undefined;
@@ -86,9 +74,9 @@ export class JobRun implements RunView {
     const { checkpoint, placement } = start;
     this.#start = start;
     this.#limits = start.limits;
-    this.#ring = this.#placement = placement;
     this.#passNumber = checkpoint?.pass ?? 1;
-    this.#passEpoch = checkpoint?.cursor === undefined ? placement.epoch : checkpoint.epoch;
+    const passEpoch = checkpoint?.cursor === undefined ? placement.epoch : checkpoint.epoch;
+    this.#ring = new RunRing(placement, passEpoch);
     this.#lastPassCounters = checkpoint?.lastPassCounters;
     this.#tallies = new Map(Object.entries(checkpoint?.tallies ?? {}) as [PeerId, PeerTally][]);
     this.#comparison = new InventoryComparison(start.lastFree ?? 0);
@@ -148,7 +136,7 @@ export class JobRun implements RunView {
     return this.#pass.openUnitCount;
   }
   get missedPeers(): readonly PeerId[] {
-    return [...(this.#placement.missed ?? NOBODY), ...this.#awaitedPeers()];
+    return [...(this.#ring.placement.missed ?? []), ...this.#awaitedPeers()];
   }
   outCountOf(peer: PeerId): number {
     return this.#pass.outCountOf(peer);
@@ -178,7 +166,8 @@ export class JobRun implements RunView {
   #take(event: RunEvent): void {
     switch (event.kind) {
       case 'placement':
-        this.#takeRing(event.placement);
+        this.#ring.take(event.placement, this.#passNumber === 1);
+        this.#pass.setPlacement(this.#ring.placement);
         return;
       case 'peer-lost':
         this.#pass.losePeer(event.peer);
@@ -264,48 +253,19 @@ export class JobRun implements RunView {
   /** Fails the job as soon as it is certain that it cannot succeed. */
   #checkFeasible(): void {
     const { spec } = this.#start;
-    const tooFew = lackOfPeers(spec, this.#placement);
+    const tooFew = lackOfPeers(spec, this.#ring.placement);
     if (!tooFew) this.#enoughPeersMs = this.#nowMs;
     const hasWaited = this.#nowMs - this.#enoughPeersMs > this.#limits.replicaWaitMs;
     const { listedBytes } = this.#pass.window;
-    const error = tooFew && hasWaited ? tooFew : lackOfCapacity(spec, listedBytes, this.#placement);
+    const error = tooFew && hasWaited ? tooFew : lackOfCapacity(spec, listedBytes, this.#ring.placement);
     if (error) this.#fail(error);
   }
 
-  // --- peers on the ring that do not answer ---
-
-  #takeRing(ring: Placement): void {
-    const missed = this.#placement.missed ?? NOBODY;
-    const isSameRing = ring.epoch === this.#ring.epoch;
-    this.#ring = ring;
-    if (!isSameRing) this.#doWithout(NOBODY);
-    // The first pass may be long, and another one follows it anyway: a peer that is back takes part.
-    else if (this.#passNumber > 1 || this.#isPassCurrent()) this.#doWithout(missed);
-    else this.#doWithout(keepUnless(missed, (peer) => ring.isReachable(peer)));
-  }
-
-  #doWithout(missed: ReadonlySet<PeerId>): void {
-    this.#placement = withoutPeers(this.#ring, missed);
-    this.#pass.setPlacement(this.#placement);
-  }
-
-  /**
-   * When the run waits for silent peers alone, the next peers on the ring stand in for them: a peer
-   * keeps its place on the ring for much longer than a load should wait. Repair moves the copies to
-   * their owners when the job has ended.
-   */
   #replaceSilentPeers(): void {
     const awaited = this.#awaitedPeers();
-    const { reachableCount, missed = NOBODY } = this.#placement;
-    if (awaited.length === 0 || reachableCount < this.#start.spec.replicaCount) return;
+    if (!this.#ring.standInFor(awaited, this.#start.spec.replicaCount)) return;
     this.#emit({ kind: 'displaced', missed: awaited });
-    this.#hasPassStandIns = true;
-    this.#doWithout(new Set([...missed, ...awaited]));
-  }
-
-  /** Whether the pass proves that all replicas exist on the owners of today. */
-  #isPassCurrent(): boolean {
-    return this.#placement.epoch === this.#passEpoch && !this.#hasPassStandIns;
+    this.#pass.setPlacement(this.#ring.placement);
   }
 
   #takeResults(from: PeerId, frame: ResultFrame): void {
@@ -326,14 +286,14 @@ export class JobRun implements RunView {
       accepts,
       random,
       limits: this.#limits,
-      placement: this.#placement,
+      placement: this.#ring.placement,
       ...options,
       ref: this.passRef,
       askPeersFirst:
-        !this.#placement.isInOrder ||
+        !this.#ring.placement.isInOrder ||
         this.#passNumber > 1 ||
         ref.run > 1 ||
-        this.#placement.epoch !== this.#passEpoch,
+        this.#ring.placement.epoch !== this.#ring.passEpoch,
       incidents: this.#incidents,
       corrupt: this.#corrupt,
       emit: (effect) => {
@@ -348,7 +308,7 @@ export class JobRun implements RunView {
   #endPass(): void {
     invariant(this.#pass.window.isBalanced(), 'counters of settled files do not add up');
     const isFirst = this.#passNumber === 1;
-    if (!this.#isPassCurrent() || (this.#start.spec.verify && isFirst)) {
+    if (!this.#ring.isPassCurrent || (this.#start.spec.verify && isFirst)) {
       this.#nextPass();
       return;
     }
@@ -370,8 +330,7 @@ export class JobRun implements RunView {
     const { settled } = this.#pass.window;
     this.#lastPassCounters = { ...settled };
     this.#passNumber += 1;
-    this.#passEpoch = this.#placement.epoch;
-    this.#hasPassStandIns = false;
+    this.#ring.startPass();
     this.#kept = undefined;
     this.#incidents.startPass();
     this.#pass = this.#openPass({
@@ -388,7 +347,7 @@ export class JobRun implements RunView {
 
   /** Asks each owner for its inventory, until all are correct or one of them differs. */
   #compare(): void {
-    if (!this.#isPassCurrent()) {
+    if (!this.#ring.isPassCurrent) {
       this.#nextPass();
       return;
     }
@@ -445,10 +404,10 @@ export class JobRun implements RunView {
 
   #finish(verdict: { state: 'SUCCEEDED' | 'FAILED'; failure?: WireError; digest?: string }): void {
     if (this.#isFinished()) return;
-    const current = this.#currentCheckpoint(this.#passEpoch);
+    const current = this.#currentCheckpoint(this.#ring.passEpoch);
     const kept = this.#kept;
     const checkpoint = { ...finalCheckpoint(current, this.counters), ...(kept && { kept }) };
-    const { missed } = this.#placement;
+    const { missed } = this.#ring.placement;
     if (missed) this.#emit({ kind: 'displaced', missed: [...missed] });
     this.#emit({ kind: 'finish', ...verdict, checkpoint, afterFree: this.#comparison.lastFree });
     this.#phase = verdict.state === 'SUCCEEDED' ? 'succeeded' : 'failed';
@@ -456,14 +415,12 @@ export class JobRun implements RunView {
 
   // --- checkpoints ---
 
-  /** Without an epoch the next leader counts again, as after a change of the ring. */
   #maybeCheckpoint(): void {
     if (this.#checkpointPending) return;
     if (this.#nowMs - this.#checkpointedMs < this.#limits.checkpointIntervalMs) return;
     this.#checkpointPending = true;
     this.#checkpointedMs = this.#nowMs;
-    const areOwnersComplete = !this.#hasPassStandIns && !this.#placement.missed;
-    const checkpoint = this.#currentCheckpoint(areOwnersComplete ? this.#passEpoch : NO_EPOCH);
+    const checkpoint = this.#currentCheckpoint(this.#ring.checkpointEpoch);
     this.#emit({ kind: 'checkpoint', state: this.state, checkpoint });
   }
 
@@ -478,15 +435,6 @@ export class JobRun implements RunView {
       lastPassCounters: this.#lastPassCounters,
     });
   }
-}
-
-/** Returns the same set when nothing is left out. */
-function keepUnless(
-  peers: ReadonlySet<PeerId>,
-  isBack: (peer: PeerId) => boolean,
-): ReadonlySet<PeerId> {
-  const kept = new Set([...peers].filter((peer) => !isBack(peer)));
-  return kept.size === peers.size ? peers : kept;
 }
 
 function countsText(segmentCount: number, recordCount = 0): string {
