@@ -15,11 +15,7 @@
 import { RingloadError, toWireError, type WireError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { invariant, unreachable } from '../../base/invariant.ts';
-import {
-  type JobCheckpoint,
-  type KeptFiles,
-  type PeerTally,
-} from '../../cluster/job-record.ts';
+import { type JobCheckpoint, type KeptFiles, type PeerTally } from '../../cluster/job-record.ts';
 import { buildCheckpoint, finalCheckpoint } from './checkpoint.ts';
 import { InventoryComparison, type InventoryRound } from './inventory-comparison.ts';
 import {
@@ -257,7 +253,8 @@ export class JobRun implements RunView {
     if (!tooFew) this.#enoughPeersMs = this.#nowMs;
     const hasWaited = this.#nowMs - this.#enoughPeersMs > this.#limits.replicaWaitMs;
     const { listedBytes } = this.#pass.window;
-    const error = tooFew && hasWaited ? tooFew : lackOfCapacity(spec, listedBytes, this.#ring.placement);
+    const error =
+      tooFew && hasWaited ? tooFew : lackOfCapacity(spec, listedBytes, this.#ring.placement);
     if (error) this.#fail(error);
   }
 

@@ -152,7 +152,8 @@ class Places {
     const { limit } = this.#pace;
     const waiting = this.#waiting.peek();
     // Groups end in parts. If each part started the next group, groups would become ever smaller.
-    if (waiting && limit - this.#runningCount < limit * GROUP_MIN_SHARE && goesInGroup(waiting)) return;
+    if (waiting && limit - this.#runningCount < limit * GROUP_MIN_SHARE && goesInGroup(waiting))
+      return;
     for (let first = this.#take(); first; first = this.#take()) {
       const { order, batch, task } = first;
       const tasks = [task];
