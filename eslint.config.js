@@ -102,7 +102,7 @@ export default defineConfig(
         {
           paths: ['node:crypto', 'crypto'].map((name) => ({
             name,
-            allowImportNames: ['createHash', 'hash'],
+            allowImportNames: ['createHash', 'createHmac', 'hash'],
             message: inject('randomness'),
           })),
         },

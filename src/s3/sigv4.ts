@@ -5,8 +5,17 @@
  * encoded again; segments such as `..` and `//` stay. Query parameters are sorted in their encoded form.
  * It contains exactly the headers that SignedHeaders names, as received, so clients may sign any headers.
  */
-import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
+import { timingSafeEqual } from 'node:crypto';
+import { BoundedMap } from '../base/bounded-map.ts';
 import type { Field, HeaderMap } from '../base/http/header-map.ts';
+import {
+  basicTime,
+  signatureOf,
+  signingKey,
+  stringToSign,
+  uriEncode,
+  type Signing,
+} from '../base/http/sigv4.ts';
 import { S3Error, type S3ErrorCode } from './s3-error.ts';
 import { decodePercent, type Target } from './target.ts';
 
@@ -40,10 +49,7 @@ export interface Verified {
 }
 
 /** What is needed to verify the signatures of the chunks of a body. */
-export interface ChunkSigning {
-  readonly key: Buffer;
-  readonly time: string;
-  readonly scope: string;
+export interface ChunkSigning extends Signing {
   /** The signature of the request, which the signature of the first chunk covers. */
   readonly seed: string;
 }
@@ -69,7 +75,7 @@ const UNKNOWN_KEY =
 export class SignatureVerifier {
   readonly #options: VerifierOptions;
   /** By access key, day and region. A key is kept only after a valid signature. */
-  readonly #signingKeys = new Map<string, Buffer>();
+  readonly #signingKeys = new BoundedMap<string, Buffer>(SIGNING_KEY_MAX_COUNT);
 
   constructor(options: VerifierOptions) {
     this.#options = options;
@@ -88,7 +94,7 @@ export class SignatureVerifier {
             'AWS authentication requires a valid Date or x-amz-date header',
           );
     }
-    const time = basicTime(signedAtMs);
+    const time = basicTime(new Date(signedAtMs));
     if (time.slice(0, 8) !== scope.day) {
       throw malformed(`Invalid credential date "${scope.day}": the request has another date.`);
     }
@@ -97,9 +103,10 @@ export class SignatureVerifier {
     const secret = this.#options.accessKeys.get(scope.accessKeyId);
     if (secret === undefined) throw new S3Error('InvalidAccessKeyId', UNKNOWN_KEY);
     const canonical = canonicalRequest(request, names, payload);
-    const toSign = `AWS4-HMAC-SHA256\n${time}\n${scope.text}\n${sha256(canonical)}`;
     const { key, remember } = this.#signingKey(scope, secret);
-    const expected = createHmac('sha256', key).update(toSign, 'latin1').digest('hex');
+    const signing = { key, time, scope: scope.text };
+    const toSign = stringToSign(signing, canonical);
+    const expected = signatureOf(signing, toSign);
     if (!isSame(expected, parts.signature)) {
       const fields: Field[] = [
         ['AWSAccessKeyId', scope.accessKeyId],
@@ -111,7 +118,7 @@ export class SignatureVerifier {
     remember();
     // Checked after the signature, because the error contains the server's time.
     this.#checkTime(parts, signedAtMs);
-    const chunks = { key, time, scope: scope.text, seed: expected };
+    const chunks = { ...signing, seed: expected };
     return { accessKeyId: scope.accessKeyId, chunks };
   }
 
@@ -135,7 +142,7 @@ export class SignatureVerifier {
   #checkTime({ form, expires }: SignedParts, signedAtMs: number): void {
     const nowMs = this.#options.wallMs();
     const times: Field[] = [
-      ['RequestTime', basicTime(signedAtMs)],
+      ['RequestTime', basicTime(new Date(signedAtMs))],
       ['ServerTime', new Date(nowMs).toISOString()],
     ];
     if (form === 'header') {
@@ -164,13 +171,8 @@ export class SignatureVerifier {
     const name = `${scope.accessKeyId}/${scope.text}`;
     const known = this.#signingKeys.get(name);
     if (known) return { key: known, remember: () => undefined };
-    let key = Buffer.from(`AWS4${secret}`);
-    for (const part of scope.text.split('/')) key = createHmac('sha256', key).update(part).digest();
-    const remember = (): void => {
-      if (this.#signingKeys.size >= SIGNING_KEY_MAX_COUNT) this.#signingKeys.clear();
-      this.#signingKeys.set(name, key);
-    };
-    return { key, remember };
+    const key = signingKey(secret, scope.text);
+    return { key, remember: () => void this.#signingKeys.set(name, key) };
   }
 }
 
@@ -229,26 +231,16 @@ function canonicalRequest(request: Signable, names: readonly string[], payload: 
   const { method, target, headers } = request;
   const path = target.rawPath
     .split('/')
-    .map((part) => encode(decodePercent(part)))
+    .map((part) => uriEncode(decodePercent(part)))
     .join('/');
   const query = target.query
     .filter(([name]) => name !== 'X-Amz-Signature')
-    .map(([name, value]) => [encode(Buffer.from(name)), encode(Buffer.from(value))] as const)
+    .map(([name, value]) => [uriEncode(Buffer.from(name)), uriEncode(Buffer.from(value))] as const)
     .sort((a, b) => order(a[0], b[0]) || order(a[1], b[1]))
     .map((pair) => pair.join('='))
     .join('&');
   const lines = names.map((name) => `${name}:${headers.all(name).map(fold).join(',')}\n`).join('');
   return `${method}\n${path}\n${query}\n${lines}\n${names.join(';')}\n${payload}`;
-}
-
-/** Percent-encodes all bytes except unreserved characters, with upper-case digits. */
-function encode(bytes: Buffer): string {
-  return bytes
-    .toString('latin1')
-    .replace(
-      /[^A-Za-z0-9._~-]/g,
-      (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`,
-    );
 }
 
 /** Removes outer blanks of a header value, and replaces several blanks by one. */
@@ -258,10 +250,6 @@ function fold(value: string): string {
 
 function order(a: string, b: string): number {
   return a < b ? -1 : Number(a > b);
-}
-
-function sha256(latin1: string): string {
-  return createHash('sha256').update(latin1, 'latin1').digest('hex');
 }
 
 function isSame(expected: string, given: string): boolean {
@@ -276,8 +264,4 @@ function timeOf(date: string | undefined): number | undefined {
   const iso = basic && `${basic.slice(1, 4).join('-')}T${basic.slice(4).join(':')}Z`;
   const ms = Date.parse(iso ?? date);
   return Number.isNaN(ms) ? undefined : ms;
-}
-
-function basicTime(ms: number): string {
-  return new Date(ms).toISOString().replace(/[-:]|\.\d{3}/g, '');
 }

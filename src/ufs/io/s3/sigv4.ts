@@ -5,6 +5,7 @@
  * Only `host` and the `x-amz-` headers are signed. The signing key is derived once a day.
  */
 import { createHmac, hash } from 'node:crypto';
+import { signingKey, uriEncode } from '../../../base/http/sigv4.ts';
 
 export interface Credentials {
   readonly accessKeyId: string;
@@ -60,10 +61,7 @@ export class Sigv4Signer {
   #signingKey(secret: string, day: string, region: string): Buffer {
     const of = `${day} ${region} ${secret}`;
     if (this.#key?.of !== of) {
-      const parts = [day, region, 's3', 'aws4_request'];
-      let bytes = Buffer.from(`AWS4${secret}`);
-      for (const part of parts) bytes = createHmac('sha256', bytes).update(part).digest();
-      this.#key = { of, bytes };
+      this.#key = { of, bytes: signingKey(secret, `${day}/${region}/s3/aws4_request`) };
     }
     return this.#key.bytes;
   }
@@ -72,12 +70,5 @@ export class Sigv4Signer {
 /** Percent-encodes a key as S3 signatures require it. Slashes stay. */
 export function encodeKey(key: string): string {
   if (/^[\w./~-]*$/.test(key)) return key;
-  return key.split('/').map(encodeSegment).join('/');
-}
-
-function encodeSegment(segment: string): string {
-  return encodeURIComponent(segment).replace(
-    /[!'()*]/g,
-    (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`,
-  );
+  return uriEncode(Buffer.from(key)).replaceAll('%2F', '/');
 }

@@ -1,0 +1,43 @@
+/** The steps of AWS Signature Version 4 that signing a request and verifying one share. */
+import { createHmac, hash } from 'node:crypto';
+
+/** What a signature covers besides the request. */
+export interface Signing {
+  readonly key: Buffer;
+  /** As {@link basicTime} writes it. */
+  readonly time: string;
+  /** `20260131/us-east-1/s3/aws4_request` */
+  readonly scope: string;
+}
+
+/** `20260131T120000Z` */
+export function basicTime(date: Date): string {
+  return date.toISOString().replace(/[-:]|\.\d{3}/g, '');
+}
+
+export function signingKey(secret: string, scope: string): Buffer {
+  let key = Buffer.from(`AWS4${secret}`);
+  for (const part of scope.split('/')) key = createHmac('sha256', key).update(part).digest();
+  return key;
+}
+
+/** @param canonical the canonical request, one byte per character */
+export function stringToSign({ time, scope }: Signing, canonical: string): string {
+  const digest = hash('sha256', Buffer.from(canonical, 'latin1'));
+  return `AWS4-HMAC-SHA256\n${time}\n${scope}\n${digest}`;
+}
+
+/** In hex digits. */
+export function signatureOf({ key }: Signing, toSign: string): string {
+  return createHmac('sha256', key).update(toSign, 'latin1').digest('hex');
+}
+
+/** Percent-encodes all bytes except unreserved characters, with upper-case digits. */
+export function uriEncode(bytes: Buffer): string {
+  return bytes
+    .toString('latin1')
+    .replace(
+      /[^A-Za-z0-9._~-]/g,
+      (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`,
+    );
+}
