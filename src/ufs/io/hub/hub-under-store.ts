@@ -72,8 +72,10 @@ export class HubUnderStore implements UnderStore {
   }
 
   async list({ root, after, limit }: ListRequest, signal: AbortSignal): Promise<ListPage> {
-    const { repository } = parseHubPath(root);
-    const { entries } = await this.#snapshot(`list ${root}`, root, signal);
+    const { repository, file } = parseHubPath(root);
+    // Why not for a part of the repository: a load of many paths would ask the hub once for each.
+    const isFresh = after === undefined && file === '';
+    const { entries } = await this.#snapshot(`list ${root}`, root, signal, isFresh);
     const pathOf = (entry: SnapshotEntry): string => `${repository.root}/${entry.path}`;
     const rest = entries.filter((entry) => {
       const path = pathOf(entry);
