@@ -150,6 +150,8 @@ export interface ChildrenRequest extends LinkLimit {
   readonly limit: number;
   /** True: the files at every depth, and no directories. */
   readonly isRecursive?: boolean;
+  /** True: the files include an object with the name of the directory and a slash. */
+  readonly withMarker?: boolean;
 }
 
 /** `next` is absent on the last page. */

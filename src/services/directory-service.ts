@@ -21,6 +21,7 @@ export class NodeDirectoryService implements DirectoryService {
     limit,
     isRecursive,
     linksWithin,
+    withMarker = false,
   }: ChildrenRequest): Promise<ChildrenPage> {
     const store = this.#stores.storeOf(path);
     const mount = this.#stores.mounts
@@ -42,7 +43,7 @@ export class NodeDirectoryService implements DirectoryService {
       directories: page.groups.map((group) => group.slice(0, -1)),
       // An object with the name of the directory marks that it is there.
       files: page.objects
-        .filter((object) => object.path !== prefix && !isHubIndex(object.path))
+        .filter((object) => (withMarker || object.path !== prefix) && !isHubIndex(object.path))
         .map(({ path: file, sizeBytes, mtimeMs, version }) => ({
           path: file,
           sizeBytes,

@@ -7,6 +7,7 @@ import { silentLogger } from '../../src/base/logger.ts';
 import { createHttpApp } from '../../src/http/app.ts';
 import type { WorkerServices } from '../../src/http/alluxio/worker/services.ts';
 import { pathsOf } from '../../src/node/ports/worker-port.ts';
+import { NodeDirectoryService } from '../../src/node/services/directory-service.ts';
 import { MemoryUnderStore } from '../support/memory/memory-under-store.ts';
 import { fakeServices, type FakeServices } from '../http/fake-services.ts';
 import { routesOf } from '../http/route-table.ts';
@@ -34,7 +35,7 @@ class WorkerPort implements AsyncDisposable {
     this.port = (server.address() as AddressInfo).port;
     const mounts = ['s3://b', 'file:///some/data'];
     const worker: WorkerServices = {
-      ...pathsOf({ mounts, storeOf: () => this.under }),
+      ...pathsOf({ mounts }),
       mounts: () => mounts,
       ufsInfo: () =>
         Promise.resolve(
@@ -51,7 +52,8 @@ class WorkerPort implements AsyncDisposable {
       port: 'worker',
       worker,
     } as const;
-    const answer = createHttpApp(this.services, options).callback();
+    const directories = new NodeDirectoryService({ mounts, storeOf: () => this.under });
+    const answer = createHttpApp({ ...this.services, directories }, options).callback();
     server.on('request', (request, response) => void answer(request, response));
   }
 
@@ -123,7 +125,15 @@ test('worker port: node, info, files and health', async (t) => {
       `"mLastAccessTimeMs":${MODIFIED_MS},"mPersisted":true,"mInAlluxioPercentage":100,` +
       '"mContentHash":"\\"etag-1\\""}]',
   );
-  for (const path of ['s3://b/d', 's3://b/d/', '/b/d', 'alluxiofs://s3://b/d', 's3://b']) {
+  port.under.put('s3://b/marked/', new Uint8Array(), MODIFIED_MS);
+  for (const path of [
+    's3://b/marked',
+    's3://b/d',
+    's3://b/d/',
+    '/b/d',
+    'alluxiofs://s3://b/d',
+    's3://b',
+  ]) {
     const answer = await port.ask('GET', `/v1/info?path=${encodeURIComponent(path)}`);
     const [status] = JSON.parse(answer.body.toString()) as Record<string, unknown>[];
     t.like(status, { mType: 'directory', mLength: 0 }, path);

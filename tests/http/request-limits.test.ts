@@ -20,7 +20,7 @@ class SlowServices {
   constructor() {
     const { files, jobs, cache } = this.services;
     files.files.set(`${DIRECTORY}/f`, { bytes: Buffer.from('1') });
-    for (const name of ['list', 'placement'] as const) this.#slow(files, name);
+    for (const name of ['list', 'placement', 'children'] as const) this.#slow(files, name);
     for (const name of ['list', 'status'] as const) this.#slow(jobs, name);
     const check = cache.check.bind(cache);
     const enter = (): Promise<void> => this.#enter();
@@ -31,11 +31,6 @@ class SlowServices {
   }
 
   readonly worker: WorkerServices = {
-    list: async () => {
-      await this.#enter();
-      const object = { path: `${DIRECTORY}/f`, sizeBytes: 1, version: '1', mtimeMs: 0 };
-      return { objects: [object], done: true };
-    },
     mounts: () => ['s3://b'],
     alluxioPathOf: () => undefined,
     pathOf: () => undefined,

@@ -97,11 +97,10 @@ export async function openWorkerPort(context: Context): Promise<string | undefin
 
 /** Converts between paths of under stores and paths of the S3 endpoint. */
 export function pathsOf(
-  stores: UnderStores,
-): Pick<WorkerServices, 'list' | 'alluxioPathOf' | 'pathOf'> {
+  stores: Pick<UnderStores, 'mounts'>,
+): Pick<WorkerServices, 'alluxioPathOf' | 'pathOf'> {
   const buckets = (): Bucket[] => [...bucketsOf(stores.mounts).values()];
   return {
-    list: (request) => stores.storeOf(request.root).list(request, new AbortController().signal),
     alluxioPathOf: (path) => {
       for (const { name, mounts } of buckets()) {
         for (const { base } of mounts) {
@@ -124,12 +123,7 @@ async function ufsInfoOf(
   mounts: readonly MountConfig[],
   tellsCredentials: boolean,
 ): Promise<ReadonlyMap<string, UfsInfo>> {
-  const { alluxioPathOf } = pathsOf({
-    mounts: mounts.map(({ path }) => path),
-    storeOf: () => {
-      throw new Error('nothing is read');
-    },
-  });
+  const { alluxioPathOf } = pathsOf({ mounts: mounts.map(({ path }) => path) });
   const sorted = [...mounts].sort((left, right) => right.path.length - left.path.length);
   const entries = sorted.map(async (mount): Promise<[string, UfsInfo]> => {
     const access = tellsCredentials ? await credentialsOf(mount) : undefined;

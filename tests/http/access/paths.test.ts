@@ -205,16 +205,8 @@ test('paths: a job of others does not exist, by whatever name', async (t) => {
 
 test('paths: on the worker port, directories lead to the own paths', async (t) => {
   const services = servicesWithFiles();
-  const objects = [...services.files.files].map(([path, { bytes }]) => ({
-    ...{ path, sizeBytes: bytes.length, version: 'v', mtimeMs: 1 },
-  }));
   const worker: WorkerServices = {
     mounts: () => ['s3://b', 's3://c'],
-    list: ({ root, after = '' }) =>
-      Promise.resolve({
-        objects: objects.filter(({ path }) => path.startsWith(`${root}/`) && path > after),
-        done: true,
-      }),
     alluxioPathOf: () => undefined,
     pathOf: () => undefined,
     ufsInfo: () =>

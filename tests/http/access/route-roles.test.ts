@@ -12,7 +12,6 @@ const PORTS: Readonly<Record<string, Partial<HttpAppOptions>>> = {
     port: 'worker',
     worker: {
       mounts: () => ['s3://b'],
-      list: () => Promise.resolve({ objects: [], done: true }),
       alluxioPathOf: () => undefined,
       pathOf: () => undefined,
       ufsInfo: () => Promise.resolve(new Map()),

@@ -1,10 +1,10 @@
-/** Status and direct children of paths for Alluxio's clients, from the under store. */
+/** Status and direct children of paths for Alluxio's clients, as every other door has them. */
 import { mayUse, partsOf, type Principal } from '../../../access/principal.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { formatBytes } from '../../../base/units.ts';
 import type { UfsObject } from '../../../ufs/under-store.ts';
 import { requirePath } from '../../access/use.ts';
-import type { FileService, FileStat } from '../../services.ts';
+import type { FileService, FileStat, HttpServices } from '../../services.ts';
 import type { WorkerServices } from './services.ts';
 
 const PAGE_MAX_COUNT = 1000;
@@ -13,17 +13,28 @@ const ENTRY_MAX_COUNT = 100_000;
 /** If a listing has more files than this, their cached percentage is not computed and is 0. */
 const COUNTED_MAX_COUNT = 32;
 
+interface Children {
+  readonly files: UfsObject[];
+  readonly directories: string[];
+}
+
 export class Directory {
   readonly #files: FileService;
+  readonly #directories: HttpServices['directories'];
   readonly #worker: WorkerServices;
   readonly #caller: Principal;
 
   /**
-   * @param files as the caller may read them
+   * @param services as the caller may use them
    * @param caller sees its own paths, and the directories that lead to them
    */
-  constructor(files: FileService, worker: WorkerServices, caller: Principal) {
+  constructor(
+    { files, directories }: Pick<HttpServices, 'files' | 'directories'>,
+    worker: WorkerServices,
+    caller: Principal,
+  ) {
     this.#files = files;
+    this.#directories = directories;
     this.#worker = worker;
     this.#caller = caller;
   }
@@ -43,7 +54,10 @@ export class Directory {
    */
   async list(path: string): Promise<readonly object[]> {
     this.#require(path);
-    const { files, directories } = await this.#children(path);
+    const children = await this.#children(path);
+    const { files, directories } = this.#leadsToOwn(path)
+      ? await this.#existing(children.directories)
+      : children;
     if (files.length + directories.length === 0) return [await this.status(path)];
     const isCounted = files.length <= COUNTED_MAX_COUNT;
     const statuses = await Promise.all(
@@ -83,38 +97,45 @@ export class Directory {
 
   async #isDirectory(path: string): Promise<boolean> {
     if (this.#isMount(path) || this.#leadsToOwn(path)) return true;
-    const { objects } = await this.#worker.list({ root: path, limit: 1 });
-    return objects.length > 0;
+    const page = await this.#directories.children({ path, limit: 1, withMarker: true });
+    return page.files.length + page.directories.length > 0 || page.next !== undefined;
   }
 
-  /** Needs one request for each page of files and one for each directory, however large it is. */
-  async #children(path: string): Promise<{ files: UfsObject[]; directories: string[] }> {
+  /** Above its own paths a caller gets their names. Each may be a file, a directory, both or neither. */
+  async #existing(paths: readonly string[]): Promise<Children> {
+    const found: Children = { files: [], directories: [] };
+    for (const path of paths) {
+      try {
+        const file = await this.#stat(path);
+        if (file) found.files.push(file);
+        if (await this.#isDirectory(path)) found.directories.push(path);
+      } catch (thrown) {
+        // A link that leads out of the caller's paths is left out.
+        if (toRingloadError(thrown).code !== 'forbidden') throw thrown;
+      }
+    }
+    return found;
+  }
+
+  async #children(path: string): Promise<Children> {
     // A store with its own order may list an object or a directory several times.
     const files = new Map<string, UfsObject>();
     const directories = new Set<string>();
-    const below = `${path}/`;
-    // Begin after `path`: an object with the directory's own name is not one of its children.
-    for (let after = path; ;) {
-      const page = await this.#worker.list({ root: path, after, limit: PAGE_MAX_COUNT });
-      let skipTo: string | undefined;
-      for (const object of page.objects) {
-        const slash = object.path.indexOf('/', below.length);
-        if (slash < 0) files.set(object.path, object);
-        else directories.add(object.path.slice(0, slash));
-        skipTo = slash < 0 ? object.path : `${object.path.slice(0, slash + 1)}\u{10ffff}`;
-      }
-      if (page.done) {
-        files.delete(below);
-        return {
-          files: [...files.values()].filter((file) => this.#sees(file.path)),
-          directories: [...directories].filter((directory) => this.#sees(directory)),
-        };
-      }
+    for (let after: string | undefined; ;) {
+      const page = await this.#directories.children({
+        path,
+        limit: PAGE_MAX_COUNT,
+        ...(after !== undefined && { after }),
+      });
+      for (const file of page.files) files.set(file.path, file);
+      for (const directory of page.directories) directories.add(directory);
+      if (page.next === undefined)
+        return { files: [...files.values()], directories: [...directories] };
       if (files.size + directories.size > ENTRY_MAX_COUNT) {
         const message = `${path} has more than ${ENTRY_MAX_COUNT} entries: list it page by page through S3`;
         throw new RingloadError('payload_too_large', message);
       }
-      after = (page.hasOwnOrder === true ? undefined : skipTo) ?? page.cursor ?? after;
+      after = page.next;
     }
   }
 

@@ -1,5 +1,4 @@
 /** What the routes of the worker port need in addition to the services of every port. */
-import type { ListPage, ListRequest } from '../../../ufs/under-store.ts';
 
 export interface UfsInfo {
   /** Path at the S3 endpoint: `/bucket`. */
@@ -11,8 +10,6 @@ export interface UfsInfo {
 }
 
 export interface WorkerServices {
-  /** Lists a page of the under store. @throws path_not_mounted, ufs_* */
-  readonly list: (request: ListRequest) => Promise<ListPage>;
   /** The paths of the mounts. */
   readonly mounts: () => readonly string[];
   /** The path at the S3 endpoint, `/bucket/key`; undefined if it does not serve the path. */
