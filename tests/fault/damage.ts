@@ -10,8 +10,12 @@ const FLIPPED_AT = 1_000;
 
 /** Flips one bit in every copy of the first segment that this peer's disk has; how many it was. */
 export async function flipBit(stage: Stage, peer: Peer, key: string): Promise<number> {
-  const searched = stage.origin.expectedBytes(key, 0, SEGMENT_BYTES);
-  return flipBelow(peer, '.dat', searched, FLIPPED_AT, (at) => at % BLOCK_BYTES === 0);
+  return flipCopies(peer, stage.origin.expectedBytes(key, 0, SEGMENT_BYTES), FLIPPED_AT);
+}
+
+/** Flips a bit at `offset` in every copy of a segment that this peer's disk has; how many it was. */
+export function flipCopies(peer: Peer, segment: Buffer, offset: number): Promise<number> {
+  return flipBelow(peer, '.dat', segment, offset, (at) => at % BLOCK_BYTES === 0);
 }
 
 /**

@@ -31,6 +31,8 @@ export class TestHub implements AsyncDisposable {
   token: string | undefined;
   /** Answers all requests with this status. */
   failure: number | undefined;
+  /** Called for each request, after it is recorded and before it is answered. */
+  onRequest: (() => void) | undefined;
 
   private constructor() {
     this.#servers = [
@@ -77,6 +79,7 @@ export class TestHub implements AsyncDisposable {
 
   #answer(request: IncomingMessage, response: ServerResponse): void {
     this.requests.push(seen(request));
+    this.onRequest?.();
     if (this.failure !== undefined) {
       refuse(response, this.failure, 'Failure');
       return;
