@@ -7,7 +7,7 @@ import { silentLogger } from '../../src/base/logger.ts';
 import { createHttpApp } from '../../src/http/app.ts';
 import type { WorkerServices } from '../../src/http/alluxio/worker/services.ts';
 import { pathsOf } from '../../src/node/ports/worker-port.ts';
-import { NodeDirectoryService } from '../../src/node/services/directory-service.ts';
+import { NodeDirectoryService } from '../../src/services/directory-service.ts';
 import { MemoryUnderStore } from '../support/memory/memory-under-store.ts';
 import { fakeServices, type FakeServices } from '../http/fake-services.ts';
 import { routesOf } from '../http/route-table.ts';

@@ -46,7 +46,9 @@ test.before(async () => {
 test.serial.beforeEach(() => {
   for (const store of Object.values(stage.stores)) store.setAway(false);
 });
-test.after.always(() => stage.close());
+test.after.always(async () => {
+  await stage.close();
+});
 
 /** The cells of one case. */
 class Cells {
