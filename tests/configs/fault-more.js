@@ -11,6 +11,7 @@ export default {
   ],
   sortTestFiles: longestFirst([
     'origin',
+    'doors',
     'owner',
     'leaving',
     'failpoint',

@@ -7,6 +7,7 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
+import { DOORS as PRODUCT_DOORS } from '../../src/files/door.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { flipCopies } from './damage.ts';
 import { openDoorStage, type StoredFile } from './door-stage.ts';
@@ -135,6 +136,10 @@ async function separate(prefix: string, replicas?: number) {
 const fetchCount = (door: Door, file: StoredFile): number =>
   stage.stores[door.store].fetchCount(file);
 const segmentCount = (file: StoredFile): number => Math.ceil(file.sizeBytes / SEGMENT_BYTES);
+
+test.serial('doors: the matrix has every door of the product, and the data port', (t) => {
+  t.deepEqual(new Set(Object.keys(DOORS)), new Set([...PRODUCT_DOORS, 'peer']));
+});
 
 test.serial('doors: cached here', async (t) => {
   const cells = new Cells();
