@@ -4,7 +4,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hashOf } from '../../src/access/access-list.ts';
 import type { SegmentPlacement } from '../../src/http/services.ts';
-import { dataToken } from '../../src/data/io/data-token.ts';
+import { dataToken } from '../../src/data/io/data-endpoint.ts';
 import { STEADY } from '../support/cluster.ts';
 import type { FaultyOrigin } from '../support/faulty-origin.ts';
 import { freePort } from '../support/free-port.ts';
