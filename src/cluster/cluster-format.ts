@@ -15,7 +15,6 @@
  */
 import { RingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
-import type { ClusterState } from './cluster-state.ts';
 import type { Command } from './commands.ts';
 import { isPresent, type Announcement, type Member } from './member.ts';
 
@@ -90,7 +89,7 @@ const BATCH_FORMAT = 2;
  * Whether the peer responds to requests for many small segments, see `data/batch-request.ts`.
  * @param endpoint the data endpoint of the peer, with `http:` or `https:`
  */
-export function knowsBatches({ members }: ClusterState, endpoint: string): boolean {
+export function knowsBatches({ members }: State, endpoint: string): boolean {
   const announced = endpoint.replace(/^https:/, 'http:');
   for (const member of members.values()) {
     if (member.dataEndpoint === announced) return readsFormat(member, BATCH_FORMAT);

@@ -3,14 +3,14 @@ import type { PeerId } from '../base/ids.ts';
 import type { Announcement } from '../cluster/member.ts';
 import type { PeerNetwork } from '../peer/peer-network.ts';
 import type { Consensus } from '../raft/consensus.ts';
-import { DuplicateIdWatch } from './duplicate-id-watch.ts';
-import { HomeListener } from './entering/home-calls.ts';
-import { FreesInForce } from './frees-in-force.ts';
+import type { DuplicateIdWatch } from './duplicate-id-watch.ts';
+import type { HomeListener } from './entering/home-calls.ts';
+import type { FreesInForce } from './frees-in-force.ts';
 import type { Membership } from './membership.ts';
 import type { PeerCalls } from './peer-calls.ts';
-import { Proposer } from './proposer.ts';
+import type { Proposer } from './proposer.ts';
 import type { ReplicatedState } from './replicated-state.ts';
-import { RingView } from './ring-view.ts';
+import type { RingView } from './ring-view.ts';
 
 export interface ClusterParts {
   readonly self: PeerId;
