@@ -286,3 +286,12 @@ test('health: loads need a leader, membership and a disk; cached reads only a di
   t.deepEqual(reasons({ leader: false, state: 'none' }, 'reads'), []);
   t.deepEqual(reasons({ isDiskOk: false }, 'reads'), ['no cache directory is in service']);
 });
+
+test('remove: by force ends at its deadline, also at a leader whose rounds stand still', async (t) => {
+  const { net, b } = await world();
+  new ForcedRemovals(b.calls).open();
+  const refused = errorOf(b.service.remove(idOf('c'), { force: true }));
+  await pass(net.clock, 20_000, 100);
+  t.is((await net.settle(refused)).code, 'deadline_exceeded');
+  await net.close();
+});
