@@ -4,8 +4,14 @@
  *
  * Only `host` and the `x-amz-` headers are signed. The signing key is derived once a day.
  */
-import { createHmac, hash } from 'node:crypto';
-import { signingKey, uriEncode } from '../../../base/http/sigv4.ts';
+import { hash } from 'node:crypto';
+import {
+  basicTime,
+  signatureOf,
+  signingKey,
+  stringToSign,
+  uriEncode,
+} from '../../../base/http/sigv4.ts';
 
 export interface Credentials {
   readonly accessKeyId: string;
@@ -33,8 +39,7 @@ export class Sigv4Signer {
    */
   linesFor(request: GetRequests, credentials: Credentials): (path: string) => string {
     const { host, region, atMs } = request;
-    const time = new Date(atMs).toISOString().replace(/[-:]|\.\d{3}/g, '');
-    const day = time.slice(0, 8);
+    const time = basicTime(new Date(atMs));
     const headers = Object.entries({
       host,
       'x-amz-content-sha256': EMPTY_SHA256,
@@ -47,21 +52,20 @@ export class Sigv4Signer {
     const canonical = headers.map(([name, value]) => `${name}:${value}\n`).join('');
     const lines = headers.map(([name, value]) => `${name}: ${value}\r\n`).join('');
     const signed = headers.map(([name]) => name).join(';');
-    const scope = `${day}/${region}/s3/aws4_request`;
-    const key = this.#signingKey(credentials.secretAccessKey, day, region);
+    const scope = `${time.slice(0, 8)}/${region}/s3/aws4_request`;
+    const signing = { key: this.#signingKey(credentials.secretAccessKey, scope), time, scope };
     const authorization = `AWS4-HMAC-SHA256 Credential=${credentials.accessKeyId}/${scope},SignedHeaders=${signed}`;
     return (path) => {
-      const digest = hash('sha256', `GET\n${path}\n\n${canonical}\n${signed}\n${EMPTY_SHA256}`);
-      const toSign = `AWS4-HMAC-SHA256\n${time}\n${scope}\n${digest}`;
-      const signature = createHmac('sha256', key).update(toSign).digest('hex');
+      const canonicalRequest = `GET\n${path}\n\n${canonical}\n${signed}\n${EMPTY_SHA256}`;
+      const signature = signatureOf(signing, stringToSign(signing, canonicalRequest));
       return `${lines}authorization: ${authorization},Signature=${signature}\r\n`;
     };
   }
 
-  #signingKey(secret: string, day: string, region: string): Buffer {
-    const of = `${day} ${region} ${secret}`;
+  #signingKey(secret: string, scope: string): Buffer {
+    const of = `${scope} ${secret}`;
     if (this.#key?.of !== of) {
-      this.#key = { of, bytes: signingKey(secret, `${day}/${region}/s3/aws4_request`) };
+      this.#key = { of, bytes: signingKey(secret, scope) };
     }
     return this.#key.bytes;
   }
