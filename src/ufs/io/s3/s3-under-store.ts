@@ -4,6 +4,14 @@
  * This file has the HEAD requests. `lister.ts`, `reader.ts`, `direct.ts` and `writer.ts` do the rest.
  * `current-client.ts` reads credentials again after a refusal, and `errors.ts` classifies errors.
  */
+import type { Readable } from 'node:stream';
+import {
+  GetObjectCommand,
+  HeadObjectCommand,
+  type HeadObjectCommandInput,
+  type HeadObjectCommandOutput,
+  type S3Client,
+} from '@aws-sdk/client-s3';
 import { RingloadError } from '../../../base/errors.ts';
 import type { StopSignal } from '../../../base/stop-signal.ts';
 import { throwIfCancelled } from '../../cancel.ts';
@@ -28,7 +36,7 @@ import { attributesOf } from './attributes.ts';
 import { objectChecksumOf } from './checksum.ts';
 import { CurrentClient } from './current-client.ts';
 import { S3Direct } from './direct.ts';
-import { headObject } from './head.ts';
+import { statusOf } from './errors.ts';
 import { S3Lister } from './lister.ts';
 import { readRange } from './reader.ts';
 import type { S3Parts } from './s3-parts.ts';
@@ -139,5 +147,35 @@ export class S3UnderStore implements UnderStore {
     this.#closing.abort(new RingloadError('cancelled', 'the under store is closed'));
     this.#parts.current.close();
     return Promise.resolve();
+  }
+}
+
+/**
+ * Answers to HEAD have no error code. If the status alone does not explain the refusal, a GET of one
+ * byte gets the error code. If the store accepts the GET, the cause is already corrected (the SDK
+ * corrects its clock offset from a refusal), so the HEAD is sent again.
+ */
+async function headObject(
+  client: S3Client,
+  target: Pick<HeadObjectCommandInput, 'Bucket' | 'Key' | 'IfMatch'>,
+  asked: Pick<HeadObjectCommandInput, 'ChecksumMode' | 'PartNumber'>,
+  signal: AbortSignal,
+): Promise<HeadObjectCommandOutput> {
+  const head = (): Promise<HeadObjectCommandOutput> =>
+    client.send(new HeadObjectCommand({ ...target, ...asked }), { abortSignal: signal });
+  try {
+    return await head();
+  } catch (thrown) {
+    const status = statusOf(thrown);
+    if (status !== 301 && status !== 400 && status !== 403) throw thrown;
+    try {
+      const command = new GetObjectCommand({ ...target, Range: 'bytes=0-0' });
+      const { Body: body } = await client.send(command, { abortSignal: signal });
+      (body as Readable).destroy();
+    } catch (explained) {
+      const reason = statusOf(explained) === status ? explained : thrown;
+      throw Object.assign(reason as Error, { isOfHead: true });
+    }
+    return head();
   }
 }
