@@ -6,7 +6,7 @@ import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { epoch } from '../src/base/ids.ts';
 import type { JobStatus } from '../src/job/report/job-status.ts';
-import { placementKey } from '../src/ring/keys.ts';
+import { placementKey } from '../src/ring/hash-points.ts';
 import { Ring } from '../src/ring/ring.ts';
 import { Cluster } from '../tests/support/cluster.ts';
 import { DEFAULT_TIMERS } from './support/default-timers.ts';

@@ -135,7 +135,7 @@ const GROUPS = {
       'access',
       'types:cluster',
       'cluster/cluster-events.ts',
-      'cluster/job-identity.ts',
+      'cluster/job-record.ts',
       'cluster/rule-book.ts',
       ...FORMS,
       'cache/segment-store.ts',

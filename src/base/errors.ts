@@ -136,6 +136,18 @@ export function toRingloadError(thrown: unknown): RingloadError {
   return new RingloadError('internal', message, { cause: thrown });
 }
 
+/** The fields of a log line about an error. */
+export function errorFields(thrown: unknown): { code: ErrorCode; reason: string } {
+  const { code, message } = toRingloadError(thrown);
+  return { code, reason: message };
+}
+
+/** An error as one text, for reports. */
+export function errorText(thrown: unknown): string {
+  const { code, message } = toRingloadError(thrown);
+  return `${code}: ${message}`;
+}
+
 export function toWireError(thrown: unknown): WireError {
   const error = toRingloadError(thrown);
   return Object.keys(error.details).length === 0

@@ -6,17 +6,20 @@
  * Memory is bounded: one page of the listing, one page of each catalogue, and the segments of one
  * request.
  */
-import { toRingloadError } from '../base/errors.ts';
+import { errorText } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
+import { compareUtf8 } from '../base/text/utf8-order.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import { segmentKeyOf, segmentLengthOf, type SegmentKey } from '../cache/segment-store.ts';
-import { compareUtf8 } from '../base/text/utf8-order.ts';
 import { sortedObjects } from '../ufs/sorted-objects.ts';
 import type { LinkLimit, UfsObject, UnderStore } from '../ufs/under-store.ts';
-import { MergedCatalogue, type KnownFile } from '../verify/merged-catalogue.ts';
-import { CheckTotals } from './check-totals.ts';
-import type { CheckedFile, CheckEvent, FileState, CheckList } from './report.ts';
-import type { CacheNetwork, CachePlacement } from './cache-network.ts';
+import {
+  MergedCatalogue,
+  type KnownFile,
+  type CatalogueNetwork,
+  type CataloguePlacement,
+} from '../verify/merged-catalogue.ts';
+import type { CheckedFile, CheckEvent, FileState, CheckList, CheckedDirectory } from './report.ts';
 
 export interface CheckOptions extends LinkLimit {
   readonly path: string;
@@ -24,8 +27,11 @@ export interface CheckOptions extends LinkLimit {
   readonly shows?: ((record: FileRecord) => Promise<boolean>) | undefined;
   /** Absent: the under store is not asked. */
   readonly store?: UnderStore;
-  readonly network: CacheNetwork;
-  readonly placement: CachePlacement;
+  readonly network: CatalogueNetwork & {
+    /** The response is in the order of `keys`. @throws peer_unreachable, … */
+    holds(peer: PeerId, keys: readonly SegmentKey[]): Promise<readonly boolean[]>;
+  };
+  readonly placement: CataloguePlacement;
   /** Segment size of files that no load has stored. */
   readonly segmentSizeBytes: number;
   /** The record that is in force, if homes have different ones. */
@@ -97,9 +103,8 @@ async function* foundFiles(
       if (isKnown) next = await known.next();
     }
   } catch (thrown) {
-    const { code, message } = toRingloadError(thrown);
     signal.throwIfAborted();
-    onStoreError(`${code}: ${message}`);
+    onStoreError(errorText(thrown));
     isListed = false;
   }
   for (; !next.done; next = await known.next()) yield* rest();
@@ -259,4 +264,43 @@ export async function* listed(
 function directoryOf(root: string, file: CheckedFile): string | undefined {
   const end = file.path.indexOf('/', root.length + 1);
   return end === -1 ? undefined : file.path.slice(0, end);
+}
+
+/** Sums over checked files. */
+class CheckTotals {
+  readonly #path: string;
+  #files = 0;
+  #sizeBytes = 0;
+  #residentFiles = 0;
+  readonly #states = { loaded: 0, outdated: 0, 'not-loaded': 0, gone: 0, unchecked: 0 };
+  readonly #replicaBytes: number[] = [];
+  readonly #peerBytes = new Map<PeerId, number>();
+
+  constructor(path: string) {
+    this.#path = path;
+  }
+
+  add({ sizeBytes, state, replicaBytes, peerBytes }: CheckedFile): void {
+    this.#files += 1;
+    this.#sizeBytes += sizeBytes;
+    this.#states[state] += 1;
+    if ((replicaBytes[0] ?? 0) === sizeBytes) this.#residentFiles += 1;
+    for (const [copy, bytes] of replicaBytes.entries())
+      this.#replicaBytes[copy] = (this.#replicaBytes[copy] ?? 0) + bytes;
+    for (const [peer, bytes] of Object.entries(peerBytes) as [PeerId, number][])
+      this.#peerBytes.set(peer, (this.#peerBytes.get(peer) ?? 0) + bytes);
+  }
+
+  sums(): CheckedDirectory {
+    return {
+      path: this.#path,
+      files: this.#files,
+      sizeBytes: this.#sizeBytes,
+      residentFiles: this.#residentFiles,
+      residentBytes: this.#replicaBytes[0] ?? 0,
+      states: { ...this.#states },
+      replicaBytes: [...this.#replicaBytes],
+      peerBytes: Object.fromEntries(this.#peerBytes),
+    };
+  }
 }

@@ -8,12 +8,14 @@
  */
 import { BoundedMap } from '../base/bounded-map.ts';
 import { sleep, withTimeout, type Clock } from '../base/clock.ts';
-import { toRingloadError } from '../base/errors.ts';
+import { errorFields } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
+import type { FileCatalog } from '../cache/file-catalog.ts';
+import type { SegmentKey, SegmentStore } from '../cache/segment-store.ts';
 import type { ClusterState } from '../cluster/cluster-state.ts';
-import type { FreeRecord } from '../cluster/frees.ts';
-import { freeLocally, type FreeingParts } from './free-locally.ts';
+import { type FreeRecord, coversRecord, keepReason } from '../cluster/frees.ts';
+import { isAtOrBelow } from '../ufs/path.ts';
 import { NOTHING_FREED, plus, type FreedAmounts } from './report.ts';
 
 export interface FreeExecutorOptions {
@@ -123,11 +125,7 @@ export class FreeExecutor {
 
   #warn(thrown: unknown): void {
     if (this.#stop.signal.aborted) return;
-    const { code, message } = toRingloadError(thrown);
-    this.#options.logger.warn('freed files are not deleted yet, will retry', {
-      code,
-      reason: message,
-    });
+    this.#options.logger.warn('freed files are not deleted yet, will retry', errorFields(thrown));
   }
 
   /** Adds the amounts of a repeated attempt to those of the first. */
@@ -139,5 +137,95 @@ export class FreeExecutor {
       records: (known?.records ?? 0) + amounts.records,
       freed: plus(freed, amounts.freed),
     });
+  }
+}
+
+export interface FreeingParts {
+  readonly store: Pick<SegmentStore, 'segments' | 'free'>;
+  readonly catalog: Pick<FileCatalog, 'scan' | 'deleteAll'>;
+}
+
+const PAGE_MAX_COUNT = 500;
+/** Number of segments that are deleted at a time, so that one sync covers many. */
+const BATCH_MAX_COUNT = 256;
+
+/** A free, and what was deleted and kept for it so far. */
+interface FreeSum {
+  readonly free: FreeRecord;
+  amounts: FreedAmounts;
+}
+
+/**
+ * Deletes on one peer what frees cover. The file records go first, so that no repair restores the
+ * segments. Then every segment goes, in any version, whether a load or a read stored it. Several
+ * frees are done in one walk over the caches.
+ *
+ * Invariant: files that jobs were loading when the cluster agreed on the free, leased segments, and
+ * segments that rules pin, are kept.
+ * @param frees sorted by number. Resolves with the amounts of each free, in the same order.
+ */
+async function freeLocally(
+  parts: FreeingParts,
+  frees: readonly FreeRecord[],
+  signal: AbortSignal,
+): Promise<readonly FreedAmounts[]> {
+  const sums: FreeSum[] = [];
+  for (const free of frees) {
+    const records = await freeRecords(parts, free, signal);
+    sums.push({ free, amounts: { ...NOTHING_FREED, records } });
+  }
+  await freeSegments(parts, sums, signal);
+  return sums.map(({ amounts }) => amounts);
+}
+
+async function freeRecords(
+  { catalog }: FreeingParts,
+  free: FreeRecord,
+  signal: AbortSignal,
+): Promise<number> {
+  let count = 0;
+  for (let after: string | undefined; ;) {
+    signal.throwIfAborted();
+    const request = { root: free.path, limit: PAGE_MAX_COUNT };
+    const page = await catalog.scan(after === undefined ? request : { ...request, after });
+    after = page.at(-1)?.path;
+    const freed = page.filter((record) => coversRecord(free, record));
+    await catalog.deleteAll(freed.map(({ path }) => path));
+    count += freed.length;
+    if (after === undefined || page.length < PAGE_MAX_COUNT) return count;
+  }
+}
+
+async function freeSegments(
+  parts: FreeingParts,
+  sums: readonly FreeSum[],
+  signal: AbortSignal,
+): Promise<void> {
+  let batch: Promise<void>[] = [];
+  for await (const { key, lengthBytes } of parts.store.segments()) {
+    const meant = sums.filter(({ free }) => isAtOrBelow(free.path, key.path));
+    if (meant.length === 0) continue;
+    signal.throwIfAborted();
+    batch.push(freeOne(parts, { key, lengthBytes }, meant));
+    if (batch.length < BATCH_MAX_COUNT) continue;
+    await Promise.all(batch);
+    batch = [];
+  }
+  await Promise.all(batch);
+}
+
+async function freeOne(
+  { store }: FreeingParts,
+  { key, lengthBytes }: { readonly key: SegmentKey; readonly lengthBytes: number },
+  meant: readonly FreeSum[],
+): Promise<void> {
+  for (const sum of meant) {
+    const outcome = keepReason(sum.free, key.path) ?? (await store.free(key));
+    // A segment that moves during the walk may be seen twice. It is still deleted and counted only
+    // once.
+    if (outcome === 'missing') continue;
+    const amount = plus(sum.amounts[outcome], { segments: 1, bytes: lengthBytes });
+    sum.amounts = { ...sum.amounts, [outcome]: amount };
+    if (outcome === 'freed') return;
   }
 }

@@ -3,14 +3,13 @@ import type { JobId, PeerId } from '../base/ids.ts';
 import { gather, ifUnknown, type Call } from '../base/peer-call.ts';
 import type { FileCatalog, FileRecord, ScanRequest } from '../cache/file-catalog.ts';
 import { segmentKeyOf, type SegmentStore } from '../cache/segment-store.ts';
-import type { CachePlacement } from './cache-network.ts';
 import type { ClusterState } from '../cluster/cluster-state.ts';
 import { adminPinsOf, type RuleBook } from '../cluster/rule-book.ts';
 import type { CachedFile, Caches } from '../job/leader/deleted-files.ts';
 import type { FileReader } from '../files/file-reader.ts';
 import type { DiscardedFile } from '../job/protocol.ts';
 import { comparePaths } from '../ufs/path.ts';
-import { MergedCatalogue } from '../verify/merged-catalogue.ts';
+import { MergedCatalogue, type CataloguePlacement } from '../verify/merged-catalogue.ts';
 
 /** Segments that are dropped at a time, so that one sync covers many. */
 const DROP_MAX_COUNT = 256;
@@ -22,7 +21,7 @@ export interface RemovalLinkOptions {
     readonly scan: Call<ScanRequest, readonly FileRecord[]>;
     readonly taskDiscard: Call<DiscardedFile>;
   };
-  readonly ring: { readPlacement(): CachePlacement };
+  readonly ring: { readPlacement(): CataloguePlacement };
   readonly state: { readonly current: ClusterState };
   readonly catalog: FileCatalog;
   readonly store: Pick<SegmentStore, 'drop'>;

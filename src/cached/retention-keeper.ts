@@ -3,7 +3,7 @@
  * quotas changes. Removes expired segments regularly.
  */
 import type { Clock, Timer } from '../base/clock.ts';
-import { toRingloadError } from '../base/errors.ts';
+import { toRingloadError, errorFields } from '../base/errors.ts';
 import type { Logger } from '../base/logger.ts';
 import {
   DEFAULT_POLICY,
@@ -66,11 +66,10 @@ export class RetentionKeeper {
     if (this.#seen?.book === book && this.#seen.share === share) return;
     this.#seen = { book, share };
     store.setRetention(retentionOf(book, share)).catch((thrown: unknown) => {
-      const { code, message } = toRingloadError(thrown);
-      logger.warn('the rules of paths could not be applied to all cached segments', {
-        code,
-        reason: message,
-      });
+      logger.warn(
+        'the rules of paths could not be applied to all cached segments',
+        errorFields(thrown),
+      );
     });
     this.#scheduleSweep();
   }

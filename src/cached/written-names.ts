@@ -6,6 +6,7 @@
  * that load and all earlier ones; no clock of this peer is involved. Notes are bounded: when there are too
  * many, those of the fullest directory become one note of the directory.
  */
+import { groupBy } from '../base/group-by.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import type { ClusterState } from '../cluster/cluster-state.ts';
 import { type JobRecord, rootsOf } from '../cluster/job-record.ts';
@@ -94,11 +95,7 @@ export class WrittenNames {
 
   /** Moves the notes of the fullest directory up to it. False if all notes are of whole buckets. */
   #shrink(): boolean {
-    const parents = new Map<string, string[]>();
-    for (const path of this.#notes.keys()) {
-      const [, parent] = pathsUpwards(path);
-      if (parent !== undefined) parents.set(parent, [...(parents.get(parent) ?? []), path]);
-    }
+    const parents = groupBy(this.#notes.keys(), (path) => pathsUpwards(path).slice(1, 2));
     const [fullest] = [...parents].sort(
       ([a, x], [b, y]) => y.length - x.length || b.length - a.length,
     );

@@ -4,33 +4,21 @@
  * records that they cover may still be on their way between peers.
  */
 import type { PeerId } from '../base/ids.ts';
+import { done, refuse, type Applied, type ClusterState } from './cluster-state.ts';
 import { isAtOrBelow } from '../ufs/path.ts';
-import { done, refuse, type Applied } from './applied.ts';
-import type { ClusterState } from './cluster-state.ts';
 import type { CommandOf } from './commands.ts';
 import type { FreeRecord } from './frees.ts';
 import { isActiveState, rootsOf } from './job-record.ts';
 import { isPresent, presentIds } from './member.ts';
-import { RootSearch } from './root-search.ts';
+import { RootSearch } from './root-set.ts';
 
 /** Most frees that may wait for members. Beyond it a free is refused until the absent members are back or removed. */
 export const OPEN_FREE_MAX_COUNT = 1000;
 /** Most finished frees that the state keeps. */
 const DONE_FREE_MAX_COUNT = 100;
 
-export function applyFreeCommand(
-  state: ClusterState,
-  command: CommandOf<'cache.free' | 'cache.freed'>,
-): Applied {
-  return command.kind === 'cache.free' ? free(state, command) : freed(state, command);
-}
-
-/** Frees what is cached of a removed mount, but for the mounts inside it that stay. */
-export function freeMount(state: ClusterState, path: string, kept: readonly string[]): Applied {
-  return free(state, { path, evenPinned: true }, kept);
-}
-
-function free(
+/** @param kept mounts inside a removed mount that stay: what is cached of them is not freed. */
+export function free(
   state: ClusterState,
   { path, evenPinned }: Pick<CommandOf<'cache.free'>, 'path' | 'evenPinned'>,
   kept: readonly string[] = [],
@@ -61,7 +49,7 @@ function free(
   return done({ ...state, jobs, lastFree: number, frees }, { number });
 }
 
-function freed(state: ClusterState, { peer, number }: CommandOf<'cache.freed'>): Applied {
+export function freed(state: ClusterState, { peer, number }: CommandOf<'cache.freed'>): Applied {
   const isMeant = (each: FreeRecord): boolean =>
     each.number <= number && each.waitsFor.includes(peer);
   if (!state.frees.some(isMeant)) return done(state, {});

@@ -1,42 +1,18 @@
 /** Commands about load jobs. The table of states is in docs/LOAD.md. */
 import { term } from '../base/ids.ts';
-import { unreachable } from '../base/invariant.ts';
-import { done, refuse, type Applied } from './applied.ts';
-import { newestJobOf, type ClusterState } from './cluster-state.ts';
+import { done, refuse, type Applied, newestJobOf, type ClusterState } from './cluster-state.ts';
 import type { CommandOf, SubmitResult } from './commands.ts';
 import {
   isActiveState,
   NO_EPOCH,
   rootsOf,
   runElapsedOf,
+  type JobCheckpoint,
   type JobRecord,
   type RecordedSpec,
 } from './job-record.ts';
 import { isOnRing } from './member.ts';
-import { RootSearch } from './root-search.ts';
-
-type JobCommand = CommandOf<
-  'job.submit' | 'job.stop' | 'job.retry' | 'job.checkpoint' | 'job.finish' | 'job.prune'
->;
-
-export function applyJobCommand(state: ClusterState, command: JobCommand): Applied {
-  switch (command.kind) {
-    case 'job.submit':
-      return submit(state, command);
-    case 'job.stop':
-      return stop(state, command);
-    case 'job.retry':
-      return retry(state, command);
-    case 'job.checkpoint':
-      return checkpoint(state, command);
-    case 'job.finish':
-      return finish(state, command);
-    case 'job.prune':
-      return prune(state, command);
-    default:
-      return unreachable(command);
-  }
-}
+import { RootSearch } from './root-set.ts';
 
 /** Most ended jobs that the state keeps; the oldest are dropped first. */
 export const ENDED_JOB_MAX_COUNT = 1000;
@@ -45,17 +21,21 @@ export const ENDED_JOB_MAX_COUNT = 1000;
  * While a job of the same path is active, answers with that job. Resumes a stopped job of the path.
  * Otherwise starts a new job.
  */
-function submit(state: ClusterState, command: CommandOf<'job.submit'>): Applied {
+export function submit(state: ClusterState, command: CommandOf<'job.submit'>): Applied {
   const known = state.jobs.get(command.jobId) ?? newestJobOf(state, command.spec);
   if (known && isActiveState(known.state)) {
-    return answer(state, { jobId: known.id, outcome: 'already-running' });
+    return done(state, { jobId: known.id, outcome: 'already-running' } satisfies SubmitResult);
   }
-  if (known?.id === command.jobId) return answer(state, { jobId: known.id, outcome: 'created' });
+  if (known?.id === command.jobId)
+    return done(state, { jobId: known.id, outcome: 'created' } satisfies SubmitResult);
   const refusal = refuseSubmission(state, command);
   if (refusal) return refusal;
   if (known?.state === 'STOPPED') {
     const resumed = startRun(withSpec(known, command.spec), command.atMs);
-    return answer(withJob(state, resumed), { jobId: known.id, outcome: 'resumed' });
+    return done(withJob(state, resumed), {
+      jobId: known.id,
+      outcome: 'resumed',
+    } satisfies SubmitResult);
   }
   const created: JobRecord = {
     id: command.jobId,
@@ -67,7 +47,10 @@ function submit(state: ClusterState, command: CommandOf<'job.submit'>): Applied 
     runStartedAtMs: command.atMs,
     elapsedBeforeMs: 0,
   };
-  return answer(withJob(forgetOldest(state), created), { jobId: created.id, outcome: 'created' });
+  return done(withJob(forgetOldest(state), created), {
+    jobId: created.id,
+    outcome: 'created',
+  } satisfies SubmitResult);
 }
 
 /** The job with the spec of this request. Under another spec it lists again from the start. */
@@ -145,14 +128,14 @@ function loadedText({ path, paths, index }: RecordedSpec): string {
   return paths === undefined ? path : `${String(paths.length)} paths from ${path} on`;
 }
 
-function stop(state: ClusterState, command: CommandOf<'job.stop'>): Applied {
+export function stop(state: ClusterState, command: CommandOf<'job.stop'>): Applied {
   const job = state.jobs.get(command.jobId);
   if (!job || !isActiveState(job.state)) return done(state, { stopped: false });
   const stopped: JobRecord = { ...timed(job, command), state: 'STOPPED', endedAtMs: command.atMs };
   return done(withJob(state, stopped), { stopped: true });
 }
 
-function retry(state: ClusterState, command: CommandOf<'job.retry'>): Applied {
+export function retry(state: ClusterState, command: CommandOf<'job.retry'>): Applied {
   const job = state.jobs.get(command.jobId);
   if (!job) return refuse(state, 'not_found', `no job has the id ${command.jobId}`);
   if (isActiveState(job.state)) return done(state, { jobId: job.id });
@@ -176,7 +159,7 @@ function isStale(
   return !job || !isActiveState(job.state) || command.run !== job.run || command.term < job.term;
 }
 
-function checkpoint(state: ClusterState, command: CommandOf<'job.checkpoint'>): Applied {
+export function checkpoint(state: ClusterState, command: CommandOf<'job.checkpoint'>): Applied {
   const job = state.jobs.get(command.jobId);
   if (!job || isStale(job, command)) return refuse(state, 'stale_term', staleMessage(command));
   const next: JobRecord = {
@@ -188,7 +171,7 @@ function checkpoint(state: ClusterState, command: CommandOf<'job.checkpoint'>): 
   return done(withJob(state, next), null);
 }
 
-function finish(state: ClusterState, command: CommandOf<'job.finish'>): Applied {
+export function finish(state: ClusterState, command: CommandOf<'job.finish'>): Applied {
   const job = state.jobs.get(command.jobId);
   if (!job || isStale(job, command)) return refuse(state, 'stale_term', staleMessage(command));
   if (isOvertaken(job, command)) {
@@ -237,7 +220,7 @@ function staleMessage(command: {
   return `job ${command.jobId}: a command of run ${String(command.run)}, term ${String(command.term)} is out of date`;
 }
 
-function prune(state: ClusterState, command: CommandOf<'job.prune'>): Applied {
+export function prune(state: ClusterState, command: CommandOf<'job.prune'>): Applied {
   const named = new Set(command.jobIds);
   const kept = [...state.jobs].filter(([, job]) => isActiveState(job.state) || !named.has(job.id));
   return done({ ...state, jobs: new Map(kept) }, { pruned: state.jobs.size - kept.length });
@@ -268,16 +251,12 @@ function startRun(job: JobRecord, atMs: number): JobRecord {
  * Settled files stay counted. Their leases ended with the run, so the epoch is reset: that makes another
  * pass follow.
  */
-function resumePass(
-  before: NonNullable<JobRecord['checkpoint']>,
-): NonNullable<JobRecord['checkpoint']> {
+function resumePass(before: JobCheckpoint): JobCheckpoint {
   return before.cursor === undefined ? before : { ...before, epoch: NO_EPOCH };
 }
 
 /** Lists again from the start: owners recognise what they hold, and the files that failed are loaded. */
-function restartPass(
-  before: NonNullable<JobRecord['checkpoint']>,
-): NonNullable<JobRecord['checkpoint']> {
+function restartPass(before: JobCheckpoint): JobCheckpoint {
   return {
     pass: 1,
     epoch: before.epoch,
@@ -293,8 +272,4 @@ function withJob(state: ClusterState, job: JobRecord): ClusterState {
   const jobs = new Map(state.jobs);
   jobs.set(job.id, job);
   return { ...state, jobs };
-}
-
-function answer(state: ClusterState, result: SubmitResult): Applied {
-  return done(state, result);
 }

@@ -1,8 +1,8 @@
 /** Commands about members: admission, announcements, liveness, departure, and the ring's epoch. */
 import { epoch, raftId, type PeerId } from '../base/ids.ts';
-import { unreachable } from '../base/invariant.ts';
+import { done, refuse, type Applied, type ClusterState } from './cluster-state.ts';
 import { WEIGHT_MAX, WEIGHT_MIN } from '../ring/hash-points.ts';
-import { done, refuse, type Applied } from './applied.ts';
+import type { CommandOf } from './commands.ts';
 import {
   announcedFormat,
   CLUSTER_FORMAT,
@@ -11,52 +11,19 @@ import {
   readsFormat,
   startsOf,
 } from './cluster-format.ts';
-import type { ClusterState } from './cluster-state.ts';
-import type { CommandOf } from './commands.ts';
 import { isOnRing, type Announcement, type Member, type MemberState } from './member.ts';
-
-type MemberCommand = CommandOf<
-  | 'cluster.create'
-  | 'cluster.useFormat'
-  | 'member.admit'
-  | 'member.announce'
-  | 'member.judge'
-  | 'member.drain'
-  | 'member.remove'
->;
 
 /** Longest text in an announcement, in characters. */
 const TEXT_MAX_LENGTH = 512;
 
-export function applyMemberCommand(state: ClusterState, command: MemberCommand): Applied {
-  switch (command.kind) {
-    case 'cluster.create':
-      return createCluster(state, command);
-    case 'cluster.useFormat':
-      return useFormat(state, command);
-    case 'member.admit':
-      return admitJoiner(state, command);
-    case 'member.announce':
-      return announce(state, command);
-    case 'member.judge':
-      return judge(state, command);
-    case 'member.drain':
-      return changeState(state, command.id, 'draining', command.atMs);
-    case 'member.remove':
-      return changeState(state, command.id, 'left', command.atMs);
-    default:
-      return unreachable(command);
-  }
-}
-
-function createCluster(state: ClusterState, command: CommandOf<'cluster.create'>): Applied {
+export function createCluster(state: ClusterState, command: CommandOf<'cluster.create'>): Applied {
   if (state.clusterId !== undefined) return done(state, { clusterId: state.clusterId });
   const founder = pickAnnouncement(command.founder);
   if (typeof founder === 'string') return refuse(state, 'invalid_argument', founder);
   return admit({ ...state, clusterId: command.clusterId }, founder, command.atMs);
 }
 
-function useFormat(state: ClusterState, command: CommandOf<'cluster.useFormat'>): Applied {
+export function useFormat(state: ClusterState, command: CommandOf<'cluster.useFormat'>): Applied {
   const { format, starts } = command;
   if (state.format >= format) return done(state, null);
   // Why not `mayUseFormat`: what members announced may be missing in the state of some peers, and all
@@ -69,7 +36,7 @@ function useFormat(state: ClusterState, command: CommandOf<'cluster.useFormat'>)
   return done({ ...state, format }, null);
 }
 
-function admitJoiner(state: ClusterState, command: CommandOf<'member.admit'>): Applied {
+export function admitJoiner(state: ClusterState, command: CommandOf<'member.admit'>): Applied {
   // Why: the first Raft number belongs to the founder; an earlier joiner would take it.
   if (state.clusterId === undefined) {
     return refuse(state, 'no_leader', 'the cluster is still being founded');
@@ -101,7 +68,7 @@ function admit(state: ClusterState, announced: Announcement, atMs: number): Appl
   return done(next, { raftId: member.raftId });
 }
 
-function announce(state: ClusterState, command: CommandOf<'member.announce'>): Applied {
+export function announce(state: ClusterState, command: CommandOf<'member.announce'>): Applied {
   const announced = pickAnnouncement(command.member);
   if (typeof announced === 'string') return refuse(state, 'invalid_argument', announced);
   const known = state.members.get(announced.id);
@@ -131,7 +98,7 @@ function refuseVersion(state: ClusterState, what: string, { id, ...peer }: Annou
 }
 
 /** Ignores a verdict about an earlier start of the peer: it says nothing about the current process. */
-function judge(state: ClusterState, command: CommandOf<'member.judge'>): Applied {
+export function judge(state: ClusterState, command: CommandOf<'member.judge'>): Applied {
   const known = state.members.get(command.id);
   const judgeable =
     known && (known.state === 'up' || known.state === 'suspect' || known.state === 'down');
@@ -140,7 +107,12 @@ function judge(state: ClusterState, command: CommandOf<'member.judge'>): Applied
   return changeState(state, command.id, command.verdict, command.atMs);
 }
 
-function changeState(state: ClusterState, id: PeerId, to: MemberState, atMs: number): Applied {
+export function changeState(
+  state: ClusterState,
+  id: PeerId,
+  to: MemberState,
+  atMs: number,
+): Applied {
   const known = state.members.get(id);
   if (!known) return refuse(state, 'not_found', `no member has the id ${id}`);
   if (known.state === to || known.state === 'left') return done(state, { epoch: state.epoch });

@@ -1,32 +1,15 @@
 /** Commands about the cluster's mounts. What a mount may say is checked before it is proposed. */
-import { unreachable } from '../base/invariant.ts';
+import { done, refuse, type Applied, type ClusterState } from './cluster-state.ts';
 import { isAtOrBelow } from '../ufs/path.ts';
-import { freeMount } from './apply-free.ts';
-import { done, refuse, type Applied } from './applied.ts';
-import type { ClusterState } from './cluster-state.ts';
+import { free } from './apply-free.ts';
 import type { CommandOf } from './commands.ts';
 import { isActiveState, rootsOf, type JobRecord } from './job-record.ts';
 import { changedMount } from './mount-record.ts';
 
-type MountCommand = CommandOf<'mount.add' | 'mount.set' | 'mount.remove'>;
-
 /** Most mounts of a cluster, as many as a configuration may have. */
 export const MOUNT_MAX_COUNT = 1000;
 
-export function applyMountCommand(state: ClusterState, command: MountCommand): Applied {
-  switch (command.kind) {
-    case 'mount.add':
-      return add(state, command);
-    case 'mount.set':
-      return set(state, command);
-    case 'mount.remove':
-      return remove(state, command);
-    default:
-      return unreachable(command);
-  }
-}
-
-function add(state: ClusterState, command: CommandOf<'mount.add'>): Applied {
+export function addMount(state: ClusterState, command: CommandOf<'mount.add'>): Applied {
   const mount = changedMount({ path: command.mount.path }, command.mount);
   const { path } = mount;
   const known = state.mounts.get(path);
@@ -43,7 +26,7 @@ function add(state: ClusterState, command: CommandOf<'mount.add'>): Applied {
   return done({ ...state, mounts: new Map(state.mounts).set(path, mount) }, { mount });
 }
 
-function set(state: ClusterState, { path, changes }: CommandOf<'mount.set'>): Applied {
+export function setMount(state: ClusterState, { path, changes }: CommandOf<'mount.set'>): Applied {
   const known = state.mounts.get(path);
   if (!known) return refuse(state, 'not_found', `the cluster has no mount ${path}`);
   const mount = changedMount(known, changes);
@@ -55,7 +38,7 @@ function set(state: ClusterState, { path, changes }: CommandOf<'mount.set'>): Ap
  * may be mounted at the same path later, and nothing of this one may be taken for its data. Mounts
  * inside this one keep their loads and their data.
  */
-function remove(state: ClusterState, command: CommandOf<'mount.remove'>): Applied {
+export function removeMount(state: ClusterState, command: CommandOf<'mount.remove'>): Applied {
   const { path } = command;
   if (!state.mounts.has(path)) return done(state, { removed: false });
   const mounts = new Map(state.mounts);
@@ -65,7 +48,7 @@ function remove(state: ClusterState, command: CommandOf<'mount.remove'>): Applie
   );
   const rest = { ...state, mounts };
   if (kept.includes(path)) return done(rest, { removed: true });
-  const freed = freeMount(withEndedLoads(rest, command, kept), path, kept);
+  const freed = free(withEndedLoads(rest, command, kept), { path, evenPinned: true }, kept);
   return freed.result.ok ? done(freed.state, { removed: true }) : { ...freed, state };
 }
 

@@ -1,14 +1,13 @@
 /** Commands about path rules. What a rule may say is checked before it is proposed. */
 import { RULE_FIELDS, type PathRule } from '../base/path-rule.ts';
-import { done, refuse, type Applied } from './applied.ts';
-import type { ClusterState } from './cluster-state.ts';
+import { done, refuse, type Applied, type ClusterState } from './cluster-state.ts';
 import type { CommandOf } from './commands.ts';
 
 /** Most rules of a cluster. Why there is a limit: each read looks rules up, and each snapshot holds them all. */
 export const RULE_MAX_COUNT = 1000;
 
 /** Sets or removes fields of a rule. A rule without fields is removed. */
-export function applyRuleCommand(state: ClusterState, command: CommandOf<'rule.set'>): Applied {
+export function setRule(state: ClusterState, command: CommandOf<'rule.set'>): Applied {
   const { path, changes } = command;
   const known = state.rules.get(path);
   const fields = new Map<string, unknown>(Object.entries(known ?? {}));
@@ -27,7 +26,7 @@ export function applyRuleCommand(state: ClusterState, command: CommandOf<'rule.s
  * A load pins its path for a time. A pin that was set for ever stays, and a later time wins over an
  * earlier one.
  */
-export function applyKeepCommand(
+export function keepPath(
   state: ClusterState,
   { path, untilMs, atMs }: CommandOf<'rule.keep'>,
 ): Applied {

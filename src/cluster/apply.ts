@@ -3,45 +3,63 @@
  * on the same state gives the same bytes on every peer.
  */
 import { invariant, unreachable } from '../base/invariant.ts';
-import { applyFreeCommand, withOvertakenFrees, withoutGoneMembers } from './apply-free.ts';
-import { applyJobCommand } from './apply-job.ts';
-import { applyMemberCommand } from './apply-member.ts';
-import { applyMountCommand } from './apply-mount.ts';
-import { applyKeepCommand, applyRuleCommand } from './apply-rule.ts';
-import type { ClusterState } from './cluster-state.ts';
-import type { Applied } from './applied.ts';
+import { free, freed, withOvertakenFrees, withoutGoneMembers } from './apply-free.ts';
+import { checkpoint, finish, prune, retry, stop, submit } from './apply-job.ts';
+import {
+  admitJoiner,
+  announce,
+  changeState,
+  createCluster,
+  judge,
+  useFormat,
+} from './apply-member.ts';
+import { addMount, removeMount, setMount } from './apply-mount.ts';
+import { keepPath, setRule } from './apply-rule.ts';
+import type { ClusterState, Applied } from './cluster-state.ts';
 import type { Command } from './commands.ts';
 
 export function apply(state: ClusterState, command: Command): Applied {
   switch (command.kind) {
     case 'cluster.create':
+      return createCluster(state, command);
     case 'cluster.useFormat':
+      return useFormat(state, command);
     case 'member.admit':
+      return admitJoiner(state, command);
     case 'member.announce':
+      return announce(state, command);
     case 'member.judge':
+      return judge(state, command);
     case 'member.drain':
-      return applyMemberCommand(state, command);
+      return changeState(state, command.id, 'draining', command.atMs);
     case 'member.remove':
-      return followedBy(withoutGoneMembers, applyMemberCommand(state, command));
+      return followedBy(withoutGoneMembers, changeState(state, command.id, 'left', command.atMs));
     case 'job.submit':
+      return followedBy(withOvertakenFrees, submit(state, command));
     case 'job.retry':
-      return followedBy(withOvertakenFrees, applyJobCommand(state, command));
+      return followedBy(withOvertakenFrees, retry(state, command));
     case 'job.stop':
+      return stop(state, command);
     case 'job.checkpoint':
+      return checkpoint(state, command);
     case 'job.finish':
+      return finish(state, command);
     case 'job.prune':
-      return applyJobCommand(state, command);
+      return prune(state, command);
     case 'rule.set':
-      return applyRuleCommand(state, command);
+      return setRule(state, command);
     case 'rule.keep':
-      return applyKeepCommand(state, command);
+      return keepPath(state, command);
     case 'mount.add':
+      return addMount(state, command);
     case 'mount.set':
+      return setMount(state, command);
     case 'mount.remove':
-      return applyMountCommand(state, command);
+      return removeMount(state, command);
     case 'cache.free':
+      return free(state, command);
     case 'cache.freed':
-      return applyFreeCommand(state, command);
+      return freed(state, command);
     default:
       return unreachable(command);
   }

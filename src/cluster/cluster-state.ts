@@ -4,12 +4,20 @@
  * States are immutable: `apply` returns a new one, so a reader may keep the state that it has. Equal
  * states are serialised to equal bytes on every peer.
  */
+import { RingloadError, toWireError, type ErrorCode } from '../base/errors.ts';
 import { epoch, type ClusterId, type Epoch, type JobId, type PeerId } from '../base/ids.ts';
 import type { PathRule } from '../base/path-rule.ts';
 import { CLUSTER_FORMAT, FIRST_FORMAT, newerFormat } from './cluster-format.ts';
+import type { CommandResult } from './commands.ts';
 import type { FreeRecord } from './frees.ts';
-import { isMeant, isSameLoad, type JobRef } from './job-identity.ts';
-import { isActiveState, type JobRecord, type RecordedSpec } from './job-record.ts';
+import {
+  isMeant,
+  isSameLoad,
+  type JobRef,
+  isActiveState,
+  type JobRecord,
+  type RecordedSpec,
+} from './job-record.ts';
 import type { Member } from './member.ts';
 import type { MountRecord } from './mount-record.ts';
 
@@ -121,4 +129,18 @@ export function parseState(serialized: string): ClusterState {
     frees: raw.frees ?? [],
     mounts: new Map((raw.mounts ?? []).map((mount) => [mount.path, mount])),
   };
+}
+
+/** The result of applying a command: the next state, and the answer to the proposer. */
+export interface Applied {
+  readonly state: ClusterState;
+  readonly result: CommandResult;
+}
+
+export function done(state: ClusterState, value: unknown): Applied {
+  return { state, result: { ok: true, value } };
+}
+
+export function refuse(state: ClusterState, code: ErrorCode, message: string): Applied {
+  return { state, result: { ok: false, error: toWireError(new RingloadError(code, message)) } };
 }

@@ -7,6 +7,7 @@
  * Frees are numbered. The record of a loaded file carries the number of the newest free that was known
  * when its load was ordered, and only a later free covers the record.
  */
+import { groupBy } from '../base/group-by.ts';
 import type { JobId, PeerId } from '../base/ids.ts';
 import { RootSet } from './root-set.ts';
 import { pathsUpwards } from './rule-book.ts';
@@ -65,15 +66,11 @@ export function keepReason(
 /** Looks frees up by path. */
 export class FreeTable {
   readonly #lastFree: number;
-  readonly #byPath = new Map<string, FreeRecord[]>();
+  readonly #byPath: ReadonlyMap<string, readonly FreeRecord[]>;
 
   constructor(lastFree: number, frees: readonly FreeRecord[]) {
     this.#lastFree = lastFree;
-    for (const free of frees) {
-      const known = this.#byPath.get(free.path) ?? [];
-      known.push(free);
-      this.#byPath.set(free.path, known);
-    }
+    this.#byPath = groupBy(frees, ({ path }) => [path]);
   }
 
   /** Whether a free covers the record: the record counts as removed. */

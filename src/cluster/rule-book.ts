@@ -3,8 +3,8 @@
  * whole names: a rule for `s3://b/a` does not apply to `s3://b/ab`. When several rules that apply set the
  * same field, the one with the longest path wins. Quotas are the exception: all of them apply.
  */
-import type { PathRule } from '../base/path-rule.ts';
-import { isAtOrBelow } from '../ufs/path.ts';
+import { type PathRule, parseFreshness, type Freshness } from '../base/path-rule.ts';
+import { isAtOrBelow, canonicalRoot } from '../ufs/path.ts';
 
 export type Effective = Omit<PathRule, 'path' | 'quotaBytes'>;
 
@@ -84,4 +84,56 @@ export function pathsUpwards(path: string): string[] {
     paths.push(path.slice(0, end));
   }
   return paths;
+}
+
+/** The part of the cluster state that has the rules. */
+interface RuledState {
+  readonly rules: ReadonlyMap<string, PathRule>;
+}
+
+/** A mount, and its freshness as text. */
+export interface RuledMount {
+  readonly path: string;
+  readonly freshness?: string;
+}
+
+/** The rules of all paths: those from the settings of mounts, and those that users have set. */
+export class RulesInForce {
+  readonly #state: () => RuledState;
+  readonly #mounts: () => readonly RuledMount[];
+  #seenMounts: readonly RuledMount[] | undefined;
+  #seen: RuledState['rules'] | undefined;
+  #book = new RuleBook([]);
+
+  /** @param mounts gives the same array until a mount changes */
+  constructor(state: () => RuledState, mounts: () => readonly RuledMount[]) {
+    this.#state = state;
+    this.#mounts = mounts;
+  }
+
+  /** Returns the same object until a rule changes. */
+  get book(): RuleBook {
+    const { rules } = this.#state();
+    const mounts = this.#mounts();
+    if (rules !== this.#seen || mounts !== this.#seenMounts) {
+      this.#seen = rules;
+      this.#seenMounts = mounts;
+      this.#book = new RuleBook([...mounts.flatMap(ruleOfMount), ...rules.values()]);
+    }
+    return this.#book;
+  }
+
+  freshnessOf(path: string): Freshness {
+    return this.explicitFreshnessOf(path) ?? 'immutable';
+  }
+
+  /** The freshness that a rule or a mount sets; undefined: none. */
+  explicitFreshnessOf(path: string): Freshness | undefined {
+    return this.book.effective(path).freshness;
+  }
+}
+
+function ruleOfMount({ path, freshness }: RuledMount): PathRule[] {
+  if (freshness === undefined) return [];
+  return [{ path: canonicalRoot(path), freshness: parseFreshness(freshness) }];
 }

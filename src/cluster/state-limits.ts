@@ -10,9 +10,8 @@ import { MIB } from '../base/units.ts';
 import { apply } from './apply.ts';
 import type { ClusterState } from './cluster-state.ts';
 import type { Command, CommandOf } from './commands.ts';
-import { isActiveState } from './job-record.ts';
+import { isActiveState, type JobRecord } from './job-record.ts';
 import { isPresent } from './member.ts';
-import { jobsSize, sizeOf } from './state-size.ts';
 
 export interface StateLimits {
   /**
@@ -101,4 +100,37 @@ function checkFrees(
   if (openBytes <= openFreesMaxBytes) return;
   const message = `free ${path}: ${open.length} frees wait for members that are away, with this one they take ${openBytes} bytes, the limit is ${openFreesMaxBytes}`;
   throw new RingloadError('conflict', message);
+}
+
+/**
+ * Sizes of records in the cluster state, in bytes of their serialized form. States are immutable, so
+ * each record is measured once, and a sum costs as little as looking at each record.
+ */
+const known = new WeakMap<object, number>();
+const encoder = new TextEncoder();
+
+export function sizeOf(record: object): number {
+  let sizeBytes = known.get(record);
+  if (sizeBytes === undefined) {
+    sizeBytes = encoder.encode(JSON.stringify(record)).length;
+    known.set(record, sizeBytes);
+  }
+  return sizeBytes;
+}
+
+export function jobsSize(jobs: Iterable<JobRecord>): number {
+  let sizeBytes = 0;
+  for (const job of jobs) sizeBytes += jobSize(job);
+  return sizeBytes;
+}
+
+/** The spec is measured apart: it is the largest part, and each checkpoint replaces the others. */
+export function jobSize(job: JobRecord): number {
+  let sizeBytes = known.get(job);
+  if (sizeBytes === undefined) {
+    const { spec, ...rest } = job;
+    sizeBytes = sizeOf(spec) + encoder.encode(JSON.stringify(rest)).length;
+    known.set(job, sizeBytes);
+  }
+  return sizeBytes;
 }

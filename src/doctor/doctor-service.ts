@@ -10,7 +10,7 @@ import type {
 } from '../http/services.ts';
 import { inTime } from './check.ts';
 import { checkCluster, leastOffset } from './cluster-checks.ts';
-import { checkReach } from './reach-checks.ts';
+import { checkReach } from './peer-checks.ts';
 import type { ClusterParts } from '../member/cluster-parts.ts';
 import { gather } from '../base/peer-call.ts';
 import type { DoctorReport } from '../member/peer-calls.ts';

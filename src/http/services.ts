@@ -5,7 +5,7 @@ import type { JobId, LogIndex, PeerId } from '../base/ids.ts';
 import type { CacheUsage } from '../cache/segment-store.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import type { ClusterEvent } from '../cluster/cluster-events.ts';
-import type { JobRef } from '../cluster/job-identity.ts';
+import type { JobRef } from '../cluster/job-record.ts';
 import type { MountRecord } from '../cluster/mount-record.ts';
 import type { FileSource } from '../files/door.ts';
 import type { JobState, JobStatus } from '../job/report/job-status.ts';

@@ -2,8 +2,7 @@
  * The first owners of all keys as plain values, for threads that ask other peers by themselves: the
  * points of the ring, and the data endpoints of its members.
  */
-import { placementKey, type Placement } from '../ring/keys.ts';
-import { pointOf } from '../ring/hash-points.ts';
+import { placementKey, type Placement, pointOf } from '../ring/hash-points.ts';
 import { firstIndexAt, type PointTable } from '../ring/point-table.ts';
 
 export interface FirstOwners {

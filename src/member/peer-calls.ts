@@ -7,14 +7,19 @@ import type { AuditEntry } from '../access/audit.ts';
 import type { DiskShortage } from '../base/disk-shortage.ts';
 import type { ClusterId, PeerId, RaftId } from '../base/ids.ts';
 import type { ObjectAttributes } from '../base/object-attributes.ts';
-import { bindCalls, call, message } from '../base/peer-call.ts';
-import type { BoundCalls, CallTransport } from '../base/peer-call.ts';
+import {
+  bindCalls,
+  call,
+  message,
+  type BoundCalls,
+  type CallTransport,
+} from '../base/peer-call.ts';
 import type { FileRecord, ScanRequest } from '../cache/file-catalog.ts';
 import type { CacheUsage, SegmentCheck, SegmentKey } from '../cache/segment-store.ts';
 import type { FreedAmounts, FreeStatus } from '../cached/report.ts';
 import type { WriteBegin, WriteEnd, WriteNote } from '../cached/written-names.ts';
 import type { Command, CommandResult } from '../cluster/commands.ts';
-import type { JobRef } from '../cluster/job-identity.ts';
+import type { JobRef } from '../cluster/job-record.ts';
 import type { Announcement } from '../cluster/member.ts';
 import type { MountRecord } from '../cluster/mount-record.ts';
 import { type Lease, LEASE_DEADLINE_MS, type LeaseRequest } from '../data/lease-book.ts';

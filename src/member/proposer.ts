@@ -23,6 +23,8 @@ import type { PeerCalls } from './peer-calls.ts';
 
 const ADVICE = 'this version of Ringload is too old: install the one that the other peers run';
 const RETRY_DELAY_MS = 100;
+/** Deadline of a change that a client asks for. */
+export const COMMIT_DEADLINE_MS = 15_000;
 
 export interface ProposerOptions {
   readonly consensus: Consensus;
@@ -49,7 +51,7 @@ export class Proposer {
    * @throws the error that applying it gave; no_leader, with the detail `logFull` when the leader takes no
    *   more commands for the moment; conflict when some member is too old for it
    */
-  async commit(command: Command, deadlineMs: number): Promise<unknown> {
+  async commit(command: Command, deadlineMs = COMMIT_DEADLINE_MS): Promise<unknown> {
     const { clock } = this.#options;
     const untilMs = clock.nowMs() + deadlineMs;
     for (;;) {

@@ -8,7 +8,7 @@ import type { PeerNetwork } from '../peer/peer-network.ts';
 import type { FirstOwners } from './first-owners.ts';
 import type { ReadPlacement } from '../files/read-network.ts';
 import type { RepairPlacement } from '../repair/repair-network.ts';
-import { placementKey } from '../ring/keys.ts';
+import { placementKey } from '../ring/hash-points.ts';
 import { Ring } from '../ring/ring.ts';
 
 /** Which peers can be reached, according to the links. */

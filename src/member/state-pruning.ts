@@ -9,7 +9,7 @@ import type { JobId } from '../base/ids.ts';
 import { MIB } from '../base/units.ts';
 import type { ClusterState } from '../cluster/cluster-state.ts';
 import { isActiveState, type JobRecord } from '../cluster/job-record.ts';
-import { jobSize } from '../cluster/state-size.ts';
+import { jobSize } from '../cluster/state-limits.ts';
 
 /** Most bytes of ended jobs. A job takes one to two KiB, and up to 64 KiB more with a list of paths. */
 export const ENDED_JOBS_MAX_BYTES = 16 * MIB;

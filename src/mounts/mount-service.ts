@@ -17,8 +17,6 @@ import type { ClusterParts } from '../member/cluster-parts.ts';
 import { canonicalRoot, isAtOrBelow } from '../ufs/path.ts';
 import type { LiveMounts } from './live-mounts.ts';
 
-const COMMIT_DEADLINE_MS = 15_000;
-
 export interface MountServiceOptions extends Pick<ClusterParts, 'calls' | 'proposer'> {
   readonly state: () => ClusterState;
   readonly mounted: Pick<LiveMounts, 'ofCluster'>;
@@ -80,14 +78,14 @@ export class NodeMountService implements MountService {
     );
     const kept = [...new Set(configured)].filter((other) => isAtOrBelow(path, other)).sort();
     const command = { kind: 'mount.remove', path, kept, atMs: clock.wallMs() } as const;
-    const { removed } = (await proposer.commit(command, COMMIT_DEADLINE_MS)) as {
+    const { removed } = (await proposer.commit(command)) as {
       readonly removed: boolean;
     };
     return { removed, waitingFor: await this.#untilInForce({ path, mount: null }) };
   }
 
   async #change(command: Parameters<ClusterParts['proposer']['commit']>[0]): Promise<MountAnswer> {
-    const { mount } = (await this.#options.proposer.commit(command, COMMIT_DEADLINE_MS)) as {
+    const { mount } = (await this.#options.proposer.commit(command)) as {
       readonly mount: MountRecord;
     };
     return { mount, waitingFor: await this.#untilInForce({ path: mount.path, mount }) };

@@ -8,7 +8,12 @@
  */
 import type { JobId } from '../base/ids.ts';
 import { withAttributes } from '../base/object-attributes.ts';
-import { isSameContent, withLinkTarget, type FileRecord } from '../cache/file-catalog.ts';
+import {
+  isSameContent,
+  withLinkTarget,
+  type FileRecord,
+  type FileCatalog,
+} from '../cache/file-catalog.ts';
 
 /** Position of a job among all jobs that the cluster remembers. Undefined for a forgotten job. */
 export type JobOrder = (job: JobId) => number | undefined;
@@ -39,6 +44,16 @@ export function mergeRecords(
   return compareAge(known, offered, orderOf) < 0 ? offered : known;
 }
 
+/** The record that is in force among those of several homes. */
+export function newestRecord(
+  records: Iterable<FileRecord>,
+  orderOf: JobOrder,
+): FileRecord | undefined {
+  let newest: FileRecord | undefined;
+  for (const record of records) newest = newest ? mergeRecords(newest, record, orderOf) : record;
+  return newest;
+}
+
 /** `known`, with the other record's attributes if it has none. The same object if unchanged. */
 function withAttributesOf(known: FileRecord, { attributes }: FileRecord): FileRecord {
   return known.attributes || !attributes ? known : withAttributes(known, attributes);
@@ -64,4 +79,43 @@ function ageOf({ loadedBy }: FileRecord, orderOf: JobOrder): number {
 function compareTexts(a: string, b: string): number {
   if (a === b) return 0;
   return a < b ? -1 : 1;
+}
+
+export interface OfferOutcome {
+  /** Stored records that changed because of the offer. */
+  readonly taken: readonly FileRecord[];
+  /** Records that are newer than the offered ones: the offering peer is outdated. */
+  readonly kept: readonly FileRecord[];
+}
+
+/**
+ * Stores the offered records that are newer than those in the catalogue, durably.
+ * @param isFreed whether a free covers the record. Such a record is neither stored nor compared
+ * with others.
+ */
+export async function storeOffered(
+  catalog: FileCatalog,
+  records: readonly FileRecord[],
+  orderOf: JobOrder,
+  isFreed: (record: FileRecord) => boolean = () => false,
+): Promise<OfferOutcome> {
+  const taken: FileRecord[] = [];
+  const kept: FileRecord[] = [];
+  for (const offered of records) {
+    if (isFreed(offered)) continue;
+    const found = await catalog.get(offered.path);
+    const known = found && isFreed(found) ? undefined : found;
+    const merged = known ? mergeRecords(known, offered, orderOf) : offered;
+    if (merged !== known) taken.push(merged);
+    const isStale =
+      !isSameContent(merged, offered) ||
+      merged.replicaCount !== offered.replicaCount ||
+      merged.afterFree !== offered.afterFree;
+    if (isStale) kept.push(merged);
+  }
+  if (taken.length > 0) await catalog.putAll(taken);
+  // A free may have come in the meantime and searched for records before these were stored.
+  const late = taken.filter(isFreed).map(({ path }) => path);
+  if (late.length > 0) await catalog.deleteAll(late);
+  return { taken, kept };
 }

@@ -7,17 +7,16 @@
  * checks where the segments are. A peer that is not a home any more offers the record to all homes,
  * and deletes it when all of them have it.
  */
-import { toRingloadError } from '../base/errors.ts';
+import { errorFields } from '../base/errors.ts';
+import { groupBy } from '../base/group-by.ts';
 import type { JobId, PeerId } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
 import { forEachAtOnce } from '../base/work-limit.ts';
 import type { FileCatalog, FileRecord } from '../cache/file-catalog.ts';
-import { expectedCopies } from './expected-copies.ts';
-import { bytesOf, placedAmong, planCopies, segmentCountOf } from './plan-copies.ts';
+import { expectedCopies, type RepairProgress } from './repair-progress.ts';
+import { bytesOf, placedAmong, planCopies, segmentCountOf } from './copy-orders.ts';
 import type { RepairNetwork, RepairPlacement } from './repair-network.ts';
-import type { RepairProgress } from './repair-progress.ts';
-import type { JobOrder } from './record-order.ts';
-import { storeOffered } from './store-offered.ts';
+import { type JobOrder, storeOffered } from './record-order.ts';
 
 export interface PageOptions {
   readonly self: PeerId;
@@ -62,17 +61,7 @@ interface PagedFile {
   readonly targets: readonly PeerId[];
 }
 
-/** @param signal stops the repair between two steps. */
-export async function repairPage(
-  records: readonly FileRecord[],
-  options: PageOptions & { readonly care: SegmentCare },
-  progress: RepairProgress,
-  signal: AbortSignal,
-): Promise<PageOutcome> {
-  return new PageRepair(options, progress, signal).run(records);
-}
-
-class PageRepair {
+export class PageRepair {
   readonly #options: PageOptions;
   readonly #care: SegmentCare;
   readonly #progress: RepairProgress;
@@ -84,13 +73,15 @@ class PageRepair {
   #missingCount = 0;
   #handedOverCount = 0;
 
+  /** @param signal stops the repair between two steps. */
   constructor(
-    options: PageOptions & { readonly care: SegmentCare },
+    options: PageOptions,
+    care: SegmentCare,
     progress: RepairProgress,
     signal: AbortSignal,
   ) {
     this.#options = options;
-    this.#care = options.care;
+    this.#care = care;
     this.#progress = progress;
     this.#signal = signal;
     this.#ring = options.placement();
@@ -129,18 +120,12 @@ class PageRepair {
 
   /** Sends one request for the whole page to each peer. */
   async #offerRecords(files: readonly PagedFile[]): Promise<void> {
-    const offers = new Map<PeerId, FileRecord[]>();
-    for (const { record, targets } of files) {
-      for (const target of targets) {
-        const offered = offers.get(target) ?? [];
-        offered.push(record);
-        offers.set(target, offered);
-      }
-    }
+    const offers = groupBy(files, ({ targets }) => targets);
     await Promise.all([...offers].map(([peer, offered]) => this.#offer(peer, offered)));
   }
 
-  async #offer(peer: PeerId, records: readonly FileRecord[]): Promise<void> {
+  async #offer(peer: PeerId, files: readonly PagedFile[]): Promise<void> {
+    const records = files.map(({ record }) => record);
     const { network, catalog, jobOrder, isFreed } = this.#options;
     try {
       if (!this.#ring.isReachable(peer)) {
@@ -227,8 +212,7 @@ class PageRepair {
   }
 
   #postpone({ path }: FileRecord, thrown: unknown): void {
-    const { code, message } = toRingloadError(thrown);
-    this.#options.logger.debug('file not repaired yet', { code, reason: message });
+    this.#options.logger.debug('file not repaired yet', errorFields(thrown));
     this.#unfinished.add(path);
   }
 }

@@ -6,6 +6,11 @@
  * its forecast. Work begins when there is something to do after an idle time. Its figures stay
  * until the next work begins.
  */
+import type { PeerId } from '../base/ids.ts';
+import type { FileRecord } from '../cache/file-catalog.ts';
+import { segmentLengthOf } from '../cache/segment-store.ts';
+import { segmentCountOf } from './copy-orders.ts';
+import type { RepairPlacement } from './repair-network.ts';
 
 /** A number of segment copies, and their bytes. */
 export interface Amount {
@@ -13,9 +18,9 @@ export interface Amount {
   readonly bytes: number;
 }
 
-export const NOTHING: Amount = { segments: 0, bytes: 0 };
+const NOTHING: Amount = { segments: 0, bytes: 0 };
 
-export function plus(a: Amount, b: Amount): Amount {
+function plus(a: Amount, b: Amount): Amount {
   return { segments: a.segments + b.segments, bytes: a.bytes + b.bytes };
 }
 
@@ -105,4 +110,41 @@ export class RepairProgress {
       bytesPerSecond: elapsedMs > 0 ? Math.round((this.#moved.bytes * 1000) / elapsedMs) : 0,
     };
   }
+}
+
+/** Number of segments of one file that are examined. For a larger file the result is scaled up. */
+const SAMPLE_MAX_COUNT = 256;
+
+/**
+ * Estimates the copies that a ring change makes necessary, by comparing the two rings only.
+ * Copies for owners of the new ring that were not owners before. Zero unless this peer is the first
+ * reachable home of the file.
+ */
+export function expectedCopies(
+  record: FileRecord,
+  placement: RepairPlacement,
+  self: PeerId,
+): Amount {
+  const { path, replicaCount } = record;
+  const homes = placement.ownersOf({ path, index: 0, segmented: true }, replicaCount);
+  if (homes.find((home) => home === self || placement.isReachable(home)) !== self) return NOTHING;
+  const count = segmentCountOf(record);
+  const sampleCount = Math.min(count, SAMPLE_MAX_COUNT);
+  let sum = NOTHING;
+  for (let index = 0; index < sampleCount; index += 1) {
+    const gained = gainedCount(record, index, placement);
+    sum = plus(sum, { segments: gained, bytes: gained * segmentLengthOf(record, index) });
+  }
+  if (sampleCount === count) return sum;
+  const factor = count / sampleCount;
+  return { segments: Math.round(sum.segments * factor), bytes: Math.round(sum.bytes * factor) };
+}
+
+function gainedCount(record: FileRecord, index: number, placement: RepairPlacement): number {
+  const { path, segmented, replicaCount } = record;
+  const segment = { path, index, segmented };
+  const before = placement.ownersBefore(segment, replicaCount);
+  if (before === undefined) return 0;
+  return placement.ownersOf(segment, replicaCount).filter((owner) => !before.includes(owner))
+    .length;
 }

@@ -11,12 +11,11 @@
  * evicted, and these would evict others.
  */
 import { backoff, sleep, type Clock } from '../base/clock.ts';
-import { toRingloadError } from '../base/errors.ts';
+import { toRingloadError, errorFields } from '../base/errors.ts';
 import type { Epoch } from '../base/ids.ts';
 import type { FileCatalog, FileRecord } from '../cache/file-catalog.ts';
-import { expectedCopies } from './expected-copies.ts';
-import { repairPage, type PageOptions, type SegmentCare } from './repair-page.ts';
-import { RepairProgress, type RepairWork } from './repair-progress.ts';
+import { expectedCopies, RepairProgress, type RepairWork } from './repair-progress.ts';
+import { PageRepair, type PageOptions, type SegmentCare } from './repair-page.ts';
 
 export interface RepairerOptions extends PageOptions {
   readonly clock: Clock;
@@ -191,8 +190,7 @@ export class Repairer {
       return false;
     } catch (thrown) {
       this.#stop.signal.throwIfAborted();
-      const { code, message } = toRingloadError(thrown);
-      logger.warn('repair round not finished', { code, reason: message });
+      logger.warn('repair round not finished', errorFields(thrown));
       this.#isWalkWanted = true;
       return false;
     }
@@ -237,7 +235,7 @@ export class Repairer {
     for await (const page of pages) {
       signal.throwIfAborted();
       if (!this.#isCurrent(round)) break;
-      const outcome = await repairPage(page, { ...this.#options, care }, this.#progress, signal);
+      const outcome = await new PageRepair(this.#options, care, this.#progress, signal).run(page);
       this.#progress.filesChecked(page.length);
       this.#missingSegmentCount += outcome.missingCount;
       this.#handedOverFileCount += outcome.handedOverCount;

@@ -12,9 +12,9 @@
  */
 import { createHash, hash } from 'node:crypto';
 import HashRing from 'hashring';
-import { readUint32Le } from '../base/text/binary-text.ts';
 import type { PeerId } from '../base/ids.ts';
 import { invariant } from '../base/invariant.ts';
+import { readUint32Le } from '../base/text/binary-text.ts';
 
 /**
  * Digests per unit of weight. Each gives {@link POINTS_PER_VNODE} points, so a peer of weight 1 has
@@ -23,7 +23,7 @@ import { invariant } from '../base/invariant.ts';
  * of 100,000 clusters. Twice as many points would reduce the deviation by 0.9 percentage points and
  * double the memory.
  */
-export const VNODES_PER_WEIGHT = 250;
+const VNODES_PER_WEIGHT = 250;
 
 /** An MD5 digest is cut into four points, as ketama does. */
 export const POINTS_PER_VNODE = 4;
@@ -64,4 +64,39 @@ export function pointOf(key: string): number {
 
 function md5(key: string): Buffer {
   return createHash('md5').update(key).digest();
+}
+
+/** Separates path and index. No path contains it, so no two placements share a key. */
+const SEPARATOR = '\0';
+
+export interface Placement {
+  readonly path: string;
+  /** 0-based index of the segment. */
+  readonly index: number;
+  /** False: all segments of the file are placed with its metadata. */
+  readonly segmented: boolean;
+}
+
+/** Key of a file's metadata. The owners of this key are the file's home. */
+export function fileKey(path: string): string {
+  return path;
+}
+
+/** Key of one segment of a segmented file. */
+export function segmentKey(path: string, index: number): string {
+  return index === 0 ? fileKey(path) : `${path}${SEPARATOR}${index}`;
+}
+
+/**
+ * The placement keys: the texts that are hashed to place the metadata of a file and each of its
+ * segments on the ring.
+ *
+ * The first segment of a file has the same key as its metadata. So a file of one segment, as most
+ * files are, needs one set of owners and not two. A change of a key moves data, so it is a change
+ * of the stored format; the tests compare the keys with fixed tables.
+ */
+export function placementKey(placement: Placement): string {
+  return placement.segmented
+    ? segmentKey(placement.path, placement.index)
+    : fileKey(placement.path);
 }

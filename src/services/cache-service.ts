@@ -4,25 +4,22 @@
  */
 import { unlessAborted } from '../base/stop-signal.ts';
 import { type Clock, pollUntil } from '../base/clock.ts';
-import type { FileCatalog, FileRecord } from '../cache/file-catalog.ts';
+import type { FileCatalog } from '../cache/file-catalog.ts';
 import type { SegmentStore } from '../cache/segment-store.ts';
 import type { Logger } from '../base/logger.ts';
+import { type CheckOptions, checkPath, listed } from '../cached/check-path.ts';
+import { type FreeParts, freePath, type FreeRequest, SubmittedFrees } from '../cached/free-path.ts';
 import type { ClusterParts } from '../member/cluster-parts.ts';
-import { mergeRecords, type JobOrder } from '../repair/record-order.ts';
+import { newestRecord, type JobOrder } from '../repair/record-order.ts';
 import type { CheckRequest, CacheService } from '../http/services.ts';
-import { checkPath, listed } from '../cached/check-path.ts';
 import { FreeExecutor } from '../cached/free-executor.ts';
-import { freePath, type FreeRequest } from '../cached/free-path.ts';
 import type { CheckEvent, FreeEvent, FreeStatus } from '../cached/report.ts';
-import type { CacheNetwork } from '../cached/cache-network.ts';
 import type { UnderStores } from '../ufs/under-store.ts';
-import { SubmittedFrees } from '../cached/submitted-frees.ts';
 import type { ReadLink } from '../files/read-link.ts';
 import type { PathRule, RuleChanges } from '../base/path-rule.ts';
-import type { RulesInForce } from '../cluster/rules-in-force.ts';
+import type { RulesInForce } from '../cluster/rule-book.ts';
 import { isAtOrBelow } from '../ufs/path.ts';
 
-const COMMIT_DEADLINE_MS = 15_000;
 /** Longest time to wait until this peer has applied the change that the leader committed. */
 const APPLY_WAIT_MS = 2000;
 
@@ -111,11 +108,6 @@ export class NodeCacheService implements CacheService {
   check(request: CheckRequest, signal: AbortSignal): AsyncGenerator<CheckEvent> {
     const { stores, ring, segmentSizeBytes, jobOrder } = this.#options;
     const store = stores.storeOf(request.path);
-    const newestOf = (records: readonly FileRecord[]): FileRecord | undefined =>
-      records.reduce<FileRecord | undefined>(
-        (known, offered) => (known ? mergeRecords(known, offered, jobOrder) : offered),
-        undefined,
-      );
     const events = checkPath(
       {
         path: request.path,
@@ -125,7 +117,7 @@ export class NodeCacheService implements CacheService {
         network: this.#asNetwork(),
         placement: ring.readPlacement(),
         segmentSizeBytes,
-        newestOf,
+        newestOf: (records) => newestRecord(records, jobOrder),
       },
       signal,
     );
@@ -144,7 +136,7 @@ export class NodeCacheService implements CacheService {
     const { proposer, stores, state, clock } = this.#options;
     stores.storeOf(path);
     const command = { kind: 'rule.set', path, changes } as const;
-    const { rule } = (await proposer.commit(command, COMMIT_DEADLINE_MS)) as {
+    const { rule } = (await proposer.commit(command)) as {
       rule: PathRule | null;
     };
     // The next request to this peer should see the rule.
@@ -159,7 +151,7 @@ export class NodeCacheService implements CacheService {
     this.#duty.close();
   }
 
-  #asNetwork(): CacheNetwork {
+  #asNetwork(): CheckOptions['network'] & FreeParts['network'] {
     const { readLink, calls } = this.#options;
     return {
       scan: calls.scan.ask,
@@ -170,12 +162,12 @@ export class NodeCacheService implements CacheService {
 
   async #agree(path: string, evenPinned: boolean): Promise<number> {
     const command = { kind: 'cache.free', path, evenPinned } as const;
-    const answer = await this.#options.proposer.commit(command, COMMIT_DEADLINE_MS);
+    const answer = await this.#options.proposer.commit(command);
     return (answer as { number: number }).number;
   }
 
   async #tell(number: number): Promise<void> {
     const { proposer, self } = this.#options;
-    await proposer.commit({ kind: 'cache.freed', peer: self, number }, COMMIT_DEADLINE_MS);
+    await proposer.commit({ kind: 'cache.freed', peer: self, number });
   }
 }

@@ -18,8 +18,8 @@ import type {
 } from '../http/services.ts';
 import { forceOut } from '../member/forced-removals.ts';
 import { checkLeave } from '../member/leave-check.ts';
+import { COMMIT_DEADLINE_MS } from '../member/proposer.ts';
 
-const COMMIT_DEADLINE_MS = 15_000;
 /** Short, because reports are only displayed: an unreachable member must not delay the answer. */
 const REPORT_DEADLINE_MS = 500;
 
@@ -120,7 +120,7 @@ export class NodeClusterService implements ClusterService {
       await forceOut(this.#options, id, COMMIT_DEADLINE_MS);
       return;
     }
-    await proposer.commit({ kind: 'member.drain', id, atMs: clock.wallMs() }, COMMIT_DEADLINE_MS);
+    await proposer.commit({ kind: 'member.drain', id, atMs: clock.wallMs() });
   }
 
   #memberOf(id: PeerId): Member {

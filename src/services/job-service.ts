@@ -2,28 +2,28 @@
  * Load jobs, offered by every peer. Changes go through Raft and questions go to the leader. Without
  * a leader, this peer answers from the replicated checkpoint and marks the answer as `stale`.
  */
-import type { Call } from '../base/peer-call.ts';
-import { sleep } from '../base/clock.ts';
+import { sleep, type Clock } from '../base/clock.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import { failpoint, pausePoint } from '../base/failpoint.ts';
 import type { JobId } from '../base/ids.ts';
+import type { Call } from '../base/peer-call.ts';
 import { jobOf, type ClusterState } from '../cluster/cluster-state.ts';
-import { refText } from '../cluster/job-identity.ts';
 import type { SubmitResult } from '../cluster/commands.ts';
-import type { JobRecord } from '../cluster/job-record.ts';
-import type { JobRef, JobService, SubmitOutcome } from '../http/services.ts';
+import { refText, type JobRecord, isActiveState } from '../cluster/job-record.ts';
+import type { JobRef, JobService, SubmitOutcome, JobWaitService } from '../http/services.ts';
 import type { Coordinator } from '../job/leader/coordinator.ts';
+import { queuePlacesOf } from '../job/leader/job-queue.ts';
+import { viewJob } from '../job/leader/job-view.ts';
+import type { RunTimes } from '../job/leader/run-times.ts';
+import { JobPreflight, type PreflightOptions } from '../job/listing/job-preflight.ts';
 import type { JobState, JobStatus } from '../job/report/job-status.ts';
 import type { JobSpec } from '../job/spec/spec.ts';
-import { viewJob } from '../job/leader/job-view.ts';
-import { queuePlacesOf } from '../job/leader/job-queue.ts';
-import type { RunTimes } from '../job/leader/run-times.ts';
 import type { ClusterParts } from '../member/cluster-parts.ts';
+import { COMMIT_DEADLINE_MS } from '../member/proposer.ts';
+import type { ReplicatedState } from '../member/replicated-state.ts';
 import type { VerifyEvent } from '../verify/report.ts';
-import { JobPreflight, type PreflightOptions } from '../job/listing/job-preflight.ts';
 import type { VerifyService } from './verify-service.ts';
 
-const COMMIT_DEADLINE_MS = 15_000;
 const QUESTION_DEADLINE_MS = 3000;
 const RETRY_DELAY_MS = 100;
 
@@ -77,7 +77,7 @@ export class NodeJobService implements JobService {
       activeMaxCount,
       atMs: clock.wallMs(),
     } as const;
-    const result = (await proposer.commit(command, COMMIT_DEADLINE_MS)) as SubmitResult;
+    const result = (await proposer.commit(command)) as SubmitResult;
     failpoint('job.submit.committed');
     return result;
   }
@@ -87,13 +87,13 @@ export class NodeJobService implements JobService {
     const atMs = clock.wallMs();
     for (const path of paths) {
       const command = { kind: 'rule.keep', path, untilMs: atMs + keepMs, atMs } as const;
-      await proposer.commit(command, COMMIT_DEADLINE_MS);
+      await proposer.commit(command);
     }
   }
 
   status(ref: JobRef): Promise<JobStatus | undefined> {
     return this.#askLeader(this.#options.calls.jobStatus, ref).catch(() => {
-      const record = this.#find(ref);
+      const record = jobOf(this.#options.state(), ref);
       if (!record) throw unknownJobError();
       return this.#view(record, { stale: true, places: this.#places() });
     });
@@ -109,7 +109,7 @@ export class NodeJobService implements JobService {
     if (jobId === undefined) return false;
     const { proposer, clock, times } = this.#options;
     const command = times.timed({ kind: 'job.stop', jobId, atMs: clock.wallMs() });
-    const result = (await proposer.commit(command, COMMIT_DEADLINE_MS)) as { stopped: boolean };
+    const result = (await proposer.commit(command)) as { stopped: boolean };
     failpoint('job.stop.committed');
     return result.stopped;
   }
@@ -122,7 +122,7 @@ export class NodeJobService implements JobService {
     if (status) await this.#preflight.checkIndex(status.spec, mayLoad);
     const { proposer, clock } = this.#options;
     const command = { kind: 'job.retry', jobId, atMs: clock.wallMs() } as const;
-    return (await proposer.commit(command, COMMIT_DEADLINE_MS)) as { jobId: JobId };
+    return (await proposer.commit(command)) as { jobId: JobId };
   }
 
   async verify(
@@ -148,7 +148,7 @@ export class NodeJobService implements JobService {
       try {
         if (leader() !== self) return (await this.#askLeader(calls.jobStatus, ref))?.id;
         await consensus.readBarrier(QUESTION_DEADLINE_MS);
-        return this.#find(ref)?.id;
+        return jobOf(state(), ref)?.id;
       } catch (thrown) {
         const error = toRingloadError(thrown);
         if (!error.retryable || clock.nowMs() + RETRY_DELAY_MS >= untilMs) throw error;
@@ -168,7 +168,7 @@ export class NodeJobService implements JobService {
 
   async #statusAsLeader(ref: JobRef): Promise<JobStatus | undefined> {
     const stale = !(await this.#isCurrent());
-    const record = this.#find(ref);
+    const record = jobOf(this.#options.state(), ref);
     // Why an error: a peer that cannot confirm its leadership may have missed the submit.
     if (!record && stale) throw unknownJobError();
     return record && this.#view(record, { stale, places: this.#places() });
@@ -189,11 +189,6 @@ export class NodeJobService implements JobService {
     } catch {
       return false;
     }
-  }
-
-  #find(ref: JobRef): JobRecord | undefined {
-    const state = this.#options.state();
-    return jobOf(state, ref);
   }
 
   /** The places of waiting jobs in the queue, as this peer knows them. */
@@ -233,4 +228,59 @@ function unknownJobError(): RingloadError {
     'no_leader',
     'no leader could be asked, and this peer does not know the job',
   );
+}
+
+export interface JobWaitsOptions {
+  readonly state: Pick<ReplicatedState, 'current' | 'onChange'>;
+  readonly clock: Clock;
+}
+
+/** Waits for the ends of jobs, which this peer learns when it applies their verdicts. */
+export class JobWaits implements JobWaitService {
+  readonly #options: JobWaitsOptions;
+  readonly #unsubscribe: () => void;
+  readonly #waiting = new Map<JobId, Set<() => void>>();
+  #isClosed = false;
+
+  constructor(options: JobWaitsOptions) {
+    this.#options = options;
+    this.#unsubscribe = options.state.onChange(() => {
+      for (const [jobId, wakes] of this.#waiting) if (this.#isOver(jobId)) wakeAll(wakes);
+    });
+  }
+
+  /** As `JobWaitService` says; it also resolves when the peer closes. */
+  async untilEnded(jobId: JobId, maxMs: number, signal: AbortSignal): Promise<void> {
+    if (this.#isOver(jobId) || signal.aborted) return;
+    const wakes = this.#waiting.get(jobId) ?? new Set();
+    this.#waiting.set(jobId, wakes);
+    await new Promise<void>((resolve) => {
+      const wake = (): void => {
+        timer.cancel();
+        signal.removeEventListener('abort', wake);
+        wakes.delete(wake);
+        if (wakes.size === 0) this.#waiting.delete(jobId);
+        resolve();
+      };
+      const timer = this.#options.clock.setTimer(maxMs, wake);
+      signal.addEventListener('abort', wake);
+      wakes.add(wake);
+    });
+  }
+
+  /** Ends all waits, so that their requests are answered before the REST port closes. */
+  close(): void {
+    this.#isClosed = true;
+    this.#unsubscribe();
+    for (const wakes of this.#waiting.values()) wakeAll(wakes);
+  }
+
+  #isOver(jobId: JobId): boolean {
+    const job = this.#options.state.current.jobs.get(jobId);
+    return this.#isClosed || (job !== undefined && !isActiveState(job.state));
+  }
+}
+
+function wakeAll(wakes: ReadonlySet<() => void>): void {
+  for (const wake of [...wakes]) wake();
 }

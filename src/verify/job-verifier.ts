@@ -14,14 +14,17 @@ import { toRingloadError } from '../base/errors.ts';
 import type { Epoch, JobId, PeerId } from '../base/ids.ts';
 import { isSameContent, type FileRecord } from '../cache/file-catalog.ts';
 import { compareUtf8 } from '../base/text/utf8-order.ts';
-import { mergeRecords, type JobOrder } from '../repair/record-order.ts';
+import { newestRecord, type JobOrder } from '../repair/record-order.ts';
 import type { UfsObject } from '../ufs/under-store.ts';
-import { checkSegments } from './check-segments.ts';
+import {
+  checkSegments,
+  CheckedSegment,
+  type FileGroup,
+  restoreSegments,
+} from './checked-segment.ts';
 import { Findings, isSameSums } from './findings.ts';
 import { MergedCatalogue, type KnownFile } from './merged-catalogue.ts';
 import type { CopySums, Difference, VerifyEvent, VerifyProgress, VerifyReport } from './report.ts';
-import { SegmentRestorer } from './segment-restorer.ts';
-import { CheckedSegment, type FileGroup } from './checked-segment.ts';
 import type { VerifyNetwork, VerifyPlacement } from './verify-network.ts';
 
 /** Maximum number of segments, and of their bytes, that are checked together. */
@@ -102,10 +105,7 @@ export class JobVerifier {
 
   async *#takeFile(file: KnownFile, signal: AbortSignal): AsyncGenerator<VerifyEvent> {
     const { jobOrder, job } = this.#options;
-    let record: FileRecord | undefined;
-    for (const each of file.records.values()) {
-      record = record ? mergeRecords(record, each, jobOrder) : each;
-    }
+    const record = newestRecord(file.records.values(), jobOrder);
     if (!record || !job.accepts(record)) return;
     const scope = this.#scopeOf(record);
     scope.fileCount += 1;
@@ -189,7 +189,7 @@ export class JobVerifier {
     this.#windowBytes = 0;
     signal.throwIfAborted();
     await checkSegments(segments, network, placement);
-    if (repair) await new SegmentRestorer(network, placement).restore(segments, signal);
+    if (repair) await restoreSegments(segments, network, placement, signal);
     for (const segment of segments) {
       segment.settle();
       this.#copyCount += segment.owners.length;
@@ -214,7 +214,8 @@ export class JobVerifier {
     try {
       for await (const record of lostFiles(job, catalogue, list(signal))) {
         this.#jobFiles.fileCount += 1;
-        yield* this.#takeLost(record, signal);
+        await this.#checkRecord({ path: record.path, records: new Map() }, record, this.#jobFiles);
+        if (!job.metadataOnly) yield* this.#takeSegments(record, this.#jobFiles, signal);
       }
       yield* this.#checkWindow(signal);
     } catch (thrown) {
@@ -224,11 +225,6 @@ export class JobVerifier {
         `names of files that are missing on all peers could not be found: ${message}`,
       );
     }
-  }
-
-  async *#takeLost(record: FileRecord, signal: AbortSignal): AsyncGenerator<VerifyEvent> {
-    await this.#checkRecord({ path: record.path, records: new Map() }, record, this.#jobFiles);
-    if (!this.#options.job.metadataOnly) yield* this.#takeSegments(record, this.#jobFiles, signal);
   }
 
   #report(): VerifyReport {
@@ -247,7 +243,6 @@ export class JobVerifier {
     const found = total.sums();
     const ringChanged = currentEpoch() !== placement.epoch;
     if (ringChanged) this.#notes.push('the ring changed during the verification: verify again');
-    const knownCount = total.counts;
     if (found.recordCount < certified.recordCount && total.differenceCount === 0) {
       this.#notes.push('certified files are missing on all peers and in the under store');
     }
@@ -261,7 +256,7 @@ export class JobVerifier {
       certified,
       found,
       checked: { ...this.#progress, differenceCount: total.differenceCount },
-      counts: knownCount,
+      counts: total.counts,
       repaired: total.repaired,
       differences: total.differences,
       notes: this.#notes,

@@ -3,10 +3,15 @@
  * missing ones.
  */
 import { type Clock, withTimeout } from '../base/clock.ts';
-import { toRingloadError } from '../base/errors.ts';
+import { errorText } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
 import { forEachAtOnce } from '../base/work-limit.ts';
-import { segmentKeyOf, type SegmentCheck, type SegmentStore } from '../cache/segment-store.ts';
+import {
+  segmentKeyOf,
+  segmentLengthOf,
+  type SegmentCheck,
+  type SegmentStore,
+} from '../cache/segment-store.ts';
 import type { SegmentLoader } from '../data/segment-loader.ts';
 import type { Restored, RestoreOrder, SegmentList } from './verify-network.ts';
 
@@ -52,8 +57,7 @@ export class LocalVerifier {
       try {
         restored.push(await this.#restoreOne(order, index));
       } catch (thrown) {
-        const { code, message } = toRingloadError(thrown);
-        restored.push({ error: `${code}: ${message}` });
+        restored.push({ error: errorText(thrown) });
       }
     }
     return restored;
@@ -62,15 +66,14 @@ export class LocalVerifier {
   async #restoreOne(order: RestoreOrder, index: number): Promise<Restored> {
     const { store, loader, endpointOf, clock } = this.#options;
     const { record, sources } = order;
-    const { sizeBytes, segmentSizeBytes } = record;
     const key = segmentKeyOf(record, index);
     let ufsBytes = 0;
     await withTimeout(clock, RESTORE_TIMEOUT_MS, (signal) =>
       loader.load(
         {
           key,
-          lengthBytes: Math.min(segmentSizeBytes, sizeBytes - index * segmentSizeBytes),
-          fileSizeBytes: sizeBytes,
+          lengthBytes: segmentLengthOf(record, index),
+          fileSizeBytes: record.sizeBytes,
           peerEndpoints: sources.flatMap((peer) => endpointOf(peer) ?? []),
           allowUfs: true,
           isWanted: true,

@@ -35,9 +35,13 @@ export class MergedCatalogue {
   }
 
   async *#filesBelow(root: string): AsyncGenerator<KnownFile> {
-    const heads = this.#placement.members.map((peer) => new Head(peer, root, this));
-    for (;;) {
-      await Promise.all(heads.map((head) => head.fill()));
+    const heads = this.#placement.members.map((peer): Head => ({
+      peer,
+      rest: this.#recordsOf(peer, root),
+      record: undefined,
+    }));
+    for (let taken = heads; ;) {
+      await Promise.all(taken.map(async (head) => (head.record = (await head.rest.next()).value)));
       let path: string | undefined;
       for (const { record } of heads) {
         if (record && (path === undefined || compareUtf8(record.path, path) < 0)) {
@@ -46,66 +50,36 @@ export class MergedCatalogue {
       }
       if (path === undefined) return;
       const records = new Map<PeerId, FileRecord>();
-      for (const head of heads) {
-        const { record } = head;
-        if (record?.path !== path) continue;
-        records.set(head.peer, record);
-        head.next();
-      }
+      for (const { peer, record } of heads) if (record?.path === path) records.set(peer, record);
+      taken = heads.filter(({ peer }) => records.has(peer));
       yield { path, records };
     }
   }
 
-  /** The page after `after`. Empty at the end of the catalogue, and for an unreachable peer. */
-  async page(
-    peer: PeerId,
-    root: string,
-    after: string | undefined,
-  ): Promise<readonly FileRecord[]> {
+  /** Ends early, and notes the peer as unread, if the peer is unreachable. */
+  async *#recordsOf(peer: PeerId, root: string): Head['rest'] {
+    const request = { root, limit: PAGE_MAX_COUNT };
+    let after: string | undefined;
     try {
-      if (!this.#placement.isReachable(peer)) throw new Error('not linked');
-      const request = { root, limit: PAGE_MAX_COUNT };
-      return await this.#network.scan(peer, after === undefined ? request : { ...request, after });
+      do {
+        if (!this.#placement.isReachable(peer)) throw new Error('not linked');
+        const page = await this.#network.scan(
+          peer,
+          after === undefined ? request : { ...request, after },
+        );
+        yield* page;
+        after = page.at(-1)?.path;
+      } while (after !== undefined);
     } catch {
       this.unread.add(peer);
-      return [];
     }
   }
 }
 
 /** The current position in one peer's catalogue. */
-class Head {
+interface Head {
   readonly peer: PeerId;
-  readonly #root: string;
-  readonly #catalogue: MergedCatalogue;
-  #page: readonly FileRecord[] = [];
-  #position = 0;
-  #after: string | undefined;
-  #isAtEnd = false;
-
-  constructor(peer: PeerId, root: string, catalogue: MergedCatalogue) {
-    this.peer = peer;
-    this.#root = root;
-    this.#catalogue = catalogue;
-  }
-
-  get record(): FileRecord | undefined {
-    return this.#page[this.#position];
-  }
-
-  next(): void {
-    this.#position += 1;
-  }
-
-  /**
-   * Loads the next page if needed, so that {@link record} is the next record. It stays undefined at
-   * the end.
-   */
-  async fill(): Promise<void> {
-    if (this.#isAtEnd || this.record) return;
-    this.#page = await this.#catalogue.page(this.peer, this.#root, this.#after);
-    this.#position = 0;
-    this.#after = this.#page.at(-1)?.path ?? this.#after;
-    this.#isAtEnd = this.#page.length === 0;
-  }
+  readonly rest: AsyncGenerator<FileRecord, undefined>;
+  /** Undefined at the end. */
+  record: FileRecord | undefined;
 }

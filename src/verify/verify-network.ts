@@ -1,6 +1,6 @@
 /** How a verifying peer reaches the disks of all peers, including its own. */
 import type { Epoch, PeerId } from '../base/ids.ts';
-import type { FileRecord } from '../cache/file-catalog.ts';
+import type { FileRecord, ScanRequest } from '../cache/file-catalog.ts';
 import type { SegmentCheck } from '../cache/segment-store.ts';
 
 /** Segments of one file on one peer. */
@@ -20,10 +20,7 @@ export type Restored =
 
 export interface VerifyNetwork {
   /** Records at `root` and below it that come after `after`. @throws peer_unreachable, … */
-  scan(
-    peer: PeerId,
-    request: { readonly root: string; readonly after?: string; readonly limit: number },
-  ): Promise<readonly FileRecord[]>;
+  scan(peer: PeerId, request: ScanRequest): Promise<readonly FileRecord[]>;
   /** Reads and checks the segments. Answers are in the order of the request. @throws as above */
   check(peer: PeerId, lists: readonly SegmentList[]): Promise<readonly SegmentCheck[]>;
   /** Answers are in the order of the request. @throws as above */

@@ -4,10 +4,9 @@ import { clusterId } from '../../src/base/ids.ts';
 import { silentLogger } from '../../src/base/logger.ts';
 import type { PathRule } from '../../src/base/path-rule.ts';
 import type { Retention } from '../../src/cache/index/retention.ts';
-import { RuleBook } from '../../src/cluster/rule-book.ts';
+import { RuleBook, RulesInForce } from '../../src/cluster/rule-book.ts';
 import { RetentionKeeper, retentionOf } from '../../src/cached/retention-keeper.ts';
 import { ReplicatedState } from '../../src/member/replicated-state.ts';
-import { RulesInForce } from '../../src/cluster/rules-in-force.ts';
 import { settle } from '../data/support.ts';
 import { announcementOf } from '../node/support/fakes.ts';
 

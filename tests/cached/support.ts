@@ -1,4 +1,6 @@
 /** Peers in memory with files on them, and a network between them that may fail. */
+import type { CheckOptions } from '../../src/cached/check-path.ts';
+import type { FreeParts, FreeRequest } from '../../src/cached/free-path.ts';
 import { ManualClock } from '../support/memory/manual-clock.ts';
 import { RingloadError, fromWireError } from '../../src/base/errors.ts';
 import { clusterId, jobId, peerId, type PeerId } from '../../src/base/ids.ts';
@@ -13,8 +15,6 @@ import { EMPTY_STATE, type ClusterState } from '../../src/cluster/cluster-state.
 import type { Command } from '../../src/cluster/commands.ts';
 import { Checksummer } from '../../src/data/io/checksummer.ts';
 import { FreeExecutor } from '../../src/cached/free-executor.ts';
-import type { FreeRequest } from '../../src/cached/free-path.ts';
-import type { CacheNetwork } from '../../src/cached/cache-network.ts';
 import { MemoryUnderStore } from '../support/memory/memory-under-store.ts';
 import { announcement } from '../cluster/support.ts';
 
@@ -176,7 +176,7 @@ export class CacheWorld {
     };
   }
 
-  get network(): CacheNetwork {
+  get network(): CheckOptions['network'] & FreeParts['network'] {
     const at = (peer: PeerId) => {
       if (this.away.has(peer)) throw new RingloadError('peer_unreachable', `${peer} is away`);
       return this.at(peer);

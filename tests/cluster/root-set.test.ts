@@ -1,7 +1,6 @@
 import test from 'ava';
 import { randomInt, SeededRandom } from '../../src/base/random.ts';
-import { RootSearch } from '../../src/cluster/root-search.ts';
-import { RootSet } from '../../src/cluster/root-set.ts';
+import { RootSearch, RootSet } from '../../src/cluster/root-set.ts';
 import { isAtOrBelow } from '../../src/ufs/path.ts';
 import { SEED } from '../support/seed.ts';
 

@@ -2,8 +2,13 @@ import test from 'ava';
 import type { RingloadError } from '../../src/base/errors.ts';
 import { apply } from '../../src/cluster/apply.ts';
 import type { Command } from '../../src/cluster/commands.ts';
-import { checkRoom, STATE_LIMITS, type StateLimits } from '../../src/cluster/state-limits.ts';
-import { jobsSize, sizeOf } from '../../src/cluster/state-size.ts';
+import {
+  checkRoom,
+  STATE_LIMITS,
+  type StateLimits,
+  jobsSize,
+  sizeOf,
+} from '../../src/cluster/state-limits.ts';
 import { announcement, World } from './support.ts';
 
 const paths = (count: number, of: string): string[] =>

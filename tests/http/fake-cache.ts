@@ -1,7 +1,7 @@
 /** What routes and commands ask of the caches, answered from memory. */
 import { RingloadError } from '../../src/base/errors.ts';
 import type { PathRule, RuleChanges } from '../../src/base/path-rule.ts';
-import { applyRuleCommand } from '../../src/cluster/apply-rule.ts';
+import { setRule } from '../../src/cluster/apply-rule.ts';
 import { EMPTY_STATE, type ClusterState } from '../../src/cluster/cluster-state.ts';
 import type { CacheService, FreeRequest } from '../../src/http/services.ts';
 import type {
@@ -86,7 +86,7 @@ export class FakeCache implements CacheService {
   setRule(path: string, changes: RuleChanges): Promise<PathRule | null> {
     if (path.startsWith('s3://other'))
       throw new RingloadError('path_not_mounted', `${path} lies outside every mount`);
-    const { state } = applyRuleCommand(this.#state, { kind: 'rule.set', path, changes });
+    const { state } = setRule(this.#state, { kind: 'rule.set', path, changes });
     this.#state = state;
     return Promise.resolve(state.rules.get(path) ?? null);
   }

@@ -10,7 +10,7 @@ import type { AuditEntry } from '../../src/access/audit.ts';
 import { RingloadError } from '../../src/base/errors.ts';
 import { clusterId, epoch, jobId, peerId, term, type JobId } from '../../src/base/ids.ts';
 import { silentLogger } from '../../src/base/logger.ts';
-import { isMeant, isSameLoad } from '../../src/cluster/job-identity.ts';
+import { isMeant, isSameLoad } from '../../src/cluster/job-record.ts';
 import { createHttpApp, type HttpAppOptions } from '../../src/http/app.ts';
 import { answerClientError, SERVER_OPTIONS } from '../../src/http/server.ts';
 import type {

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { jobId, type JobId } from '../../src/base/ids.ts';
 import type { JobRecord } from '../../src/cluster/job-record.ts';
-import { jobsSize } from '../../src/cluster/state-size.ts';
+import { jobsSize } from '../../src/cluster/state-limits.ts';
 import { StatePruning } from '../../src/member/state-pruning.ts';
 import { jobOf } from '../node/support/fakes.ts';
 

@@ -401,8 +401,8 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     name: 'free: one member is not waited for',
     breaks: 'rules',
     file: 'cluster/apply-free.ts',
-    find: 'waitsFor: [...state.members.values()].filter(isPresent)',
-    replace: 'waitsFor: [...state.members.values()].slice(1).filter(isPresent)',
+    find: 'waitsFor: presentIds(state.members)',
+    replace: 'waitsFor: presentIds(state.members).slice(1)',
     tests: ['cached/free.test.js'],
   },
   {
@@ -464,7 +464,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: 'repair: what was freed comes back with a peer that was away',
     breaks: 'rules',
-    file: 'repair/store-offered.ts',
+    file: 'repair/record-order.ts',
     find: 'if (isFreed(offered))',
     replace: 'if (false)',
     tests: ['repair/store-offered.test.js'],

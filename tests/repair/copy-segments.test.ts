@@ -6,7 +6,7 @@ import { nativeCrc32c } from '../../src/cache/io/native-crc32c.ts';
 import { MemorySegmentStore } from '../support/memory/memory-segment-store.ts';
 import { SegmentLoader } from '../../src/data/segment-loader.ts';
 import { newMutes } from '../data/support.ts';
-import { copySegments } from '../../src/repair/copy-segments.ts';
+import { copySegments } from '../../src/repair/copy-orders.ts';
 import { segmentKeyOf } from '../../src/cache/segment-store.ts';
 import { recordOf } from './support/world.ts';
 import { idOf, RecordingLogger } from '../node/support/fakes.ts';

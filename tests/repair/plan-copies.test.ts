@@ -2,7 +2,7 @@ import test from 'ava';
 import fc from 'fast-check';
 import { epoch, peerId, type PeerId } from '../../src/base/ids.ts';
 import type { SegmentKey } from '../../src/cache/segment-store.ts';
-import { planCopies, segmentCountOf, type CopyPlan } from '../../src/repair/plan-copies.ts';
+import { planCopies, segmentCountOf, type CopyPlan } from '../../src/repair/copy-orders.ts';
 import type { RepairPlacement } from '../../src/repair/repair-network.ts';
 import { recordOf, SEGMENT_BYTES } from './support/world.ts';
 import { seedOf } from '../support/seed.ts';

@@ -4,8 +4,7 @@
  */
 import { readFile, writeFile } from 'node:fs/promises';
 import test from 'ava';
-import { pointOf } from '../../src/ring/hash-points.ts';
-import { placementKey } from '../../src/ring/keys.ts';
+import { pointOf, placementKey } from '../../src/ring/hash-points.ts';
 import type { RingMember } from '../../src/ring/ring.ts';
 import { membersOf, ringOf } from './fixtures.ts';
 

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { fileKey, placementKey, segmentKey } from '../../src/ring/keys.ts';
+import { fileKey, placementKey, segmentKey } from '../../src/ring/hash-points.ts';
 import { membersOf, ringOf } from './fixtures.ts';
 
 const PATH = 's3://bucket/a/b.bin';

@@ -3,7 +3,7 @@ import { ManualClock } from '../support/memory/manual-clock.ts';
 import { clusterId, jobId } from '../../src/base/ids.ts';
 import type { Command } from '../../src/cluster/commands.ts';
 import { ReplicatedState } from '../../src/member/replicated-state.ts';
-import { JobWaits } from '../../src/services/job-waits.ts';
+import { JobWaits } from '../../src/services/job-service.ts';
 import { announcement } from '../cluster/support.ts';
 
 const JOB = jobId('j');

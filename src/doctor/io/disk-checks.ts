@@ -1,6 +1,6 @@
 /** Checks the directories of this peer: state, room, file system, speed. */
-import { stat, statfs, type FileHandle, open, rm } from 'node:fs/promises';
 import { constants } from 'node:fs';
+import { stat, statfs, type FileHandle, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import { shortageText } from '../../base/disk-shortage.ts';
@@ -8,7 +8,6 @@ import { formatSize, MIB } from '../../base/units.ts';
 import type { CacheUsage } from '../../cache/segment-store.ts';
 import { LARGE_BUFFER_BYTES, PageBuffers } from '../../data/io/lanes/page-buffers.ts';
 import type { CheckResult } from '../../http/services.ts';
-import { directoryHealth, directoryTrouble } from '../directory-health.ts';
 import { note, ok, wrong } from '../check.ts';
 
 export interface DiskOptions {
@@ -204,4 +203,44 @@ async function transfer(
   }
   const seconds = Math.max(1e-6, (clock.nowMs() - startedMs) / 1000);
   return { bytes, bytesPerSecond: bytes / seconds };
+}
+
+/** The Raft log needs some room for its next files; a peer whose data directory is full ends. */
+const DATA_DIR_MIN_BYTES = 64 * MIB;
+
+export interface DirectoryHealth {
+  readonly path: string;
+  readonly isFailed: boolean;
+  readonly isFull: boolean;
+}
+
+/**
+ * Which directories of this peer fail or have no room: those of the cache, and the data directory.
+ */
+export async function directoryHealth(
+  dataDir: string,
+  usage: () => Pick<CacheUsage, 'directories'>,
+): Promise<readonly DirectoryHealth[]> {
+  const own = await dataDirHealth(dataDir);
+  const ofCache = usage().directories.map(({ path, state, shortage }) => ({
+    path,
+    isFailed: state === 'failed',
+    isFull: shortage !== undefined,
+  }));
+  return [own, ...ofCache.filter(({ path }) => path !== dataDir)];
+}
+
+async function dataDirHealth(path: string): Promise<DirectoryHealth> {
+  try {
+    const { bavail, bsize } = await statfs(path);
+    return { path, isFailed: false, isFull: bavail * bsize < DATA_DIR_MIN_BYTES };
+  } catch {
+    return { path, isFailed: true, isFull: false };
+  }
+}
+
+/** A phrase for people; undefined if the directory is in order. */
+export function directoryTrouble({ path, isFailed, isFull }: DirectoryHealth): string | undefined {
+  if (isFailed) return `the directory ${path} has failed`;
+  return isFull ? `the disk of ${path} is almost full` : undefined;
 }

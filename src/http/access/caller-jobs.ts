@@ -6,7 +6,7 @@
 import { mayUse } from '../../access/principal.ts';
 import { messageFor, textFor } from '../../access/shown-text.ts';
 import { RingloadError } from '../../base/errors.ts';
-import { refText, type JobRef } from '../../cluster/job-identity.ts';
+import { refText, type JobRef } from '../../cluster/job-record.ts';
 import {
   isActive,
   type FailedFile,

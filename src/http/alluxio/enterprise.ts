@@ -4,7 +4,7 @@
  */
 import { invalidArgument, RingloadError } from '../../base/errors.ts';
 import { isUuid, jobId, type JobId } from '../../base/ids.ts';
-import type { JobRef } from '../../cluster/job-identity.ts';
+import type { JobRef } from '../../cluster/job-record.ts';
 import { JOB_STATES, type JobState, type JobStatus } from '../../job/report/job-status.ts';
 import { jsonReport } from '../../job/report/report-json.ts';
 import { longReport } from '../../job/report/report.ts';

@@ -4,7 +4,7 @@
  */
 import { invalidArgument } from '../../base/errors.ts';
 import { jobPathOf, quoted } from '../../job/spec/canonical-path.ts';
-import type { JobRef } from '../../cluster/job-identity.ts';
+import type { JobRef } from '../../cluster/job-record.ts';
 import { canonicalPaths } from '../../job/spec/spec-paths.ts';
 import { SPEC_SPELLINGS, specFieldOf } from '../../job/spec/spec-spellings.ts';
 import { isJsonObject, type JsonObject } from '../strict-json.ts';

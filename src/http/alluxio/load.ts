@@ -9,7 +9,7 @@
  * that the cluster cannot decide now gets 503; Alluxio drops the connection in both cases.
  */
 import { invalidArgument, toRingloadError, type ErrorCode } from '../../base/errors.ts';
-import { refText, type JobRef } from '../../cluster/job-identity.ts';
+import { refText, type JobRef } from '../../cluster/job-record.ts';
 import type { JobStatus } from '../../job/report/job-status.ts';
 import { jsonReport } from '../../job/report/report-json.ts';
 import { jobStateText, longReport, longReportRows, reportHeader } from '../../job/report/report.ts';

@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { invalidArgument, RingloadError } from '../../base/errors.ts';
 import { isUuid, jobId, type JobId } from '../../base/ids.ts';
 import { parseDurationMs } from '../../base/units.ts';
-import { isMeant, refText, type JobRef } from '../../cluster/job-identity.ts';
+import { isMeant, refText, type JobRef } from '../../cluster/job-record.ts';
 import { isActive, JOB_STATES, type JobState } from '../../job/report/job-status.ts';
 import { jobPathOf, quoted } from '../../job/spec/canonical-path.ts';
 import { parseJobSpec } from '../../job/spec/parse-spec.ts';

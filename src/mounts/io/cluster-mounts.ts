@@ -6,7 +6,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { toRingloadError } from '../../base/errors.ts';
+import { toRingloadError, errorFields } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { replaceFile } from '../../base/io/replace-file.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -52,8 +52,7 @@ export function followClusterMounts(mounts: LiveMounts, options: FollowOptions):
     seen = ofCluster;
     const records = [...ofCluster.values()];
     mounts.use(records).catch((thrown: unknown) => {
-      const { code, message } = toRingloadError(thrown);
-      logger.error('the mounts of the cluster are not in force here', { code, reason: message });
+      logger.error('the mounts of the cluster are not in force here', errorFields(thrown));
     });
     if (isFirst && records.length === 0) {
       // Most clusters have no such mount: nothing is written for them.
@@ -62,11 +61,7 @@ export function followClusterMounts(mounts: LiveMounts, options: FollowOptions):
       );
     } else written = written.then(() => remember(dataDir, records));
     written = written.catch((thrown: unknown) => {
-      const { code, message } = toRingloadError(thrown);
-      logger.warn('the mounts of the cluster are not in the data directory', {
-        code,
-        reason: message,
-      });
+      logger.warn('the mounts of the cluster are not in the data directory', errorFields(thrown));
     });
   };
   state.onChange(look);

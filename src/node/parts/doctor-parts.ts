@@ -7,8 +7,7 @@ import type {
 } from '../../http/services.ts';
 import { wrong } from '../../doctor/check.ts';
 import { checkDisks } from '../../doctor/io/disk-checks.ts';
-import { checkExposure } from '../../doctor/exposure-checks.ts';
-import { checkLimits, checkSending } from '../../doctor/limit-checks.ts';
+import { checkExposure, checkLimits, checkSending } from '../../doctor/peer-checks.ts';
 import { checkMounts } from '../../doctor/mount-checks.ts';
 import type { NodeOptions } from '../node-options.ts';
 import { NodeDoctorService } from '../../doctor/doctor-service.ts';

@@ -9,11 +9,10 @@ import type { ClusterParts } from '../../member/cluster-parts.ts';
 import type { MountFacts, PeerFacts } from '../../member/peer-calls.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
 import type { AccessWatch } from '../../access/io/access-watch.ts';
-import { agreedStores } from '../../mounts/agreed-stores.ts';
+import { agreedStores, EndpointWatch } from '../../mounts/agreed-stores.ts';
 import { followClusterMounts } from '../../mounts/io/cluster-mounts.ts';
-import { EndpointWatch } from '../../mounts/endpoint-watch.ts';
 import type { NodeOptions } from '../node-options.ts';
-import { directoryHealth, directoryTrouble } from '../../doctor/directory-health.ts';
+import { directoryHealth, directoryTrouble } from '../../doctor/io/disk-checks.ts';
 import type { OpenedLocalParts } from './local-parts.ts';
 
 /** Longest wait for stores that were not used lately. */

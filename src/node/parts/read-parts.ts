@@ -20,7 +20,7 @@ import type { ReadLink } from '../../files/read-link.ts';
 import type { ClusterState } from '../../cluster/cluster-state.ts';
 import type { ReplicatedState } from '../../member/replicated-state.ts';
 import type { LiveMounts } from '../../mounts/live-mounts.ts';
-import type { RulesInForce } from '../../cluster/rules-in-force.ts';
+import type { RulesInForce } from '../../cluster/rule-book.ts';
 
 /** Time to copy one segment. It is long because readers have priority. */
 const HOT_COPY_TIMEOUT_MS = 60_000;

@@ -32,12 +32,11 @@ import {
   type Sight,
   votersSeen,
 } from '../../services/health-service.ts';
-import { NodeJobService } from '../../services/job-service.ts';
+import { NodeJobService, JobWaits } from '../../services/job-service.ts';
 import { NodeDirectoryService } from '../../services/directory-service.ts';
-import { directoryHealth } from '../../doctor/directory-health.ts';
+import { directoryHealth } from '../../doctor/io/disk-checks.ts';
 import { EventBook } from '../../services/event-book.ts';
 import { NodeHistoryService } from '../../services/history-service.ts';
-import { JobWaits } from '../../services/job-waits.ts';
 import { NodeMountService } from '../../mounts/mount-service.ts';
 import { RetentionKeeper } from '../../cached/retention-keeper.ts';
 import type { OpenedLocalParts } from './local-parts.ts';
@@ -46,7 +45,7 @@ import type { RepairParts } from './repair-parts.ts';
 import { ownNames } from '../ports/own-names.ts';
 import type { RestPort } from '../ports/rest-port.ts';
 import type { ReadLink } from '../../files/read-link.ts';
-import { RulesInForce } from '../../cluster/rules-in-force.ts';
+import { RulesInForce } from '../../cluster/rule-book.ts';
 import { LocalVerifier } from '../../verify/local-verifier.ts';
 import { VerifyService } from '../../services/verify-service.ts';
 import { openReadParts, type ReadParts } from './read-parts.ts';

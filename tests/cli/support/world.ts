@@ -6,7 +6,7 @@ import type { ByteRange } from '../../../src/base/http/byte-range.ts';
 import type { OpenRange } from '../../../src/files/door.ts';
 import { ReplicatedState } from '../../../src/member/replicated-state.ts';
 import { EventBook } from '../../../src/services/event-book.ts';
-import { isMeant } from '../../../src/cluster/job-identity.ts';
+import { isMeant } from '../../../src/cluster/job-record.ts';
 import { RingloadError } from '../../../src/base/errors.ts';
 import { clusterId, epoch, jobId, peerId, term, type PeerId } from '../../../src/base/ids.ts';
 import type { FileRecord } from '../../../src/cache/file-catalog.ts';

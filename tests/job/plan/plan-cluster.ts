@@ -26,7 +26,7 @@ import type { OwnerTransport, ResultFrame } from '../../../src/job/protocol.ts';
 import type { LoadPlan } from '../../../src/job/report/load-plan.ts';
 import { compileFilters } from '../../../src/job/spec/file-filter.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../src/job/spec/spec.ts';
-import { placementKey } from '../../../src/ring/keys.ts';
+import { placementKey } from '../../../src/ring/hash-points.ts';
 import { Ring } from '../../../src/ring/ring.ts';
 import { RUN_LIMITS } from '../support/run-world.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';

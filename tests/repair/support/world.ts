@@ -11,8 +11,8 @@ import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
 import type { SegmentKey } from '../../../src/cache/segment-store.ts';
 import type { CopyOrder, RepairPlacement } from '../../../src/repair/repair-network.ts';
 import { Repairer } from '../../../src/repair/repairer.ts';
-import { storeOffered } from '../../../src/repair/store-offered.ts';
-import { placementKey } from '../../../src/ring/keys.ts';
+import { storeOffered } from '../../../src/repair/record-order.ts';
+import { placementKey } from '../../../src/ring/hash-points.ts';
 import { Ring } from '../../../src/ring/ring.ts';
 
 export const SEGMENT_BYTES = 100;

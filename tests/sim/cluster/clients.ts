@@ -2,11 +2,10 @@
 import { toRingloadError, type ErrorCode } from '../../../src/base/errors.ts';
 import type { JobId } from '../../../src/base/ids.ts';
 import { newestJobOf } from '../../../src/cluster/cluster-state.ts';
-import { isActiveState } from '../../../src/cluster/job-record.ts';
+import { isActiveState, type JobRef } from '../../../src/cluster/job-record.ts';
 import { readRange } from '../../../src/files/door.ts';
 import { JOB_DEFAULTS, JOB_PRIORITIES, type JobSpec } from '../../../src/job/spec/spec.ts';
 import { comparePaths, isAtOrBelow } from '../../../src/ufs/path.ts';
-import type { JobRef } from '../../../src/cluster/job-identity.ts';
 import { CacheClients } from './cache-clients.ts';
 import { Chance } from '../raft/chance.ts';
 import type { ClientStep } from './client-step.ts';

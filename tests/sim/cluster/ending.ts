@@ -2,8 +2,7 @@
  * The end of a run whose faults are over: somebody leads, every job ends, placement is restored,
  * every peer serves every file, and what is cached is served without under store and quorum.
  */
-import { isActiveState, type JobRecord } from '../../../src/cluster/job-record.ts';
-import { isSameLoad } from '../../../src/cluster/job-identity.ts';
+import { isActiveState, type JobRecord, isSameLoad } from '../../../src/cluster/job-record.ts';
 import { isOnRing } from '../../../src/cluster/member.ts';
 import { compileFilters } from '../../../src/job/spec/file-filter.ts';
 import type { JobSpec } from '../../../src/job/spec/spec.ts';

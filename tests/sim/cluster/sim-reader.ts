@@ -7,7 +7,7 @@ import { RetentionKeeper } from '../../../src/cached/retention-keeper.ts';
 import type { LocalParts } from '../../../src/node/parts/local-parts.ts';
 import type { ReadLink } from '../../../src/files/read-link.ts';
 import type { RepairParts } from '../../../src/node/parts/repair-parts.ts';
-import { RulesInForce } from '../../../src/cluster/rules-in-force.ts';
+import { RulesInForce } from '../../../src/cluster/rule-book.ts';
 import { FileReader } from '../../../src/files/file-reader.ts';
 import { SegmentSources } from '../../../src/files/segment-sources.ts';
 import { SourceChoice } from '../../../src/files/source-choice.ts';

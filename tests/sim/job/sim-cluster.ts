@@ -22,7 +22,7 @@ import { isOnRing } from '../../../src/cluster/member.ts';
 import type { Placement } from '../../../src/job/placement.ts';
 import type { ResultFrame, TaskBatch } from '../../../src/job/protocol.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../src/job/spec/spec.ts';
-import { placementKey } from '../../../src/ring/keys.ts';
+import { placementKey } from '../../../src/ring/hash-points.ts';
 import { Ring } from '../../../src/ring/ring.ts';
 import { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
 import { RUN_LIMITS } from '../../job/support/run-world.ts';

@@ -6,7 +6,7 @@ import { toRingloadError } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { replaceFile } from '../../../base/io/replace-file.ts';
 import type { WriteNote } from '../../written-names.ts';
-import type { UnsentEntry, UnsentJournal } from '../unsent-writes.ts';
+import type { UnsentEntry, UnsentJournal } from '../write-notifier.ts';
 
 const NOTES_FORMAT = 1;
 

@@ -1,7 +1,15 @@
-/** Finds the segments of a file that owners lack, and the peers that can give them. */
+/**
+ * Copy orders. The first home of a file finds the segments that owners lack and the peers that have
+ * them; each owner then copies its segments.
+ */
+import { withTimeout, type Clock } from '../base/clock.ts';
+import { errorFields } from '../base/errors.ts';
+import { groupBy } from '../base/group-by.ts';
 import type { PeerId } from '../base/ids.ts';
+import type { Logger } from '../base/logger.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import { segmentKeyOf, segmentLengthOf } from '../cache/segment-store.ts';
+import type { SegmentLoader } from '../data/segment-loader.ts';
 import type { CopyOrder, RepairNetwork, RepairPlacement } from './repair-network.ts';
 
 /** Maximum number of segments in one order. Small orders end soon, so the next one can start. */
@@ -46,15 +54,9 @@ export async function placedAmong(
   network: RepairNetwork,
 ): Promise<ReadonlySet<FileRecord>> {
   const placed = new Set(records.filter((record) => segmentCountOf(record) === 1));
-  const byOwner = new Map<PeerId, FileRecord[]>();
-  for (const record of placed) {
-    const { path, segmented, replicaCount } = record;
-    for (const owner of placement.ownersOf({ path, index: 0, segmented }, replicaCount)) {
-      const owned = byOwner.get(owner);
-      if (owned) owned.push(record);
-      else byOwner.set(owner, [record]);
-    }
-  }
+  const byOwner = groupBy(placed, ({ path, segmented, replicaCount }) =>
+    placement.ownersOf({ path, index: 0, segmented }, replicaCount),
+  );
   await Promise.all(
     [...byOwner].map(async ([owner, owned]) => {
       const keys = owned.map((record) => segmentKeyOf(record, 0));
@@ -151,18 +153,12 @@ async function askAll(
   placement: RepairPlacement,
   network: RepairNetwork,
 ): Promise<Answers> {
-  const asked = new Map<PeerId, number[]>();
-  for (const { index, candidates } of segments) {
-    for (const peer of candidates) {
-      const indexes = asked.get(peer) ?? [];
-      indexes.push(index);
-      asked.set(peer, indexes);
-    }
-  }
+  const asked = groupBy(segments, ({ candidates }) => candidates);
   const answers = new Map<PeerId, ReadonlySet<number>>();
   await Promise.all(
-    [...asked].map(async ([peer, indexes]) => {
+    [...asked].map(async ([peer, wanted]) => {
       if (!placement.isReachable(peer)) return;
+      const indexes = wanted.map(({ index }) => index);
       const keys = indexes.map((index) => segmentKeyOf(record, index));
       // A peer that fails to answer must not stop the others.
       const held = await network.holds(peer, keys).catch(() => undefined);
@@ -176,4 +172,52 @@ function chunks<T>(items: readonly T[], size: number): T[][] {
   const parts: T[][] = [];
   for (let at = 0; at < items.length; at += size) parts.push(items.slice(at, at + size));
   return parts;
+}
+
+export interface CopyOptions {
+  readonly loader: SegmentLoader;
+  readonly endpointOf: (peer: PeerId) => string | undefined;
+  /** Deadline of the whole order, divided equally among its segments. */
+  readonly deadlineMs: number;
+  /** Whether this peer may store segments of the file now. */
+  readonly mayStore: (record: FileRecord) => boolean;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Called for each segment that was not on this peer before. */
+  readonly onCopied: () => void;
+}
+
+/**
+ * Carries out a copy order on this peer: copies segments from other peers, one after the other.
+ * Resolves with the number of segments that are on this peer at the end. Never rejects.
+ */
+export async function copySegments(options: CopyOptions, order: CopyOrder): Promise<number> {
+  const { loader, endpointOf, deadlineMs, clock, logger, onCopied, mayStore } = options;
+  const { record, indexes, sources } = order;
+  const peerEndpoints = sources.flatMap((peer) => endpointOf(peer) ?? []);
+  const shareMs = Math.max(1, Math.floor(deadlineMs / indexes.length));
+  let copiedCount = 0;
+  for (const index of indexes) {
+    // Why the check is repeated: the file may be freed while its segments are being copied.
+    if (!mayStore(record)) break;
+    const request = {
+      key: segmentKeyOf(record, index),
+      lengthBytes: segmentLengthOf(record, index),
+      fileSizeBytes: record.sizeBytes,
+      peerEndpoints,
+      isRepair: true,
+      allowUfs: false,
+    };
+    try {
+      const load = (signal: AbortSignal) => loader.load(request, signal);
+      const { filled } = await withTimeout(clock, shareMs, load);
+      if (filled) onCopied();
+      copiedCount += 1;
+    } catch (thrown) {
+      // Why the loop continues: one failed segment must not stop the others; the next round of repair
+      // finds what is still missing.
+      logger.debug('copy not made', { path: record.path, segment: index, ...errorFields(thrown) });
+    }
+  }
+  return copiedCount;
 }
