@@ -1,5 +1,5 @@
 /**
- * Parses the access file: a YAML list of principals.
+ * Parses and edits the access file: a YAML list of principals.
  *
  *   - name: trainer
  *     role: load
@@ -11,26 +11,26 @@
  * understood, or refused with their line. Messages never repeat a token or a secret.
  */
 import {
+  type Document,
   isCollection,
   isMap,
   isScalar,
   isSeq,
   LineCounter,
   type Node,
-  parseDocument,
-  type Document,
   type ParsedNode,
+  parseDocument,
   type YAMLError,
 } from 'yaml';
-import { RingloadError, toRingloadError } from '../base/errors.ts';
+import { invalidArgument, RingloadError, toRingloadError } from '../base/errors.ts';
 import { decodeSavedText } from '../base/text/saved-text.ts';
 import { canonicalRoot, isAtOrBelow } from '../ufs/path.ts';
 import type { AccessEntry } from './access-list.ts';
-import { ROLES, type Role } from './role.ts';
+import { type Role, ROLES } from './principal.ts';
 
-export const ACCESS_FILE_MAX_BYTES = 4 * 1024 * 1024;
-export const PRINCIPAL_NAME = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$/;
-export const NAME_RULE = '1 to 64 letters, digits, . _ @ -, the first a letter or digit';
+const ACCESS_FILE_MAX_BYTES = 4 * 1024 * 1024;
+const PRINCIPAL_NAME = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$/;
+const NAME_RULE = '1 to 64 letters, digits, . _ @ -, the first a letter or digit';
 const FIELDS = ['name', 'role', 'paths', 'tokens', 'keys'] as const;
 const TOKEN_HASH = /^sha256:([0-9a-f]{64})$/i;
 const KEY_PAIR = /^([A-Za-z0-9._-]{3,128}):([!-+\--~]{8,256})$/;
@@ -57,7 +57,7 @@ export function parseAccessFile(bytes: Uint8Array, file: string): readonly Acces
 }
 
 /** As {@link parseAccessFile}, but a file without principals is valid. */
-export function openAccessDocument(bytes: Uint8Array, file: string): AccessDocument {
+function openAccessDocument(bytes: Uint8Array, file: string): AccessDocument {
   if (bytes.length > ACCESS_FILE_MAX_BYTES) {
     throw invalid(`${file} has more than ${String(ACCESS_FILE_MAX_BYTES)} bytes`, { file });
   }
@@ -247,4 +247,61 @@ function invalid(
   cause?: unknown,
 ): RingloadError {
   return new RingloadError('config_invalid', message, { details, cause });
+}
+
+export interface Credential {
+  readonly name: string;
+  /** Needed for a new principal. For a known one it must be the role that it has. */
+  readonly role?: Role;
+  /** Canonical. Empty: all paths, or those that a known principal has. */
+  readonly paths: readonly string[];
+  /** The item to add: `sha256:…` to `tokens`, or `id:secret` to `keys`. */
+  readonly field: 'tokens' | 'keys';
+  readonly item: string;
+}
+
+/**
+ * Adds a token or a key pair, and keeps everything else in the file, comments included.
+ * @param bytes the file so far; empty for a new one
+ * @param file its name in messages
+ * @returns the new text of the file
+ * @throws config_invalid for a broken file; invalid_argument when the credential does not fit to it
+ */
+export function withCredential(bytes: Uint8Array, file: string, added: Credential): string {
+  const { name, role, paths, field, item } = added;
+  if (!PRINCIPAL_NAME.test(name)) {
+    throw invalidArgument(`name ${JSON.stringify(name)} must be ${NAME_RULE}`);
+  }
+  const { entries, document } = openAccessDocument(bytes, file);
+  const at = entries.findIndex((entry) => entry.name === name);
+  const known = entries[at];
+  if (known) {
+    checkSame(known, added, file);
+    const list = document.getIn([at, field], true);
+    if (isSeq(list)) document.addIn([at, field], item);
+    else document.setIn([at, field], document.createNode([...itemsOf(known, field), item]));
+  } else {
+    if (role === undefined) throw invalidArgument(`--role is missing: ${ROLES.join(', ')}`);
+    const entry = { name, role, ...(paths.length > 0 && { paths }), [field]: [item] };
+    if (!isSeq(document.contents)) document.contents = document.createNode([]);
+    document.add(document.createNode(entry));
+  }
+  return document.toString({ lineWidth: 0, indentSeq: false });
+}
+
+/** Rights are changed in the file, where the other tokens of the principal can be seen. */
+function checkSame(known: AccessEntry, { name, role, paths }: Credential, file: string): void {
+  if (role !== undefined && role !== known.role) {
+    throw invalidArgument(`${name} has the role ${known.role} in ${file}: change it there`);
+  }
+  const own = known.paths ?? [];
+  if (paths.length > 0 && [...paths].sort().join('\n') !== [...own].sort().join('\n')) {
+    const shown = own.length === 0 ? 'all paths' : `the paths ${own.join(', ')}`;
+    throw invalidArgument(`${name} has ${shown} in ${file}: change them there`);
+  }
+}
+
+function itemsOf({ tokenHashes, keys }: AccessEntry, field: Credential['field']): string[] {
+  if (field === 'tokens') return tokenHashes.map((hash) => `sha256:${hash}`);
+  return [...keys].map((pair) => pair.join(':'));
 }

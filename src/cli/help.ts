@@ -1,6 +1,11 @@
 /** Creates help texts from the descriptions of commands: a summary, examples, then all details. */
-import type { ArgumentSpec, CommandSpec } from './command.ts';
-import { type OptionSpec, OUTPUT_OPTIONS, PEER_OPTIONS } from './options.ts';
+import {
+  type ArgumentSpec,
+  type CommandSpec,
+  type OptionSpec,
+  OUTPUT_OPTIONS,
+  PEER_OPTIONS,
+} from './command.ts';
 
 const WIDTH_MIN = 40;
 const WIDTH_MAX = 100;

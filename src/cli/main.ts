@@ -17,7 +17,7 @@ try {
   }
   const [{ runCli }, { openStandardOutput }] = await Promise.all([
     import('./program.ts'),
-    import('./standard-output.ts'),
+    import('./terminal.ts'),
   ]);
   const output = openStandardOutput();
   process.exitCode = await runCli(argv.slice(2), { stdout: output.stream, stderr, env });

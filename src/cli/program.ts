@@ -4,10 +4,14 @@
  */
 import { Command, CommanderError, Option } from 'commander';
 import { invalidArgument, type RingloadError, toRingloadError } from '../base/errors.ts';
-import { CommandInput } from './input.ts';
-import type { CommandSpec } from './command.ts';
+import {
+  CommandInput,
+  type CommandSpec,
+  type OptionSpec,
+  OUTPUT_OPTIONS,
+  PEER_OPTIONS,
+} from './command.ts';
 import { CliContext } from './context.ts';
-import { OUTPUT_OPTIONS, PEER_OPTIONS, type OptionSpec } from './options.ts';
 import { printable } from './format.ts';
 import { commonOptions, helpText } from './help.ts';
 import { type OutputStream, Terminal } from './terminal.ts';

@@ -1,9 +1,7 @@
 /** All commands of the program. */
-import type { CommandSpec } from './command.ts';
-import type { OptionSpec } from './options.ts';
+import type { CommandSpec, OptionSpec } from './command.ts';
 import { access, doctor, events, support, mount } from './tree/operation.ts';
-import { cache, fs, priority } from './tree/caches.ts';
-import { job, load } from './tree/jobs.ts';
+import { cache, fs, job, load, priority } from './tree/loads.ts';
 
 const FILE_ARGUMENT = { name: '<path>', description: 'such as s3://bucket/key' } as const;
 

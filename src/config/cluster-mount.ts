@@ -6,12 +6,11 @@
  * No message of this file repeats a refused value, because it may be a secret.
  */
 import { invalidArgument, type RingloadError } from '../base/errors.ts';
-import { lowerFirst } from './faults.ts';
+import { lowerFirst, printable } from './sources/layer.ts';
 import { nearest } from './nearest.ts';
 import { mount as mountSchema } from './schema/data-options.ts';
 import { MOUNT_KEYS, parseMountSetting } from './schema/list-items.ts';
 import type { MountOptions } from './schema/schema.ts';
-import { printable } from './sources/layer.ts';
 
 /** Settings by name; null: back to the default. */
 export type GivenSettings = Readonly<Record<string, unknown>>;

@@ -4,27 +4,42 @@
  * the rules for open addresses, and then frozen. Every error is a `config_invalid` that names the
  * option and the place where its value was set.
  */
-import { type Environment, CONFIG_PATH_ENV, envValue, readEnvLayer } from './sources/env-source.ts';
+import type * as z from 'zod';
+import { GIB } from '../base/units.ts';
+import {
+  CONFIG_PATH_ENV,
+  configPathFlag,
+  type Environment,
+  envValue,
+  type Flags,
+  readEnvLayer,
+  readFlagLayer,
+} from './sources/text-sources.ts';
 import { findConfigFile, readConfigFile, standardPaths, exists } from './sources/files.ts';
-import { configPathFlag, type Flags, readFlagLayer } from './sources/flag-source.ts';
 import { sizedDirectories, takePercentages } from './disk-shares.ts';
-import { describeIssue, keyOf, listFaults } from './faults.ts';
 import {
   configInvalid,
   type Layer,
+  lowerFirst,
   mergeLayers,
-  type SourceResult,
+  printable,
   type SourcedValue,
+  type SourceResult,
 } from './sources/layer.ts';
-import { CONFIG_OPTIONS, showValue } from './schema/option-list.ts';
+import {
+  CONFIG_OPTIONS,
+  configSchema,
+  OPTION_BY_KEY,
+  type ParsedConfig,
+  type RingloadConfig,
+  showValue,
+} from './schema/schema.ts';
 import { presetLayer, type PresetName, presetOf } from './schema/presets.ts';
 import { checkPorts, checkRelations } from './schema/relations.ts';
-import { configSchema, type ParsedConfig, type RingloadConfig } from './schema/schema.ts';
-import { readSecrets } from './sources/read-secrets.ts';
-import type { ConfigSecrets } from './secrets.ts';
+import { type ConfigSecrets, readSecrets } from './secrets.ts';
 import { advertisedHost, checkExposure, checkS3Exposure, mayOpenS3 } from './trust.ts';
 import { readYamlLayer } from './sources/yaml-source.ts';
-import { GIB } from '../base/units.ts';
+import { nearest } from './nearest.ts';
 
 export interface ConfigSources {
   readonly flags?: Flags;
@@ -215,4 +230,90 @@ async function expandPath(
 
 function isDirectory(item: unknown): item is { readonly path: unknown } {
   return typeof item === 'object' && item !== null && 'path' in item;
+}
+
+/** Most faults that one error message lists. */
+const FAULT_MAX_COUNT = 10;
+
+/** Describes a fault in one line: the option, the value, the rule, and where the value was set. */
+function describeIssue(issue: z.core.$ZodIssue, merged: Layer): string {
+  const key = keyOf(issue.path);
+  const sourced = merged.get(key);
+  const inner = issue.path
+    .slice(2)
+    .map((part) => (typeof part === 'number' ? `[${part}]` : `.${String(part)}`))
+    .join('');
+  const place = sourced ? ` (${sourced.origin})` : '';
+  if (issue.code === 'unrecognized_keys') {
+    return `${key}${inner} has the unknown key ${suggest(issue.keys)}${place}`;
+  }
+  const shown = shownInput(key, issue.path.slice(2), sourced?.value);
+  return `${key}${inner}${shown}: ${lowerFirst(issue.message)}${place}`;
+}
+
+/** Keys of the objects inside lists; used to suggest the right name for an unknown key. */
+const INNER_KEYS = [
+  'path',
+  'capacityBytes',
+  'maxBytes',
+  'endpoint',
+  'region',
+  'forcePathStyle',
+  'credentials',
+  'responseChecksums',
+  'requestPayer',
+  'inodes',
+  'kind',
+  'accessKeyIdName',
+  'secretAccessKeyName',
+  'sessionTokenName',
+  'accessKeyIdPath',
+  'secretAccessKeyPath',
+  'sessionTokenPath',
+  'tokenName',
+  'tokenPath',
+];
+
+function suggest(keys: readonly string[]): string {
+  return keys
+    .map((key) => {
+      const near = nearest(key, INNER_KEYS);
+      return near === undefined ? printable(key) : `${printable(key)}; did you mean ${near}?`;
+    })
+    .join(', ');
+}
+
+/** The refused value as text; empty when it is secret or not a simple value. */
+function shownInput(key: string, path: readonly PropertyKey[], value: unknown): string {
+  if (OPTION_BY_KEY.get(key)?.secret !== false) return '';
+  let found: unknown = value;
+  for (const part of path) {
+    found = typeof found === 'object' && found !== null ? Reflect.get(found, part) : undefined;
+  }
+  const plain = ['string', 'number', 'boolean'].includes(typeof found) || found === null;
+  return plain ? ` is '${printable(String(found))}'` : '';
+}
+
+export function keyOf(path: readonly PropertyKey[]): string {
+  return path.slice(0, 2).map(String).join('.');
+}
+
+function listFaults(faults: readonly string[]): string {
+  const more = faults.length - FAULT_MAX_COUNT;
+  const shown = faults.slice(0, FAULT_MAX_COUNT);
+  return (more > 0 ? [...shown, `and ${more} more`] : shown).join('; ');
+}
+
+/** Addresses, disks, log and paths of files belong to one host; mounts are compared one by one. */
+const OF_ONE_HOST =
+  /^(?:peer|log)\.|^(?:cache\.directories|http\.hosts|s3\.host|ufs\.mounts)$|[Pp]ort$|[Ff]iles?$/;
+const HIDDEN = '(hidden)';
+
+/** Settings that are meant to be the same on all peers, so that `cluster status` can compare them. */
+export function sharedSettings(options: readonly OptionOrigin[]): Record<string, string> {
+  return Object.fromEntries(
+    options
+      .filter(({ key, value }) => !OF_ONE_HOST.test(key) && value !== HIDDEN)
+      .map(({ key, value }) => [key, value]),
+  );
 }

@@ -1,9 +1,14 @@
-/** Rules that decide on which addresses a peer may listen, and which secrets it needs for that. */
+/** Decides on which addresses a peer may listen, and which secrets and certificates it needs for that. */
 import { isIP } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
+import type { X509Certificate } from 'node:crypto';
+import { RingloadError } from '../base/errors.ts';
+import type { TlsPort } from '../base/tls-files.ts';
 import { configInvalid } from './sources/layer.ts';
 import type { PeerConfig, RingloadConfig } from './schema/schema.ts';
 import type { ConfigSecrets } from './secrets.ts';
+import { certificatesOf } from '../tls/certificates.ts';
+import { readSecretFile } from './sources/files.ts';
 
 export function isLoopback(host: string): boolean {
   return host === 'localhost' || host === '::1' || /^127(?:\.\d{1,3}){3}$/.test(host);
@@ -130,5 +135,32 @@ export function checkS3Exposure(config: S3Exposure, secrets: ConfigSecrets): voi
   throw configInvalid(
     `s3.host ${s3.host} is not loopback and there are no key pairs: set s3.accessKeysFile or RINGLOAD_S3_ACCESS_KEYS, or accept it with --insecure`,
     { key: 's3.host' },
+  );
+}
+
+/** For ports and connections to other peers; undefined: without TLS. */
+export function tlsOf({ tls }: Pick<RingloadConfig, 'tls'>): TlsPort | undefined {
+  const { required: isRequired, ...files } = tls;
+  return files.certFile === '' ? undefined : { files, isRequired };
+}
+
+/** @throws config_invalid with the setting, the file and the cause */
+export async function checkTlsFiles(config: Pick<RingloadConfig, 'tls' | 'peer'>): Promise<void> {
+  const files = tlsOf(config)?.files;
+  if (!files) return;
+  await readSecretFile(files.keyFile, 'tls.keyFile');
+  const { own } = certificatesOf(files);
+  if (files.caFile !== '') checkName(own, files.certFile, advertisedHost(config.peer));
+}
+
+/** Other peers look for the name by which they connect. */
+function checkName(own: X509Certificate, file: string, host: string): void {
+  const isNamed = isIP(host) === 0 ? own.checkHost(host) : own.checkIP(host);
+  if (isNamed !== undefined) return;
+  const names = own.subjectAltName ?? own.subject;
+  throw new RingloadError(
+    'config_invalid',
+    `tls.certFile: ${file} is valid for ${names}, and not for ${host}, by which other peers reach this one: see peer.advertiseHost`,
+    { details: { key: 'tls.certFile', file } },
   );
 }

@@ -5,7 +5,7 @@ import type { AccessList } from '../access/access-list.ts';
 import { RingloadError } from '../base/errors.ts';
 import type { CacheUsage } from '../cache/segment-store.ts';
 import type { LoadedConfig } from '../config/load.ts';
-import type { Environment } from '../config/sources/env-source.ts';
+import type { Environment } from '../config/sources/text-sources.ts';
 import type { PeerReport, SupportService } from '../http/services.ts';
 import type { Metrics } from '../obs/metrics.ts';
 import { withoutSecrets } from '../obs/redact.ts';

@@ -7,7 +7,7 @@
  * its age holds.
  */
 import { BoundedMap } from '../base/bounded-map.ts';
-import { hashOfText, type Mark } from '../base/shared-memory/change-marks.ts';
+import { hashOfText, type Mark } from '../base/change-marks.ts';
 import { withTimeout, type Clock } from '../base/clock.ts';
 import { toRingloadError } from '../base/errors.ts';
 import type { ObjectAttributes } from '../base/object-attributes.ts';

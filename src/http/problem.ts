@@ -4,8 +4,7 @@
  * the log.
  */
 import { STATUS_CODES } from 'node:http';
-import { NOBODY, type Principal } from '../access/principal.ts';
-import { errorFor } from '../access/shown-text.ts';
+import { errorFor, NOBODY, type Principal } from '../access/principal.ts';
 import {
   RingloadError,
   toRingloadError,

@@ -14,7 +14,7 @@
  * has a role, reads its request itself, ignores unknown parameters, and is not in the document.
  */
 import * as z from 'zod';
-import type { Role } from '../access/role.ts';
+import type { Role } from '../access/principal.ts';
 import { invalidArgument } from '../base/errors.ts';
 import { quoted } from '../job/spec/canonical-path.ts';
 import { readJsonObject } from './body.ts';

@@ -3,7 +3,7 @@
  * for its open responses while one of them makes progress, up to a timeout for all ports together.
  */
 import { toRingloadError } from '../base/errors.ts';
-import type { Grace } from '../base/http/progress.ts';
+import type { Grace } from '../base/http/closing.ts';
 import type { Logger } from '../base/logger.ts';
 
 const PART_DEADLINE_MS = 10_000;

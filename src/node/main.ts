@@ -1,6 +1,6 @@
 /** `ringload serve`: runs one peer in one process, until a signal or a failure. */
 import { RingloadError, toRingloadError } from '../base/errors.ts';
-import { readMountEnv } from '../config/sources/env-source.ts';
+import { readMountEnv } from '../config/sources/text-sources.ts';
 import type { LoadedConfig } from '../config/load.ts';
 import type { Home } from '../member/peer-calls.ts';
 import { createLogger, type RootLogger } from '../obs/logger.ts';

@@ -1,7 +1,7 @@
 /** Everything that a node needs from outside; the rest follows from the configuration. */
 import type { Logger } from '../base/logger.ts';
 import type { LoadedConfig } from '../config/load.ts';
-import type { Environment } from '../config/sources/env-source.ts';
+import type { Environment } from '../config/sources/text-sources.ts';
 import type { Metrics } from '../obs/metrics.ts';
 import type { MountConfig } from '../ufs/mounts.ts';
 import type { Reloads } from './reloads.ts';

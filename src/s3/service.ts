@@ -6,8 +6,7 @@
  * clients follow redirects wrongly.
  */
 import { linkResolver, LinkRights } from '../access/link-rights.ts';
-import { ANYONE, mayUse, NOBODY, type Principal } from '../access/principal.ts';
-import { textFor } from '../access/shown-text.ts';
+import { ANYONE, mayUse, NOBODY, type Principal, textFor } from '../access/principal.ts';
 import type { Clock, Timer } from '../base/clock.ts';
 import { toRingloadError } from '../base/errors.ts';
 import { HeaderMap, type Field } from '../base/http/header-map.ts';

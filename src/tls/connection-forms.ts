@@ -5,10 +5,9 @@
 import type { Socket } from 'node:net';
 import { createServer, type Server } from 'node:tls';
 import type { ErrorCode } from '../base/errors.ts';
-import { sendLastAnswer } from '../base/http/last-answer.ts';
+import { sendLastAnswer } from '../base/http/closing.ts';
 import type { TlsPort } from '../base/tls-files.ts';
-import type { Certificates } from './certificates.ts';
-import { certificatesOf } from './kept-certificates.ts';
+import { type Certificates, certificatesOf } from './certificates.ts';
 
 type Callers = 'clients' | 'peers' | 'clients and peers';
 

@@ -1,6 +1,5 @@
 import test from 'ava';
-import { parseAccessFile } from '../../src/access/access-file.ts';
-import { withCredential, type Credential } from '../../src/access/edit-access-file.ts';
+import { type Credential, parseAccessFile, withCredential } from '../../src/access/access-file.ts';
 
 const TOKEN = `sha256:${'a'.repeat(64)}`;
 const OTHER = `sha256:${'b'.repeat(64)}`;

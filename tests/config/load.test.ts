@@ -4,7 +4,7 @@ import { inspect } from 'node:util';
 import test from 'ava';
 import { GIB, KIB, MIB } from '../../src/base/units.ts';
 import { loadConfig } from '../../src/config/load.ts';
-import { CONFIG_OPTIONS } from '../../src/config/schema/option-list.ts';
+import { CONFIG_OPTIONS } from '../../src/config/schema/schema.ts';
 import { load, refused, temporaryFolder } from './support.ts';
 
 const SECRET = 'canary-9f8e7d6c5b4a';

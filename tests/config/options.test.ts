@@ -2,9 +2,9 @@ import { mkdir, rm, rmdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
 import { nearest, editDistance } from '../../src/config/nearest.ts';
-import { CONFIG_OPTIONS, OPTION_BY_KEY } from '../../src/config/schema/option-list.ts';
+import { CONFIG_OPTIONS, OPTION_BY_KEY } from '../../src/config/schema/schema.ts';
 import { PRESETS } from '../../src/config/schema/presets.ts';
-import { readEnv, readMountEnv } from '../../src/config/sources/env-source.ts';
+import { readEnv, readMountEnv } from '../../src/config/sources/text-sources.ts';
 import { JOB_DEFAULTS, JOB_LIMITS } from '../../src/job/spec/spec.ts';
 import { load, refused, temporaryFolder } from './support.ts';
 

@@ -1,5 +1,5 @@
 import test from 'ava';
-import type { Flags } from '../../src/config/sources/flag-source.ts';
+import type { Flags } from '../../src/config/sources/text-sources.ts';
 import { load, refused } from './support.ts';
 
 const FOUR = ['a:1', 'b:1', 'c:1', 'd:1'];

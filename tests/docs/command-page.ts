@@ -1,7 +1,11 @@
 /** The page about the command line, from the values that its help texts are made of. */
-import type { CommandSpec } from '../../src/cli/command.ts';
+import {
+  type CommandSpec,
+  type OptionSpec,
+  OUTPUT_OPTIONS,
+  PEER_OPTIONS,
+} from '../../src/cli/command.ts';
 import { commonOptions } from '../../src/cli/help.ts';
-import { type OptionSpec, OUTPUT_OPTIONS, PEER_OPTIONS } from '../../src/cli/options.ts';
 import { ROOT } from '../../src/cli/tree.ts';
 import { table } from './markdown.ts';
 

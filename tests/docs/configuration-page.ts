@@ -4,15 +4,15 @@
  * to date.
  */
 import { ERROR_TABLE } from '../../src/base/errors.ts';
-import { OTHER_ENV_NAMES } from '../../src/config/sources/env-source.ts';
+import { OTHER_ENV_NAMES } from '../../src/config/sources/text-sources.ts';
 import {
   CONFIG_OPTIONS,
   type ConfigOption,
+  type configSchema,
   OPTION_BY_KEY,
   showValue,
-} from '../../src/config/schema/option-list.ts';
+} from '../../src/config/schema/schema.ts';
 import { DEFAULT_PRESET, PRESET_NAMES, PRESETS } from '../../src/config/schema/presets.ts';
-import type { configSchema } from '../../src/config/schema/schema.ts';
 
 const NOTICE = '<!-- Generated from the source; `npm run docs` writes it again. -->';
 

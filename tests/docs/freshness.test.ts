@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import test from 'ava';
 import { ERROR_TABLE } from '../../src/base/errors.ts';
-import { CONFIG_OPTIONS } from '../../src/config/schema/option-list.ts';
+import { CONFIG_OPTIONS } from '../../src/config/schema/schema.ts';
 import { METRIC_TABLE } from '../../src/obs/metric-table.ts';
 import { generatedDocuments } from './documents.ts';
 

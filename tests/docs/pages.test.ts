@@ -3,8 +3,8 @@ import test from 'ava';
 import type { CommandSpec } from '../../src/cli/command.ts';
 import { commonOptions } from '../../src/cli/help.ts';
 import { ROOT as PROGRAM } from '../../src/cli/tree.ts';
-import { OTHER_ENV_NAMES } from '../../src/config/sources/env-source.ts';
-import { CONFIG_OPTIONS } from '../../src/config/schema/option-list.ts';
+import { OTHER_ENV_NAMES } from '../../src/config/sources/text-sources.ts';
+import { CONFIG_OPTIONS } from '../../src/config/schema/schema.ts';
 import { METRIC_TABLE } from '../../src/obs/metric-table.ts';
 import {
   allPages,

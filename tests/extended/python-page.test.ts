@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
-import { readableBytes } from '../../src/sample/contents/readable.ts';
+import { readableBytes } from '../../src/sample/readable.ts';
 import { demoObjects } from '../../src/sample/object-set.ts';
 import { startSampleStore } from '../../src/sample/sample-store.ts';
 import { cleanEnvironment } from '../support/child.ts';

@@ -3,7 +3,7 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
 import { hashOf } from '../../src/access/access-list.ts';
-import { textFor } from '../../src/access/shown-text.ts';
+import { textFor } from '../../src/access/principal.ts';
 import type { JobStatus } from '../../src/job/report/job-status.ts';
 import { MIB } from '../../src/base/units.ts';
 import { SECRET, signed } from '../s3/support.ts';

@@ -8,13 +8,11 @@
 import { Option } from 'commander';
 import * as z from 'zod';
 import { ERROR_TABLE } from '../../src/base/errors.ts';
-import type { CommandSpec } from '../../src/cli/command.ts';
+import type { CommandSpec, OptionSpec } from '../../src/cli/command.ts';
 import { commonOptions } from '../../src/cli/help.ts';
-import type { OptionSpec } from '../../src/cli/options.ts';
 import { ROOT } from '../../src/cli/tree.ts';
-import { OTHER_ENV_NAMES } from '../../src/config/sources/env-source.ts';
-import { CONFIG_OPTIONS, type ConfigOption } from '../../src/config/schema/option-list.ts';
-import { configSchema } from '../../src/config/schema/schema.ts';
+import { OTHER_ENV_NAMES } from '../../src/config/sources/text-sources.ts';
+import { CONFIG_OPTIONS, type ConfigOption, configSchema } from '../../src/config/schema/schema.ts';
 import { openApiDocument } from '../../src/http/api/openapi.ts';
 import { METRIC_TABLE } from '../../src/obs/metric-table.ts';
 import { observeDialects, servedPaths } from './interface-dialects.ts';

@@ -1,7 +1,7 @@
 /** The sample data are what they are called, at every size and in every range. */
 import test from 'ava';
 import { demoObjects, type VirtualObject } from '../../src/sample/object-set.ts';
-import { readableBytes } from '../../src/sample/contents/readable.ts';
+import { readableBytes } from '../../src/sample/readable.ts';
 import { SeededRandom } from '../../src/base/random.ts';
 
 const random = new SeededRandom(7);

@@ -8,7 +8,7 @@ import test, { type ExecutionContext } from 'ava';
 import type { TlsPort } from '../../src/base/tls-files.ts';
 import { httpReaderOf } from '../../src/serve/io/node-http.ts';
 import { ConnectionForms } from '../../src/tls/connection-forms.ts';
-import { troubleOf } from '../../src/tls/kept-certificates.ts';
+import { troubleOf } from '../../src/tls/certificates.ts';
 import { CertificateFiles } from '../support/certificate-files.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 import { waitFor } from '../support/wait-for.ts';

@@ -16,9 +16,8 @@
  * path of 60 characters takes about 200 bytes.
  */
 import { createHash } from 'node:crypto';
-import { ChangeMarks, hashOfText } from '../../base/shared-memory/change-marks.ts';
-import { GrowingMemory } from '../../base/shared-memory/growing-memory.ts';
-import { SequenceLock } from '../../base/shared-memory/sequence-lock.ts';
+import { ChangeMarks, hashOfText } from '../../base/change-marks.ts';
+import { GrowingMemory, SequenceLock } from '../../base/shared-memory.ts';
 import type { DescribedFile } from '../file-catalog.ts';
 import { decodeRecord, encodeRecord } from './record-text.ts';
 

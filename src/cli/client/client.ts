@@ -28,7 +28,6 @@ import type { LoadPlan } from '../../job/report/load-plan.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { VerifyProgress, VerifyReport } from '../../verify/report.ts';
 import { checked, type RuleAnswer, type RuleRequest, type SubmitAnswer } from './answers.ts';
-import type { EventFilter } from './event-stream.ts';
 import { discard, linesOf, type PeerReply, type PeerRequest } from './exchange.ts';
 import {
   type Answered,
@@ -66,6 +65,11 @@ type FreeAnswer = ValueOf<typeof files.freeOutcome>;
 
 /** `path`, and settings by name; null gives a default back. */
 export type MountRequest = Readonly<Record<string, unknown>> & { readonly path: string };
+
+export interface EventFilter {
+  readonly kind?: string;
+  readonly id?: string;
+}
 
 export interface JobListFilter {
   readonly state?: string;

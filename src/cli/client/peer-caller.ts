@@ -12,14 +12,15 @@ import type { ClusterView } from '../../http/services.ts';
 import { checked, MalformedAnswer } from './answers.ts';
 import { Exchanger, type PeerReply, type PeerRequest, transportError } from './exchange.ts';
 import {
+  addressOf,
   describeFailure,
   mayHaveArrived,
+  mostUsefulFailure,
   pauseMs,
+  PeerList,
   roundsMax,
   summaryOf,
-  mostUsefulFailure,
-} from './fail-over.ts';
-import { addressOf, PeerList } from './peer-list.ts';
+} from './peer-list.ts';
 
 /**
  * Longest attempt at one peer: enough for a commit during an election, but short enough to try

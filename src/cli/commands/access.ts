@@ -2,14 +2,13 @@
 import { randomBytes } from 'node:crypto';
 import { chmod, chown, realpath, rename, stat, writeFile } from 'node:fs/promises';
 import { hashOf } from '../../access/access-list.ts';
-import { accessPath } from '../../access/access-file.ts';
-import { withCredential, type Credential } from '../../access/edit-access-file.ts';
-import { ROLES } from '../../access/role.ts';
+import { accessPath, type Credential, withCredential } from '../../access/access-file.ts';
+import { ROLES } from '../../access/principal.ts';
 import { invalidArgument, RingloadError, toRingloadError } from '../../base/errors.ts';
 import { exists, readPrivateFile } from '../../config/sources/files.ts';
 import type { CliContext } from '../context.ts';
 import { systemWords } from '../format.ts';
-import type { CommandInput } from '../input.ts';
+import type { CommandInput } from '../command.ts';
 
 const TOKEN_BYTES = 32;
 const KEY_ID_BYTES = 9;

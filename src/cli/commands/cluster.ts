@@ -14,7 +14,7 @@ import {
   formatRate,
   formatSize,
 } from '../format.ts';
-import type { CommandInput } from '../input.ts';
+import type { CommandInput } from '../command.ts';
 import type { CliContext } from '../context.ts';
 import { nearest } from '../../config/nearest.ts';
 

@@ -4,9 +4,7 @@
  * they always match the program.
  */
 import { invalidArgument } from '../../base/errors.ts';
-import type { CommandInput } from '../input.ts';
-import type { CommandSpec } from '../command.ts';
-import type { OptionSpec } from '../options.ts';
+import type { CommandInput, CommandSpec, OptionSpec } from '../command.ts';
 import type { CliContext } from '../context.ts';
 import { commonOptions } from '../help.ts';
 import { nearest } from '../../config/nearest.ts';

@@ -5,10 +5,16 @@ import { invalidArgument, toRingloadError } from '../../base/errors.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { FilePlacement } from '../../http/services.ts';
 import type { RingloadClient } from '../client/client.ts';
-import { type ByteRange, openContent } from '../client/content.ts';
-import { type CommandInput, withoutSlash } from '../input.ts';
+import {
+  type ByteRange,
+  downloadFile,
+  lastComponent,
+  localPathOf,
+  makeFolder,
+  openContent,
+} from '../client/content.ts';
+import { type CommandInput, withoutSlash } from '../command.ts';
 import type { CliContext } from '../context.ts';
-import { downloadFile, lastComponent, localPathOf, makeFolder } from '../download.ts';
 import { explainFile } from '../explain.ts';
 import {
   type Field,

@@ -12,7 +12,7 @@ import type {
 import type { RingloadClient } from '../client/client.ts';
 import type { CliContext } from '../context.ts';
 import { formatCount, plural, printable, tableLines } from '../format.ts';
-import { type CommandInput, withoutSlash } from '../input.ts';
+import { type CommandInput, withoutSlash } from '../command.ts';
 
 type Names = ReadonlyMap<PeerId, string>;
 

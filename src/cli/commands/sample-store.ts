@@ -2,7 +2,7 @@
 import { invalidArgument } from '../../base/errors.ts';
 import { once } from 'node:events';
 import { parseBytes } from '../../base/units.ts';
-import type { CommandInput } from '../input.ts';
+import type { CommandInput } from '../command.ts';
 import type { CliContext } from '../context.ts';
 
 const PORT_DEFAULT = 9000;
@@ -19,7 +19,7 @@ export async function runSampleStore(context: CliContext, input: CommandInput): 
   const stopped = context.interrupt();
   const { startSampleStore } = await import('../../sample/sample-store.ts');
   const { demoObjects } = await import('../../sample/object-set.ts');
-  const { readableBytes } = await import('../../sample/contents/readable.ts');
+  const { readableBytes } = await import('../../sample/readable.ts');
   const store = await startSampleStore({
     ...options,
     objects: demoObjects(),

@@ -1,14 +1,18 @@
 /** `serve`, which runs a peer in this process, and `config`. Their flags come from the schema. */
 import { loadConfig, type LoadedConfig } from '../../config/load.ts';
-import { envValue, FAILPOINTS_ENV, readEnv } from '../../config/sources/env-source.ts';
-import type { Flags, FlagValue } from '../../config/sources/flag-source.ts';
-import { CONFIG_OPTIONS, type ConfigOption } from '../../config/schema/option-list.ts';
+import {
+  envValue,
+  FAILPOINTS_ENV,
+  type Flags,
+  type FlagValue,
+  readEnv,
+} from '../../config/sources/text-sources.ts';
+import { CONFIG_OPTIONS, type ConfigOption } from '../../config/schema/schema.ts';
 import { PRESET_NAMES } from '../../config/schema/presets.ts';
-import { checkTlsFiles } from '../../config/tls.ts';
+import { checkTlsFiles } from '../../config/trust.ts';
 import type { CliContext } from '../context.ts';
 import { printable, tableLines } from '../format.ts';
-import type { CommandInput } from '../input.ts';
-import type { OptionSpec } from '../options.ts';
+import type { CommandInput, OptionSpec } from '../command.ts';
 import { packageVersion } from './version.ts';
 
 const GENERAL_OPTIONS: readonly OptionSpec[] = [

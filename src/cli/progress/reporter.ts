@@ -5,9 +5,7 @@
  */
 import { isActive, type JobStatus } from '../../job/report/job-status.ts';
 import { printable } from '../format.ts';
-import { renderBar, percentOf } from './bar.ts';
-import { RateMeter } from './rate-meter.ts';
-import { averageRates, type ProgressView, progressView } from './view.ts';
+import { averageRates, percentOf, type ProgressView, progressView, renderBar } from './view.ts';
 
 export const PLAIN_INTERVAL_MS = 10_000;
 
@@ -108,4 +106,42 @@ function plainLine(view: ProgressView): string {
     view.note,
   ].filter((part) => part !== '');
   return `${view.state} ${figures.join(', ')}`;
+}
+
+// Calculates the speed of a job from its counters, over a sliding window.
+//
+// Counters can decrease when a new leader continues from a checkpoint. The window then starts
+// again, so that a rate is never negative and never counts bytes twice.
+
+const WINDOW_MS = 10_000;
+const SAMPLE_MAX_COUNT = 128;
+
+interface Sample {
+  readonly atMs: number;
+  readonly value: number;
+}
+
+export class RateMeter {
+  #samples: Sample[] = [];
+
+  /** Adds a counter's value at a monotonic time. */
+  add(atMs: number, value: number): void {
+    const last = this.#samples.at(-1);
+    if (last && value < last.value) this.#samples = [];
+    this.#samples.push({ atMs, value });
+    while (
+      this.#samples.length > SAMPLE_MAX_COUNT ||
+      (this.#samples.length > 2 && atMs - (this.#samples[1]?.atMs ?? atMs) >= WINDOW_MS)
+    ) {
+      this.#samples.shift();
+    }
+  }
+
+  /** Units per second; undefined until there are two values. */
+  perSecond(): number | undefined {
+    const first = this.#samples[0];
+    const last = this.#samples.at(-1);
+    if (!first || !last || last.atMs <= first.atMs) return undefined;
+    return (1000 * (last.value - first.value)) / (last.atMs - first.atMs);
+  }
 }

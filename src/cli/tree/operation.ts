@@ -1,7 +1,6 @@
 /** Commands for those who operate a cluster: events, checks, access and mounts. */
-import { ROLES } from '../../access/role.ts';
-import type { CommandSpec, ArgumentSpec } from '../command.ts';
-import type { OptionSpec } from '../options.ts';
+import { ROLES } from '../../access/principal.ts';
+import type { ArgumentSpec, CommandSpec, OptionSpec } from '../command.ts';
 
 export const events: CommandSpec = {
   name: 'events',
@@ -42,7 +41,7 @@ export const doctor: CommandSpec = {
     { line: 'doctor', does: 'what is wrong comes first, with what mends it' },
     { line: 'doctor --peer 10.0.0.7:19999 --json', does: 'for programs' },
   ],
-  run: async (context) => (await import('../checks.ts')).runDoctor(context),
+  run: async (context) => (await import('../commands/doctor.ts')).runDoctor(context),
 };
 
 export const support: CommandSpec = {
@@ -53,8 +52,7 @@ export const support: CommandSpec = {
     { line: 'support /tmp/report.tar.gz', does: 'into that file, which must not exist' },
   ],
   arguments: [{ name: '[file]', description: 'file to write', completes: 'file' }],
-  run: async (context, input) =>
-    (await import('../commands/support.ts')).runSupport(context, input),
+  run: async (context, input) => (await import('../commands/doctor.ts')).runSupport(context, input),
 };
 
 const NAME_ARGUMENT = { name: '<name>', description: 'of a person or program' } as const;

@@ -23,6 +23,7 @@ import {
   list,
   MINUTE_MS,
   SECOND_MS,
+  text,
 } from './option.ts';
 
 const TIB = 1024 * GIB;
@@ -361,5 +362,19 @@ export const load = z.strictObject({
     default: 7 * DAY_MS,
     min: MINUTE_MS,
     max: 366 * DAY_MS,
+  }),
+});
+
+export const hf = z.strictObject({
+  repositories: text({
+    description:
+      'Directory whose subdirectories org/name and datasets/org/name are served as repositories at /hf, beside those of hf:// mounts. Only cached files are served.',
+    default: '',
+    defaultText: 'none',
+    placeholder: 'uri',
+    schema: z
+      .string()
+      .regex(/^(?:(?:s3|file):\/\/.+[^/])?$/, 'expected s3://bucket[/prefix] or file:///directory'),
+    range: 's3://bucket[/prefix] or file:///directory',
   }),
 });

@@ -56,3 +56,7 @@ export function printable(text: string): string {
   const plain = text.replace(/[^\P{C}]/gu, '?').replace(/(?<=:\/\/)[^/@\s]*@/g, '***@');
   return plain.length > SHOWN_MAX_LENGTH ? `${plain.slice(0, SHOWN_MAX_LENGTH)}...` : plain;
 }
+
+export function lowerFirst(text: string): string {
+  return text.slice(0, 1).toLowerCase() + text.slice(1);
+}

@@ -14,10 +14,15 @@ import {
   parseDocument,
   type Document,
 } from 'yaml';
-import { lowerFirst } from '../faults.ts';
-import { configInvalid, type SourcedValue, type SourceResult, unknownName } from './layer.ts';
-import { parseYamlValue } from './parse-text.ts';
-import { CONFIG_OPTIONS, OPTION_BY_KEY } from '../schema/option-list.ts';
+import {
+  configInvalid,
+  lowerFirst,
+  type SourcedValue,
+  type SourceResult,
+  unknownName,
+} from './layer.ts';
+import { parseYamlValue } from './text-sources.ts';
+import { CONFIG_OPTIONS, OPTION_BY_KEY } from '../schema/schema.ts';
 
 /** Largest file, in UTF-16 code units. */
 export const YAML_MAX_LENGTH = 1024 * 1024;

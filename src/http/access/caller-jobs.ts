@@ -3,8 +3,7 @@
  * but these; any other job does not exist for it. A load by index file belongs to the path of that file.
  * An alias names the newest job that the caller sees, so nobody can take over the alias of another.
  */
-import { mayUse } from '../../access/principal.ts';
-import { messageFor, textFor } from '../../access/shown-text.ts';
+import { mayUse, messageFor, textFor } from '../../access/principal.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { refText, type JobRef } from '../../cluster/job-record.ts';
 import {

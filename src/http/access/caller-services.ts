@@ -2,8 +2,7 @@
  * The services as one caller may use them: what it may not use is refused or left out, and what it
  * changes is noted. Routes have no other way to files, jobs, caches and the cluster.
  */
-import { mayUse, partsOf } from '../../access/principal.ts';
-import { messageFor, textFor } from '../../access/shown-text.ts';
+import { mayUse, messageFor, partsOf, textFor } from '../../access/principal.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { ClusterEvent } from '../../cluster/cluster-events.ts';
 import type {

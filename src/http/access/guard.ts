@@ -1,8 +1,7 @@
 /** Finds out who sent a request, and refuses it if the caller's role is too small for the route. */
 import type { Middleware } from 'koa';
 import { LinkRights } from '../../access/link-rights.ts';
-import { ANYONE, NOBODY, type Principal } from '../../access/principal.ts';
-import { includesRole, type Role } from '../../access/role.ts';
+import { ANYONE, includesRole, NOBODY, type Principal, type Role } from '../../access/principal.ts';
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { asksForProgress } from '../alluxio/load-request.ts';

@@ -1,7 +1,6 @@
 /** Routes for orchestrators and monitoring: health, readiness, metrics, version. */
 import * as z from 'zod';
-import { NOBODY } from '../../access/principal.ts';
-import { textFor } from '../../access/shown-text.ts';
+import { NOBODY, textFor } from '../../access/principal.ts';
 import { RETRY_AFTER_S } from '../problem.ts';
 import { replyText } from '../reply.ts';
 import { json, raw, route, type Route } from '../route.ts';

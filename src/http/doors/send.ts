@@ -2,8 +2,7 @@
  * Sends files for the routes. A serving thread that has the connection reads and sends the bytes. The main
  * thread does so only for connections that could not be handed to one.
  */
-import { NOBODY } from '../../access/principal.ts';
-import { errorFor } from '../../access/shown-text.ts';
+import { errorFor, NOBODY } from '../../access/principal.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import { openResponse, readRange } from '../../files/door.ts';
 import type { WantedRange } from '../../files/gatherer.ts';

@@ -3,7 +3,7 @@ import type { AccessList } from '../../access/access-list.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { LoadedConfig } from '../../config/load.ts';
 import type { RingloadConfig } from '../../config/schema/schema.ts';
-import { readAccess } from '../../config/sources/read-secrets.ts';
+import { readAccess } from '../../config/secrets.ts';
 import { isRestOpen, allowsAnonymousS3, isLoopback } from '../../config/trust.ts';
 import type { Callers } from '../../http/access/guard.ts';
 import type { S3Clients } from '../../s3/authenticator.ts';

@@ -6,7 +6,7 @@ import type { Server } from 'node:http';
 import type { Logger } from '../../base/logger.ts';
 import { CLUSTER_FORMAT } from '../../cluster/cluster-format.ts';
 import type { Announcement } from '../../cluster/member.ts';
-import { advertisedHost } from '../../config/trust.ts';
+import { advertisedHost, tlsOf } from '../../config/trust.ts';
 import type { ClusterParts } from '../../member/cluster-parts.ts';
 import { createPeerNetwork, type WsPeerNetwork } from '../../peer/ws-peer-network.ts';
 import { openFileLogStorage } from '../../raft/io/file-log-storage.ts';
@@ -19,7 +19,6 @@ import type { NodeOptions } from '../node-options.ts';
 import { SecondCluster } from '../../member/entering/second-cluster.ts';
 import { ReplicatedState } from '../../member/replicated-state.ts';
 import { RestPort } from '../ports/rest-port.ts';
-import { tlsOf } from '../../config/tls.ts';
 
 type Context = NodeOptions & {
   readonly local: OpenedLocalParts;

@@ -34,7 +34,7 @@ import type { Closer } from '../closer.ts';
 import { dataThread } from '../ports/data-port.ts';
 import { descriptorShares, type DescriptorShares } from '../ports/descriptor-shares.ts';
 import { allowKernel } from '../../serve/io/kernel.ts';
-import { tlsOf } from '../../config/tls.ts';
+import { tlsOf } from '../../config/trust.ts';
 import { DrainAwareLoader } from './draining.ts';
 import { startIdentity } from '../../member/io/identity.ts';
 import type { Identity } from '../../member/membership.ts';

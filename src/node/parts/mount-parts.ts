@@ -3,7 +3,7 @@
  * the endpoints of the peers are compared.
  */
 import type { Logger } from '../../base/logger.ts';
-import { sharedSettings } from '../../config/shared-settings.ts';
+import { sharedSettings } from '../../config/load.ts';
 import { allowsAnonymousS3, isWildcard } from '../../config/trust.ts';
 import type { ClusterParts } from '../../member/cluster-parts.ts';
 import type { MountFacts, PeerFacts } from '../../member/peer-calls.ts';

@@ -4,7 +4,7 @@ import type { Step } from '../../base/failpoint.ts';
 import type { LogFields } from '../../base/logger.ts';
 import type { MountRecord } from '../../cluster/mount-record.ts';
 import type { UfsConfig } from '../../config/schema/schema.ts';
-import type { Environment } from '../../config/sources/env-source.ts';
+import type { Environment } from '../../config/sources/text-sources.ts';
 import type { DirectIo } from '../../data/io/lanes/target-files.ts';
 import type { FillParts } from '../../data/io/store-thread/thread-fills.ts';
 import type { CallName } from '../../data/io/store-thread/thread-calls.ts';

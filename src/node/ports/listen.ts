@@ -2,7 +2,7 @@
 import type { Server, ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { RingloadError } from '../../base/errors.ts';
-import { SocketProgress, type Grace } from '../../base/http/progress.ts';
+import { SocketProgress, type Grace } from '../../base/http/closing.ts';
 
 const PROGRESS_CHECK_MS = 500;
 

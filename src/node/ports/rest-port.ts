@@ -5,7 +5,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { DescriptorGate } from '../../base/descriptors.ts';
-import { SILENT_MAX_MS, SilentClients } from '../../base/http/silent-clients.ts';
+import { SILENT_MAX_MS, SilentClients } from '../../base/http/closing.ts';
 import type { TlsPort } from '../../base/tls-files.ts';
 import type { HttpConfig } from '../../config/schema/schema.ts';
 import { ConsoleFiles, isForConsole } from '../../http/console.ts';

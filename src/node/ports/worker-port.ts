@@ -18,7 +18,7 @@ import type { Closer } from '../closer.ts';
 import { restCallers } from '../parts/access-parts.ts';
 import { ownNames } from './own-names.ts';
 import { createServerCloser, listen, portOf } from './listen.ts';
-import { tlsOf } from '../../config/tls.ts';
+import { tlsOf } from '../../config/trust.ts';
 import type { OpenedLocalParts } from '../parts/local-parts.ts';
 import type { NodeOptions } from '../node-options.ts';
 

@@ -11,7 +11,7 @@ import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { TlsPort } from '../../base/tls-files.ts';
-import { peerOptions } from '../../tls/peer-options.ts';
+import { peerOptions } from '../../tls/certificates.ts';
 import type { PeerCounters } from '../counters.ts';
 import {
   type Challenge,

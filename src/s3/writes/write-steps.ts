@@ -1,6 +1,5 @@
 /** What all kinds of writes share: the right to write, the body, the notices, and the responses. */
-import { mayUse } from '../../access/principal.ts';
-import { includesRole } from '../../access/role.ts';
+import { includesRole, mayUse } from '../../access/principal.ts';
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { Field } from '../../base/http/header-map.ts';

@@ -1,6 +1,6 @@
 /** Options of a server that answers clients, and the requests and answers that it passes on. */
 import type { GateBounds } from '../../base/descriptors.ts';
-import type { Grace } from '../../base/http/progress.ts';
+import type { Grace } from '../../base/http/closing.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { TlsPort } from '../../base/tls-files.ts';
 import type { HotMemory } from '../hot-memory.ts';

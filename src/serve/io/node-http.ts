@@ -16,7 +16,7 @@ import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import { BoundedMap } from '../../base/bounded-map.ts';
 import type { Field } from '../../base/http/header-map.ts';
-import { PEER_PROTOCOL } from '../../tls/peer-options.ts';
+import { PEER_PROTOCOL } from '../../tls/certificates.ts';
 import type { GuestClient, ThreadSender } from '../own-answers.ts';
 import type { GuestPort } from './answer-options.ts';
 import type { AnswerServer } from './answer-server.ts';

@@ -9,7 +9,7 @@
 import { timingSafeEqual } from 'node:crypto';
 import type { GateBounds } from '../../base/descriptors.ts';
 import { RingloadError, toRingloadError, toWireError } from '../../base/errors.ts';
-import type { Grace } from '../../base/http/progress.ts';
+import type { Grace } from '../../base/http/closing.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { TlsPort } from '../../base/tls-files.ts';
 import type { PlacedSegment, SegmentKey } from '../../cache/segment-store.ts';

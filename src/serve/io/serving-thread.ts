@@ -4,7 +4,7 @@
  */
 import { Worker, type MessagePort } from 'node:worker_threads';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
-import type { Grace } from '../../base/http/progress.ts';
+import type { Grace } from '../../base/http/closing.ts';
 import type { Logger } from '../../base/logger.ts';
 
 /** Messages that every serving thread sends about its port. */

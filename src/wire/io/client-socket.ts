@@ -7,7 +7,7 @@ import type { ClientRequest } from 'node:http';
 import { connect as connectPlain, type Socket } from 'node:net';
 import type { Readable } from 'node:stream';
 import { connect as connectTls, type ConnectionOptions } from 'node:tls';
-import { peerOptions } from '../../tls/peer-options.ts';
+import { peerOptions } from '../../tls/certificates.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { trustIn } from './authorities.ts';
 import { openTunnel } from './tunnel.ts';

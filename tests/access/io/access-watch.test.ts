@@ -3,7 +3,7 @@ import { chmod, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
 import { hashOf } from '../../../src/access/access-list.ts';
-import { readAccess } from '../../../src/config/sources/read-secrets.ts';
+import { readAccess } from '../../../src/config/secrets.ts';
 import { AccessWatch } from '../../../src/access/io/access-watch.ts';
 import { systemClock } from '../../../src/node/system.ts';
 import { tempFolder } from '../../support/temp-folder.ts';

@@ -6,7 +6,7 @@ import {
   roundsMax,
   summaryOf,
   mostUsefulFailure,
-} from '../../../src/cli/client/fail-over.ts';
+} from '../../../src/cli/client/peer-list.ts';
 
 const failure = (code: ErrorCode, details: Record<string, string | number> = {}): RingloadError =>
   new RingloadError(code, `told ${code}`, { details });

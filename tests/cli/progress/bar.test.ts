@@ -1,6 +1,5 @@
 import test from 'ava';
-import { renderBar } from '../../../src/cli/progress/bar.ts';
-import type { ProgressView } from '../../../src/cli/progress/view.ts';
+import { type ProgressView, renderBar } from '../../../src/cli/progress/view.ts';
 
 const VIEW: ProgressView = {
   state: 'RUNNING',

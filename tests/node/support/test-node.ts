@@ -2,7 +2,7 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { loadConfig } from '../../../src/config/load.ts';
-import type { Environment } from '../../../src/config/sources/env-source.ts';
+import type { Environment } from '../../../src/config/sources/text-sources.ts';
 import { createNode, type Node } from '../../../src/node/node.ts';
 import { Metrics } from '../../../src/obs/metrics.ts';
 import { PeerApi } from '../../support/peer-api.ts';

@@ -5,7 +5,7 @@ import { connect, type Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { RingloadError } from '../../../src/base/errors.ts';
-import type { Grace } from '../../../src/base/http/progress.ts';
+import type { Grace } from '../../../src/base/http/closing.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
 import { startSegmentServer } from '../../../src/serve/io/segment-server.ts';
 import { HotFigures, hotMemory, type HotMemory } from '../../../src/serve/hot-memory.ts';

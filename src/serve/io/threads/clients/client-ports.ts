@@ -8,9 +8,12 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { DescriptorGate } from '../../../../base/descriptors.ts';
-import { sendLastAnswer, type UnreadClient } from '../../../../base/http/last-answer.ts';
-import { SocketProgress } from '../../../../base/http/progress.ts';
-import { SilentClients } from '../../../../base/http/silent-clients.ts';
+import {
+  sendLastAnswer,
+  SilentClients,
+  SocketProgress,
+  type UnreadClient,
+} from '../../../../base/http/closing.ts';
 import { ConnectionForms } from '../../../../tls/connection-forms.ts';
 import type { GuestClient, RequestHead } from '../../../own-answers.ts';
 import type { PortRules } from '../../../own-answers.ts';

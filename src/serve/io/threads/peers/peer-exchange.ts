@@ -4,7 +4,7 @@
  */
 import type { Socket } from 'node:net';
 import { RingloadError, toWireError } from '../../../../base/errors.ts';
-import { sendLastAnswer } from '../../../../base/http/last-answer.ts';
+import { sendLastAnswer } from '../../../../base/http/closing.ts';
 import { isBatchRequest } from '../../../../data/batch-request.ts';
 import { isFileRequest } from '../../../../data/file-request.ts';
 import {

@@ -6,7 +6,7 @@ import { createServer, type AddressInfo, type Socket } from 'node:net';
 import { parentPort } from 'node:worker_threads';
 import { DescriptorGate } from '../../../../base/descriptors.ts';
 import { RingloadError } from '../../../../base/errors.ts';
-import { SocketProgress } from '../../../../base/http/progress.ts';
+import { SocketProgress } from '../../../../base/http/closing.ts';
 import { ReadBudget } from '../../../../cache/read-budget.ts';
 import type { CloseOrder, ThreadNews } from '../../serving-thread.ts';
 import { NICENESS, lowerPriority } from '../../../../data/io/thread-priority.ts';

@@ -3,7 +3,7 @@
  * the set, and a new mark pushes the oldest one out of it. Two blocks may pass for one another about
  * once in four billion times, and then one of them is kept in memory a read too early.
  */
-import { hashOfText } from '../../../../base/shared-memory/change-marks.ts';
+import { hashOfText } from '../../../../base/change-marks.ts';
 
 /** Marks for each block that fits into the memory. A block that returns later would not have stayed. */
 const SEEN_PER_ROOM = 4;

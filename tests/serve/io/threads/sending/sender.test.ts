@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { crc32c } from '@node-rs/crc32';
 import ava, { type ExecutionContext } from 'ava';
-import { SocketProgress } from '../../../../../src/base/http/progress.ts';
+import { SocketProgress } from '../../../../../src/base/http/closing.ts';
 import { ReadBudget } from '../../../../../src/cache/read-budget.ts';
 import { HotFigures, hotMemory } from '../../../../../src/serve/hot-memory.ts';
 import { type Kernel, kernel } from '../../../../../src/serve/io/kernel.ts';

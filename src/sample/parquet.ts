@@ -3,7 +3,7 @@
  * the id. The format is that of github.com/apache/parquet-format; its metadata are in Thrift's compact
  * protocol.
  */
-import { filler, fixed, lengthOf, type Piece, rows } from './pieces.ts';
+import { filler, fixed, lengthOf, type Piece, rows } from './virtual-bytes.ts';
 
 const MAGIC = 'PAR1';
 const VALUE_BYTES = 8;

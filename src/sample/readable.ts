@@ -1,9 +1,16 @@
 /** Contents that are what the name of the object says, so that the sample data can be worked with. */
 import { crc32, deflateSync } from 'node:zlib';
-import type { VirtualObject } from '../object-set.ts';
-import { virtualBytes } from '../virtual-bytes.ts';
+import type { VirtualObject } from './object-set.ts';
+import {
+  filler,
+  fixed,
+  lengthOf,
+  type Piece,
+  readPieces,
+  rows,
+  virtualBytes,
+} from './virtual-bytes.ts';
 import { parquetPieces } from './parquet.ts';
-import { fixed, type Piece, readPieces, filler, lengthOf, rows } from './pieces.ts';
 
 /** By the end of the key. Undefined: an object of this size cannot have the format. */
 const FORMATS: Readonly<Record<string, (object: VirtualObject) => readonly Piece[] | undefined>> = {
