@@ -33,7 +33,8 @@ const PRINCIPAL_NAME = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$/;
 const NAME_RULE = '1 to 64 letters, digits, . _ @ -, the first a letter or digit';
 const FIELDS = ['name', 'role', 'paths', 'tokens', 'keys'] as const;
 const TOKEN_HASH = /^sha256:([0-9a-f]{64})$/i;
-const KEY_PAIR = /^([A-Za-z0-9._-]{3,128}):([!-+\--~]{8,256})$/;
+/** A key pair of an S3 client: `id:secret`. */
+export const KEY_PAIR = /^([A-Za-z0-9._-]{3,128}):([!-+\--~]{8,256})$/;
 /** Editors for prose put these in place of `"`, `'` and a blank. Inside a path they are characters. */
 const PASTED = /^[\u2018-\u201f\u00a0\u200b\u202f]|[\u2018-\u201f\u00a0\u200b\u202f]$/;
 

@@ -32,7 +32,7 @@ export class CliContext {
   interruptExitCode: number | undefined;
   readonly #input: CommandInput;
   #interrupt: AbortController | undefined;
-  readonly #listeners: (() => void)[] = [];
+  readonly #cleanups: (() => unknown)[] = [];
 
   constructor(terminal: Terminal, env: NodeJS.ProcessEnv, input: CommandInput) {
     this.terminal = terminal;
@@ -62,14 +62,14 @@ export class CliContext {
         controller.abort(new RingloadError('cancelled', 'interrupted'));
       };
       process.once(name, onSignal);
-      this.#listeners.push(() => process.off(name, onSignal));
+      this.#cleanups.push(() => process.off(name, onSignal));
     }
     return controller.signal;
   }
 
-  /** Removes the signal handlers after the command has ended. */
+  /** Closes the client and removes the signal handlers after the command has ended. */
   release(): void {
-    for (const stopListening of this.#listeners.splice(0)) stopListening();
+    for (const cleanUp of this.#cleanups.splice(0)) cleanUp();
   }
 
   /**
@@ -85,42 +85,27 @@ export class CliContext {
   }
 
   /**
+   * Opens a client, which is closed when the command has ended.
    * @throws invalid_argument for malformed peers or durations, config_invalid for a token or a file
    *   of authorities.
    */
-  async openClient(): Promise<RingloadClient> {
+  async connect(): Promise<RingloadClient> {
     const peers = this.#peers();
     const timeoutMs = this.#timeoutMs() ?? CALL_TIMEOUT_DEFAULT_MS;
     const token = await this.#token();
     const ca = await this.#authorities();
     const signal = this.interrupt();
     const { RingloadClient } = await import('./client/client.ts');
-    return new RingloadClient({
-      peers,
-      timeoutMs,
-      signal,
-      onNotice: (text) => {
-        this.terminal.message(`ringload: ${text}`);
-      },
-      ...(token === undefined ? {} : { token }),
-      ...(ca === undefined ? {} : { ca }),
-    });
+    const onNotice = (text: string): void => this.terminal.message(`ringload: ${text}`);
+    const client = new RingloadClient({ peers, timeoutMs, signal, onNotice, token, ca });
+    this.#cleanups.push(() => client.close());
+    return client;
   }
 
   /** Writes a result: the value with `--json`, otherwise the lines. */
   async print(value: unknown, lines: () => readonly string[]): Promise<void> {
     if (this.json) await this.terminal.writeJson(value);
     else for (const line of lines()) await this.terminal.writeLine(line);
-  }
-
-  /** Runs `action` with a client and always closes the client afterwards. */
-  async withClient<T>(action: (client: RingloadClient) => Promise<T>): Promise<T> {
-    const client = await this.openClient();
-    try {
-      return await action(client);
-    } finally {
-      await client.close();
-    }
   }
 
   #peers(): string[] {

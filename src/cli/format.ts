@@ -3,6 +3,7 @@
  * that a report never shows `undefined`, `NaN` or `Infinity`.
  */
 
+import type { PeerId } from '../base/ids.ts';
 import { formatSize } from '../base/units.ts';
 
 export { formatSize };
@@ -107,6 +108,16 @@ export function fieldLines(given: readonly (Field | false)[]): string[] {
   const fields = given.filter((field) => field !== false);
   const width = Math.max(0, ...fields.map(([label]) => label.length));
   return fields.map(([label, value]) => `${label.padEnd(width)}  ${value}`.trimEnd());
+}
+
+/** The address of a peer; its id if it is not a member. */
+export type NameOf = (id: PeerId) => string;
+
+export function peerNames(view: {
+  readonly members: readonly { readonly id: PeerId; readonly address: string }[];
+}): NameOf {
+  const addresses = new Map(view.members.map(({ id, address }) => [id, address]));
+  return (id) => addresses.get(id) ?? id;
 }
 
 /** The message of a failed system call, without the path and the call that Node adds. */

@@ -36,7 +36,7 @@ function fields(status: JobStatus): (Field | false)[] {
   const { bytesPerSecond: speed } = averageRates(status);
   const copies = plural(spec.replicaCount, 'copy', 'copies');
   return [
-    [spec.index ? 'index' : spec.paths ? 'paths' : 'path', printable(loadedText(spec))],
+    pathField(spec),
     spec.alias !== undefined && ['alias', printable(spec.alias)],
     ['job', status.id],
     ['state', stateText(status)],
@@ -57,6 +57,10 @@ function fields(status: JobStatus): (Field | false)[] {
     status.warning !== undefined && ['warning', printable(status.warning)],
     status.stale && ['note', 'from a checkpoint: no leader can confirm this at the moment'],
   ];
+}
+
+export function pathField(spec: JobStatus['spec']): Field {
+  return [spec.index ? 'index' : spec.paths ? 'paths' : 'path', printable(loadedText(spec))];
 }
 
 export function removedField({ removedFiles }: Pick<JobCounters, 'removedFiles'>): Field | false {
@@ -193,20 +197,25 @@ function certificateTable(certificate: Certificate | undefined): string[] {
 
 function failedFiles({ failedFiles: files, counters, failedFilesSavedTo }: JobStatus): string[] {
   if (files.length === 0) return [];
-  const shown = files.slice(0, FAILED_FILES_SHOWN_MAX).map(failedLine);
   const total = Math.max(counters.failedFiles, files.length);
-  const rest = total - shown.length;
   return [
     '',
     `failed files (${formatCount(total)}):`,
-    ...shown,
-    ...(rest > 0 ? [`  … and ${formatCount(rest)} more`] : []),
+    ...failureLines(files, total),
     ...(failedFilesSavedTo === undefined
       ? []
       : [`the leader has the complete list in ${printable(failedFilesSavedTo)}`]),
   ];
 }
 
-function failedLine(file: FailedFile): string {
-  return `  ${printable(file.path)}  ${file.code}: ${printable(file.message)}`;
+/** The first failures, and the number of the others. */
+export function failureLines(
+  files: readonly Pick<FailedFile, 'path' | 'code' | 'message'>[],
+  totalCount: number,
+): string[] {
+  const shown = files
+    .slice(0, FAILED_FILES_SHOWN_MAX)
+    .map(({ path, code, message }) => `  ${printable(path)}  ${code}: ${printable(message)}`);
+  const rest = Math.max(totalCount, files.length) - shown.length;
+  return rest > 0 ? [...shown, `  … and ${formatCount(rest)} more`] : shown;
 }

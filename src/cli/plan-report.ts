@@ -10,10 +10,9 @@ import {
   printable,
   tableLines,
 } from './format.ts';
-import { loadedText, removedField } from './job-report.ts';
+import { failureLines, pathField, removedField } from './job-report.ts';
 
 const EVICTIONS_SHOWN_MAX = 20;
-const FAILED_SHOWN_MAX = 20;
 
 export function planReportLines(plan: LoadPlan): string[] {
   return [
@@ -29,7 +28,7 @@ function fields(plan: LoadPlan): (Field | false)[] {
   const filtered = plan.filtered.filter(({ files }) => files > 0);
   const copies = plural(spec.replicaCount, 'copy', 'copies');
   return [
-    [spec.index ? 'index' : spec.paths ? 'paths' : 'path', printable(loadedText(spec))],
+    pathField(spec),
     ['fits', fits ? 'yes' : 'no'],
     ...warnings.map((warning): Field => [fits ? 'note' : 'reason', printable(warning)]),
     ['files', filesText(plan)],
@@ -115,14 +114,5 @@ function evictionTable(evictions: readonly PlannedEviction[]): string[] {
 
 function failedLines({ failedFiles, counters }: LoadPlan): string[] {
   if (failedFiles.length === 0) return [];
-  const shown = failedFiles.slice(0, FAILED_SHOWN_MAX);
-  const rest = Math.max(counters.failedFiles, failedFiles.length) - shown.length;
-  return [
-    '',
-    'cannot be loaded:',
-    ...shown.map(
-      ({ path, code, message }) => `  ${printable(path)}  ${code}: ${printable(message)}`,
-    ),
-    ...(rest > 0 ? [`  … and ${formatCount(rest)} more`] : []),
-  ];
+  return ['', 'cannot be loaded:', ...failureLines(failedFiles, counters.failedFiles)];
 }

@@ -14,19 +14,13 @@ import {
 import { CliContext } from './context.ts';
 import { printable } from './format.ts';
 import { commonOptions, helpText } from './help.ts';
-import { type OutputStream, Terminal } from './terminal.ts';
+import { Terminal, type TerminalOptions } from './terminal.ts';
 import { ROOT } from './tree.ts';
 
 const USAGE_EXIT_CODE = 2;
 
-export interface CliProcess {
-  readonly stdout: OutputStream;
-  readonly stderr: OutputStream;
-  readonly env: NodeJS.ProcessEnv;
-}
-
 /** @param words the command line without the program's name. Resolves with the exit code. */
-export async function runCli(words: readonly string[], io: CliProcess): Promise<number> {
+export async function runCli(words: readonly string[], io: TerminalOptions): Promise<number> {
   const run = new Run(io);
   try {
     const argv = plainFlags(ROOT, words);
@@ -56,7 +50,7 @@ class Run {
   /** Text from the parser: a help text or the version. */
   #parserText = '';
 
-  constructor(io: CliProcess) {
+  constructor(io: TerminalOptions) {
     this.#terminal = new Terminal(io);
     this.#env = io.env;
     this.#columns = io.stdout.columns ?? 80;

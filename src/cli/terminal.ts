@@ -137,12 +137,7 @@ export function openStandardOutput(): StandardOutput {
   const isFile = facts.isFile() || (facts.isCharacterDevice() && !isatty(STDOUT));
   if (!isFile) return { stream: process.stdout, close: () => undefined };
   const stream = new FileOutput();
-  return {
-    stream,
-    close: () => {
-      stream.closeFile();
-    },
-  };
+  return { stream, close: () => stream.closeFile() };
 }
 
 /** Writes every byte of a chunk before the next, or fails. */

@@ -5,10 +5,10 @@
  * answer the next poll. The wait fails only when the whole cluster is silent for too long. The job
  * itself does not depend on the wait.
  */
-import { setTimeout as delay } from 'node:timers/promises';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import { isActive, isDone, type JobStatus } from '../job/report/job-status.ts';
 import type { RingloadClient } from './client/client.ts';
+import { pause } from './client/peer-caller.ts';
 import type { ProgressReporter } from './progress/reporter.ts';
 
 const POLL_FIRST_MS = 200;
@@ -26,7 +26,7 @@ export interface WaitOptions {
   /** How long the whole cluster may be silent. */
   readonly outageMaxMs: number;
   /** Absent: no limit. */
-  readonly waitMaxMs?: number;
+  readonly waitMaxMs?: number | undefined;
   readonly signal: AbortSignal;
 }
 
@@ -124,13 +124,5 @@ class Outage {
     this.#sinceMs ??= nowMs;
     const maxMs = isUnknown ? Math.min(this.#maxMs, UNKNOWN_MAX_MS) : this.#maxMs;
     if (nowMs - this.#sinceMs >= maxMs) throw error;
-  }
-}
-
-async function pause(delayMs: number, signal: AbortSignal): Promise<void> {
-  try {
-    await delay(delayMs, undefined, { signal });
-  } catch (error) {
-    throw signal.reason instanceof RingloadError ? signal.reason : error;
   }
 }

@@ -21,7 +21,6 @@ import {
   configInvalid,
   type Layer,
   lowerFirst,
-  mergeLayers,
   printable,
   type SourcedValue,
   type SourceResult,
@@ -80,10 +79,9 @@ export async function loadConfig(sources: ConfigSources = {}): Promise<LoadedCon
   const file = await readFileLayer(sources, flags, env);
   const preset = presetOf(fromFlags.preset ?? fromEnv.preset ?? file?.result.preset);
   const layers = [presetLayer(preset), file?.result.layer, fromEnv.layer, fromFlags.layer];
-  const merged = await expandHomePaths(
-    mergeLayers(layers.filter((layer) => layer !== undefined)),
-    envValue(env, 'HOME'),
-  );
+  // A later layer is the stronger one.
+  const given = new Map(layers.flatMap((layer) => [...(layer ?? [])]));
+  const merged = await expandHomePaths(given, envValue(env, 'HOME'));
 
   const { layer, percentages } = takePercentages(merged);
   const parsed = parse(layer);

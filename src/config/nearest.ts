@@ -13,6 +13,12 @@ export function nearest(name: string, known: readonly string[]): string | undefi
   return best;
 }
 
+/** ` (did you mean x?)` for the end of a message; empty when no name is similar enough. */
+export function didYouMean(name: string, known: readonly string[]): string {
+  const near = nearest(name, known);
+  return near === undefined ? '' : ` (did you mean ${near}?)`;
+}
+
 /**
  * The number of insertions, deletions, replacements and swaps of neighbouring letters that turn one
  * text into the other.

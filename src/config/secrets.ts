@@ -2,7 +2,7 @@
 import { textOf } from '../base/text/saved-text.ts';
 import { AccessList } from '../access/access-list.ts';
 import { configInvalid, lowerFirst } from './sources/layer.ts';
-import { parseAccessFile } from '../access/access-file.ts';
+import { KEY_PAIR, parseAccessFile } from '../access/access-file.ts';
 import { readPrivateFile, readSecretFile } from './sources/files.ts';
 import { configSchema, type ParsedConfig } from './schema/schema.ts';
 
@@ -69,9 +69,6 @@ export class ConfigSecrets {
     return '(hidden)';
   }
 }
-
-/** A key pair of an S3 client: `id:secret`. */
-const PAIR = /^([A-Za-z0-9._-]{3,128}):([!-+\--~]{8,256})$/;
 
 /**
  * @throws config_invalid when a secret is given twice, is too short, is in a file that others can
@@ -142,7 +139,7 @@ function parseAccessKeys(text: string, key: string): ReadonlyMap<string, string>
   const lines = text.split('\n').filter((line) => !line.trimStart().startsWith('#'));
   const pairs = lines.flatMap((line) => line.split(/[\s,]+/)).filter((pair) => pair !== '');
   for (const [position, pair] of pairs.entries()) {
-    const [, id = '', secret = ''] = PAIR.exec(pair) ?? [];
+    const [, id = '', secret = ''] = KEY_PAIR.exec(pair) ?? [];
     const where = `${key}: pair ${String(position + 1)}`;
     if (id === '') {
       throw configInvalid(

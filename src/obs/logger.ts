@@ -6,7 +6,7 @@
  * that do not fit are dropped and counted, because a blocked log reader must not stop a peer.
  * `close` and the end of the process write out the buffer.
  */
-import { pino, type DestinationStream, type Logger as PinoLogger } from 'pino';
+import { pino, type DestinationStream } from 'pino';
 import { invalidArgument } from '../base/errors.ts';
 import type { LogFields, Logger } from '../base/logger.ts';
 import { Redactor } from './redact.ts';
@@ -37,6 +37,9 @@ export interface RootLogger extends Logger {
   close(): void;
 }
 
+/** The standard fields of each line. */
+const HEAD_KEYS = ['level', 'ts', 'msg'];
+
 /** Size of the buffer between the logger and stderr. */
 const BUFFER_MAX_BYTES = 4 * 1024 * 1024;
 
@@ -45,14 +48,16 @@ const RECENT_MAX_LENGTH = 1024 * 1024;
 
 /** @throws invalid_argument for an unknown level. */
 export function createLogger(options: LoggerOptions): RootLogger {
-  const level = checkedLevel(options.level);
-  const output = options.destination ? borrowed(options.destination) : stderrOutput();
+  let least = checkedLevel(options.level);
+  const { destination } = options;
+  const output = destination
+    ? { stream: destination, droppedCount: () => 0, flush: () => undefined }
+    : stderrOutput();
   const recent = new RecentLines(RECENT_MAX_LENGTH);
-  const stream = {
-    write: (line: string): void => {
-      recent.add(line);
-      output.stream.write(line);
-    },
+  const write = (json: string): void => {
+    const line = options.format === 'plain' ? formatPlain(json) : json;
+    recent.add(line);
+    output.stream.write(line);
   };
   const root = pino(
     {
@@ -62,103 +67,45 @@ export function createLogger(options: LoggerOptions): RootLogger {
       timestamp: () => `,"ts":"${new Date().toISOString()}"`,
       formatters: { level: (label) => ({ level: label }) },
     },
-    options.format === 'plain' ? plain(stream) : stream,
+    { write },
   );
-  const state = { level, redactor: new Redactor(options.secrets) };
-  return new PinoRootLogger(root, state, options.fields ?? {}, {
-    ...output,
+  const redactor = new Redactor(options.secrets);
+  const loggerWith = (given: LogFields): Logger => {
+    const own = redactor.fields(given);
+    const at =
+      (level: Exclude<LogLevel, 'silent'>) =>
+      (message: string, fields: LogFields = {}): void => {
+        if (LOG_LEVELS.indexOf(level) < LOG_LEVELS.indexOf(least)) return;
+        root[level](ownNames({ ...own, ...redactor.fields(fields) }), redactor.text(message));
+      };
+    const child = (fields: LogFields): Logger => loggerWith({ ...own, ...fields });
+    return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error'), child };
+  };
+  return {
+    ...loggerWith(options.fields ?? {}),
+    get level() {
+      return least;
+    },
+    setLevel: (level) => void (least = checkedLevel(level)),
+    get droppedLineCount() {
+      return output.droppedCount();
+    },
     recentText: () => recent.text(),
-  });
+    close: () => output.flush(),
+  };
 }
 
-export function isLogLevel(text: string): text is LogLevel {
-  return LOG_LEVELS.some((level) => level === text);
-}
-
-function checkedLevel(level: string): LogLevel {
-  if (isLogLevel(level)) return level;
-  const known = LOG_LEVELS.join(', ');
-  throw invalidArgument(`unknown log level '${level}', known are ${known}`);
-}
-
-/** Shared by a root logger and its children, so that one call changes the level for all. */
-interface LogState {
-  level: LogLevel;
-  readonly redactor: Redactor;
-}
-
-class FilteringLogger implements Logger {
-  protected readonly pino: PinoLogger;
-  protected readonly state: LogState;
-  readonly #fields: LogFields;
-
-  constructor(target: PinoLogger, state: LogState, fields: LogFields) {
-    this.pino = target;
-    this.state = state;
-    this.#fields = state.redactor.fields(fields);
-  }
-
-  debug(message: string, fields?: LogFields): void {
-    this.#write('debug', message, fields);
-  }
-  info(message: string, fields?: LogFields): void {
-    this.#write('info', message, fields);
-  }
-  warn(message: string, fields?: LogFields): void {
-    this.#write('warn', message, fields);
-  }
-  error(message: string, fields?: LogFields): void {
-    this.#write('error', message, fields);
-  }
-
-  child(fields: LogFields): Logger {
-    return new FilteringLogger(this.pino, this.state, { ...this.#fields, ...fields });
-  }
-
-  #write(level: Exclude<LogLevel, 'silent'>, message: string, fields: LogFields = {}): void {
-    const { level: least, redactor } = this.state;
-    if (LOG_LEVELS.indexOf(level) < LOG_LEVELS.indexOf(least)) return;
-    this.pino[level](
-      ownNames({ ...this.#fields, ...redactor.fields(fields) }),
-      redactor.text(message),
-    );
-  }
-}
-
-class PinoRootLogger extends FilteringLogger implements RootLogger {
-  readonly #output: RootOutput;
-
-  constructor(target: PinoLogger, state: LogState, fields: LogFields, output: RootOutput) {
-    super(target, state, fields);
-    this.#output = output;
-  }
-
-  get level(): LogLevel {
-    return this.state.level;
-  }
-
-  setLevel(level: string): void {
-    this.state.level = checkedLevel(level);
-  }
-
-  get droppedLineCount(): number {
-    return this.#output.droppedCount();
-  }
-
-  recentText(): string {
-    return this.#output.recentText();
-  }
-
-  close(): void {
-    this.#output.flush();
-  }
+function checkedLevel(text: string): LogLevel {
+  const level = LOG_LEVELS.find((known) => known === text);
+  if (level) return level;
+  throw invalidArgument(`unknown log level '${text}', known are ${LOG_LEVELS.join(', ')}`);
 }
 
 /** Renames fields that have the name of a standard field of each line. */
 function ownNames(fields: LogFields): Record<string, unknown> {
   const kept: Record<string, unknown> = {};
   for (const [name, value] of Object.entries(fields)) {
-    kept[name === 'level' || name === 'ts' || name === 'msg' ? `${name}_` : name] = value;
+    kept[HEAD_KEYS.includes(name) ? `${name}_` : name] = value;
   }
   return kept;
 }
@@ -167,13 +114,6 @@ interface Output {
   readonly stream: DestinationStream;
   droppedCount(): number;
   flush(): void;
-}
-
-type RootOutput = Output & Pick<RootLogger, 'recentText'>;
-
-function borrowed(destination: { write(line: string): void }): Output {
-  const stream = { write: (line: string) => destination.write(line) };
-  return { stream, droppedCount: () => 0, flush: () => undefined };
 }
 
 function stderrOutput(): Output {
@@ -192,32 +132,14 @@ function stderrOutput(): Output {
   return { stream, droppedCount: () => dropped, flush };
 }
 
-function plain(stream: DestinationStream): DestinationStream {
-  return { write: (line) => stream.write(formatPlain(line)) };
-}
-
-const HEAD_KEYS = ['level', 'ts', 'msg'];
-
-/** @param line one JSON line of the log. Any other text is returned unchanged. */
+/** @param line one JSON line, as pino writes it */
 function formatPlain(line: string): string {
-  const fields = parse(line);
-  if (fields === undefined) return line;
+  const fields = JSON.parse(line) as Readonly<Record<string, unknown>>;
   const level = text(fields['level']).toUpperCase().padEnd(5);
   const rest = Object.entries(fields)
     .filter(([name]) => !HEAD_KEYS.includes(name))
     .map(([name, value]) => ` ${name}=${quoted(value)}`);
   return `${text(fields['ts'])} ${level} ${printable(text(fields['msg']))}${rest.join('')}\n`;
-}
-
-function parse(line: string): Readonly<Record<string, unknown>> | undefined {
-  try {
-    const value: unknown = JSON.parse(line);
-    return typeof value === 'object' && value !== null
-      ? (value as Readonly<Record<string, unknown>>)
-      : undefined;
-  } catch {
-    return undefined;
-  }
 }
 
 function text(value: unknown): string {

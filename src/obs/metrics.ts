@@ -222,12 +222,8 @@ export class Metrics {
       for (const { path, shortage } of cache()?.directories ?? [])
         if (shortage) gauge.set({ directory: path }, shortage[figure]);
     };
-    this.#gauge('cache_disk_free_bytes', (gauge) => {
-      setShortages(gauge, 'freeBytes');
-    });
-    this.#gauge('cache_disk_needed_bytes', (gauge) => {
-      setShortages(gauge, 'neededBytes');
-    });
+    this.#gauge('cache_disk_free_bytes', (gauge) => setShortages(gauge, 'freeBytes'));
+    this.#gauge('cache_disk_needed_bytes', (gauge) => setShortages(gauge, 'neededBytes'));
     this.#gauge('directory_failed', (gauge) => this.#setDirectories(gauge, 'isFailed'));
     this.#gauge('directory_full', (gauge) => this.#setDirectories(gauge, 'isFull'));
     this.#gauge('mount_reachable', (gauge) => {

@@ -87,15 +87,11 @@ export class Redactor {
     }
     // Why: long text is cut to bound the work. Twice the final length, so that a credential near
     // the final cut is still complete and recognised.
-    clean = cut(clean, 2 * TEXT_MAX_LENGTH);
+    clean = clean.slice(0, 2 * TEXT_MAX_LENGTH);
     clean = withoutCredentials(clean);
     const excess = text.length - TEXT_MAX_LENGTH;
     return clean.length > TEXT_MAX_LENGTH
-      ? `${cut(clean, TEXT_MAX_LENGTH)}... (${excess} more)`
+      ? `${clean.slice(0, TEXT_MAX_LENGTH)}... (${excess} more)`
       : clean;
   }
-}
-
-function cut(text: string, maxLength: number): string {
-  return text.length > maxLength ? text.slice(0, maxLength) : text;
 }

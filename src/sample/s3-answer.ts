@@ -185,20 +185,19 @@ function list(request: SampleRequest, bucket: Bucket): SampleReply {
   const token = query.get('continuation-token');
   const startName = apiVersion === 2 ? 'start-after' : 'marker';
   const start = query.get(startName) ?? '';
-  const page = collect(bucket.objects, {
+  const range = {
     prefix: query.get('prefix') ?? '',
     delimiter: query.get('delimiter') ?? '',
-    after: token === undefined ? start : Buffer.from(token, 'base64url').toString('utf8'),
     limit: Math.min(Number(maxKeys), PAGE_MAX_KEYS),
-  });
+  };
+  const after = token === undefined ? start : Buffer.from(token, 'base64url').toString('utf8');
+  const page = collect(bucket.objects, { ...range, after });
   const echoedName = apiVersion === 2 ? 'StartAfter' : 'Marker';
   const { last } = page;
   const xml = listingXml({
     bucket: bucket.name,
     apiVersion,
-    prefix: query.get('prefix') ?? '',
-    delimiter: query.get('delimiter') ?? '',
-    limit: Math.min(Number(maxKeys), PAGE_MAX_KEYS),
+    ...range,
     isUrlEncoded: query.get('encoding-type') === 'url',
     encodedBlank: '+',
     contents: page.objects.map((object) => ({

@@ -8,6 +8,7 @@
 import { once, setMaxListeners } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { setTimeout as delay } from 'node:timers/promises';
 
 import { RingloadError } from '../base/errors.ts';
 import type { ObjectSource } from './object-set.ts';
@@ -147,9 +148,7 @@ class SampleServer implements SampleStore {
   async #serve(incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> {
     this.#requestCount++;
     const gone = new AbortController();
-    const leave = (): void => {
-      gone.abort();
-    };
+    const leave = (): void => gone.abort();
     outgoing.once('close', leave);
     this.#closing.signal.addEventListener('abort', leave, { once: true });
     // Read and drop a request body: an unread body would block the connection.
@@ -223,15 +222,7 @@ class Pace {
     const nowMs = performance.now();
     this.#freeAtMs = Math.max(this.#freeAtMs, nowMs) + bytes / this.#bytesPerMs;
     const delayMs = this.#freeAtMs - nowMs;
-    if (delayMs < 1) return;
-    await new Promise<void>((resolve) => {
-      const timer = setTimeout(done, delayMs);
-      function done(): void {
-        clearTimeout(timer);
-        gone.removeEventListener('abort', done);
-        resolve();
-      }
-      gone.addEventListener('abort', done, { once: true });
-    });
+    // The caller notices a client that has gone.
+    if (delayMs >= 1) await delay(delayMs, undefined, { signal: gone }).catch(() => undefined);
   }
 }

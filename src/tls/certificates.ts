@@ -114,7 +114,7 @@ interface Kept {
   mark: string;
   lookedMs: number;
   /** Why the files on the disk are not taken. */
-  trouble: string | undefined;
+  trouble?: string | undefined;
 }
 
 const kept = new Map<string, Kept>();
@@ -135,26 +135,18 @@ function look(files: TlsFiles): Kept {
   const known = kept.get(name);
   if (!known) {
     const mark = markOf(files);
-    const first = {
-      certificates: readCertificates(files),
-      mark,
-      lookedMs: nowMs,
-      trouble: undefined,
-    };
+    const first: Kept = { certificates: readCertificates(files), mark, lookedMs: nowMs };
     kept.set(name, first);
     return first;
   }
   if (nowMs - known.lookedMs < LOOK_MS) return known;
   known.lookedMs = nowMs;
   const mark = markOf(files);
-  if (mark === known.mark) {
-    known.trouble = undefined;
-    return known;
-  }
+  known.trouble = undefined;
+  if (mark === known.mark) return known;
   try {
     known.certificates = readCertificates(files);
     known.mark = mark;
-    known.trouble = undefined;
   } catch (error) {
     // Perhaps only one of the files was replaced yet.
     known.trouble = toRingloadError(error).message;

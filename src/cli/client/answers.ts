@@ -3,6 +3,7 @@
  * the command line can rely on their form. A check returns the same value that it got, so fields
  * that a newer peer added stay in the JSON output.
  */
+import { toRingloadError } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
 import type { rule, ruleChange } from '../../http/schemas/files.ts';
 import type { Schema, ValueOf } from '../../http/schemas/json-schema.ts';
@@ -19,6 +20,11 @@ export interface SubmitAnswer {
 export type RuleAnswer = ValueOf<typeof rule>;
 /** Changes to a rule, with `ttl` and `quota` as text; null removes a field. */
 export type RuleRequest = ValueOf<typeof ruleChange>;
+
+/** For `catch`: `not_found` becomes undefined, and every other error is thrown again. */
+export function ifNotFound(thrown: unknown): undefined {
+  if (toRingloadError(thrown).code !== 'not_found') throw thrown;
+}
 
 /** @throws MalformedAnswer with the first place that has the wrong form. */
 export function checked<T>(schema: Schema<T>, value: unknown): T {

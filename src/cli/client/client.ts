@@ -67,14 +67,14 @@ type FreeAnswer = ValueOf<typeof files.freeOutcome>;
 export type MountRequest = Readonly<Record<string, unknown>> & { readonly path: string };
 
 export interface EventFilter {
-  readonly kind?: string;
-  readonly id?: string;
+  readonly kind?: string | undefined;
+  readonly id?: string | undefined;
 }
 
 export interface JobListFilter {
-  readonly state?: string;
+  readonly state?: string | undefined;
   /** At most one of these. */
-  readonly path?: string;
+  readonly path?: string | undefined;
   readonly index?: string;
   readonly alias?: string;
 }
@@ -302,7 +302,7 @@ export class RingloadClient implements AsyncDisposable {
     return { ...known, segments, unanswered: [...unanswered], ...rest };
   }
 
-  async listFiles(request: { root: string; after?: string; limit: number }): Promise<{
+  async listFiles(request: { root: string; after?: string | undefined; limit: number }): Promise<{
     readonly files: readonly FileRecord[];
     readonly next?: string;
     readonly unanswered?: readonly PeerId[];
@@ -316,10 +316,7 @@ export class RingloadClient implements AsyncDisposable {
   /**
    * Opens the content of a file at the best peer. After a failure, the caller must open the rest.
    */
-  async openContent(
-    path: string,
-    headers: Readonly<Record<string, string>>,
-  ): Promise<PeerReply & { readonly origin: string }> {
+  async openContent(path: string, headers: Readonly<Record<string, string>>): Promise<PeerReply> {
     return this.#caller.openBody({
       ...call('GET /v1/files/content', {}, { path }),
       headers: { accept: 'application/octet-stream', ...headers },
@@ -327,10 +324,7 @@ export class RingloadClient implements AsyncDisposable {
   }
 
   /** Opens the stream of events after a number, or of all that there is, at the best peer. */
-  async openEvents(
-    after: number | undefined,
-    { kind, id }: EventFilter,
-  ): Promise<PeerReply & { readonly origin: string }> {
+  async openEvents(after: number | undefined, { kind, id }: EventFilter): Promise<PeerReply> {
     return this.#caller.openBody({
       ...call('GET /v1/events', {}, { after: after?.toString(), kind, id }),
       headers: { accept: 'text/event-stream' },

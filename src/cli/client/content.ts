@@ -20,15 +20,8 @@ export interface ByteRange {
   readonly lastByte?: number;
 }
 
-export interface Content {
-  readonly lengthBytes: number;
-  readonly body: AsyncIterable<Uint8Array>;
-}
-
 /** Most attempts in a row without a single new byte. */
 const FRUITLESS_RESUME_MAX_COUNT = 5;
-
-type OpenReply = PeerReply & { readonly origin: string };
 
 interface Position {
   readonly offset: number;
@@ -42,22 +35,19 @@ export async function openContent(
   client: RingloadClient,
   path: string,
   range?: ByteRange,
-): Promise<Content> {
+): Promise<AsyncIterable<Uint8Array>> {
   const reply = await client.openContent(
     path,
     range ? { range: `bytes=${range.firstByte}-${range.lastByte ?? ''}` } : {},
   );
   const first = range ? positionOfPart(reply, range) : positionOfWhole(reply);
-  return {
-    lengthBytes: first.end - first.offset,
-    body: readThrough(client, path, reply, first),
-  };
+  return readThrough(client, path, reply, first);
 }
 
 async function* readThrough(
   client: RingloadClient,
   path: string,
-  firstReply: OpenReply,
+  firstReply: PeerReply,
   { offset: start, end, etag }: Position,
 ): AsyncIterable<Uint8Array> {
   let reply = firstReply;
@@ -94,7 +84,7 @@ async function resume(
   client: RingloadClient,
   path: string,
   { offset, end, etag }: Position,
-): Promise<OpenReply> {
+): Promise<PeerReply> {
   const reply = await client.openContent(path, {
     range: `bytes=${offset}-${end - 1}`,
     ...(etag === undefined ? {} : { 'if-range': etag }),
@@ -110,13 +100,13 @@ async function resume(
   return reply;
 }
 
-function positionOfWhole(reply: OpenReply): Position {
+function positionOfWhole(reply: PeerReply): Position {
   const length = contentLength(reply);
   if (reply.status !== 200) throw refuse(reply, `HTTP ${reply.status} instead of 200`);
   return { offset: 0, end: length, etag: etagOf(reply) };
 }
 
-function positionOfPart(reply: OpenReply, range: ByteRange): Position {
+function positionOfPart(reply: PeerReply, range: ByteRange): Position {
   const header = reply.headers['content-range'] ?? '';
   const match = /^bytes (\d{1,16})-(\d{1,16})\/(\d{1,16}|\*)$/.exec(header);
   if (reply.status !== 206 || !match) {
@@ -136,19 +126,19 @@ function positionOfPart(reply: OpenReply, range: ByteRange): Position {
   return { offset: first, end: last + 1, etag: etagOf(reply) };
 }
 
-function contentLength(reply: OpenReply): number {
+function contentLength(reply: PeerReply): number {
   const length = reply.headers['content-length'] ?? '';
   if (!/^\d{1,15}$/.test(length)) throw refuse(reply, 'no Content-Length');
   return Number(length);
 }
 
 /** Returns only strong entity tags, because a weak one does not guarantee identical bytes. */
-function etagOf(reply: OpenReply): string | undefined {
+function etagOf(reply: PeerReply): string | undefined {
   const { etag } = reply.headers;
   return etag?.startsWith('"') ? etag : undefined;
 }
 
-function refuse(reply: OpenReply, what: string): RingloadError {
+function refuse(reply: PeerReply, what: string): RingloadError {
   discard(reply.body);
   return new RingloadError('peer_refused', `${addressOf(reply.origin)} answered with ${what}`);
 }
@@ -163,17 +153,11 @@ function overrun(path: string, lengthBytes: number): RingloadError {
 /** Leaves room for the suffix of the temporary name within the limits of file systems. */
 const TMP_NAME_MAX_BYTES = 200;
 
-export interface DownloadRequest {
-  readonly path: string;
-  readonly file: string;
-  /** Called after each piece with the bytes so far and the total. */
-  readonly onBytes?: (bytes: number, totalBytes: number) => void;
-}
-
 /** Resolves with the number of bytes written. */
 export async function downloadFile(
   client: RingloadClient,
-  { path, file, onBytes }: DownloadRequest,
+  path: string,
+  file: string,
 ): Promise<number> {
   const content = await openContent(client, path);
   const tmp = temporaryName(file);
@@ -181,10 +165,9 @@ export async function downloadFile(
   try {
     handle = await open(tmp, 'wx');
     let bytes = 0;
-    for await (const chunk of content.body) {
+    for await (const chunk of content) {
       await handle.writeFile(chunk);
       bytes += chunk.length;
-      onBytes?.(bytes, content.lengthBytes);
     }
     await handle.sync();
     await handle.close();

@@ -36,6 +36,7 @@ export interface PeerRequest {
 }
 
 export interface PeerReply {
+  readonly origin: string;
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   /** Must be read to its end or destroyed. */
@@ -47,7 +48,7 @@ export interface ExchangeLimits {
   readonly headersTimeoutMs: number;
   /** Longest pause between two pieces of the body. */
   readonly bodyTimeoutMs: number;
-  readonly signal?: AbortSignal;
+  readonly signal: AbortSignal | undefined;
 }
 
 /**
@@ -61,7 +62,7 @@ export class Exchanger {
   readonly #authorization: string | undefined;
 
   /** @param access.ca authorities for `https:` origins, in PEM form. Default: those of Node. */
-  constructor({ token, ca }: { readonly token?: string; readonly ca?: string }) {
+  constructor({ token, ca }: Partial<Record<'token' | 'ca', string | undefined>>) {
     this.#ca = ca;
     this.#authorization = token === undefined ? undefined : `Bearer ${token}`;
   }
@@ -73,7 +74,7 @@ export class Exchanger {
   async send(origin: string, request: PeerRequest, limits: ExchangeLimits): Promise<PeerReply> {
     const reply = await this.#request(origin, request, limits);
     if (reply.status >= 200 && reply.status < 300) return reply;
-    throw await problemOf(origin, reply);
+    throw await problemOf(reply);
   }
 
   /** Like {@link send}, and parses the body as JSON. */
@@ -106,11 +107,7 @@ export class Exchanger {
     if (request.body !== undefined) headers['content-type'] = 'application/json';
     const url = new URL(origin);
     const https = url.protocol === 'https:' ? await import('node:https') : undefined;
-    if (https)
-      this.#https ??= new https.Agent({
-        ...AGENT_OPTIONS,
-        ...(this.#ca !== undefined && { ca: this.#ca }),
-      });
+    if (https) this.#https ??= new https.Agent({ ...AGENT_OPTIONS, ca: this.#ca });
     const options = {
       ...urlToHttpOptions(url),
       agent: https ? this.#https : this.#http,
@@ -118,13 +115,13 @@ export class Exchanger {
       method: request.method,
       headers,
       maxHeaderSize: HEADERS_MAX_BYTES,
-      ...(limits.signal === undefined ? {} : { signal: limits.signal }),
+      signal: limits.signal,
     };
     try {
       const outgoing = (https?.request ?? requestHttp)(options);
       outgoing.end(request.body === undefined ? undefined : JSON.stringify(request.body));
       const body = await answerTo(outgoing, limits);
-      return { status: body.statusCode ?? 0, headers: body.headers, body };
+      return { origin, status: body.statusCode ?? 0, headers: body.headers, body };
     } catch (error) {
       throw transportError(origin, error, limits.signal);
     }
@@ -135,7 +132,7 @@ export class Exchanger {
 function answerTo(outgoing: ClientRequest, limits: ExchangeLimits): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     const failAfter = (delayMs: number, code: TimeoutCode): NodeJS.Timeout =>
-      setTimeout(() => outgoing.destroy(new TimeoutError(code)), delayMs);
+      setTimeout(() => outgoing.destroy(timeoutError(code)), delayMs);
     const connecting = failAfter(CONNECT_TIMEOUT_MS, 'CONNECT_TIMEOUT');
     const waiting = failAfter(limits.headersTimeoutMs, 'HEADERS_TIMEOUT');
     outgoing.once('socket', (socket) => {
@@ -158,20 +155,15 @@ function answerTo(outgoing: ClientRequest, limits: ExchangeLimits): Promise<Inco
 /** Fails a body that brings nothing for `maxMs`, unless its reader is the one that waits. */
 function limitPauses(incoming: IncomingMessage, maxMs: number): void {
   incoming.setTimeout(maxMs, () => {
-    if (incoming.readableLength === 0) incoming.destroy(new TimeoutError('BODY_TIMEOUT'));
+    if (incoming.readableLength === 0) incoming.destroy(timeoutError('BODY_TIMEOUT'));
     else incoming.socket.setTimeout(maxMs);
   });
 }
 
 type TimeoutCode = 'CONNECT_TIMEOUT' | 'HEADERS_TIMEOUT' | 'BODY_TIMEOUT';
 
-class TimeoutError extends Error {
-  readonly code: TimeoutCode;
-
-  constructor(code: TimeoutCode) {
-    super(code);
-    this.code = code;
-  }
+function timeoutError(code: TimeoutCode): Error {
+  return Object.assign(new Error(code), { code });
 }
 
 /** Drops the rest of a body and closes its connection. */
@@ -211,9 +203,8 @@ export function transportError(
   const code = systemCodeOf(thrown);
   const message = `${addressOf(origin)}: ${TRANSPORT_WORDS.get(code) ?? (code || messageOf(thrown))}`;
   const details: ErrorDetails = { systemCode: code };
-  return TIMEOUT_CODES.has(code)
-    ? new RingloadError('deadline_exceeded', message, { details, cause: thrown })
-    : new RingloadError('peer_unreachable', message, { details, cause: thrown });
+  const kind = TIMEOUT_CODES.has(code) ? 'deadline_exceeded' : 'peer_unreachable';
+  return new RingloadError(kind, message, { details, cause: thrown });
 }
 
 const TIMEOUT_CODES: ReadonlySet<string> = new Set(['HEADERS_TIMEOUT', 'BODY_TIMEOUT']);
@@ -258,7 +249,7 @@ function messageOf(thrown: unknown): string {
 }
 
 /** Converts an error answer of a peer (RFC 9457) to the error that it describes. */
-async function problemOf(origin: string, reply: PeerReply): Promise<RingloadError> {
+async function problemOf(reply: PeerReply): Promise<RingloadError> {
   const problem = await readProblem(reply);
   const field = (name: string): string | undefined => {
     const value = problem.get(name);
@@ -269,7 +260,7 @@ async function problemOf(origin: string, reply: PeerReply): Promise<RingloadErro
   const requestId = field('requestId');
   const retryAfterSeconds = Number(reply.headers['retry-after'] ?? Number.NaN);
   const message =
-    field('detail') ?? field('title') ?? `${addressOf(origin)} answered HTTP ${reply.status}`;
+    field('detail') ?? field('title') ?? `${addressOf(reply.origin)} answered HTTP ${reply.status}`;
   return new RingloadError(code, message, {
     details: {
       httpStatus: reply.status,

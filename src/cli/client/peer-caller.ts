@@ -34,9 +34,9 @@ const REACH_TIMEOUT_MS = 3000;
 export interface ClientOptions {
   /** Origins of the peers to ask, at least one. */
   readonly peers: readonly string[];
-  readonly token?: string;
+  readonly token?: string | undefined;
   /** Authorities for `https:` origins, in PEM form. Default: those of Node. */
-  readonly ca?: string;
+  readonly ca?: string | undefined;
   /** Longest time for one call, over all peers and rounds. */
   readonly timeoutMs: number;
   readonly signal?: AbortSignal;
@@ -68,18 +68,12 @@ export class PeerCaller {
   }
 
   /** Returns the answer of the best peer; its body is not read yet. */
-  async openBody(request: PeerRequest): Promise<PeerReply & { readonly origin: string }> {
-    const { value } = await this.#failOver(
-      this.#callOptions(),
-      async (origin, headersTimeoutMs) => {
-        const reply = await this.#exchanger.send(origin, request, {
-          headersTimeoutMs,
-          bodyTimeoutMs: BODY_TIMEOUT_MS,
-          ...signalOf(this.#options.signal),
-        });
-        return { ...reply, origin };
-      },
-    );
+  async openBody(request: PeerRequest): Promise<PeerReply> {
+    const { timeoutMs, signal } = this.#options;
+    const { value } = await this.#failOver(timeoutMs, signal, (origin, headersTimeoutMs) => {
+      const limits = { headersTimeoutMs, bodyTimeoutMs: BODY_TIMEOUT_MS, signal };
+      return this.#exchanger.send(origin, request, limits);
+    });
     return value;
   }
 
@@ -89,14 +83,10 @@ export class PeerCaller {
     schema: Schema<T>,
     options?: CallOptions,
   ): Promise<Answered<T>> {
-    const callOptions = this.#callOptions(options);
-    return this.#failOver(callOptions, async (origin, timeoutMs) => {
-      const answer = await this.#withDeadline(timeoutMs, callOptions.signal, (signal) =>
-        this.#exchanger.sendForJson(origin, request, {
-          headersTimeoutMs: timeoutMs,
-          bodyTimeoutMs: timeoutMs,
-          signal,
-        }),
+    const { timeoutMs = this.#options.timeoutMs, signal = this.#options.signal } = options ?? {};
+    return this.#failOver(timeoutMs, signal, async (origin, attemptMs) => {
+      const answer = await this.#withDeadline(attemptMs, signal, (limited) =>
+        this.#json(origin, request, attemptMs, limited),
       );
       try {
         return checked(schema, answer);
@@ -112,10 +102,11 @@ export class PeerCaller {
   }
 
   async #failOver<T>(
-    options: { readonly timeoutMs: number; readonly signal: AbortSignal | undefined },
+    timeoutMs: number,
+    signal: AbortSignal | undefined,
     attempt: (origin: string, timeoutMs: number) => Promise<T>,
   ): Promise<Answered<T>> {
-    const deadlineMs = performance.now() + options.timeoutMs;
+    const deadlineMs = performance.now() + timeoutMs;
     const failures = new Map<string, RingloadError>();
     let repeated = false;
     for (let round = 1; ; round++) {
@@ -128,7 +119,10 @@ export class PeerCaller {
           return { value, repeated };
         } catch (thrown) {
           const error = toRingloadError(thrown);
-          if (!error.retryable) throw repeated ? markRepeated(error) : error;
+          if (!error.retryable) {
+            if (repeated) repetitions.add(error);
+            throw error;
+          }
           repeated ||= mayHaveArrived(error);
           this.#peers.demote(origin);
           failures.set(origin, error);
@@ -137,11 +131,11 @@ export class PeerCaller {
       }
       const waitMs = pauseMs(round, failures);
       if (round >= roundsMax(failures) || performance.now() + waitMs >= deadlineMs) {
-        throw summaryOf(failures, options.timeoutMs);
+        throw summaryOf(failures, timeoutMs);
       }
       const isAnswered = mostUsefulFailure(failures)?.details['httpStatus'] !== undefined;
       if (round === 1 && isAnswered) await this.#learnFromAny();
-      await sleepUnlessAborted(waitMs, options.signal);
+      await pause(waitMs, signal);
     }
   }
 
@@ -158,12 +152,7 @@ export class PeerCaller {
   async #learnFromAny(): Promise<void> {
     for (const origin of this.#peers.order()) {
       try {
-        const request: PeerRequest = { method: 'GET', target: '/v1/cluster' };
-        const limits = { headersTimeoutMs: 2_000, bodyTimeoutMs: 2_000 };
-        const view = await this.#exchanger.sendForJson(origin, request, {
-          ...limits,
-          ...signalOf(this.#options.signal),
-        });
+        const view = await this.#json(origin, { method: 'GET', target: '/v1/cluster' }, 2_000);
         this.learnFrom(checked(cluster, view));
         return;
       } catch {
@@ -180,16 +169,8 @@ export class PeerCaller {
   async reach(address: string): Promise<number> {
     const [named = ''] = this.#options.peers;
     const origin = `${new URL(named).protocol}//${address}`;
-    const limits = { headersTimeoutMs: REACH_TIMEOUT_MS, bodyTimeoutMs: REACH_TIMEOUT_MS };
     const startedMs = performance.now();
-    await this.#exchanger.sendForJson(
-      origin,
-      { method: 'GET', target: '/livez' },
-      {
-        ...limits,
-        ...signalOf(this.#options.signal),
-      },
-    );
+    await this.#json(origin, { method: 'GET', target: '/livez' }, REACH_TIMEOUT_MS);
     return performance.now() - startedMs;
   }
 
@@ -212,14 +193,14 @@ export class PeerCaller {
     this.#exchanger.close();
   }
 
-  #callOptions(options: CallOptions = {}): {
-    timeoutMs: number;
-    signal: AbortSignal | undefined;
-  } {
-    return {
-      timeoutMs: options.timeoutMs ?? this.#options.timeoutMs,
-      signal: options.signal ?? this.#options.signal,
-    };
+  #json(
+    origin: string,
+    request: PeerRequest,
+    timeoutMs: number,
+    signal = this.#options.signal,
+  ): Promise<unknown> {
+    const limits = { headersTimeoutMs: timeoutMs, bodyTimeoutMs: timeoutMs, signal };
+    return this.#exchanger.sendForJson(origin, request, limits);
   }
 
   /** Limits the whole attempt, including its body, to `timeoutMs`. */
@@ -254,25 +235,17 @@ export class PeerCaller {
   }
 }
 
-function signalOf(signal: AbortSignal | undefined): { signal?: AbortSignal } {
-  return signal === undefined ? {} : { signal };
-}
-
 /** Errors of calls that an earlier attempt may already have carried out. */
 const repetitions = new WeakSet<RingloadError>();
-
-function markRepeated(error: RingloadError): RingloadError {
-  repetitions.add(error);
-  return error;
-}
 
 export function wasRepeated(thrown: unknown): boolean {
   return thrown instanceof RingloadError && repetitions.has(thrown);
 }
 
-async function sleepUnlessAborted(delayMs: number, signal: AbortSignal | undefined): Promise<void> {
+/** @throws the reason of the signal when it aborts */
+export async function pause(delayMs: number, signal: AbortSignal | undefined): Promise<void> {
   try {
-    await delay(delayMs, undefined, signalOf(signal));
+    await delay(delayMs, undefined, { signal });
   } catch (error) {
     throw signal?.reason instanceof RingloadError ? signal.reason : error;
   }

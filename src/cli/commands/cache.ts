@@ -14,6 +14,8 @@ import {
   formatPercent,
   formatSize,
   formatTime,
+  type NameOf,
+  peerNames,
   plural,
   printable,
   tableLines,
@@ -21,12 +23,11 @@ import {
 
 export async function runCacheFree(context: CliContext, input: CommandInput): Promise<number> {
   const path = pathOf(input);
-  return context.withClient(async (client) => {
-    const report = await client.freePath(path, { evenPinned: input.flag('evenPinned') });
-    const names = await namesOf(client);
-    await context.print(report, () => freeLines(report, names));
-    return report.complete ? 0 : 1;
-  });
+  const client = await context.connect();
+  const report = await client.freePath(path, { evenPinned: input.flag('evenPinned') });
+  const nameOf = await namesOf(client);
+  await context.print(report, () => freeLines(report, nameOf));
+  return report.complete ? 0 : 1;
 }
 
 /** `job free`. Without `--submit`, `--progress` or `--stop`, it waits like `cache free`. */
@@ -36,24 +37,23 @@ export async function runJobFree(context: CliContext, input: CommandInput): Prom
   if (others.length > 0) throw invalidArgument('use one of --submit, --progress and --stop');
   if (operation === undefined) return runCacheFree(context, input);
   const path = pathOf(input);
-  return context.withClient(async (client) => {
-    if (operation === 'progress') {
-      const status = await client.freeStatus(path);
-      const names = status.report ? await namesOf(client) : new Map<PeerId, string>();
-      await context.print(status, () => [
-        `Free for path '${printable(path)}': ${status.state}`,
-        ...(status.report ? freeLines(status.report, names) : []),
-      ]);
-      return 0;
-    }
-    const answer =
-      operation === 'submit' ? await client.submitFree(path) : await client.stopFree(path);
-    await context.print(answer, () => [printable(answer.message)]);
-    return answer.success ? 0 : 1;
-  });
+  const client = await context.connect();
+  if (operation === 'progress') {
+    const status = await client.freeStatus(path);
+    const nameOf = status.report ? await namesOf(client) : String;
+    await context.print(status, () => [
+      `Free for path '${printable(path)}': ${status.state}`,
+      ...(status.report ? freeLines(status.report, nameOf) : []),
+    ]);
+    return 0;
+  }
+  const answer =
+    operation === 'submit' ? await client.submitFree(path) : await client.stopFree(path);
+  await context.print(answer, () => [printable(answer.message)]);
+  return answer.success ? 0 : 1;
 }
 
-function freeLines(report: FreeReport, names: ReadonlyMap<PeerId, string>): string[] {
+function freeLines(report: FreeReport, nameOf: NameOf): string[] {
   const { files, freed, leased, pinned, peers } = report;
   const amountText = ({ segments, bytes }: Amount): string =>
     `${plural(segments, 'segment')}, ${formatSize(bytes)}`;
@@ -72,13 +72,13 @@ function freeLines(report: FreeReport, names: ReadonlyMap<PeerId, string>): stri
     ...tableLines(
       ['PEER', '>FILES', '>SEGMENTS', '>BYTES', 'NOTE'],
       peers.map((peer) => [
-        printable(names.get(peer.id) ?? peer.id),
+        printable(nameOf(peer.id)),
         formatCount(peer.records),
         formatCount(peer.freed.segments),
         formatSize(peer.freed.bytes),
         peer.error === undefined ? '' : `frees the path when it is back: ${printable(peer.error)}`,
       ]),
-    ).map((line) => line.trimEnd()),
+    ),
   ];
 }
 
@@ -87,24 +87,22 @@ export async function runCacheCheck(context: CliContext, input: CommandInput): P
   const path = pathOf(input);
   const showsFiles = input.flag('files');
   const { terminal } = context;
-  return context.withClient(async (client) => {
-    let count = 0;
-    if (context.json) await terminal.write('{"files":[');
-    const report = await client.checkPath(path, {
-      asksStore: !input.flag('cachedOnly'),
-      onFile: async (file) => {
-        if (context.json) {
-          if (showsFiles)
-            await terminal.write(`${count === 0 ? '\n' : ',\n'}${JSON.stringify(file)}`);
-        } else if (showsFiles) await terminal.writeLine(checkedFileLine(file));
-        count += 1;
-      },
-    });
-    if (context.json) await terminal.write(`],\n"report":${JSON.stringify(report)}}\n`);
-    else
-      for (const line of checkLines(report, await namesOf(client))) await terminal.writeLine(line);
-    return report.residentFiles === report.files && report.files > 0 ? 0 : 1;
+  const client = await context.connect();
+  let count = 0;
+  if (context.json) await terminal.write('{"files":[');
+  const report = await client.checkPath(path, {
+    asksStore: !input.flag('cachedOnly'),
+    onFile: async (file) => {
+      if (context.json) {
+        if (showsFiles)
+          await terminal.write(`${count === 0 ? '\n' : ',\n'}${JSON.stringify(file)}`);
+      } else if (showsFiles) await terminal.writeLine(checkedFileLine(file));
+      count += 1;
+    },
   });
+  if (context.json) await terminal.write(`],\n"report":${JSON.stringify(report)}}\n`);
+  else for (const line of checkLines(report, await namesOf(client))) await terminal.writeLine(line);
+  return report.residentFiles === report.files && report.files > 0 ? 0 : 1;
 }
 
 function checkedFileLine({ path, sizeBytes, state, replicaBytes }: CheckedFile): string {
@@ -114,7 +112,7 @@ function checkedFileLine({ path, sizeBytes, state, replicaBytes }: CheckedFile):
   return `${shares.join('/')}  ${formatSize(sizeBytes)}  ${printable(path)}${note}`;
 }
 
-function checkLines(report: CheckReport, names: ReadonlyMap<PeerId, string>): string[] {
+function checkLines(report: CheckReport, nameOf: NameOf): string[] {
   const { files, sizeBytes, residentFiles, residentBytes, states, replicaBytes } = report;
   const others = (['outdated', 'not-loaded', 'gone'] as const)
     .filter((state) => states[state] > 0)
@@ -139,11 +137,9 @@ function checkLines(report: CheckReport, names: ReadonlyMap<PeerId, string>): st
     ]),
     ...Object.entries(report.peerBytes).map(
       ([peer, bytes]) =>
-        `  ${printable(names.get(peer as PeerId) ?? peer)} holds ${formatSize(bytes)}, ${formatPercent(bytes, sizeBytes)}`,
+        `  ${printable(nameOf(peer as PeerId))} holds ${formatSize(bytes)}, ${formatPercent(bytes, sizeBytes)}`,
     ),
-    ...report.unanswered.map(
-      (peer) => `  ${printable(names.get(peer) ?? peer)} could not be asked`,
-    ),
+    ...report.unanswered.map((peer) => `  ${printable(nameOf(peer))} could not be asked`),
   ];
 }
 
@@ -160,11 +156,9 @@ export async function runPin(
   input: CommandInput,
   pinned: boolean,
 ): Promise<number> {
-  return setRule(context, {
-    path: pathOf(input),
-    pinned: pinned ? true : null,
-    ...(input.text('priority') !== undefined && { priority: input.text('priority') as string }),
-  });
+  const priority = input.text('priority');
+  const change = { pinned: pinned ? true : null, ...(priority !== undefined && { priority }) };
+  return setRule(context, { path: pathOf(input), ...change });
 }
 
 /** Alluxio's `priority add --path P --priority C`. */
@@ -192,14 +186,16 @@ export async function runRule(context: CliContext, input: CommandInput): Promise
 
 /** Lists all rules, or the rules that apply to a path. */
 export async function listRules(context: CliContext, path?: string): Promise<number> {
-  const rules = await context.withClient((client) => client.rules(path));
+  const client = await context.connect();
+  const rules = await client.rules(path);
   if (rules.length === 0 && !context.json) context.terminal.message('no rules');
   else await context.print({ rules }, () => ruleTable(rules));
   return 0;
 }
 
 async function setRule(context: CliContext, request: RuleRequest): Promise<number> {
-  const rule = await context.withClient((client) => client.setRule(request));
+  const client = await context.connect();
+  const rule = await client.setRule(request);
   await context.print({ rule }, () =>
     rule ? ruleTable([rule]) : [`no rule for ${printable(request.path)}`],
   );
@@ -231,12 +227,12 @@ function pathOf(input: CommandInput): string {
   return withoutSlash(path);
 }
 
-/** Addresses of the members by id; empty when the cluster does not answer. */
-async function namesOf(client: RingloadClient): Promise<ReadonlyMap<PeerId, string>> {
+/** Peers are named by their ids when the cluster does not respond. */
+async function namesOf(client: RingloadClient): Promise<NameOf> {
   try {
-    return new Map((await client.cluster()).members.map(({ id, address }) => [id, address]));
+    return peerNames(await client.cluster());
   } catch (thrown) {
     if (toRingloadError(thrown).code === 'cancelled') throw thrown;
-    return new Map();
+    return (id) => id;
   }
 }

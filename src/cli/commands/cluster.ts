@@ -5,6 +5,7 @@ import type { PeerId } from '../../base/ids.ts';
 import type { ClusterView, MemberView, RepairView } from '../../http/services.ts';
 import {
   formatTime,
+  peerNames,
   plural,
   printable,
   tableLines,
@@ -16,10 +17,11 @@ import {
 } from '../format.ts';
 import type { CommandInput } from '../command.ts';
 import type { CliContext } from '../context.ts';
-import { nearest } from '../../config/nearest.ts';
+import { didYouMean } from '../../config/nearest.ts';
 
 export async function runClusterStatus(context: CliContext): Promise<number> {
-  const view = await context.withClient((client) => client.cluster());
+  const client = await context.connect();
+  const view = await client.cluster();
   const leader = leaderOf(view);
   const lines = fieldLines([
     ['cluster', view.clusterId],
@@ -32,10 +34,7 @@ export async function runClusterStatus(context: CliContext): Promise<number> {
     ],
     ['members', membersText(view)],
     ['repair', repairText(view)],
-    ...fullDiskFields(view),
-    ...openRestFields(view),
-    ...troubleFields(view),
-    ...differenceFields(view),
+    ...warningFields(view),
     view.stale && ['note', quorumText(view.members)],
   ]);
   const repairing = repairTable(view);
@@ -45,13 +44,15 @@ export async function runClusterStatus(context: CliContext): Promise<number> {
 }
 
 export async function runClusterPeers(context: CliContext): Promise<number> {
-  const view = await context.withClient((client) => client.cluster());
+  const client = await context.connect();
+  const view = await client.cluster();
   await context.print({ members: view.members }, () => peerTable(view));
   return 0;
 }
 
 export async function runClusterLeader(context: CliContext): Promise<number> {
-  const view = await context.withClient((client) => client.cluster());
+  const client = await context.connect();
+  const view = await client.cluster();
   const leader = leaderOf(view);
   if (!leader) throw new RingloadError('no_leader', 'no leader is elected at the moment');
   await context.print({ leader, stale: view.stale }, () => [
@@ -65,27 +66,25 @@ export async function runClusterTransfer(
   context: CliContext,
   input: CommandInput,
 ): Promise<number> {
-  return context.withClient(async (client) => {
-    const member = memberNamed(await client.cluster(), input.argument(0));
-    await client.transferLeadership(member.id);
-    await context.print({ leaderId: member.id }, () => [
-      `${printable(member.address)} (${member.id}) leads now`,
-    ]);
-    return 0;
-  });
+  const client = await context.connect();
+  const member = memberNamed(await client.cluster(), input.argument(0));
+  await client.transferLeadership(member.id);
+  await context.print({ leaderId: member.id }, () => [
+    `${printable(member.address)} (${member.id}) leads now`,
+  ]);
+  return 0;
 }
 
 export async function runClusterRemove(context: CliContext, input: CommandInput): Promise<number> {
-  return context.withClient(async (client) => {
-    const member = memberNamed(await client.cluster(), input.argument(0), 'dead');
-    const force = input.flag('force');
-    await client.removeMember(member.id, { force });
-    const text = `${printable(member.address)} (${member.id})`;
-    await context.print({ member: member.id, state: force ? 'left' : 'draining' }, () => [
-      force ? `removed ${text}` : `draining ${text}: it leaves after its data has moved`,
-    ]);
-    return 0;
-  });
+  const client = await context.connect();
+  const member = memberNamed(await client.cluster(), input.argument(0), 'dead');
+  const force = input.flag('force');
+  await client.removeMember(member.id, { force });
+  const text = `${printable(member.address)} (${member.id})`;
+  await context.print({ member: member.id, state: force ? 'left' : 'draining' }, () => [
+    force ? `removed ${text}` : `draining ${text}: it leaves after its data has moved`,
+  ]);
+  return 0;
 }
 
 /**
@@ -115,11 +114,8 @@ export function memberNamed(
   if (byPrefix.length > 1) {
     throw invalidArgument(`'${name}' matches the beginning of ${byPrefix.length} member ids`);
   }
-  const close = nearest(
-    name,
-    view.members.flatMap((member) => [member.address, member.id]),
-  );
-  const hint = close === undefined ? '' : ` (did you mean ${printable(close)}?)`;
+  const known = view.members.flatMap((member) => [member.address, member.id]);
+  const hint = printable(didYouMean(name, known));
   throw new RingloadError('not_found', `no member has the id or address '${name}'${hint}`);
 }
 
@@ -127,42 +123,25 @@ function isDead({ state, reachable }: MemberView): boolean {
   return state === 'down' || reachable === false;
 }
 
-/** One line for each disk that is too full for the configured size of its cache directory. */
-function fullDiskFields({ fullDisks = [], members }: ClusterView): Field[] {
-  return fullDisks.map((disk) => {
-    const peer = addressOf(disk.id, members);
-    return ['disk', printable(`peer ${peer}: ${shortageText(disk.path, disk)}`)];
-  });
-}
-
-/** A warning that names the peers that answer everybody. */
-function openRestFields({ openRest = [], members }: ClusterView): Field[] {
-  if (openRest.length === 0) return [];
-  const addresses = openRest.map((id) => addressOf(id, members));
-  const text = `REST is open to everybody who reaches ${addresses.join(', ')}: set access.file`;
-  return [['access', printable(text)]];
-}
-
-function troubleFields({ troubles = [], members }: ClusterView): Field[] {
-  return troubles.map(({ id, text }) => [
-    'trouble',
-    printable(`peer ${addressOf(id, members)}: ${text}`),
-  ]);
-}
-
-/** One line for each setting that is not the same on all peers. */
-function differenceFields({ differences = [], members }: ClusterView): Field[] {
-  return differences.map(({ setting, values }) => {
-    const texts = values.map(({ value, peers }) => {
-      const users = peers.map((id) => addressOf(id, members)).join(', ');
-      return `${value === '' ? 'none' : value} on ${users}`;
-    });
-    return ['differs', printable(`${setting}: ${texts.join('; ')}`)];
-  });
-}
-
-function addressOf(peer: PeerId, members: readonly MemberView[]): string {
-  return members.find(({ id }) => id === peer)?.address ?? peer;
+/** Full disks, peers that are open to everybody, troubles, and settings that differ between peers. */
+function warningFields(view: ClusterView): Field[] {
+  const { fullDisks = [], openRest = [], troubles = [], differences = [] } = view;
+  const nameOf = peerNames(view);
+  const namesOf = (peers: readonly PeerId[]): string => peers.map(nameOf).join(', ');
+  const fields: Field[] = [];
+  const add = (label: string, text: string): void => void fields.push([label, printable(text)]);
+  for (const disk of fullDisks) {
+    add('disk', `peer ${nameOf(disk.id)}: ${shortageText(disk.path, disk)}`);
+  }
+  if (openRest.length > 0) {
+    add('access', `REST is open to everybody who reaches ${namesOf(openRest)}: set access.file`);
+  }
+  for (const { id, text } of troubles) add('trouble', `peer ${nameOf(id)}: ${text}`);
+  for (const { setting, values } of differences) {
+    const texts = values.map(({ value, peers }) => `${value || 'none'} on ${namesOf(peers)}`);
+    add('differs', `${setting}: ${texts.join('; ')}`);
+  }
+  return fields;
 }
 
 function leaderOf(view: ClusterView): MemberView | undefined {
@@ -214,7 +193,8 @@ function peerTable(view: ClusterView): string[] {
 
 /** `cluster audit`: the last changes that clients made, with who made them. */
 export async function runClusterAudit(context: CliContext): Promise<number> {
-  const view = await context.withClient((client) => client.audit());
+  const client = await context.connect();
+  const view = await client.audit();
   await context.print(view, () =>
     tableLines(
       ['TIME', 'WHO', 'FROM', 'ACTION', 'SUBJECT', 'DETAILS'],
@@ -255,11 +235,11 @@ function progressText(repair: readonly RepairView[]): string {
 function repairTable({ repair, members }: ClusterView): string[] {
   const busy = repair.filter(({ idle }) => !idle);
   if (busy.length === 0) return [];
-  const addressOf = new Map(members.map(({ id, address }) => [id, address]));
+  const nameOf = peerNames({ members });
   return tableLines(
     ['REPAIRING', '>MOVED', '>COPIES', '>LEFT', '>COPIES LEFT', '>FILES LEFT', '>RATE'],
     busy.map((view) => [
-      printable(addressOf.get(view.id) ?? view.id),
+      printable(nameOf(view.id)),
       formatSize(view.movedBytes),
       formatCount(view.movedSegments),
       formatSize(view.leftBytes),

@@ -7,7 +7,7 @@ import { invalidArgument } from '../../base/errors.ts';
 import type { CommandInput, CommandSpec, OptionSpec } from '../command.ts';
 import type { CliContext } from '../context.ts';
 import { commonOptions } from '../help.ts';
-import { nearest } from '../../config/nearest.ts';
+import { didYouMean } from '../../config/nearest.ts';
 
 const SHELLS = ['bash', 'zsh', 'fish'] as const;
 type Shell = (typeof SHELLS)[number];
@@ -30,8 +30,7 @@ export async function runCompletion(
   const wanted = input.argument(0);
   const shell = SHELLS.find((candidate) => candidate === wanted);
   if (!shell) {
-    const close = nearest(wanted, SHELLS);
-    const hint = close === undefined ? '' : ` (did you mean ${close}?)`;
+    const hint = didYouMean(wanted, SHELLS);
     throw invalidArgument(`the shell must be bash, zsh or fish, not '${wanted}'${hint}`);
   }
   await context.terminal.write(SCRIPTS[shell](await entriesOf(root, [])));

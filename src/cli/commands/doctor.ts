@@ -164,7 +164,8 @@ function mergedChecks(checks: readonly FoundCheck[]): readonly FoundCheck[] {
 
 /** Exit code 0 when nothing is wrong, else 1. */
 export async function runDoctor(context: CliContext): Promise<number> {
-  const checks = await context.withClient((client) => gatherChecks(client));
+  const client = await context.connect();
+  const checks = await gatherChecks(client);
   await context.print({ checks }, () => checkLines(checks));
   context.terminal.message(`ringload: ${summaryOfChecks(checks)}`);
   return isAnyWrong(checks) ? 1 : 0;
@@ -185,7 +186,8 @@ export async function runSupport(context: CliContext, input: CommandInput): Prom
   const name = `ringload-support-${new Date().toISOString().slice(0, 19).replaceAll(':', '-')}`;
   const file = input.args[0] ?? `${name}.tar.gz`;
   const pack = new Pack();
-  await context.withClient((client) => gather(client, pack));
+  const client = await context.connect();
+  await gather(client, pack);
   const bytes = await promisify(gzip)(pack.archive(name));
   await write(file, bytes);
   const { missing } = pack;

@@ -2,11 +2,11 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { invalidArgument, RingloadError } from '../../base/errors.ts';
 import type { CliContext } from '../context.ts';
-import { formatCount, printable } from '../format.ts';
+import { formatCount, plural, printable } from '../format.ts';
 import type { CommandInput } from '../command.ts';
 import { findJob } from './job.ts';
-import type { EventFilter } from '../client/client.ts';
-import { discard, linesOf, type PeerReply } from '../client/exchange.ts';
+import type { EventFilter, RingloadClient } from '../client/client.ts';
+import { discard, linesOf } from '../client/exchange.ts';
 
 const JOB = 'job';
 
@@ -17,20 +17,18 @@ export async function runEvents(context: CliContext, input: CommandInput): Promi
   if (isNewOnly && after !== undefined) throw invalidArgument('use either --new or --after');
   const kind = kindOf(input);
   const stopped = context.interrupt();
-  return context.withClient(async (client) => {
-    // In case the peer that is asked ends.
-    void client.learnPeers({});
-    const [name] = input.args;
-    const id = name === undefined ? {} : { id: (await findJob(client, name)).id };
-    const filter: EventFilter = { ...(kind !== undefined && { kind }), ...id };
-    try {
-      await tellAll(context, followEvents(client, filter, after), isNewOnly);
-      return 0;
-    } catch (error) {
-      if (!stopped.aborted) throw error;
-      return context.interruptExitCode ?? 0;
-    }
-  });
+  const client = await context.connect();
+  // In case the peer that is asked ends.
+  void client.learnPeers({});
+  const [name] = input.args;
+  const id = name === undefined ? undefined : (await findJob(client, name)).id;
+  try {
+    await tellAll(context, followEvents(client, { kind, id }, after), isNewOnly);
+    return 0;
+  } catch (error) {
+    if (!stopped.aborted) throw error;
+    return context.interruptExitCode ?? 0;
+  }
 }
 
 async function tellAll(
@@ -93,7 +91,7 @@ function jobWords({ state, path, alias, failure, counters }: Record<string, unkn
     state,
     path,
     alias !== undefined && `alias=${textOf(alias)}`,
-    doneFiles > 0 && `${formatCount(doneFiles)} ${doneFiles === 1 ? 'file' : 'files'} done`,
+    doneFiles > 0 && `${plural(doneFiles, 'file')} done`,
     failedFiles > 0 && `${formatCount(failedFiles)} failed`,
     message,
   ]
@@ -120,13 +118,7 @@ export interface ToldEvent {
   readonly value: Readonly<Record<string, unknown>>;
 }
 
-export interface EventSource {
-  openEvents(
-    after: number | undefined,
-    filter: EventFilter,
-  ): Promise<PeerReply & { readonly origin: string }>;
-  brokenBody(origin: string, thrown: unknown): RingloadError;
-}
+export type EventSource = Pick<RingloadClient, 'openEvents' | 'brokenBody'>;
 
 /** Before the next stream, if the last one brought nothing. */
 const PAUSE_MS = 500;

@@ -2,8 +2,10 @@
 import { stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { invalidArgument, toRingloadError } from '../../base/errors.ts';
+import type { PeerId } from '../../base/ids.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { FilePlacement } from '../../http/services.ts';
+import { ifNotFound } from '../client/answers.ts';
 import type { RingloadClient } from '../client/client.ts';
 import {
   type ByteRange,
@@ -22,6 +24,7 @@ import {
   formatCount,
   formatSize,
   formatTime,
+  peerNames,
   plural,
   printable,
   tableLines,
@@ -37,17 +40,15 @@ export async function runLs(context: CliContext, input: CommandInput): Promise<n
   const { terminal } = context;
   let count = 0;
   const silent = new Set<string>();
-  await context.withClient(async (client) => {
-    if (context.json) await terminal.write('{"files":[');
-    for await (const file of cachedFiles(client, root, silent)) {
-      if (terminal.stdoutClosed.aborted) return;
-      if (context.json)
-        await terminal.write(`${count === 0 ? '\n' : ',\n'}${JSON.stringify(file)}`);
-      else await terminal.writeLine(input.flag('l') ? longLine(file) : printable(file.path));
-      count++;
-    }
-    if (context.json) await terminal.write(`${count === 0 ? '' : '\n'}]}\n`);
-  });
+  const client = await context.connect();
+  if (context.json) await terminal.write('{"files":[');
+  for await (const file of cachedFiles(client, root, silent)) {
+    if (terminal.stdoutClosed.aborted) break;
+    if (context.json) await terminal.write(`${count === 0 ? '\n' : ',\n'}${JSON.stringify(file)}`);
+    else await terminal.writeLine(input.flag('l') ? longLine(file) : printable(file.path));
+    count++;
+  }
+  if (context.json) await terminal.write(`${count === 0 ? '' : '\n'}]}\n`);
   if (count === 0) terminal.message(`nothing is cached at ${printable(root)}`);
   if (silent.size > 0)
     terminal.message(`${formatCount(silent.size)} peers could not be asked: files may be missing`);
@@ -55,7 +56,8 @@ export async function runLs(context: CliContext, input: CommandInput): Promise<n
 }
 
 export async function runStat(context: CliContext, input: CommandInput): Promise<number> {
-  const file = await context.withClient((client) => client.stat(input.argument(0)));
+  const client = await context.connect();
+  const file = await client.stat(input.argument(0));
   const segmentCount = file.segmented ? Math.ceil(file.sizeBytes / file.segmentSizeBytes) : 1;
   const isCached = file.source === 'catalog';
   const fields: (Field | false)[] = [
@@ -80,13 +82,12 @@ export async function runStat(context: CliContext, input: CommandInput): Promise
 export async function runCat(context: CliContext, input: CommandInput): Promise<number> {
   const range = rangeOf(input.text('range'));
   const { terminal } = context;
-  await context.withClient(async (client) => {
-    const content = await openContent(client, input.argument(0), range);
-    for await (const chunk of content.body) {
-      await terminal.write(chunk);
-      if (terminal.stdoutClosed.aborted) return;
-    }
-  });
+  const client = await context.connect();
+  const content = await openContent(client, input.argument(0), range);
+  for await (const chunk of content) {
+    await terminal.write(chunk);
+    if (terminal.stdoutClosed.aborted) break;
+  }
   return 0;
 }
 
@@ -95,7 +96,8 @@ export async function runGet(context: CliContext, input: CommandInput): Promise<
   const target = input.args[1];
   if (input.flag('recursive')) return getTree(context, withoutSlash(path), target ?? '.');
   const file = await destinationOf(path, target);
-  const bytes = await context.withClient((client) => downloadFile(client, { path, file }));
+  const client = await context.connect();
+  const bytes = await downloadFile(client, path, file);
   if (context.json) await context.terminal.writeJson({ path, file, bytes });
   else context.terminal.message(`saved ${printable(file)} (${formatSize(bytes)})`);
   return 0;
@@ -103,19 +105,17 @@ export async function runGet(context: CliContext, input: CommandInput): Promise<
 
 export async function runExplain(context: CliContext, input: CommandInput): Promise<number> {
   const path = input.argument(0);
-  const [placement, cluster, jobs, rules] = await context.withClient(async (client) =>
-    Promise.all([
-      placementOf(client, path),
-      client.cluster(),
-      client.jobs(),
-      client.rules(withoutSlash(path)),
-    ]),
-  );
+  const client = await context.connect();
+  const [placement, cluster, jobs, rules] = await Promise.all([
+    // A file without a record can be explained; other errors cannot.
+    client.placement(path).catch(ifNotFound),
+    client.cluster(),
+    client.jobs(),
+    client.rules(withoutSlash(path)),
+  ]);
   const explanation = explainFile(path, placement, { cluster, jobs, rules });
   const segments = placement?.segments ?? [];
-  const addresses = new Map(cluster.members.map((member) => [member.id, member.address]));
-  const nameOf = (id: (typeof cluster.members)[number]['id']): string =>
-    printable(addresses.get(id) ?? id);
+  const nameOf = peerNames(cluster);
   const lines = [
     ...fieldLines([
       ['path', printable(path)],
@@ -168,11 +168,7 @@ async function* cachedFiles(
 ): AsyncIterable<FileRecord> {
   let after: string | undefined;
   do {
-    const page = await client.listFiles({
-      root,
-      limit: PAGE_SIZE,
-      ...(after === undefined ? {} : { after }),
-    });
+    const page = await client.listFiles({ root, after, limit: PAGE_SIZE });
     for (const peer of page.unanswered ?? []) silent.add(peer);
     yield* page.files;
     // Why: if the cursor does not advance, the same page would be listed forever.
@@ -182,27 +178,14 @@ async function* cachedFiles(
 }
 
 function longLine(file: FileRecord): string {
-  const copies = file.replicaCount === 1 ? '1 copy' : `${formatCount(file.replicaCount)} copies`;
+  const copies = plural(file.replicaCount, 'copy', 'copies');
   return `${formatSize(file.sizeBytes).padStart(9)}  ${formatTime(file.mtimeMs).padEnd(24)}  ${copies.padStart(8)}  ${printable(file.path)}`;
-}
-
-async function placementOf(
-  client: RingloadClient,
-  path: string,
-): Promise<FilePlacement | undefined> {
-  try {
-    return await client.placement(path);
-  } catch (thrown) {
-    // Why only this code: a file without a record can be explained; other errors cannot.
-    if (toRingloadError(thrown).code === 'not_found') return undefined;
-    throw thrown;
-  }
 }
 
 function segmentTable(
   segments: FilePlacement['segments'],
   maxCount: number,
-  nameOf: (id: FilePlacement['segments'][number]['owners'][number]) => string,
+  nameOf: (id: PeerId) => string,
 ): string[] {
   if (segments.length === 0) return [];
   const shown = segments.slice(0, maxCount);
@@ -214,8 +197,8 @@ function segmentTable(
       shown.map((segment) => [
         formatCount(segment.index),
         formatSize(segment.lengthBytes),
-        segment.owners.map(nameOf).join(' ') || '-',
-        segment.residentOn.map(nameOf).join(' ') || '-',
+        printable(segment.owners.map(nameOf).join(' ')) || '-',
+        printable(segment.residentOn.map(nameOf).join(' ')) || '-',
       ]),
     ),
     ...(rest > 0 ? [`… and ${plural(rest, 'segment')} more (--all shows them)`] : []),
@@ -245,15 +228,14 @@ interface TreeResult {
 async function getTree(context: CliContext, root: string, directory: string): Promise<number> {
   const { terminal } = context;
   const result: TreeResult = { files: 0, bytes: 0, failed: [], failedCount: 0 };
-  await context.withClient(async (client) => {
-    const files = cachedFiles(client, root)[Symbol.asyncIterator]();
-    const worker = async (): Promise<void> => {
-      for (let next = await files.next(); !next.done; next = await files.next()) {
-        await getOne(context, client, { root, directory, record: next.value, result });
-      }
-    };
-    await Promise.all(Array.from({ length: PARALLEL_DOWNLOADS }, worker));
-  });
+  const client = await context.connect();
+  const files = cachedFiles(client, root)[Symbol.asyncIterator]();
+  const worker = async (): Promise<void> => {
+    for (let next = await files.next(); !next.done; next = await files.next()) {
+      await getOne(context, client, { root, directory, record: next.value, result });
+    }
+  };
+  await Promise.all(Array.from({ length: PARALLEL_DOWNLOADS }, worker));
   const { failedCount, ...shown } = result;
   if (context.json) await terminal.writeJson({ root, directory, ...shown, failedCount });
   else {
@@ -280,7 +262,7 @@ async function getOne(
     }
     const file = localPathOf(directory, root, path);
     await makeFolder(dirname(file));
-    const bytes = await downloadFile(client, { path, file });
+    const bytes = await downloadFile(client, path, file);
     result.files++;
     result.bytes += bytes;
   } catch (thrown) {

@@ -25,7 +25,7 @@ import {
 import { type CommandInput, withoutSlash } from '../command.ts';
 import type { CliContext } from '../context.ts';
 import { jobReportLines, loadedText } from '../job-report.ts';
-import { nearest } from '../../config/nearest.ts';
+import { didYouMean } from '../../config/nearest.ts';
 import { waitAndReport } from './load-run.ts';
 
 const ANY_STATE = 'ALL';
@@ -35,9 +35,8 @@ export async function runJobList(context: CliContext, input: CommandInput): Prom
   const state = stateOf(input.text('jobState'));
   checkType(input.text('jobType'));
   const path = input.text('path');
-  const jobs = await context.withClient((client) =>
-    client.jobs({ ...(state ? { state } : {}), ...(path === undefined ? {} : { path }) }),
-  );
+  const client = await context.connect();
+  const jobs = await client.jobs({ state, path });
   if (jobs.length === 0 && !context.json && !input.flag('ids')) context.terminal.message('no jobs');
   else {
     await context.print({ jobs }, () =>
@@ -48,69 +47,50 @@ export async function runJobList(context: CliContext, input: CommandInput): Prom
 }
 
 export async function runJobStatus(context: CliContext, input: CommandInput): Promise<number> {
-  return context.withClient(async (client) => {
-    const status = await findJob(client, input.argument(0));
-    if (input.flag('wait') && isActive(status.state)) {
-      return waitAndReport(context, client, status.id);
-    }
-    await context.print(status, () => jobReportLines(status));
-    return 0;
-  });
+  const client = await context.connect();
+  const status = await findJob(client, input.argument(0));
+  if (input.flag('wait') && isActive(status.state)) {
+    return waitAndReport(context, client, status.id);
+  }
+  await context.print(status, () => jobReportLines(status));
+  return 0;
 }
 
 export async function runJobStop(context: CliContext, input: CommandInput): Promise<number> {
-  return context.withClient(async (client) => {
-    const status = await findJob(client, input.argument(0));
-    const stopped = await client.stop(status.id);
-    if (context.json) await context.terminal.writeJson({ jobId: status.id, stopped });
-    else if (stopped) await context.terminal.writeLine(`stopped ${status.id}`);
-    else context.terminal.error(`ringload: job ${status.id} is not running: ${status.state}`);
-    return stopped ? 0 : 1;
-  });
+  const client = await context.connect();
+  const status = await findJob(client, input.argument(0));
+  const stopped = await client.stop(status.id);
+  if (context.json) await context.terminal.writeJson({ jobId: status.id, stopped });
+  else if (stopped) await context.terminal.writeLine(`stopped ${status.id}`);
+  else context.terminal.error(`ringload: job ${status.id} is not running: ${status.state}`);
+  return stopped ? 0 : 1;
 }
 
 export async function runJobRetry(context: CliContext, input: CommandInput): Promise<number> {
-  return context.withClient(async (client) => {
-    const status = await findJob(client, input.argument(0));
-    const jobId = await client.retry(status.id);
-    if (input.flag('wait')) return waitAndReport(context, client, jobId);
-    await context.print({ jobId, retryOf: status.id }, () => [jobId]);
-    return 0;
-  });
+  const client = await context.connect();
+  const status = await findJob(client, input.argument(0));
+  const jobId = await client.retry(status.id);
+  if (input.flag('wait')) return waitAndReport(context, client, jobId);
+  await context.print({ jobId, retryOf: status.id }, () => [jobId]);
+  return 0;
 }
 
 /** Exit code 0 when all certified data is present, including repaired data; else 1. */
 export async function runJobVerify(context: CliContext, input: CommandInput): Promise<number> {
-  return context.withClient(async (client) => {
-    const { id } = await findJob(client, input.argument(0));
-    const meter = new RateLimitedLine((line) => {
-      context.terminal.message(line);
-    });
-    const report = await client.verify(id, {
-      repair: input.flag('repair'),
-      onProgress: (progress) => {
-        meter.tell(`checked ${progressText(progress)}`);
-      },
-    });
-    await context.print(report, () => verifyReportLines(report));
-    return report.equal ? 0 : 1;
+  const client = await context.connect();
+  const { id } = await findJob(client, input.argument(0));
+  let nextLineMs = performance.now() + PROGRESS_INTERVAL_MS;
+  const report = await client.verify(id, {
+    repair: input.flag('repair'),
+    onProgress: (progress) => {
+      // At most one line per interval keeps logs short.
+      if (performance.now() < nextLineMs) return;
+      nextLineMs = performance.now() + PROGRESS_INTERVAL_MS;
+      context.terminal.message(`checked ${progressText(progress)}`);
+    },
   });
-}
-
-/** Writes at most one line per interval, so that logs stay short. */
-class RateLimitedLine {
-  readonly #write: (line: string) => void;
-  #nextMs = performance.now() + PROGRESS_INTERVAL_MS;
-
-  constructor(write: (line: string) => void) {
-    this.#write = write;
-  }
-
-  tell(line: string): void {
-    if (performance.now() < this.#nextMs) return;
-    this.#nextMs = performance.now() + PROGRESS_INTERVAL_MS;
-    this.#write(line);
-  }
+  await context.print(report, () => verifyReportLines(report));
+  return report.equal ? 0 : 1;
 }
 
 /** @param name id, alias or path of a job. @throws not_found */
@@ -143,8 +123,7 @@ function stateOf(text: string | undefined): JobState | undefined {
   const state = JOB_STATES.find((candidate) => candidate === upper);
   if (state) return state;
   const states = [...JOB_STATES, ANY_STATE];
-  const close = nearest(upper, states);
-  const hint = close === undefined ? '' : ` (did you mean ${close}?)`;
+  const hint = didYouMean(upper, states);
   throw invalidArgument(
     `--job-state must be one of ${states.join(', ')}, not '${text ?? ''}'${hint}`,
   );

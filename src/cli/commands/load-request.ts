@@ -24,7 +24,7 @@ export interface LoadRequest {
   readonly warning?: string | undefined;
   readonly submit: SubmitRequest;
   readonly wait: boolean;
-  readonly waitMaxMs?: number;
+  readonly waitMaxMs: number | undefined;
   readonly format: 'TEXT' | 'JSON';
   readonly verbose: boolean;
   /** Only tell what the load would do. */
@@ -125,7 +125,7 @@ export async function parseOwnLoad(input: CommandInput): Promise<LoadRequest> {
     source,
     submit: { ...source, ...submit },
     wait: input.flag('wait'),
-    ...waitLimit(input),
+    waitMaxMs: waitMaxMsOf(input),
     format: 'TEXT',
     verbose: false,
     isPlan: input.flag('plan'),
@@ -157,7 +157,7 @@ export async function parseAlluxioLoad(input: CommandInput): Promise<LoadRequest
       reload: input.flag('reload'),
     },
     wait,
-    ...waitLimit(input),
+    waitMaxMs: waitMaxMsOf(input),
     format: formatOf(input),
     verbose: input.flag('verbose'),
   };
@@ -208,19 +208,19 @@ function submitRequest(input: CommandInput): SubmitRequest {
   }
   return {
     ...filtersOf(input),
-    ...(replicas === undefined ? {} : { replicas }),
-    ...(segmentSize === undefined ? {} : { segmentSize }),
-    ...(input.flag('segmented') ? {} : { segmented: false }),
-    ...(input.flag('skipIfExists') ? { skipIfExists: true } : {}),
-    ...(input.flag('reload') ? { reload: true } : {}),
-    ...(input.flag('metadataOnly') ? { metadataOnly: true } : {}),
-    ...(input.flag('verify') ? { verify: true } : {}),
-    ...(input.flag('partialListing') ? { partialListing: true } : {}),
-    ...(input.flag('keepDeleted') ? { keepDeleted: true } : {}),
-    ...(input.flag('evenPinned') ? { evenPinned: true } : {}),
-    ...(fileFilterRegex === undefined ? {} : { fileFilterRegex }),
-    ...(bandwidth === undefined ? {} : { bandwidth }),
-    ...(batchSize === undefined ? {} : { batchSize }),
+    ...(replicas !== undefined && { replicas }),
+    ...(segmentSize !== undefined && { segmentSize }),
+    ...(fileFilterRegex !== undefined && { fileFilterRegex }),
+    ...(bandwidth !== undefined && { bandwidth }),
+    ...(batchSize !== undefined && { batchSize }),
+    ...(!input.flag('segmented') && { segmented: false }),
+    ...(input.flag('skipIfExists') && { skipIfExists: true }),
+    ...(input.flag('reload') && { reload: true }),
+    ...(input.flag('metadataOnly') && { metadataOnly: true }),
+    ...(input.flag('verify') && { verify: true }),
+    ...(input.flag('partialListing') && { partialListing: true }),
+    ...(input.flag('keepDeleted') && { keepDeleted: true }),
+    ...(input.flag('evenPinned') && { evenPinned: true }),
   };
 }
 
@@ -253,7 +253,7 @@ function regexOf(input: CommandInput): string | undefined {
   return regex === '' ? undefined : regex;
 }
 
-function waitLimit(input: CommandInput): { waitMaxMs?: number } {
+function waitMaxMsOf(input: CommandInput): number | undefined {
   const text = input.text('maxWait');
-  return text === undefined ? {} : { waitMaxMs: parseTimeoutMs('--max-wait', text) };
+  return text === undefined ? undefined : parseTimeoutMs('--max-wait', text);
 }

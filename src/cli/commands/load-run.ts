@@ -6,8 +6,8 @@ import { RingloadError, toRingloadError, ERROR_TABLE, type ErrorCode } from '../
 import { isActive, type JobStatus } from '../../job/report/job-status.ts';
 import { jsonReport } from '../../job/report/report-json.ts';
 import { longReport, reportHeader, shortReport } from '../../job/report/report.ts';
-import type { SubmitAnswer } from '../client/answers.ts';
-import type { LoadSource, RingloadClient } from '../client/client.ts';
+import { ifNotFound, type SubmitAnswer } from '../client/answers.ts';
+import type { RingloadClient } from '../client/client.ts';
 import type { CliContext } from '../context.ts';
 import { printable, formatCount, plural } from '../format.ts';
 import { jobReportLines } from '../job-report.ts';
@@ -30,7 +30,7 @@ const FAILURE_WORDS: Readonly<Record<LoadOperation, string>> = {
 export async function runAlluxioLoad(context: CliContext, request: LoadRequest): Promise<number> {
   warnOfList(context, request);
   // Why outside `try`: a malformed peer address is a usage error, not a failed load.
-  const client = await context.openClient();
+  const client = await context.connect();
   try {
     return await OPERATIONS[request.operation](context, client, request);
   } catch (thrown) {
@@ -42,8 +42,6 @@ export async function runAlluxioLoad(context: CliContext, request: LoadRequest):
     if (request.format === 'JSON') context.terminal.error(line);
     else await context.terminal.writeLine(line);
     return ALLUXIO_FAILURE_EXIT_CODE;
-  } finally {
-    await client.close();
   }
 }
 
@@ -56,18 +54,17 @@ const OPERATIONS = { submit, progress, stop } as const;
 /** `load`: submits and waits, with Ringload's own texts and exit codes. */
 export async function runOwnLoad(context: CliContext, request: LoadRequest): Promise<number> {
   warnOfList(context, request);
-  return context.withClient(async (client) => {
-    if (request.isPlan) return printPlan(context, client, request);
-    const answer = await client.submit(request.submit);
-    const path = printable(request.path);
-    if (!request.wait) {
-      await context.print({ path: request.path, ...answer }, () => [answer.jobId]);
-      return 0;
-    }
-    context.terminal.message(`${OUTCOME_WORDS[answer.outcome]} ${path}, job ${answer.jobId}`);
-    const { waitMaxMs, hasDetails = false } = request;
-    return waitAndReport(context, client, answer.jobId, { waitMaxMs, mayBeShort: !hasDetails });
-  });
+  const client = await context.connect();
+  if (request.isPlan) return printPlan(context, client, request);
+  const answer = await client.submit(request.submit);
+  const path = printable(request.path);
+  if (!request.wait) {
+    await context.print({ path: request.path, ...answer }, () => [answer.jobId]);
+    return 0;
+  }
+  context.terminal.message(`${OUTCOME_WORDS[answer.outcome]} ${path}, job ${answer.jobId}`);
+  const { waitMaxMs, hasDetails = false } = request;
+  return waitAndReport(context, client, answer.jobId, { waitMaxMs, mayBeShort: !hasDetails });
 }
 
 /** How long the listing of a plan may take. The peers allow no more. */
@@ -123,10 +120,10 @@ async function progress(
   client: RingloadClient,
   request: LoadRequest,
 ): Promise<number> {
-  const status = await jobOf(client, request.source);
+  const status = await client.jobOf(request.source).catch(ifNotFound);
   const { terminal } = context;
   if (context.json) {
-    if (!status) throw notFound(request.path);
+    if (!status) throw new RingloadError('not_found', `there is no load job for '${request.path}'`);
     await terminal.writeJson(status);
     return 0;
   }
@@ -147,15 +144,6 @@ async function progress(
   return status ? 0 : 1;
 }
 
-async function jobOf(client: RingloadClient, source: LoadSource): Promise<JobStatus | undefined> {
-  try {
-    return await client.jobOf(source);
-  } catch (thrown) {
-    if (toRingloadError(thrown).code === 'not_found') return undefined;
-    throw thrown;
-  }
-}
-
 function reportText(status: JobStatus, verbose: boolean): string {
   return verbose ? longReport(status, { verbose }) : shortReport(status);
 }
@@ -165,7 +153,7 @@ async function stop(
   client: RingloadClient,
   request: LoadRequest,
 ): Promise<number> {
-  const newest = await jobOf(client, request.source);
+  const newest = await client.jobOf(request.source).catch(ifNotFound);
   const running = newest && isActive(newest.state) ? newest : undefined;
   const stopped = running !== undefined && (await client.stop(running.id));
   const path = printable(request.path);
@@ -199,7 +187,7 @@ export async function waitAndReport(
     status = await waitForJob(client, jobId, {
       reporter,
       outageMaxMs: context.outageMaxMs(),
-      ...(waitMaxMs === undefined ? {} : { waitMaxMs }),
+      waitMaxMs,
       signal: context.interrupt(),
     });
   } catch (thrown) {
@@ -226,10 +214,6 @@ class WaitEnded extends RingloadError {
   constructor(error: RingloadError, hint: string) {
     super(error.code, `${error.message}: ${hint}`, { details: error.details, cause: error });
   }
-}
-
-function notFound(path: string): RingloadError {
-  return new RingloadError('not_found', `there is no load job for '${path}'`);
 }
 
 const FAILURE_EXIT_CODE = 1;

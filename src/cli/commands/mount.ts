@@ -2,29 +2,10 @@
 import type { PeerId } from '../../base/ids.ts';
 import { parseMountSettings } from '../../config/cluster-mount.ts';
 import { formatMountSettings, splitMount } from '../../config/schema/list-items.ts';
-import type {
-  MountAnswer,
-  MountAtPeer,
-  MountList,
-  MountRecord,
-  MountView,
-} from '../../http/services.ts';
-import type { RingloadClient } from '../client/client.ts';
+import type { MountList, MountRecord, MountView } from '../../http/services.ts';
 import type { CliContext } from '../context.ts';
-import { formatCount, plural, printable, tableLines } from '../format.ts';
+import { formatCount, type NameOf, peerNames, plural, printable, tableLines } from '../format.ts';
 import { type CommandInput, withoutSlash } from '../command.ts';
-
-type Names = ReadonlyMap<PeerId, string>;
-
-export async function runMountAdd(context: CliContext, input: CommandInput): Promise<number> {
-  const request = requestOf(input);
-  return changeMount(context, (client) => client.mounts.add(request));
-}
-
-export async function runMountSet(context: CliContext, input: CommandInput): Promise<number> {
-  const request = requestOf(input);
-  return changeMount(context, (client) => client.mounts.set(request));
-}
 
 /** The settings are arguments of their own, or follow the path as in `serve --mount`. */
 function requestOf({ args: [mount = '', ...more] }: CommandInput) {
@@ -32,58 +13,57 @@ function requestOf({ args: [mount = '', ...more] }: CommandInput) {
   return { path: withoutSlash(path), ...parseMountSettings([...settings, ...more]) };
 }
 
-async function changeMount(
+export async function runMountChange(
   context: CliContext,
-  change: (client: RingloadClient) => Promise<MountAnswer>,
+  input: CommandInput,
+  change: 'add' | 'set',
 ): Promise<number> {
-  return context.withClient(async (client) => {
-    const answer = await change(client);
-    const { mount, waitingFor } = answer;
-    const list = await client.mounts.list();
-    const names = await namesOf(client);
-    await context.print(answer, () => [`${printable(mount.path)}  ${settingsText(mount)}`]);
-    tellLate(context, waitingFor, names);
-    const view = list.mounts.find(({ path }) => path === mount.path);
-    for (const line of view ? troublesOf(view, names) : []) context.terminal.message(line);
-    return 0;
-  });
+  const request = requestOf(input);
+  const client = await context.connect();
+  const answer = await client.mounts[change](request);
+  const { mount, waitingFor } = answer;
+  const list = await client.mounts.list();
+  const nameOf = peerNames(await client.cluster());
+  await context.print(answer, () => [`${printable(mount.path)}  ${settingsText(mount)}`]);
+  tellLate(context, waitingFor, nameOf);
+  const view = list.mounts.find(({ path }) => path === mount.path);
+  for (const line of view ? troublesOf(view, nameOf) : []) context.terminal.message(line);
+  return 0;
 }
 
 export async function runMountRemove(context: CliContext, input: CommandInput): Promise<number> {
   const path = withoutSlash(input.argument(0));
-  return context.withClient(async (client) => {
-    const answer = await client.mounts.remove(path);
-    await context.print(answer, () => [
-      answer.removed
-        ? `removed ${printable(path)}; what was cached of it is freed`
-        : `the cluster has no mount ${printable(path)}`,
-    ]);
-    const names = await namesOf(client);
-    tellLate(context, answer.waitingFor, names);
-    const left = (await client.mounts.list()).mounts.find((mount) => mount.path === path);
-    if (left) {
-      const peers = left.peers.map(({ id }) => names.get(id) ?? id).join(', ');
-      context.terminal.message(
-        `ringload: ${printable(`${path} stays mounted by the configuration of ${peers}`)}`,
-      );
-    }
-    return 0;
-  });
+  const client = await context.connect();
+  const answer = await client.mounts.remove(path);
+  await context.print(answer, () => [
+    answer.removed
+      ? `removed ${printable(path)}; what was cached of it is freed`
+      : `the cluster has no mount ${printable(path)}`,
+  ]);
+  const nameOf = peerNames(await client.cluster());
+  tellLate(context, answer.waitingFor, nameOf);
+  const left = (await client.mounts.list()).mounts.find((mount) => mount.path === path);
+  if (left) {
+    const peers = left.peers.map(({ id }) => nameOf(id)).join(', ');
+    context.terminal.message(
+      `ringload: ${printable(`${path} stays mounted by the configuration of ${peers}`)}`,
+    );
+  }
+  return 0;
 }
 
 export async function runMountList(context: CliContext): Promise<number> {
-  return context.withClient(async (client) => {
-    const list = await client.mounts.list();
-    const names = await namesOf(client);
-    if (list.mounts.length === 0 && !context.json) context.terminal.message('no mounts');
-    else await context.print(list, () => mountLines(list, names));
-    return 0;
-  });
+  const client = await context.connect();
+  const list = await client.mounts.list();
+  const nameOf = peerNames(await client.cluster());
+  if (list.mounts.length === 0 && !context.json) context.terminal.message('no mounts');
+  else await context.print(list, () => mountLines(list, nameOf));
+  return 0;
 }
 
-function mountLines({ mounts, unanswered }: MountList, names: Names): string[] {
-  const troubles = mounts.flatMap((mount) => troublesOf(mount, names));
-  const silent = unanswered.map((id) => `peer ${names.get(id) ?? id} does not answer`);
+function mountLines({ mounts, unanswered }: MountList, nameOf: NameOf): string[] {
+  const troubles = mounts.flatMap((mount) => troublesOf(mount, nameOf));
+  const silent = unanswered.map((id) => `peer ${nameOf(id)} does not answer`);
   const notes = [...troubles, ...silent];
   return [
     ...tableLines(
@@ -106,19 +86,20 @@ function storeText({ peers }: MountView): string {
   return `ok on ${formatCount(usable)} of ${plural(peers.length, 'peer')}`;
 }
 
-function troublesOf({ path, peers }: MountView, names: Names): string[] {
-  const nameOf = ({ id }: MountAtPeer): string => names.get(id) ?? id;
+function troublesOf({ path, peers }: MountView, nameOf: NameOf): string[] {
   const endpoints = new Map<string, string[]>();
   for (const peer of peers) {
     const { endpoint } = peer;
     if (endpoint === undefined) continue;
-    endpoints.set(endpoint, [...(endpoints.get(endpoint) ?? []), nameOf(peer)]);
+    endpoints.set(endpoint, [...(endpoints.get(endpoint) ?? []), nameOf(peer.id)]);
   }
   const places = [...endpoints].map(([endpoint, users]) => `${endpoint} by ${users.join(', ')}`);
   return [
     ...peers
       .filter(({ reachable }) => reachable === false)
-      .map((peer) => `peer ${nameOf(peer)} cannot use the store of ${path}: ${peer.reason ?? ''}`),
+      .map(
+        (peer) => `peer ${nameOf(peer.id)} cannot use the store of ${path}: ${peer.reason ?? ''}`,
+      ),
     ...(endpoints.size > 1 ? [`${path} is reached at ${places.join(', at ')}`] : []),
   ];
 }
@@ -129,15 +110,10 @@ function settingsText(mount: MountRecord): string {
   return texts.length === 0 ? '-' : texts.join(' ');
 }
 
-function tellLate(context: CliContext, waitingFor: readonly PeerId[], names: Names): void {
+function tellLate(context: CliContext, waitingFor: readonly PeerId[], nameOf: NameOf): void {
   if (waitingFor.length === 0) return;
-  const peers = waitingFor.map((id) => names.get(id) ?? id).join(', ');
+  const peers = waitingFor.map(nameOf).join(', ');
   context.terminal.message(
     `ringload: ${printable(`not confirmed by ${peers}: the change is in force there when the peer is back`)}`,
   );
-}
-
-async function namesOf(client: RingloadClient): Promise<Names> {
-  const { members } = await client.cluster();
-  return new Map(members.map(({ id, address }) => [id, address]));
 }

@@ -8,12 +8,6 @@ import type { CliContext } from '../context.ts';
 const PORT_DEFAULT = 9000;
 const BUCKET_DEFAULT = 'demo';
 
-interface StoreOptions {
-  readonly port: number;
-  readonly bucket: string;
-  readonly bytesPerSecond?: number;
-}
-
 export async function runSampleStore(context: CliContext, input: CommandInput): Promise<number> {
   const options = optionsOf(input);
   const stopped = context.interrupt();
@@ -37,7 +31,7 @@ export async function runSampleStore(context: CliContext, input: CommandInput): 
   return 0;
 }
 
-function optionsOf(input: CommandInput): StoreOptions {
+function optionsOf(input: CommandInput) {
   const port = input.integer('port', { min: 0, max: 65_535 }) ?? PORT_DEFAULT;
   const bucket = input.text('bucket') ?? BUCKET_DEFAULT;
   if (!/^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(bucket)) {

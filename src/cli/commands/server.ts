@@ -29,13 +29,12 @@ export function serverOptions(): readonly OptionSpec[] {
 }
 
 /** Returns the given flags by their names with dashes, as the configuration expects them. */
-export function serverFlags(input: CommandInput): Flags {
-  const given = new Map(input.entries());
-  const flags: Record<string, FlagValue> = {};
+function serverFlags(input: CommandInput): Flags {
   const names = ['--config', '--preset', ...CONFIG_OPTIONS.map((option) => option.flagName)];
+  const flags: Record<string, FlagValue> = {};
+  const given = new Map(input.entries());
   for (const name of names) {
-    const value = name === undefined ? undefined : given.get(attributeOf(name));
-    if (name !== undefined && isFlagValue(value)) flags[name] = value;
+    if (name !== undefined) flags[name] = given.get(attributeOf(name)) as FlagValue;
   }
   return flags;
 }
@@ -60,16 +59,7 @@ function optionSpec(option: ConfigOption): OptionSpec[] {
 
 /** Converts `--data-dir` to `dataDir`, the name that the parser uses. */
 function attributeOf(flagName: string): string {
-  return flagName
-    .replace(/^--/, '')
-    .split('-')
-    .map((word, index) => (index === 0 ? word : word.charAt(0).toUpperCase() + word.slice(1)))
-    .join('');
-}
-
-function isFlagValue(value: unknown): value is NonNullable<FlagValue> {
-  if (Array.isArray(value)) return value.every((item) => typeof item === 'string');
-  return typeof value === 'string' || typeof value === 'boolean';
+  return flagName.slice(2).replace(/-(.)/g, (_dash, letter: string) => letter.toUpperCase());
 }
 
 /** The node handles signals, logging and shutdown. Resolves when it has stopped. */

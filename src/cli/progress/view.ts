@@ -1,6 +1,13 @@
 /** The values of a progress display, and the bar that shows them. */
 import { isActive, type JobStatus } from '../../job/report/job-status.ts';
-import { formatCount, formatDuration, formatRate, formatSize, printable } from '../format.ts';
+import {
+  formatCount,
+  formatDuration,
+  formatRate,
+  formatSize,
+  plural,
+  printable,
+} from '../format.ts';
 
 export interface ProgressView {
   readonly state: string;
@@ -47,10 +54,7 @@ export function progressView(status: JobStatus, rates: ProgressRates, note = '')
     files: `${formatCount(doneFiles)}/${atLeast}${formatCount(counters.listedFiles)} files`,
     rate: rateOf(spec.metadataOnly, rates),
     eta: etaOf(status, total - done, perSecond),
-    peers:
-      status.peers.length === 0
-        ? ''
-        : `${status.peers.length} peers`.replace(/^1 peers$/, '1 peer'),
+    peers: status.peers.length === 0 ? '' : plural(status.peers.length, 'peer'),
     failed: counters.failedFiles === 0 ? '' : `${formatCount(counters.failedFiles)} failed`,
     note: note || missedText(status.missedPeers),
   };

@@ -145,7 +145,7 @@ export const mount: CommandSpec = {
       ],
       arguments: [PATH_ARGUMENT, SETTINGS_ARGUMENT],
       run: async (context, input) =>
-        (await import('../commands/mount.ts')).runMountAdd(context, input),
+        (await import('../commands/mount.ts')).runMountChange(context, input, 'add'),
     },
     {
       name: 'list',
@@ -162,7 +162,7 @@ export const mount: CommandSpec = {
       ],
       arguments: [PATH_ARGUMENT, SETTINGS_ARGUMENT],
       run: async (context, input) =>
-        (await import('../commands/mount.ts')).runMountSet(context, input),
+        (await import('../commands/mount.ts')).runMountChange(context, input, 'set'),
     },
     {
       name: 'remove',

@@ -23,11 +23,11 @@ export interface OptionFacts {
   /** Shown between angle brackets in the help text, such as `ms`. */
   readonly placeholder: string;
   /** Shown instead of the default value. */
-  readonly defaultText?: string;
+  readonly defaultText?: string | undefined;
   /** A description of the allowed values; empty when all are allowed. */
   readonly range: string;
   /** The flag name without `--`. Default: made from section and key. */
-  readonly flag?: string;
+  readonly flag?: string | undefined;
   readonly sources: readonly OptionSource[];
   readonly secret: boolean;
   /** Parses one item of a list. */
@@ -53,6 +53,7 @@ const EVERYWHERE: readonly OptionSource[] = ['flag', 'env', 'file'];
 interface Described {
   readonly description: string;
   readonly flag?: string;
+  readonly defaultText?: string;
 }
 
 interface Bounded extends Described {
@@ -99,12 +100,11 @@ export function text(
     readonly placeholder: string;
     readonly schema?: z.ZodString;
     readonly range?: string;
-    readonly defaultText?: string;
   },
 ) {
   const schema = (option.schema ?? z.string()).default(option.default);
   const made = facts(option, 'text', option.placeholder, option.range ?? '');
-  return schema.register(optionFacts, withDefaultText(made, option.defaultText));
+  return schema.register(optionFacts, made);
 }
 
 /** A secret. It is read from the environment and then kept only in the secrets object. */
@@ -147,12 +147,7 @@ export function list<Item extends z.ZodType>(
   const schema = z.array(option.item).max(option.maxCount).default([]);
   const { splitCommas = false, parseItem, formatItem } = option;
   const made = facts(option, 'list', option.placeholder, option.range);
-  return schema.register(optionFacts, {
-    ...withDefaultText(made, option.defaultText),
-    splitCommas,
-    parseItem,
-    formatItem,
-  });
+  return schema.register(optionFacts, { ...made, splitCommas, parseItem, formatItem });
 }
 
 const SIZE_UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'] as const;
@@ -193,13 +188,9 @@ function facts(
   placeholder: string,
   range: string,
 ): OptionFacts {
-  const { description } = option;
-  const made = { description, kind, placeholder, range, sources: EVERYWHERE, secret: false };
-  return option.flag === undefined ? made : { ...made, flag: option.flag };
-}
-
-function withDefaultText(made: OptionFacts, defaultText: string | undefined): OptionFacts {
-  return defaultText === undefined ? made : { ...made, defaultText };
+  const { description, flag, defaultText } = option;
+  const access = { sources: EVERYWHERE, secret: false };
+  return { description, flag, defaultText, kind, placeholder, range, ...access };
 }
 
 /** Converts text with a unit to a number. Other values go unchanged to the check of the number. */

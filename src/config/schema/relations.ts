@@ -84,22 +84,19 @@ function founding({ peer, cluster: { expect } }: RingloadConfig) {
   ];
 }
 
-function raftTimes({ raft }: RingloadConfig) {
+function raftTimes(config: RingloadConfig) {
+  const { raft } = config;
   return [
-    raft.electionTicks <= raft.heartbeatTicks &&
-      broken(
-        'raft.electionTicks',
-        `is ${raft.electionTicks}, has to be more than raft.heartbeatTicks, which is ${raft.heartbeatTicks}`,
-      ),
+    ordered(config, 'raft', 'electionTicks', 'more than', 'heartbeatTicks'),
     raft.maxVoters % 2 === 0 && broken('raft.maxVoters', `is ${raft.maxVoters}, has to be odd`),
   ];
 }
 
-function livenessTimes({ liveness }: RingloadConfig) {
+function livenessTimes(config: RingloadConfig) {
   return [
-    more(liveness, 'liveness', 'linkTimeoutMs', 'pingIntervalMs'),
-    more(liveness, 'liveness', 'suspectAfterMs', 'pingIntervalMs'),
-    more(liveness, 'liveness', 'downAfterMs', 'suspectAfterMs'),
+    ordered(config, 'liveness', 'linkTimeoutMs', 'more than', 'pingIntervalMs'),
+    ordered(config, 'liveness', 'suspectAfterMs', 'more than', 'pingIntervalMs'),
+    ordered(config, 'liveness', 'downAfterMs', 'more than', 'suspectAfterMs'),
   ];
 }
 
@@ -138,32 +135,25 @@ function cacheSizes({ cache, load }: RingloadConfig) {
   ];
 }
 
-function loadWindows({ load }: RingloadConfig) {
+function loadWindows(config: RingloadConfig) {
+  const { load } = config;
   return [
-    load.maxActiveJobs < load.maxRunningJobs &&
-      broken(
-        'load.maxActiveJobs',
-        `is ${load.maxActiveJobs}, has to be at least load.maxRunningJobs, which is ${load.maxRunningJobs}`,
-      ),
+    ordered(config, 'load', 'maxActiveJobs', 'at least', 'maxRunningJobs'),
     load.windowBytes < load.segmentSizeBytes &&
       broken(
         'load.windowBytes',
         `is ${showBytes(load.windowBytes)}, has to hold a segment of load.segmentSizeBytes, which is ${showBytes(load.segmentSizeBytes)}`,
       ),
-    load.windowTasks < load.batchSize &&
-      broken(
-        'load.windowTasks',
-        `is ${load.windowTasks}, has to be at least load.batchSize, which is ${load.batchSize}`,
-      ),
+    ordered(config, 'load', 'windowTasks', 'at least', 'batchSize'),
   ];
 }
 
-function delays({ load, ufs, http }: RingloadConfig) {
+function delays(config: RingloadConfig) {
   return [
-    atLeast(load, 'load', 'retryDelayMaxMs', 'retryDelayMs'),
-    atLeast(ufs, 'ufs', 'retryDelayMaxMs', 'retryDelayMs'),
-    atLeast(ufs, 'ufs', 'requestTimeoutMs', 'connectTimeoutMs'),
-    atLeast(http, 'http', 'requestTimeoutMs', 'headersTimeoutMs'),
+    ordered(config, 'load', 'retryDelayMaxMs', 'at least', 'retryDelayMs'),
+    ordered(config, 'ufs', 'retryDelayMaxMs', 'at least', 'retryDelayMs'),
+    ordered(config, 'ufs', 'requestTimeoutMs', 'at least', 'connectTimeoutMs'),
+    ordered(config, 'http', 'requestTimeoutMs', 'at least', 'headersTimeoutMs'),
   ];
 }
 
@@ -177,27 +167,17 @@ function repeated(key: string, paths: readonly string[]): Violation | false {
   return second !== undefined && broken(key, `name ${second} twice`);
 }
 
-function more<Slice extends object>(
-  slice: Slice,
-  section: string,
-  larger: keyof Slice & string,
-  smaller: keyof Slice & string,
+/** Compares two numbers of one section. */
+function ordered<Section extends keyof RingloadConfig>(
+  config: RingloadConfig,
+  section: Section,
+  larger: keyof RingloadConfig[Section] & string,
+  relation: 'more than' | 'at least',
+  smaller: keyof RingloadConfig[Section] & string,
 ): Violation | false {
-  const [value, bound] = [Number(slice[larger]), Number(slice[smaller])];
-  if (value > bound) return false;
-  const rule = `has to be more than ${section}.${smaller}, which is ${bound}`;
-  return broken(`${section}.${larger}`, `is ${value}, ${rule}`);
-}
-
-function atLeast<Slice extends object>(
-  slice: Slice,
-  section: string,
-  larger: keyof Slice & string,
-  smaller: keyof Slice & string,
-): Violation | false {
-  const [value, bound] = [Number(slice[larger]), Number(slice[smaller])];
-  if (value >= bound) return false;
-  const rule = `has to be at least ${section}.${smaller}, which is ${bound}`;
+  const [value, bound] = [Number(config[section][larger]), Number(config[section][smaller])];
+  if (value > bound || (value === bound && relation === 'at least')) return false;
+  const rule = `has to be ${relation} ${section}.${smaller}, which is ${bound}`;
   return broken(`${section}.${larger}`, `is ${value}, ${rule}`);
 }
 

@@ -84,12 +84,8 @@ export async function readPrivateFile(path: string, key: string): Promise<Buffer
     const forbidden = uid === 0 ? 0o027 : 0o077;
     if ((mode & forbidden) !== 0) {
       const shown = (mode & 0o777).toString(8).padStart(4, '0');
-      throw configInvalid(
-        `${key}: ${path} has mode ${shown}, so other users can access it: set 0600`,
-        {
-          key,
-        },
-      );
+      const message = `${key}: ${path} has mode ${shown}, so other users can access it: set 0600`;
+      throw configInvalid(message, { key });
     }
     return await file.readFile();
   } catch (error) {

@@ -20,11 +20,6 @@ export interface SourceResult {
   readonly preset: SourcedValue | undefined;
 }
 
-/** @param layers the weakest layer first. */
-export function mergeLayers(layers: readonly Layer[]): Layer {
-  return new Map(layers.flatMap((layer) => [...layer]));
-}
-
 export function configInvalid(
   message: string,
   details: Readonly<Record<string, string | number>> = {},
