@@ -253,7 +253,7 @@ const GROUPS = {
       'job/spec/canonical-path.ts',
       'job/spec/path-lines.ts',
       'types:http',
-      'http/batch/tar.ts',
+      'http/doors/batch-formats.ts',
       'http/schemas/cluster.ts',
       'http/schemas/files.ts',
       'http/schemas/jobs.ts',

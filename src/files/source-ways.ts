@@ -14,11 +14,10 @@ import type { SegmentStore } from '../cache/segment-store.ts';
 import { storePiece, type HeldReads, type Piece, type StoreRanges } from '../data/pieces.ts';
 import type { SegmentLoader } from '../data/segment-loader.ts';
 import type { Way } from './opening.ts';
-import { PeerReads } from './peer-reads.ts';
+import { PeerReads, type SourceChoice } from './source-choice.ts';
 import type { ReadNetwork, ReadPlacement } from './read-network.ts';
 import { keyOf, segmentLengthOf, type SegmentSlice } from './segment-slice.ts';
 import { SharedFills } from './shared-fills.ts';
-import type { SourceChoice } from './source-choice.ts';
 
 /** Peers that are asked one after another to fill a segment, before this peer fills it. */
 const FILLER_MAX_COUNT = 2;

@@ -14,13 +14,12 @@ import { findCaller, guard, OPEN, requireRole, type Callers } from './access/gua
 import { MASTER_ROUTES, RESOURCE_ROUTES } from './alluxio/enterprise.ts';
 import { loadRoutes } from './alluxio/load.ts';
 import { workerHealthRoute, workerRoutes } from './alluxio/worker/routes.ts';
-import type { WorkerServices } from './alluxio/worker/services.ts';
+import type { WorkerServices } from './alluxio/worker/directory.ts';
 import { HEALTH_ROUTES } from './api/health.ts';
 import { API_ROUTES } from './api/openapi.ts';
 import type { HttpDeps, HttpExchange, HttpState, PortRole } from './context.ts';
-import { refuseForeignPages } from './foreign-pages.ts';
+import { refuseForeignPages, answerErrors, checkRequest, refuseUnrouted } from './middleware.ts';
 import { hubRoutes } from './hub/routes.ts';
-import { answerErrors, checkRequest, refuseUnrouted } from './middleware.ts';
 import { RequestLimits } from './request-limits.ts';
 import { methodAndPath, serve, type Route } from './route.ts';
 import type { HttpServices } from './services.ts';

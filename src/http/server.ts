@@ -92,11 +92,10 @@ function textOf(problem: Problem, headers: Readonly<Record<string, string>> = {}
 }
 
 /** How a serving thread reads the connections of this port. @param fileTargets as in {@link PortRules} */
-export function portRules(tooManyDetail: string, fileTargets: readonly string[]): PortRules {
+export function portRules(fileTargets: readonly string[]): PortRules {
   const text = (code?: string): string => textOf(problemWith(refusalOf(code)));
   return {
     headMaxBytes: SERVER_OPTIONS.maxHeaderSize,
-    tooMany: tooManyText(tooManyDetail),
     headTooLarge: text('HPE_HEADER_OVERFLOW'),
     timedOut: text('ERR_HTTP_REQUEST_TIMEOUT'),
     badTarget: text('HPE_INVALID_URL'),

@@ -11,8 +11,14 @@ import { principalOf, type Authenticator } from './authenticator.ts';
 import { pathOf, type Bucket } from './buckets.ts';
 import { commonHeaders, newRequestId } from './message.ts';
 import { headOfKnown, usualFieldsOf } from './objects.ts';
-import { overridesOf, partNumberOf, refuseSubResources, versionIdOf } from './parameters.ts';
-import { bucketOfHost, parseTarget } from './target.ts';
+import {
+  overridesOf,
+  partNumberOf,
+  refuseSubResources,
+  versionIdOf,
+  bucketOfHost,
+  parseTarget,
+} from './target.ts';
 
 export interface ObjectDoorOptions {
   /** The present ones. */

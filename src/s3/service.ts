@@ -31,9 +31,11 @@ import {
   partNumberOf,
   refuseSubResources,
   versionIdOf,
-} from './parameters.ts';
+  bucketOfHost,
+  parseTarget,
+  queryValue,
+} from './target.ts';
 import { S3Error, toS3Error } from './s3-error.ts';
-import { bucketOfHost, parseTarget, queryValue } from './target.ts';
 import type { Writes } from './writes/object-writes.ts';
 import { bucketsXml, errorXml, locationXml, XML_HEAD } from './xml.ts';
 

@@ -117,8 +117,6 @@ export interface GuestClient {
 /** How the requests of one port are read. Responses are raw HTTP; the connection closes after them. */
 export interface PortRules {
   readonly headMaxBytes: number;
-  /** The response to connections beyond the bounds. */
-  readonly tooMany: string;
   readonly headTooLarge: string;
   readonly timedOut: string;
   readonly badTarget: string;

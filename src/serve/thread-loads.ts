@@ -10,7 +10,9 @@
 const IS_LISTENING = 0;
 const OPEN = 1;
 const ACTIVE = 2;
-const WORDS = 3;
+/** Connections that the main thread has handed to it. */
+const GUESTS = 3;
+const WORDS = 4;
 /** Share of time in which the event loop of a thread does not wait: from then on it needs help. */
 const BUSY_SHARE = 0.75;
 
@@ -41,6 +43,22 @@ export function forgetThread({ number, loads }: ThreadPlace): void {
   new Int32Array(loads).fill(0, number * WORDS, (number + 1) * WORDS);
 }
 
+/** Counts a connection that is handed to that thread (1), or has closed there (-1). */
+export function countGuest({ number, loads }: ThreadPlace, change: 1 | -1): void {
+  Atomics.add(new Int32Array(loads), number * WORDS + GUESTS, change);
+}
+
+/** The connections that were handed to any of the threads and are still open. */
+export function guestCountOf(loads: SharedArrayBuffer): number {
+  return sumOf(new Int32Array(loads), GUESTS);
+}
+
+function sumOf(words: Int32Array, word: number): number {
+  let sum = 0;
+  for (let at = word; at < words.length; at += WORDS) sum += Atomics.load(words, at);
+  return sum;
+}
+
 /** As one of the threads sees it. */
 export class ThreadLoads {
   readonly #words: Int32Array;
@@ -55,12 +73,12 @@ export class ThreadLoads {
 
   /** Threads that listen. */
   get threadCount(): number {
-    return this.#sum(IS_LISTENING);
+    return sumOf(this.#words, IS_LISTENING);
   }
 
   /** Connections of the other threads. */
   get openElsewhere(): number {
-    return this.#sum(OPEN) - Atomics.load(this.#words, this.#first + OPEN);
+    return sumOf(this.#words, OPEN) - Atomics.load(this.#words, this.#first + OPEN);
   }
 
   listens(): void {
@@ -83,15 +101,9 @@ export class ThreadLoads {
   look(activeCount: number, busyShare: number): ThreadNeeds {
     Atomics.store(this.#words, this.#first + ACTIVE, activeCount);
     const needsHelp = busyShare >= this.#busyShare && activeCount > 1;
-    const share = Math.ceil(this.#sum(ACTIVE) / Math.max(1, this.threadCount));
+    const share = Math.ceil(sumOf(this.#words, ACTIVE) / Math.max(1, this.threadCount));
     // One more than the share is not worth a connection.
     const surplusCount = needsHelp && activeCount > share + 1 ? activeCount - share : 0;
     return { needsHelp, surplusCount };
-  }
-
-  #sum(word: number): number {
-    let sum = 0;
-    for (let at = word; at < this.#words.length; at += WORDS) sum += Atomics.load(this.#words, at);
-    return sum;
   }
 }

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import test from 'ava';
 import { silentLogger } from '../../src/base/logger.ts';
 import { createHttpApp } from '../../src/http/app.ts';
-import type { WorkerServices } from '../../src/http/alluxio/worker/services.ts';
+import type { WorkerServices } from '../../src/http/alluxio/worker/directory.ts';
 import { pathsOf } from '../../src/node/ports/worker-port.ts';
 import { NodeDirectoryService } from '../../src/services/directory-service.ts';
 import { MemoryUnderStore } from '../support/memory/memory-under-store.ts';

@@ -3,7 +3,7 @@ import { Agent, request } from 'node:http';
 import test from 'ava';
 import { ManualClock } from '../support/memory/manual-clock.ts';
 import type { HttpAppOptions } from '../../src/http/app.ts';
-import type { WorkerServices } from '../../src/http/alluxio/worker/services.ts';
+import type { WorkerServices } from '../../src/http/alluxio/worker/directory.ts';
 import { eventually, fakeServices, jobIdNumber, TestServer } from './fake-services.ts';
 
 const CROWD = 20;

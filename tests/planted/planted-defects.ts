@@ -325,7 +325,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: 'read: an owner is asked for another version than the one that is read',
     breaks: 'S1',
-    file: 'files/peer-reads.ts',
+    file: 'files/source-choice.ts',
     find: 'const request = { key: keyOf(slice), offset, length };',
     replace: "const request = { key: { ...keyOf(slice), version: 'v2' }, offset, length };",
     tests: ['files/segment-sources.test.js'],

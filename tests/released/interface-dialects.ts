@@ -3,7 +3,7 @@
  * doubles behind it is asked, and what it reads of the query and answers is written down.
  */
 import { Query } from '../../src/http/query.ts';
-import type { WorkerServices } from '../../src/http/alluxio/worker/services.ts';
+import type { WorkerServices } from '../../src/http/alluxio/worker/directory.ts';
 import { TestServer } from '../http/fake-services.ts';
 import { routesOf } from '../http/route-table.ts';
 import type { Facts } from './interface.ts';

@@ -26,7 +26,7 @@ import { ServedRecords } from '../../src/files/served-records.ts';
 import type { ReadNetwork, ReadPlacement } from '../../src/files/read-network.ts';
 import { SegmentSources } from '../../src/files/segment-sources.ts';
 import { SourceChoice } from '../../src/files/source-choice.ts';
-import { AttributeBook } from '../../src/s3/attribute-book.ts';
+import { AttributeBook } from '../../src/s3/objects.ts';
 import { Authenticator } from '../../src/s3/authenticator.ts';
 import { S3Service } from '../../src/s3/service.ts';
 import { MemoryUnderStore } from '../support/memory/memory-under-store.ts';

@@ -2,6 +2,9 @@
 
 // What a port that closes needs to let its responses finish: who makes progress, and how long to wait.
 
+/** A client that accepts no bytes for this time is disconnected. */
+export const WRITE_STALL_MAX_MS = 60_000;
+
 /** The time that a port gives its open responses when it closes. */
 export interface Grace {
   /** Reports that a response of the port has made progress. */

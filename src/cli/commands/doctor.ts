@@ -12,7 +12,7 @@ import type { CheckLevel, CheckResult, ClusterChecks, ClusterView } from '../../
 import type { RingloadClient } from '../client/client.ts';
 import type { CliContext } from '../context.ts';
 import { formatDuration, plural, printable, systemWords } from '../format.ts';
-import { TAR } from '../../http/batch/tar.ts';
+import { TAR } from '../../http/doors/batch-formats.ts';
 import type { CommandInput } from '../command.ts';
 
 /** A check with the peers that have the same result. */

@@ -2,9 +2,8 @@
 import * as z from 'zod';
 import { parseRange } from '../../base/http/byte-range.ts';
 import { checkFilePath, jobPathOf } from '../../job/spec/canonical-path.ts';
-import { parseBatchRequest } from '../batch/batch-request.ts';
-import { FRAMES } from '../batch/frames.ts';
-import { TAR } from '../batch/tar.ts';
+import { parseBatchRequest } from '../doors/batch-request.ts';
+import { FRAMES, TAR } from '../doors/batch-formats.ts';
 import { serveBatch, serveContent } from '../doors/send.ts';
 import { boolean, json, raw, route, whole, type Route } from '../route.ts';
 import * as schemas from '../schemas/files.ts';

@@ -14,8 +14,7 @@ import type { CountedRequests, GuestClient, RequestHead } from '../../serve/own-
 import { tokenOf } from '../access/guard.ts';
 import { pathFromQuery } from '../alluxio/worker/file-id.ts';
 import { pageOf, rangeOf, windowOf } from '../alluxio/worker/windows.ts';
-import { refuseForeignPage } from '../foreign-pages.ts';
-import { NOSNIFF, requestIdOf } from '../middleware.ts';
+import { refuseForeignPage, NOSNIFF, requestIdOf } from '../middleware.ts';
 import { parseTarget, type RequestTarget } from '../query.ts';
 import { contentResponse, type ContentRequest } from './content.ts';
 

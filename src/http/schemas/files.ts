@@ -1,6 +1,6 @@
 /** Requests and responses of the routes for files and caches. */
 import { PRIORITIES } from '../../base/path-rule.ts';
-import { BATCH_FORMATS, BATCH_MAX_COUNT } from '../batch/batch-request.ts';
+import { BATCH_FORMATS, BATCH_MAX_COUNT } from '../doors/batch-request.ts';
 import {
   choice,
   count,

@@ -56,17 +56,11 @@ export class RestPort {
     });
     this.server.on('clientError', answerClientError);
     const { clientGate } = descriptors;
-    const gate = new DescriptorGate(clientGate);
-    const rules = portRules(gate.reason, [
-      '/v1/files?',
-      '/v1/files/content',
-      '/v1/files/batch',
-      '/hf/',
-    ]);
+    const gate = new DescriptorGate(clientGate, () => this.#threads?.guestCount ?? 0);
+    const rules = portRules(['/v1/files?', '/v1/files/content', '/v1/files/batch', '/hf/']);
     const handover = (this.#handover = new Handover(this.server, {
       name: 'rest',
       rules,
-      onRefused,
     }));
     const turnAway = (socket: Socket): void => {
       // Why the socket is destroyed immediately: its descriptor is needed, and the client still
@@ -100,6 +94,7 @@ export class RestPort {
       }
       onRefused();
       this.server.closeIdleConnections();
+      this.#threads?.closeIdle();
       silent.makeRoom();
       if (verdict === 'refuse') {
         forms.enter(socket, true);

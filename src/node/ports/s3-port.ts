@@ -9,10 +9,9 @@ import { HEAD_MAX_BYTES, type ShortAnswer } from '../../serve/io/answer-options.
 import { startAnswerServer, type AnswerServer } from '../../serve/io/answer-server.ts';
 import type { FileReader } from '../../files/file-reader.ts';
 import type { ServedRecords } from '../../files/served-records.ts';
-import { AttributeBook } from '../../s3/attribute-book.ts';
+import { AttributeBook, type ObjectSource } from '../../s3/objects.ts';
 import { Authenticator } from '../../s3/authenticator.ts';
 import { newRequestId } from '../../s3/message.ts';
-import type { ObjectSource } from '../../s3/objects.ts';
 import { S3Error, toS3Error } from '../../s3/s3-error.ts';
 import { ThreadWrites } from '../../s3/io/thread-writes.ts';
 import { errorAnswer, S3Service } from '../../s3/service.ts';

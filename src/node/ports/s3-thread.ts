@@ -4,7 +4,7 @@ import type { Principal } from '../../access/principal.ts';
 import { SilentPeers } from '../../data/silent-peers.ts';
 import type { FileRequest } from '../../files/door.ts';
 import { ThreadFiles } from '../../files/thread-files.ts';
-import { threadBatchBody, type BatchOrder } from '../../http/batch/packed.ts';
+import { threadBatchBody, type BatchOrder } from '../../http/doors/batch.ts';
 import {
   ThreadDoors,
   type DoorSettings,

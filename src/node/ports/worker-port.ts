@@ -6,7 +6,7 @@ import type { Logger } from '../../base/logger.ts';
 import { createHttpApp } from '../../http/app.ts';
 import { answerClientError, portRules, SERVER_OPTIONS } from '../../http/server.ts';
 import type { HttpServices } from '../../http/services.ts';
-import type { UfsInfo, WorkerServices } from '../../http/alluxio/worker/services.ts';
+import type { UfsInfo, WorkerServices } from '../../http/alluxio/worker/directory.ts';
 import { bucketsOf, type Bucket } from '../../s3/buckets.ts';
 import type { AnswerServer } from '../../serve/io/answer-server.ts';
 import { Handover, httpReaderOf } from '../../serve/io/node-http.ts';
@@ -42,13 +42,10 @@ export async function openWorkerPort(context: Context): Promise<string | undefin
     requestTimeout: http.requestTimeoutMs,
   });
   server.on('clientError', answerClientError);
-  const gate = new DescriptorGate(local.descriptors.clientGate);
-  const onRefused = (): void => {
-    metrics.count('connections_refused_total', { port: 'worker' });
-  };
+  const gate = new DescriptorGate(local.descriptors.clientGate, () => context.threads.guestCount);
   const starts = ['chunk', 'range', 'file', 'head', 'tail'].map((name) => `/v1/${name}/`);
-  const rules = portRules(gate.reason, starts);
-  const handover = new Handover(server, { name: 'worker', rules, onRefused });
+  const rules = portRules(starts);
+  const handover = new Handover(server, { name: 'worker', rules });
   handover.threads = context.threads;
   const readAsHttp = httpReaderOf(server);
   const forms = new ConnectionForms(tlsOf(loaded.config), (socket) => {
@@ -61,7 +58,7 @@ export async function openWorkerPort(context: Context): Promise<string | undefin
       forms.enter(socket);
       return;
     }
-    onRefused();
+    metrics.count('connections_refused_total', { port: 'worker' });
     socket.destroy();
   });
   const doors: WorkerServices = {

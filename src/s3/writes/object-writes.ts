@@ -9,9 +9,8 @@ import { isAtOrBelow } from '../../ufs/path.ts';
 import type { Call } from '../authenticator.ts';
 import type { Bucket } from '../buckets.ts';
 import type { S3Answer } from '../message.ts';
-import { refuseSubResources, refuseVersionId } from '../parameters.ts';
+import { refuseSubResources, refuseVersionId, queryValue } from '../target.ts';
 import { S3Error, toWriteError } from '../s3-error.ts';
-import { queryValue } from '../target.ts';
 import { deleteObjects } from './bulk-deletes.ts';
 import { COPY_SOURCE } from './copy-source.ts';
 import {

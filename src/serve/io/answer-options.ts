@@ -27,8 +27,6 @@ export interface GuestPort {
   readonly rules: PortRules;
   /** Called for each request that the thread does not serve by itself. */
   readonly respond: (exchange: ThreadExchange, client: GuestClient) => void;
-  /** Called for each connection that the thread refused. */
-  readonly onRefused: () => void;
 }
 
 export interface AnswerServerOptions extends Responder {

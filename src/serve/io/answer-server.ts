@@ -7,43 +7,24 @@
  */
 import type { Socket } from 'node:net';
 import { toRingloadError } from '../../base/errors.ts';
-import { forgetThread, newThreadLoads, SERVING_THREAD_MAX_COUNT } from '../thread-loads.ts';
+import {
+  forgetThread,
+  guestCountOf,
+  newThreadLoads,
+  SERVING_THREAD_MAX_COUNT,
+} from '../thread-loads.ts';
 import type { AnswerServerOptions, GuestPort } from './answer-options.ts';
 import { AnswerThread } from './answer-thread.ts';
 import { kernel } from './kernel.ts';
 
-export interface AnswerServer {
-  readonly port: number;
-  /** Tells the thread's protocol something, also when the thread is started again. Plain values. */
-  tell(news: unknown): void;
-  /**
-   * Moves a connection of the main thread to a serving thread, and closes it here.
-   * @param bytes all that was read of it since its last request
-   * @returns false if it has to stay
-   */
-  adopt(socket: Socket, bytes: Uint8Array, port: GuestPort): boolean;
-  /** Accepts no new requests, and waits for running ones for files as long as `grace` allows. */
-  drain(): Promise<void>;
-  /** Drains, and ends the threads. */
-  close(): Promise<void>;
-}
-
 /** @throws address_in_use */
 export async function startAnswerServer(options: AnswerServerOptions): Promise<AnswerServer> {
-  const threads = new AnswerThreads(options);
-  const port = await threads.start();
-  return {
-    port,
-    tell: (news) => {
-      threads.tell(news);
-    },
-    adopt: (socket, bytes, guest) => threads.adopt(socket, bytes, guest),
-    drain: () => threads.drain(),
-    close: () => threads.close(),
-  };
+  const server = new AnswerServer(options);
+  await server.start();
+  return server;
 }
 
-class AnswerThreads {
+export class AnswerServer {
   readonly #options: AnswerServerOptions;
   readonly #maxCount: number;
   readonly #loads = newThreadLoads();
@@ -60,15 +41,30 @@ class AnswerThreads {
     this.#maxCount = Math.min(options.threadMaxCount ?? 1, SERVING_THREAD_MAX_COUNT);
   }
 
-  async start(): Promise<number> {
-    return (this.#port = await this.#add().start(this.#options.port ?? 0));
+  get port(): number {
+    return this.#port;
   }
 
+  /** Open connections that were adopted. */
+  get guestCount(): number {
+    return guestCountOf(this.#loads);
+  }
+
+  async start(): Promise<void> {
+    this.#port = await this.#add().start(this.#options.port ?? 0);
+  }
+
+  /** Gives news to the engine of each thread, also of one that starts later. Plain values. */
   tell(news: unknown): void {
     this.#news = news;
     for (const thread of this.#threads) thread.tell(news);
   }
 
+  /**
+   * Moves a connection of the main thread to a serving thread, and closes it here.
+   * @param bytes all that was read of it since its last request
+   * @returns false if it has to stay
+   */
   adopt(socket: Socket, bytes: Uint8Array, port: GuestPort): boolean {
     const ready = this.#threads.filter(({ isReady }) => isReady);
     const thread = ready[this.#handedCount++ % ready.length];
@@ -87,11 +83,18 @@ class AnswerThreads {
     return true;
   }
 
+  /** Closes the connections that wait for a further request. */
+  closeIdle(): void {
+    for (const thread of this.#threads) thread.closeIdle();
+  }
+
+  /** Accepts no new requests, and waits for running ones for files as long as `grace` allows. */
   async drain(): Promise<void> {
     this.#isClosed = true;
     await Promise.all(this.#threads.map((thread) => thread.drain()));
   }
 
+  /** Drains, and ends the threads. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await Promise.all(this.#threads.map((thread) => thread.close()));

@@ -1,8 +1,9 @@
 /** One thread that serves clients, as the main thread sees it: its start, its messages, its end. */
 import { STATUS_CODES } from 'node:http';
+import { WRITE_STALL_MAX_MS } from '../../base/http/closing.ts';
 import { hotMemory } from '../hot-memory.ts';
 import type { PortRules } from '../own-answers.ts';
-import type { ThreadPlace } from '../thread-loads.ts';
+import { countGuest, type ThreadPlace } from '../thread-loads.ts';
 import {
   HEAD_MAX_BYTES,
   type AnswerServerOptions,
@@ -21,8 +22,6 @@ import {
   type ToAnswering,
 } from './threads/clients/answer-messages.ts';
 import { TIMED_OUT } from './threads/clients/plain-connection.ts';
-
-const WRITE_STALL_MAX_MS = 60_000;
 
 /** What a thread shares with the others that listen on its port. */
 export interface ThreadTies {
@@ -67,6 +66,7 @@ export class AnswerThread {
         host,
         port: options.port === undefined ? undefined : port,
         bounds,
+        tooMany: rawText(options.tooMany),
         openFileMaxCount,
         headersTimeoutMs,
         requestTimeoutMs,
@@ -114,7 +114,12 @@ export class AnswerThread {
   }
 
   adopt(connection: HandedConnection): void {
+    countGuest(this.#ties.place, 1);
     this.#thread.post({ kind: 'connection', connection });
+  }
+
+  closeIdle(): void {
+    this.#thread.post({ kind: 'close-idle' });
   }
 
   drain(): Promise<void> {
@@ -131,7 +136,7 @@ export class AnswerThread {
         this.#ties.onBusy();
         break;
       case 'turned-away':
-        (this.#ties.guestPorts.get(message.guest?.port ?? '') ?? this.#options).onRefused();
+        this.#options.onRefused();
         break;
       case 'request':
         this.#take(message);
@@ -181,7 +186,6 @@ function rulesOf(options: AnswerServerOptions): PortRules {
   const notHttp = rawText(options.notHttp);
   return {
     headMaxBytes: HEAD_MAX_BYTES,
-    tooMany: rawText(options.tooMany),
     headTooLarge: rawText(options.headTooLarge),
     timedOut: TIMED_OUT,
     badTarget: notHttp,

@@ -9,7 +9,7 @@
 import { timingSafeEqual } from 'node:crypto';
 import type { GateBounds } from '../../base/descriptors.ts';
 import { RingloadError, toRingloadError, toWireError } from '../../base/errors.ts';
-import type { Grace } from '../../base/http/closing.ts';
+import { WRITE_STALL_MAX_MS, type Grace } from '../../base/http/closing.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { TlsPort } from '../../base/tls-files.ts';
 import type { PlacedSegment, SegmentKey } from '../../cache/segment-store.ts';
@@ -69,7 +69,6 @@ export interface SegmentServer {
   close(): Promise<void>;
 }
 
-const WRITE_STALL_MAX_MS = 60_000;
 /** A request that the thread is answering, or for which it waits for the main thread. */
 interface Asked {
   readonly gone: AbortController;

@@ -1,7 +1,7 @@
 /** A caller with paths of its own, over real sockets: refusals, and lists without the paths of others. */
 import test from 'ava';
 import { peerId } from '../../../src/base/ids.ts';
-import type { WorkerServices } from '../../../src/http/alluxio/worker/services.ts';
+import type { WorkerServices } from '../../../src/http/alluxio/worker/directory.ts';
 import { fileIdOf } from '../../../src/http/alluxio/worker/file-id.ts';
 import { openApiDocument } from '../../../src/http/api/openapi.ts';
 import { fakeServices, TestServer } from '../fake-services.ts';

@@ -1,5 +1,5 @@
 import test from 'ava';
-import type { WorkerServices } from '../../../src/http/alluxio/worker/services.ts';
+import type { WorkerServices } from '../../../src/http/alluxio/worker/directory.ts';
 import type { HttpAppOptions } from '../../../src/http/app.ts';
 import { methodAndPath, type RouteRole } from '../../../src/http/route.ts';
 import { TestServer } from '../fake-services.ts';

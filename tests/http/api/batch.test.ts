@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
-import { BATCH_MAX_COUNT } from '../../../src/http/batch/batch-request.ts';
+import { BATCH_MAX_COUNT } from '../../../src/http/doors/batch-request.ts';
 import { framesOf } from '../../support/frames.ts';
 import { TestServer } from '../fake-services.ts';
 

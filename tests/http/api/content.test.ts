@@ -2,8 +2,8 @@ import test from 'ava';
 import { createHash } from 'node:crypto';
 import { request } from 'node:http';
 import { connect } from 'node:net';
+import { WRITE_STALL_MAX_MS } from '../../../src/base/http/closing.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
-import { WRITE_STALL_MAX_MS } from '../../../src/http/stream-body.ts';
 import { eventually, TestServer, type FakeFile } from '../fake-services.ts';
 
 const PATH = 's3://b/f';

@@ -1,8 +1,7 @@
 /** The XML of clients: what is read, and what costs nothing but a refusal. */
 import test from 'ava';
 import { S3Error } from '../../../src/s3/s3-error.ts';
-import { readXml } from '../../../src/s3/writes/xml-reader.ts';
-import { readComplete, readDelete } from '../../../src/s3/writes/write-xml.ts';
+import { readXml, readComplete, readDelete } from '../../../src/s3/writes/write-xml.ts';
 
 function codeOf(call: () => unknown): string {
   try {

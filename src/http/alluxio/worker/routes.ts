@@ -14,10 +14,8 @@ import { RefusedRequest } from '../../problem.ts';
 import { replyJson } from '../../reply.ts';
 import { foreignRoute, type Route } from '../../route.ts';
 import type { FileService } from '../../services.ts';
-import { Directory } from './directory.ts';
-import { pathFromQuery } from './file-id.ts';
-import { KnownIds } from './known-ids.ts';
-import type { UfsInfo, WorkerServices } from './services.ts';
+import { Directory, type UfsInfo, type WorkerServices } from './directory.ts';
+import { pathFromQuery, KnownIds } from './file-id.ts';
 import { countOf, edgeOf, pageOf, rangeOf, windowOf } from './windows.ts';
 
 const WRITES = ['mkdir', 'touch', 'mv', 'copy', 'chunk'] as const;

@@ -28,6 +28,8 @@ export interface AnswerOptions {
   readonly port: number | undefined;
   readonly rules: PortRules;
   readonly bounds: GateBounds;
+  /** The raw response to connections beyond the bounds. */
+  readonly tooMany: string;
   readonly openFileMaxCount: number;
   /** Memory for blocks that are read again and again; see `hot-blocks.ts`. */
   readonly hot: HotMemory;
@@ -109,6 +111,8 @@ export type ToAnswering =
     }
   /** For the protocol that the thread speaks, see `AnswerServer.tell`. */
   | { readonly kind: 'news'; readonly news: unknown }
+  /** A port needs room for new connections. */
+  | { readonly kind: 'close-idle' }
   | { readonly kind: 'advice'; readonly advice: unknown }
   /** The answer of the peer is not needed any more. */
   | { readonly kind: 'drop'; readonly heldId: number };
@@ -116,7 +120,7 @@ export type ToAnswering =
 export type FromAnswering =
   /** One more thread would help. */
   | { readonly kind: 'busy' }
-  | { readonly kind: 'turned-away'; readonly guest?: GuestClient | undefined }
+  | { readonly kind: 'turned-away' }
   | {
       readonly kind: 'request';
       readonly id: number;

@@ -201,6 +201,9 @@ export class Answering {
       case 'connection':
         this.#ports.adopt(message.connection);
         break;
+      case 'close-idle':
+        this.#ports.closeIdle();
+        break;
       case 'open':
         void this.#open(message);
         break;

@@ -17,6 +17,7 @@ import {
 import { ConnectionForms } from '../../../../tls/connection-forms.ts';
 import type { GuestClient, RequestHead } from '../../../own-answers.ts';
 import type { PortRules } from '../../../own-answers.ts';
+import { countGuest } from '../../../thread-loads.ts';
 import { httpReaderOf } from '../../node-http.ts';
 import type { ThreadNews } from '../../serving-thread.ts';
 import type { AnswerOptions, FromAnswering, HandedConnection } from './answer-messages.ts';
@@ -97,11 +98,16 @@ export class ClientPorts {
     });
   }
 
+  /** The gate of the main thread has admitted the connection, and goes on counting it. */
   adopt({ fd, bytes, guest, rules }: HandedConnection): void {
     const socket = new Socket({ fd, readable: true, writable: true, allowHalfOpen: true });
     socket.unshift(bytes);
     this.#guests.set(socket, guest);
-    this.#enter(socket, this.#portOf(guest.port, rules));
+    socket.once('close', () => {
+      countGuest(this.#options.place, -1);
+    });
+    this.#uses.onConnection();
+    this.#portOf(guest.port, rules).forms.enter(socket);
   }
 
   /** To be called several times a second. */
@@ -120,7 +126,7 @@ export class ClientPorts {
   close(): void {
     this.#isClosing = true;
     this.#ports.get('')?.server.close();
-    this.#closeIdle();
+    this.closeIdle();
   }
 
   #portOf(name: string, rules: PortRules): Port {
@@ -168,8 +174,8 @@ export class ClientPorts {
       forms.enter(socket);
       return;
     }
-    this.#uses.tell({ kind: 'turned-away', guest: this.#guestOf(socket) });
-    this.#closeIdle();
+    this.#uses.tell({ kind: 'turned-away' });
+    this.closeIdle();
     this.#silent.makeRoom();
     if (verdict === 'drop') socket.destroy();
     else forms.enter(socket, true);
@@ -212,7 +218,7 @@ export class ClientPorts {
   ): void {
     const { method = '', url = '', rawHeaders, socket } = request;
     if (!this.#gate.admits(socket)) {
-      const { tooMany } = rules;
+      const { tooMany } = this.#options;
       request.resume();
       socket.end(method === 'HEAD' ? tooMany.slice(0, tooMany.indexOf('\r\n\r\n') + 4) : tooMany);
       socket.destroySoon();
@@ -224,7 +230,7 @@ export class ClientPorts {
     this.#uses.onRequest({ head, body, response, isAsked, guest: this.#guestOf(socket), rules });
   }
 
-  #closeIdle(): void {
+  closeIdle(): void {
     for (const { server } of this.#ports.values()) server.closeIdleConnections();
     for (const connection of this.#plain) connection.closeIfIdle();
   }

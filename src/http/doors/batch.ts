@@ -14,9 +14,7 @@ import type {
   ThreadAnswer,
 } from '../../serve/own-answers.ts';
 import type { BatchRequest } from './batch-request.ts';
-import type { EntryFormat } from './entry.ts';
-import { FRAMES } from './frames.ts';
-import { TAR } from './tar.ts';
+import { FRAMES, TAR, type EntryFormat } from './batch-formats.ts';
 
 export const FORMATS = { tar: TAR, frames: FRAMES } as const;
 

@@ -1,23 +1,52 @@
-/**
- * Entries of a tar archive as POSIX.1-2001 (pax) defines them. What does not fit into the plain header
- * of an entry is told in records of a header before it: long names, names beyond ASCII, sizes from
- * 8 GiB on, and why a file is missing.
- */
-import type { BatchEntry, EntryFormat } from './entry.ts';
+/** The formats of a batch, tar and frames: what each says of a file before its bytes. */
+import type { WireError } from '../../base/errors.ts';
+
+export type BatchEntry = GivenEntry | RefusedEntry;
+
+export interface GivenEntry {
+  /** The file as the client named it. */
+  readonly name: string;
+  /** Bytes that follow. */
+  readonly length: number;
+  readonly version: string;
+  readonly mtimeMs: number;
+}
+
+/** An entry without bytes. */
+export interface RefusedEntry {
+  readonly name: string;
+  readonly length: 0;
+  readonly error: WireError;
+}
+
+/** How entries are written. */
+export interface EntryFormat {
+  readonly type: string;
+  readonly head: (entry: BatchEntry) => Uint8Array;
+  /** Bytes of zeros behind the entry's own. */
+  readonly padding: (length: number) => number;
+  /** Ends the answer. */
+  readonly end: Uint8Array;
+}
 
 const BLOCK_BYTES = 512;
 const NAME_MAX_BYTES = 100;
 const SIZE_LIMIT = 8 ** 11;
 const PLAIN_NAME = /^[\x20-\x7e]{1,100}$/;
 
+/**
+ * Entries of a tar archive as POSIX.1-2001 (pax) defines them. What does not fit into the plain header
+ * of an entry is told in records of a header before it: long names, names beyond ASCII, sizes from
+ * 8 GiB on, and why a file is missing.
+ */
 export const TAR: EntryFormat = {
   type: 'application/x-tar',
-  head,
+  head: tarHead,
   padding: (length) => -length & (BLOCK_BYTES - 1),
   end: Buffer.alloc(2 * BLOCK_BYTES),
 };
 
-function head(entry: BatchEntry): Uint8Array {
+function tarHead(entry: BatchEntry): Uint8Array {
   const { name, length } = entry;
   const records: string[] = [];
   if (!PLAIN_NAME.test(name)) records.push(record('path', name));
@@ -70,4 +99,28 @@ function header({ name, length, mtimeS, type }: Header): Buffer {
 
 function octal(value: number): string {
   return value.toString(8).padStart(11, '0');
+}
+
+const LENGTHS_BYTES = 12;
+
+/**
+ * Entries as frames: the length of a head in 4 bytes, the length of the file's bytes in 8 bytes (both
+ * big-endian), the head as JSON, the bytes. A frame of zeros ends the answer.
+ */
+export const FRAMES: EntryFormat = {
+  type: 'application/vnd.ringload.frames',
+  head: frameHead,
+  padding: () => 0,
+  end: Buffer.alloc(LENGTHS_BYTES),
+};
+
+function frameHead({ length, ...told }: BatchEntry): Uint8Array {
+  const text = JSON.stringify(told);
+  const textBytes = Buffer.byteLength(text);
+  const frame = Buffer.allocUnsafe(LENGTHS_BYTES + textBytes);
+  frame.writeUInt32BE(textBytes, 0);
+  frame.writeUInt32BE(Math.floor(length / 2 ** 32), 4);
+  frame.writeUInt32BE(length % 2 ** 32, 8);
+  frame.write(text, LENGTHS_BYTES);
+  return frame;
 }
