@@ -1,6 +1,6 @@
 /** Uploads, copies, loads from streams and reads past the caches, with the share of the main thread. */
 import { parseArgs } from 'node:util';
-import { MIB } from '../src/base/units.ts';
+import { KIB } from '../src/base/units.ts';
 import { measureTransfers, type TransferCost } from '../tests/support/store-transfers.ts';
 import { DEFAULT_TIMERS } from './support/default-timers.ts';
 import { median } from './support/pairs.ts';
@@ -13,20 +13,23 @@ export async function run(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({
     args: [...args],
     options: {
-      mib: { type: 'string', default: '256' },
+      'size-kib': { type: 'string', default: '262144' },
+      count: { type: 'string', default: '1' },
       rounds: { type: 'string', default: '3' },
       program: { type: 'string' },
     },
   });
   const { program } = values;
-  const sizeBytes = Number(values.mib) * MIB;
+  const sizeBytes = Number(values['size-kib']) * KIB;
+  const objectCount = Number(values.count);
   const [first = [], ...rounds] = await measureTransfers({
     sizeBytes,
+    objectCount,
     roundCount: 1 + Number(values.rounds),
     env: DEFAULT_TIMERS,
     ...(program !== undefined && { program }),
   });
-  const gb = sizeBytes / 1e9;
+  const gb = (objectCount * sizeBytes) / 1e9;
   const rows = first.map(({ name }) => {
     const costs = rounds.flat().filter((cost) => cost.name === name);
     const middle = (figure: (cost: TransferCost) => number): number => median(costs.map(figure));
@@ -39,6 +42,6 @@ export async function run(args: readonly string[]): Promise<void> {
   });
   printTable([['', 'MB/s', 'CPU-s/GB', 'of the main thread'], ...rows]);
   console.log(
-    `\n${hostLine()}\none object of ${values.mib} MiB at a time; medians after one round to warm up`,
+    `\n${hostLine()}\n${objectCount} × ${values['size-kib']} KiB; medians after one round to warm up`,
   );
 }

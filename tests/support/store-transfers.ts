@@ -25,6 +25,8 @@ export interface TransferCost {
 
 export interface TransferOptions {
   readonly sizeBytes: number;
+  /** Of each transfer, 16 at a time. Default 1; with more, the hub is left out. */
+  readonly objectCount?: number;
   readonly roundCount: number;
   readonly program?: string;
   readonly env?: Readonly<Record<string, string | number>>;
@@ -35,7 +37,7 @@ const TICKS_PER_SECOND = 100;
 
 /** @returns the costs of each round. The first round includes the start of threads. */
 export async function measureTransfers(options: TransferOptions): Promise<TransferCost[][]> {
-  const { sizeBytes, roundCount, ...peerOptions } = options;
+  const { sizeBytes, objectCount = 1, roundCount, ...peerOptions } = options;
   const rounds = Array.from({ length: roundCount }, (_, round) => `r${round}`);
   const bytes = Buffer.alloc(sizeBytes, randomBytes(100_003));
   const sum = crc32(bytes);
@@ -48,7 +50,7 @@ export async function measureTransfers(options: TransferOptions): Promise<Transf
   hub.commit('org/model', Object.fromEntries(rounds.map((round) => [round, bytes])));
   await using cluster = await Cluster.start({
     peers: 1,
-    cacheCapacity: String(4 * roundCount * sizeBytes),
+    cacheCapacity: String(2 ** 28 + 4 * roundCount * objectCount * sizeBytes),
     mounts: [
       `file://${data},writes=through`,
       `file://${past},freshness=skip`,
@@ -82,27 +84,35 @@ export async function measureTransfers(options: TransferOptions): Promise<Transf
     assert.equal(state, 'SUCCEEDED');
   };
 
-  const transfers: Record<string, (name: string) => Promise<unknown>> = {
-    'upload to file://': (name) => text('PUT', `data/${name}`, bytes),
-    'upload to S3': async (name) => {
+  const each = (transfer: (name: string) => Promise<unknown>) => (round: string) => {
+    let next = 0;
+    const work = async (): Promise<void> => {
+      while (next < objectCount) await transfer(`${round}/${next++}`);
+    };
+    return Promise.all(Array.from({ length: 16 }, work));
+  };
+
+  const transfers: Record<string, (round: string) => Promise<unknown>> = {
+    'upload to file://': each((name) => text('PUT', `data/${name}`, bytes)),
+    'upload to S3': each(async (name) => {
       await text('PUT', `bucket/${name}`, bytes);
       assert.equal(bucket.sums.get(name), sum);
-    },
-    'upload in parts to file://': async (name) => {
+    }),
+    'upload in parts to file://': each(async (name) => {
       const [, id = ''] =
         /<UploadId>([^<]+)/.exec(await text('POST', `data/p${name}?uploads`)) ?? [];
       const upload = `data/p${name}?uploadId=${id}`;
       const { etag = '' } = (await send('PUT', `${upload}&partNumber=1`, bytes)).resume().headers;
       const part = `<Part><PartNumber>1</PartNumber><ETag>${etag}</ETag></Part>`;
       await text('POST', upload, `<CompleteMultipartUpload>${part}</CompleteMultipartUpload>`);
-    },
-    'copy from file:// to S3': async (name) => {
+    }),
+    'copy from file:// to S3': each(async (name) => {
       await text('PUT', `bucket/c${name}`, undefined, { 'x-amz-copy-source': `data/p${name}` });
       assert.equal(bucket.sums.get(`c${name}`), sum);
-    },
-    'load from file://': (name) => load(`file://${data}/${name}`),
-    'load from the hub': (name) => load(`hf://org/model/${name}`),
-    'read past the caches': () => get('past/file'),
+    }),
+    'load from file://': (round) => load(`file://${data}/${round}`),
+    ...(objectCount === 1 && { 'load from the hub': (round) => load(`hf://org/model/${round}`) }),
+    'read past the caches': each(() => get('past/file')),
   };
   const costs: TransferCost[][] = [];
   for (const round of rounds) {
@@ -119,7 +129,7 @@ export async function measureTransfers(options: TransferOptions): Promise<Transf
       });
     }
     costs.push(ofRound);
-    await get(`data/${round}`);
+    await get(`data/${round}/0`);
   }
   return costs;
 }
@@ -148,7 +158,7 @@ async function sumOf(body: AsyncIterable<Buffer>): Promise<number> {
 async function startBucket() {
   const sums = new Map<string, number>();
   const server = createServer((incoming, response) => {
-    const [, , key = ''] = new URL(incoming.url ?? '', 'http://store').pathname.split('/');
+    const key = new URL(incoming.url ?? '', 'http://store').pathname.slice('/bucket/'.length);
     void sumOf(incoming).then((sum) => {
       sums.set(key, sum);
       response.writeHead(200, { etag: '"e"' }).end();
