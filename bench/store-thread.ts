@@ -26,7 +26,7 @@ export async function run(args: readonly string[]): Promise<void> {
     sizeBytes,
     objectCount,
     roundCount: 1 + Number(values.rounds),
-    env: DEFAULT_TIMERS,
+    env: { ...DEFAULT_TIMERS, RINGLOAD_CACHE_REGION_SIZE_BYTES: '' },
     ...(program !== undefined && { program }),
   });
   const gb = (objectCount * sizeBytes) / 1e9;

@@ -584,6 +584,22 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     tests: ['files/freshness.test.js'],
   },
   {
+    name: 'store thread: the last chunk of a range leaves before its store has checked it',
+    breaks: 'S1',
+    file: 'data/io/store-thread/thread-ranges.ts',
+    find: 'else last ??= chunk;',
+    replace: 'else yield (last = chunk);',
+    tests: ['data/io/store-thread/thread-ranges.test.js'],
+  },
+  {
+    name: 'store thread: a write that its failure interrupts counts as not made',
+    breaks: 'S1',
+    file: 's3/io/thread-writes.ts',
+    find: '(await reply) ?? true',
+    replace: '(await reply) ?? false',
+    tests: ['s3/writes/thread-writes.test.js'],
+  },
+  {
     name: 'founding: a peer answers before its agreement is durable',
     breaks: 'S5',
     file: 'member/entering/entrance.ts',

@@ -4,8 +4,9 @@
  * it and gives it to the store.
  */
 import type { MessagePort } from 'node:worker_threads';
+import { invariant } from '../../base/invariant.ts';
 import { HeaderMap, type Field } from '../../base/http/header-map.ts';
-import { ChunkReceiver, GONE, type RemoteChunks } from '../../data/io/store-thread/chunk-port.ts';
+import { ChunkReceiver, GONE, RemoteChunks } from '../../data/io/store-thread/chunk-port.ts';
 import type { CallName, ThreadCalls } from '../../data/io/store-thread/thread-calls.ts';
 import type { Call } from '../authenticator.ts';
 import type { Bucket } from '../buckets.ts';
@@ -47,7 +48,8 @@ export class ThreadWrites implements Writes {
     const headers = [...call.headers.names()].flatMap((name) =>
       call.headers.all(name).map((value): Field => [name, value]),
     );
-    const body = call.body && (call.body as RemoteChunks).connect();
+    const body = call.body instanceof RemoteChunks ? call.body.connect() : undefined;
+    invariant(body !== undefined || call.body === undefined, 'a body comes from a serving thread');
     let early: readonly Field[] = [];
     return new Promise((resolve, reject) => {
       const onEvent = (known: readonly Field[]): void => {

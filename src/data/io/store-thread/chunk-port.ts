@@ -9,6 +9,7 @@ import { MessageChannel, type MessagePort } from 'node:worker_threads';
 import { fromWireError, toWireError, RingloadError, type WireError } from '../../../base/errors.ts';
 
 const WINDOW_BYTES = 1024 * 1024;
+const LARGE_CHUNK_BYTES = 256 * 1024;
 
 /** The end of a request's body that did not arrive whole. */
 export const GONE = new RingloadError('cancelled', 'the client went away');
@@ -72,7 +73,7 @@ export class ChunkSender {
 export class ChunkReceiver implements AsyncIterableIterator<Uint8Array> {
   readonly #port: MessagePort;
   readonly #lost: RingloadError;
-  #chunks: Uint8Array[] = [];
+  readonly #chunks: Uint8Array[] = [];
   #isBegun = false;
   #end: { readonly error: RingloadError | undefined } | undefined;
   #wake: () => void = () => undefined;
@@ -92,7 +93,7 @@ export class ChunkReceiver implements AsyncIterableIterator<Uint8Array> {
     });
   }
 
-  /** Returns all that has arrived as one chunk: a slow consumer then needs fewer system calls. */
+  /** Joins small chunks that are waiting: a slow consumer then needs fewer system calls. */
   async next(): Promise<IteratorResult<Uint8Array>> {
     if (!this.#isBegun) this.#port.postMessage(0);
     this.#isBegun = true;
@@ -102,8 +103,9 @@ export class ChunkReceiver implements AsyncIterableIterator<Uint8Array> {
       await new Promise<void>((resolve) => (this.#wake = resolve));
     }
     const [first, second] = this.#chunks;
-    const value = first && !second ? first : Buffer.concat(this.#chunks);
-    this.#chunks = [];
+    const isAlone = first && (!second || first.length >= LARGE_CHUNK_BYTES);
+    const value = isAlone ? first : Buffer.concat(this.#chunks);
+    this.#chunks.splice(0, isAlone ? 1 : Infinity);
     this.#port.postMessage(value.length);
     return { done: false, value };
   }
