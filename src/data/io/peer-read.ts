@@ -4,6 +4,9 @@
  * At most two buffers are on their way to the outlet. While both are, nothing is received, and
  * another reader may take the connection: this read then asks again for the missing bytes.
  *
+ * Where the kernel can, most of a long body goes from socket to socket. Node reads the first bytes of
+ * each burst, which tells that there are some, and the last byte of the body.
+ *
  * Invariant: the last byte leaves only when exactly the promised length has arrived.
  */
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
@@ -16,18 +19,29 @@ export interface PeerReadParts {
   readonly buffers: { take(byteCount: number): Buffer; giveBack(buffer: Buffer): void };
   readonly room: ReadBudget;
   readonly nowMs: () => number;
+  /** Absent: every byte is copied. */
+  readonly splicer?: Splicer<Piece>;
+}
+
+interface Piece {
+  readonly length: number;
+}
+
+export interface Splicer<Bytes> {
+  readonly isUsable: boolean;
+  /** Calls `write` at once with what has arrived at the socket, if anything has. */
+  splice(socketFd: number, maxBytes: number, write: (bytes: Bytes) => void): void;
 }
 
 /** Where bytes are sent to. */
 export interface Outlet {
+  /** Whether `write` also takes the pieces of the {@link Splicer}. */
+  readonly takesFiles?: boolean | undefined;
   /**
    * `done` is called when the bytes were taken; never, when the client is gone.
    * @param room free memory right in front of the bytes, for a head
    */
   write(bytes: Buffer, done: (error?: Error | null) => void, room?: Buffer): void;
-  /** Writes between `cork` and `uncork` leave together; absent: each write leaves by itself. */
-  cork?(): void;
-  uncork?(): void;
 }
 
 /** An answer whose head was judged good. Of its body, only `first` was read. */
@@ -54,6 +68,10 @@ interface PeerReadUses {
 /** Received at once. */
 const PIECE_BYTES = 256 * 1024;
 const UNSENT_MAX_COUNT = 2;
+/** A shorter rest of a body is copied. */
+const SPLICE_MIN_BYTES = 128 * 1024;
+/** Received at once if the bytes behind them can be spliced. */
+const BURST_HEAD_BYTES = 4096;
 
 export class PeerRead implements BodyTaker {
   readonly lengthBytes: number;
@@ -133,7 +151,7 @@ export class PeerRead implements BodyTaker {
       // The more memory slow readers hold, the smaller are the buffers.
       this.#room = this.#take(Math.min(wanted, Math.max(this.#parts.room.chunkBytes, wanted >> 2)));
     }
-    return this.#room;
+    return this.#splicedFd === undefined ? this.#room : this.#room.subarray(0, BURST_HEAD_BYTES);
   }
 
   took(bytes: Buffer): boolean {
@@ -182,14 +200,8 @@ export class PeerRead implements BodyTaker {
       this.#waitsSinceMs = undefined;
       this.#uses.onRead(opened);
     }
-    this.#unsentCount++;
-    this.#outlet?.write(buffer.subarray(0, byteCount), (error) => {
-      if (error || this.#isOver) return;
+    this.#write(buffer.subarray(0, byteCount), () => {
       this.#giveBack(buffer);
-      this.#takenBytes += byteCount;
-      this.#unsentCount--;
-      if (this.#takenBytes === this.lengthBytes) this.#end();
-      else this.#goOn();
     });
     if (isLast) return true;
     if (this.#unsentCount < UNSENT_MAX_COUNT) {
@@ -198,6 +210,44 @@ export class PeerRead implements BodyTaker {
     }
     if (this.#opened) this.#rest(this.#opened);
     return false;
+  }
+
+  #write(bytes: Piece, giveBack: () => void): void {
+    this.#unsentCount++;
+    this.#outlet?.write(bytes as Buffer, (error) => {
+      if (error || this.#isOver) return;
+      giveBack();
+      this.#takenBytes += bytes.length;
+      this.#unsentCount--;
+      if (this.#takenBytes === this.lengthBytes) this.#end();
+      else this.#goOn();
+      this.#splice();
+    });
+  }
+
+  /** The socket of the peer, if the next bytes may be spliced. */
+  get #splicedFd(): number | undefined {
+    if (this.lengthBytes - this.#receivedBytes < SPLICE_MIN_BYTES) return undefined;
+    const maySplice = this.#outlet?.takesFiles === true && this.#parts.splicer?.isUsable === true;
+    return maySplice ? this.#opened?.connection.descriptor : undefined;
+  }
+
+  #splice(): void {
+    const fd = this.#unsentCount === 0 && !this.#first ? this.#splicedFd : undefined;
+    if (fd === undefined) return;
+    const { splicer, room, nowMs } = this.#parts;
+    const maxBytes = Math.min(room.chunkBytes, this.lengthBytes - this.#receivedBytes - 1);
+    splicer?.splice(fd, maxBytes, (bytes) => {
+      // What a full socket does not take is copied.
+      room.take(bytes.length);
+      this.#heldBytes += bytes.length;
+      this.#receivedBytes += bytes.length;
+      this.#waitsSinceMs = nowMs();
+      this.#write(bytes, () => {
+        room.giveBack(bytes.length);
+        this.#heldBytes -= bytes.length;
+      });
+    });
   }
 
   /** Pauses receiving. Until it goes on, another reader may take the connection. */

@@ -5,6 +5,7 @@
  * peer does not do it. A call returns what the system call returns, and a failure as the negative
  * `errno`: a full socket is a common result, and an exception would cost more than the call.
  */
+import { constants, openSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
 
@@ -12,8 +13,12 @@ export interface Kernel {
   /** Another descriptor for the same socket or file. Child processes do not inherit it. */
   dup(fd: number): number;
   close(fd: number): number;
-  /** The descriptor of a new file in memory. Child processes do not inherit it. */
-  memoryFile(name: string): number;
+  /** A new file in memory, which is closed when this thread ends. Undefined: the system refuses it. */
+  openMemoryFile(name: string): number | undefined;
+  /** As {@link openMemoryFile}, a pipe: one descriptor for both ends, which never waits. */
+  openPipe(): number | undefined;
+  /** Moves bytes between a pipe and a socket, and never waits. */
+  splice(fromFd: number, toFd: number, maxBytes: number): number;
   /** Takes the pages of a range out of a file. */
   punch(fd: number, position: number, length: number): number;
   /** Sends text of one byte per character, which waits in the socket for the bytes that follow. */
@@ -40,6 +45,9 @@ interface SystemCall {
 /** The constants below have these values on these processors, and `long` has 64 bits. */
 const ARCHITECTURES = ['x64', 'arm64'];
 const F_DUPFD_CLOEXEC = 1030;
+const F_SETPIPE_SZ = 1031;
+const O_CLOEXEC = 0x80000;
+const SPLICE_F_NONBLOCK = 2;
 const MFD_CLOEXEC = 1;
 const FALLOC_FL_KEEP_SIZE = 1;
 const FALLOC_FL_PUNCH_HOLE = 2;
@@ -50,6 +58,9 @@ const POSIX_FADV_WILLNEED = 3;
 
 /** Of a longer text, one call sends the begin. */
 const TEXT_MAX_BYTES = 16 * 1024;
+
+/** The most that a process without privileges gets by default. */
+const PIPE_BYTES = 1024 * 1024;
 
 const SWITCHED_OFF = 'ringload: kernel calls are off';
 
@@ -97,13 +108,33 @@ function declare(koffi: Koffi): Kernel {
   const sendfile = libc.func('long sendfile(int, int, void *, size_t)');
   const preadv2 = libc.func('long preadv2(int, const void *, int, long, int)');
   const fadvise = libc.func('int posix_fadvise(int, long, long, int)');
+  const pipe2 = libc.func('int pipe2(void *, int)');
+  const splice = libc.func('long splice(int, void *, int, void *, size_t, unsigned int)');
+  /** Node closes the files that it has opened when their thread ends, however it ends. */
+  const openByNode = (...fds: number[]): number | undefined => {
+    try {
+      return openSync(`/proc/self/fd/${fds[0] ?? -1}`, constants.O_RDWR | constants.O_NONBLOCK);
+    } catch {
+      return undefined;
+    } finally {
+      for (const fd of fds) close(fd);
+    }
+  };
   const textBytes = Buffer.allocUnsafeSlow(TEXT_MAX_BYTES);
   /** An `off_t`, or a `struct iovec`. */
   const words = new BigUint64Array(new ArrayBuffer(16));
   return {
     dup: (fd) => checked(fcntl(fd, F_DUPFD_CLOEXEC, 0)),
     close: (fd) => checked(close(fd)),
-    memoryFile: (name) => checked(memfdCreate(name, MFD_CLOEXEC)),
+    openMemoryFile: (name) => openByNode(memfdCreate(name, MFD_CLOEXEC)),
+    openPipe: () => {
+      const ends = new Int32Array(2);
+      if (pipe2(ends, O_CLOEXEC) < 0) return undefined;
+      fcntl(ends[0], F_SETPIPE_SZ, PIPE_BYTES);
+      return openByNode(...ends);
+    },
+    splice: (fromFd, toFd, maxBytes) =>
+      checked(splice(fromFd, null, toFd, null, maxBytes, SPLICE_F_NONBLOCK)),
     punch: (fd, position, length) =>
       checked(fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, position, length)),
     sendMore: (socketFd, text) =>

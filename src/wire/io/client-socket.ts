@@ -17,6 +17,8 @@ export interface ClientSocket {
   write(text: string): void;
   /** Ends a pause. */
   resume(): void;
+  /** Valid in this turn of the event loop only. Undefined with TLS, and when the socket is closed. */
+  descriptor?(): number | undefined;
   ref(): void;
   unref(): void;
   destroy(): void;
@@ -77,6 +79,10 @@ export function connectSocket(endpoint: Endpoint, reader: SocketReader): ClientS
   return {
     write: (text) => socket?.write(text, 'latin1'),
     resume: () => (reads ?? socket)?.resume(),
+    descriptor: () => {
+      const fd = (socket as { _handle?: { fd?: number } | null } | undefined)?._handle?.fd ?? -1;
+      return reads || fd < 0 ? undefined : fd;
+    },
     ref: () => socket?.ref(),
     unref: () => socket?.unref(),
     destroy: () => {

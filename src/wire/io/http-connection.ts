@@ -128,6 +128,11 @@ export class HttpConnection {
     return this.#isClosed;
   }
 
+  /** For a taker that reads a part of its body by itself; see {@link ClientSocket.descriptor}. */
+  get descriptor(): number | undefined {
+    return this.#socket.descriptor?.();
+  }
+
   get isConnected(): boolean {
     return this.#isConnected;
   }

@@ -13,6 +13,7 @@ import { NICENESS, lowerPriority } from '../../../../data/io/thread-priority.ts'
 import type { InnerRequest, ProducedBody, ThreadEngine } from '../../../own-answers.ts';
 import type { CloseOrder, ThreadNews } from '../../serving-thread.ts';
 import { HotBlocks, HOT_AGE_MS } from '../sending/hot-blocks.ts';
+import { RelayPipe } from '../sending/relay-pipe.ts';
 import { SendBuffers } from '../sending/send-buffers.ts';
 import { SourceFiles } from '../sending/source-files.ts';
 import {
@@ -80,7 +81,7 @@ export class Answering {
     const { shared } = this.#ports;
     const hot = new HotBlocks(options.hot, { number, threadCount: () => shared.threadCount });
     const common = { buffers: new SendBuffers(), room: new ReadBudget(), hot, nowMs };
-    this.#peers = new PeerConnections(options.peers, common);
+    this.#peers = new PeerConnections(options.peers, { ...common, splicer: new RelayPipe() });
     this.#parts = {
       ...common,
       files: given.files ?? new SourceFiles(options.openFileMaxCount, nowMs),

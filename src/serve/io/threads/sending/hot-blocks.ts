@@ -14,7 +14,7 @@ import { CHECKSUM_BLOCK_BYTES } from '../../../../cache/segment-store.ts';
 import { HotFigures, type HotMemory } from '../../../hot-memory.ts';
 import type { ServedRange } from '../../../served-range.ts';
 import { kernel } from '../../kernel.ts';
-import { FileBytes, MemoryFile, SLOT_BYTES } from './memory-file.ts';
+import { FileBytes, MemoryFile, SLOT_BYTES, SlotBytes } from './memory-file.ts';
 import { SeenOnce } from './seen-once.ts';
 
 /** How often {@link HotBlocks.age} is to be called. */
@@ -120,7 +120,7 @@ export class HotBlocks {
     const { place } = chunk;
     const bytes =
       typeof place === 'number'
-        ? new FileBytes(this.#memoryFile as MemoryFile, place + from - start, start + to - from)
+        ? new SlotBytes(this.#memoryFile as MemoryFile, place + from - start, start + to - from)
         : place.subarray(from - start, to);
     return {
       bytes,

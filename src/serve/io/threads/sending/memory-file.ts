@@ -10,7 +10,7 @@
  * in place. A file that gets such a page is retired. It is neither written nor punched again, and is
  * closed with its last slot.
  */
-import { closeSync, fstatSync, openSync, readSync, writeSync } from 'node:fs';
+import { closeSync, fstatSync, readSync, writeSync } from 'node:fs';
 import { CHECKSUM_BLOCK_BYTES } from '../../../../cache/segment-store.ts';
 import type { HotFigures } from '../../../hot-memory.ts';
 import type { Kernel } from '../../kernel.ts';
@@ -37,16 +37,8 @@ export class MemoryFile {
 
   /** Undefined: the system refuses it. */
   static open(kernel: Kernel, figures: HotFigures): MemoryFile | undefined {
-    const fd = kernel.memoryFile('ringload-blocks');
-    if (fd < 0) return undefined;
-    try {
-      // Node closes the files that it has opened when their thread ends, however it ends.
-      return new MemoryFile(openSync(`/proc/self/fd/${fd}`, 'r+'), kernel, figures);
-    } catch {
-      return undefined;
-    } finally {
-      kernel.close(fd);
-    }
+    const fd = kernel.openMemoryFile('ringload-blocks');
+    return fd === undefined ? undefined : new MemoryFile(fd, kernel, figures);
   }
 
   /** The position of an empty slot. Undefined: the file is retired. */
@@ -82,32 +74,50 @@ export class MemoryFile {
   }
 }
 
-/** Checked bytes in a {@link MemoryFile}, as a piece of a body. */
-export class FileBytes {
-  readonly file: MemoryFile;
-  readonly #position: number;
+/** A piece of a body that the kernel has, in a file or a pipe. */
+export abstract class FileBytes {
+  readonly kernel: Kernel;
   readonly length: number;
-  /** The response was given up, so the slot may get other bytes. */
+  /** So many of them are copied when the socket is full. */
+  abstract readonly copiedBytes: number;
+  /** The response was given up, so their place may get other bytes. */
   isAbandoned = false;
 
-  constructor(file: MemoryFile, position: number, length: number) {
-    this.file = file;
-    this.#position = position;
+  constructor(kernel: Kernel, length: number) {
+    this.kernel = kernel;
     this.length = length;
   }
 
   /** Lends the bytes from `from` on to a socket. @returns how many it took */
+  abstract sendTo(socketFd: number, from: number): number;
+
+  /** Fills `target` with the bytes from `from` on, and returns it. @throws what the system says */
+  abstract copy(from: number, target: Buffer): Buffer;
+}
+
+/** Checked bytes in a {@link MemoryFile}. */
+export class SlotBytes extends FileBytes {
+  /** What a client that does not read costs. */
+  readonly copiedBytes = 16 * 1024;
+  readonly #file: MemoryFile;
+  readonly #position: number;
+
+  constructor(file: MemoryFile, position: number, length: number) {
+    super(file.kernel, length);
+    this.#file = file;
+    this.#position = position;
+  }
+
   sendTo(socketFd: number, from: number): number {
-    const { kernel, fd, figures } = this.file;
-    const count = kernel.sendfile(socketFd, fd, this.#position + from, this.length - from);
+    const { fd, figures } = this.#file;
+    const count = this.kernel.sendfile(socketFd, fd, this.#position + from, this.length - from);
     if (count <= 0) return 0;
     figures.lentBytes += count;
     return count;
   }
 
-  /** Fills `target` with the bytes from `from` on, and returns it. @throws what the system says */
   copy(from: number, target: Buffer): Buffer {
-    const count = readSync(this.file.fd, target, 0, target.length, this.#position + from);
+    const count = readSync(this.#file.fd, target, 0, target.length, this.#position + from);
     if (count < target.length) throw new Error('the file in memory has lost bytes');
     return target;
   }

@@ -18,9 +18,6 @@ interface Internals {
 
 type Done = (error?: Error | null) => void;
 
-/** What a client that does not read costs. */
-const WAITING_BYTES = 16 * 1024;
-
 /** False with TLS: the descriptor is below the encryption. */
 export function takesFiles(socket: Socket): boolean {
   return (socket as Internals).encrypted !== true;
@@ -32,7 +29,7 @@ export function takesFiles(socket: Socket): boolean {
  */
 export function sendFile(socket: Socket, head: string, bytes: FileBytes, done: Done): void {
   const fd = head === '' ? undefined : idleDescriptor(socket);
-  const sentCount = fd === undefined ? 0 : Math.max(0, bytes.file.kernel.sendMore(fd, head));
+  const sentCount = fd === undefined ? 0 : Math.max(0, bytes.kernel.sendMore(fd, head));
   if (sentCount < head.length) socket.write(head.slice(sentCount), 'latin1');
   sendFrom(socket, bytes, 0, done);
 }
@@ -46,7 +43,7 @@ function sendFrom(socket: Socket, bytes: FileBytes, from: number, done: Done): v
     process.nextTick(done);
     return;
   }
-  const end = Math.min(bytes.length, position + WAITING_BYTES);
+  const end = Math.min(bytes.length, position + bytes.copiedBytes);
   try {
     socket.write(bytes.copy(position, Buffer.allocUnsafe(end - position)), (error) => {
       if (error || end === bytes.length) done(error);
