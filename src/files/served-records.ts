@@ -22,20 +22,35 @@ export interface ServedRecordsOptions {
 /** Takes a few milliseconds of the main thread. */
 const PAGE_COUNT = 200;
 const PAUSE_MS = 10;
+/** With fewer small files, the first reads are over before a warm-up would pay. */
+const MANY_COUNT = 2000;
+const SMALL_MAX_BYTES = 256 * 1024;
+const SAMPLE_COUNT = 32;
+const QUIET_MS = 200;
 
 export class ServedRecords {
   readonly #options: ServedRecordsOptions;
   #timer: Timer | undefined;
   /** Number of the newest walk through the catalogue; earlier ones end. */
   #walk = 0;
+  #onMany: ((paths: readonly string[]) => void) | undefined;
+  #smallCount = 0;
+  readonly #samples: string[] = [];
+  #quiet: Timer | undefined;
 
   constructor(options: ServedRecordsOptions) {
     this.#options = options;
   }
 
+  /** Calls `listener` once, with some of them, when many small files have come and no more follow. */
+  onManyFiles(listener: (paths: readonly string[]) => void): void {
+    this.#onMany = listener;
+  }
+
   /** These records are in the catalogue from now on. */
   stored(records: readonly FileRecord[]): void {
     for (const record of this.#served(records)) this.#options.shared.put(record);
+    this.#count(records);
   }
 
   /** A read found this file. @param learned attributes that its record may lack */
@@ -60,6 +75,22 @@ export class ServedRecords {
   close(): void {
     this.#walk++;
     this.#timer?.cancel();
+    this.#quiet?.cancel();
+  }
+
+  #count(records: readonly FileRecord[]): void {
+    const listener = this.#onMany;
+    if (!listener) return;
+    for (const { path, sizeBytes } of records) {
+      const isSmall = sizeBytes > 0 && sizeBytes <= SMALL_MAX_BYTES;
+      if (isSmall) this.#samples[this.#smallCount++ % SAMPLE_COUNT] = path;
+    }
+    if (this.#smallCount < MANY_COUNT) return;
+    this.#quiet?.cancel();
+    this.#quiet = this.#options.clock.setTimer(QUIET_MS, () => {
+      this.#onMany = undefined;
+      listener(this.#samples);
+    });
   }
 
   #next(walk: number, after: string | undefined): void {
@@ -78,6 +109,7 @@ export class ServedRecords {
       page = await catalog.scan(request).catch(() => []);
       return walk === this.#walk ? this.#served(page) : [];
     });
+    if (walk === this.#walk) this.#count(page);
     const last = page.at(-1);
     if (walk === this.#walk && last && page.length === PAGE_COUNT) this.#next(walk, last.path);
   }

@@ -166,6 +166,8 @@ export interface ThreadEngine {
 export interface ThreadReport extends OwnReads {
   /** Requests of guests that the main thread has not seen, for its metrics. */
   readonly requests: readonly CountedRequests[];
+  /** Reads of a warm-up that has ended. They are in no other count. */
+  readonly warmUpCount?: number;
 }
 
 export interface CountedRequests {

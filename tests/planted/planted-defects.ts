@@ -560,6 +560,14 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     tests: ['serve/io/threads/sending/sender.test.js'],
   },
   {
+    name: 'sending: bytes of one reader stay in the pipe for the next one',
+    breaks: 'S1',
+    file: 'serve/io/threads/sending/relay-pipe.ts',
+    find: 'if (bytes.leftBytes > 0) bytes.copy(0, Buffer.allocUnsafe(bytes.leftBytes));',
+    replace: '',
+    tests: ['serve/io/threads/sending/relay-pipe.test.js'],
+  },
+  {
     name: 'read: a hot copy is never let go of',
     breaks: 'rules',
     file: 'files/hot-copies.ts',

@@ -109,7 +109,8 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
         return { data: threadData(context, segments), onLost };
       },
     },
-    onReport: ({ entries, entryBytes, distant, requests }) => {
+    onReport: ({ entries, entryBytes, distant, requests, warmUpCount }) => {
+      if (warmUpCount) logger.debug('a serving thread is warmed up', { readCount: warmUpCount });
       for (const { seconds: all, ...request } of requests) {
         for (const seconds of all) metrics.httpRequest({ ...request, seconds });
       }
@@ -136,7 +137,7 @@ function s3ThreadCount(
 
 /** Tells the threads about mounts, about the owners of files, whom they ask by themselves, and clients. */
 function tellThreads(
-  { local, cluster, loaded, access }: Context,
+  { local, cluster, loaded, access, served }: Context,
   server: AnswerServer,
   authenticator: Authenticator,
 ): void {
@@ -148,14 +149,22 @@ function tellThreads(
   });
   let clients = clientsOf(0);
   let told: { readonly view: string; readonly members: unknown } | undefined;
-  const tell = (): void => {
+  const send = (warmUpPaths?: readonly string[]): void => {
     const { view } = local.shared;
     told = { view, members: state.current.members };
     const owners = ring.firstOwners(endpointOf);
     const { mounts } = local.stores;
     const news: OthersNews = { mounts, owners, token: local.peerReads.token(), view, clients };
-    server.tell(news);
+    server.tell({ ...news, warmUpPaths });
   };
+  const tell = (): void => {
+    send();
+  };
+  served.onManyFiles((paths) => {
+    send(paths);
+    // Threads that start later get the last news, and clients at once.
+    send();
+  });
   state.onChange(({ members }) => {
     if (told?.members !== members || told.view !== local.shared.view) tell();
   });

@@ -1,8 +1,10 @@
 /** A thread that serves clients: the engine, its doors, and the server. */
+import { setTimeout as delay } from 'node:timers/promises';
 import { workerData } from 'node:worker_threads';
 import type { Principal } from '../../access/principal.ts';
 import { SilentPeers } from '../../data/silent-peers.ts';
 import type { FileRequest } from '../../files/door.ts';
+import { keyOf } from '../../files/segment-slice.ts';
 import { ThreadFiles } from '../../files/thread-files.ts';
 import { threadBatchBody, type BatchOrder } from '../../http/doors/batch.ts';
 import {
@@ -16,7 +18,7 @@ import { bucketsOf } from '../../s3/buckets.ts';
 import { ObjectDoor } from '../../s3/object-door.ts';
 import type { AnswerOptions } from '../../serve/io/threads/clients/answer-messages.ts';
 import { Answering } from '../../serve/io/threads/clients/answering.ts';
-import type { GuestClient, RequestHead, ThreadEngine } from '../../serve/own-answers.ts';
+import type { GuestClient, ReadPlan, RequestHead, ThreadEngine } from '../../serve/own-answers.ts';
 import { isAtOrBelow } from '../../ufs/path.ts';
 import { systemClock } from '../system.ts';
 import { openSharedCache, type SharedCache } from './shared-cache.ts';
@@ -41,6 +43,8 @@ export interface OthersNews {
   readonly view: string;
   /** Who may ask; `number` counts the changes of the access file. */
   readonly clients?: Clients;
+  /** Small files with which the thread is to warm up. */
+  readonly warmUpPaths?: readonly string[] | undefined;
 }
 
 interface Clients extends S3Clients {
@@ -48,6 +52,9 @@ interface Clients extends S3Clients {
   /** As {@link ThreadDoors.principals}. */
   readonly principals: ReadonlyMap<string, Principal> | undefined;
 }
+
+const WARM_UP_ATTEMPT_COUNT = 5;
+const WARM_UP_RETRY_MS = 1000;
 
 const data = workerData as AnswerOptions & S3ThreadData;
 const { files: sourceFiles, records, segments } = openSharedCache(data, data.openFileMaxCount);
@@ -100,6 +107,7 @@ const engine: ThreadEngine = {
     others = news as OthersNews;
     ({ mounts } = others);
     buckets = bucketsOf(mounts);
+    if (others.warmUpPaths) void warmUp(others.warmUpPaths);
   },
   onAdvice: (advice) => {
     doors.advise(advice as RepositoryAdvice);
@@ -110,4 +118,40 @@ const engine: ThreadEngine = {
     return count === 0 ? undefined : report;
   },
 };
-new Answering(data, { engine, files: sourceFiles }).listen();
+const answering = new Answering(data, { engine, files: sourceFiles });
+answering.listen();
+
+/** Through a door of its own, which only the thread itself reaches. No other peer is asked. */
+async function warmUp(paths: readonly string[]): Promise<void> {
+  const anyone = new Authenticator({ accessKeys: new Map(), allowsAnonymous: true, wallMs: nowMs });
+  const door = new ObjectDoor({ buckets: () => buckets, authenticator: anyone, domain: undefined });
+  const planOf = (head: RequestHead): ReadPlan | undefined => {
+    try {
+      const request = door.match(head);
+      const plan = request && files.plan(request);
+      return plan && !('endpoint' in plan) ? plan : undefined;
+    } catch {
+      return undefined;
+    }
+  };
+  // After a start the index may be read still, and a change of the ring takes the records away.
+  for (let attempt = 0; attempt < WARM_UP_ATTEMPT_COUNT; attempt++) {
+    await delay(attempt * WARM_UP_RETRY_MS, undefined, { ref: false });
+    if (await answering.warmUp(paths.filter(isOneSegmentHere).flatMap(targetsOf), planOf)) return;
+  }
+}
+
+function isOneSegmentHere(path: string): boolean {
+  const record = records.find(path);
+  if (!record || record.sizeBytes > record.segmentSizeBytes) return false;
+  const segment = segments.open(keyOf({ record, index: 0 }));
+  segment?.close();
+  return segment !== undefined;
+}
+
+/** Where the S3 port serves the file: at one target, or at none. */
+function targetsOf(path: string): string[] {
+  return [...buckets.values()].flatMap(({ name, mounts: [{ base = '' } = {}] }) =>
+    path.startsWith(base) ? [`/${name}/${encodeURIComponent(path.slice(base.length))}`] : [],
+  );
+}

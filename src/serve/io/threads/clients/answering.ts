@@ -10,10 +10,18 @@ import { SHORT_RANGE_TIMEOUT_MS } from '../../../../data/io/data-endpoint.ts';
 import { PeerConnections } from '../../../../data/io/peer-connections.ts';
 import type { PeerRead } from '../../../../data/io/peer-read.ts';
 import { NICENESS, lowerPriority } from '../../../../data/io/thread-priority.ts';
-import type { InnerRequest, ProducedBody, ThreadEngine } from '../../../own-answers.ts';
+import type {
+  InnerRequest,
+  ProducedBody,
+  ReadPlan,
+  RequestHead,
+  ThreadEngine,
+} from '../../../own-answers.ts';
 import type { CloseOrder, ThreadNews } from '../../serving-thread.ts';
 import { HotBlocks, HOT_AGE_MS } from '../sending/hot-blocks.ts';
 import { RelayPipe } from '../sending/relay-pipe.ts';
+import type { ClientResponse } from './client-response.ts';
+import { warmUp } from './warm-up.ts';
 import { SendBuffers } from '../sending/send-buffers.ts';
 import { SourceFiles } from '../sending/source-files.ts';
 import {
@@ -54,6 +62,8 @@ export class Answering {
   #lastId = 0;
   #checking: NodeJS.Timeout | undefined;
   #isClosing = false;
+  /** Set during a warm-up. The first read of a client aborts it: real reads do the same. */
+  #warmUp: AbortController | undefined;
 
   /** @param given.engine absent: the main thread responds to everything */
   constructor(
@@ -115,6 +125,44 @@ export class Answering {
     });
   }
 
+  /**
+   * Reads these targets from this cache again and again, unless a client has come; see `warm-up.ts`.
+   * The reads count for no metric and no eviction.
+   * @returns false if the targets could not be read
+   */
+  async warmUp(
+    targets: readonly string[],
+    planOf: (head: RequestHead) => ReadPlan | undefined,
+  ): Promise<boolean> {
+    if (this.#underWay > 0 || this.#isClosing) return true;
+    if (targets.length === 0) return false;
+    this.#report();
+    const running = (this.#warmUp = new AbortController());
+    const { signal } = running;
+    const { hot } = this.#parts;
+    hot.isPaused = true;
+    signal.addEventListener('abort', () => {
+      this.#warmUp = undefined;
+      hot.isPaused = false;
+      this.#engine?.takeReport();
+    });
+    let isRead = true;
+    const respond = (head: RequestHead, response: ClientResponse): void => {
+      const plan = planOf(head);
+      const onForward = (): void => {
+        isRead = false;
+        response.destroy();
+      };
+      if (plan) this.#ownExchanges.run(response, plan, { onForward });
+      else onForward();
+    };
+    const warmUpCount = await warmUp({ targets, respond, signal });
+    running.abort();
+    const none = { entries: new Uint32Array(), entryBytes: 0, distant: [], requests: [] };
+    this.#tell({ kind: 'report', report: { ...none, warmUpCount } });
+    return isRead;
+  }
+
   /** Runs only while there are connections or requests, so that an idle thread sleeps. */
   #watch(): void {
     if (this.#checking) return;
@@ -156,6 +204,7 @@ export class Answering {
     const { head, body, response, guest, rules } = request;
     const planned = body ? undefined : this.#engine?.plan(head, guest);
     if (planned) {
+      this.#warmUp?.abort();
       this.#ownExchanges.run(response, planned.plan, {
         onForward: (resumed) => this.#forward({ ...request, resumed }),
         onDone: planned.onDone,
@@ -174,6 +223,7 @@ export class Answering {
   }
 
   #produce(order: unknown, outerId: number): ProducedBody {
+    this.#warmUp?.abort();
     if (!this.#engine) throw new Error('this thread has no engine');
     const waiting: (() => void)[] = [];
     let runningCount = 0;
@@ -221,6 +271,7 @@ export class Answering {
         break;
       case 'close':
         this.#isClosing = true;
+        this.#warmUp?.abort();
         this.#ports.close();
         this.#endIfDone();
         break;
@@ -260,6 +311,7 @@ export class Answering {
   }
 
   #report(): void {
+    if (this.#warmUp) return;
     const report = this.#engine?.takeReport();
     if (report) this.#tell({ kind: 'report', report });
   }

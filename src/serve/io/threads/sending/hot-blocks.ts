@@ -70,6 +70,8 @@ export interface HotPiece {
 }
 
 export class HotBlocks {
+  /** While it is set, no block comes in. */
+  isPaused = false;
   readonly #maxBytes: () => number;
   readonly #keepsAny: boolean;
   readonly #files = new Map<string, HotFile>();
@@ -142,7 +144,7 @@ export class HotBlocks {
    * @param start of the blocks, relative to the segment.
    */
   offer(range: ServedRange, start: number, blocks: Buffer): void {
-    if (!this.#keepsAny) return;
+    if (!this.#keepsAny || this.isPaused) return;
     if (!this.#seen.isAgain(range.path, range.offset + start, range.generation)) return;
     if (++this.#repeatedCount % READS_PER_ADMISSION !== 0) return;
     for (let at = 0; at < blocks.length; at += CHECKSUM_BLOCK_BYTES) {

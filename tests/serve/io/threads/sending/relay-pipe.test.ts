@@ -29,7 +29,9 @@ async function stageOf(t: ExecutionContext, sentBytes = Infinity) {
     counts.connections++;
     socket.on('data', (request: Buffer) => {
       const body = BYTES.subarray(Number(/&o=(\d+)/.exec(String(request))?.[1]));
-      socket.write(`HTTP/1.1 200 OK\r\ncontent-length: ${body.length}\r\nx-ringload-crc32c: 1\r\n\r\n`);
+      socket.write(
+        `HTTP/1.1 200 OK\r\ncontent-length: ${body.length}\r\nx-ringload-crc32c: 1\r\n\r\n`,
+      );
       if (sentBytes < body.length) socket.end(body.subarray(0, sentBytes));
       else socket.write(body);
     });
