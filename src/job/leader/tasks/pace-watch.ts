@@ -219,6 +219,11 @@ interface Work extends Amount {
 const NO_WORK: Work = { busyMs: 0, bytes: 0, count: 0 };
 /** Each new answer reduces the weight of earlier ones to this share, so about ten answers count. */
 const WEIGHT_KEPT = 0.9;
+/**
+ * Answers that come together count as one for each such time that they took. A group of small objects
+ * may follow another one at once, and then says little about the rate.
+ */
+const ANSWER_MIN_MS = 100;
 
 /** What an owner stored recently, and how long that took. */
 class RecentWork {
@@ -254,7 +259,7 @@ class RecentWork {
 
   get sum(): Work {
     const [earlier, latest] = [this.#earlier, this.#latest];
-    const kept = WEIGHT_KEPT ** latest.count;
+    const kept = WEIGHT_KEPT ** Math.min(latest.count, Math.max(1, latest.busyMs / ANSWER_MIN_MS));
     return {
       busyMs: earlier.busyMs * kept + latest.busyMs,
       bytes: earlier.bytes * kept + latest.bytes,

@@ -184,3 +184,22 @@ test('pace: no more are slow than keep pace', (t) => {
   for (let nowMs = 2_000; nowMs <= 20_000; nowMs += 1_000) watch.judge(loads, nowMs);
   t.is(peers.filter((peer) => watch.isSlow(peer)).length, 2);
 });
+
+test('pace: a group that comes right after another says little about the rate of its owner', (t) => {
+  const watch = new PaceWatch({ slowAfterMs: 1_000 });
+  const group = (owner: PeerId, nowMs: number): void => {
+    for (let count = 0; count < 128; count++) answer(watch, owner, { nowMs });
+  };
+  watch.begin(A, 0);
+  watch.begin(B, 0);
+  for (let nowMs = 1_000; nowMs <= 8_000; nowMs += 1_000) {
+    group(A, nowMs);
+    group(B, nowMs);
+  }
+  group(B, 8_010);
+  const load = { oldestSentMs: 0, bytes: 100_000, count: 1_000 };
+  const loads = new Map([A, B].map((owner) => [owner, load]));
+  watch.judge(loads, 8_100);
+  watch.judge(loads, 8_200);
+  t.false(watch.isSlow(A));
+});
