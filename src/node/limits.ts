@@ -8,7 +8,7 @@ import { MIB } from '../base/units.ts';
  * Many small segments are loaded at the same time, because their speed depends on round trips, not
  * on bytes.
  */
-const SMALL_TASK_FACTOR = 32;
+const SMALL_TASK_FACTOR = 24;
 /** Smaller segments are complete before another owner could follow their fetch. */
 const FOLLOW_MIN_BYTES = MIB;
 /** The segment length for which `load.concurrency` is defined. */

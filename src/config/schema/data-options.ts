@@ -332,7 +332,7 @@ export const load = z.strictObject({
   }),
   windowTasks: integer({
     description: 'Most unfinished tasks at one owner.',
-    default: 1_024,
+    default: 512,
     min: 1,
     max: 100_000,
   }),
