@@ -10,7 +10,7 @@ import { parseDurationMs } from '../base/units.ts';
 import type { RingloadClient } from './client/client.ts';
 import { DEFAULT_PEER, parsePeers } from './client/peer-list.ts';
 import { systemWords } from './format.ts';
-import type { CommandInput } from './command.ts';
+import type { CommandInput } from './input.ts';
 import type { Terminal } from './terminal.ts';
 
 /** Most calls take milliseconds; the default allows for an election and a busy leader. */

@@ -4,13 +4,8 @@
  */
 import { Command, CommanderError, Option } from 'commander';
 import { invalidArgument, type RingloadError, toRingloadError } from '../base/errors.ts';
-import {
-  CommandInput,
-  type CommandSpec,
-  type OptionSpec,
-  OUTPUT_OPTIONS,
-  PEER_OPTIONS,
-} from './command.ts';
+import { type CommandSpec, type OptionSpec, OUTPUT_OPTIONS, PEER_OPTIONS } from './command.ts';
+import { CommandInput } from './input.ts';
 import { CliContext } from './context.ts';
 import { printable } from './format.ts';
 import { commonOptions, helpText } from './help.ts';

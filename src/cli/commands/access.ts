@@ -8,7 +8,7 @@ import { invalidArgument, RingloadError, toRingloadError } from '../../base/erro
 import { exists, readPrivateFile } from '../../config/sources/files.ts';
 import type { CliContext } from '../context.ts';
 import { systemWords } from '../format.ts';
-import type { CommandInput } from '../command.ts';
+import type { CommandInput } from '../input.ts';
 
 const TOKEN_BYTES = 32;
 const KEY_ID_BYTES = 9;

@@ -4,7 +4,7 @@ import type { PeerId } from '../../base/ids.ts';
 import type { Amount, CheckedFile, CheckReport, FreeReport } from '../../cached/report.ts';
 import type { RuleAnswer, RuleRequest } from '../client/answers.ts';
 import type { RingloadClient } from '../client/client.ts';
-import { type CommandInput, withoutSlash } from '../command.ts';
+import { type CommandInput, withoutSlash } from '../input.ts';
 import type { CliContext } from '../context.ts';
 import {
   type Field,

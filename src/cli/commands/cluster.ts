@@ -15,7 +15,7 @@ import {
   formatRate,
   formatSize,
 } from '../format.ts';
-import type { CommandInput } from '../command.ts';
+import type { CommandInput } from '../input.ts';
 import type { CliContext } from '../context.ts';
 import { didYouMean } from '../../config/nearest.ts';
 

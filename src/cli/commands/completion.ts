@@ -4,7 +4,8 @@
  * they always match the program.
  */
 import { invalidArgument } from '../../base/errors.ts';
-import type { CommandInput, CommandSpec, OptionSpec } from '../command.ts';
+import type { CommandSpec, OptionSpec } from '../command.ts';
+import type { CommandInput } from '../input.ts';
 import type { CliContext } from '../context.ts';
 import { commonOptions } from '../help.ts';
 import { didYouMean } from '../../config/nearest.ts';

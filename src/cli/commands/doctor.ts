@@ -13,7 +13,7 @@ import type { RingloadClient } from '../client/client.ts';
 import type { CliContext } from '../context.ts';
 import { formatDuration, plural, printable, systemWords } from '../format.ts';
 import { TAR } from '../../http/doors/batch-formats.ts';
-import type { CommandInput } from '../command.ts';
+import type { CommandInput } from '../input.ts';
 
 /** A check with the peers that have the same result. */
 export interface FoundCheck extends Omit<CheckResult, 'path'> {

@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { invalidArgument, RingloadError } from '../../base/errors.ts';
 import type { CliContext } from '../context.ts';
 import { formatCount, plural, printable } from '../format.ts';
-import type { CommandInput } from '../command.ts';
+import type { CommandInput } from '../input.ts';
 import { findJob } from './job.ts';
 import type { EventFilter, RingloadClient } from '../client/client.ts';
 import { discard, linesOf } from '../client/exchange.ts';

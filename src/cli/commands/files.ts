@@ -15,7 +15,7 @@ import {
   makeFolder,
   openContent,
 } from '../client/content.ts';
-import { type CommandInput, withoutSlash } from '../command.ts';
+import { type CommandInput, withoutSlash } from '../input.ts';
 import type { CliContext } from '../context.ts';
 import { explainFile } from '../explain.ts';
 import {

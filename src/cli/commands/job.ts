@@ -22,7 +22,7 @@ import {
   formatDuration,
   formatPercent,
 } from '../format.ts';
-import { type CommandInput, withoutSlash } from '../command.ts';
+import { type CommandInput, withoutSlash } from '../input.ts';
 import type { CliContext } from '../context.ts';
 import { jobReportLines, loadedText } from '../job-report.ts';
 import { didYouMean } from '../../config/nearest.ts';

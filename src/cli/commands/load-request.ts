@@ -7,7 +7,8 @@ import { invalidArgument } from '../../base/errors.ts';
 import { refuseWildcard } from '../../job/spec/canonical-path.ts';
 import { JOB_LIMITS } from '../../job/spec/spec.ts';
 import type { LoadSource, SubmitRequest } from '../client/client.ts';
-import { type CommandInput, type OptionSpec, withoutSlash } from '../command.ts';
+import type { OptionSpec } from '../command.ts';
+import { type CommandInput, withoutSlash } from '../input.ts';
 import { FILTER_OPTIONS, filtersOf, sourceOf } from './load-source.ts';
 import { parseTimeoutMs } from '../context.ts';
 

@@ -11,7 +11,8 @@ import { JOB_LIMITS, JOB_PRIORITIES } from '../../job/spec/spec.ts';
 import { canonicalPaths } from '../../job/spec/spec-paths.ts';
 import type { LoadSource, SubmitRequest } from '../client/client.ts';
 import { systemWords } from '../format.ts';
-import { type CommandInput, flagName, type OptionSpec, withoutSlash } from '../command.ts';
+import type { OptionSpec } from '../command.ts';
+import { type CommandInput, flagName, withoutSlash } from '../input.ts';
 import { globSource } from '../../job/spec/glob.ts';
 
 export interface NamedSource {

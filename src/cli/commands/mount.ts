@@ -5,7 +5,7 @@ import { formatMountSettings, splitMount } from '../../config/schema/list-items.
 import type { MountList, MountRecord, MountView } from '../../http/services.ts';
 import type { CliContext } from '../context.ts';
 import { formatCount, type NameOf, peerNames, plural, printable, tableLines } from '../format.ts';
-import { type CommandInput, withoutSlash } from '../command.ts';
+import { type CommandInput, withoutSlash } from '../input.ts';
 
 /** The settings are arguments of their own, or follow the path as in `serve --mount`. */
 function requestOf({ args: [mount = '', ...more] }: CommandInput) {

@@ -2,7 +2,7 @@
 import { invalidArgument } from '../../base/errors.ts';
 import { once } from 'node:events';
 import { parseBytes } from '../../base/units.ts';
-import type { CommandInput } from '../command.ts';
+import type { CommandInput } from '../input.ts';
 import type { CliContext } from '../context.ts';
 
 const PORT_DEFAULT = 9000;

@@ -12,7 +12,8 @@ import { PRESET_NAMES } from '../../config/schema/presets.ts';
 import { checkTlsFiles } from '../../config/trust.ts';
 import type { CliContext } from '../context.ts';
 import { printable, tableLines } from '../format.ts';
-import type { CommandInput, OptionSpec } from '../command.ts';
+import type { OptionSpec } from '../command.ts';
+import type { CommandInput } from '../input.ts';
 import { packageVersion } from './version.ts';
 
 const GENERAL_OPTIONS: readonly OptionSpec[] = [
