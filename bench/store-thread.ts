@@ -25,6 +25,7 @@ export async function run(args: readonly string[]): Promise<void> {
   const [first = [], ...rounds] = await measureTransfers({
     sizeBytes,
     objectCount,
+    withLoad: true,
     roundCount: 1 + Number(values.rounds),
     env: { ...DEFAULT_TIMERS, RINGLOAD_CACHE_REGION_SIZE_BYTES: '' },
     ...(program !== undefined && { program }),

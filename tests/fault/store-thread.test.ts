@@ -17,8 +17,8 @@ import { TestHub } from '../support/test-hub.ts';
 
 const onLinux = requires(process.platform === 'linux' ? undefined : 'Linux');
 
-/** A main thread that moves the bytes has 0.3 to 0.55 of the processor time. */
-const MAIN_MAX_SHARE = 0.25;
+/** A main thread that moves the bytes has 0.3 or more of the processor time. */
+const MAIN_MAX_SHARE = 0.2;
 
 onLinux('store thread: the main thread has a small share of every transfer', async (t) => {
   const [, ...rounds] = await measureTransfers({

@@ -28,6 +28,8 @@ export interface TransferOptions {
   /** Of each transfer, 16 at a time. Default 1; with more, the hub is left out. */
   readonly objectCount?: number;
   readonly roundCount: number;
+  /** Adds a job. Its listing and its log entries cost the main thread time that no byte causes. */
+  readonly withLoad?: boolean;
   readonly program?: string;
   readonly env?: Readonly<Record<string, string | number>>;
 }
@@ -37,7 +39,7 @@ const TICKS_PER_SECOND = 100;
 
 /** @returns the costs of each round. The first round includes the start of threads. */
 export async function measureTransfers(options: TransferOptions): Promise<TransferCost[][]> {
-  const { sizeBytes, objectCount = 1, roundCount, ...peerOptions } = options;
+  const { sizeBytes, objectCount = 1, roundCount, withLoad = false, ...peerOptions } = options;
   const rounds = Array.from({ length: roundCount }, (_, round) => `r${round}`);
   const bytes = Buffer.alloc(sizeBytes, randomBytes(100_003));
   const sum = crc32(bytes);
@@ -110,8 +112,13 @@ export async function measureTransfers(options: TransferOptions): Promise<Transf
       await text('PUT', `bucket/c${name}`, undefined, { 'x-amz-copy-source': `data/p${name}` });
       assert.equal(bucket.sums.get(`c${name}`), sum);
     }),
-    'load from file://': (round) => load(`file://${data}/${round}`),
-    ...(objectCount === 1 && { 'load from the hub': (round) => load(`hf://org/model/${round}`) }),
+    'first read from file://': each((name) => get(`data/p${name}`)),
+    ...(objectCount === 1 && {
+      'first read from the hub': async (round) => {
+        assert.equal(crc32(await peer.api.readFile(`hf://org/model/${round}`)), sum);
+      },
+    }),
+    ...(withLoad && { 'load from file://': (round) => load(`file://${data}/${round}`) }),
     'read past the caches': each(() => get('past/file')),
   };
   const costs: TransferCost[][] = [];
