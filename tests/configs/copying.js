@@ -3,7 +3,7 @@ export default {
   files: [
     'build/tests/serve/**/!(kernel|sender).test.js',
     'build/tests/s3/{known-objects*,distant}.test.js',
-    'build/tests/fault/{reuse,cache}.test.js',
+    'build/tests/fault/{reuse,cache,doors}.test.js',
   ],
   require: ['./build/tests/support/without-kernel.js'],
   environmentVariables: { FAULT_SENDFILE: 'off' },
