@@ -268,7 +268,7 @@ export class HttpExchange implements SendOutlet {
     try {
       const body = open();
       for await (const chunk of body) {
-        if (!(await this.#sendProduced(chunk))) return;
+        if (!(await this.#sendProduced(chunk, sentBytes))) return;
         sentBytes += chunk.length;
         body.recycle?.(chunk);
       }
@@ -280,7 +280,7 @@ export class HttpExchange implements SendOutlet {
   }
 
   /** False: the client is gone. */
-  #sendProduced(chunk: Uint8Array): Promise<boolean> {
+  #sendProduced(chunk: Uint8Array, earlierBytes: number): Promise<boolean> {
     if (this.#isOver) return Promise.resolve(false);
     return new Promise((resolve) => {
       this.#stop = () => {
@@ -289,6 +289,8 @@ export class HttpExchange implements SendOutlet {
       this.#watch();
       this.write(Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length), (error) => {
         if (this.#sentBytes !== this.#head?.length) this.#response.socket?.setTimeout(0);
+        // The response closes next, and the main thread would take that for a client that has left.
+        else if (!error) this.#ended({ sentBytes: earlierBytes + chunk.length });
         resolve(!error);
       });
     });
