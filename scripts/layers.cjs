@@ -68,7 +68,7 @@ const GROUPS = {
   },
   files: {
     core: true,
-    imports: ['base', 'access', 'cache', 'ufs', 'data', 'serve/own-answers.ts'],
+    imports: ['base', 'access', 'cache', 'ufs', 'data', 'serve/read-plan.ts'],
   },
   repair: {
     core: true,
@@ -144,7 +144,7 @@ const GROUPS = {
       'job/spec/spec-spellings.ts',
       'files/door.ts',
       'files/gatherer.ts',
-      'serve/own-answers.ts',
+      'serve/read-plan.ts',
       'ufs/hub-path.ts',
       'ufs/under-store.ts',
       'ufs/browse.ts',
@@ -161,7 +161,7 @@ const GROUPS = {
       'data/pieces.ts',
       'files/door.ts',
       'types:data',
-      'serve/own-answers.ts',
+      'serve/read-plan.ts',
       'types:files',
       'ufs/browse.ts',
       'ufs/path.ts',

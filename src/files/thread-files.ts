@@ -29,7 +29,7 @@ import {
   type PeerFailure,
   type PeerPart,
   type ReadPlan,
-} from '../serve/own-answers.ts';
+} from '../serve/read-plan.ts';
 import type { FileRequest } from './door.ts';
 import { keyOf } from './segment-slice.ts';
 

@@ -6,7 +6,7 @@ import type { IncomingMessage, ServerOptions, ServerResponse } from 'node:http';
 import { randomUUID } from 'node:crypto';
 import type { Duplex } from 'node:stream';
 import { sendLastAnswer, type UnreadClient } from '../base/http/closing.ts';
-import type { PortRules } from '../serve/own-answers.ts';
+import type { PortRules } from '../serve/read-plan.ts';
 import { PROBLEM_TYPE, problemOf, RefusedRequest, RETRY_AFTER_S, type Problem } from './problem.ts';
 import { JSON_TYPE } from './reply.ts';
 

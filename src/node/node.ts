@@ -30,7 +30,7 @@ import { openRepairParts } from './parts/repair-parts.ts';
 import { openNames } from './parts/name-parts.ts';
 import type { ReplicatedState } from '../member/replicated-state.ts';
 import { openServices } from './parts/service-parts.ts';
-import { openClientThreads } from './ports/s3-port.ts';
+import { openClientThreads } from './ports/client-threads.ts';
 import { openTls } from './ports/tls.ts';
 import { openWorkerPort } from './ports/worker-port.ts';
 import { openWriteNotifier } from './parts/write-parts.ts';

@@ -6,7 +6,7 @@ import { parseRange } from '../base/http/byte-range.ts';
 import { HeaderMap, type Field } from '../base/http/header-map.ts';
 import type { DescribedFile } from '../cache/file-catalog.ts';
 import type { FileRequest } from '../files/door.ts';
-import type { RequestHead } from '../serve/own-answers.ts';
+import type { RequestHead } from '../serve/read-plan.ts';
 import { principalOf, type Authenticator } from './authenticator.ts';
 import { pathOf, type Bucket } from './buckets.ts';
 import { commonHeaders, newRequestId } from './message.ts';

@@ -14,7 +14,7 @@ export const CI_ONLY = [
   's3/distant',
   's3/sigv4',
   's3/writes/object-writes',
-  'serve/io/answer-server',
+  'serve/io/client-server',
   'sim/raft/planted-bugs',
   'support-tests/*',
   'tooling/{bench,layers,lint,local-cluster,run-tests}',

@@ -16,11 +16,11 @@ import type { FileSegmentStore } from '../../src/cache/io/file-segment-store.ts'
 import { LevelFileCatalog } from '../../src/cache/io/catalogue/level-file-catalog.ts';
 import { openFileSegmentStore } from '../../src/cache/io/open-file-segment-store.ts';
 import { Checksummer } from '../../src/data/io/checksummer.ts';
-import { type AnswerServer, startAnswerServer } from '../../src/serve/io/answer-server.ts';
+import { type AnswerServer, startAnswerServer } from '../../src/serve/io/client-server.ts';
 import { allHotFigures, hotMemory } from '../../src/serve/hot-memory.ts';
-import type { OwnReads } from '../../src/serve/own-answers.ts';
+import type { OwnReads } from '../../src/serve/read-plan.ts';
 import { SegmentLoader } from '../../src/data/segment-loader.ts';
-import type { OthersNews } from '../../src/node/ports/s3-thread.ts';
+import type { OthersNews } from '../../src/node/ports/engine-thread.ts';
 import { FileReader } from '../../src/files/file-reader.ts';
 import { ServedRecords } from '../../src/files/served-records.ts';
 import type { ReadNetwork, ReadPlacement } from '../../src/files/read-network.ts';
@@ -191,7 +191,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
       peers: { ...PATIENT_SERVER.peers, token: () => TOKEN, socketMaxCount: 16, shortMaxMs },
       ...{ hot: this.memory, threadMaxCount: this.#threadMaxCount, busyShare: 0 },
       thread: {
-        file: new URL('../../src/node/ports/s3-thread.js', import.meta.url),
+        file: new URL('../../src/node/ports/engine-thread.js', import.meta.url),
         share: () => {
           const segments = store.shareWithThread();
           const who = {

@@ -8,7 +8,7 @@ import type { Field } from '../../src/base/http/header-map.ts';
 import { ManualClock } from '../support/memory/manual-clock.ts';
 import { silentLogger } from '../../src/base/logger.ts';
 import type { ObjectAttributes } from '../../src/base/object-attributes.ts';
-import { type AnswerServer, startAnswerServer } from '../../src/serve/io/answer-server.ts';
+import { type AnswerServer, startAnswerServer } from '../../src/serve/io/client-server.ts';
 import { AttributeBook } from '../../src/s3/objects.ts';
 import { Authenticator } from '../../src/s3/authenticator.ts';
 import { newRunningSum } from '../../src/s3/io/running-sums.ts';

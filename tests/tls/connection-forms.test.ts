@@ -6,7 +6,7 @@ import { text } from 'node:stream/consumers';
 import { connect, type TLSSocket } from 'node:tls';
 import test, { type ExecutionContext } from 'ava';
 import type { TlsPort } from '../../src/base/tls-files.ts';
-import { httpReaderOf } from '../../src/serve/io/node-http.ts';
+import { httpReaderOf } from '../../src/serve/io/handover.ts';
 import { ConnectionForms } from '../../src/tls/connection-forms.ts';
 import { troubleOf } from '../../src/tls/certificates.ts';
 import { CertificateFiles } from '../support/certificate-files.ts';

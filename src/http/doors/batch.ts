@@ -12,7 +12,7 @@ import type {
   ProducedBody,
   ReadPlan,
   ThreadAnswer,
-} from '../../serve/own-answers.ts';
+} from '../../serve/read-plan.ts';
 import type { BatchRequest } from './batch-request.ts';
 import { FRAMES, TAR, type EntryFormat } from './batch-formats.ts';
 

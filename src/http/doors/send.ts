@@ -9,7 +9,7 @@ import { toRingloadError, RingloadError } from '../../base/errors.ts';
 import { WRITE_STALL_MAX_MS } from '../../base/http/closing.ts';
 import { openResponse, readRange } from '../../files/door.ts';
 import type { WantedRange } from '../../files/gatherer.ts';
-import type { ThreadSender } from '../../serve/own-answers.ts';
+import type { ThreadSender } from '../../serve/read-plan.ts';
 import type { HttpContext, HttpDeps } from '../context.ts';
 import type { BatchRequest } from './batch-request.ts';
 import { batchBody, FORMATS, itemRefusal, itemResponse, type BatchOrder } from './batch.ts';

@@ -10,7 +10,7 @@ import { parseRange, type RangeSpec } from '../../base/http/byte-range.ts';
 import { HeaderMap, type Field } from '../../base/http/header-map.ts';
 import type { FileRequest } from '../../files/door.ts';
 import { checkFilePath, jobPathOf } from '../../job/spec/canonical-path.ts';
-import type { CountedRequests, GuestClient, RequestHead } from '../../serve/own-answers.ts';
+import type { CountedRequests, GuestClient, RequestHead } from '../../serve/read-plan.ts';
 import { tokenOf } from '../access/guard.ts';
 import { pathFromQuery } from '../alluxio/worker/file-id.ts';
 import { pageOf, rangeOf, windowOf } from '../alluxio/worker/windows.ts';

@@ -17,8 +17,8 @@ import {
   tooManyText,
   SERVER_OPTIONS,
 } from '../../http/server.ts';
-import type { AnswerServer } from '../../serve/io/answer-server.ts';
-import { Handover, httpReaderOf } from '../../serve/io/node-http.ts';
+import type { AnswerServer } from '../../serve/io/client-server.ts';
+import { Handover, httpReaderOf } from '../../serve/io/handover.ts';
 import { ConnectionForms } from '../../tls/connection-forms.ts';
 import type { DescriptorShares } from './descriptor-shares.ts';
 

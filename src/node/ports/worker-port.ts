@@ -8,8 +8,8 @@ import { answerClientError, portRules, SERVER_OPTIONS } from '../../http/server.
 import type { HttpServices } from '../../http/services.ts';
 import type { UfsInfo, WorkerServices } from '../../http/alluxio/worker/directory.ts';
 import { bucketsOf, type Bucket } from '../../s3/buckets.ts';
-import type { AnswerServer } from '../../serve/io/answer-server.ts';
-import { Handover, httpReaderOf } from '../../serve/io/node-http.ts';
+import type { AnswerServer } from '../../serve/io/client-server.ts';
+import { Handover, httpReaderOf } from '../../serve/io/handover.ts';
 import type { MountConfig } from '../../ufs/mounts.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
 import type { AccessWatch } from '../../access/io/access-watch.ts';

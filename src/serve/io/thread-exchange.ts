@@ -9,7 +9,7 @@ import type { Field } from '../../base/http/header-map.ts';
 import type { Logger } from '../../base/logger.ts';
 import { GONE, RemoteChunks } from '../../data/io/store-thread/chunk-port.ts';
 import type { HeldReads, Piece, PieceFlow, PieceReport } from '../../data/pieces.ts';
-import { pairsOf, type ThreadAnswer, type ThreadRead } from '../own-answers.ts';
+import { pairsOf, type ThreadAnswer, type ThreadRead } from '../read-plan.ts';
 import { servedRange } from '../served-range.ts';
 import {
   portOf,
@@ -18,7 +18,7 @@ import {
   type PlainAnswer,
   type SentPiece,
   type ToAnswering,
-} from './threads/clients/answer-messages.ts';
+} from './threads/clients/client-messages.ts';
 
 export interface ThreadRequest extends ThreadRead {
   readonly method: string;

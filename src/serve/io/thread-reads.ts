@@ -3,7 +3,7 @@ import { fromWireError, RingloadError } from '../../base/errors.ts';
 import type { HeldReads, Piece } from '../../data/pieces.ts';
 import type { BodyWatch } from '../../data/peer-segments.ts';
 import type { SegmentRequest } from '../../data/segment-request.ts';
-import type { FromAnswering, ToAnswering } from './threads/clients/answer-messages.ts';
+import type { FromAnswering, ToAnswering } from './threads/clients/client-messages.ts';
 
 interface Pending {
   readonly resolve: (lengthBytes: number) => void;

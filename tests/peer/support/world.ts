@@ -1,7 +1,7 @@
 /** A handful of peers in one process, over sockets or over memory, for tests of both. */
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
-import { httpReaderOf } from '../../../src/serve/io/node-http.ts';
+import { httpReaderOf } from '../../../src/serve/io/handover.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 import type { Clock } from '../../../src/base/clock.ts';
 import { clusterId, peerId, type ClusterId, type PeerId } from '../../../src/base/ids.ts';

@@ -15,15 +15,15 @@ import {
   type UnreadClient,
 } from '../../../../base/http/closing.ts';
 import { ConnectionForms } from '../../../../tls/connection-forms.ts';
-import type { GuestClient, RequestHead } from '../../../own-answers.ts';
-import type { PortRules } from '../../../own-answers.ts';
+import type { GuestClient, RequestHead } from '../../../read-plan.ts';
+import type { PortRules } from '../../../read-plan.ts';
 import { countGuest } from '../../../thread-loads.ts';
-import { httpReaderOf } from '../../node-http.ts';
+import { httpReaderOf } from '../../handover.ts';
 import type { ThreadNews } from '../../serving-thread.ts';
-import type { AnswerOptions, FromAnswering, HandedConnection } from './answer-messages.ts';
+import type { AnswerOptions, FromAnswering, HandedConnection } from './client-messages.ts';
 import type { ClientResponse } from './client-response.ts';
-import { PlainConnection } from './plain-connection.ts';
-import { KEEP_ALIVE_S } from './plain-response.ts';
+import { PlainConnection } from '../http/plain-connection.ts';
+import { KEEP_ALIVE_S } from '../http/plain-response.ts';
 import { SharedPort } from './shared-port.ts';
 
 /** Longest time between two checks for requests that take too long. */

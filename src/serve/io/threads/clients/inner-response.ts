@@ -3,7 +3,7 @@
  * the response to a client, so each file of a batch has the sources and the checks of a single read.
  */
 import { RingloadError } from '../../../../base/errors.ts';
-import type { InnerResponse, OwnHead } from '../../../own-answers.ts';
+import type { InnerResponse, OwnHead } from '../../../read-plan.ts';
 import type { ClientResponse } from './client-response.ts';
 
 export class InnerWriter implements ClientResponse {

@@ -4,12 +4,12 @@
  * other sources. The peer has checked the bytes. A refusal of the peer is never an answer here.
  */
 import type { ReadBudget } from '../../../../cache/read-budget.ts';
-import type { DistantAnswer, OwnAnswer, OwnHead } from '../../../own-answers.ts';
+import type { DistantAnswer, OwnAnswer, OwnHead } from '../../../read-plan.ts';
 import type { ClientResponse } from './client-response.ts';
 import { formatDataRequest } from '../../../../data/io/data-endpoint.ts';
 import { giveBackScratch, type HttpResponse } from '../../../../wire/io/http-connection.ts';
 import type { PeerConnections, TakenConnection } from '../../../../data/io/peer-connections.ts';
-import type { OwnUses } from './own-exchange.ts';
+import type { OwnUses } from './streamed-read.ts';
 
 export interface OwnPeerParts {
   readonly peers: PeerConnections;

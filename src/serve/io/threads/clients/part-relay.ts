@@ -5,7 +5,7 @@
 import { toRingloadError } from '../../../../base/errors.ts';
 import type { PeerConnections } from '../../../../data/io/peer-connections.ts';
 import type { Outlet, PeerRead } from '../../../../data/io/peer-read.ts';
-import type { PeerFailure, PeerPart } from '../../../own-answers.ts';
+import type { PeerFailure, PeerPart } from '../../../read-plan.ts';
 
 export interface RelayParts {
   readonly peers: PeerConnections;

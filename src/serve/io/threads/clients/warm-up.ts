@@ -7,9 +7,9 @@
  */
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import type { RequestHead } from '../../../own-answers.ts';
-import { PlainConnection } from './plain-connection.ts';
-import type { PlainResponse } from './plain-response.ts';
+import type { RequestHead } from '../../../read-plan.ts';
+import { PlainConnection } from '../http/plain-connection.ts';
+import type { PlainResponse } from '../http/plain-response.ts';
 
 const LOOPBACK = '127.0.0.1';
 const CONNECTION_COUNT = 4;

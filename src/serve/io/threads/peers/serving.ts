@@ -14,7 +14,7 @@ import { ConnectionForms } from '../../../../tls/connection-forms.ts';
 import { HOT_AGE_MS, HotBlocks } from '../sending/hot-blocks.ts';
 import { OwnSegments } from './own-segments.ts';
 import { SendBuffers } from '../sending/send-buffers.ts';
-import { PlainConnection } from '../clients/plain-connection.ts';
+import { PlainConnection } from '../http/plain-connection.ts';
 import { PeerExchange, peerRequestOf, refuseConnection } from './peer-exchange.ts';
 import type { FromServing, ServingOptions, ToServing } from './serving-messages.ts';
 import { ServingTurns } from '../sending/serving-turns.ts';

@@ -13,8 +13,8 @@ import {
   newThreadLoads,
   SERVING_THREAD_MAX_COUNT,
 } from '../thread-loads.ts';
-import type { AnswerServerOptions, GuestPort } from './answer-options.ts';
-import { AnswerThread } from './answer-thread.ts';
+import type { AnswerServerOptions, GuestPort } from './client-options.ts';
+import { AnswerThread } from './client-thread.ts';
 import { kernel } from './kernel.ts';
 
 /** @throws address_in_use */

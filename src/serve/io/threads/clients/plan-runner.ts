@@ -1,8 +1,8 @@
 /** The requests that this thread is answering by itself. */
 import type { Resumed } from '../../../../data/pieces.ts';
-import type { ReadPlan } from '../../../own-answers.ts';
+import type { ReadPlan } from '../../../read-plan.ts';
 import type { ClientResponse } from './client-response.ts';
-import { OwnExchange, type OwnUses } from './own-exchange.ts';
+import { OwnExchange, type OwnUses } from './streamed-read.ts';
 import { OwnPeerExchange, type OwnPeerParts } from './own-peer-exchange.ts';
 import type { SenderParts } from '../sending/range-sender.ts';
 

@@ -16,7 +16,7 @@ import type {
   ReadPlan,
   RequestHead,
   ThreadEngine,
-} from '../../../own-answers.ts';
+} from '../../../read-plan.ts';
 import type { CloseOrder, ThreadNews } from '../../serving-thread.ts';
 import { HotBlocks, HOT_AGE_MS } from '../sending/hot-blocks.ts';
 import { RelayPipe } from '../sending/relay-pipe.ts';
@@ -29,12 +29,12 @@ import {
   type AnswerOptions,
   type FromAnswering,
   type ToAnswering,
-} from './answer-messages.ts';
+} from './client-messages.ts';
 import { ClientPorts, type ClientRequest } from './client-ports.ts';
-import { HttpExchange, type ExchangeParts, type ForwardedRequest } from './http-exchange.ts';
+import { HttpExchange, type ExchangeParts, type ForwardedRequest } from './forwarded-exchange.ts';
 import { InnerWriter } from './inner-response.ts';
-import type { OwnUses } from './own-exchange.ts';
-import { OwnExchanges } from './own-exchanges.ts';
+import type { OwnUses } from './streamed-read.ts';
+import { OwnExchanges } from './plan-runner.ts';
 
 const CHECK_MS = 250;
 /** The main thread gets a report after so many checks. */

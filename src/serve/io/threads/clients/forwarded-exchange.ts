@@ -12,14 +12,14 @@ import {
   INTERRUPTED,
 } from '../../../../data/io/store-thread/chunk-port.ts';
 import type { Resumed } from '../../../../data/pieces.ts';
-import type { GuestClient, ProducedBody, RequestHead } from '../../../own-answers.ts';
+import type { GuestClient, ProducedBody, RequestHead } from '../../../read-plan.ts';
 import type {
   FromAnswering,
   PieceEnd,
   PlainAnswer,
   SentPiece,
   ToAnswering,
-} from './answer-messages.ts';
+} from './client-messages.ts';
 import type { FileBytes } from '../sending/memory-file.ts';
 import type { SendOutlet } from '../sending/sender.ts';
 import type { PeerRead } from '../../../../data/io/peer-read.ts';

@@ -5,8 +5,8 @@ import type { Logger } from '../../base/logger.ts';
 import type { KnownNames } from '../../cached/known-names.ts';
 import { mayOpenS3, tlsOf } from '../../config/trust.ts';
 import type { FileSource } from '../../files/door.ts';
-import { HEAD_MAX_BYTES, type ShortAnswer } from '../../serve/io/answer-options.ts';
-import { startAnswerServer, type AnswerServer } from '../../serve/io/answer-server.ts';
+import { HEAD_MAX_BYTES, type ShortAnswer } from '../../serve/io/client-options.ts';
+import { startAnswerServer, type AnswerServer } from '../../serve/io/client-server.ts';
 import type { FileReader } from '../../files/file-reader.ts';
 import type { ServedRecords } from '../../files/served-records.ts';
 import { AttributeBook, type ObjectSource } from '../../s3/objects.ts';
@@ -21,7 +21,7 @@ import type { Closer } from '../closer.ts';
 import type { ClusterParts } from '../../member/cluster-parts.ts';
 import type { OpenedLocalParts } from '../parts/local-parts.ts';
 import type { NodeOptions } from '../node-options.ts';
-import type { OthersNews, S3ThreadData } from './s3-thread.ts';
+import type { OthersNews, S3ThreadData } from './engine-thread.ts';
 import type { WriteNotifier } from '../../cached/writes/write-notifier.ts';
 import { ownNames } from './own-names.ts';
 import type { RestPort } from './rest-port.ts';
@@ -180,7 +180,7 @@ function tellThreads(
 
 function threadFile(): URL {
   const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js';
-  return new URL(`./s3-thread.${extension}`, import.meta.url);
+  return new URL(`./engine-thread.${extension}`, import.meta.url);
 }
 
 function threadData(

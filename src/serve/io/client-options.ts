@@ -4,10 +4,10 @@ import type { Grace } from '../../base/http/closing.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { TlsPort } from '../../base/tls-files.ts';
 import type { HotMemory } from '../hot-memory.ts';
-import type { GuestClient, ThreadAnswer, ThreadReport } from '../own-answers.ts';
-import type { PortRules } from '../own-answers.ts';
+import type { GuestClient, ThreadAnswer, ThreadReport } from '../read-plan.ts';
+import type { PortRules } from '../read-plan.ts';
 import type { Responder, ThreadExchange } from './thread-exchange.ts';
-import type { PeerReadBounds } from './threads/clients/answer-messages.ts';
+import type { PeerReadBounds } from './threads/clients/client-messages.ts';
 
 export interface ShortAnswer extends ThreadAnswer {
   readonly body?: Uint8Array;

@@ -6,11 +6,11 @@ import { setTimeout as delay } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { silentLogger } from '../../../../../src/base/logger.ts';
 import { type Random, randomInt, SeededRandom } from '../../../../../src/base/random.ts';
-import type { ThreadAnswer } from '../../../../../src/serve/own-answers.ts';
+import type { ThreadAnswer } from '../../../../../src/serve/read-plan.ts';
 import { fixedGrace } from '../../../../support/fixed-grace.ts';
 import { waitFor } from '../../../../support/wait-for.ts';
-import type { AnswerServerOptions } from '../../../../../src/serve/io/answer-options.ts';
-import { startAnswerServer } from '../../../../../src/serve/io/answer-server.ts';
+import type { AnswerServerOptions } from '../../../../../src/serve/io/client-options.ts';
+import { startAnswerServer } from '../../../../../src/serve/io/client-server.ts';
 import { seedOf } from '../../../../support/seed.ts';
 
 /** The same from both servers: what was understood, in a header and in the body. */

@@ -10,7 +10,7 @@ import { type Random, randomInt, SeededRandom } from '../../../../../src/base/ra
 import {
   PLAIN_HEAD_MAX_BYTES,
   readPlainRequest,
-} from '../../../../../src/serve/io/threads/clients/plain-request.ts';
+} from '../../../../../src/serve/io/threads/http/plain-request.ts';
 import { seedOf } from '../../../../support/seed.ts';
 
 const PLAIN = 'GET /a/../b?x=%20&y HTTP/1.1\r\nHost: h\r\nRange:  bytes=0-1 \r\nX-Empty:\r\n\r\n';

@@ -2,7 +2,7 @@
 import { STATUS_CODES } from 'node:http';
 import { WRITE_STALL_MAX_MS } from '../../base/http/closing.ts';
 import { hotMemory } from '../hot-memory.ts';
-import type { PortRules } from '../own-answers.ts';
+import type { PortRules } from '../read-plan.ts';
 import { countGuest, type ThreadPlace } from '../thread-loads.ts';
 import {
   HEAD_MAX_BYTES,
@@ -10,7 +10,7 @@ import {
   type GuestPort,
   type ShortAnswer,
   type ThreadShare,
-} from './answer-options.ts';
+} from './client-options.ts';
 import { ServingThread } from './serving-thread.ts';
 import { ThreadExchange, type ExchangeUses } from './thread-exchange.ts';
 import { ThreadReads } from './thread-reads.ts';
@@ -20,8 +20,8 @@ import {
   type FromAnswering,
   type HandedConnection,
   type ToAnswering,
-} from './threads/clients/answer-messages.ts';
-import { TIMED_OUT } from './threads/clients/plain-connection.ts';
+} from './threads/clients/client-messages.ts';
+import { TIMED_OUT } from './threads/http/plain-connection.ts';
 
 /** What a thread shares with the others that listen on its port. */
 export interface ThreadTies {
@@ -58,7 +58,7 @@ export class AnswerThread {
       what,
       file:
         options.thread?.file ??
-        new URL(`./threads/clients/answer-worker.${extension}`, import.meta.url),
+        new URL(`./threads/clients/client-worker.${extension}`, import.meta.url),
       workerData: (port): AnswerOptions => ({
         ...share?.data,
         place: ties.place,

@@ -6,7 +6,7 @@
 import type { FileBytes } from '../sending/memory-file.ts';
 import type { SendOutlet } from '../sending/sender.ts';
 import type { Resumed } from '../../../../data/pieces.ts';
-import type { OwnAnswer, OwnPart, PeerPart } from '../../../own-answers.ts';
+import type { OwnAnswer, OwnPart, PeerPart } from '../../../read-plan.ts';
 import type { ClientResponse } from './client-response.ts';
 import { PartRelay, type RelayParts } from './part-relay.ts';
 import { RangeSender, type SenderParts } from '../sending/range-sender.ts';

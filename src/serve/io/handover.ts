@@ -17,9 +17,9 @@ import { Readable } from 'node:stream';
 import { BoundedMap } from '../../base/bounded-map.ts';
 import type { Field } from '../../base/http/header-map.ts';
 import { PEER_PROTOCOL } from '../../tls/certificates.ts';
-import type { GuestClient, ThreadSender } from '../own-answers.ts';
-import type { GuestPort } from './answer-options.ts';
-import type { AnswerServer } from './answer-server.ts';
+import type { GuestClient, ThreadSender } from '../read-plan.ts';
+import type { GuestPort } from './client-options.ts';
+import type { AnswerServer } from './client-server.ts';
 import type { ThreadExchange } from './thread-exchange.ts';
 
 /** Node keeps the first of repeated fields with these names, and joins all others. */

@@ -14,8 +14,8 @@ import type { Resumed } from '../../../../data/pieces.ts';
 import type { HotMemory } from '../../../hot-memory.ts';
 import type { PeerConnectionsOptions } from '../../../../data/io/peer-connections.ts';
 import type { SegmentRequest } from '../../../../data/segment-request.ts';
-import type { GuestClient, ThreadReport } from '../../../own-answers.ts';
-import type { PortRules } from '../../../own-answers.ts';
+import type { GuestClient, ThreadReport } from '../../../read-plan.ts';
+import type { PortRules } from '../../../read-plan.ts';
 import type { ServedRange } from '../../../served-range.ts';
 import type { ThreadPlace } from '../../../thread-loads.ts';
 

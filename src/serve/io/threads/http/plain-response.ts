@@ -4,7 +4,7 @@
  */
 import { STATUS_CODES } from 'node:http';
 import { FileBytes } from '../sending/memory-file.ts';
-import type { ClientResponse } from './client-response.ts';
+import type { ClientResponse } from '../clients/client-response.ts';
 
 /** What is needed of a connection. */
 export interface ResponseOutlet {
