@@ -20,14 +20,14 @@ import { formatFileRequest, RECORD_HEADER } from '../data/file-request.ts';
 import { formatSegmentRequest } from '../data/segment-request.ts';
 import type { SilentPeers } from '../data/silent-peers.ts';
 import {
-  DISTANT_MAX_BYTES,
-  type DistantAnswer,
-  type DistantRead,
-  type OwnHead,
-  type OwnPart,
-  type OwnReads,
+  REMOTE_MAX_BYTES,
+  type RemotePlan,
+  type RemoteReads,
+  type PlannedHead,
+  type LocalPart,
+  type CountedReads,
   type PeerFailure,
-  type PeerPart,
+  type RemotePart,
   type ReadPlan,
 } from '../serve/read-plan.ts';
 import type { FileRequest } from './door.ts';
@@ -57,7 +57,7 @@ export interface ThreadFilesOptions {
 }
 
 /** The reads of one segment since the last report to the main thread. */
-interface Counted extends DistantRead {
+interface Counted extends RemoteReads {
   count: number;
   bytes: number;
 }
@@ -102,7 +102,7 @@ export class ThreadFiles {
   }
 
   /** The reads since the last call. */
-  takeReads(): OwnReads {
+  takeReads(): CountedReads {
     const entries = Uint32Array.from(this.#entries);
     const entryBytes = this.#entryBytes;
     const distant = [...this.#reads.values()];
@@ -117,12 +117,12 @@ export class ThreadFiles {
     if (!within) return head;
     const { from, length } = within;
     const here = this.#localPart(record, within);
-    const isShort = length <= DISTANT_MAX_BYTES && from + length <= record.segmentSizeBytes;
+    const isShort = length <= REMOTE_MAX_BYTES && from + length <= record.segmentSizeBytes;
     if (!here && isShort) return this.#fromOwner(record, within, head);
     const first = here ?? this.#longPart(record, within);
     if (!first) return undefined;
     const begin = within.index * record.segmentSizeBytes + from;
-    const next = (sentBytes: number): OwnPart | PeerPart | undefined => {
+    const next = (sentBytes: number): LocalPart | RemotePart | undefined => {
       const rest = withinOf(record, begin + sentBytes, length - sentBytes);
       return this.#localPart(record, rest) ?? this.#longPart(record, rest);
     };
@@ -131,7 +131,7 @@ export class ThreadFiles {
   }
 
   /** The part of the range that is in its first segment; undefined: it is not in this cache. */
-  #localPart(record: DescribedFile, within: Within): OwnPart | undefined {
+  #localPart(record: DescribedFile, within: Within): LocalPart | undefined {
     const { index, from } = within;
     const length = Math.min(within.length, record.segmentSizeBytes - from);
     const held = this.#options.openSegment(keyOf({ record, index }));
@@ -153,7 +153,7 @@ export class ThreadFiles {
     };
   }
 
-  #fromOwner(record: DescribedFile, within: Within, head: OwnHead): DistantAnswer | undefined {
+  #fromOwner(record: DescribedFile, within: Within, head: PlannedHead): RemotePlan | undefined {
     const part = this.#remotePart(record, within);
     return (
       part && {
@@ -165,12 +165,12 @@ export class ThreadFiles {
   }
 
   /** Among several owners the main thread chooses: it knows which of them are busy. */
-  #longPart(record: DescribedFile, within: Within): PeerPart | undefined {
+  #longPart(record: DescribedFile, within: Within): RemotePart | undefined {
     return record.replicaCount === 1 ? this.#remotePart(record, within) : undefined;
   }
 
   /** The part of the range that is in its first segment, from the first owner of that segment. */
-  #remotePart(record: DescribedFile, within: Within): PeerPart | undefined {
+  #remotePart(record: DescribedFile, within: Within): RemotePart | undefined {
     const { path, segmented } = record;
     const { index, from } = within;
     const length = Math.min(within.length, record.segmentSizeBytes - from);
@@ -190,7 +190,7 @@ export class ThreadFiles {
     };
   }
 
-  #fromHome(request: FileRequest): DistantAnswer | undefined {
+  #fromHome(request: FileRequest): RemotePlan | undefined {
     const { path, range, isHead } = request;
     const home = this.#options.ownerOf({ path, index: 0, segmented: true });
     const position = range?.kind === 'from' ? Math.floor(range.first / MISSED_BYTES) : range?.kind;
@@ -257,7 +257,7 @@ export class ThreadFiles {
 function headOf(
   record: DescribedFile,
   { principal, respond }: FileRequest,
-): { readonly head: OwnHead; readonly within?: Within } {
+): { readonly head: PlannedHead; readonly within?: Within } {
   if (!staysWithin(principal, record)) throw new Error('the main thread decides about links');
   const { status, headers, range } = respond(record);
   const fields: string[] = [];

@@ -1,22 +1,23 @@
 /**
- * What a thread that serves clients answers without the main thread. The protocol, S3 say, makes the
- * answers; the thread reads, checks and sends their bytes.
+ * What the engine and the server of a serving thread say to each other. The engine plans a response: its
+ * head, and where its bytes are. The server reads, checks and sends them, and gives the request to the
+ * main thread where a plan fails.
  */
 import type { RingloadError } from '../base/errors.ts';
 import type { Field } from '../base/http/header-map.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
+import { CHECKSUM_BLOCK_BYTES, type PlacedSegment } from '../cache/segment-store.ts';
 import type { HeldReads, PieceFlow, Resumed } from '../data/pieces.ts';
 import type { SegmentRequest } from '../data/segment-request.ts';
-import type { ServedRange } from './served-range.ts';
 
-export interface OwnHead {
+export interface PlannedHead {
   readonly status: number;
   /** Names and values in turn. */
   readonly headers: readonly string[];
 }
 
-/** A part of an answer that lies in one segment of this peer's cache. */
-export interface OwnPart {
+/** A part of a response that lies in one segment of this peer's cache. */
+export interface LocalPart {
   readonly range: ServedRange;
   /** The part was sent, or is not wanted any more: the segment may leave its place. */
   readonly close: () => void;
@@ -26,8 +27,8 @@ export interface OwnPart {
 /** `refused`: the peer does not have the bytes. `slow`: it said nothing for too long. */
 export type PeerFailure = 'refused' | 'broken' | 'slow';
 
-/** A part of an answer that lies in one segment of another peer. It is sent on as it arrives. */
-export interface PeerPart {
+/** A part of a response that lies in one segment of another peer. It is sent on as it arrives. */
+export interface RemotePart {
   readonly endpoint: string;
   readonly token: string | undefined;
   readonly request: SegmentRequest;
@@ -35,59 +36,59 @@ export interface PeerPart {
   readonly onFailed: (why: PeerFailure) => void;
 }
 
-/** An answer that is sent part by part, or has no body. */
-export interface OwnAnswer extends OwnHead {
+/** A response that is sent part by part, or has no body. */
+export interface StreamedPlan extends PlannedHead {
   readonly body?: {
     readonly length: number;
-    /** Of the object. The main thread continues the answer with this version if a part is missing. */
+    /** Of the object. The main thread continues the response with this version if a part is missing. */
     readonly version: string;
-    readonly first: OwnPart | PeerPart;
+    readonly first: LocalPart | RemotePart;
     /** The part that begins after so many bytes; undefined: the main thread has to find it. */
-    readonly next: (sentBytes: number) => OwnPart | PeerPart | undefined;
+    readonly next: (sentBytes: number) => LocalPart | RemotePart | undefined;
   };
 }
 
-/** A short answer with bytes of another peer, which has them at hand. */
-export interface DistantAnswer {
+/** A short response with bytes of another peer, which has them at hand. */
+export interface RemotePlan {
   readonly endpoint: string;
   readonly token: string | undefined;
   /** What the peer is asked: path and query. */
   readonly target: string;
   /**
-   * What the client is answered when all bytes are here.
-   * @param headers of the peer's answer
-   * @returns undefined: this is no answer to the request
+   * The head of the response, when all bytes are here.
+   * @param headers of the peer's response
+   * @returns undefined: this is no response to the request
    * @throws if the client is to get an error, which the main thread makes
    */
   readonly headOf: (
     headers: Readonly<Record<string, string>>,
     bodyBytes: number,
-  ) => OwnHead | undefined;
+  ) => PlannedHead | undefined;
   readonly onSent: () => void;
   /**
-   * Another way to answer, which the headers of the peer's refusal show.
+   * Another plan, which the headers of the peer's refusal show.
    * @throws as `headOf` does
    */
   readonly insteadOf?: (
     headers: Readonly<Record<string, string>>,
-  ) => OwnAnswer | DistantAnswer | undefined;
+  ) => StreamedPlan | RemotePlan | undefined;
   readonly onFailed: (why: PeerFailure) => void;
 }
 
-/** Longer answers of other peers are sent on piece by piece. */
-export const DISTANT_MAX_BYTES = 256 * 1024;
+/** Longer responses of other peers are sent on piece by piece. */
+export const REMOTE_MAX_BYTES = 256 * 1024;
 
-/** Reads that the main thread has not heard of. */
-export interface OwnReads {
+/** Reads that the main thread does not know of. */
+export interface CountedReads {
   /** Of segments in this peer's cache: the number of the index entry, once for each read. */
   readonly entries: Uint32Array;
   /** The bytes of all these reads. */
   readonly entryBytes: number;
-  readonly distant: readonly DistantRead[];
+  readonly distant: readonly RemoteReads[];
 }
 
 /** Reads of one segment of another peer. */
-export interface DistantRead {
+export interface RemoteReads {
   readonly record: FileRecord;
   /** Of the segment. */
   readonly index: number;
@@ -96,7 +97,7 @@ export interface DistantRead {
 }
 
 /** How a serving thread responds without the main thread. */
-export type ReadPlan = OwnAnswer | DistantAnswer;
+export type ReadPlan = StreamedPlan | RemotePlan;
 
 /** The head of a request, from either parser. Plain values. */
 export interface RequestHead {
@@ -126,7 +127,7 @@ export interface PortRules {
 }
 
 /** A response that stays in the thread, as a part of a body that the thread produces. */
-export interface InnerResponse extends OwnHead {
+export interface InnerResponse extends PlannedHead {
   /** Each chunk belongs to the reader. An error means that the response was cut. */
   readonly chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 }
@@ -155,7 +156,7 @@ export interface ThreadEngine {
   ): { readonly plan: ReadPlan; readonly onDone?: (() => void) | undefined } | undefined;
   /** Makes the body that the main thread has ordered with {@link ThreadSender.produce}. */
   produce(order: unknown, request: InnerRequest): ProducedBody;
-  /** What holds for all threads from now on: see `AnswerServer.tell`. */
+  /** What holds for all threads from now on: see `ClientServer.tell`. */
   onNews(news: unknown): void;
   /** See {@link ThreadSender.advise}. */
   onAdvice(advice: unknown): void;
@@ -163,7 +164,7 @@ export interface ThreadEngine {
   takeReport(): ThreadReport | undefined;
 }
 
-export interface ThreadReport extends OwnReads {
+export interface ThreadReport extends CountedReads {
   /** Requests of guests that the main thread has not seen, for its metrics. */
   readonly requests: readonly CountedRequests[];
   /** Reads of a warm-up that has ended. They are in no other count. */
@@ -188,7 +189,7 @@ export interface ThreadRead {
   readonly resumed?: Resumed;
 }
 
-export interface ThreadAnswer {
+export interface ThreadResponse {
   readonly status: number;
   /** With `content-length` where there is a body. */
   readonly headers: readonly Field[];
@@ -215,8 +216,8 @@ export interface ThreadSender extends ThreadRead {
    */
   produce(
     order: unknown,
-    respond: (request: ThreadRead) => Promise<ThreadAnswer>,
-    failed: (error: RingloadError) => ThreadAnswer,
+    respond: (request: ThreadRead) => Promise<ThreadResponse>,
+    failed: (error: RingloadError) => ThreadResponse,
   ): Promise<void>;
   /** Gives the thread plain values that let it serve further requests by itself. */
   advise(advice: unknown): void;
@@ -227,4 +228,31 @@ export function pairsOf(flat: readonly string[]): Field[] {
   const pairs: Field[] = [];
   for (let at = 0; at + 1 < flat.length; at += 2) pairs.push([flat[at] ?? '', flat[at + 1] ?? '']);
   return pairs;
+}
+
+/** Blocks of a resident segment that cover a range, and where they lie. Plain values. */
+export interface ServedRange {
+  readonly path: string;
+  /** Generation of the region, see {@link SegmentPlace}. */
+  readonly generation: number;
+  /** Where the segment begins in the file. */
+  readonly offset: number;
+  readonly segmentBytes: number;
+  /** CRC32C of the whole segment. */
+  readonly crc32c: number;
+  /** The range, relative to the segment. */
+  readonly from: number;
+  readonly length: number;
+  /** CRC32C of the blocks from the one that `from` lies in. */
+  readonly blocks: Uint32Array;
+}
+
+/** `[from, from + length)` lies inside of the segment. */
+export function servedRange(segment: PlacedSegment, from: number, length: number): ServedRange {
+  const { lengthBytes: segmentBytes, crc32c } = segment;
+  const { path, generation, offset, blockCrc32c } = segment.place();
+  const first = Math.floor(from / CHECKSUM_BLOCK_BYTES);
+  const last = Math.ceil((from + length) / CHECKSUM_BLOCK_BYTES);
+  const blocks = blockCrc32c.slice(first, last);
+  return { path, generation, offset, segmentBytes, crc32c, from, length, blocks };
 }

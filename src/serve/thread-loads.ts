@@ -3,7 +3,7 @@
  *
  * The system gives a new connection to any thread that is awake, and clients keep their connections.
  * So a busy thread that has more than its share of active clients ends some of their connections with
- * the next answer (`Connection: close`). They connect again, and mostly meet a thread that has time.
+ * the next response (`Connection: close`). They connect again, and mostly meet a thread that has time.
  */
 
 /** Words of a thread. */

@@ -7,7 +7,7 @@ import { connect, createServer, type AddressInfo, type Server, type Socket } fro
 import { RingloadError } from '../../src/base/errors.ts';
 import { peerId } from '../../src/base/ids.ts';
 import { silentLogger } from '../../src/base/logger.ts';
-import { dataThread } from '../../src/node/ports/data-port.ts';
+import { dataThread } from '../../src/node/ports/shared-cache.ts';
 import { startSegmentServer, type SegmentServer } from '../../src/serve/io/segment-server.ts';
 import { SELF, KnownObjectsWorld, TOKEN, type Others } from './known-objects-world.ts';
 

@@ -16,9 +16,9 @@ import type { FileSegmentStore } from '../../src/cache/io/file-segment-store.ts'
 import { LevelFileCatalog } from '../../src/cache/io/catalogue/level-file-catalog.ts';
 import { openFileSegmentStore } from '../../src/cache/io/open-file-segment-store.ts';
 import { Checksummer } from '../../src/data/io/checksummer.ts';
-import { type AnswerServer, startAnswerServer } from '../../src/serve/io/client-server.ts';
+import { type ClientServer, startClientServer } from '../../src/serve/io/client-server.ts';
 import { allHotFigures, hotMemory } from '../../src/serve/hot-memory.ts';
-import type { OwnReads } from '../../src/serve/read-plan.ts';
+import type { CountedReads } from '../../src/serve/read-plan.ts';
 import { SegmentLoader } from '../../src/data/segment-loader.ts';
 import type { OthersNews } from '../../src/node/ports/engine-thread.ts';
 import { FileReader } from '../../src/files/file-reader.ts';
@@ -56,7 +56,7 @@ export interface Others {
 
 export class KnownObjectsWorld implements AsyncDisposable {
   readonly under: MemoryUnderStore;
-  readonly reads: OwnReads[] = [];
+  readonly reads: CountedReads[] = [];
   /** Requests that the thread did not answer by itself. */
   askedCount = 0;
   /** Segments that the thread has read without the main thread, as far as it has told. */
@@ -78,7 +78,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
   readonly #folder: TempFolder;
   readonly #threadMaxCount: number;
   readonly #clock = new ManualClock();
-  #server: AnswerServer | undefined;
+  #server: ClientServer | undefined;
 
   private constructor(opened: {
     folder: TempFolder;
@@ -180,7 +180,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
 
   async #listen(shortMaxMs: number): Promise<void> {
     const { service, reader, store, shared } = this;
-    this.#server = await startAnswerServer({
+    this.#server = await startClientServer({
       grace: fixedGrace(1000),
       ...PATIENT_SERVER,
       answer: (request) => {

@@ -8,7 +8,7 @@ import type { Field } from '../../src/base/http/header-map.ts';
 import { ManualClock } from '../support/memory/manual-clock.ts';
 import { silentLogger } from '../../src/base/logger.ts';
 import type { ObjectAttributes } from '../../src/base/object-attributes.ts';
-import { type AnswerServer, startAnswerServer } from '../../src/serve/io/client-server.ts';
+import { type ClientServer, startClientServer } from '../../src/serve/io/client-server.ts';
 import { AttributeBook } from '../../src/s3/objects.ts';
 import { Authenticator } from '../../src/s3/authenticator.ts';
 import { newRunningSum } from '../../src/s3/io/running-sums.ts';
@@ -87,7 +87,7 @@ export class S3World implements AsyncDisposable {
   readonly authenticator: Authenticator;
   readonly service: S3Service;
   readonly #channel = new MessageChannel();
-  #server: AnswerServer | undefined;
+  #server: ClientServer | undefined;
 
   /** What was said about writes, in order: `begin path`, `end path changed`. */
   readonly notices: string[] = [];
@@ -146,7 +146,7 @@ export class S3World implements AsyncDisposable {
   static async open(options: S3WorldOptions = {}): Promise<S3World> {
     const world = new S3World(options);
     const { service } = world;
-    world.#server = await startAnswerServer({
+    world.#server = await startClientServer({
       ...PATIENT_SERVER,
       answer: (request) => service.answer(request),
       failed: (error, request) => service.errorAnswer(error, request),

@@ -11,7 +11,7 @@ import type {
   InnerRequest,
   ProducedBody,
   ReadPlan,
-  ThreadAnswer,
+  ThreadResponse,
 } from '../../serve/read-plan.ts';
 import type { BatchRequest } from './batch-request.ts';
 import { FRAMES, TAR, type EntryFormat } from './batch-formats.ts';
@@ -68,7 +68,7 @@ export function itemResponse(record: FileRecord, part: WantedPart | undefined): 
   return { status: 200, headers: [['entry', facts]], range };
 }
 
-export function itemRefusal(error: RingloadError): ThreadAnswer {
+export function itemRefusal(error: RingloadError): ThreadResponse {
   return { status: error.httpStatus, headers: [['error', JSON.stringify(toWireError(error))]] };
 }
 

@@ -10,7 +10,7 @@ import type { S3Clients } from '../../s3/authenticator.ts';
 import { AccessWatch } from '../../access/io/access-watch.ts';
 import type { Closer } from '../closer.ts';
 import type { NodeOptions } from '../node-options.ts';
-import { ownNames } from '../ports/own-names.ts';
+import { ownNames } from '../ports/listen.ts';
 
 /** Watches the access file, and says so if REST is open to other machines without one. */
 export function openAccess({

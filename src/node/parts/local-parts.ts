@@ -31,7 +31,7 @@ import type { PeerSegments } from '../../data/peer-segments.ts';
 import { SlowDown } from '../../data/slow-down.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
 import type { Closer } from '../closer.ts';
-import { dataThread } from '../ports/data-port.ts';
+import { dataThread } from '../ports/shared-cache.ts';
 import { descriptorShares, type DescriptorShares } from '../ports/descriptor-shares.ts';
 import { allowKernel } from '../../serve/io/kernel.ts';
 import { tlsOf } from '../../config/trust.ts';

@@ -42,7 +42,7 @@ import { RetentionKeeper } from '../../cached/retention-keeper.ts';
 import type { OpenedLocalParts } from './local-parts.ts';
 import type { NodeOptions } from '../node-options.ts';
 import type { RepairParts } from './repair-parts.ts';
-import { ownNames } from '../ports/own-names.ts';
+import { ownNames } from '../ports/listen.ts';
 import type { RestPort } from '../ports/rest-port.ts';
 import type { ReadLink } from '../../files/read-link.ts';
 import { RulesInForce } from '../../cluster/rule-book.ts';

@@ -5,8 +5,8 @@ import type { Logger } from '../../base/logger.ts';
 import type { KnownNames } from '../../cached/known-names.ts';
 import { mayOpenS3, tlsOf } from '../../config/trust.ts';
 import type { FileSource } from '../../files/door.ts';
-import { HEAD_MAX_BYTES, type ShortAnswer } from '../../serve/io/client-options.ts';
-import { startAnswerServer, type AnswerServer } from '../../serve/io/client-server.ts';
+import { HEAD_MAX_BYTES, type ShortResponse } from '../../serve/io/client-options.ts';
+import { startClientServer, type ClientServer } from '../../serve/io/client-server.ts';
 import type { FileReader } from '../../files/file-reader.ts';
 import type { ServedRecords } from '../../files/served-records.ts';
 import { AttributeBook, type ObjectSource } from '../../s3/objects.ts';
@@ -21,9 +21,9 @@ import type { Closer } from '../closer.ts';
 import type { ClusterParts } from '../../member/cluster-parts.ts';
 import type { OpenedLocalParts } from '../parts/local-parts.ts';
 import type { NodeOptions } from '../node-options.ts';
-import type { OthersNews, S3ThreadData } from './engine-thread.ts';
+import type { OthersNews, EngineThreadData } from './engine-thread.ts';
 import type { WriteNotifier } from '../../cached/writes/write-notifier.ts';
-import { ownNames } from './own-names.ts';
+import { ownNames } from './listen.ts';
 import type { RestPort } from './rest-port.ts';
 
 const DEFAULT_REGION = 'us-east-1';
@@ -47,7 +47,7 @@ type Context = NodeOptions & {
 };
 
 export interface ClientThreads {
-  readonly threads: AnswerServer;
+  readonly threads: ClientServer;
   /** `http://host:port`; undefined when the S3 endpoint stays closed. */
   readonly s3Endpoint: string | undefined;
 }
@@ -68,7 +68,7 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
   const service = createService(context, authenticator);
   const { descriptors, peerReads } = local;
   const threadMaxCount = s3ThreadCount(config.s3, descriptors);
-  const server = await startAnswerServer({
+  const server = await startClientServer({
     host,
     port,
     what: 'S3 endpoint',
@@ -76,15 +76,15 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
     logger,
     answer: (request) => service.answer(request),
     failed: (error, request) => service.errorAnswer(error, request),
-    tooMany: fixedAnswer(
+    tooMany: fixedResponse(
       new RingloadError('overloaded', 'this peer has as many connections as it may'),
     ),
-    headTooLarge: fixedAnswer(
+    headTooLarge: fixedResponse(
       new S3Error('RequestHeaderSectionTooLarge', undefined, {
         fields: [['MaxSizeAllowed', String(HEAD_MAX_BYTES)]],
       }),
     ),
-    notHttp: fixedAnswer(new S3Error('BadRequest')),
+    notHttp: fixedResponse(new S3Error('BadRequest')),
     tls: tlsOf(config),
     bounds: descriptors.clientGate,
     openFileMaxCount: Math.ceil(descriptors.servedFiles / (1 + threadMaxCount)),
@@ -138,7 +138,7 @@ function s3ThreadCount(
 /** Tells the threads about mounts, about the owners of files, whom they ask by themselves, and clients. */
 function tellThreads(
   { local, cluster, loaded, access, served }: Context,
-  server: AnswerServer,
+  server: ClientServer,
   authenticator: Authenticator,
 ): void {
   const { state, network, ring, endpointOf } = cluster;
@@ -185,8 +185,8 @@ function threadFile(): URL {
 
 function threadData(
   { local, loaded, access }: Context,
-  segments: S3ThreadData['segments'],
-): S3ThreadData {
+  segments: EngineThreadData['segments'],
+): EngineThreadData {
   return {
     mounts: local.stores.mounts,
     domain: loaded.config.s3.domain,
@@ -205,7 +205,7 @@ function threadData(
  * An error for connections whose requests are not read. It is created once and writes no log line,
  * because it is sent when the peer is overloaded.
  */
-function fixedAnswer(error: Error): ShortAnswer {
+function fixedResponse(error: Error): ShortResponse {
   const request = { method: 'GET', target: '/' };
   const { status, headers, body } = errorAnswer(toS3Error(error), request, newRequestId());
   return { status, headers, ...(body && !('record' in body) && { body }) };

@@ -16,14 +16,14 @@ import { firstOwnerOf, type FirstOwners } from '../../member/first-owners.ts';
 import { Authenticator, type S3Clients } from '../../s3/authenticator.ts';
 import { bucketsOf } from '../../s3/buckets.ts';
 import { ObjectDoor } from '../../s3/object-door.ts';
-import type { AnswerOptions } from '../../serve/io/threads/clients/client-messages.ts';
-import { Answering } from '../../serve/io/threads/clients/dispatcher.ts';
+import type { ClientThreadOptions } from '../../serve/io/threads/clients/client-messages.ts';
+import { Dispatcher } from '../../serve/io/threads/clients/dispatcher.ts';
 import type { GuestClient, ReadPlan, RequestHead, ThreadEngine } from '../../serve/read-plan.ts';
 import { isAtOrBelow } from '../../ufs/path.ts';
 import { systemClock } from '../system.ts';
 import { openSharedCache, type SharedCache } from './shared-cache.ts';
 
-export interface S3ThreadData extends SharedCache {
+export interface EngineThreadData extends SharedCache {
   readonly mounts: readonly string[];
   /** Passed to {@link ObjectDoor}. */
   readonly domain?: string;
@@ -56,7 +56,7 @@ interface Clients extends S3Clients {
 const WARM_UP_ATTEMPT_COUNT = 5;
 const WARM_UP_RETRY_MS = 1000;
 
-const data = workerData as AnswerOptions & S3ThreadData;
+const data = workerData as ClientThreadOptions & EngineThreadData;
 const { files: sourceFiles, records, segments } = openSharedCache(data, data.openFileMaxCount);
 const nowMs = (): number => systemClock.nowMs();
 let others: OthersNews | undefined;
@@ -118,7 +118,7 @@ const engine: ThreadEngine = {
     return count === 0 ? undefined : report;
   },
 };
-const answering = new Answering(data, { engine, files: sourceFiles });
+const answering = new Dispatcher(data, { engine, files: sourceFiles });
 answering.listen();
 
 /** Through a door of its own, which only the thread itself reaches. No other peer is asked. */

@@ -17,7 +17,7 @@ import {
   tooManyText,
   SERVER_OPTIONS,
 } from '../../http/server.ts';
-import type { AnswerServer } from '../../serve/io/client-server.ts';
+import type { ClientServer } from '../../serve/io/client-server.ts';
 import { Handover, httpReaderOf } from '../../serve/io/handover.ts';
 import { ConnectionForms } from '../../tls/connection-forms.ts';
 import type { DescriptorShares } from './descriptor-shares.ts';
@@ -39,7 +39,7 @@ export interface RestPortOptions {
 export class RestPort {
   readonly server: Server;
   readonly #handover: Handover;
-  #threads: AnswerServer | undefined;
+  #threads: ClientServer | undefined;
   /** The build puts them there. */
   readonly #console = new ConsoleFiles(new URL('../web/', import.meta.url));
   #answer: Answer = (request, response) => {
@@ -128,7 +128,7 @@ export class RestPort {
   }
 
   /** From now on these threads get the connections that ask for files. */
-  handTo(threads: AnswerServer): void {
+  handTo(threads: ClientServer): void {
     this.#threads = this.#handover.threads = threads;
   }
 

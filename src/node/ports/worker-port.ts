@@ -8,7 +8,7 @@ import { answerClientError, portRules, SERVER_OPTIONS } from '../../http/server.
 import type { HttpServices } from '../../http/services.ts';
 import type { UfsInfo, WorkerServices } from '../../http/alluxio/worker/directory.ts';
 import { bucketsOf, type Bucket } from '../../s3/buckets.ts';
-import type { AnswerServer } from '../../serve/io/client-server.ts';
+import type { ClientServer } from '../../serve/io/client-server.ts';
 import { Handover, httpReaderOf } from '../../serve/io/handover.ts';
 import type { MountConfig } from '../../ufs/mounts.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
@@ -16,15 +16,14 @@ import type { AccessWatch } from '../../access/io/access-watch.ts';
 import { ConnectionForms } from '../../tls/connection-forms.ts';
 import type { Closer } from '../closer.ts';
 import { restCallers } from '../parts/access-parts.ts';
-import { ownNames } from './own-names.ts';
-import { createServerCloser, listen, portOf } from './listen.ts';
+import { ownNames, createServerCloser, listen, portOf } from './listen.ts';
 import { tlsOf } from '../../config/trust.ts';
 import type { OpenedLocalParts } from '../parts/local-parts.ts';
 import type { NodeOptions } from '../node-options.ts';
 
 type Context = NodeOptions & {
   readonly local: OpenedLocalParts;
-  readonly threads: AnswerServer;
+  readonly threads: ClientServer;
   readonly services: HttpServices;
   readonly access: AccessWatch;
   readonly closer: Closer;

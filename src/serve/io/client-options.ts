@@ -1,15 +1,15 @@
-/** Options of a server that answers clients, and the requests and answers that it passes on. */
+/** Options of the threads that serve clients. */
 import type { GateBounds } from '../../base/descriptors.ts';
 import type { Grace } from '../../base/http/closing.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { TlsPort } from '../../base/tls-files.ts';
 import type { HotMemory } from '../hot-memory.ts';
-import type { GuestClient, ThreadAnswer, ThreadReport } from '../read-plan.ts';
+import type { GuestClient, ThreadResponse, ThreadReport } from '../read-plan.ts';
 import type { PortRules } from '../read-plan.ts';
 import type { Responder, ThreadExchange } from './thread-exchange.ts';
 import type { PeerReadBounds } from './threads/clients/client-messages.ts';
 
-export interface ShortAnswer extends ThreadAnswer {
+export interface ShortResponse extends ThreadResponse {
   readonly body?: Uint8Array;
 }
 
@@ -29,18 +29,18 @@ export interface GuestPort {
   readonly respond: (exchange: ThreadExchange, client: GuestClient) => void;
 }
 
-export interface AnswerServerOptions extends Responder {
+export interface ClientServerOptions extends Responder {
   readonly host: string;
   /** 0: any free port. Undefined: the threads only serve connections that are handed to them. */
   readonly port: number | undefined;
   /** For logs and errors: `S3 endpoint`. */
   readonly what: string;
-  /** The answer to connections beyond the bounds. */
-  readonly tooMany: ShortAnswer;
-  /** The answer to a request whose head is larger than {@link HEAD_MAX_BYTES}. */
-  readonly headTooLarge: ShortAnswer;
-  /** The answer to bytes that are not HTTP. */
-  readonly notHttp: ShortAnswer;
+  /** The response to connections beyond the bounds. */
+  readonly tooMany: ShortResponse;
+  /** The response to a request whose head is larger than {@link HEAD_MAX_BYTES}. */
+  readonly headTooLarge: ShortResponse;
+  /** The response to bytes that are not HTTP. */
+  readonly notHttp: ShortResponse;
   readonly bounds: GateBounds;
   /** Files that the thread keeps open. */
   readonly openFileMaxCount: number;

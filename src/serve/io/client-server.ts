@@ -1,5 +1,5 @@
 /**
- * Answers clients over HTTP in threads of their own, so that neither their bytes nor their slowness
+ * Serves clients over HTTP in threads of their own, so that neither their bytes nor their slowness
  * touch the main thread.
  *
  * One thread is enough for most peers. When it has too much to do another one is started, which listens
@@ -13,22 +13,22 @@ import {
   newThreadLoads,
   SERVING_THREAD_MAX_COUNT,
 } from '../thread-loads.ts';
-import type { AnswerServerOptions, GuestPort } from './client-options.ts';
-import { AnswerThread } from './client-thread.ts';
+import type { ClientServerOptions, GuestPort } from './client-options.ts';
+import { ClientThread } from './client-thread.ts';
 import { kernel } from './kernel.ts';
 
 /** @throws address_in_use */
-export async function startAnswerServer(options: AnswerServerOptions): Promise<AnswerServer> {
-  const server = new AnswerServer(options);
+export async function startClientServer(options: ClientServerOptions): Promise<ClientServer> {
+  const server = new ClientServer(options);
   await server.start();
   return server;
 }
 
-export class AnswerServer {
-  readonly #options: AnswerServerOptions;
+export class ClientServer {
+  readonly #options: ClientServerOptions;
   readonly #maxCount: number;
   readonly #loads = newThreadLoads();
-  readonly #threads: AnswerThread[] = [];
+  readonly #threads: ClientThread[] = [];
   readonly #guestPorts = new Map<string, GuestPort>();
   #handedCount = 0;
   #port = 0;
@@ -36,7 +36,7 @@ export class AnswerServer {
   #isStarting = false;
   #isClosed = false;
 
-  constructor(options: AnswerServerOptions) {
+  constructor(options: ClientServerOptions) {
     this.#options = options;
     this.#maxCount = Math.min(options.threadMaxCount ?? 1, SERVING_THREAD_MAX_COUNT);
   }
@@ -100,10 +100,10 @@ export class AnswerServer {
     await Promise.all(this.#threads.map((thread) => thread.close()));
   }
 
-  #add(): AnswerThread {
+  #add(): ClientThread {
     const { busyShare } = this.#options;
     const place = { number: this.#threads.length, loads: this.#loads, busyShare };
-    const thread: AnswerThread = new AnswerThread(this.#options, {
+    const thread: ClientThread = new ClientThread(this.#options, {
       place,
       news: this.#news,
       // Why not by the port again: while another thread listens, the port is taken.

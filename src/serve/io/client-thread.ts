@@ -1,25 +1,28 @@
 /** One thread that serves clients, as the main thread sees it: its start, its messages, its end. */
 import { STATUS_CODES } from 'node:http';
+import { fromWireError, RingloadError } from '../../base/errors.ts';
 import { WRITE_STALL_MAX_MS } from '../../base/http/closing.ts';
+import type { BodyWatch } from '../../data/peer-segments.ts';
+import type { HeldReads, Piece } from '../../data/pieces.ts';
+import type { SegmentRequest } from '../../data/segment-request.ts';
 import { hotMemory } from '../hot-memory.ts';
 import type { PortRules } from '../read-plan.ts';
 import { countGuest, type ThreadPlace } from '../thread-loads.ts';
 import {
   HEAD_MAX_BYTES,
-  type AnswerServerOptions,
+  type ClientServerOptions,
   type GuestPort,
-  type ShortAnswer,
+  type ShortResponse,
   type ThreadShare,
 } from './client-options.ts';
 import { ServingThread } from './serving-thread.ts';
 import { ThreadExchange, type ExchangeUses } from './thread-exchange.ts';
-import { ThreadReads } from './thread-reads.ts';
 import {
   portOf,
-  type AnswerOptions,
-  type FromAnswering,
+  type ClientThreadOptions,
+  type FromClientThread,
   type HandedConnection,
-  type ToAnswering,
+  type ToClientThread,
 } from './threads/clients/client-messages.ts';
 import { TIMED_OUT } from './threads/http/plain-connection.ts';
 
@@ -35,17 +38,17 @@ export interface ThreadTies {
   readonly onLost: () => void;
 }
 
-export class AnswerThread {
-  readonly #options: AnswerServerOptions;
+export class ClientThread {
+  readonly #options: ClientServerOptions;
   readonly #ties: ThreadTies;
   readonly #share: ThreadShare | undefined;
-  readonly #thread: ServingThread<ToAnswering, FromAnswering>;
+  readonly #thread: ServingThread<ToClientThread, FromClientThread>;
   readonly #reads: ThreadReads;
   readonly #uses: ExchangeUses;
   readonly #exchanges = new Map<number, ThreadExchange>();
   #news: unknown;
 
-  constructor(options: AnswerServerOptions, ties: ThreadTies) {
+  constructor(options: ClientServerOptions, ties: ThreadTies) {
     this.#options = options;
     this.#ties = ties;
     this.#news = ties.news;
@@ -59,7 +62,7 @@ export class AnswerThread {
       file:
         options.thread?.file ??
         new URL(`./threads/clients/client-worker.${extension}`, import.meta.url),
-      workerData: (port): AnswerOptions => ({
+      workerData: (port): ClientThreadOptions => ({
         ...share?.data,
         place: ties.place,
         listenerFd: ties.listenerFd(),
@@ -86,7 +89,7 @@ export class AnswerThread {
       grace: options.grace,
       logger,
     });
-    const post = (message: ToAnswering): void => {
+    const post = (message: ToClientThread): void => {
       this.#thread.post(message, portOf(message));
     };
     this.#reads = new ThreadReads(token, post);
@@ -130,7 +133,7 @@ export class AnswerThread {
     return this.#thread.close();
   }
 
-  #receive(message: FromAnswering): void {
+  #receive(message: FromClientThread): void {
     switch (message.kind) {
       case 'busy':
         this.#ties.onBusy();
@@ -155,7 +158,7 @@ export class AnswerThread {
     }
   }
 
-  #take(message: Extract<FromAnswering, { kind: 'request' }>): void {
+  #take(message: Extract<FromClientThread, { kind: 'request' }>): void {
     const { id, guest, outerId } = message;
     const exchange = new ThreadExchange(message, this.#uses);
     this.#exchanges.set(id, exchange);
@@ -182,7 +185,7 @@ export class AnswerThread {
   }
 }
 
-function rulesOf(options: AnswerServerOptions): PortRules {
+function rulesOf(options: ClientServerOptions): PortRules {
   const notHttp = rawText(options.notHttp);
   return {
     headMaxBytes: HEAD_MAX_BYTES,
@@ -193,9 +196,81 @@ function rulesOf(options: AnswerServerOptions): PortRules {
   };
 }
 
-/** The answer as HTTP/1.1 text. */
-function rawText({ status, headers, body }: ShortAnswer): string {
+/** The response as HTTP/1.1 text. */
+function rawText({ status, headers, body }: ShortResponse): string {
   const lines = headers.map(([name, value]) => `${name}: ${value}\r\n`).join('');
   const text = body ? Buffer.from(body).toString() : '';
   return `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ''}\r\n${lines}connection: close\r\n\r\n${text}`;
+}
+
+interface Pending {
+  readonly resolve: (lengthBytes: number) => void;
+  readonly reject: (error: unknown) => void;
+  readonly onAsked: (() => void) | undefined;
+}
+
+/** Reads from other peers whose bytes stay in a serving thread: orders to it, and what it says. */
+class ThreadReads implements HeldReads {
+  readonly #token: () => string | undefined;
+  readonly #post: (message: ToClientThread) => void;
+  readonly #pending = new Map<number, Pending>();
+  #lastId = 0;
+
+  constructor(token: () => string | undefined, post: (message: ToClientThread) => void) {
+    this.#token = token;
+    this.#post = post;
+  }
+
+  async open(
+    endpoint: string,
+    request: SegmentRequest,
+    signal: AbortSignal,
+    { onAsked, bodyPatienceMs }: BodyWatch = {},
+  ): Promise<Piece> {
+    signal.throwIfAborted();
+    const heldId = ++this.#lastId;
+    const token = this.#token();
+    const drop = (): void => {
+      this.#post({ kind: 'drop', heldId });
+    };
+    const onAbort = (): void => {
+      drop();
+      this.#pending.get(heldId)?.reject(signal.reason);
+    };
+    signal.addEventListener('abort', onAbort, { once: true });
+    try {
+      const length = await new Promise<number>((resolve, reject) => {
+        this.#pending.set(heldId, { resolve, reject, onAsked });
+        this.#post({
+          kind: 'open',
+          heldId,
+          endpoint,
+          request,
+          ...(token !== undefined && { token }),
+          ...(bodyPatienceMs !== undefined && { bodyPatienceMs }),
+        });
+      });
+      return { length, held: { id: heldId }, chunks: inThread, close: drop };
+    } finally {
+      signal.removeEventListener('abort', onAbort);
+      this.#pending.delete(heldId);
+    }
+  }
+
+  hear(message: Extract<FromClientThread, { kind: 'asked' | 'opened' | 'refused' }>): void {
+    const pending = this.#pending.get(message.heldId);
+    if (message.kind === 'asked') pending?.onAsked?.();
+    else if (message.kind === 'opened') pending?.resolve(message.lengthBytes);
+    else pending?.reject(fromWireError(message.error));
+  }
+
+  /** The thread is gone, with everything that it read. */
+  lost(): void {
+    for (const { reject } of this.#pending.values())
+      reject(new RingloadError('peer_unreachable', 'the thread that read from it broke'));
+  }
+}
+
+function inThread(): never {
+  throw new RingloadError('internal', 'the bytes are in another thread');
 }

@@ -19,7 +19,7 @@ import type { Field } from '../../base/http/header-map.ts';
 import { PEER_PROTOCOL } from '../../tls/certificates.ts';
 import type { GuestClient, ThreadSender } from '../read-plan.ts';
 import type { GuestPort } from './client-options.ts';
-import type { AnswerServer } from './client-server.ts';
+import type { ClientServer } from './client-server.ts';
 import type { ThreadExchange } from './thread-exchange.ts';
 
 /** Node keeps the first of repeated fields with these names, and joins all others. */
@@ -41,7 +41,7 @@ export function httpReaderOf(server: Server): (socket: Socket) => void {
 
 export class Handover {
   /** Undefined while there are none: connections stay in the main thread. */
-  threads: Pick<AnswerServer, 'adopt'> | undefined;
+  threads: Pick<ClientServer, 'adopt'> | undefined;
   readonly #port: GuestPort;
   /** Requests of each watched connection that have not had their response. */
   readonly #openCounts = new WeakMap<Socket, number>();
@@ -60,7 +60,7 @@ export class Handover {
         if (request.headers.upgrade?.toLowerCase() === 'websocket') {
           this.#linkAddresses.set(client.remoteAddress, true);
           exchange.cut();
-        } else server.emit('request', request, new ThreadResponse(request, exchange));
+        } else server.emit('request', request, new HandedResponse(request, exchange));
       },
     };
     server.prependListener('request', (request, response) => {
@@ -126,7 +126,7 @@ function requestOf({ request }: ThreadExchange, client: GuestClient): IncomingMe
 type Chunk = string | Uint8Array;
 
 /** Sends what is written to it to the serving thread that has the connection. */
-class ThreadResponse extends ServerResponse {
+class HandedResponse extends ServerResponse {
   readonly thread: ThreadSender;
   readonly #exchange: ThreadExchange;
   /** Resolves when the system has taken all that was written. Undefined: nothing was. */

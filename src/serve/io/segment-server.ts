@@ -20,7 +20,7 @@ import {
   SEGMENT_PATH,
   type SegmentRequest,
 } from '../../data/segment-request.ts';
-import { servedRange, type ServedRange } from '../served-range.ts';
+import { servedRange, type ServedRange } from '../read-plan.ts';
 import { ServingThread } from './serving-thread.ts';
 import type { FromServing, ServingOptions, ToServing } from './threads/peers/serving-messages.ts';
 
@@ -78,12 +78,12 @@ interface Asked {
 
 /** @throws address_in_use */
 export async function startSegmentServer(options: SegmentServerOptions): Promise<SegmentServer> {
-  const server = new SegmentAnswers(options);
+  const server = new DataServer(options);
   const port = await server.start();
   return { port, close: () => server.close() };
 }
 
-class SegmentAnswers {
+class DataServer {
   readonly #options: SegmentServerOptions;
   readonly #asked = new Map<number, Asked>();
   readonly #thread: ServingThread<ToServing, FromServing>;

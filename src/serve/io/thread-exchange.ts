@@ -9,15 +9,14 @@ import type { Field } from '../../base/http/header-map.ts';
 import type { Logger } from '../../base/logger.ts';
 import { GONE, RemoteChunks } from '../../data/io/store-thread/chunk-port.ts';
 import type { HeldReads, Piece, PieceFlow, PieceReport } from '../../data/pieces.ts';
-import { pairsOf, type ThreadAnswer, type ThreadRead } from '../read-plan.ts';
-import { servedRange } from '../served-range.ts';
+import { pairsOf, servedRange, type ThreadResponse, type ThreadRead } from '../read-plan.ts';
 import {
   portOf,
-  type FromAnswering,
+  type FromClientThread,
   type PieceEnd,
-  type PlainAnswer,
+  type WholeResponse,
   type SentPiece,
-  type ToAnswering,
+  type ToClientThread,
 } from './threads/clients/client-messages.ts';
 
 export interface ThreadRequest extends ThreadRead {
@@ -28,7 +27,7 @@ export interface ThreadRequest extends ThreadRead {
 }
 
 export interface ExchangeUses {
-  readonly post: (message: ToAnswering) => void;
+  readonly post: (message: ToClientThread) => void;
   readonly via: HeldReads;
   readonly recycle?: ((chunk: Uint8Array) => void) | undefined;
   readonly logger: Logger;
@@ -36,12 +35,12 @@ export interface ExchangeUses {
 
 export interface Responder {
   /** Never rejects. */
-  readonly answer: (request: ThreadRequest) => Promise<ThreadAnswer>;
+  readonly answer: (request: ThreadRequest) => Promise<ThreadResponse>;
   /** In place of a response whose body failed before a byte of it had left. */
-  readonly failed: (error: RingloadError, request: ThreadRequest) => ThreadAnswer;
+  readonly failed: (error: RingloadError, request: ThreadRequest) => ThreadResponse;
 }
 
-type Head = Pick<ThreadAnswer, 'status' | 'headers'>;
+type Head = Pick<ThreadResponse, 'status' | 'headers'>;
 
 export class ThreadExchange {
   readonly request: ThreadRequest;
@@ -52,12 +51,12 @@ export class ThreadExchange {
   readonly #id: number;
   readonly #uses: ExchangeUses;
   /** Goes with the next piece. */
-  #head: (PlainAnswer & { readonly length: number }) | undefined;
+  #head: (WholeResponse & { readonly length: number }) | undefined;
   #isOver = false;
   /** Waits for the end of the piece that was given out. */
   #onEnd: ((end: PieceEnd | 'gone') => void) | undefined;
 
-  constructor(message: Extract<FromAnswering, { kind: 'request' }>, uses: ExchangeUses) {
+  constructor(message: Extract<FromClientThread, { kind: 'request' }>, uses: ExchangeUses) {
     const { id, method, target, hasBody, resumed } = message;
     this.#id = id;
     this.#uses = uses;
@@ -93,7 +92,7 @@ export class ThreadExchange {
     } else this.sendWhole(response);
   }
 
-  sendWhole(response: ThreadAnswer): void {
+  sendWhole(response: ThreadResponse): void {
     this.#post({ kind: 'answer', id: this.#id, answer: plainOf(response) });
   }
 
@@ -215,7 +214,7 @@ export class ThreadExchange {
     this.#head = undefined;
   }
 
-  #post(message: ToAnswering): void {
+  #post(message: ToClientThread): void {
     if (this.#isOver) portOf(message)?.close();
     else this.#uses.post(message);
   }
@@ -231,7 +230,7 @@ export class ThreadExchange {
   }
 }
 
-function plainOf({ status, headers, body }: ThreadAnswer): PlainAnswer {
+function plainOf({ status, headers, body }: ThreadResponse): WholeResponse {
   const bytes = body && !('pieces' in body) ? body : undefined;
   return { status, headers: headers.flat(), ...(bytes && { body: bytes }) };
 }

@@ -18,7 +18,7 @@ import { LaneThreads } from '../../../src/data/io/lanes/lane-threads.ts';
 import { SegmentClient } from '../../../src/data/io/segment-client.ts';
 import { StreamDataPlane } from '../../../src/data/io/stream-data-plane.ts';
 import { SegmentLoader } from '../../../src/data/segment-loader.ts';
-import { dataThread } from '../../../src/node/ports/data-port.ts';
+import { dataThread } from '../../../src/node/ports/shared-cache.ts';
 import { startSegmentServer } from '../../../src/serve/io/segment-server.ts';
 import type { UnderStores } from '../../../src/ufs/under-store.ts';
 import {

@@ -10,12 +10,12 @@ import test, { type ExecutionContext } from 'ava';
 import { RingloadError } from '../../../src/base/errors.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
 import type { PlacedSegment } from '../../../src/cache/segment-store.ts';
-import type { AnswerServerOptions } from '../../../src/serve/io/client-options.ts';
-import { startAnswerServer, type AnswerServer } from '../../../src/serve/io/client-server.ts';
+import type { ClientServerOptions } from '../../../src/serve/io/client-options.ts';
+import { startClientServer, type ClientServer } from '../../../src/serve/io/client-server.ts';
 import { startSegmentServer } from '../../../src/serve/io/segment-server.ts';
 import { beginPiece, type HeldReads, type Piece, type Pieces } from '../../../src/data/pieces.ts';
 import type { ThreadRequest } from '../../../src/serve/io/thread-exchange.ts';
-import type { ThreadAnswer } from '../../../src/serve/read-plan.ts';
+import type { ThreadResponse } from '../../../src/serve/read-plan.ts';
 import { fixedGrace } from '../../support/fixed-grace.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { BLOCK, OFFSET, segmentFile } from '../../data/io/segment-file.ts';
@@ -29,7 +29,7 @@ type Opener = (from: number, length: number, via: HeldReads) => Promise<Piece>;
 
 interface Stage {
   readonly port: number;
-  readonly server: AnswerServer;
+  readonly server: ClientServer;
   readonly path: string;
   readonly bytes: Buffer;
   readonly told: string[];
@@ -39,12 +39,12 @@ interface Stage {
   heldCount: number;
   heldAtPeer: number;
   peerOpenings: number;
-  answer: (request: ThreadRequest) => Promise<ThreadAnswer>;
+  answer: (request: ThreadRequest) => Promise<ThreadResponse>;
 }
 
 async function start(
   t: ExecutionContext,
-  options: Partial<AnswerServerOptions> = {},
+  options: Partial<ClientServerOptions> = {},
   lengthBytes = LENGTH,
 ): Promise<Stage> {
   const file = await segmentFile('answer-server', lengthBytes);
@@ -90,7 +90,7 @@ async function start(
     peer: `http://127.0.0.1:${peerServer.port}`,
     answer: () => Promise.resolve({ status: 204, headers: [] }),
   };
-  const server = await startAnswerServer({
+  const server = await startClientServer({
     host: '127.0.0.1',
     port: 0,
     what: 'test endpoint',

@@ -1,10 +1,10 @@
 /**
- * What the main thread and a thread that answers clients say to each other. Plain values: they are
+ * What the main thread and a thread that serves clients say to each other. Plain values: they are
  * cloned.
  *
- * The thread speaks HTTP, reads, checks and sends; the main thread says what is answered. A body is
- * given in pieces, one after another, and the thread tells how each ended. Heads wait in the thread
- * for the first bytes, so that until then another answer may take their place.
+ * The thread speaks HTTP, reads, checks and sends; the main thread decides what is sent. A body is
+ * given in pieces, one after another, and the thread reports how each ended. Heads wait in the thread
+ * for the first bytes, so that until then another response may take their place.
  */
 import type { MessagePort } from 'node:worker_threads';
 import type { GateBounds } from '../../../../base/descriptors.ts';
@@ -14,12 +14,10 @@ import type { Resumed } from '../../../../data/pieces.ts';
 import type { HotMemory } from '../../../hot-memory.ts';
 import type { PeerConnectionsOptions } from '../../../../data/io/peer-connections.ts';
 import type { SegmentRequest } from '../../../../data/segment-request.ts';
-import type { GuestClient, ThreadReport } from '../../../read-plan.ts';
-import type { PortRules } from '../../../read-plan.ts';
-import type { ServedRange } from '../../../served-range.ts';
+import type { GuestClient, ThreadReport, PortRules, ServedRange } from '../../../read-plan.ts';
 import type { ThreadPlace } from '../../../thread-loads.ts';
 
-export interface AnswerOptions {
+export interface ClientThreadOptions {
   readonly place: ThreadPlace;
   /** Of another thread that listens on the port; absent: there is none. */
   readonly listenerFd?: number | undefined;
@@ -59,7 +57,7 @@ export interface PeerReadBounds extends PeerConnectionsOptions {
   readonly shortMaxMs?: number;
 }
 
-export interface PlainAnswer {
+export interface WholeResponse {
   readonly status: number;
   /** Names and values in turn. */
   readonly headers: readonly string[];
@@ -70,30 +68,30 @@ export interface PlainAnswer {
 export type SentPiece =
   /** Of a resident segment: to be read from its file and checked. */
   | { readonly kind: 'place'; readonly range: ServedRange }
-  /** What another peer answers to `open` with this id. */
+  /** Another peer's response to `open` with this id. */
   | { readonly kind: 'held'; readonly heldId: number }
   /** Of another thread, see `chunk-port.ts`. */
   | { readonly kind: 'remote'; readonly port: MessagePort }
   | { readonly kind: 'chunk'; readonly bytes: Uint8Array };
 
-export type ToAnswering =
+export type ToClientThread =
   | { readonly kind: 'connection'; readonly connection: HandedConnection }
-  | { readonly kind: 'answer'; readonly id: number; readonly answer: PlainAnswer }
-  /** The beginning of an answer. Blanks follow it until `finish` brings the rest. */
-  | { readonly kind: 'begin'; readonly id: number; readonly answer: PlainAnswer }
+  | { readonly kind: 'answer'; readonly id: number; readonly answer: WholeResponse }
+  /** The beginning of a response. Blanks follow it until `finish` brings the rest. */
+  | { readonly kind: 'begin'; readonly id: number; readonly answer: WholeResponse }
   | { readonly kind: 'finish'; readonly id: number; readonly bytes: Uint8Array }
   /** `head`: comes with the first piece, and says how long the body is. Infinity: until `finish`. */
   | {
       readonly kind: 'piece';
       readonly id: number;
       readonly piece: SentPiece;
-      readonly head?: PlainAnswer & { readonly length: number };
+      readonly head?: WholeResponse & { readonly length: number };
     }
   /** The thread makes the body, and sends `ended` for all of it. */
   | {
       readonly kind: 'produce';
       readonly id: number;
-      readonly head: PlainAnswer;
+      readonly head: WholeResponse;
       readonly order: unknown;
     }
   /** What was sent cannot be completed. */
@@ -109,15 +107,15 @@ export type ToAnswering =
       /** How long the body may stand still while it is wanted. */
       readonly bodyPatienceMs?: number;
     }
-  /** For the protocol that the thread speaks, see `AnswerServer.tell`. */
+  /** For the engine of the thread, see `ClientServer.tell`. */
   | { readonly kind: 'news'; readonly news: unknown }
   /** A port needs room for new connections. */
   | { readonly kind: 'close-idle' }
   | { readonly kind: 'advice'; readonly advice: unknown }
-  /** The answer of the peer is not needed any more. */
+  /** The response of the peer is not needed any more. */
   | { readonly kind: 'drop'; readonly heldId: number };
 
-export type FromAnswering =
+export type FromClientThread =
   /** One more thread would help. */
   | { readonly kind: 'busy' }
   | { readonly kind: 'turned-away' }
@@ -129,7 +127,7 @@ export type FromAnswering =
       /** Names and values in turn, as received. */
       readonly headers: readonly string[];
       readonly hasBody: boolean;
-      /** The answer was begun by the thread: only the rest is wanted. */
+      /** The response was begun by the thread: only the rest is wanted. */
       readonly resumed?: Resumed | undefined;
       /** Absent at the thread's own port. */
       readonly guest?: GuestClient | undefined;
@@ -138,7 +136,7 @@ export type FromAnswering =
     }
   /** A piece has ended. */
   | { readonly kind: 'ended'; readonly id: number; readonly end: PieceEnd }
-  /** The answer was sent, or the client is gone. The last message about this request. */
+  /** The response was sent, or the client is gone. The last message about this request. */
   | { readonly kind: 'over'; readonly id: number }
   /** The request goes out: until then it waited for a connection. */
   | { readonly kind: 'asked'; readonly heldId: number }
@@ -157,7 +155,7 @@ export interface PieceEnd {
 }
 
 /** The port that a message takes along. Whoever drops the message has to close it. */
-export function portOf(message: ToAnswering): MessagePort | undefined {
+export function portOf(message: ToClientThread): MessagePort | undefined {
   if (message.kind === 'body') return message.port;
   return message.kind === 'piece' && message.piece.kind === 'remote'
     ? message.piece.port

@@ -20,10 +20,9 @@ import type { PortRules } from '../../../read-plan.ts';
 import { countGuest } from '../../../thread-loads.ts';
 import { httpReaderOf } from '../../handover.ts';
 import type { ThreadNews } from '../../serving-thread.ts';
-import type { AnswerOptions, FromAnswering, HandedConnection } from './client-messages.ts';
-import type { ClientResponse } from './client-response.ts';
+import type { ClientThreadOptions, FromClientThread, HandedConnection } from './client-messages.ts';
+import { KEEP_ALIVE_S, type ClientResponse } from '../http/plain-response.ts';
 import { PlainConnection } from '../http/plain-connection.ts';
-import { KEEP_ALIVE_S } from '../http/plain-response.ts';
 import { SharedPort } from './shared-port.ts';
 
 /** Longest time between two checks for requests that take too long. */
@@ -43,7 +42,7 @@ interface PortUses {
   readonly nowMs: () => number;
   readonly onConnection: () => void;
   readonly onRequest: (request: ClientRequest) => void;
-  readonly tell: (message: FromAnswering | ThreadNews) => void;
+  readonly tell: (message: FromClientThread | ThreadNews) => void;
 }
 
 interface Port {
@@ -54,7 +53,7 @@ interface Port {
 
 export class ClientPorts {
   readonly shared: SharedPort;
-  readonly #options: AnswerOptions;
+  readonly #options: ClientThreadOptions;
   readonly #uses: PortUses;
   readonly #gate: DescriptorGate;
   readonly #silent: SilentClients<Socket>;
@@ -67,7 +66,7 @@ export class ClientPorts {
   readonly #progress = new SocketProgress();
   #isClosing = false;
 
-  constructor(options: AnswerOptions, uses: PortUses) {
+  constructor(options: ClientThreadOptions, uses: PortUses) {
     this.#options = options;
     this.#uses = uses;
     this.shared = new SharedPort(options);

@@ -1,6 +1,6 @@
-/** A thread that answers clients and leaves every decision to the main thread. */
+/** A thread that serves clients and leaves every decision to the main thread. */
 import { workerData } from 'node:worker_threads';
-import type { AnswerOptions } from './client-messages.ts';
-import { Answering } from './dispatcher.ts';
+import type { ClientThreadOptions } from './client-messages.ts';
+import { Dispatcher } from './dispatcher.ts';
 
-new Answering(workerData as AnswerOptions).listen();
+new Dispatcher(workerData as ClientThreadOptions).listen();

@@ -1,7 +1,7 @@
 /**
  * The server in a serving thread. It gives each request to the engine, and sends what the engine plans
- * (`own-exchanges.ts`). Every other request, and the rest of a response whose plan fails, goes to the main
- * thread, which says what to send (`http-exchange.ts`, `answer-messages.ts`).
+ * (`plan-runner.ts`). Every other request, and the rest of a response whose plan fails, goes to the main
+ * thread, which says what to send (`forwarded-exchange.ts`, `client-messages.ts`).
  */
 import { parentPort } from 'node:worker_threads';
 import { toRingloadError, toWireError } from '../../../../base/errors.ts';
@@ -20,21 +20,25 @@ import type {
 import type { CloseOrder, ThreadNews } from '../../serving-thread.ts';
 import { HotBlocks, HOT_AGE_MS } from '../sending/hot-blocks.ts';
 import { RelayPipe } from '../sending/relay-pipe.ts';
-import type { ClientResponse } from './client-response.ts';
+import type { ClientResponse } from '../http/plain-response.ts';
 import { warmUp } from './warm-up.ts';
 import { SendBuffers } from '../sending/send-buffers.ts';
 import { SourceFiles } from '../sending/source-files.ts';
 import {
   portOf,
-  type AnswerOptions,
-  type FromAnswering,
-  type ToAnswering,
+  type ClientThreadOptions,
+  type FromClientThread,
+  type ToClientThread,
 } from './client-messages.ts';
 import { ClientPorts, type ClientRequest } from './client-ports.ts';
-import { HttpExchange, type ExchangeParts, type ForwardedRequest } from './forwarded-exchange.ts';
+import {
+  ForwardedExchange,
+  type ExchangeParts,
+  type ForwardedRequest,
+} from './forwarded-exchange.ts';
 import { InnerWriter } from './inner-response.ts';
-import type { OwnUses } from './streamed-read.ts';
-import { OwnExchanges } from './plan-runner.ts';
+import type { ReadEnds } from './streamed-read.ts';
+import { PlanRunner } from './plan-runner.ts';
 
 const CHECK_MS = 250;
 /** The main thread gets a report after so many checks. */
@@ -44,19 +48,19 @@ const INNER_MAX_COUNT = 16;
 
 const nowMs = (): number => performance.now();
 
-export class Answering {
+export class Dispatcher {
   readonly #engine: ThreadEngine | undefined;
   readonly #ports: ClientPorts;
-  readonly #exchanges = new Map<number, HttpExchange>();
+  readonly #exchanges = new Map<number, ForwardedExchange>();
   /** Ids of exchanges that carry no file. They may last, so a thread that closes does not wait for them. */
   readonly #controls = new Set<number>();
-  readonly #ownExchanges: OwnExchanges;
+  readonly #plans: PlanRunner;
   /** Responses of peers, opened or being opened. */
   readonly #held = new Map<number, PeerRead>();
   readonly #opening = new Map<number, AbortController>();
   readonly #peers: PeerConnections;
   readonly #parts: ExchangeParts;
-  #messages: (FromAnswering | ThreadNews)[] = [];
+  #messages: (FromClientThread | ThreadNews)[] = [];
   /** Requests that arrived in this turn of the event loop. */
   #taken: ClientRequest[] = [];
   #lastId = 0;
@@ -67,12 +71,12 @@ export class Answering {
 
   /** @param given.engine absent: the main thread responds to everything */
   constructor(
-    options: AnswerOptions,
+    options: ClientThreadOptions,
     given: { readonly engine?: ThreadEngine; readonly files?: SourceFiles } = {},
   ) {
     this.#engine = given.engine;
     if (options.news !== undefined) given.engine?.onNews(options.news);
-    const tell = (message: FromAnswering | ThreadNews): void => {
+    const tell = (message: FromClientThread | ThreadNews): void => {
       this.#tell(message);
     };
     this.#ports = new ClientPorts(options, {
@@ -100,7 +104,7 @@ export class Answering {
       tell,
       heldOf: (heldId: number) => this.#held.get(heldId),
       produce: (order, outerId) => this.#produce(order, outerId),
-      onOver: ({ id }: HttpExchange) => {
+      onOver: ({ id }: ForwardedExchange) => {
         this.#exchanges.delete(id);
         this.#controls.delete(id);
         this.#endIfDone();
@@ -108,7 +112,7 @@ export class Answering {
     };
     const { shortMaxMs = SHORT_RANGE_TIMEOUT_MS } = options.peers;
     const parts = { ...this.#parts, nowMs, peers: this.#peers, shortMaxMs };
-    this.#ownExchanges = new OwnExchanges(parts, () => {
+    this.#plans = new PlanRunner(parts, () => {
       this.#endIfDone();
     });
   }
@@ -120,7 +124,7 @@ export class Answering {
     setInterval(() => {
       this.#parts.hot.age();
     }, HOT_AGE_MS).unref();
-    parentPort?.on('message', (received: readonly (ToAnswering | CloseOrder)[]) => {
+    parentPort?.on('message', (received: readonly (ToClientThread | CloseOrder)[]) => {
       for (const message of received) this.#receive(message);
     });
   }
@@ -153,7 +157,7 @@ export class Answering {
         isRead = false;
         response.destroy();
       };
-      if (plan) this.#ownExchanges.run(response, plan, { onForward });
+      if (plan) this.#plans.run(response, plan, { onForward });
       else onForward();
     };
     const warmUpCount = await warmUp({ targets, respond, signal });
@@ -185,7 +189,7 @@ export class Answering {
   /** Requests for files that are being served. */
   get #underWay(): number {
     const forwardedCount = this.#exchanges.size - this.#controls.size;
-    return this.#taken.length + forwardedCount + this.#ownExchanges.count;
+    return this.#taken.length + forwardedCount + this.#plans.count;
   }
 
   /** Together, so that a client that sleeps between responses is woken once for several. */
@@ -205,7 +209,7 @@ export class Answering {
     const planned = body ? undefined : this.#engine?.plan(head, guest);
     if (planned) {
       this.#warmUp?.abort();
-      this.#ownExchanges.run(response, planned.plan, {
+      this.#plans.run(response, planned.plan, {
         onForward: (resumed) => this.#forward({ ...request, resumed }),
         onDone: planned.onDone,
       });
@@ -218,7 +222,7 @@ export class Answering {
 
   #forward(request: ForwardedRequest): number {
     const id = ++this.#lastId;
-    this.#exchanges.set(id, new HttpExchange(id, request, this.#parts));
+    this.#exchanges.set(id, new ForwardedExchange(id, request, this.#parts));
     return id;
   }
 
@@ -231,12 +235,12 @@ export class Answering {
       if (++runningCount > INNER_MAX_COUNT) await new Promise<void>((go) => waiting.push(go));
       const response = new InnerWriter();
       await new Promise<unknown>((leave) => {
-        const onForward: OwnUses['onForward'] = (resumed) => {
+        const onForward: ReadEnds['onForward'] = (resumed) => {
           const head = { method: 'GET', target, headers: [] };
           leave(this.#forward({ head, response, resumed, outerId }));
         };
         const plan = planOf();
-        if (plan) this.#ownExchanges.run(response, plan, { onForward });
+        if (plan) this.#plans.run(response, plan, { onForward });
         else onForward();
         void response.response.then(leave);
       });
@@ -247,7 +251,7 @@ export class Answering {
     return this.#engine.produce(order, request);
   }
 
-  #receive(message: ToAnswering | CloseOrder): void {
+  #receive(message: ToClientThread | CloseOrder): void {
     switch (message.kind) {
       case 'connection':
         this.#ports.adopt(message.connection);
@@ -281,7 +285,7 @@ export class Answering {
     }
   }
 
-  async #open(order: Extract<ToAnswering, { kind: 'open' }>): Promise<void> {
+  async #open(order: Extract<ToClientThread, { kind: 'open' }>): Promise<void> {
     const { heldId } = order;
     this.#watch();
     const gone = new AbortController();
@@ -317,7 +321,7 @@ export class Answering {
   }
 
   /** In groups: each message between threads has a price. */
-  #tell(message: FromAnswering | ThreadNews): void {
+  #tell(message: FromClientThread | ThreadNews): void {
     if (this.#messages.length === 0) {
       setImmediate(() => {
         parentPort?.postMessage(this.#messages);

@@ -1,5 +1,5 @@
 /**
- * One request of a client and its answer: the head waits for the first bytes, pieces follow one
+ * One request of a client and its response: the head waits for the first bytes, pieces follow one
  * another, and whatever cannot be completed costs the client its connection.
  */
 import type { IncomingMessage } from 'node:http';
@@ -14,26 +14,26 @@ import {
 import type { Resumed } from '../../../../data/pieces.ts';
 import type { GuestClient, ProducedBody, RequestHead } from '../../../read-plan.ts';
 import type {
-  FromAnswering,
+  FromClientThread,
   PieceEnd,
-  PlainAnswer,
+  WholeResponse,
   SentPiece,
-  ToAnswering,
+  ToClientThread,
 } from './client-messages.ts';
 import type { FileBytes } from '../sending/memory-file.ts';
 import type { SendOutlet } from '../sending/sender.ts';
 import type { PeerRead } from '../../../../data/io/peer-read.ts';
-import type { ClientResponse } from './client-response.ts';
+import type { ClientResponse } from '../http/plain-response.ts';
 import { RangeSender, type SenderParts } from '../sending/range-sender.ts';
 
 export interface ExchangeParts extends SenderParts {
   readonly writeStallMs: number;
   /** A client is cut off when the body of its request stands still for this time while it is read. */
   readonly bodyStallMs: number;
-  readonly tell: (message: FromAnswering) => void;
+  readonly tell: (message: FromClientThread) => void;
   readonly heldOf: (heldId: number) => PeerRead | undefined;
   readonly produce: (order: unknown, outerId: number) => ProducedBody;
-  readonly onOver: (exchange: HttpExchange) => void;
+  readonly onOver: (exchange: ForwardedExchange) => void;
 }
 
 /** A request that the main thread has to respond to. */
@@ -55,9 +55,9 @@ const UNWANTED_MAX_BYTES = 64 * 1024 * 1024;
 const BLANK = Buffer.from(' ');
 const BLANK_INTERVAL_MS = 1_000;
 
-type RangeHead = PlainAnswer & { readonly length: number };
+type RangeHead = WholeResponse & { readonly length: number };
 
-export class HttpExchange implements SendOutlet {
+export class ForwardedExchange implements SendOutlet {
   readonly id: number;
   /** The request, where it has a body. */
   readonly #body: IncomingMessage | undefined;
@@ -71,7 +71,7 @@ export class HttpExchange implements SendOutlet {
   #sender: ChunkSender | undefined;
   #unwantedBytes = 0;
   #wantsBody: boolean;
-  /** The answer is given: what still comes is thrown away. */
+  /** The response is given: what still comes is thrown away. */
   #isAnswered = false;
   #isOver = false;
 
@@ -92,7 +92,7 @@ export class HttpExchange implements SendOutlet {
     if (body) this.#takeBody(body);
   }
 
-  hear(message: Extract<ToAnswering, { readonly id: number }>): void {
+  hear(message: Extract<ToClientThread, { readonly id: number }>): void {
     if (this.#isOver) return;
     switch (message.kind) {
       case 'answer':
@@ -179,7 +179,7 @@ export class HttpExchange implements SendOutlet {
     if (this.#unwantedBytes > UNWANTED_MAX_BYTES) this.#body?.destroy();
   }
 
-  #answer({ status, headers, body }: PlainAnswer): void {
+  #answer({ status, headers, body }: WholeResponse): void {
     const response = this.#response;
     if (response.headersSent) return void response.destroy();
     this.#watch();
@@ -199,14 +199,14 @@ export class HttpExchange implements SendOutlet {
       response.end(body);
       return;
     }
-    // Some clients read the answer only after they have sent the whole body. They would not see it
+    // Some clients read the response only after they have sent the whole body. They would not see it
     // if the connection were closed before.
     if (body) response.write(body, ignore);
     request.once('end', () => response.end());
     request.resume();
   }
 
-  #begin({ status, headers, body = BLANK }: PlainAnswer): void {
+  #begin({ status, headers, body = BLANK }: WholeResponse): void {
     const response = this.#response;
     this.#watch();
     response.writeHead(status, headers as string[]);
@@ -303,7 +303,7 @@ export class HttpExchange implements SendOutlet {
     this.#parts.tell({ kind: 'ended', id: this.id, end });
   }
 
-  /** A client that takes nothing is cut off; Node sets the time of its own when it has answered. */
+  /** A client that takes nothing is cut off; Node sets the time of its own after the response. */
   #watch(): void {
     this.#response.socket?.setTimeout(this.#parts.writeStallMs);
   }

@@ -3,15 +3,15 @@
  * the response to a client, so each file of a batch has the sources and the checks of a single read.
  */
 import { RingloadError } from '../../../../base/errors.ts';
-import type { InnerResponse, OwnHead } from '../../../read-plan.ts';
-import type { ClientResponse } from './client-response.ts';
+import type { InnerResponse, PlannedHead } from '../../../read-plan.ts';
+import type { ClientResponse } from '../http/plain-response.ts';
 
 export class InnerWriter implements ClientResponse {
   readonly socket = null;
   /** Resolves with the first bytes. Never rejects. */
   readonly response: Promise<InnerResponse>;
   #resolve: (response: InnerResponse) => void = () => undefined;
-  #head: OwnHead | undefined;
+  #head: PlannedHead | undefined;
   #isBegun = false;
   /** Each waits for the reader before more is written. */
   readonly #chunks: { readonly bytes: Uint8Array; readonly done: () => void }[] = [];

@@ -1,31 +1,34 @@
-/** The requests that this thread is answering by itself. */
+/** The requests that this thread serves by itself. */
+import type { ReadBudget } from '../../../../cache/read-budget.ts';
+import { formatDataRequest } from '../../../../data/io/data-endpoint.ts';
+import type { PeerConnections, TakenConnection } from '../../../../data/io/peer-connections.ts';
 import type { Resumed } from '../../../../data/pieces.ts';
-import type { ReadPlan } from '../../../read-plan.ts';
-import type { ClientResponse } from './client-response.ts';
-import { OwnExchange, type OwnUses } from './streamed-read.ts';
-import { OwnPeerExchange, type OwnPeerParts } from './own-peer-exchange.ts';
+import { giveBackScratch, type HttpResponse } from '../../../../wire/io/http-connection.ts';
+import type { ReadPlan, RemotePlan, StreamedPlan, PlannedHead } from '../../../read-plan.ts';
 import type { SenderParts } from '../sending/range-sender.ts';
+import type { ClientResponse } from '../http/plain-response.ts';
+import { StreamedRead, type ReadEnds } from './streamed-read.ts';
 
 /** Time between two checks for peers that take too long. */
 const LOOK_MS = 50;
 
-interface PlanEnds extends Pick<OwnUses, 'onForward'> {
+interface PlanEnds extends Pick<ReadEnds, 'onForward'> {
   /** The response has ended without the main thread. */
   readonly onDone?: (() => void) | undefined;
 }
 
-export class OwnExchanges {
-  readonly #parts: SenderParts & OwnPeerParts;
+export class PlanRunner {
+  readonly #parts: SenderParts & RemoteReadParts;
   readonly #onOver: () => void;
   #runningCount = 0;
   /**
    * Why no `Set`: one whose entries come and go with each request is copied every few requests, and each
    * copy keeps those before it from being collected with the young objects.
    */
-  readonly #asking: OwnPeerExchange[] = [];
+  readonly #asking: RemoteRead[] = [];
   #looking: NodeJS.Timeout | undefined;
 
-  constructor(parts: SenderParts & OwnPeerParts, onOver: () => void) {
+  constructor(parts: SenderParts & RemoteReadParts, onOver: () => void) {
     this.#parts = parts;
     this.#onOver = onOver;
   }
@@ -45,18 +48,18 @@ export class OwnExchanges {
         this.run(response, instead, ends);
       };
       const uses = { onInstead, ...this.#usesOf(leave, ends) };
-      const exchange = new OwnPeerExchange(response, answer, this.#parts, uses);
+      const exchange = new RemoteRead(response, answer, this.#parts, uses);
       this.#asking.push(exchange);
       this.#watch();
       exchange.start();
     } else {
       const uses = this.#usesOf(() => this.#runningCount--, ends);
       this.#runningCount++;
-      new OwnExchange(response, answer, this.#parts, uses).start();
+      new StreamedRead(response, answer, this.#parts, uses).start();
     }
   }
 
-  #usesOf(leave: () => void, { onForward, onDone }: PlanEnds): OwnUses {
+  #usesOf(leave: () => void, { onForward, onDone }: PlanEnds): ReadEnds {
     return {
       onForward: (resumed?: Resumed) => {
         leave();
@@ -80,4 +83,146 @@ export class OwnExchanges {
       this.#looking = undefined;
     }, LOOK_MS);
   }
+}
+
+export interface RemoteReadParts {
+  readonly peers: PeerConnections;
+  readonly room: ReadBudget;
+  readonly writeStallMs: number;
+  /** Longest wait for the peer, in milliseconds. Then the main thread takes over: it knows other sources. */
+  readonly shortMaxMs: number;
+  readonly nowMs: () => number;
+}
+
+interface PeerUses extends ReadEnds {
+  /** In place of both: the request is to follow that plan. */
+  readonly onInstead: (answer: StreamedPlan | RemotePlan) => void;
+}
+
+/**
+ * One request that this thread serves by itself with bytes of another peer. All of them are here
+ * before anything leaves, so that until then the request can be given to the main thread, which knows
+ * other sources. The peer has checked the bytes. A refusal of the peer is never a response here.
+ */
+class RemoteRead {
+  readonly #response: ClientResponse;
+  readonly #answer: RemotePlan;
+  readonly #parts: RemoteReadParts;
+  readonly #uses: PeerUses;
+  readonly #sinceMs: number;
+  #taken: TakenConnection | undefined;
+  /** On its way to the client. */
+  #sending: Buffer | undefined;
+  /** The response is complete, the client is gone, or the main thread has taken over. */
+  #isOver = false;
+
+  constructor(
+    response: ClientResponse,
+    answer: RemotePlan,
+    parts: RemoteReadParts,
+    uses: PeerUses,
+  ) {
+    this.#response = response;
+    this.#answer = answer;
+    this.#parts = parts;
+    this.#uses = uses;
+    this.#sinceMs = parts.nowMs();
+  }
+
+  start(): void {
+    const taken = this.#parts.peers.take(this.#answer.endpoint);
+    if (!taken) {
+      this.#forward();
+      return;
+    }
+    this.#taken = taken;
+    this.#response.once('close', () => {
+      this.#closed();
+    });
+    taken.connection.begin(formatDataRequest(this.#answer), {
+      isWhole: true,
+      resolve: (answered) => {
+        this.#answered(answered);
+      },
+      reject: () => {
+        this.#failed('broken');
+      },
+    });
+  }
+
+  /** To be called now and then. */
+  check(nowMs: number): void {
+    if (this.#taken && nowMs - this.#sinceMs > this.#parts.shortMaxMs) this.#failed('slow');
+  }
+
+  #answered({ head: { status, headers }, bodyBytes, rest }: HttpResponse): void {
+    const taken = this.#taken;
+    if (!taken) return;
+    this.#taken = undefined;
+    const { peers, room, writeStallMs } = this.#parts;
+    let head: PlannedHead | undefined;
+    let instead: StreamedPlan | RemotePlan | undefined;
+    try {
+      if (status === 200) head = this.#answer.headOf(headers, bodyBytes);
+      else instead = this.#answer.insteadOf?.(headers);
+      if (!head && !instead) this.#answer.onFailed(status === 200 ? 'broken' : 'refused');
+    } catch {
+      // The client is to get an error.
+    }
+    if (!head) {
+      peers.giveBack(taken);
+      this.#forward(instead);
+      return;
+    }
+    const scratch = taken.connection.takeScratch();
+    peers.giveBack(taken);
+    room.take(scratch.length);
+    this.#sending = scratch;
+    const response = this.#response;
+    response.socket?.setTimeout(writeStallMs);
+    response.on('error', ignore);
+    response.writeHead(head.status, head.headers as string[]);
+    // The head of the peer's response is not needed any more, so its place is free.
+    response.useRoom?.(scratch.subarray(0, rest.byteOffset - scratch.byteOffset));
+    response.end(rest, () => {
+      this.#sending = undefined;
+      room.giveBack(scratch.length);
+      giveBackScratch(scratch);
+    });
+    this.#answer.onSent();
+  }
+
+  #failed(why: 'broken' | 'slow'): void {
+    if (!this.#taken) return;
+    this.#letGo('it is asked for elsewhere');
+    this.#answer.onFailed(why);
+    this.#forward();
+  }
+
+  #forward(instead?: StreamedPlan | RemotePlan): void {
+    this.#isOver = true;
+    if (instead) this.#uses.onInstead(instead);
+    else this.#uses.onForward();
+  }
+
+  /** The response is complete, or the client is gone. */
+  #closed(): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#letGo('the client is gone');
+    // Not used again: the system may still read it.
+    if (this.#sending) this.#parts.room.giveBack(this.#sending.length);
+    this.#uses.onOver();
+  }
+
+  #letGo(reason: string): void {
+    const taken = this.#taken;
+    this.#taken = undefined;
+    taken?.connection.close(reason);
+    taken?.lease.end();
+  }
+}
+
+function ignore(): void {
+  // The error closes the connection, and the writer listens for that.
 }

@@ -2,15 +2,16 @@
  * One of several threads that listen on the same port: it takes its share of the clients, and passes on
  * what is too much for it; see `thread-loads.ts`.
  */
+import { spawn } from 'node:child_process';
 import type { AddressInfo, Server, Socket } from 'node:net';
+import { fileURLToPath } from 'node:url';
 import { ThreadLoads, type ThreadPlace } from '../../../thread-loads.ts';
-import { ownListener } from './own-listener.ts';
 
 /** The part of a client's connection that is used here. */
 interface Client {
   /** Whether it asked for something since the last call. */
   takeActive(): boolean;
-  /** The next answer is to be the last one of the connection. */
+  /** The next response is to be the last one of the connection. */
   dismiss(): void;
 }
 
@@ -84,4 +85,37 @@ export class SharedPort {
     for (const client of active.slice(0, surplusCount)) client.dismiss();
     return needsHelp;
   }
+}
+
+/** Number of the socket in the child process, behind its standard streams and the channel. */
+export const LISTENER_FD = 4;
+const TIMEOUT_MS = 10_000;
+
+/**
+ * Gives this thread a descriptor of its own for a socket on which another thread listens.
+ *
+ * Two threads cannot share a descriptor: when one of them closes it, the event loop of the other one
+ * aborts the process. Node has no call that copies a descriptor. But a child process inherits a copy,
+ * and what a process sends to another one arrives as a new copy.
+ * @param fd of the other thread
+ * @returns what `server.listen` takes. @throws Error if the child process does not respond
+ */
+function ownListener(fd: number): Promise<object> {
+  const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js';
+  const program = fileURLToPath(new URL(`./socket-copier.${extension}`, import.meta.url));
+  return new Promise((resolve, reject) => {
+    const child = spawn(process.execPath, [program], {
+      stdio: ['ignore', 'ignore', 'ignore', 'ipc', fd],
+      env: { ...process.env, NODE_OPTIONS: '' },
+      timeout: TIMEOUT_MS,
+    });
+    child.once('error', reject);
+    child.once('exit', (code, signal) => {
+      reject(new Error(`the process that copies a socket ended with ${signal ?? String(code)}`));
+    });
+    child.once('message', (_message, handle) => {
+      if (handle) resolve(handle);
+      child.disconnect();
+    });
+  });
 }

@@ -3,7 +3,7 @@
  * gets one more descriptor for it, see `own-listener.ts`.
  */
 import { Socket } from 'node:net';
-import { LISTENER_FD } from './own-listener.ts';
+import { LISTENER_FD } from './shared-port.ts';
 
 const socket = new Socket({ fd: LISTENER_FD, readable: false, writable: false });
 const { _handle: handle } = socket as unknown as { readonly _handle: Socket };

@@ -1,37 +1,44 @@
 /**
- * One request that this thread answers by itself, segment by segment: from this cache or from the
+ * One request that this thread serves by itself, segment by segment: from this cache or from the
  * segment's owner. What cannot be sent the main thread sends, from the byte that was reached: it
  * knows other sources, and what to do about damage.
  */
-import type { FileBytes } from '../sending/memory-file.ts';
-import type { SendOutlet } from '../sending/sender.ts';
+import { toRingloadError } from '../../../../base/errors.ts';
+import type { PeerConnections } from '../../../../data/io/peer-connections.ts';
+import type { Outlet, PeerRead } from '../../../../data/io/peer-read.ts';
 import type { Resumed } from '../../../../data/pieces.ts';
-import type { OwnAnswer, OwnPart, PeerPart } from '../../../read-plan.ts';
-import type { ClientResponse } from './client-response.ts';
-import { PartRelay, type RelayParts } from './part-relay.ts';
+import type { StreamedPlan, LocalPart, RemotePart, PeerFailure } from '../../../read-plan.ts';
+import type { FileBytes } from '../sending/memory-file.ts';
 import { RangeSender, type SenderParts } from '../sending/range-sender.ts';
+import type { SendOutlet } from '../sending/sender.ts';
+import type { ClientResponse } from '../http/plain-response.ts';
 
-type OwnParts = SenderParts & RelayParts & { readonly writeStallMs: number };
+type StreamedReadParts = SenderParts & RelayParts & { readonly writeStallMs: number };
 
 /** An exchange calls exactly one of both, once. */
-export interface OwnUses {
-  /** The main thread is to answer. @param resumed present if a part was sent */
+export interface ReadEnds {
+  /** The main thread is to respond. @param resumed present if a part was sent */
   readonly onForward: (resumed?: Resumed) => void;
   readonly onOver: () => void;
 }
 
-export class OwnExchange implements SendOutlet {
+export class StreamedRead implements SendOutlet {
   readonly #response: ClientResponse;
-  readonly #answer: OwnAnswer;
-  readonly #parts: OwnParts;
-  readonly #uses: OwnUses;
+  readonly #answer: StreamedPlan;
+  readonly #parts: StreamedReadParts;
+  readonly #uses: ReadEnds;
   #sentBytes = 0;
-  #part: OwnPart | undefined;
+  #part: LocalPart | undefined;
   #sender: RangeSender | PartRelay | undefined;
-  /** Answered, the client is gone, or the main thread answers. */
+  /** The response is complete, the client is gone, or the main thread has taken over. */
   #isOver = false;
 
-  constructor(response: ClientResponse, answer: OwnAnswer, parts: OwnParts, uses: OwnUses) {
+  constructor(
+    response: ClientResponse,
+    answer: StreamedPlan,
+    parts: StreamedReadParts,
+    uses: ReadEnds,
+  ) {
     this.#response = response;
     this.#answer = answer;
     this.#parts = parts;
@@ -74,12 +81,12 @@ export class OwnExchange implements SendOutlet {
     return this.#response.takesFiles;
   }
 
-  #send(part: OwnPart | PeerPart): void {
+  #send(part: LocalPart | RemotePart): void {
     if ('range' in part) this.#sendOwn(part);
     else this.#relay(part);
   }
 
-  #relay(part: PeerPart): void {
+  #relay(part: RemotePart): void {
     this.#sender = new PartRelay(part, (isSent) => {
       this.#sender = undefined;
       this.#goOn(isSent);
@@ -87,7 +94,7 @@ export class OwnExchange implements SendOutlet {
     void this.#sender.start(this, this.#parts);
   }
 
-  #sendOwn(part: OwnPart): void {
+  #sendOwn(part: LocalPart): void {
     this.#part = part;
     this.#sender = new RangeSender(this, { range: part.range }, this.#parts, (end) => {
       this.#part = undefined;
@@ -115,4 +122,75 @@ export class OwnExchange implements SendOutlet {
 
 function ignore(): void {
   // The error closes the connection, and the writer listens for that.
+}
+
+export interface RelayParts {
+  readonly peers: PeerConnections;
+  /** Longest wait for the head of a response, in milliseconds. */
+  readonly shortMaxMs: number;
+}
+
+/** The least that the main thread waits for a body that stands still. */
+const BODY_PATIENCE_MS = 2000;
+
+/**
+ * Sends one part of a response on from another peer, as its bytes arrive. The peer has checked them.
+ * A peer that is slow to begin, or stands still, is given up soon: the main thread knows other sources.
+ */
+class PartRelay {
+  readonly #part: RemotePart;
+  readonly #onEnd: (isSent: boolean) => void;
+  readonly #gone = new AbortController();
+  #read: PeerRead | undefined;
+
+  /** `onEnd` is called once, unless the relay is stopped before. */
+  constructor(part: RemotePart, onEnd: (isSent: boolean) => void) {
+    this.#part = part;
+    this.#onEnd = onEnd;
+  }
+
+  /** Never rejects. */
+  async start(outlet: Outlet, { peers, shortMaxMs }: RelayParts): Promise<void> {
+    const { endpoint, token, request } = this.#part;
+    const { signal } = this.#gone;
+    const late = setTimeout(() => {
+      this.#fail('slow');
+    }, shortMaxMs);
+    try {
+      const bodyPatienceMs = Math.max(BODY_PATIENCE_MS, shortMaxMs);
+      this.#read = await peers.open({ endpoint, token, request, bodyPatienceMs }, signal);
+    } catch (thrown) {
+      this.#fail(toRingloadError(thrown).code === 'peer_unreachable' ? 'broken' : 'refused');
+      return;
+    } finally {
+      clearTimeout(late);
+    }
+    if (signal.aborted) this.#read.drop();
+    else if (this.#read.lengthBytes === request.length) this.#send(this.#read, outlet);
+    else this.#fail('broken');
+  }
+
+  /** The client is gone. */
+  stop(): void {
+    this.#read?.drop();
+    this.#gone.abort();
+  }
+
+  #send(read: PeerRead, outlet: Outlet): void {
+    read.sendTo(outlet, (failure) => {
+      if (failure) {
+        this.#fail('broken');
+        return;
+      }
+      this.#part.onSent();
+      this.#onEnd(true);
+    });
+  }
+
+  #fail(why: PeerFailure): void {
+    if (this.#gone.signal.aborted) return;
+    this.stop();
+    this.#part.onFailed(why);
+    this.#onEnd(false);
+  }
 }

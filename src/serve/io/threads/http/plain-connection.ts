@@ -37,12 +37,12 @@ export class PlainConnection {
   #isActive = false;
   /** Its client is to connect again. */
   #isDismissed = false;
-  /** The client was told that this answer is the last one. */
+  /** The client was told that this response is the last one. */
   #isLast = false;
-  /** Of the answer under way: how long the client may take nothing. */
+  /** Of the response under way: how long the client may take nothing. */
   #stallMs = 0;
   #isTimed = false;
-  /** Of all its answers: there is one at a time. */
+  /** Of all its responses: there is one at a time. */
   readonly #outlet: ResponseOutlet;
   readonly #responseUses = {
     keepsAlive: () => {
@@ -101,7 +101,7 @@ export class PlainConnection {
     return isActive;
   }
 
-  /** The next answer is the last one. */
+  /** The next response is the last one. */
   dismiss(): void {
     this.#isDismissed = true;
   }

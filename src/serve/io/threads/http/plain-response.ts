@@ -1,10 +1,31 @@
 /**
- * An answer to a plain request: head and first bytes leave in one piece. It has the length that its
+ * A response to a plain request: head and first bytes leave in one piece. It has the length that its
  * head promises, or its connection ends. One that begins without a length is sent in chunks.
  */
 import { STATUS_CODES } from 'node:http';
 import { FileBytes } from '../sending/memory-file.ts';
-import type { ClientResponse } from '../clients/client-response.ts';
+
+/** What responses are written to: a response of `node:http`, or one of our own. */
+export interface ClientResponse {
+  readonly headersSent: boolean;
+  /** Whether `write` and `end` take {@link FileBytes}. */
+  readonly takesFiles?: boolean;
+  /** Time without progress after which the client is cut off; 0: it may take all the time. */
+  readonly socket: { setTimeout(ms: number): unknown } | null;
+  /** @param headers names and values in turn */
+  writeHead(status: number, headers: string[]): unknown;
+  /** `done` is called when the system has taken them; or never, or with an error. */
+  write(bytes: Uint8Array | FileBytes, done: (error?: Error | null) => void): unknown;
+  /** The last bytes, if any. */
+  end(bytes?: Uint8Array | FileBytes, done?: () => void): unknown;
+  /** The next bytes follow on `room` in memory: the head may be put at its end. */
+  useRoom?(room: Buffer): void;
+  writeContinue(): void;
+  destroy(): unknown;
+  /** The response was sent, or the client is gone. */
+  once(event: 'close', listener: () => void): unknown;
+  on(event: 'error', listener: () => void): unknown;
+}
 
 /** What is needed of a connection. */
 export interface ResponseOutlet {
@@ -47,7 +68,7 @@ export class PlainResponse implements ClientResponse {
     this.#isHead = isHead;
   }
 
-  /** The answer was sent, or the client is gone. */
+  /** The response was sent, or the client is gone. */
   get isOver(): boolean {
     return this.#isOver;
   }
@@ -98,7 +119,7 @@ export class PlainResponse implements ClientResponse {
     // An error closes the connection, and the writer listens for that.
   }
 
-  /** It is answered, or the connection is gone. */
+  /** It is complete, or the connection is gone. */
   over(): void {
     if (this.#isOver) return;
     this.#isOver = true;
@@ -120,7 +141,7 @@ export class PlainResponse implements ClientResponse {
       return;
     }
     this.#unsentBytes -= body?.length ?? 0;
-    // Why: a client that waits for promised bytes would take the next answer for them.
+    // Why: a client that waits for promised bytes would take the next response for them.
     const hasOtherLength = this.#unsentBytes < 0 || (isLast && hasBody && this.#unsentBytes > 0);
     if (head === undefined || hasOtherLength) this.destroy();
     else if (body instanceof FileBytes) this.socket.sendFile(head, body, done);
@@ -189,7 +210,7 @@ export function statusLine(status: number): string {
   return `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? 'unknown'}\r\n`;
 }
 
-/** By their places in the head: most lines of an answer are those of the answer before. */
+/** By their places in the head: most lines of a response are those of the response before. */
 const recentLines: { readonly name: string; readonly value: string; readonly line: string }[] = [];
 
 /** With its end. Undefined: it cannot be sent. */

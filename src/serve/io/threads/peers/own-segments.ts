@@ -10,7 +10,7 @@ import { blocksFrom, type HeldSegment, type SegmentKey } from '../../../../cache
 import { BATCHED_MAX_BYTES, parseBatchRequest } from '../../../../data/batch-request.ts';
 import { isFileRequest, parseFileRequest, RECORD_HEADER } from '../../../../data/file-request.ts';
 import { CRC_HEADER, parseSegmentRequest } from '../../../../data/segment-request.ts';
-import type { ServedRange } from '../../../served-range.ts';
+import type { ServedRange } from '../../../read-plan.ts';
 
 /** The record of a file, as far as it says where bytes are. */
 export interface OwnRecord {
@@ -53,7 +53,7 @@ interface Asked {
   readonly authorization: string;
 }
 
-/** Longer answers to `/file` are refused, because the asking thread waits for the whole answer. */
+/** Longer responses to `/file` are refused, because the asking thread waits for the whole answer. */
 export const FILE_RANGE_MAX_BYTES = 256 * 1024;
 
 /** While the secret of the cluster changes, peers present its tokens in as many combinations. */

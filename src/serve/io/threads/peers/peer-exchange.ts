@@ -15,8 +15,7 @@ import {
   TAIL_BYTES,
   TAIL_HEADER,
 } from '../../../../data/segment-request.ts';
-import type { RequestHead } from '../../../read-plan.ts';
-import type { ServedRange } from '../../../served-range.ts';
+import type { RequestHead, ServedRange } from '../../../read-plan.ts';
 import { type PlainResponse, statusLine } from '../http/plain-response.ts';
 import type { FileBytes } from '../sending/memory-file.ts';
 import { RangeSender } from '../sending/range-sender.ts';

@@ -8,7 +8,7 @@ import type { GateBounds } from '../../../../base/descriptors.ts';
 import type { TlsPort } from '../../../../base/tls-files.ts';
 import type { SegmentKey } from '../../../../cache/segment-store.ts';
 import type { HotMemory } from '../../../hot-memory.ts';
-import type { ServedRange } from '../../../served-range.ts';
+import type { ServedRange } from '../../../read-plan.ts';
 
 export interface ServingOptions {
   readonly host: string;
@@ -82,5 +82,5 @@ export type FromServing =
       readonly ringBytes: number;
       readonly diskBytes: number;
     }
-  /** The answer was sent, or the peer is gone. The last message about this request. */
+  /** The response was sent, or the peer is gone. The last message about this request. */
   | { readonly kind: 'done'; readonly id: number };

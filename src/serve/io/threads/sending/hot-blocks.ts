@@ -12,7 +12,7 @@
  */
 import { CHECKSUM_BLOCK_BYTES } from '../../../../cache/segment-store.ts';
 import { HotFigures, type HotMemory } from '../../../hot-memory.ts';
-import type { ServedRange } from '../../../served-range.ts';
+import type { ServedRange } from '../../../read-plan.ts';
 import { kernel } from '../../kernel.ts';
 import { FileBytes, MemoryFile, SLOT_BYTES, SlotBytes } from './memory-file.ts';
 import { SeenOnce } from './seen-once.ts';

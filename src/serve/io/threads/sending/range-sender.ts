@@ -1,6 +1,6 @@
 /** Sends one range of a stored segment: from the memory of checked blocks, or from its region file. */
 import { CHECKSUM_BLOCK_BYTES } from '../../../../cache/segment-store.ts';
-import type { ServedRange } from '../../../served-range.ts';
+import type { ServedRange } from '../../../read-plan.ts';
 import { SEND_MAX_BYTES } from './send-buffers.ts';
 import { type SendEnd, Sender, type SenderParts, type SendOutlet, soundBytes } from './sender.ts';
 import type { Turns } from './serving-turns.ts';

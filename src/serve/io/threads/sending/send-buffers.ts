@@ -1,6 +1,6 @@
 /**
  * Buffers that ranges are read into and sent from, used again and again. Each has room for the head
- * of an answer in front of the blocks, so that head and first bytes are sent in one piece.
+ * of a response in front of the blocks, so that head and first bytes are sent in one piece.
  */
 import { CHECKSUM_BLOCK_BYTES } from '../../../../cache/segment-store.ts';
 

@@ -6,11 +6,11 @@ import { setTimeout as delay } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { silentLogger } from '../../../../../src/base/logger.ts';
 import { type Random, randomInt, SeededRandom } from '../../../../../src/base/random.ts';
-import type { ThreadAnswer } from '../../../../../src/serve/read-plan.ts';
+import type { ThreadResponse } from '../../../../../src/serve/read-plan.ts';
 import { fixedGrace } from '../../../../support/fixed-grace.ts';
 import { waitFor } from '../../../../support/wait-for.ts';
-import type { AnswerServerOptions } from '../../../../../src/serve/io/client-options.ts';
-import { startAnswerServer } from '../../../../../src/serve/io/client-server.ts';
+import type { ClientServerOptions } from '../../../../../src/serve/io/client-options.ts';
+import { startClientServer } from '../../../../../src/serve/io/client-server.ts';
 import { seedOf } from '../../../../support/seed.ts';
 
 /** The same from both servers: what was understood, in a header and in the body. */
@@ -23,8 +23,8 @@ function answerTo(method: string, target: string, bodyBytes: number) {
 }
 
 /** @param seen gets what was understood */
-function answerAll(seen: string[] = []): AnswerServerOptions['answer'] {
-  return async ({ method, target, body }): Promise<ThreadAnswer> => {
+function answerAll(seen: string[] = []): ClientServerOptions['answer'] {
+  return async ({ method, target, body }): Promise<ThreadResponse> => {
     let bodyBytes = 0;
     for await (const piece of body ?? []) bodyBytes += piece.length;
     const { text, headers } = answerTo(method, target, bodyBytes);
@@ -35,9 +35,9 @@ function answerAll(seen: string[] = []): AnswerServerOptions['answer'] {
 
 async function start(
   t: ExecutionContext,
-  options: Partial<AnswerServerOptions> = {},
+  options: Partial<ClientServerOptions> = {},
 ): Promise<number> {
-  const server = await startAnswerServer({
+  const server = await startClientServer({
     grace: fixedGrace(2000),
     ...{ host: '127.0.0.1', port: 0, what: 'test endpoint', logger: silentLogger },
     answer: answerAll(),

@@ -7,7 +7,7 @@ import { decodeRecord } from '../../../../../src/cache/index/record-text.ts';
 import { SharedRecords } from '../../../../../src/cache/index/shared-records.ts';
 import { formatFileRequest, RECORD_HEADER } from '../../../../../src/data/file-request.ts';
 import { formatSegmentRequest } from '../../../../../src/data/segment-request.ts';
-import { dataThread } from '../../../../../src/node/ports/data-port.ts';
+import { dataThread } from '../../../../../src/node/ports/shared-cache.ts';
 import { startSegmentServer } from '../../../../../src/serve/io/segment-server.ts';
 import {
   bytesOf,

@@ -9,7 +9,7 @@ import {
   type HotPiece,
 } from '../../../../../src/serve/io/threads/sending/hot-blocks.ts';
 import { FileBytes } from '../../../../../src/serve/io/threads/sending/memory-file.ts';
-import type { ServedRange } from '../../../../../src/serve/served-range.ts';
+import type { ServedRange } from '../../../../../src/serve/read-plan.ts';
 import { BLOCK } from '../../../../data/io/segment-file.ts';
 
 const LENGTH = 9 * BLOCK + 1234;

@@ -3,7 +3,7 @@ import test from 'ava';
 import {
   AROUND_BYTES,
   ReadAround,
-} from '../../../../../src/serve/io/threads/sending/read-around.ts';
+} from '../../../../../src/serve/io/threads/sending/source-files.ts';
 
 function world(freeBytes: number) {
   const reads: string[] = [];

@@ -24,7 +24,7 @@ import { SendBuffers } from '../../../../../src/serve/io/threads/sending/send-bu
 import type { SendEnd, SendOutlet } from '../../../../../src/serve/io/threads/sending/sender.ts';
 import { sendFile } from '../../../../../src/serve/io/threads/sending/socket-files.ts';
 import { SourceFiles } from '../../../../../src/serve/io/threads/sending/source-files.ts';
-import type { ServedRange } from '../../../../../src/serve/served-range.ts';
+import type { ServedRange } from '../../../../../src/serve/read-plan.ts';
 import { BLOCK } from '../../../../data/io/segment-file.ts';
 import { tempFolder } from '../../../../support/temp-folder.ts';
 import { waitFor } from '../../../../support/wait-for.ts';
