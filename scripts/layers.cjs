@@ -163,6 +163,7 @@ const GROUPS = {
       'types:data',
       'serve/read-plan.ts',
       'types:files',
+      'http/conditions.ts',
       'ufs/browse.ts',
       'ufs/path.ts',
       'ufs/store-writer.ts',

@@ -147,7 +147,7 @@ export class FillGroups {
       void this.#commit(filled, group);
     };
     try {
-      const begins = pausePoint('fill.get.begin');
+      const begins = fillBegins();
       if (begins) await begins;
       // After a stop nothing more is requested.
       if (group.signal.aborted)
@@ -239,9 +239,18 @@ function fillOf<Request extends LoadRequest>(
 function commitOf({ command, result }: Filled<Fill<unknown>>): Promise<bigint> {
   try {
     if (result instanceof RingloadError) throw result;
-    failpoint('fill.body.complete');
+    fillIsWritten();
     return command.reservation.commit(result, command.urgency);
   } catch (thrown) {
     return Promise.reject(toRingloadError(thrown));
   }
+}
+
+/** The crash points of a fill, whether it runs alone or in a group. */
+export function fillBegins(): ReturnType<typeof pausePoint> {
+  return pausePoint('fill.get.begin');
+}
+
+export function fillIsWritten(): void {
+  failpoint('fill.body.complete');
 }

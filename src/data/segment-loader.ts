@@ -7,7 +7,6 @@
 import { BoundedMap } from '../base/bounded-map.ts';
 import type { StopSignal } from '../base/stop-signal.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
-import { failpoint, pausePoint } from '../base/failpoint.ts';
 import type { Logger } from '../base/logger.ts';
 import type { ObjectAttributes } from '../base/object-attributes.ts';
 import {
@@ -21,7 +20,7 @@ import type { DataPlane, FillSource } from './data-plane.ts';
 import type { DemandCount } from './demand-count.ts';
 import type { SilentPeers } from './silent-peers.ts';
 import { FillTrail, type Following } from './fill-trail.ts';
-import { FillGroups } from './fill-groups.ts';
+import { fillBegins, fillIsWritten, FillGroups } from './fill-groups.ts';
 import {
   outcomeOf,
   storeSourceOf,
@@ -271,7 +270,7 @@ export class SegmentLoader {
     const trail = source.kind === 'ufs' ? this.#openTrail(request) : undefined;
     let receivedBytes = 0;
     try {
-      const begins = pausePoint('fill.get.begin');
+      const begins = fillBegins();
       if (begins) await begins;
       // After a stop nothing more is requested. Making room on the disk may have taken a while.
       if (signal.aborted)
@@ -289,7 +288,7 @@ export class SegmentLoader {
         signal,
       );
       ({ receivedBytes } = filled);
-      failpoint('fill.body.complete');
+      fillIsWritten();
       // Before `judge`: followers ask for the attributes as soon as the fill was judged.
       if (trail && filled.attributes) this.#note(key, filled.attributes);
       trail?.judge(filled);

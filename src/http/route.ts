@@ -17,10 +17,11 @@ import * as z from 'zod';
 import type { Role } from '../access/principal.ts';
 import { invalidArgument } from '../base/errors.ts';
 import { quoted } from '../job/spec/canonical-path.ts';
-import { readJsonObject, type JsonObject } from './body.ts';
+import { readJsonObject } from './body.ts';
 import type { HttpContext, HttpDeps, HttpState } from './context.ts';
 import { JSON_TYPE, LINES_TYPE, replyJson, streamLines, type Lines } from './reply.ts';
 import type { Schema } from './schemas/json-schema.ts';
+import type { JsonObject } from './strict-json.ts';
 
 /**
  * `read` looks at something, `load` changes what is cached, `admin` changes rules and the cluster. `open`

@@ -5,7 +5,7 @@
  * listing, even after all peers were restarted.
  */
 import { toRingloadError } from '../base/errors.ts';
-import { entityTagOf } from '../base/http/conditions.ts';
+import { entityTagOf } from '../http/conditions.ts';
 import type { Field } from '../base/http/header-map.ts';
 import { groupOf } from '../ufs/browse.ts';
 import { comparePaths } from '../ufs/path.ts';

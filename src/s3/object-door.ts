@@ -11,14 +11,8 @@ import { principalOf, type Authenticator } from './authenticator.ts';
 import { pathOf, type Bucket } from './buckets.ts';
 import { commonHeaders, newRequestId } from './message.ts';
 import { headOfKnown, usualFieldsOf } from './objects.ts';
-import {
-  overridesOf,
-  partNumberOf,
-  refuseSubResources,
-  versionIdOf,
-  bucketOfHost,
-  parseTarget,
-} from './target.ts';
+import { bucketOfHost, parseTarget } from './target.ts';
+import { refuseSubResources, versionIdOf, partNumberOf, overridesOf } from './parameters.ts';
 
 export interface ObjectDoorOptions {
   /** The present ones. */

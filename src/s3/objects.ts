@@ -16,7 +16,7 @@ import {
   entityTagOf,
   ifRangeHolds,
   lastModifiedOf,
-} from '../base/http/conditions.ts';
+} from '../http/conditions.ts';
 import type { Field, HeaderMap } from '../base/http/header-map.ts';
 import type { ObjectAttributes } from '../base/object-attributes.ts';
 import type { DescribedFile, FileRecord } from '../cache/file-catalog.ts';

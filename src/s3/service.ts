@@ -25,19 +25,17 @@ import {
 } from './message.ts';
 import { answerObject, type ObjectSource } from './objects.ts';
 import { type Browse, listObjects } from './listing.ts';
-import {
-  bucketLimitOf,
-  overridesOf,
-  partNumberOf,
-  refuseSubResources,
-  versionIdOf,
-  bucketOfHost,
-  parseTarget,
-  queryValue,
-} from './target.ts';
+import { bucketOfHost, parseTarget, queryValue } from './target.ts';
 import { S3Error, toS3Error } from './s3-error.ts';
 import type { Writes } from './writes/object-writes.ts';
 import { bucketsXml, errorXml, locationXml, XML_HEAD } from './xml.ts';
+import {
+  refuseSubResources,
+  versionIdOf,
+  partNumberOf,
+  bucketLimitOf,
+  overridesOf,
+} from './parameters.ts';
 
 export interface S3ServiceOptions {
   readonly objects: ObjectSource;

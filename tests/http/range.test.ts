@@ -6,7 +6,7 @@ import {
   entityTagOf,
   ifRangeHolds,
   lastModifiedOf,
-} from '../../src/base/http/conditions.ts';
+} from '../../src/http/conditions.ts';
 
 const record = (change: Partial<FileRecord> = {}): FileRecord => ({
   path: 's3://b/f',

@@ -10,11 +10,12 @@ import { jsonReport } from '../../job/report/report-json.ts';
 import { longReport } from '../../job/report/report.ts';
 import { canonicalLoadPath, jobPathOf, quoted } from '../../job/spec/canonical-path.ts';
 import { parseJobSpec } from '../../job/spec/parse-spec.ts';
-import { readOptionalJsonObject, type JsonObject } from '../body.ts';
+import { readOptionalJsonObject } from '../body.ts';
 import type { HttpContext, HttpDeps } from '../context.ts';
 import type { Query } from '../query.ts';
 import { clientGone, JSON_TYPE, replyJson, replyText } from '../reply.ts';
 import { foreignRoute } from '../route.ts';
+import type { JsonObject } from '../strict-json.ts';
 import {
   formatOf,
   loadName,

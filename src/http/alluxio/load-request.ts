@@ -7,8 +7,8 @@ import { jobPathOf, quoted } from '../../job/spec/canonical-path.ts';
 import type { JobRef } from '../../cluster/job-record.ts';
 import { canonicalPaths } from '../../job/spec/spec-paths.ts';
 import { SPEC_SPELLINGS, specFieldOf } from '../../job/spec/spec-spellings.ts';
-import { isJsonObject, type JsonObject } from '../body.ts';
 import type { Query } from '../query.ts';
+import { type JsonObject, isJsonObject } from '../strict-json.ts';
 
 export type LoadOperation = 'submit' | 'progress' | 'stop';
 export type ReportFormat = 'TEXT' | 'JSON';

@@ -15,12 +15,13 @@ import { jsonReport } from '../../job/report/report-json.ts';
 import { jobStateText, longReport, longReportRows, reportHeader } from '../../job/report/report.ts';
 import { quoted } from '../../job/spec/canonical-path.ts';
 import { parseJobSpec } from '../../job/spec/parse-spec.ts';
-import { readOptionalJsonObject, type JsonObject } from '../body.ts';
+import { readOptionalJsonObject } from '../body.ts';
 import type { HttpContext, HttpDeps, PortRole } from '../context.ts';
 import { problemOf, RefusedRequest } from '../problem.ts';
 import { replyJson, replyText } from '../reply.ts';
 import type { Route } from '../route.ts';
 import type { SubmitOutcome } from '../services.ts';
+import type { JsonObject } from '../strict-json.ts';
 import {
   formatOf,
   loadName,

@@ -6,7 +6,7 @@ import { quoted } from '../../job/spec/canonical-path.ts';
 import { boolean, fields, json, route, whole, type Route } from '../route.ts';
 import * as schemas from '../schemas/cluster.ts';
 import { HISTORY_MAX_COUNT, type SentSettings } from '../services.ts';
-import type { JsonObject } from '../body.ts';
+import type { JsonObject } from '../strict-json.ts';
 
 const member = z.string().transform(memberOf);
 const MEMBER_RULE = "must be a member's id";

@@ -13,7 +13,7 @@ import { Query } from '../query.ts';
 import { clientGone } from '../reply.ts';
 import { boolean, json, lines, route, type Route } from '../route.ts';
 import * as schemas from '../schemas/jobs.ts';
-import type { JsonObject } from '../body.ts';
+import type { JsonObject } from '../strict-json.ts';
 
 /** Proxies often cut a connection that is silent for longer. */
 const WAIT_MAX_MS = 5 * 60_000;

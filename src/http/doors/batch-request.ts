@@ -8,7 +8,7 @@ import {
 } from '../../base/errors.ts';
 import type { WantedRange } from '../../files/gatherer.ts';
 import { checkFilePath, quoted } from '../../job/spec/canonical-path.ts';
-import { isJsonObject, type JsonObject } from '../body.ts';
+import { type JsonObject, isJsonObject } from '../strict-json.ts';
 
 /** Most files of one request. */
 export const BATCH_MAX_COUNT = 10_000;

@@ -4,12 +4,7 @@
  */
 import { RingloadError } from '../../base/errors.ts';
 import { parseRange, resolveRange, type ByteRange } from '../../base/http/byte-range.ts';
-import {
-  checkPreconditions,
-  entityTagOf,
-  ifRangeHolds,
-  lastModifiedOf,
-} from '../../base/http/conditions.ts';
+import { checkPreconditions, entityTagOf, ifRangeHolds, lastModifiedOf } from '../conditions.ts';
 import type { Field } from '../../base/http/header-map.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { FileResponse } from '../../files/door.ts';

@@ -5,13 +5,14 @@
  */
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { HubFile, HubKind } from '../../ufs/hub-path.ts';
-import { readBody, parseJsonObject } from '../body.ts';
+import { readBody } from '../body.ts';
 import type { HttpContext, HttpDeps } from '../context.ts';
 import { serveContent, threadOf } from '../doors/send.ts';
 import { RESOLVE, type RepositoryAdvice } from '../doors/thread-doors.ts';
 import { routeOf } from '../middleware.ts';
 import { replyJson } from '../reply.ts';
 import { foreignRoute, type Route, type RouteContext } from '../route.ts';
+import { parseJsonObject } from '../strict-json.ts';
 import { HubRepositories, type OpenRepository } from './repositories.ts';
 
 const API = '/hf/api/:kind/:org/:name';

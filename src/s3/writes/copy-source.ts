@@ -16,7 +16,8 @@ import type { UfsObject, UnderStore, UnderStores } from '../../ufs/under-store.t
 import { principalOf, type Call } from '../authenticator.ts';
 import { bucketsOf, pathOf } from '../buckets.ts';
 import { checkVersionId, verdictOf } from '../objects.ts';
-import { versionIdOf, parseTarget, type Target } from '../target.ts';
+import { versionIdOf } from '../parameters.ts';
+import { parseTarget, type Target } from '../target.ts';
 import { S3Error, toS3Error } from '../s3-error.ts';
 import { refuseUnsupported } from './write-fields.ts';
 

@@ -7,7 +7,8 @@ import type {
 } from '../../ufs/store-writer.ts';
 import type { Call } from '../authenticator.ts';
 import { type LongAnswer, type S3Answer, xmlAnswer } from '../message.ts';
-import { partNumberFrom, queryValue } from '../target.ts';
+import { partNumberFrom } from '../parameters.ts';
+import { queryValue } from '../target.ts';
 import { isRefusal, S3Error } from '../s3-error.ts';
 import { CopySource } from './copy-source.ts';
 import { checkObjectChecksum, type StoredPart } from './object-checksum.ts';

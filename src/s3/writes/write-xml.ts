@@ -1,7 +1,7 @@
 /** The XML documents of write requests and of their answers. */
 import { decodeXmlText } from '../../base/text/xml-text.ts';
 import type { PartPage } from '../../ufs/store-writer.ts';
-import { PART_MAX_NUMBER, partNumberFrom } from '../target.ts';
+import { PART_MAX_NUMBER, partNumberFrom } from '../parameters.ts';
 import { S3Error } from '../s3-error.ts';
 import { element, timeOf, XML_HEAD, XML_NAMESPACE } from '../xml.ts';
 import { CHECKSUM_NAMES, type ChecksumName } from './payload.ts';
