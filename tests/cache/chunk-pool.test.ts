@@ -1,5 +1,5 @@
 import test from 'ava';
-import { ChunkPool } from '../../src/cache/chunk-pool.ts';
+import { ChunkPool } from '../../src/cache/read-budget.ts';
 
 const KIB = 1024;
 

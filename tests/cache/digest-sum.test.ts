@@ -1,7 +1,6 @@
 import test from 'ava';
 import { SeededRandom } from '../../src/base/random.ts';
-import { addDigests, formatDigest } from '../../src/cache/digest.ts';
-import { DigestSum } from '../../src/cache/digest-sum.ts';
+import { addDigests, formatDigest, DigestSum } from '../../src/cache/digest.ts';
 import { seedOf } from '../support/seed.ts';
 
 test('digest sum: is that of big integers, carries and overflows included', (t) => {

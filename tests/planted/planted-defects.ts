@@ -175,7 +175,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: 'cache: blocks are served unchecked',
     breaks: 'S8',
-    file: 'cache/io/segment-blocks.ts',
+    file: 'cache/io/file-segment-reader.ts',
     find: 'if (crc32c(bytes.subarray(at, at + CHECKSUM_BLOCK_BYTES)) !== expected) return undefined;',
     replace: 'if (expected === undefined) return undefined;',
     tests: ['cache/io/file-segment-store.test.js'],

@@ -9,7 +9,7 @@
 import { BoundedMap } from '../../base/bounded-map.ts';
 import type { JobId } from '../../base/ids.ts';
 import { shortHash, type KeyHash } from './key-hash.ts';
-import { DigestSum } from '../digest-sum.ts';
+import { DigestSum } from '../digest.ts';
 import { spaceOf } from '../regions/layout.ts';
 import {
   HEAT_MAX,

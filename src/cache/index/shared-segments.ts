@@ -5,8 +5,13 @@
  * committed, and not any more as soon as it is dropped, evicted or moved. A segment that was opened
  * keeps its bytes in place until it is closed: see `region-board.ts`.
  */
-import type { Crc32c } from '../crc32c.ts';
-import { RecordCache } from '../record-cache.ts';
+import {
+  type Crc32c,
+  CHECKSUM_BLOCK_BYTES,
+  type HeldSegment,
+  type SegmentKey,
+} from '../segment-store.ts';
+import { RecordCache } from '../read-budget.ts';
 import { dataPathOf, sidecarPathOf } from '../regions/layout.ts';
 import { RegionBoard } from '../regions/region-board.ts';
 import {
@@ -16,7 +21,6 @@ import {
   RECORD_READ_BYTES,
   type SegmentBody,
 } from '../regions/sidecar-format.ts';
-import { CHECKSUM_BLOCK_BYTES, type HeldSegment, type SegmentKey } from '../segment-store.ts';
 import { hashSegmentKey, isSameHash, isSameKey, type KeyHash } from './key-hash.ts';
 import {
   CRC,

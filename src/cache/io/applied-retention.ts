@@ -2,14 +2,14 @@
  * Applies the retention rules to a file store. Every resident segment has to be in the group that
  * the rules give its path. Until that is so, nothing is evicted.
  */
+import { setImmediate as pause } from 'node:timers/promises';
+
 import { QuotaRoom } from '../index/quota-room.ts';
 import { NO_RETENTION, RANK_PINNED, type Quota, type Retention } from '../index/retention.ts';
 import type { EntryId } from '../index/segment-index.ts';
-import type { KeyHash } from '../index/key-hash.ts';
+import { copyOf, type StoreParts, recordDrop } from './store-parts.ts';
 import { decodeBody } from '../regions/sidecar-format.ts';
-import { recordDrop } from './drop-copy.ts';
 import { listEntries } from './list-segments.ts';
-import type { SegmentCopy, StoreParts } from './store-parts.ts';
 
 /** Number of entries that are examined between two pauses. */
 const SLICE_ENTRIES = 32 * 1024;
@@ -73,15 +73,15 @@ export class AppliedRetention {
    * Evicts segments that have been in the cache for longer than their rule allows. Returns their
    * number.
    */
-  async expire(store: StoreParts, nowStamp: number, pause: () => Promise<void>): Promise<number> {
+  async expire(store: StoreParts, nowStamp: number): Promise<number> {
     const { table } = store;
     let count = 0;
     for (let id: EntryId = 1; id <= table.index.highestId; id += 1) {
       if (id % SLICE_ENTRIES === 0) await pause();
       if (!table.index.isLive(id) || table.isLeased(id)) continue;
-      const { ttlMs } = table.policyOf(id);
+      const { ttlMs, rank } = table.policyOf(id);
       const ageMs = 1000 * (nowStamp - table.index.stampOf(id));
-      if (ttlMs === undefined || ageMs < ttlMs || isPinned(store, id)) continue;
+      if (ttlMs === undefined || ageMs < ttlMs || rank === RANK_PINNED) continue;
       evictSegment(store, id);
       count += 1;
     }
@@ -102,19 +102,9 @@ export class AppliedRetention {
   }
 }
 
-function isPinned(store: StoreParts, id: EntryId): boolean {
-  return store.table.policyOf(id).rank === RANK_PINNED;
-}
-
 function evictSegment(store: StoreParts, id: EntryId): void {
-  const { table, regions, directories, counters } = store;
-  const location = table.locationOf(id);
-  const hash: KeyHash = table.index.hashOf(id);
-  table.evict(id);
-  counters.evicted += 1;
-  const region = regions[location.slot];
-  const directory = region && directories[region.directoryIndex];
-  if (!directory) return;
-  const copy: SegmentCopy = { hash, location, region, directory };
-  recordDrop(store, copy, location.recordOffset).catch(() => undefined);
+  const copy = copyOf(store, id);
+  store.table.evict(id);
+  store.counters.evicted += 1;
+  recordDrop(store, copy, copy.location.recordOffset).catch(() => undefined);
 }

@@ -19,9 +19,8 @@ import {
 } from '../segment-store.ts';
 import { encodeSegmentRecord } from '../regions/sidecar-format.ts';
 import type { CacheDirectory } from './regions/cache-directory.ts';
-import { recordReplaced } from './drop-copy.ts';
+import { recordReplaced, type StoreParts } from './store-parts.ts';
 import type { AwaitedNow } from './regions/group-commit.ts';
-import type { StoreParts } from './store-parts.ts';
 
 /** The place of a reserved extent in a file. */
 export interface ExtentPlace {

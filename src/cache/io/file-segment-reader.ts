@@ -5,6 +5,11 @@
 import { RingloadError } from '../../base/errors.ts';
 import { failpoint } from '../../base/failpoint.ts';
 import type { JobId } from '../../base/ids.ts';
+import { isSameKey } from '../index/key-hash.ts';
+import type { EntryId } from '../index/segment-index.ts';
+import type { ChunkPool } from '../read-budget.ts';
+import type { Region } from '../regions/region.ts';
+import { decodeBody, type SegmentBody } from '../regions/sidecar-format.ts';
 import {
   CHECKSUM_BLOCK_BYTES,
   type PlacedSegment,
@@ -12,13 +17,17 @@ import {
   type SegmentKey,
   type SegmentPlace,
   type SegmentReader,
+  type Crc32c,
 } from '../segment-store.ts';
-import { isSameHash, isSameKey } from '../index/key-hash.ts';
-import type { EntryId } from '../index/segment-index.ts';
-import { decodeBody, type SegmentBody } from '../regions/sidecar-format.ts';
-import { dropDamaged, dropUnreadable } from './drop-copy.ts';
-import { readBlocks, type StoredSegment } from './segment-blocks.ts';
-import { copyOf, recordName, type SegmentCopy, type StoreParts } from './store-parts.ts';
+import type { CacheDirectory } from './regions/cache-directory.ts';
+import {
+  dropDamaged,
+  dropUnreadable,
+  copyOf,
+  recordName,
+  type SegmentCopy,
+  type StoreParts,
+} from './store-parts.ts';
 
 /**
  * Opens the segment of an entry, or says why that is not possible.
@@ -65,10 +74,8 @@ async function loadBody(
   const name = recordName(region, location.recordOffset);
   const known = records.use(name);
   if (known) return known;
-  const record = await directory.attempt(`read a record of region ${region.id}`, () =>
-    directory.files.readRecord(region, location.recordOffset),
-  );
-  if (record?.offset !== location.offset || !isSameHash(record.hash, hash)) return undefined;
+  const record = await directory.readRecord(region, location.recordOffset, hash);
+  if (record?.offset !== location.offset) return undefined;
   const body = decodeBody(record);
   records.set(name, body);
   return body;
@@ -240,4 +247,42 @@ export class FileSegmentReader implements SegmentReader, PlacedSegment {
     if (!this.#isClosed || this.#activeReadCount > 0) return;
     this.copy.directory.unpin(this.copy.region);
   }
+}
+
+export interface StoredSegment {
+  readonly directory: CacheDirectory;
+  readonly region: Region;
+  /** Where the segment starts in the region. */
+  readonly offset: number;
+  readonly lengthBytes: number;
+  readonly blockCrc32c: Uint32Array;
+}
+
+/**
+ * Reads blocks of a stored segment and checks each of them. All cached bytes that this thread reads
+ * pass through here.
+ * Reads the blocks that cover `[start, end)`, at most READ_CHUNK_BYTES. `start` must be a multiple
+ * of the block size. Undefined when a block is damaged.
+ * @throws cache_io
+ */
+export async function readBlocks(
+  segment: StoredSegment,
+  start: number,
+  end: number,
+  { crc32c, chunks }: { readonly crc32c: Crc32c; readonly chunks: ChunkPool },
+): Promise<Uint8Array | undefined> {
+  const blocksEnd = Math.ceil(end / CHECKSUM_BLOCK_BYTES) * CHECKSUM_BLOCK_BYTES;
+  const length = Math.min(blocksEnd, segment.lengthBytes) - start;
+  const bytes = chunks.take(length);
+  const { directory, region } = segment;
+  const isWhole = await directory.attempt(`read region ${region.id}`, () =>
+    directory.files.readData(region, bytes, segment.offset + start),
+  );
+  if (!isWhole) return undefined;
+  const firstBlock = start / CHECKSUM_BLOCK_BYTES;
+  for (let at = 0; at < length; at += CHECKSUM_BLOCK_BYTES) {
+    const expected = segment.blockCrc32c[firstBlock + at / CHECKSUM_BLOCK_BYTES];
+    if (crc32c(bytes.subarray(at, at + CHECKSUM_BLOCK_BYTES)) !== expected) return undefined;
+  }
+  return bytes;
 }

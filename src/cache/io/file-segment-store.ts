@@ -5,6 +5,8 @@
  *
  * Invariant: the data and the record of a segment were durable before `lookup` reports it.
  */
+import { setImmediate as soon } from 'node:timers/promises';
+
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
@@ -25,10 +27,21 @@ import {
   type SegmentKey,
   type SegmentStore,
 } from '../segment-store.ts';
-import type { ChangeSignal } from '../regions/change-signal.ts';
-import { recordDrop } from './drop-copy.ts';
+import {
+  type ChangeSignal,
+  capacityOf,
+  PlaceFinder,
+  type FoundPlace,
+} from '../regions/place-finder.ts';
+import {
+  recordDrop,
+  copyOf,
+  recordName,
+  type SegmentCopy,
+  type StoreParts,
+} from './store-parts.ts';
 import type { FilePool } from '../../base/file-pool.ts';
-import { cacheIoError } from './cache-io-error.ts';
+import { cacheIoError, type DiskFile } from './regions/disk.ts';
 import {
   FileReservation,
   type ExtentPlace,
@@ -38,13 +51,10 @@ import {
 import { openSegment, type FileSegmentReader } from './file-segment-reader.ts';
 import { listSegments } from './list-segments.ts';
 import type { AppliedRetention } from './applied-retention.ts';
-import { capacityOf, PlaceFinder, type FoundPlace } from '../regions/place-finder.ts';
 import type { CacheDirectory } from './regions/cache-directory.ts';
-import type { DiskFile } from './regions/disk.ts';
 import { moveSegment } from './regions/move-segment.ts';
-import type { SegmentPlan } from '../plan/segment-plan.ts';
+import type { SegmentPlan } from '../plan/cache-plan.ts';
 import { StorePlan } from './store-plan.ts';
-import { copyOf, recordName, type SegmentCopy, type StoreParts } from './store-parts.ts';
 
 export class FileSegmentStore implements SegmentStore {
   readonly #parts: StoreParts;
@@ -353,7 +363,7 @@ export class FileSegmentStore implements SegmentStore {
   }
 
   async expire(): Promise<number> {
-    const count = await this.#retention.expire(this.#parts, this.#stamp(), soon);
+    const count = await this.#retention.expire(this.#parts, this.#stamp());
     if (count > 0) this.#changes.notify();
     return count;
   }
@@ -449,12 +459,6 @@ export class FileSegmentStore implements SegmentStore {
   #checkOpen(): void {
     if (this.#isClosed) throw new RingloadError('cache_io', 'the cache is closed');
   }
-}
-
-function soon(): Promise<void> {
-  return new Promise((resolve) => {
-    setImmediate(resolve);
-  });
 }
 
 /** Whether enough was written since the segment was loaded that a read of it ends its trial. */

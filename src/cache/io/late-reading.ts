@@ -4,17 +4,21 @@
  * so a peer with many segments starts nearly as soon as one with few. Meanwhile a segment that is not
  * in the index is looked up on the disk, and nothing is evicted.
  */
+import { setImmediate as soon } from 'node:timers/promises';
+
 import { toRingloadError } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
 import { type KeyHash, shortHash } from '../index/key-hash.ts';
 import { NO_ENTRY, type SegmentLocation } from '../index/segment-index.ts';
 import type { NewSegment, SegmentTable } from '../index/segment-table.ts';
-import { recordReplaced } from './drop-copy.ts';
+import { recordReplaced, type IndexReading, type StoreParts } from './store-parts.ts';
 import type { CacheDirectory } from './regions/cache-directory.ts';
-import type { RegionContent } from './regions/read-region.ts';
-import { recoverDirectory, type RecoveredDirectory } from './regions/recover-directory.ts';
-import type { UnreadRegion } from './regions/unread-region.ts';
-import type { IndexReading, StoreParts } from './store-parts.ts';
+import {
+  type RegionContent,
+  recoverDirectory,
+  type RecoveredDirectory,
+  type UnreadRegion,
+} from './regions/recover-directory.ts';
 
 /** Segments that are added to the index between two pauses: well below a millisecond of work. */
 const SLICE_COUNT = 256;
@@ -99,7 +103,7 @@ export class LateReading implements IndexReading {
     directory: CacheDirectory,
   ): Promise<RecoveredDirectory | undefined> {
     try {
-      const found = await recoverDirectory(directory, { crc32c: store.crc32c, pause: soon });
+      const found = await recoverDirectory(directory, store.crc32c);
       for (const region of directory.set.regions) store.board.tell(region);
       for (const content of found.read) await this.#add(directory, content);
       return found;
@@ -127,7 +131,7 @@ export class LateReading implements IndexReading {
     const blind = found.unread.filter(({ hasSummary }) => !hasSummary);
     for (const region of new Set([...blind, ...found.unread])) {
       if (this.#isStopped || directory.state !== 'ok') return;
-      const content = await region.read({ crc32c, pause: soon });
+      const content = await region.read(crc32c);
       await this.#add(directory, content);
       region.setAdded();
       count(content);
@@ -152,12 +156,6 @@ export class LateReading implements IndexReading {
     // Also on the disk, or the copy could come back after the next restart.
     if (outdated) recordReplaced(store, segment.hash, outdated);
   }
-}
-
-function soon(): Promise<void> {
-  return new Promise((resolve) => {
-    setImmediate(resolve);
-  });
 }
 
 interface FilledRegion {

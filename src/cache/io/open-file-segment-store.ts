@@ -7,8 +7,8 @@ import { resolve } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
-import { ChunkPool } from '../chunk-pool.ts';
-import type { Crc32c } from '../crc32c.ts';
+import { ChunkPool, ReadBudget, RecordCache } from '../read-budget.ts';
+import type { Crc32c } from '../segment-store.ts';
 import { hashSegmentKey, memoized, type HashKey } from '../index/key-hash.ts';
 import {
   LARGE_ALIGNMENT_BYTES,
@@ -17,15 +17,13 @@ import {
   REGION_SIZE_MAX_BYTES,
   REGION_SIZE_MIN_BYTES,
 } from '../regions/layout.ts';
-import { ReadBudget } from '../read-budget.ts';
-import { RecordCache } from '../record-cache.ts';
 import { RegionSet } from '../regions/region-set.ts';
 import { Region } from '../regions/region.ts';
 import { RegionBoard } from '../regions/region-board.ts';
 import { REGION_SLOT_MAX } from '../index/segment-index.ts';
 import { SegmentTable } from '../index/segment-table.ts';
 import { CacheDirectory } from './regions/cache-directory.ts';
-import { ChangeSignal } from '../regions/change-signal.ts';
+import { ChangeSignal } from '../regions/place-finder.ts';
 import { nodeDisk, type Disk } from './regions/disk.ts';
 import { FilePool } from '../../base/file-pool.ts';
 import { FileSegmentStore } from './file-segment-store.ts';
@@ -86,7 +84,7 @@ export async function openFileSegmentStore(
   options: FileSegmentStoreOptions,
 ): Promise<FileSegmentStore> {
   const regionSizeBytes = options.regionSizeBytes ?? REGION_SIZE_DEFAULT_BYTES;
-  checkOptions(options, regionSizeBytes);
+  const regionCount = checkOptions(options, regionSizeBytes);
   const disk = options.disk ?? nodeDisk;
   const crc32c = options.crc32c ?? nativeCrc32c;
   const pool = new FilePool(
@@ -97,10 +95,6 @@ export async function openFileSegmentStore(
   const table = new SegmentTable();
   const changes = new ChangeSignal();
   const regions: Region[] = [];
-  const regionCount = options.directories.reduce(
-    (sum, { capacityBytes }) => sum + Math.floor(capacityBytes / regionSizeBytes),
-    0,
-  );
   const board = new RegionBoard(regionCount);
   const directories = options.directories.map(({ path, capacityBytes, keptFreeBytes }, index) => {
     const own = newRegions(regions.length, index, { capacityBytes, regionSizeBytes });
@@ -171,7 +165,8 @@ function newRegions(
   );
 }
 
-function checkOptions(options: FileSegmentStoreOptions, regionSizeBytes: number): void {
+/** @returns the number of regions of all directories */
+function checkOptions(options: FileSegmentStoreOptions, regionSizeBytes: number): number {
   const isRegionSize =
     Number.isSafeInteger(regionSizeBytes) &&
     regionSizeBytes >= REGION_SIZE_MIN_BYTES &&
@@ -201,6 +196,7 @@ function checkOptions(options: FileSegmentStoreOptions, regionSizeBytes: number)
   if (!(regionCount <= REGION_SLOT_MAX)) {
     throw invalid(`the cache has ${regionCount} regions: at most ${REGION_SLOT_MAX} are possible`);
   }
+  return regionCount;
 }
 
 function invalid(message: string): RingloadError {

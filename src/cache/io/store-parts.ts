@@ -1,16 +1,18 @@
-/** The objects that the classes of one file store share. */
+/**
+ * The objects that the classes of one file store share, and how they find and drop one copy of a
+ * segment. A copy is dropped in memory at once, and on the disk with the next group of records.
+ */
 import { RingloadError } from '../../base/errors.ts';
-import type { ChunkPool } from '../chunk-pool.ts';
-import type { Crc32c } from '../crc32c.ts';
-import type { RecordCache } from '../record-cache.ts';
-import type { ReadBudget } from '../read-budget.ts';
-import type { Region } from '../regions/region.ts';
-import type { RegionBoard } from '../regions/region-board.ts';
-import type { SegmentKey } from '../segment-store.ts';
-import type { SegmentTable } from '../index/segment-table.ts';
-import type { EntryId, SegmentLocation } from '../index/segment-index.ts';
 import type { KeyHash } from '../index/key-hash.ts';
+import { type EntryId, type SegmentLocation, NO_ENTRY } from '../index/segment-index.ts';
+import type { SegmentTable } from '../index/segment-table.ts';
+import type { ChunkPool, ReadBudget, RecordCache } from '../read-budget.ts';
+import type { RegionBoard } from '../regions/region-board.ts';
+import type { Region } from '../regions/region.ts';
+import { encodeDropRecord } from '../regions/sidecar-format.ts';
+import type { Crc32c, SegmentKey } from '../segment-store.ts';
 import type { CacheDirectory } from './regions/cache-directory.ts';
+import { isShortOfFiles } from './regions/disk.ts';
 import type { LeaseRecords } from './regions/lease-records.ts';
 
 export interface StoreCounters {
@@ -97,4 +99,69 @@ export function placeOf(
   const directory = region && directories[region.directoryIndex];
   if (!directory) throw new RingloadError('internal', `region slot ${slot} does not exist`);
   return { region, directory };
+}
+
+/**
+ * Writes that the record at `recordOffset` is not valid any more.
+ * @throws cache_io
+ */
+export async function recordDrop(
+  store: StoreParts,
+  copy: Pick<SegmentCopy, 'region' | 'directory'>,
+  recordOffset: number,
+): Promise<void> {
+  const { region, directory } = copy;
+  store.records.delete(recordName(region, recordOffset));
+  await directory.commits.commit({
+    region,
+    isAboutNewData: false,
+    encode: () => encodeDropRecord(recordOffset, { salt: region.salt, crc32c: store.crc32c }),
+  });
+}
+
+/**
+ * Writes that a copy was replaced by the resident one, which takes over its leases on the disk, too.
+ * Nothing is resident when the segment was dropped meanwhile.
+ */
+export function recordReplaced(store: StoreParts, hash: KeyHash, replaced: SegmentLocation): void {
+  const { table, leaseRecords } = store;
+  const place = placeOf(store, replaced.slot);
+  recordDrop(store, place, replaced.recordOffset).catch(() => undefined);
+  const id = table.index.find(hash);
+  if (id === NO_ENTRY) return;
+  const { slot, recordOffset } = table.locationOf(id);
+  for (const job of table.leasesOf(id)) {
+    if (job === table.loadedByOf(id)) continue;
+    leaseRecords.add({ ...placeOf(store, slot), recordOffset, job });
+  }
+}
+
+/**
+ * Drops and counts a damaged copy, if it is still the resident one.
+ * @param key passed to the `onDamaged` listener. Leave it out when the key is unknown or when the
+ *   caller reports the damage itself.
+ */
+export function dropDamaged(store: StoreParts, copy: SegmentCopy, key?: SegmentKey): void {
+  const { slot, recordOffset } = copy.location;
+  const id = store.table.findAt(copy.hash, slot, recordOffset);
+  if (id === NO_ENTRY) return;
+  store.table.kill(id);
+  store.counters.corrupt++;
+  copy.directory.logger.warn('dropped a damaged segment', {
+    region: copy.region.id,
+    offset: copy.location.offset,
+  });
+  recordDrop(store, copy, recordOffset).catch(() => undefined);
+  if (key) store.listeners.onDamaged(key);
+}
+
+/** Drops a copy that cannot be read, in the same way as a damaged one. */
+export function dropUnreadable(
+  store: StoreParts,
+  copy: SegmentCopy,
+  error: unknown,
+  key?: SegmentKey,
+): void {
+  // If only a descriptor is missing, the copy is still good.
+  if (!isShortOfFiles(error)) dropDamaged(store, copy, key);
 }

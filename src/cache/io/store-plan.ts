@@ -3,8 +3,12 @@
  * the index in memory has none.
  */
 import type { EntryId } from '../index/segment-index.ts';
-import { CachePlan } from '../plan/cache-plan.ts';
-import type { EvictedSegments, PlannedSegment, SegmentPlan } from '../plan/segment-plan.ts';
+import {
+  CachePlan,
+  type EvictedSegments,
+  type PlannedSegment,
+  type SegmentPlan,
+} from '../plan/cache-plan.ts';
 import { spaceOf } from '../regions/layout.ts';
 import { decodeBody } from '../regions/sidecar-format.ts';
 import type { SegmentKey } from '../segment-store.ts';

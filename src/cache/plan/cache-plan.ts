@@ -5,20 +5,47 @@
  *
  * The segments have to come in the order in which the load would ask for them, one after the other.
  */
-import { toRingloadError, RingloadError } from '../../base/errors.ts';
 import type { Clock } from '../../base/clock.ts';
+import { toRingloadError, RingloadError } from '../../base/errors.ts';
 import { QuotaRoom, type QuotaCache } from '../index/quota-room.ts';
-import { quotaFull, type Retention } from '../index/retention.ts';
+import { quotaFull, type Retention, type Rank } from '../index/retention.ts';
 import { NO_ENTRY, type EntryId } from '../index/segment-index.ts';
 import type { SegmentTable } from '../index/segment-table.ts';
-import { ChangeSignal } from '../regions/change-signal.ts';
+import { ChangeSignal, PlaceFinder } from '../regions/place-finder.ts';
 import { spaceOf } from '../regions/layout.ts';
-import { PlaceFinder } from '../regions/place-finder.ts';
 import type { ReclaimedDirectory } from '../regions/reclaimed-parts.ts';
 import type { RegionSet } from '../regions/region-set.ts';
 import type { Region } from '../regions/region.ts';
+import type { SegmentKey } from '../segment-store.ts';
 import { PlannedTable } from './planned-table.ts';
-import type { PlannedSegment } from './segment-plan.ts';
+
+/** `full`: neither free space nor evictions would make room for the segment. */
+export type PlannedSegment = 'resident' | 'stored' | 'full';
+
+export interface EvictedSegments {
+  /** The file. Absent when only the sum for a region is known. */
+  readonly path?: string;
+  /** The group of paths with the same rules. */
+  readonly group: string;
+  readonly rank: Rank;
+  readonly segmentCount: number;
+  readonly bytes: number;
+}
+
+/** What a cache answers to a plan, which stores and evicts nothing. */
+export interface SegmentPlan {
+  /**
+   * What the cache would do with the next segment of the load.
+   * @param reload store it again, even if it is resident
+   */
+  take(key: SegmentKey, lengthBytes: number, reload: boolean): Promise<PlannedSegment>;
+  /** What was evicted for the segments so far. */
+  evicted(): AsyncIterable<EvictedSegments>;
+  /** By how much the plan changes the bytes in use; less than 0 if more goes than comes. */
+  readonly addedBytes: number;
+  /** Why a segment had no room. Undefined while all had. */
+  readonly obstacle: string | undefined;
+}
 
 export interface WantedSegment {
   /** Its entry in the index; NO_ENTRY when it is not resident. */

@@ -6,11 +6,10 @@
 import type { Clock } from '../../base/clock.ts';
 import { shortageText } from '../../base/disk-shortage.ts';
 import { RingloadError } from '../../base/errors.ts';
-import type { Place } from './region.ts';
 import { RANK_PINNED } from '../index/retention.ts';
-import type { ChangeSignal } from './change-signal.ts';
 import type { MoveSegment, ReclaimedDirectory, ReclaimedParts } from './reclaimed-parts.ts';
 import { RegionReclaimer } from './region-reclaimer.ts';
+import type { Place } from './region.ts';
 
 export interface PlaceFinderOptions<Directory extends ReclaimedDirectory> {
   readonly parts: ReclaimedParts<Directory>;
@@ -149,4 +148,41 @@ export function capacityOf({
 }): number {
   const serving = directories.filter(({ state }) => state !== 'failed');
   return serving.reduce((sum, { capacityBytes }) => sum + capacityBytes, 0);
+}
+
+/**
+ * Wakes callers that wait for a change. A change between their last look and the start of the wait
+ * also wakes them.
+ */
+export class ChangeSignal {
+  #count = 0;
+  #waiters: (() => void)[] = [];
+
+  /** Number of changes so far. Read it before you look at the state that may change. */
+  get count(): number {
+    return this.#count;
+  }
+
+  notify(): void {
+    this.#count++;
+    const waiters = this.#waiters;
+    this.#waiters = [];
+    for (const wake of waiters) wake();
+  }
+
+  /** Resolves at the first change after `sinceCount`, or after `maxMs`. */
+  wait(sinceCount: number, clock: Clock, maxMs: number): Promise<void> {
+    if (this.#count !== sinceCount) return Promise.resolve();
+    return new Promise((resolve) => {
+      const timer = clock.setTimer(maxMs, () => {
+        this.#waiters = this.#waiters.filter((waiter) => waiter !== wake);
+        resolve();
+      });
+      const wake = (): void => {
+        timer.cancel();
+        resolve();
+      };
+      this.#waiters.push(wake);
+    });
+  }
 }

@@ -5,7 +5,7 @@
  * The file, little-endian: a header, then for each segment the offset of its record and the first
  * word of its hash. It only saves time: a region without a valid summary is read as a whole.
  */
-import type { Crc32c } from '../crc32c.ts';
+import type { Crc32c } from '../segment-store.ts';
 import type { KeyHash } from '../index/key-hash.ts';
 
 const MAGIC = 0x534c_5231;

@@ -8,8 +8,7 @@
  * put into a file name.
  */
 import { jobId, type JobId } from '../../base/ids.ts';
-import type { Crc32c } from '../crc32c.ts';
-import { CHECKSUM_BLOCK_BYTES, type SegmentKey } from '../segment-store.ts';
+import { type Crc32c, CHECKSUM_BLOCK_BYTES, type SegmentKey } from '../segment-store.ts';
 import type { KeyHash } from '../index/key-hash.ts';
 
 export const SIDECAR_FORMAT_VERSION = 1;
@@ -42,6 +41,12 @@ export interface SidecarHeader {
    */
   readonly sequence: number;
   readonly salt: number;
+}
+
+/** What the checksum of a record is computed with. */
+export interface Seal {
+  readonly salt: number;
+  readonly crc32c: Crc32c;
 }
 
 export interface SegmentRecord {
@@ -119,7 +124,7 @@ export function encodeSegmentRecord(
     readonly blockCrc32c: Uint32Array;
     readonly loadedBy: JobId | undefined;
   },
-  seal: { readonly salt: number; readonly crc32c: Crc32c },
+  seal: Seal,
 ): Uint8Array {
   const {
     loadedBy: job = '',
@@ -154,10 +159,7 @@ export function encodeSegmentRecord(
   return sealRecord(bytes, seal);
 }
 
-export function encodeDropRecord(
-  recordOffset: number,
-  seal: { readonly salt: number; readonly crc32c: Crc32c },
-): Uint8Array {
+export function encodeDropRecord(recordOffset: number, seal: Seal): Uint8Array {
   const bytes = newRecord(KIND_DROP, RECORD_HEAD_BYTES + 4, 0);
   viewOf(bytes).setUint32(RECORD_HEAD_BYTES, recordOffset, true);
   return sealRecord(bytes, seal);
@@ -167,7 +169,7 @@ export function encodeDropRecord(
 export function encodeLeaseRecord(
   job: JobId,
   recordOffsets: readonly number[],
-  seal: { readonly salt: number; readonly crc32c: Crc32c },
+  seal: Seal,
 ): Uint8Array {
   const jobBytes = Buffer.from(job);
   const offsetsAt = RECORD_HEAD_BYTES + 4;
@@ -196,10 +198,7 @@ export function claimedLength(bytes: Uint8Array, position: number): number | und
 }
 
 /** Decodes exactly one whole record; undefined when it is damaged. */
-export function decodeRecord(
-  bytes: Uint8Array,
-  seal: { readonly salt: number; readonly crc32c: Crc32c },
-): SidecarRecord | undefined {
+export function decodeRecord(bytes: Uint8Array, seal: Seal): SidecarRecord | undefined {
   if (claimedLength(bytes, 0) !== bytes.length) return undefined;
   const view = viewOf(bytes);
   if (view.getUint32(8, true) !== checksumOf(bytes, seal)) return undefined;
@@ -286,18 +285,12 @@ function newRecord(kind: number, contentEnd: number, jobLength: number): Buffer 
   return bytes;
 }
 
-function sealRecord(
-  bytes: Uint8Array,
-  seal: { readonly salt: number; readonly crc32c: Crc32c },
-): Uint8Array {
+function sealRecord(bytes: Uint8Array, seal: Seal): Uint8Array {
   viewOf(bytes).setUint32(8, checksumOf(bytes, seal), true);
   return bytes;
 }
 
-function checksumOf(
-  bytes: Uint8Array,
-  seal: { readonly salt: number; readonly crc32c: Crc32c },
-): number {
+function checksumOf(bytes: Uint8Array, seal: Seal): number {
   return seal.crc32c(bytes.subarray(12), seal.crc32c(bytes.subarray(0, 8), seal.salt));
 }
 

@@ -1,7 +1,7 @@
 /** Adds up job counters, and sums of inventories modulo 2^64. */
 import type { PeerId } from '../../base/ids.ts';
 import type { ExpectedInventory, PeerTally, TallyCounts } from '../../cluster/job-record.ts';
-import { DigestSum } from '../../cache/digest-sum.ts';
+import { DigestSum } from '../../cache/digest.ts';
 import { ZERO_COUNTERS, type JobCounters } from '../report/job-status.ts';
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };

@@ -6,7 +6,7 @@ import { RingloadError } from '../../base/errors.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { isSameContent, type FileCatalog } from '../../cache/file-catalog.ts';
 import { RANK_HIGH, RANK_LOW, type Rank } from '../../cache/index/retention.ts';
-import type { PlannedSegment, SegmentPlan } from '../../cache/plan/segment-plan.ts';
+import type { PlannedSegment, SegmentPlan } from '../../cache/plan/cache-plan.ts';
 import { segmentKeyOf, type CacheUsage } from '../../cache/segment-store.ts';
 import { FolderSums, folderOf } from '../plan/folder-sums.ts';
 import type { PlannedAnswers, PlannedOutcome } from '../plan/protocol.ts';

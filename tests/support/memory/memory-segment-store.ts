@@ -9,14 +9,8 @@
 import { RingloadError } from '../../../src/base/errors.ts';
 import type { JobId } from '../../../src/base/ids.ts';
 import { invariant } from '../../../src/base/invariant.ts';
-import type { Crc32c } from '../../../src/cache/crc32c.ts';
-import { addDigests, formatDigest, segmentDigest } from '../../../src/cache/digest.ts';
-import { checkKey } from '../../../src/cache/index/key-hash.ts';
-import { spaceOf } from '../../../src/cache/regions/layout.ts';
-import { HEAT_MAX, MemoryEviction } from './memory-eviction.ts';
-import { MemoryContents, type HeldSegment } from './memory-contents.ts';
-import { AGAIN_AFTER_SHARE, type Retention } from '../../../src/cache/index/retention.ts';
 import {
+  type Crc32c,
   CHECKSUM_BLOCK_BYTES,
   segmentName,
   type Admission,
@@ -31,6 +25,12 @@ import {
   type SegmentReader,
   type SegmentStore,
 } from '../../../src/cache/segment-store.ts';
+import { addDigests, formatDigest, segmentDigest } from '../../../src/cache/digest.ts';
+import { checkKey } from '../../../src/cache/index/key-hash.ts';
+import { spaceOf } from '../../../src/cache/regions/layout.ts';
+import { HEAT_MAX, MemoryEviction } from './memory-eviction.ts';
+import { MemoryContents, type HeldSegment } from './memory-contents.ts';
+import { AGAIN_AFTER_SHARE, type Retention } from '../../../src/cache/index/retention.ts';
 
 const READ_CHUNK_BYTES = 1024 * 1024;
 

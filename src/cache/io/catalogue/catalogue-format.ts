@@ -1,11 +1,16 @@
-/** The stored format of the file catalogue: its keys, its entries, and the check of its version. */
+/**
+ * The stored format of the file catalogue: its keys, its entries, and the check of its version.
+ *
+ * An entry is JSON after a checksum that covers the value and its key. A value that is damaged or
+ * stored under another key does not pass the check.
+ */
+import { crc32c } from '@node-rs/crc32';
 import { RingloadError } from '../../../base/errors.ts';
 import type { JobId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { endOfPrefix, withHolder, type FileRecord, type HeldRecord } from '../../file-catalog.ts';
-import { cacheIoError } from '../cache-io-error.ts';
+import { cacheIoError } from '../regions/disk.ts';
 import { openLevel, type Level } from './open-level.ts';
-import { SEAL_LENGTH } from './sealed-entry.ts';
 
 /** In front of the path in the key of a file. */
 export const FILE = 'f';
@@ -78,4 +83,24 @@ async function recount(level: Level): Promise<number> {
   for await (const _key of level.keys({ gte: FILE, lt: endOfPrefix(FILE) })) count++;
   await level.put(COUNT_KEY, String(count), { sync: true });
   return count;
+}
+
+const SEAL_LENGTH = 8;
+
+export function sealEntry(key: string, value: unknown): string {
+  const text = JSON.stringify(value);
+  return sealOf(key, text) + text;
+}
+
+/** Undefined when the checksum does not match. */
+export function openEntry(key: string, sealed: string): unknown {
+  const text = sealed.slice(SEAL_LENGTH);
+  return sealed.startsWith(sealOf(key, text)) ? (JSON.parse(text) as unknown) : undefined;
+}
+
+function sealOf(key: string, text: string): string {
+  // The zero byte separates key and text, so that moving characters from one to the other changes
+  // the checksum.
+  const crc = crc32c(`${key}\0${text}`);
+  return crc.toString(16).padStart(SEAL_LENGTH, '0');
 }

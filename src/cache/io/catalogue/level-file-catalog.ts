@@ -12,8 +12,7 @@ import { RingloadError } from '../../../base/errors.ts';
 import { failpoint } from '../../../base/failpoint.ts';
 import { silentLogger, type Logger } from '../../../base/logger.ts';
 import type { JobId } from '../../../base/ids.ts';
-import { DigestSum } from '../../digest-sum.ts';
-import { recordDigestText } from '../../digest.ts';
+import { DigestSum, recordDigestText } from '../../digest.ts';
 import {
   catalogRange,
   endOfPrefix,
@@ -25,7 +24,7 @@ import {
 } from '../../file-catalog.ts';
 import type { SharedRecords } from '../../index/shared-records.ts';
 import { compareUtf8 } from '../../../base/text/utf8-order.ts';
-import { cacheIoError } from '../cache-io-error.ts';
+import { cacheIoError } from '../regions/disk.ts';
 import {
   changedEntry,
   COUNT_KEY,
@@ -35,10 +34,11 @@ import {
   recordOf,
   type Entry,
   type EntryChange,
+  openEntry,
+  sealEntry,
 } from './catalogue-format.ts';
 import { isCorruption, lockLevel, writeBatch, type Level, type Operation } from './open-level.ts';
 import { RecentRecords } from './recent-records.ts';
-import { openEntry, sealEntry } from './sealed-entry.ts';
 
 /** Number of entries that an inventory reads at once. */
 const INVENTORY_PAGE_COUNT = 1000;

@@ -8,7 +8,7 @@ import { ClassicLevel } from 'classic-level';
 
 import { RingloadError } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
-import { cacheIoError } from '../cache-io-error.ts';
+import { cacheIoError } from '../regions/disk.ts';
 import { damageOfTable } from './level-table-check.ts';
 
 export type Level = ClassicLevel;

@@ -11,16 +11,18 @@ import { RingloadError } from '../../../base/errors.ts';
 import { failpoint } from '../../../base/failpoint.ts';
 import { invariant } from '../../../base/invariant.ts';
 import type { Logger } from '../../../base/logger.ts';
-import type { Crc32c } from '../../crc32c.ts';
+import type { Crc32c } from '../../segment-store.ts';
+import { isSameHash, type KeyHash } from '../../index/key-hash.ts';
 import type { Region } from '../../regions/region.ts';
 import type { RegionBoard } from '../../regions/region-board.ts';
 import type { RegionSet } from '../../regions/region-set.ts';
 import { encodeSummary, type SummaryEntry } from '../../regions/region-summary.ts';
 import type { SegmentTable } from '../../index/segment-table.ts';
-import { cacheIoError, isDiskFull, isShortOfFiles } from '../cache-io-error.ts';
+import { cacheIoError, isDiskFull, isShortOfFiles } from './disk.ts';
 import { DiskRoom } from './disk-room.ts';
 import { GroupCommit, type CommitRest, type CommitTarget } from './group-commit.ts';
 import type { RegionFiles } from './region-files.ts';
+import type { SegmentRecord } from '../../regions/sidecar-format.ts';
 
 /** The directory fails when `errorMaxCount` errors occur within this time. */
 const ERROR_WINDOW_MS = 60_000;
@@ -118,6 +120,21 @@ export class CacheDirectory implements CommitTarget {
     const translated = cacheIoError(`${action} of ${this.files.directoryPath}`, error);
     this.#countError(translated);
     return translated;
+  }
+
+  /**
+   * The segment record at `recordOffset`; undefined when it is damaged or has another hash.
+   * @throws cache_io
+   */
+  async readRecord(
+    region: Region,
+    recordOffset: number,
+    hash: KeyHash,
+  ): Promise<SegmentRecord | undefined> {
+    const record = await this.attempt(`read a record of region ${region.id}`, () =>
+      this.files.readRecord(region, recordOffset),
+    );
+    return record && isSameHash(record.hash, hash) ? record : undefined;
   }
 
   /**

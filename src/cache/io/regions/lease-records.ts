@@ -7,7 +7,7 @@
  * and the job's owner takes it again.
  */
 import type { JobId } from '../../../base/ids.ts';
-import type { Crc32c } from '../../crc32c.ts';
+import type { Crc32c } from '../../segment-store.ts';
 import type { Region } from '../../regions/region.ts';
 import { LEASE_RECORD_MAX_COUNT, encodeLeaseRecord } from '../../regions/sidecar-format.ts';
 import type { CacheDirectory } from './cache-directory.ts';

@@ -3,7 +3,6 @@
  * stays valid until the new one is durable. A damaged segment is dropped instead.
  */
 import { failpoint } from '../../../base/failpoint.ts';
-import { isSameHash } from '../../index/key-hash.ts';
 import { READ_CHUNK_BYTES } from '../../read-budget.ts';
 import {
   decodeBody,
@@ -11,10 +10,9 @@ import {
   type SegmentRecord,
 } from '../../regions/sidecar-format.ts';
 import type { CacheDirectory } from './cache-directory.ts';
-import { dropDamaged, recordDrop } from '../drop-copy.ts';
+import { dropDamaged, recordDrop, type SegmentCopy, type StoreParts } from '../store-parts.ts';
 import type { SegmentMove } from '../../regions/reclaimed-parts.ts';
-import { readBlocks } from '../segment-blocks.ts';
-import type { SegmentCopy, StoreParts } from '../store-parts.ts';
+import { readBlocks } from '../file-segment-reader.ts';
 
 interface Move extends SegmentMove<CacheDirectory> {
   readonly store: StoreParts;
@@ -28,7 +26,10 @@ export async function moveSegment(move: Move): Promise<void> {
   if (!region || !store.table.index.isLive(id)) return;
   const hash = store.table.index.hashOf(id);
   const copy: SegmentCopy = { hash, location, region, directory };
-  const record = await readSource(copy);
+  const read = await directory
+    .readRecord(region, location.recordOffset, hash)
+    .catch(() => undefined);
+  const record = read?.offset === location.offset ? read : undefined;
   if (!record || !(await copyBlocks(move, copy, record))) {
     place.region.giveBack(place.offset, store.table.index.lengthOf(id));
     dropDamaged(store, copy, record && decodeBody(record).key);
@@ -36,20 +37,6 @@ export async function moveSegment(move: Move): Promise<void> {
   }
   failpoint('cache.segment.copied');
   await commitMove(move, record);
-}
-
-/** Undefined when the record is damaged, belongs to another segment, or cannot be read. */
-async function readSource(copy: SegmentCopy): Promise<SegmentRecord | undefined> {
-  const { directory, region, location } = copy;
-  try {
-    const record = await directory.attempt(`read a record of region ${region.id}`, () =>
-      directory.files.readRecord(region, location.recordOffset),
-    );
-    const isOurs = record?.offset === location.offset && isSameHash(record.hash, copy.hash);
-    return isOurs ? record : undefined;
-  } catch {
-    return undefined;
-  }
 }
 
 /** False when the source is damaged or cannot be read. */

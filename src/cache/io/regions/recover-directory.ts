@@ -3,13 +3,23 @@
  * which is filled further. Of the others it reads the summaries; the rest is read afterwards, see
  * `late-reading.ts`.
  */
+import { setImmediate as pause } from 'node:timers/promises';
+import type { JobId } from '../../../base/ids.ts';
 import { forEachAtOnce } from '../../../base/work-limit.ts';
-import type { Crc32c } from '../../crc32c.ts';
+import { isSameHash, type KeyHash } from '../../index/key-hash.ts';
+import type { NewSegment } from '../../index/segment-table.ts';
+import { SMALL_ALIGNMENT_BYTES, spaceOf } from '../../regions/layout.ts';
+import { decodeSummary, type RegionSummary } from '../../regions/region-summary.ts';
 import type { Region } from '../../regions/region.ts';
-import { SIDECAR_HEADER_BYTES, decodeHeader } from '../../regions/sidecar-format.ts';
+import {
+  SIDECAR_HEADER_BYTES,
+  decodeHeader,
+  type LeaseRecord,
+  type SegmentRecord,
+} from '../../regions/sidecar-format.ts';
+import type { Crc32c } from '../../segment-store.ts';
 import type { CacheDirectory } from './cache-directory.ts';
-import { readRegion, type RegionContent } from './read-region.ts';
-import { UnreadRegion } from './unread-region.ts';
+import { scanSidecar, type ScannedRecord } from './sidecar-scan.ts';
 
 /** Number of regions whose headers or summaries are read at the same time. */
 const FILES_AT_ONCE = 16;
@@ -25,20 +35,20 @@ export interface RecoveredDirectory {
 /** @throws cache_io when the directory cannot be used at all. */
 export async function recoverDirectory(
   directory: CacheDirectory,
-  parts: { readonly crc32c: Crc32c; readonly pause: () => Promise<void> },
+  crc32c: Crc32c,
 ): Promise<RecoveredDirectory> {
   const { files, set } = directory;
   const present = await directory.attempt('prepare the files', () =>
     files.prepare(set.regions.length),
   );
   for (const region of set.regions) region.isAllocated = present.has(region.id);
-  const { named, damagedCount } = await readHeaders(directory, parts.crc32c);
+  const { named, damagedCount } = await readHeaders(directory, crc32c);
   named.sort((left, right) => right.sequence - left.sequence);
   const read: RegionContent[] = [];
   let newest: Region | undefined;
   while (!newest && named.length > 0) {
     const region = named.shift() as Region;
-    read.push(await readRegion(directory, region, parts));
+    read.push(await readRegion(directory, region, crc32c));
     if (region.state === 'free' && region.recordTail > SIDECAR_HEADER_BYTES) newest = region;
   }
   set.adopt(newest ? [...named, newest] : []);
@@ -46,7 +56,7 @@ export async function recoverDirectory(
   if (newest) newest.isSparse = await files.isSparse(newest).catch(() => false);
   await directory.room.fit();
   const unread = named.map((region) => new UnreadRegion(directory, region));
-  await forEachAtOnce(unread, FILES_AT_ONCE, (each) => each.readSummary(parts.crc32c));
+  await forEachAtOnce(unread, FILES_AT_ONCE, (each) => each.readSummary(crc32c));
   return { read, unread, damagedCount };
 }
 
@@ -92,5 +102,207 @@ async function readHeader(
       reason: String(error),
     });
     return 'none';
+  }
+}
+
+/**
+ * A full region whose segments are not in the index yet. With a summary, single segments are found
+ * on the disk.
+ */
+export class UnreadRegion {
+  readonly region: Region;
+  readonly directory: CacheDirectory;
+  /** Resolves when its segments are in the index, or when the reading has ended early. */
+  readonly added: Promise<void>;
+  isAdded = false;
+  #resolve: () => void = () => undefined;
+  #summary: RegionSummary | undefined;
+  /** What was written after the summary. */
+  #later: NewSegment[] = [];
+  readonly #dropped = new Set<number>();
+
+  constructor(directory: CacheDirectory, region: Region) {
+    this.directory = directory;
+    this.region = region;
+    // Its segments are not in the index, from which summaries are made.
+    region.isSummarized = true;
+    this.added = new Promise((resolve) => {
+      this.#resolve = resolve;
+    });
+  }
+
+  get hasSummary(): boolean {
+    return this.#summary !== undefined;
+  }
+
+  /** Reads the summary, and the records that were written after it. Never rejects. */
+  async readSummary(crc32c: Crc32c): Promise<void> {
+    const { region, directory } = this;
+    const { files } = directory;
+    try {
+      const bytes = await files.readSummary(region);
+      const summary = bytes && decodeSummary(bytes, region, crc32c);
+      const source = files.sidecarSource(region);
+      const sizeBytes = await source.size();
+      if (!summary || sizeBytes < summary.recordTail) return;
+      let recordTail = summary.recordTail;
+      const seal = { salt: region.salt, crc32c };
+      for await (const window of scanSidecar(source, seal, recordTail)) {
+        for (const { record, recordOffset } of window.records) {
+          if (record.kind === 'drop') this.#dropped.add(record.recordOffset);
+          const segment =
+            record.kind === 'segment' ? newSegmentOf(region, record, recordOffset) : undefined;
+          if (segment) this.#later.push(segment);
+        }
+        recordTail = window.validEnd;
+      }
+      if (sizeBytes > recordTail) {
+        await files.useSidecar(region, (file) => file.truncate(recordTail));
+      }
+      region.recordTail = recordTail;
+      this.#summary = summary;
+    } catch {
+      // The region is read as a whole, which meets the error again.
+      this.#later = [];
+      this.#dropped.clear();
+    }
+  }
+
+  /** Offsets of records that may be about the segment, the newest first. */
+  candidates(hash: KeyHash): readonly number[] {
+    const known = this.#summary?.find(hash) ?? [];
+    if (known.length === 0 && this.#later.length === 0) return known;
+    const later = this.#later.filter((segment) => isSameHash(segment.hash, hash));
+    return [...known, ...later.map(({ recordOffset }) => recordOffset)]
+      .filter((offset) => !this.#dropped.has(offset))
+      .sort((left, right) => right - left);
+  }
+
+  /** Looks the segment up on the disk. Undefined also when its record is damaged or unreadable. */
+  async find(hash: KeyHash, candidates: readonly number[]): Promise<NewSegment | undefined> {
+    const { region, directory } = this;
+    for (const recordOffset of candidates) {
+      const record = await directory.readRecord(region, recordOffset, hash).catch(() => undefined);
+      if (record) return newSegmentOf(region, record, recordOffset);
+    }
+    return undefined;
+  }
+
+  /** Reads all records. */
+  read(crc32c: Crc32c): Promise<RegionContent> {
+    return readRegion(this.directory, this.region, crc32c, this.hasSummary);
+  }
+
+  /** Call it when its segments are in the index. */
+  setAdded(): void {
+    if (!this.hasSummary && this.region.recordTail > 0) {
+      this.region.isSummarized = false;
+      this.directory.summarize(this.region);
+    }
+    this.end();
+  }
+
+  /** Call it when its segments will not be in the index. */
+  end(): void {
+    this.isAdded = true;
+    this.#resolve();
+  }
+}
+
+/** By the offsets of the segments' records, the oldest record first. */
+export interface RegionContent {
+  readonly segments: ReadonlyMap<number, NewSegment>;
+  /** Leases besides that of the job that loaded the segment. */
+  readonly leases: ReadonlyMap<number, ReadonlySet<JobId>>;
+  /** Number of damaged records that were skipped. */
+  readonly damagedCount: number;
+}
+
+/**
+ * Reads the sidecar of one region: which segments the region holds, and which jobs lease them. Damage
+ * never stops the reading: damaged segments are left out and loaded again when they are needed.
+ * Also prepares the region for further records. A region that cannot be read to its end is taken
+ * out of use; the segments that were found can be read.
+ * @param hasTail true: the end of the records is known, and further ones may be written meanwhile
+ */
+async function readRegion(
+  directory: CacheDirectory,
+  region: Region,
+  crc32c: Crc32c,
+  hasTail = false,
+): Promise<RegionContent> {
+  const { files, logger } = directory;
+  const found = new FoundSegments(region);
+  let recordTail = SIDECAR_HEADER_BYTES;
+  let damagedCount = 0;
+  const source = files.sidecarSource(region);
+  try {
+    for await (const window of scanSidecar(source, { salt: region.salt, crc32c })) {
+      for (const scanned of window.records) found.add(scanned);
+      ({ validEnd: recordTail, damagedCount } = window);
+      await pause();
+    }
+    if (!hasTail && (await source.size()) > recordTail) {
+      await files.useSidecar(region, (file) => file.truncate(recordTail));
+    }
+    // The previous process may have written records without syncing them. They are valid now,
+    // because their data was synced before they were written. So sync them, or the next power cut
+    // could remove them.
+    if (recordTail > SIDECAR_HEADER_BYTES) {
+      await files.useSidecar(region, (file) => file.datasync());
+    }
+  } catch (error) {
+    // The region may have records that could not be read, so it must not be written to.
+    directory.abandon(region);
+    logger.warn('cannot read all of a cache region', { region: region.id, reason: String(error) });
+  }
+  if (damagedCount > 0) {
+    logger.warn('dropped damaged records', { region: region.id, damagedCount });
+  }
+  if (!hasTail) region.recordTail = recordTail;
+  return { segments: found.segments, leases: found.leases, damagedCount };
+}
+
+/** Undefined when the record names a place outside the region. */
+function newSegmentOf(
+  { slot, sizeBytes }: Region,
+  record: SegmentRecord,
+  recordOffset: number,
+): NewSegment | undefined {
+  const { hash, digest, crc32c, loadedBy, offset, lengthBytes } = record;
+  const isInside = offset + spaceOf(lengthBytes) <= sizeBytes;
+  if (!isInside || offset % SMALL_ALIGNMENT_BYTES !== 0) return undefined;
+  return { hash, digest, crc32c, loadedBy, offset, lengthBytes, slot, recordOffset };
+}
+
+class FoundSegments {
+  readonly segments = new Map<number, NewSegment>();
+  readonly leases = new Map<number, Set<JobId>>();
+  readonly #region: Region;
+
+  constructor(region: Region) {
+    this.#region = region;
+  }
+
+  add({ record, recordOffset }: ScannedRecord): void {
+    if (record.kind === 'segment') this.#addSegment(record, recordOffset);
+    else if (record.kind === 'drop') this.segments.delete(record.recordOffset);
+    else this.#lease(record);
+  }
+
+  #addSegment(record: SegmentRecord, recordOffset: number): void {
+    const segment = newSegmentOf(this.#region, record, recordOffset);
+    if (!segment) return;
+    this.#region.extendTail(segment.offset, segment.lengthBytes);
+    this.segments.set(recordOffset, segment);
+  }
+
+  #lease({ job, recordOffsets }: LeaseRecord): void {
+    this.#region.leaseRecordBytes += recordOffsets.byteLength;
+    for (const recordOffset of recordOffsets) {
+      const jobs = this.leases.get(recordOffset);
+      if (jobs) jobs.add(job);
+      else this.leases.set(recordOffset, new Set([job]));
+    }
   }
 }

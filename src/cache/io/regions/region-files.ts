@@ -6,7 +6,7 @@
 import { basename, join } from 'node:path';
 
 import { failpoint } from '../../../base/failpoint.ts';
-import type { Crc32c } from '../../crc32c.ts';
+import type { Crc32c } from '../../segment-store.ts';
 import type { Region } from '../../regions/region.ts';
 import { dataPathOf, sidecarPathOf, summaryPathOf } from '../../regions/layout.ts';
 import {

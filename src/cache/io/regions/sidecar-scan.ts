@@ -3,7 +3,6 @@
  * sound one follows. Damage without a sound record after it is the end of the log: an incomplete
  * write.
  */
-import type { Crc32c } from '../../crc32c.ts';
 import {
   RECORD_ALIGNMENT_BYTES,
   RECORD_MAX_BYTES,
@@ -11,6 +10,7 @@ import {
   claimedLength,
   decodeRecord,
   type SidecarRecord,
+  type Seal,
 } from '../../regions/sidecar-format.ts';
 import type { DiskFile } from './disk.ts';
 
@@ -42,7 +42,7 @@ export interface ScannedWindow {
 /** @param from where a record begins; default at the first one */
 export async function* scanSidecar(
   file: SidecarSource,
-  seal: { readonly salt: number; readonly crc32c: Crc32c },
+  seal: Seal,
   from = SIDECAR_HEADER_BYTES,
 ): AsyncGenerator<ScannedWindow> {
   const sizeBytes = await file.size();
