@@ -11,7 +11,7 @@ import type { PeerId } from '../base/ids.ts';
 import { compareUtf8 } from '../base/text/utf8-order.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import { segmentKeyOf, segmentLengthOf, type SegmentKey } from '../cache/segment-store.ts';
-import { sortedObjects } from '../ufs/sorted-objects.ts';
+import { sortedObjects } from '../ufs/browse.ts';
 import type { LinkLimit, UfsObject, UnderStore } from '../ufs/under-store.ts';
 import {
   MergedCatalogue,

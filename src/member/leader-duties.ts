@@ -12,13 +12,12 @@ import type { Command } from '../cluster/commands.ts';
 import type { PeerNetwork } from '../peer/peer-network.ts';
 import type { Consensus } from '../raft/consensus.ts';
 import { DEFAULT_TUNING } from '../raft/options.ts';
-import { planMembership, type MemberHealth } from '../raft/membership-policy.ts';
-import { ForcedRemovals } from './forced-removals.ts';
+import { planMembership, type MemberHealth } from '../raft/membership.ts';
+import { ForcedRemovals, successorOf } from './leaving.ts';
 import { LivenessJudge, type LivenessLimits } from './liveness-judge.ts';
 import type { RepairReport, PeerCalls } from './peer-calls.ts';
 import { PlacementWatch } from './placement-watch.ts';
 import { StatePruning, type PruningLimits } from './state-pruning.ts';
-import { successorOf } from './succession.ts';
 
 export interface DutyLimits extends LivenessLimits, PruningLimits {
   readonly maxVoters: number;

@@ -16,7 +16,7 @@ import type { Consensus, RaftStatus } from '../raft/consensus.ts';
 import type { LeaderDuties } from './leader-duties.ts';
 import type { ReplicatedState } from './replicated-state.ts';
 import type { RingView } from './ring-view.ts';
-import { successorOf } from './succession.ts';
+import { successorOf } from './leaving.ts';
 
 export interface LeadershipOptions {
   readonly consensus: Consensus;

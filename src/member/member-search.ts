@@ -6,10 +6,10 @@
  * is itself, and they answer with their own address and those of all members that have asked. So one
  * address that leads to a member is enough for all.
  */
-import { type Clock, type Timer, repeat } from '../base/clock.ts';
+import { repeat, type Clock, type Timer } from '../base/clock.ts';
 import type { PeerId } from '../base/ids.ts';
-import type { AddressBook, Place } from './address-book.ts';
-import type { PeerCalls } from './peer-calls.ts';
+import type { PeerAddress } from '../peer/peer-network.ts';
+import type { PeerCalls, Place } from './peer-calls.ts';
 
 const SEARCH_EVERY_MS = 1000;
 const ADDRESS_MAX_LENGTH = 512;
@@ -78,4 +78,55 @@ function isPlace(told: unknown): told is Place {
   const { id, address, generation } = (told ?? {}) as Partial<Record<keyof Place, unknown>>;
   const isAddress = typeof address === 'string' && address.length <= ADDRESS_MAX_LENGTH;
   return typeof id === 'string' && isAddress && Number.isSafeInteger(generation);
+}
+
+/**
+ * Where the other members are reached, also when the cluster state does not have their addresses.
+ */
+export class AddressBook {
+  readonly #self: PeerId;
+  #told: readonly PeerAddress[] = [];
+  readonly #places = new Map<PeerId, Place>();
+
+  constructor(self: PeerId) {
+    this.#self = self;
+  }
+
+  /** Takes the members that the cluster named when this peer joined. */
+  tell(members: readonly PeerAddress[]): void {
+    this.#told = members;
+  }
+
+  /** Empty unless this peer joined since it started. */
+  get told(): readonly PeerAddress[] {
+    return this.#told;
+  }
+
+  knows(id: PeerId): boolean {
+    return this.#told.some((peer) => peer.id === id);
+  }
+
+  /** Takes the place of another peer. Returns whether it was not known. */
+  note(place: Place): boolean {
+    const known = this.#places.get(place.id);
+    if (place.id === this.#self || (known && known.generation >= place.generation)) return false;
+    this.#places.set(place.id, place);
+    return true;
+  }
+
+  /** The places that other peers told. */
+  places(): Place[] {
+    return [...this.#places.values()];
+  }
+
+  /** The peers to keep links to: the members of the state, or while it has none, those it was told. */
+  peers(members: Iterable<Place>): PeerAddress[] {
+    const known = [...members].map((member): PeerAddress => {
+      const place = this.#places.get(member.id);
+      const { id, address } = place && place.generation > member.generation ? place : member;
+      return { id, address };
+    });
+    const peers = known.length > 0 ? known : this.#told;
+    return peers.filter(({ id }) => id !== this.#self);
+  }
 }

@@ -23,14 +23,13 @@ import type { JobRef } from '../cluster/job-record.ts';
 import type { Announcement } from '../cluster/member.ts';
 import type { MountRecord } from '../cluster/mount-record.ts';
 import { type Lease, LEASE_DEADLINE_MS, type LeaseRequest } from '../data/lease-book.ts';
-import type { PlannedAnswers, PlannedOutcome } from '../job/plan/protocol.ts';
+import type { PlannedAnswers, PlannedOutcome } from '../job/plan/planned-owners.ts';
 import type * as task from '../job/protocol.ts';
 import type { JobState, JobStatus } from '../job/report/job-status.ts';
 import type { PeerAddress } from '../peer/peer-network.ts';
 import type { CopyOrder } from '../repair/repair-network.ts';
 import type { RepairStatus } from '../repair/repairer.ts';
 import type { Restored, RestoreOrder, SegmentList } from '../verify/verify-network.ts';
-import type { Place } from './address-book.ts';
 import type { Founding, Proposal } from './entering/founding.ts';
 
 type Records = readonly FileRecord[];
@@ -243,4 +242,10 @@ export interface PeerHistory {
   readonly ageMs: number;
   /** Amounts by the name of their series, newest last. */
   readonly series: Readonly<Record<string, readonly (number | null)[]>>;
+}
+
+/** Where one process of a peer is reached. */
+export interface Place extends PeerAddress {
+  /** Start generation of that process: a later start may be elsewhere. */
+  readonly generation: number;
 }

@@ -13,9 +13,9 @@ import { isRestOpen } from '../config/trust.ts';
 import { FailureFile } from '../job/leader/io/failure-file.ts';
 import { WrittenPaths } from '../files/written-paths.ts';
 import { Announcer } from '../member/announcer.ts';
-import { holdsNothing } from '../member/entering/second-cluster.ts';
+import { holdsNothing } from '../member/entering/home-calls.ts';
 import type { Home } from '../member/peer-calls.ts';
-import { BandwidthLeases } from '../member/limits/bandwidth-leases.ts';
+import { BandwidthLeases, shareDemands, shareSlowDown } from '../member/shared-limits.ts';
 import { Closer } from './closer.ts';
 import { openAccess } from './parts/access-parts.ts';
 import { openClusterParts } from './parts/cluster-parts.ts';
@@ -34,7 +34,6 @@ import { openClientThreads } from './ports/client-threads.ts';
 import { openTls } from './ports/tls.ts';
 import { openWorkerPort } from './ports/worker-port.ts';
 import { openWriteNotifier } from './parts/write-parts.ts';
-import { shareDemands, shareSlowDown } from '../member/limits/give-way.ts';
 
 export interface Node extends AsyncDisposable {
   readonly peerId: PeerId;

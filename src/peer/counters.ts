@@ -2,7 +2,8 @@
  * Counts the activity of one peer's links since the start of the process. Metrics read the
  * counters; nothing resets them.
  */
-import type { RefusalReason } from './handshake/refusal.ts';
+import type { RingloadError } from '../base/errors.ts';
+import { refusalOf, type RefusalReason } from './handshake/refusal.ts';
 
 type RefusalCounts = Partial<Record<RefusalReason, number>>;
 
@@ -44,4 +45,10 @@ export function createPeerCounters() {
 
 export function countRefusal(table: RefusalCounts, reason: RefusalReason): void {
   table[reason] = (table[reason] ?? 0) + 1;
+}
+
+export function countDialFailure(counters: PeerCounters, error: RingloadError): void {
+  const refusal = refusalOf(error);
+  counters.dialFailures++;
+  if (refusal !== undefined) countRefusal(counters.refusedDials, refusal);
 }

@@ -10,16 +10,15 @@ import type { ClusterId, PeerId } from '../base/ids.ts';
 import { invariant } from '../base/invariant.ts';
 import type { Logger } from '../base/logger.ts';
 import type { Random } from '../base/random.ts';
-import { CallLinks } from './links/call-links.ts';
+import { CallLinks, type Reach } from './links/call-links.ts';
 import { countRefusal, type PeerCounters } from './counters.ts';
 import { isFrameType } from './frames/frame.ts';
 import type { PeerLimits } from './limits.ts';
-import { LinkDialler } from './links/link-dialler.ts';
+import { LinkDialler, diagnosisOf, type LinkDiagnosis } from './links/link-dialler.ts';
 import { LinkTable } from './links/link-table.ts';
 import type { LinkStatus, PeerAddress, PeerIdentity, PeerNetwork } from './peer-network.ts';
 import type { MessageHandler, RequestHandler } from '../base/peer-call.ts';
-import { diagnosisOf, type LinkDiagnosis } from './links/peer-slot.ts';
-import { refusalOf, type RefusalReason } from './handshake/refusal.ts';
+import { refusalOf, unreachable, type RefusalReason } from './handshake/refusal.ts';
 import { type LinkSession, type SessionContext } from './links/session.ts';
 import type { Admission, Dialler, Hello, Wire } from './frames/wire.ts';
 
@@ -133,21 +132,20 @@ export class PeerLinks implements PeerNetwork, Admission {
     type: string,
     payload: unknown,
     deadlineMs: number,
+    reach: Reach = 'cluster',
   ): Promise<unknown> {
     checkRequest(type, deadlineMs);
     if (this.#closed) throw unreachable(address, 'this peer is closing');
-    return this.#calls.request(address, type, payload, deadlineMs);
+    return this.#calls.request(address, type, payload, deadlineMs, reach);
   }
 
-  async requestOutside(
+  requestOutside(
     address: string,
     type: string,
     payload: unknown,
     deadlineMs: number,
   ): Promise<unknown> {
-    checkRequest(type, deadlineMs);
-    if (this.#closed) throw unreachable(address, 'this peer is closing');
-    return this.#calls.request(address, type, payload, deadlineMs, 'outside');
+    return this.requestAt(address, type, payload, deadlineMs, 'outside');
   }
 
   send(to: PeerId, type: string, payload: unknown): boolean {
@@ -277,10 +275,4 @@ function checkRequest(type: string, deadlineMs: number): void {
 /** Whether the caller wants to ask a question without being a member of a cluster. */
 function isStranger({ purpose, clusterId }: Hello): boolean {
   return purpose === 'call' && clusterId === undefined;
-}
-
-function unreachable(address: string, why: string): RingloadError {
-  return new RingloadError('peer_unreachable', `reach ${address}: ${why}`, {
-    details: { address },
-  });
 }

@@ -7,9 +7,8 @@ import { createPeerCounters, type PeerCounters } from './counters.ts';
 import { type PeerLimits, resolvePeerLimits } from './limits.ts';
 import { PeerLinks, type PeerLinksOptions } from './peer-links.ts';
 import { importSecrets } from './handshake/proof.ts';
-import { SocketSet } from './socket-set.ts';
+import { SocketSet, WsDialler } from './handshake/ws-dialler.ts';
 import { WsAcceptor } from './handshake/ws-acceptor.ts';
-import { WsDialler } from './handshake/ws-dialler.ts';
 
 export interface PeerNetworkOptions
   extends

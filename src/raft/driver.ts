@@ -19,19 +19,16 @@ import { InvariantError } from '../base/invariant.ts';
 import { randomInt } from '../base/random.ts';
 import { Applier } from './applier.ts';
 import type { Consensus, MembershipChange, RaftStatus } from './consensus.ts';
-import { ElectionTimeout } from './election-timeout.ts';
-import { Inbox } from './inbox.ts';
+import { ElectionTimeout, Ticker } from './ticker.ts';
+import { Inbox, SnapshotSends } from './inbox.ts';
 import type { CoreReady, RaftCore } from './raft-core.ts';
-import { LeaderRequests } from './calls/leader-requests.ts';
+import { LeaderRequests, ReadBarriers } from './calls/leader-requests.ts';
 import { ENTRY_TYPE, type HardState, isMember, type SnapshotRecord } from './log/log-storage.ts';
 import type { LogTail } from './log/log-tail.ts';
 import type { ConsensusOptions, ConsensusTuning } from './options.ts';
 import { notLeader } from './calls/pending-call.ts';
 import { Proposals } from './calls/proposals.ts';
-import { ReadBarriers } from './calls/read-barriers.ts';
-import { SnapshotSends } from './snapshot-sends.ts';
 import { NOT_LEADING, PublishedStatus } from './published-status.ts';
-import { Ticker } from './ticker.ts';
 import { decodeMessage, encodeMessage, type WireMessage } from './wire-message.ts';
 
 export interface DriverParts {

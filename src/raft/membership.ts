@@ -1,5 +1,5 @@
 /**
- * Checks a change of the membership before the leader proposes it. Pure functions.
+ * Plans changes of the membership, and checks them before the leader proposes them. Pure functions.
  *
  * The library does not check enough: it installs an empty configuration when a change is
  * impossible, lets a leader that removed itself continue to lead, and does not check whether the
@@ -8,7 +8,7 @@
  */
 import { RingloadError } from '../base/errors.ts';
 import type { LogIndex, RaftId } from '../base/ids.ts';
-import type { MembershipChange } from './consensus.ts';
+import type { MembershipChange, RaftStatus } from './consensus.ts';
 
 export interface MembershipView {
   readonly self: RaftId;
@@ -72,4 +72,205 @@ function checkPromotion(id: RaftId, view: MembershipView): void {
 
 function refuse(reason: string): never {
   throw new RingloadError('conflict', `refuse the membership change: ${reason}`);
+}
+
+export interface MemberHealth {
+  readonly raftId: RaftId;
+  readonly alive: boolean;
+  /** Time since the member was last alive, in ms; 0 while it is alive. */
+  readonly goneForMs: number;
+  /** Members of one zone may fail together. Undefined when zones are not configured. */
+  readonly zone: string | undefined;
+  /** True when the member is to be removed from the cluster. */
+  readonly leaving: boolean;
+}
+
+export interface MembershipLimits {
+  /**
+   * Largest number of voters, rounded down to an odd number. The configuration has the default 5.
+   */
+  readonly maxVoters: number;
+  /** Time in ms after which a voter that is away loses its vote to a live learner. */
+  readonly replaceAfterMs: number;
+  /** Number of entries that a learner may lack when it gets a vote. */
+  readonly promoteLagEntries: number;
+}
+
+/** Number of voters for a cluster of `memberCount` members that are not leaving. */
+export function targetVoterCount(memberCount: number, maxVoters: number): number {
+  const wanted = memberCount >= 5 ? 5 : memberCount >= 3 ? 3 : 1;
+  const most = Math.max(1, maxVoters);
+  return Math.min(wanted, most % 2 === 0 ? most - 1 : most);
+}
+
+/**
+ * Decides which members should have a vote. The leader calls it with what it knows of the members,
+ * and each call returns one small change.
+ *
+ * Goals, in this order: the voters always have a live majority; their number is odd; it is the one
+ * that `targetVoterCount` returns; they are spread over zones; no voter is leaving or has been away
+ * for long.
+ *
+ * A cluster of two members has one voter. With two voters, the death of either one stops the
+ * cluster; with one, only the death of that voter does. So votes are given in pairs, from one to
+ * three and from three to five, as soon as two learners have caught up. A cluster of three has
+ * three voters after two changes.
+ *
+ * The next change of the membership. Undefined when no change is needed, when no safe change is
+ * possible, or when this member does not lead. It never removes the leader's own vote. A leader
+ * that is leaving gets undefined as soon as another member can take over; it must then transfer its
+ * leadership first.
+ */
+export function planMembership(
+  status: RaftStatus,
+  members: readonly MemberHealth[],
+  limits: MembershipLimits,
+): MembershipChange | undefined {
+  if (status.role !== 'leader') return undefined;
+  const view = new PolicyView(status, members, limits);
+  return view.candidates().find((change) => view.isSafe(change));
+}
+
+class PolicyView {
+  readonly #status: RaftStatus;
+  readonly #limits: MembershipLimits;
+  readonly #members: ReadonlyMap<RaftId, MemberHealth>;
+  readonly #target: number;
+
+  constructor(status: RaftStatus, members: readonly MemberHealth[], limits: MembershipLimits) {
+    this.#status = status;
+    this.#limits = limits;
+    this.#members = new Map(members.map((member) => [member.raftId, member]));
+    const stayingCount = [...this.#members.values()].filter((member) => !member.leaving).length;
+    this.#target = targetVoterCount(stayingCount, limits.maxVoters);
+  }
+
+  /** The changes that would help, the most urgent first. */
+  candidates(): MembershipChange[] {
+    if (this.#members.get(this.#status.id)?.leaving) return this.#successorPromotions();
+    return [
+      ...this.#removals(this.#status.learners),
+      ...this.#additions(),
+      ...this.#promotions(),
+      ...this.#surplus(),
+      ...this.#removals(this.#status.voters),
+    ];
+  }
+
+  /**
+   * Whether the live voters are a majority before and after the change, and the change does not
+   * concern the leader itself.
+   */
+  isSafe(change: MembershipChange): boolean {
+    const { id, voters, learners } = this.#status;
+    if (change.id === id) return false;
+    const unchanged = { ...this.#status, self: id, isActive: () => true, promoteLagEntries: 0 };
+    if (isSatisfied(change, { ...unchanged, voters, learners })) return false;
+    const after = votersAfter(voters, change);
+    return this.#hasLiveMajority(voters) && this.#hasLiveMajority(after);
+  }
+
+  /**
+   * A leader that is leaving only ensures that another member can take over. The next leader plans
+   * all other changes; otherwise the last vote could stay with a member that must leave.
+   */
+  #successorPromotions(): MembershipChange[] {
+    const hasSuccessor = this.#status.voters.some(
+      (id) => id !== this.#status.id && this.#isFit(id),
+    );
+    return hasSuccessor ? [] : this.#promotableLearners().map((id) => ({ kind: 'add-voter', id }));
+  }
+
+  /** New members become learners first. */
+  #additions(): MembershipChange[] {
+    const known = new Set([...this.#status.voters, ...this.#status.learners]);
+    return [...this.#members.values()]
+      .filter((member) => member.alive && !member.leaving)
+      .map((member) => member.raftId)
+      .filter((id) => !known.has(id))
+      .map((id) => ({ kind: 'add-learner', id }));
+  }
+
+  /** Removes members that are leaving, or that are not in the cluster's list of members. */
+  #removals(ids: readonly RaftId[]): MembershipChange[] {
+    return ids
+      .filter((id) => this.#members.get(id)?.leaving ?? true)
+      .map((id) => ({ kind: 'remove', id }));
+  }
+
+  #promotions(): MembershipChange[] {
+    const voterCount = this.#status.voters.length;
+    const learners = this.#promotableLearners();
+    const isOdd = voterCount % 2 === 1;
+    const isTooFew = voterCount < this.#target && (!isOdd || learners.length >= 2);
+    // At most one voter above the target: the next step then removes the vote of an unfit voter.
+    const isReplacement = isOdd && voterCount <= this.#target && this.#unfitVoters().length > 0;
+    if (!isTooFew && !isReplacement) return [];
+    return learners.map((id) => ({ kind: 'add-voter', id }));
+  }
+
+  /**
+   * Votes to remove: when there are too many, or when their number is even and no learner can make
+   * it odd.
+   */
+  #surplus(): MembershipChange[] {
+    const { voters, learners } = this.#status;
+    const isTooMany = voters.length > this.#target;
+    const hasHope = learners.some((id) => this.#isFit(id));
+    const isStuckEven = voters.length % 2 === 0 && !hasHope;
+    const removable = isTooMany || isStuckEven ? this.#removableVoters() : [];
+    return removable.map((id) => ({
+      kind: this.#members.get(id)?.leaving === false ? 'demote' : 'remove',
+      id,
+    }));
+  }
+
+  /** Learners that may get a vote now. Those in the zones with the fewest voters come first. */
+  #promotableLearners(): RaftId[] {
+    const { learners, commitIndex, matchIndex } = this.#status;
+    return learners
+      .filter((id) => this.#isFit(id))
+      .filter((id) => commitIndex - (matchIndex.get(id) ?? 0) <= this.#limits.promoteLagEntries)
+      .sort((a, b) => this.#zoneWeight(a) - this.#zoneWeight(b) || a - b);
+  }
+
+  /**
+   * Voters in the order in which they may lose their vote, without the leader: first unfit ones,
+   * then dead ones, then those in the zones with the most voters.
+   */
+  #removableVoters(): RaftId[] {
+    const unfit = new Set(this.#unfitVoters());
+    const health = (id: RaftId): number =>
+      unfit.has(id) ? 0 : this.#members.get(id)?.alive ? 2 : 1;
+    return this.#status.voters
+      .filter((id) => id !== this.#status.id)
+      .sort((a, b) => health(a) - health(b) || this.#zoneWeight(b) - this.#zoneWeight(a) || b - a);
+  }
+
+  /** Voters that should lose their vote. */
+  #unfitVoters(): RaftId[] {
+    return this.#status.voters.filter((id) => {
+      if (id === this.#status.id) return false;
+      const member = this.#members.get(id);
+      if (!member || member.leaving) return true;
+      return !member.alive && member.goneForMs >= this.#limits.replaceAfterMs;
+    });
+  }
+
+  #isFit(id: RaftId): boolean {
+    const member = this.#members.get(id);
+    return member?.alive === true && !member.leaving;
+  }
+
+  #zoneWeight(id: RaftId): number {
+    const zone = this.#members.get(id)?.zone;
+    return this.#status.voters.filter((voter) => this.#members.get(voter)?.zone === zone).length;
+  }
+
+  #hasLiveMajority(voters: readonly RaftId[]): boolean {
+    const liveCount = voters.filter(
+      (id) => id === this.#status.id || this.#members.get(id)?.alive === true,
+    ).length;
+    return voters.length > 0 && liveCount >= quorumOf(voters.length);
+  }
 }

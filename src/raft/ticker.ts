@@ -1,3 +1,13 @@
+/** The timing of a member: its ticks and its election timeout. */
+import type { Clock, Timer } from '../base/clock.ts';
+import { Patience } from '../base/patience.ts';
+import type { RaftStatus } from './consensus.ts';
+import type { ConsensusTuning } from './options.ts';
+import { MESSAGE_TYPE, type WireMessage } from './wire-message.ts';
+
+/** Timers are rounded down to whole milliseconds, so one may fire this much early. */
+const EARLY_MS = 1;
+
 /**
  * Counts time in ticks at a steady rate. It sets a timer only for ticks at which something can
  * happen: an idle member sleeps until its next heartbeat or election is due.
@@ -7,11 +17,6 @@
  * ends late, waiting messages are read before its ticks count, because they may show that the
  * leader is alive.
  */
-import type { Clock, Timer } from '../base/clock.ts';
-
-/** Timers are rounded down to whole milliseconds, so one may fire this much early. */
-const EARLY_MS = 1;
-
 export class Ticker {
   readonly #clock: Clock;
   readonly #tickMs: number;
@@ -115,5 +120,56 @@ export class Ticker {
     const passedMs = this.#lastMs + ticks * this.#tickMs;
     this.#lastMs = Math.max(passedMs, this.#clock.nowMs() - this.#tickMs);
     this.#sleepTicks = Math.max(1, this.#sleepTicks - ticks);
+  }
+}
+
+/**
+ * The election timeout of one member, which grows while heartbeats come late or elections fail.
+ *
+ * A gap between two heartbeats, or between two responses to them, shows every cause of a delay at once:
+ * a stall of either process, a slow disk on either side, and the network. A gap that ended with a new
+ * leader counts too, so one election does not become a series. Safety does not depend on the timeout,
+ * and members need not agree on it.
+ */
+export class ElectionTimeout {
+  readonly #tuning: ConsensusTuning;
+  readonly #lateBeats: Patience;
+  readonly #failedElections: Patience;
+  #lastBeatMs: number | undefined;
+  #term = 0;
+  #hadLeader = true;
+
+  constructor(tuning: ConsensusTuning) {
+    this.#tuning = tuning;
+    this.#lateBeats = new Patience(tuning.electionTicks * tuning.tickMs);
+    this.#failedElections = new Patience(tuning.electionTicks * tuning.tickMs);
+  }
+
+  /** Late heartbeats count only while there is a leader to wait for: a split vote is retried soon. */
+  ticks(hasLeader: boolean, nowMs: number): number {
+    const { electionTicks, tickMs } = this.#tuning;
+    const extraMs = Math.max(
+      this.#failedElections.extraMs(nowMs),
+      hasLeader ? this.#lateBeats.extraMs(nowMs) : 0,
+    );
+    return electionTicks + Math.floor(extraMs / tickMs);
+  }
+
+  onMessage({ type }: WireMessage, nowMs: number): void {
+    if (type !== MESSAGE_TYPE.heartbeat && type !== MESSAGE_TYPE.heartbeatResponse) return;
+    const { heartbeatTicks, tickMs } = this.#tuning;
+    const gapMs = nowMs - (this.#lastBeatMs ?? nowMs);
+    this.#lastBeatMs = nowMs;
+    this.#lateBeats.note(gapMs - heartbeatTicks * tickMs, nowMs);
+  }
+
+  onStatus({ term, leaderId }: RaftStatus, nowMs: number): void {
+    if (term !== this.#term) {
+      if (!this.#hadLeader) this.#failedElections.backOff(nowMs);
+      // The first term that this member sees began before it ran.
+      this.#hadLeader = this.#term === 0;
+      this.#term = term;
+    }
+    this.#hadLeader ||= leaderId !== undefined;
   }
 }

@@ -16,8 +16,7 @@ import type {
   RepairView,
   DifferenceView,
 } from '../http/services.ts';
-import { forceOut } from '../member/forced-removals.ts';
-import { checkLeave } from '../member/leave-check.ts';
+import { forceOut, checkLeave } from '../member/leaving.ts';
 import { COMMIT_DEADLINE_MS } from '../member/proposer.ts';
 
 /** Short, because reports are only displayed: an unreachable member must not delay the answer. */

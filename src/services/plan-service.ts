@@ -10,7 +10,7 @@ import type { Caches } from '../job/leader/deleted-files.ts';
 import type { RunLimits } from '../job/leader/run-contract.ts';
 import type { PlannedTasks } from '../job/owner/planned-tasks.ts';
 import { planLoad } from '../job/plan/load-planner.ts';
-import type { PlanTransport } from '../job/plan/protocol.ts';
+import type { PlanTransport } from '../job/plan/planned-owners.ts';
 import type { LoadPlan } from '../job/report/load-plan.ts';
 import type { JobSpec } from '../job/spec/spec.ts';
 import type { ClusterParts } from '../member/cluster-parts.ts';

@@ -9,7 +9,7 @@ import { compileFilters } from '../job/spec/file-filter.ts';
 import type { Certificate, JobStatus } from '../job/report/job-status.ts';
 import type { ClusterParts } from '../member/cluster-parts.ts';
 import { type JobOrder, storeOffered } from '../repair/record-order.ts';
-import { objectsOf, scopeOf, type JobScope } from '../job/listing/job-scope.ts';
+import { objectsOf, scopeOf, type JobScope } from '../job/listing/roots.ts';
 import type { UnderStores } from '../ufs/under-store.ts';
 import { JobVerifier, type VerifiedJob } from '../verify/job-verifier.ts';
 import type { VerifyEvent } from '../verify/report.ts';

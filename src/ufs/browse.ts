@@ -1,7 +1,8 @@
 /**
- * Lists one level of keys, as S3 does with a delimiter. The listings of S3 clients and of REST come
- * from here.
+ * Listings that are made of the pages of a store: one level of keys, as S3 lists with a delimiter, and
+ * all keys in order. The listings of S3 clients and of REST come from here.
  */
+import { RingloadError } from '../base/errors.ts';
 import { comparePaths, isAmong } from './path.ts';
 import type {
   BrowsePage,
@@ -141,4 +142,36 @@ export function isWithinLimit(
   { linksWithin }: LinkLimit,
 ): boolean {
   return !linkTarget || !linksWithin || isAmong(linksWithin, linkTarget);
+}
+
+/**
+ * All objects below a root in the order of their paths, also from stores that list in another order.
+ * @param next gets the page after a cursor. Objects of a store with its own order are kept in memory, to
+ * be sorted.
+ * @throws ufs_bad_response if the store turns out to have its own order after greater paths were given
+ * out. The next attempt succeeds. Besides, the errors of `next`.
+ */
+export async function* sortedObjects(
+  next: (after: string | undefined) => Promise<ListPage>,
+): AsyncGenerator<UfsObject> {
+  let unsorted: UfsObject[] | undefined;
+  let last: string | undefined;
+  for (let after: string | undefined; ;) {
+    const page = await next(after);
+    if (page.hasOwnOrder === true) unsorted ??= [];
+    if (unsorted) for (const object of page.objects) unsorted.push(object);
+    else yield* page.objects;
+    if (!unsorted) last = page.objects.at(-1)?.path ?? last;
+    if (page.done) break;
+    after = page.cursor ?? after;
+  }
+  for (const object of (unsorted ?? []).sort((a, b) => comparePaths(a.path, b.path))) {
+    const order = last === undefined ? 1 : comparePaths(object.path, last);
+    if (order < 0) {
+      const message = 'the under store does not list in the order of keys: try again';
+      throw new RingloadError('ufs_bad_response', message);
+    }
+    if (order > 0) yield object;
+    last = object.path;
+  }
 }

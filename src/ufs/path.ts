@@ -6,10 +6,11 @@
  * refuse segments that a file system would interpret (`.`, `..`, empty). `mounts.ts` decides whether
  * a path is mounted. Wildcards are not part of a path: requests that allow them parse them.
  */
+import { compareUtf8 } from '../base/text/utf8-order.ts';
 import { RingloadError } from '../base/errors.ts';
 
 /** Paths are ordered by their UTF-8 bytes, as in S3 listings. */
-export { compareUtf8 as comparePaths } from '../base/text/utf8-order.ts';
+export { compareUtf8 as comparePaths };
 
 export type UfsScheme = 's3' | 'file' | 'hf';
 
@@ -109,11 +110,6 @@ export function isAtOrBelow(root: string, path: string): boolean {
   return path.length === root.length || path.charCodeAt(root.length) === SLASH;
 }
 
-/** The last component of a path: `c` of `s3://b/a/c`. File filters match it. */
-export function lastComponent(path: string): string {
-  return path.slice(path.lastIndexOf('/') + 1);
-}
-
 const SLASH = 0x2f;
 
 function checkBucket(text: string, bucket: string): void {
@@ -141,4 +137,10 @@ function refused(text: string, rule: string): RingloadError {
 /** Whether a path is at or below one of the roots. */
 export function isAmong(roots: readonly string[], path: string): boolean {
   return roots.some((root) => isAtOrBelow(root, path));
+}
+
+/** The one of two paths that sorts last. */
+export function lastOf(left: string | undefined, right: string | undefined): string | undefined {
+  if (left === undefined || right === undefined) return left ?? right;
+  return compareUtf8(left, right) > 0 ? left : right;
 }

@@ -4,11 +4,11 @@
  * A path is a canonical URI, `scheme://authority/key`. Its key is exactly the key in the store, never
  * percent-encoded and never normalised. Paths are ordered by their UTF-8 bytes.
  */
-
-import type { StopSignal } from '../base/stop-signal.ts';
 import type { CombinableSum } from '../base/checksums/crc-combine.ts';
 import type { WireError } from '../base/errors.ts';
+import { invariant } from '../base/invariant.ts';
 import type { ObjectAttributes } from '../base/object-attributes.ts';
+import type { StopSignal } from '../base/stop-signal.ts';
 import type { Endpoint } from '../wire/endpoint.ts';
 import type { ResponseHead } from '../wire/http-head.ts';
 import type { StoreWriter } from './store-writer.ts';
@@ -313,4 +313,11 @@ export interface UnderStores {
    * removed.
    */
   readonly mounts: readonly string[];
+}
+
+/** @throws InvariantError for a range that is empty or not inside the object: a bug of the caller. */
+export function checkRange({ path, sizeBytes, offset, length }: RangeRequest): void {
+  const isInside = offset >= 0 && length >= 1 && offset + length <= sizeBytes;
+  if (isInside && Number.isSafeInteger(offset) && Number.isSafeInteger(length)) return;
+  invariant(false, `range ${offset}+${length} lies inside the ${sizeBytes} bytes of ${path}`);
 }

@@ -18,7 +18,7 @@ import { viewJob } from '../../src/job/leader/job-view.ts';
 import { RaftLink } from '../../src/member/raft-link.ts';
 import { RingView, linkView } from '../../src/member/ring-view.ts';
 import { StatePruning } from '../../src/member/state-pruning.ts';
-import { planMembership } from '../../src/raft/membership-policy.ts';
+import { planMembership } from '../../src/raft/membership.ts';
 import { FakeConsensus, FakeNetwork, idOf } from '../node/support/fakes.ts';
 import { countWork } from '../support/counted-work.ts';
 import { announcement, World } from './support.ts';

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { AddressBook } from '../../src/member/address-book.ts';
+import { AddressBook } from '../../src/member/member-search.ts';
 import { idOf } from '../node/support/fakes.ts';
 
 const at = (name: string, address: string, generation = 1) => ({

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { RingloadError } from '../../src/base/errors.ts';
-import { checkLeave } from '../../src/member/leave-check.ts';
+import { checkLeave } from '../../src/member/leaving.ts';
 import { FakeConsensus, jobOf, memberOf, numberOf, stateOf } from '../node/support/fakes.ts';
 
 function leave(

@@ -1,6 +1,6 @@
 import test from 'ava';
-import { AddressBook, type Place } from '../../src/member/address-book.ts';
-import { MemberSearch } from '../../src/member/member-search.ts';
+import { AddressBook, MemberSearch } from '../../src/member/member-search.ts';
+import type { Place } from '../../src/member/peer-calls.ts';
 import { idOf } from '../node/support/fakes.ts';
 import { allLinked, MemoryWorld } from '../peer/support/world.ts';
 

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { ManualClock } from '../support/memory/manual-clock.ts';
-import { ChallengeBook } from '../../src/peer/handshake/challenge.ts';
+import { ChallengeBook } from '../../src/peer/handshake/proof.ts';
 
 function createBook(key = 'k') {
   const clock = new ManualClock();

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { PartCutter, PartJoiner } from '../../src/peer/frames/message-parts.ts';
+import { PartCutter, PartJoiner } from '../../src/peer/frames/ws-wire.ts';
 
 function bytes(length: number, salt: number): Uint8Array {
   return Uint8Array.from({ length }, (_, index) => (index * 31 + salt) % 251);

@@ -200,7 +200,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: 'under store: another version than the pinned one is accepted (a 412 ignored)',
     breaks: 'S1',
-    file: 'ufs/io/s3/answer-head.ts',
+    file: 'ufs/io/s3/version.ts',
     find: "if (version === 'other') {",
     replace: "if (version === 'none') {",
     tests: ['ufs/io/s3/read-faults.test.js'],
@@ -209,7 +209,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: 'under store: a range is asked for without its version',
     breaks: 'S1',
-    file: 'ufs/io/s3/reader.ts',
+    file: 'ufs/io/s3/s3-under-store.ts',
     find: '{ ...targetOf(request.path), ...conditionOf(request.version) }',
     replace: 'targetOf(request.path)',
     tests: ['ufs/io/s3/read-faults.test.js'],
@@ -218,7 +218,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: 'under store: another range than the one asked for is accepted',
     breaks: 'S1',
-    file: 'ufs/io/s3/answer-head.ts',
+    file: 'ufs/io/s3/version.ts',
     find: 'if (output.ContentRange !== expected) {',
     replace: 'if (output.ContentRange === undefined) {',
     tests: ['ufs/io/s3/read-faults.test.js'],

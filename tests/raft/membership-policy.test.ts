@@ -3,9 +3,13 @@ import fc from 'fast-check';
 import type { RaftId } from '../../src/base/ids.ts';
 import { logIndex, raftId, term } from '../../src/base/ids.ts';
 import type { MembershipChange, RaftStatus } from '../../src/raft/consensus.ts';
-import type { MemberHealth } from '../../src/raft/membership-policy.ts';
-import { planMembership, targetVoterCount } from '../../src/raft/membership-policy.ts';
-import { quorumOf, votersAfter } from '../../src/raft/membership.ts';
+import {
+  planMembership,
+  targetVoterCount,
+  quorumOf,
+  votersAfter,
+  type MemberHealth,
+} from '../../src/raft/membership.ts';
 import { SEED } from '../support/seed.ts';
 
 const LIMITS = { maxVoters: 5, replaceAfterMs: 60_000, promoteLagEntries: 10 };

@@ -1,8 +1,7 @@
 /** A write-ahead log whose only segment has given bytes, to be loaded once. */
 import { RingloadError } from '../../src/base/errors.ts';
 import { silentLogger } from '../../src/base/logger.ts';
-import type { LogFile, LogFiles } from '../../src/raft/log/log-files.ts';
-import type { LogImage } from '../../src/raft/log/log-storage.ts';
+import type { LogFile, LogFiles, LogImage } from '../../src/raft/log/log-storage.ts';
 import { WalLogStorage } from '../../src/raft/log/wal-log-storage.ts';
 
 export const SEGMENT = 'raft-0000000001.log';

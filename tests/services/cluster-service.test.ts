@@ -7,7 +7,7 @@ import { MemoryFileCatalog } from '../support/memory/memory-file-catalog.ts';
 import { MemorySegmentStore } from '../support/memory/memory-segment-store.ts';
 import type { Command } from '../../src/cluster/commands.ts';
 import { NodeClusterService } from '../../src/services/cluster-service.ts';
-import { ForcedRemovals } from '../../src/member/forced-removals.ts';
+import { ForcedRemovals } from '../../src/member/leaving.ts';
 import { NodeHealthService } from '../../src/services/health-service.ts';
 import type { Proposer } from '../../src/member/proposer.ts';
 import { RingView } from '../../src/member/ring-view.ts';

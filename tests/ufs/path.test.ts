@@ -7,7 +7,7 @@ import {
   comparePaths,
   formatPath,
   isAtOrBelow,
-  lastComponent,
+  lastOf,
   PATH_MAX_BYTES,
   parsePath,
 } from '../../src/ufs/path.ts';
@@ -82,9 +82,9 @@ test('path: below is decided by whole segments', (t) => {
   t.false(isAtOrBelow('s3://b', 's3://bb/x'));
 });
 
-test('path: the last component is what follows the last slash', (t) => {
-  t.is(lastComponent('s3://b/a/c.txt'), 'c.txt');
-  t.is(lastComponent('s3://b/a/'), '');
+test('path: of two paths the last is found by their UTF-8 bytes', (t) => {
+  t.is(lastOf('s3://b/\u{10000}', 's3://b/\uffff'), 's3://b/\u{10000}');
+  t.is(lastOf(undefined, 's3://b/a'), 's3://b/a');
 });
 
 test(`path: order is that of the UTF-8 bytes (seed ${SEED})`, (t) => {

@@ -4,8 +4,7 @@
  */
 import { RingloadError, toRingloadError, ERROR_TABLE, type ErrorCode } from '../../base/errors.ts';
 import { isActive, type JobStatus } from '../../job/report/job-status.ts';
-import { jsonReport } from '../../job/report/report-json.ts';
-import { longReport, reportHeader, shortReport } from '../../job/report/report.ts';
+import { jsonReport, longReport, reportHeader, shortReport } from '../../job/report/report.ts';
 import { ifNotFound, type SubmitAnswer } from '../client/answers.ts';
 import type { RingloadClient } from '../client/client.ts';
 import type { CliContext } from '../context.ts';

@@ -8,7 +8,7 @@ import { parseDurationMs } from '../../base/units.ts';
 import { canonicalRoot } from '../../job/spec/canonical-path.ts';
 import { PathLines } from '../../job/spec/path-lines.ts';
 import { JOB_LIMITS, JOB_PRIORITIES } from '../../job/spec/spec.ts';
-import { canonicalPaths } from '../../job/spec/spec-paths.ts';
+import { canonicalPaths } from '../../job/spec/path-list.ts';
 import type { LoadSource, SubmitRequest } from '../client/client.ts';
 import { systemWords } from '../format.ts';
 import type { OptionSpec } from '../command.ts';

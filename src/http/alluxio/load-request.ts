@@ -5,8 +5,8 @@
 import { invalidArgument } from '../../base/errors.ts';
 import { jobPathOf, quoted } from '../../job/spec/canonical-path.ts';
 import type { JobRef } from '../../cluster/job-record.ts';
-import { canonicalPaths } from '../../job/spec/spec-paths.ts';
-import { SPEC_SPELLINGS, specFieldOf } from '../../job/spec/spec-spellings.ts';
+import { canonicalPaths } from '../../job/spec/path-list.ts';
+import { SPEC_SPELLINGS, specFieldOf } from '../../job/spec/spec.ts';
 import type { Query } from '../query.ts';
 import { type JsonObject, isJsonObject } from '../strict-json.ts';
 

@@ -11,8 +11,13 @@
 import { invalidArgument, toRingloadError, type ErrorCode } from '../../base/errors.ts';
 import { refText, type JobRef } from '../../cluster/job-record.ts';
 import type { JobStatus } from '../../job/report/job-status.ts';
-import { jsonReport } from '../../job/report/report-json.ts';
-import { jobStateText, longReport, longReportRows, reportHeader } from '../../job/report/report.ts';
+import {
+  jsonReport,
+  jobStateText,
+  longReport,
+  longReportRows,
+  reportHeader,
+} from '../../job/report/report.ts';
 import { quoted } from '../../job/spec/canonical-path.ts';
 import { parseJobSpec } from '../../job/spec/parse-spec.ts';
 import { readOptionalJsonObject } from '../body.ts';

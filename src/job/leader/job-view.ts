@@ -11,8 +11,7 @@ import type {
   JobStatus,
   PeerRow,
 } from '../report/job-status.ts';
-import { FREE_ADVICE, keptFileWarnings } from '../report/kept-files.ts';
-import { noMatchWarning } from '../report/no-match.ts';
+import { FREE_ADVICE, keptFileWarnings, noMatchWarning } from '../report/warnings.ts';
 import type { JobSpec } from '../spec/spec.ts';
 
 export interface ViewContext {

@@ -1,10 +1,9 @@
 /** Checks a load before it is submitted or planned, while its user still waits for the answer. */
 import { withTimeout, type Clock } from '../../base/clock.ts';
 import { invalidArgument, RingloadError, toRingloadError } from '../../base/errors.ts';
-import { pinIndex } from './index-file.ts';
+import { pinIndex, rootsOf } from './roots.ts';
 import { nothingAt } from './root-pages.ts';
-import { rootsOf } from './roots.ts';
-import { FREE_ADVICE } from '../report/kept-files.ts';
+import { FREE_ADVICE } from '../report/warnings.ts';
 import { haveExpired } from '../retry-policy.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';

@@ -9,7 +9,7 @@ import { RANK_HIGH, RANK_LOW, type Rank } from '../../cache/index/retention.ts';
 import type { PlannedSegment, SegmentPlan } from '../../cache/plan/cache-plan.ts';
 import { segmentKeyOf, type CacheUsage } from '../../cache/segment-store.ts';
 import { FolderSums, folderOf } from '../plan/folder-sums.ts';
-import type { PlannedAnswers, PlannedOutcome } from '../plan/protocol.ts';
+import type { PlannedAnswers, PlannedOutcome } from '../plan/planned-owners.ts';
 import { METADATA_ONLY_INDEX, type Task, type TaskBatch } from '../protocol.ts';
 import { recordOf } from './task-performer.ts';
 

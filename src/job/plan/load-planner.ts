@@ -8,13 +8,15 @@ import type { Caches } from '../leader/deleted-files.ts';
 import type { RunLimits } from '../leader/run-contract.ts';
 import type { LoadPlan } from '../report/load-plan.ts';
 import type { JobSpec } from '../spec/spec.ts';
-import { CountedListing, type ListingOptions } from './counted-listing.ts';
+import {
+  CountedListing,
+  FilterCount,
+  PlannedRemoval,
+  type ListingOptions,
+} from './counted-listing.ts';
 import { describePlan, type PlannedCluster } from './describe-plan.ts';
-import { FilterCount } from './filter-count.ts';
-import { PlannedOwners } from './planned-owners.ts';
+import { PlannedOwners, type PlannedOutcome, type PlanTransport } from './planned-owners.ts';
 import { PlannedPass } from './planned-pass.ts';
-import { PlannedRemoval } from './planned-removal.ts';
-import type { PlannedOutcome, PlanTransport } from './protocol.ts';
 
 export interface LoadPlannerOptions extends ListingOptions, PlannedCluster {
   readonly owners: PlanTransport;
@@ -47,7 +49,7 @@ export async function planLoad(
     limits,
     random,
     list: async (after, limit) => {
-      const page = await listing.next(after, limit);
+      const page = await listing.lister.next(after, limit);
       await removal.passOver(page);
       return page;
     },

@@ -1,14 +1,43 @@
-/**
- * Asks the owners what they would do with their tasks, and adds the answers up by peer. A peer of an
- * older version only tells what it holds; what it would evict is unknown.
- */
+/** What a plan asks the owners, and the sums of their responses. */
 import { toRingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
-import { segmentKeyOf } from '../../cache/segment-store.ts';
+import { segmentKeyOf, type SegmentKey } from '../../cache/segment-store.ts';
 import { recordOf, sourcesOf } from '../owner/task-performer.ts';
 import { METADATA_ONLY_INDEX, type Task, type TaskBatch } from '../protocol.ts';
+import type { PlannedEviction } from '../report/load-plan.ts';
 import type { PlannedTask } from './planned-pass.ts';
-import type { PlannedAnswers, PlanTransport } from './protocol.ts';
+
+/**
+ * What an owner would do with each task of a batch, one letter a task: `h` it holds the segment or
+ * record, `s` it would store it, `f` there is no room for it.
+ */
+export type PlannedAnswers = string;
+
+/** What a load would leave in the caches of one peer. */
+export interface PlannedOutcome {
+  readonly capacityBytes: number;
+  readonly usedBytes: number;
+  readonly usedAfterBytes: number;
+  readonly evictedBytes: number;
+  readonly evictions: readonly PlannedEviction[];
+  /** Why something had no room. */
+  readonly obstacle?: string;
+}
+
+/** How a plan reaches the owners. Nothing is stored or evicted there. */
+export interface PlanTransport {
+  /**
+   * The batches of a plan are taken in the order in which they arrive.
+   * @throws overloaded while too many plans are made; peer_unreachable, not_found, …
+   */
+  plan(to: PeerId, batch: TaskBatch): Promise<PlannedAnswers>;
+  /** Ends the plan at this peer. @throws as {@link plan} */
+  outcome(to: PeerId): Promise<PlannedOutcome>;
+  /** Best effort: ends the plan at this peer, whose outcome is not needed. */
+  drop(to: PeerId): void;
+  /** Which of the segments the peer has now. */
+  holds(peer: PeerId, keys: readonly SegmentKey[]): Promise<readonly boolean[]>;
+}
 
 export interface PeerSum {
   storedBytes: number;
@@ -16,6 +45,10 @@ export interface PeerSum {
   lackingBytes: number;
 }
 
+/**
+ * Asks the owners what they would do with their tasks, and adds the answers up by peer. A peer of an
+ * older version only tells what it holds; what it would evict is unknown.
+ */
 export class PlannedOwners {
   readonly sums = new Map<PeerId, PeerSum>();
   /** Peers that did not answer, or do not know plans: their caches count as empty or unlimited. */

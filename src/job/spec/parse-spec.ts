@@ -10,8 +10,7 @@
  */
 import { invalidArgument } from '../../base/errors.ts';
 import { JOB_DEFAULTS, JOB_LIMITS, type JobSpec } from './spec.ts';
-import { SpecFields } from './spec-fields.ts';
-import type { SpecDialect } from './spec-values.ts';
+import { SpecFields, type SpecDialect } from './spec-fields.ts';
 
 /** Defaults that depend on the cluster, in addition to {@link JOB_DEFAULTS}. */
 export interface SpecBounds {

@@ -17,7 +17,7 @@
 import { invalidArgument, type RingloadError } from '../../base/errors.ts';
 import { encodingOf } from '../../base/text/saved-text.ts';
 import { JOB_LIMITS } from './spec.ts';
-import { asS3Path } from './other-spellings.ts';
+import { asS3Path } from './canonical-path.ts';
 
 /** What `aws s3 ls` and `s5cmd ls` print before the key: date, time and size, or a mark of directories. */
 const LISTED =

@@ -1,31 +1,118 @@
 /** The fields of a load request, with one reader for each kind of value. */
+import { utf8Length } from '../../ufs/path.ts';
 import { invalidArgument, type RingloadError } from '../../base/errors.ts';
 import { isUuid } from '../../base/ids.ts';
 import { RULE_TIME_MAX_MS } from '../../base/path-rule.ts';
-import { parseDurationMs } from '../../base/units.ts';
-import { canonicalLoadPath, canonicalRoot, quoted } from './canonical-path.ts';
+import { parseIsoTimeMs } from '../../base/text/iso-time.ts';
+import { parseDurationMs, parseBytes } from '../../base/units.ts';
+import { canonicalLoadPath, canonicalRoot, quoted, refuseWildcard } from './canonical-path.ts';
 import { compileGlobs, compileNameFilter } from './file-filter.ts';
+import { canonicalPaths } from './path-list.ts';
 import {
   JOB_LIMITS,
   JOB_PRIORITIES,
   UNPINNED_INDEX,
+  SPEC_FIELDS,
+  specFieldOf,
   type JobPriority,
   type JobSpec,
+  type SpecField,
 } from './spec.ts';
-import { pathsFrom } from './spec-paths.ts';
-import { SPEC_FIELDS, specFieldOf, type SpecField } from './spec-spellings.ts';
-import {
-  bytes,
-  refused,
-  text,
-  texts,
-  timeMs,
-  wholeNumber,
-  within,
-  type Given,
-  type IntegerRule,
-  type SpecDialect,
-} from './spec-values.ts';
+
+/** Alluxio's requests are read with its rules, see `parse-spec.ts`. */
+export type SpecDialect = 'ringload' | 'alluxio';
+
+export interface Given {
+  /** As the caller spelled it. */
+  readonly name: string;
+  readonly value: unknown;
+}
+
+export interface IntegerRule {
+  readonly fallback: number;
+  readonly min: number;
+  readonly max: number;
+}
+
+function text(given: Given): string {
+  if (typeof given.value !== 'string') throw refused(given, 'must be text');
+  return given.value;
+}
+
+/** A list of texts. One text counts as a list of one. */
+export function texts(given: Given): readonly string[] {
+  const { value } = given;
+  const list: readonly unknown[] = Array.isArray(value) ? value : [value];
+  if (!list.every((item) => typeof item === 'string'))
+    throw refused(given, 'must be a list of text');
+  return list;
+}
+
+function wholeNumber(value: unknown): number | undefined {
+  const number = typeof value === 'string' && /^-?\d{1,15}$/.test(value) ? Number(value) : value;
+  return typeof number === 'number' && Number.isSafeInteger(number) ? number : undefined;
+}
+
+function within(given: Given, value: number, rule: { min: number; max: number }): number {
+  if (value < rule.min || value > rule.max) {
+    throw refused(given, `must be between ${rule.min} and ${rule.max}`);
+  }
+  return value;
+}
+
+/** A whole number of bytes, or a size as text (`64MiB`). */
+function bytes(given: Given): number {
+  const value = wholeNumber(given.value);
+  if (value !== undefined) {
+    if (value < 0) throw refused(given, 'must not be negative');
+    return value;
+  }
+  if (typeof given.value !== 'string') throw refused(given, 'must be a size in bytes');
+  try {
+    return parseBytes(given.value);
+  } catch (cause) {
+    throw refused(given, 'must be a size such as 1048576 or 1MiB', cause);
+  }
+}
+
+export function refused(given: Given, rule: string, cause?: unknown): RingloadError {
+  const shown =
+    typeof given.value === 'string' ? quoted(given.value) : quoted(JSON.stringify(given.value));
+  return invalidArgument(`${given.name} ${shown} ${rule}`, { cause });
+}
+
+/** Milliseconds since 1970. Accepts that number, or a date with a time zone. */
+function timeMs(given: Given): number {
+  const { value } = given;
+  const number = wholeNumber(value);
+  if (number !== undefined && number >= 0) return number;
+  const ms = typeof value === 'string' ? parseIsoTimeMs(value) : undefined;
+  if (ms !== undefined && ms >= 0) return ms;
+  throw refused(
+    given,
+    'must be a time such as 2026-01-31, 2026-01-31T12:00:00Z or milliseconds since 1970',
+  );
+}
+
+function pathsFrom(given: Given, dialect: SpecDialect): Pick<JobSpec, 'path' | 'paths'> {
+  const { pathsMaxCount, pathsMaxBytes } = JOB_LIMITS;
+  const listed = texts(given);
+  const hint = 'put a longer list into the under store and name it as index';
+  if (listed.length > pathsMaxCount) {
+    const rule = `${given.name} has ${listed.length} paths: at most ${pathsMaxCount} are taken; ${hint}`;
+    throw invalidArgument(rule);
+  }
+  if (dialect === 'alluxio') listed.forEach(refuseWildcard);
+  const paths = canonicalPaths(listed);
+  const byteCount = paths.reduce((sum, path) => sum + utf8Length(path), 0);
+  if (byteCount > pathsMaxBytes) {
+    const rule = `${given.name} has ${byteCount} bytes of paths: at most ${pathsMaxBytes} are taken; ${hint}`;
+    throw invalidArgument(rule);
+  }
+  const [path] = paths;
+  if (path === undefined) throw refused(given, 'must name a path');
+  return paths.length === 1 ? { path } : { path, paths };
+}
 
 /** The values that were given, by field. */
 export class SpecFields {

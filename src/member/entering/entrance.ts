@@ -24,9 +24,8 @@ import {
   type Outlook,
   type Proposal,
 } from './founding.ts';
-import { isLastingRefusal, Lookout } from './lookout.ts';
+import { isLastingRefusal, Lookout, describeWait } from './lookout.ts';
 import { FOUNDER_RAFT_ID } from '../membership.ts';
-import { describeWait } from './waiting.ts';
 
 export interface EntranceOptions {
   readonly calls: PeerCalls;

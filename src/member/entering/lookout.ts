@@ -1,9 +1,11 @@
-/** Looks at the addresses at which a cluster may be, again and again. */
+/**
+ * Checks the addresses at which a cluster may be, again and again, and describes what is missing.
+ */
 import { sleep, type Clock } from '../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { refusalOf, REFUSALS } from '../../peer/handshake/refusal.ts';
 import type { PeerCalls } from '../peer-calls.ts';
-import type { Proposal, Sight } from './founding.ts';
+import { emptyPeers, type Proposal, type Sight, type Outlook } from './founding.ts';
 
 export interface LookoutOptions {
   readonly calls: PeerCalls;
@@ -90,4 +92,43 @@ function sightOf(error: RingloadError): Sight {
 export function isLastingRefusal(error: RingloadError): boolean {
   const reason = refusalOf(error);
   return error.code === 'peer_refused' && (reason === undefined || REFUSALS[reason].lasting);
+}
+
+export interface WaitFacts {
+  /** `host:port` of the member that did not admit this peer, and why. */
+  readonly notAdmitted: string | undefined;
+  /** `host:port` of this peer. */
+  readonly ownAddress: string;
+}
+
+/** Says in one sentence why a peer without a cluster still waits. Pure. */
+export function describeWait(
+  outlook: Outlook,
+  sights: ReadonlyMap<string, Sight>,
+  { notAdmitted, ownAddress }: WaitFacts,
+): string {
+  const { self, agreed, expect } = outlook;
+  const kinds = [...sights.values()].map(({ kind }) => kind);
+  const missing = describeMissing(sights);
+  if (kinds.includes('member')) return `not admitted yet by ${notAdmitted ?? 'the cluster'}`;
+  if (agreed && agreed.founder !== self) {
+    return `peer ${agreed.founder} is to found the cluster and has not done so yet${missing}. If that peer is lost for good, delete the data directories of all peers that wait for it`;
+  }
+  if (expect === 0) return `no address of peer.join leads to a member${missing}`;
+  if (!kinds.includes('self')) {
+    return `peer.join does not name this peer, ${ownAddress}, so it founds no cluster and waits for one${missing}`;
+  }
+  const count = emptyPeers(outlook).length;
+  return `a new cluster needs ${String(expect)} new peers, ${String(count)} are here${missing}`;
+}
+
+function describeMissing(sights: ReadonlyMap<string, Sight>): string {
+  const addressesOf = (wanted: Sight['kind']): string =>
+    [...sights].flatMap(([address, { kind }]) => (kind === wanted ? [address] : [])).join(', ');
+  const groups = [
+    ['no answer from', addressesOf('silent')],
+    ['refused by', addressesOf('refused')],
+    ['an older version, which founds no cluster with others, runs at', addressesOf('old')],
+  ] as const;
+  return groups.map(([what, list]) => (list === '' ? '' : `; ${what} ${list}`)).join('');
 }

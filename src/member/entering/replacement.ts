@@ -11,7 +11,7 @@ import type { Logger } from '../../base/logger.ts';
 import type { ClusterState } from '../../cluster/cluster-state.ts';
 import type { MemberState } from '../../cluster/member.ts';
 import type { PeerAddress } from '../../peer/peer-network.ts';
-import { forceOut } from '../forced-removals.ts';
+import { forceOut } from '../leaving.ts';
 import type { PeerCalls } from '../peer-calls.ts';
 
 const LOOK_EVERY_MS = 1000;

@@ -16,7 +16,7 @@ import { raftFolder, writeIdentity } from '../../member/io/identity.ts';
 import { createServerCloser, listen, portOf } from '../ports/listen.ts';
 import type { LocalParts, OpenedLocalParts } from './local-parts.ts';
 import type { NodeOptions } from '../node-options.ts';
-import { SecondCluster } from '../../member/entering/second-cluster.ts';
+import { SecondCluster } from '../../member/entering/home-calls.ts';
 import { ReplicatedState } from '../../member/replicated-state.ts';
 import { RestPort } from '../ports/rest-port.ts';
 

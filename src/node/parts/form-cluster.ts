@@ -7,7 +7,7 @@ import { isPresent, type Announcement, presentIds } from '../../cluster/member.t
 import type { RingloadConfig } from '../../config/schema/schema.ts';
 import { admitJoiners } from '../../member/entering/entrance.ts';
 import { Replacement } from '../../member/entering/replacement.ts';
-import { MemberSearch } from '../../member/member-search.ts';
+import { MemberSearch, AddressBook } from '../../member/member-search.ts';
 import type { PeerNetwork } from '../../peer/peer-network.ts';
 import { createConsensus } from '../../raft/create-consensus.ts';
 import type { LogStorage } from '../../raft/log/log-storage.ts';
@@ -22,7 +22,6 @@ import {
 } from '../../member/membership.ts';
 import { answerAsMember, enterCluster, type EnterOptions } from './enter-cluster.ts';
 import type { LocalParts } from './local-parts.ts';
-import { AddressBook } from '../../member/address-book.ts';
 import { OPEN_CALLS, peerCalls } from '../../member/peer-calls.ts';
 import { HomeListener, HomeCalls } from '../../member/entering/home-calls.ts';
 import { Proposer } from '../../member/proposer.ts';

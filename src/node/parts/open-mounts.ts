@@ -17,8 +17,7 @@ import type { Closer } from '../closer.ts';
 import type { NodeOptions } from '../node-options.ts';
 import { systemClock, systemRandom } from '../system.ts';
 import type { UnderStoreDependencies } from '../../ufs/io/dependencies.ts';
-import { openUnderStore } from '../../ufs/io/open-under-stores.ts';
-import { tellNetwork } from '../../ufs/io/network/tell-network.ts';
+import { openUnderStore, tellNetwork } from '../../ufs/io/open-under-stores.ts';
 import { meterStore } from '../../mounts/metered-stores.ts';
 
 interface MountParts extends Required<

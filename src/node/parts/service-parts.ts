@@ -25,7 +25,7 @@ import { NodeClusterService } from '../../services/cluster-service.ts';
 import { runLimits } from '../limits.ts';
 import { restCallers } from './access-parts.ts';
 import { openDoctor } from './doctor-parts.ts';
-import type { SecondCluster } from '../../member/entering/second-cluster.ts';
+import type { SecondCluster } from '../../member/entering/home-calls.ts';
 import {
   NodeHealthService,
   membersSeen,

@@ -5,7 +5,8 @@
  * The transcript contains the cluster, both peers, the purpose and a nonce from each side. So a
  * proof is not valid for another peer, in the other direction, or a second time.
  */
-import { createHmac, createSecretKey, type KeyObject, timingSafeEqual } from 'node:crypto';
+import { createHmac, createSecretKey, timingSafeEqual, type KeyObject } from 'node:crypto';
+import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { ClusterId, PeerId } from '../../base/ids.ts';
 import type { Hello, RemotePeer } from '../frames/wire.ts';
@@ -117,4 +118,68 @@ function isSameText(left: string, right: string): boolean {
   const leftBytes = Buffer.from(left);
   const rightBytes = Buffer.from(right);
   return leftBytes.length === rightBytes.length && timingSafeEqual(leftBytes, rightBytes);
+}
+
+/** Limit of successful handshakes within the lifetime of a challenge. */
+const USED_MAX_COUNT = 16_384;
+
+export type ChallengeState = 'valid' | 'expired' | 'used';
+
+export interface ChallengeBookOptions {
+  /** Random for each process, so challenges from an earlier start are invalid. */
+  readonly key: Uint8Array;
+  readonly clock: Clock;
+  readonly lifeMs: number;
+  /** Returns an unpredictable value that never repeats. */
+  readonly createNonce: () => string;
+}
+
+/**
+ * Issues and checks one-time challenges without storing them: each challenge carries its time of
+ * issue and an authentication tag. Unauthenticated callers can request any number of challenges
+ * without using memory here. Only challenges that were answered with a valid proof are stored,
+ * until they expire.
+ */
+export class ChallengeBook {
+  readonly #options: ChallengeBookOptions;
+  /** Maps each used challenge to the time of its use, in order of use. */
+  readonly #used = new Map<string, number>();
+
+  constructor(options: ChallengeBookOptions) {
+    this.#options = options;
+  }
+
+  issue(): string {
+    const body = `${this.#options.createNonce()}.${Math.floor(this.#options.clock.nowMs())}`;
+    return `${body}.${this.#tag(body)}`;
+  }
+
+  /** Returns `expired` also for a challenge that this process did not issue. */
+  check(challenge: string): ChallengeState {
+    const cut = challenge.lastIndexOf('.');
+    const body = challenge.slice(0, Math.max(0, cut));
+    if (!isSameText(challenge.slice(cut + 1), this.#tag(body))) return 'expired';
+    const issuedMs = Number(body.slice(body.lastIndexOf('.') + 1));
+    if (this.#options.clock.nowMs() - issuedMs > this.#options.lifeMs) return 'expired';
+    return this.#used.has(challenge) ? 'used' : 'valid';
+  }
+
+  /**
+   * Marks a challenge as used; call it after the proof was verified. Returns false when there are
+   * too many handshakes at once.
+   */
+  use(challenge: string): boolean {
+    const nowMs = this.#options.clock.nowMs();
+    for (const [used, usedMs] of this.#used) {
+      if (nowMs - usedMs <= this.#options.lifeMs + 1) break;
+      this.#used.delete(used);
+    }
+    if (this.#used.size >= USED_MAX_COUNT) return false;
+    this.#used.set(challenge, nowMs);
+    return true;
+  }
+
+  #tag(body: string): string {
+    return createHmac('sha256', this.#options.key).update(body).digest('base64url');
+  }
 }

@@ -70,3 +70,9 @@ export function refusalOf(error: RingloadError): RefusalReason | undefined {
 function r(httpStatus: number, lasting: boolean, meaning: string): RefusalTraits {
   return { httpStatus, lasting, meaning };
 }
+
+export function unreachable(address: string, why: string): RingloadError {
+  return new RingloadError('peer_unreachable', `reach ${address}: ${why}`, {
+    details: { address },
+  });
+}

@@ -8,7 +8,14 @@ import type { Duplex } from 'node:stream';
 import { TLSSocket } from 'node:tls';
 import { WebSocketServer } from 'ws';
 import type { ClusterId } from '../../base/ids.ts';
-import { ChallengeBook } from './challenge.ts';
+import {
+  ChallengeBook,
+  acceptorProof,
+  diallerProof,
+  findSecret,
+  sessionKeys,
+  type Transcript,
+} from './proof.ts';
 import {
   challengeHeaders,
   type HeaderValues,
@@ -20,7 +27,6 @@ import {
   type UpgradeRequest,
   welcomeHeaders,
 } from './headers.ts';
-import { acceptorProof, diallerProof, findSecret, sessionKeys, type Transcript } from './proof.ts';
 import { type RefusalReason, REFUSALS } from './refusal.ts';
 import { FrameSeal } from '../frames/seal.ts';
 import type { Admission, Hello, RemotePeer } from '../frames/wire.ts';

@@ -3,34 +3,33 @@
  * one of two errors. `peer_refused` means that a peer refused this one, or that the answer did not
  * come from the expected kind of peer; every other failure is `peer_unreachable`.
  */
-import { type KeyObject, randomBytes } from 'node:crypto';
+import { randomBytes, type KeyObject } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { connect, type TLSSocket } from 'node:tls';
 import { WebSocket } from 'ws';
 import type { Clock } from '../../base/clock.ts';
-import { RingloadError } from '../../base/errors.ts';
+import type { RingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { TlsPort } from '../../base/tls-files.ts';
 import { peerOptions } from '../../tls/certificates.ts';
 import type { PeerCounters } from '../counters.ts';
+import { FrameSeal } from '../frames/seal.ts';
+import type { Dial, Dialler, DialListener, DialRequest } from '../frames/wire.ts';
+import { WsWire } from '../frames/ws-wire.ts';
+import type { PeerLimits } from '../limits.ts';
 import {
-  type Challenge,
   PEER_PATH,
   readChallenge,
   readWelcome,
   REFUSED_HEADER,
   SUBPROTOCOL,
-  type UpgradeRequest,
   upgradeRequestHeaders,
+  type Challenge,
+  type UpgradeRequest,
   type Welcome,
 } from './headers.ts';
-import type { PeerLimits } from '../limits.ts';
 import { acceptorProof, diallerProof, findSecret, sessionKeys, type Transcript } from './proof.ts';
-import { isRefusalReason, type RefusalReason, refusedError } from './refusal.ts';
-import { FrameSeal } from '../frames/seal.ts';
-import type { SocketSet } from '../socket-set.ts';
-import type { Dial, Dialler, DialListener, DialRequest } from '../frames/wire.ts';
-import { WsWire } from '../frames/ws-wire.ts';
+import { isRefusalReason, refusedError, unreachable, type RefusalReason } from './refusal.ts';
 
 export interface WsDiallerOptions {
   readonly secrets: readonly KeyObject[];
@@ -239,10 +238,7 @@ class DialAttempt implements Dial {
   }
 
   #unreachable(why: string): void {
-    const { address } = this.#request;
-    this.#fail(
-      new RingloadError('peer_unreachable', `reach ${address}: ${why}`, { details: { address } }),
-    );
+    this.#fail(unreachable(this.#request.address, why));
   }
 
   #fail(error: RingloadError): void {
@@ -271,4 +267,28 @@ function secretOf(
   if (proof === undefined || remote.id !== transcript.acceptorId) return undefined;
   if (clusterId !== transcript.clusterId) return undefined;
   return findSecret(secrets, [proof], (secret) => acceptorProof(secret, transcript, remote));
+}
+
+/** The open WebSockets of a peer. On close, the peer waits until the last one is gone. */
+export class SocketSet {
+  readonly #sockets = new Set<WebSocket>();
+  #onEmpty: (() => void) | undefined;
+
+  add(socket: WebSocket): void {
+    this.#sockets.add(socket);
+    socket.once('close', () => {
+      this.#sockets.delete(socket);
+      if (this.#sockets.size === 0) this.#onEmpty?.();
+    });
+  }
+
+  /**
+   * Resolves when no socket is open. Close all sockets first; each then ends within a bounded time.
+   */
+  async drained(): Promise<void> {
+    if (this.#sockets.size === 0) return;
+    await new Promise<void>((resolve) => {
+      this.#onEmpty = resolve;
+    });
+  }
 }

@@ -4,8 +4,8 @@
  * between two peers.
  */
 import { RingloadError } from '../../base/errors.ts';
-import { countRefusal } from '../counters.ts';
-import { refusalOf } from '../handshake/refusal.ts';
+import { countDialFailure } from '../counters.ts';
+import { unreachable } from '../handshake/refusal.ts';
 import type { LinkSession, SessionContext, SessionRole } from './session.ts';
 import type { Dialler, Hello, RemotePeer, Wire } from '../frames/wire.ts';
 
@@ -55,7 +55,7 @@ export class CallLinks {
     type: string,
     payload: unknown,
     deadlineMs: number,
-    reach: Reach = 'cluster',
+    reach: Reach,
   ): Promise<unknown> {
     const { clock } = this.#options;
     const dueMs = clock.nowMs() + deadlineMs;
@@ -86,11 +86,7 @@ export class CallLinks {
         reject(error);
       };
       const abort = (): void => {
-        giveUp(
-          new RingloadError('peer_unreachable', `reach ${address}: this peer is closing`, {
-            details: { address },
-          }),
-        );
+        giveUp(unreachable(address, 'this peer is closing'));
       };
       const timer = clock.setTimer(deadlineMs, () => {
         giveUp(
@@ -108,19 +104,12 @@ export class CallLinks {
           },
           onFailure: (error) => {
             finish();
-            this.#countFailure(error);
+            countDialFailure(counters, error);
             reject(error);
           },
         },
       );
     });
-  }
-
-  #countFailure(error: RingloadError): void {
-    const { counters } = this.#options;
-    const refusal = refusalOf(error);
-    counters.dialFailures++;
-    if (refusal !== undefined) countRefusal(counters.refusedDials, refusal);
   }
 }
 

@@ -1,15 +1,109 @@
-/** Dials every wanted peer that has no link; the delay between dials grows with each failure. */
-import { backoff } from '../../base/clock.ts';
+/**
+ * What this peer keeps about each other peer, and the dials to those that are wanted and have no link.
+ * The delay between dials grows with each failure.
+ */
+import { backoff, type Timer } from '../../base/clock.ts';
 import type { RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
-import { type Random, jitter } from '../../base/random.ts';
+import { Patience } from '../../base/patience.ts';
+import { jitter, type Random } from '../../base/random.ts';
+import { countDialFailure } from '../counters.ts';
+import type { Dialler, Hello, RemotePeer, Wire, Dial } from '../frames/wire.ts';
+import { refusalOf, REFUSALS, refusedError, type RefusalReason } from '../handshake/refusal.ts';
 import type { PeerLimits } from '../limits.ts';
-import { countRefusal } from '../counters.ts';
-import type { SessionContext } from './session.ts';
-import { type PeerSlot, stopDialling } from './peer-slot.ts';
-import { refusalOf, type RefusalReason, REFUSALS, refusedError } from '../handshake/refusal.ts';
-import type { Dialler, Hello, RemotePeer, Wire } from '../frames/wire.ts';
+import type { LinkStatus } from '../peer-network.ts';
+import type { SessionContext, LinkSession } from './session.ts';
+
+/** More details of a link than {@link LinkStatus}, for `doctor` and logs. */
+export interface LinkDiagnosis extends LinkStatus {
+  readonly address: string | undefined;
+  readonly dialledBySelf: boolean | undefined;
+  /** Round trip of the latest ping; only the side that dialled measures it. */
+  readonly roundTripMs: number | undefined;
+  readonly failuresCount: number;
+  /** Why the last dial failed; undefined when the last one succeeded. */
+  readonly lastFailure: string | undefined;
+}
+
+/**
+ * The state that this peer keeps about one other peer: its address, its links, and the results of
+ * dialling it.
+ */
+export interface PeerSlot {
+  readonly id: PeerId;
+  /**
+   * Undefined when the peer is not in `setPeers` and is linked only because it dialled this one.
+   */
+  address: string | undefined;
+  current: LinkSession | undefined;
+  /** An accepted link whose dialler has not sent a frame yet: the dialler may have given it up. */
+  unconfirmed: LinkSession | undefined;
+  /** The surplus link of a pair; it only finishes its open requests. */
+  draining: LinkSession | undefined;
+  dial: Dial | undefined;
+  redial: Timer | undefined;
+  /** Failed dials and short-lived links since the last link that lasted. */
+  failuresCount: number;
+  lastFailure: RingloadError | undefined;
+  lastHeardMs: number | undefined;
+  /** Grows with each silence after which the same process was heard again. */
+  readonly patience: Patience;
+  generation: number | undefined;
+  usesTls: boolean;
+}
+
+export function createSlot(id: PeerId, address: string | undefined, timeoutMs: number): PeerSlot {
+  return {
+    id,
+    address,
+    current: undefined,
+    unconfirmed: undefined,
+    draining: undefined,
+    dial: undefined,
+    redial: undefined,
+    failuresCount: 0,
+    lastFailure: undefined,
+    lastHeardMs: undefined,
+    patience: new Patience(timeoutMs),
+    generation: undefined,
+    usesTls: false,
+  };
+}
+
+/** Cancels the planned dial and the dial under way. */
+export function stopDialling(slot: PeerSlot): void {
+  slot.redial?.cancel();
+  slot.redial = undefined;
+  slot.dial?.abort();
+  slot.dial = undefined;
+}
+
+export function statusOf(slot: PeerSlot): LinkStatus {
+  const heardMs = [slot.lastHeardMs, slot.current?.lastHeardMs, slot.draining?.lastHeardMs];
+  const known = heardMs.filter((value) => value !== undefined);
+  const refusal = slot.lastFailure && refusalOf(slot.lastFailure);
+  return {
+    peerId: slot.id,
+    connected: slot.current !== undefined,
+    lastHeardMs: known.length === 0 ? undefined : Math.max(...known),
+    generation: slot.current?.remote.generation ?? slot.generation,
+    instance: slot.current?.remote.instance,
+    usesTls: slot.usesTls,
+    ...(refusal !== undefined && { refusal }),
+  };
+}
+
+export function diagnosisOf(slot: PeerSlot): LinkDiagnosis {
+  return {
+    ...statusOf(slot),
+    address: slot.address,
+    dialledBySelf: slot.current?.dialledBySelf,
+    roundTripMs: slot.current?.roundTripMs,
+    failuresCount: slot.failuresCount,
+    lastFailure: slot.lastFailure?.message,
+  };
+}
 
 export interface LinkDiallerOptions extends Pick<SessionContext, 'clock' | 'limits' | 'counters'> {
   readonly self: PeerId;
@@ -95,8 +189,7 @@ export class LinkDialler {
   #failed(slot: PeerSlot, error: RingloadError): void {
     const { counters, logger } = this.#options;
     const refusal = refusalOf(error);
-    counters.dialFailures++;
-    if (refusal !== undefined) countRefusal(counters.refusedDials, refusal);
+    countDialFailure(counters, error);
     // Why: the other peer dialled at the same time, and its link is open.
     if (slot.current) return;
     if (slot.unconfirmed && refusal === 'duplicate_link') {

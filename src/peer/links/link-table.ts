@@ -11,7 +11,7 @@ import type { Logger } from '../../base/logger.ts';
 import type { PeerCounters } from '../counters.ts';
 import { Heartbeat } from './heartbeat.ts';
 import type { LinkStatus } from '../peer-network.ts';
-import { createSlot, type PeerSlot, statusOf, stopDialling } from './peer-slot.ts';
+import { createSlot, statusOf, stopDialling, type PeerSlot } from './link-dialler.ts';
 import type { RefusalReason } from '../handshake/refusal.ts';
 import { LinkSession, type SessionContext, type SessionRole } from './session.ts';
 import type { Hello, RemotePeer, Wire, WireEnd } from '../frames/wire.ts';

@@ -11,7 +11,7 @@ import { dirname, join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { retryForDescriptor } from '../../base/descriptors.ts';
 import type { Logger } from '../../base/logger.ts';
-import type { LogFile, LogFiles } from '../log/log-files.ts';
+import type { LogFile, LogFiles } from '../log/log-storage.ts';
 import { WalLogStorage } from '../log/wal-log-storage.ts';
 
 /** @param directory created when it is missing. */

@@ -14,8 +14,9 @@ import { failpoint } from '../../base/failpoint.ts';
 import { logIndex, raftId, term } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
 import type { Logger } from '../../base/logger.ts';
-import type { LogFile, LogFiles } from './log-files.ts';
 import type {
+  LogFile,
+  LogFiles,
   Configuration,
   HardState,
   LogBatch,

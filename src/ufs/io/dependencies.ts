@@ -1,8 +1,13 @@
-/** What an under store needs from its surroundings. `src/node` provides the real ones. */
+/**
+ * What an under store needs from its surroundings, and the scope of its calls. `src/node` provides the
+ * real dependencies.
+ */
+import { setMaxListeners } from 'node:events';
 import type { LookupFunction } from 'node:net';
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Random } from '../../base/random.ts';
+import { Scope, throwIfCancelled } from '../cancel.ts';
 
 /** What one peer asks the others about a `file://` mount. */
 export interface InodeQuestion {
@@ -60,4 +65,13 @@ export function onMainThread<Input, Result>(
   work: StoreFunction<Input, Result>,
 ): StoreFunction<Input, Result> {
   return dependencies.onMainThread?.(name, work) ?? work;
+}
+
+/** The scope of a call that has not begun yet. @throws cancelled if the store is closed or the caller gave up */
+export function openScope(action: string, signal: AbortSignal, closing: AbortSignal): Scope {
+  throwIfCancelled(closing);
+  throwIfCancelled(signal);
+  // Hundreds of calls may share one signal. Node would warn about a listener leak.
+  setMaxListeners(0, signal, closing);
+  return new Scope(action, [signal, closing]);
 }

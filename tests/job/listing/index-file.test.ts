@@ -1,5 +1,5 @@
 import test from 'ava';
-import { pinIndex, readIndex } from '../../../src/job/listing/index-file.ts';
+import { pinIndex, readIndex } from '../../../src/job/listing/roots.ts';
 import { INDEX_MAX_BYTES } from '../../../src/job/spec/spec.ts';
 import { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
 

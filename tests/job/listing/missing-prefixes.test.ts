@@ -1,7 +1,6 @@
 import test from 'ava';
 import { randomInt, SeededRandom, type Random } from '../../../src/base/random.ts';
-import { MissingPrefixes } from '../../../src/job/listing/missing-prefixes.ts';
-import { RootPages } from '../../../src/job/listing/root-pages.ts';
+import { MissingPrefixes, RootPages } from '../../../src/job/listing/root-pages.ts';
 import { PathList } from '../../../src/job/spec/path-list.ts';
 import { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
 import { seedOf } from '../../support/seed.ts';

@@ -21,7 +21,7 @@ import { JobDriver } from '../../../src/job/leader/job-driver.ts';
 import type { RunLimits } from '../../../src/job/leader/run-contract.ts';
 import type { Placement } from '../../../src/job/placement.ts';
 import { planLoad } from '../../../src/job/plan/load-planner.ts';
-import type { PlanTransport } from '../../../src/job/plan/protocol.ts';
+import type { PlanTransport } from '../../../src/job/plan/planned-owners.ts';
 import type { OwnerTransport, ResultFrame } from '../../../src/job/protocol.ts';
 import type { LoadPlan } from '../../../src/job/report/load-plan.ts';
 import { compileFilters } from '../../../src/job/spec/file-filter.ts';

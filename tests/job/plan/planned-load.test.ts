@@ -2,7 +2,7 @@ import test from 'ava';
 import { RingloadError } from '../../../src/base/errors.ts';
 import { jobId, term } from '../../../src/base/ids.ts';
 import type { JobRecord } from '../../../src/cluster/job-record.ts';
-import { expectedTime } from '../../../src/job/plan/expected-time.ts';
+import { expectedTime } from '../../../src/job/plan/describe-plan.ts';
 import { FolderSums } from '../../../src/job/plan/folder-sums.ts';
 import { ZERO_COUNTERS } from '../../../src/job/report/job-status.ts';
 import { PlanCluster } from './plan-cluster.ts';

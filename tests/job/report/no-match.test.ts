@@ -1,5 +1,5 @@
 import test from 'ava';
-import { noMatchWarning } from '../../../src/job/report/no-match.ts';
+import { noMatchWarning } from '../../../src/job/report/warnings.ts';
 import { compileFilters } from '../../../src/job/spec/file-filter.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../src/job/spec/spec.ts';
 

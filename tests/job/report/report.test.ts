@@ -6,8 +6,9 @@ import {
   type JobStatus,
 } from '../../../src/job/report/job-status.ts';
 import { parseJobSpec } from '../../../src/job/spec/parse-spec.ts';
-import { javaDouble, jsonReport } from '../../../src/job/report/report-json.ts';
 import {
+  javaDouble,
+  jsonReport,
   jobStateText,
   longReport,
   reportHeader,

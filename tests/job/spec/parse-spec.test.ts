@@ -6,7 +6,7 @@ import {
   jobPathOf,
 } from '../../../src/job/spec/canonical-path.ts';
 import { parseJobSpec } from '../../../src/job/spec/parse-spec.ts';
-import { SPEC_SPELLINGS } from '../../../src/job/spec/spec-spellings.ts';
+import { SPEC_SPELLINGS } from '../../../src/job/spec/spec.ts';
 
 const BOUNDS = { defaultSegmentSizeBytes: 4 * 1024 * 1024 };
 const MIB = 1024 * 1024;

@@ -1,7 +1,6 @@
 import test from 'ava';
 import { clusterId, epoch } from '../../../src/base/ids.ts';
-import { HomeCalls, HomeListener } from '../../../src/member/entering/home-calls.ts';
-import { SecondCluster } from '../../../src/member/entering/second-cluster.ts';
+import { HomeCalls, HomeListener, SecondCluster } from '../../../src/member/entering/home-calls.ts';
 import type { Home } from '../../../src/member/peer-calls.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 import {

@@ -6,7 +6,7 @@ import { peerId, term as asTerm, type PeerId } from '../../../src/base/ids.ts';
 import { SeededRandom, type Random } from '../../../src/base/random.ts';
 import type { ClusterState } from '../../../src/cluster/cluster-state.ts';
 import { Bandwidth } from '../../../src/data/bandwidth.ts';
-import { BandwidthLeases } from '../../../src/member/limits/bandwidth-leases.ts';
+import { BandwidthLeases } from '../../../src/member/shared-limits.ts';
 import type { PeerNetwork } from '../../../src/peer/peer-network.ts';
 import type { RaftStatus } from '../../../src/raft/consensus.ts';
 import { seeds } from '../../support/seed.ts';

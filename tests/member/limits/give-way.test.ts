@@ -3,7 +3,7 @@ import { peerId } from '../../../src/base/ids.ts';
 import type { MessageHandler, CallTransport } from '../../../src/base/peer-call.ts';
 import { DemandCount } from '../../../src/data/demand-count.ts';
 import { peerCalls } from '../../../src/member/peer-calls.ts';
-import { shareDemands } from '../../../src/member/limits/give-way.ts';
+import { shareDemands } from '../../../src/member/shared-limits.ts';
 import { World } from '../../cluster/support.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 

@@ -8,8 +8,7 @@ import { type RingloadError } from '../../../src/base/errors.ts';
 import { logIndex, raftId, term } from '../../../src/base/ids.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
 import { DirectoryLogFiles, openFileLogStorage } from '../../../src/raft/io/file-log-storage.ts';
-import type { LogFile, LogFiles } from '../../../src/raft/log/log-files.ts';
-import type { LogBatch, LogImage } from '../../../src/raft/log/log-storage.ts';
+import type { LogFile, LogFiles, LogBatch, LogImage } from '../../../src/raft/log/log-storage.ts';
 import { WalLogStorage } from '../../../src/raft/log/wal-log-storage.ts';
 import { entry, image, temporaryFolder } from '../support.ts';
 

@@ -2,7 +2,7 @@
 import test, { type ExecutionContext } from 'ava';
 import { RingloadError } from '../../../src/base/errors.ts';
 import { isActiveState, type JobRecord } from '../../../src/cluster/job-record.ts';
-import { canonicalPaths } from '../../../src/job/spec/spec-paths.ts';
+import { canonicalPaths } from '../../../src/job/spec/path-list.ts';
 import { isAtOrBelow } from '../../../src/ufs/path.ts';
 import { JOB, SEGMENT_BYTES, SimCluster } from './sim-cluster.ts';
 import { sampleOf } from '../../support/depth.ts';

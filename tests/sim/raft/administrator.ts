@@ -4,9 +4,7 @@
  */
 import type { RaftId } from '../../../src/base/ids.ts';
 import type { MembershipChange, RaftStatus } from '../../../src/raft/consensus.ts';
-import type { MemberHealth } from '../../../src/raft/membership-policy.ts';
-import { planMembership } from '../../../src/raft/membership-policy.ts';
-import { quorumOf } from '../../../src/raft/membership.ts';
+import { planMembership, quorumOf, type MemberHealth } from '../../../src/raft/membership.ts';
 import type { Chance } from './chance.ts';
 import type { SimNode, SimWorld } from './sim-node.ts';
 import type { Workload } from './workload.ts';

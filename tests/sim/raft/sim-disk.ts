@@ -5,7 +5,7 @@
  * with some sectors reading as zeros; of the changes of names since the last directory sync a
  * prefix survives. Syncs take time, and may fail, after which the file's tail is undefined.
  */
-import type { LogFile, LogFiles } from '../../../src/raft/log/log-files.ts';
+import type { LogFile, LogFiles } from '../../../src/raft/log/log-storage.ts';
 import type { Chance } from './chance.ts';
 
 const SECTOR_BYTES = 512;

@@ -7,19 +7,19 @@
 import { RingloadError } from '../../../src/base/errors.ts';
 import { browseByList } from '../../../src/ufs/browse.ts';
 import { throwIfCancelled } from '../../../src/ufs/cancel.ts';
-import { checkRange } from '../../../src/ufs/check-range.ts';
+import {
+  checkRange,
+  type BrowsePage,
+  type BrowseRequest,
+  type ListPage,
+  type ListRequest,
+  type ObjectChecksum,
+  type RangeRequest,
+  type UfsObject,
+  type UnderStore,
+} from '../../../src/ufs/under-store.ts';
 import { MemoryWriter } from './memory-writer.ts';
 import { comparePaths, isAtOrBelow } from '../../../src/ufs/path.ts';
-import type {
-  BrowsePage,
-  BrowseRequest,
-  ListPage,
-  ListRequest,
-  ObjectChecksum,
-  RangeRequest,
-  UfsObject,
-  UnderStore,
-} from '../../../src/ufs/under-store.ts';
 
 interface StoredObject extends UfsObject {
   readonly bytes: Uint8Array;

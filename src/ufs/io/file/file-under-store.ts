@@ -6,29 +6,28 @@
  * version of a file is. A read checks the version before the first and before the last chunk. A change is
  * missed if the writer keeps the size and either restores the mtime or writes within the same clock tick.
  */
-import { setMaxListeners } from 'node:events';
 import type { BigIntStats } from 'node:fs';
 import { lstat, statfs, type FileHandle } from 'node:fs/promises';
 
 import { RingloadError } from '../../../base/errors.ts';
 import { browseByList, isWithinLimit } from '../../browse.ts';
-import { Scope, throwIfCancelled } from '../../cancel.ts';
-import { checkRange } from '../../check-range.ts';
-import { checkMount, UFS_DEFAULT_LIMITS, type MountConfig, type UfsLimits } from '../../mounts.ts';
-import { comparePaths, isAmong } from '../../path.ts';
-import type {
-  BrowsePage,
-  BrowseRequest,
-  LinkLimit,
-  ListPage,
-  ListRequest,
-  RangeRequest,
-  UfsObject,
-  UnderStore,
-  UnlistedPath,
+import { throwIfCancelled, type Scope } from '../../cancel.ts';
+import {
+  checkRange,
+  type BrowsePage,
+  type BrowseRequest,
+  type LinkLimit,
+  type ListPage,
+  type ListRequest,
+  type RangeRequest,
+  type UfsObject,
+  type UnderStore,
+  type UnlistedPath,
 } from '../../under-store.ts';
-import type { UnderStoreDependencies } from '../dependencies.ts';
-import { classed, describe } from './facts.ts';
+import { checkMount, UFS_DEFAULT_LIMITS, type MountConfig, type UfsLimits } from '../../mounts.ts';
+import { comparePaths, isAmong, lastOf } from '../../path.ts';
+import { openScope, type UnderStoreDependencies } from '../dependencies.ts';
+import { classed, describe, changed, FileVersions } from './versions.ts';
 import {
   bytesOf,
   LEADS_TO_OTHERS,
@@ -38,12 +37,9 @@ import {
   unlessMissing,
   type Place,
 } from './folder.ts';
-import { describeOne, failureOf, leftOut } from './found-files.ts';
-import { KeptWalks } from './kept-walks.ts';
-import { LeftOutLinks } from './left-out-links.ts';
+import { describeOne, failureOf, leftOut, LeftOutLinks } from './found-files.ts';
+import { KeptWalks, FileWalk, PAST_ALL, type Found, type WalkOptions } from './walk.ts';
 import { latin1, textOf } from './names.ts';
-import { changed, FileVersions } from './versions.ts';
-import { FileWalk, PAST_ALL, type Found, type WalkOptions } from './walk.ts';
 import { FileWriter } from './writer.ts';
 
 const CHUNK_BYTES = 256 * 1024;
@@ -131,7 +127,7 @@ export class FileUnderStore implements UnderStore {
   async *readRange(request: RangeRequest, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     checkRange(request);
     const { path, offset, length } = request;
-    const scope = this.#scope(`read ${path}`, signal);
+    const scope = openScope(`read ${path}`, signal, this.#closing.signal);
     let opened: FileHandle | undefined;
     try {
       let lift = scope.limit(this.#dependencies.clock, this.#limits.requestTimeoutMs);
@@ -175,21 +171,13 @@ export class FileUnderStore implements UnderStore {
     return Promise.resolve();
   }
 
-  #scope(action: string, signal: AbortSignal): Scope {
-    throwIfCancelled(this.#closing.signal);
-    throwIfCancelled(signal);
-    // Hundreds of calls may share one signal. Node would warn about a listener leak.
-    setMaxListeners(0, signal, this.#closing.signal);
-    return new Scope(action, [signal, this.#closing.signal]);
-  }
-
   async #request<T>(
     action: string,
     signal: AbortSignal,
     work: (scope: Scope) => Promise<T>,
     timeoutMs = this.#limits.requestTimeoutMs,
   ): Promise<T> {
-    const scope = this.#scope(action, signal);
+    const scope = openScope(action, signal, this.#closing.signal);
     scope.limit(this.#dependencies.clock, timeoutMs);
     try {
       return await work(scope);
@@ -399,11 +387,6 @@ export class FileUnderStore implements UnderStore {
 
 async function statsAt({ location }: Place, scope: Scope): Promise<BigIntStats | undefined> {
   return scope.race(lstat(bytesOf(location), { bigint: true })).catch(unlessMissing);
-}
-
-function lastOf(left: string | undefined, right: string | undefined): string | undefined {
-  if (left === undefined || right === undefined) return left ?? right;
-  return comparePaths(left, right) > 0 ? left : right;
 }
 
 /** The name under which a walk is kept. A walk serves only requests with its own limit. */

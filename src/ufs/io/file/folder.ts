@@ -22,7 +22,7 @@ import { posix } from 'node:path';
 import { RingloadError } from '../../../base/errors.ts';
 import type { Scope } from '../../cancel.ts';
 import { isAtOrBelow, parsePath } from '../../path.ts';
-import { classed } from './facts.ts';
+import { classed } from './versions.ts';
 import { keyOfName, latin1, nameOfKey, textOf } from './names.ts';
 
 /** A location, as the functions of `node:fs` take it. */

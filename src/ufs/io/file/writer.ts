@@ -13,10 +13,10 @@ import type { Clock } from '../../../base/clock.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { randomInt, type Random } from '../../../base/random.ts';
-import { Scope, throwIfCancelled } from '../../cancel.ts';
+import { throwIfCancelled, type Scope } from '../../cancel.ts';
 import type { UfsLimits } from '../../mounts.ts';
 import type { PutRequest, StoreWriter, WriteAnswer, WriteField } from '../../store-writer.ts';
-import { classed, describe } from './facts.ts';
+import { classed, describe, type FileVersions } from './versions.ts';
 import {
   bytesOf,
   resolved,
@@ -28,8 +28,8 @@ import {
   type MountedFolder,
 } from './folder.ts';
 import { keyOfName, textOf } from './names.ts';
+import { openScope } from '../dependencies.ts';
 import { FileUploads } from './uploads.ts';
-import type { FileVersions } from './versions.ts';
 
 export interface FileWriterParts {
   readonly clock: Clock;
@@ -107,10 +107,7 @@ export class FileWriter implements StoreWriter {
     signal: AbortSignal,
     work: (scope: Scope) => Promise<T>,
   ): Promise<T> {
-    const { closing } = this.#parts;
-    throwIfCancelled(closing);
-    throwIfCancelled(signal);
-    const scope = new Scope(action, [signal, closing]);
+    const scope = openScope(action, signal, this.#parts.closing);
     try {
       return await work(scope);
     } catch (thrown) {
@@ -124,11 +121,12 @@ export class FileWriter implements StoreWriter {
   /** Writes the body to the unfinished file and syncs it. */
   async #fill(unfinished: string, request: PutRequest, scope: Scope): Promise<BigIntStats> {
     const { clock, limits } = this.#parts;
-    const md5 = request.fields.find(([name]) => name === 'content-md5')?.[1];
+    const { body, fields } = request;
+    const md5 = fields.find(([name]) => name === 'content-md5')?.[1];
     const hash = md5 === undefined ? undefined : createHash('md5');
     const file = await scope.race(open(bytesOf(unfinished), 'wx'), (late) => void late.close());
     try {
-      for await (const piece of piecesOf(request.body)) {
+      for await (const piece of body instanceof Uint8Array ? [body] : body) {
         throwIfCancelled(scope.signal);
         const lift = scope.limit(clock, limits.requestTimeoutMs);
         hash?.update(piece);
@@ -247,11 +245,6 @@ function otherDigest(): RingloadError {
   return new RingloadError('ufs_corrupt', 'the Content-MD5 does not match the received bytes', {
     details: { s3Code: 'BadDigest', status: 400 },
   });
-}
-
-async function* piecesOf(body: PutRequest['body']): AsyncGenerator<Uint8Array> {
-  if (body instanceof Uint8Array) yield body;
-  else yield* body;
 }
 
 async function writeAll(file: FileHandle, bytes: Uint8Array): Promise<void> {

@@ -4,23 +4,22 @@
  */
 import { readFileSync } from 'node:fs';
 import { RingloadError } from '../../../base/errors.ts';
-import { checkRange } from '../../check-range.ts';
+import {
+  checkRange,
+  type ListPage,
+  type ListRequest,
+  type RangeRequest,
+  type UfsObject,
+  type UnderStore,
+} from '../../under-store.ts';
 import { parseHubPath } from '../../hub-path.ts';
 import { checkMount, UFS_DEFAULT_LIMITS, type MountConfig } from '../../mounts.ts';
 import { comparePaths, isAtOrBelow } from '../../path.ts';
 import { RetryBudget, RetryLoop } from '../../retry.ts';
-import type {
-  ListPage,
-  ListRequest,
-  RangeRequest,
-  UfsObject,
-  UnderStore,
-} from '../../under-store.ts';
 import { onMainThread, type StoreFunction, type UnderStoreDependencies } from '../dependencies.ts';
-import { classifyFailure, type StoreDialect } from '../network/failures.ts';
+import { badResponse, classifyFailure, type StoreDialect } from '../network/failures.ts';
 import { StoreCalls } from '../network/store-calls.ts';
-import { HubClient } from './hub-client.ts';
-import { type Snapshot, type SnapshotEntry, Snapshots } from './snapshots.ts';
+import { HubClient, Snapshots, type Snapshot, type SnapshotEntry } from './hub-client.ts';
 
 /** Its statuses say enough. */
 const HUB: StoreDialect = { byCode: {}, byStatus: {} };
@@ -122,8 +121,7 @@ export class HubUnderStore implements UnderStore {
       const hasWhole = Number(body.headers['content-length']) === request.sizeBytes;
       if (body.statusCode === 206 ? hasRange : isWhole && hasWhole) return { body };
       body.destroy();
-      const message = `cannot ${scope.action}: the answer does not contain ${expected}`;
-      throw new RingloadError('ufs_bad_response', message);
+      throw badResponse(scope.action, `the answer does not contain ${expected}`);
     });
   }
 

@@ -210,3 +210,7 @@ function againOf(error: RingloadError): Again {
 function tokenOf(value: unknown): string | undefined {
   return typeof value === 'string' && TOKEN.test(value) ? value : undefined;
 }
+
+export function badResponse(action: string, finding: string): RingloadError {
+  return new RingloadError('ufs_bad_response', `cannot ${action}: ${finding}`);
+}

@@ -31,6 +31,7 @@ export interface Attempts<Client> {
 export interface BodyVerifier {
   readonly algorithm: string;
   update(chunk: Uint8Array): void;
+  /** Call it once, after the last byte. */
   matches(): boolean;
 }
 

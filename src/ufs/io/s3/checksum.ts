@@ -6,15 +6,22 @@
  * ignored, because they are not checksums of the whole object's bytes. CPU time per GB on one core:
  * CRC32C 0.13 s, CRC32 0.45 s, CRC64-NVME 0.9 s, MD5 1.4 s. So MD5 is checked only if the mount asks
  * for it.
+ *
+ * The attributes of an object, which include its checksums, are read here too.
  */
 import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
-
+import type { GetObjectCommandOutput, HeadObjectCommandOutput } from '@aws-sdk/client-s3';
 import { crc32c } from '@node-rs/crc32';
-
 import { COMBINABLE_SUMS, type CombinableSum } from '../../../base/checksums/crc-combine.ts';
 import { Crc64Nvme } from '../../../base/checksums/crc64nvme.ts';
+import {
+  fitInRecord,
+  attributesAmong,
+  type ObjectAttributes,
+} from '../../../base/object-attributes.ts';
 import type { ObjectChecksum } from '../../under-store.ts';
+import type { BodyVerifier } from '../network/store-calls.ts';
 
 export interface ResponseChecksums {
   readonly ChecksumCRC32C?: string | undefined;
@@ -27,18 +34,11 @@ export interface ResponseChecksums {
   readonly ServerSideEncryption?: string | undefined;
 }
 
-export interface ChecksumVerifier {
-  readonly algorithm: string;
-  update(bytes: Uint8Array): void;
-  /** Call it once, after the last byte. */
-  matches(): boolean;
-}
-
 /** Undefined if the answer has no checksum that can be compared. */
 export function verifierOf(
   answer: ResponseChecksums,
   options: { readonly md5: boolean } = { md5: false },
-): ChecksumVerifier | undefined {
+): BodyVerifier | undefined {
   if (answer.ChecksumType !== 'COMPOSITE') {
     const { ChecksumCRC32C, ChecksumCRC32, ChecksumCRC64NVME } = answer;
     const { ChecksumSHA256, ChecksumSHA1 } = answer;
@@ -87,7 +87,7 @@ function crcVerifier(
   algorithm: string,
   step: (bytes: Uint8Array, value: number) => number,
   expected: string,
-): ChecksumVerifier {
+): BodyVerifier {
   let value = 0;
   return {
     algorithm,
@@ -102,7 +102,7 @@ function crcVerifier(
   };
 }
 
-function crc64Verifier(expected: string): ChecksumVerifier {
+function crc64Verifier(expected: string): BodyVerifier {
   const sum = new Crc64Nvme();
   return {
     algorithm: 'crc64nvme',
@@ -117,11 +117,56 @@ function crc64Verifier(expected: string): ChecksumVerifier {
   };
 }
 
-function hashVerifier(algorithm: 'md5' | 'sha1' | 'sha256', expected: string): ChecksumVerifier {
+function hashVerifier(algorithm: 'md5' | 'sha1' | 'sha256', expected: string): BodyVerifier {
   const hash = createHash(algorithm);
   return {
     algorithm,
     update: (bytes) => void hash.update(bytes),
     matches: () => hash.digest('base64') === expected,
   };
+}
+
+/** Object attributes (content type, user metadata, checksums) of an answer, as header fields. */
+export function attributesOf(
+  output: HeadObjectCommandOutput | GetObjectCommandOutput,
+): ObjectAttributes {
+  const fields: Readonly<Record<string, string | undefined>> = {
+    'content-type': output.ContentType,
+    'cache-control': output.CacheControl,
+    'content-encoding': output.ContentEncoding,
+    'content-disposition': output.ContentDisposition,
+    'content-language': output.ContentLanguage,
+    expires: output.ExpiresString,
+    'x-amz-server-side-encryption': output.ServerSideEncryption,
+    'x-amz-server-side-encryption-aws-kms-key-id': output.SSEKMSKeyId,
+    'x-amz-version-id': output.VersionId,
+    'x-amz-storage-class': output.StorageClass,
+    'x-amz-checksum-crc32': output.ChecksumCRC32,
+    'x-amz-checksum-crc32c': output.ChecksumCRC32C,
+    'x-amz-checksum-crc64nvme': output.ChecksumCRC64NVME,
+    'x-amz-checksum-sha1': output.ChecksumSHA1,
+    'x-amz-checksum-sha256': output.ChecksumSHA256,
+    'x-amz-checksum-type': output.ChecksumType,
+  };
+  const attributes: [string, string][] = [];
+  for (const [name, value] of Object.entries(fields)) {
+    if (value !== undefined && value !== '') attributes.push([name, value]);
+  }
+  for (const [name, value] of Object.entries(output.Metadata ?? {})) {
+    attributes.push([`x-amz-meta-${name.toLowerCase()}`, value]);
+  }
+  return attributesAmong(attributes);
+}
+
+/**
+ * The attributes to keep of those in the answer to a GET; undefined if they are too large to be stored. The answer
+ * to a range gives no checksums, because some stores send the checksum of the range instead of the
+ * checksum of the object.
+ */
+export function attributesOfBody(
+  told: ObjectAttributes,
+  isWhole: boolean,
+): ObjectAttributes | undefined {
+  const attributes = isWhole ? told : told.filter(([name]) => !name.startsWith('x-amz-checksum-'));
+  return fitInRecord(attributes) ? attributes : undefined;
 }

@@ -21,11 +21,8 @@ import {
   type UfsLimits,
 } from '../../mounts.ts';
 import type { UnderStoreDependencies } from '../dependencies.ts';
-import { isLinkLocal } from '../network/address-book.ts';
-import { noticeWrongScheme } from './endpoint-scheme.ts';
-import type { StoreSockets } from '../network/sockets.ts';
-import { sendThroughProxies } from './proxied-requests.ts';
-import { askForStoredEncoding } from './stored-encoding.ts';
+import { isLinkLocal, type StoreSockets } from '../network/sockets.ts';
+import { noticeWrongScheme, sendThroughProxies, askForStoredEncoding } from './middleware.ts';
 
 const DEFAULT_REGION = 'us-east-1';
 

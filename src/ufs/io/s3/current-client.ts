@@ -8,15 +8,15 @@
  * address that a redirect names is never contacted.
  */
 import { HeadBucketCommand, type S3Client } from '@aws-sdk/client-s3';
-
 import { withTimeout } from '../../../base/clock.ts';
-import { parsePath } from '../../path.ts';
 import type { MountConfig, UfsLimits } from '../../mounts.ts';
+import { parsePath } from '../../path.ts';
 import { RetryBudget, RetryLoop, type Failure } from '../../retry.ts';
 import type { UnderStoreDependencies } from '../dependencies.ts';
+import { createSockets, type StoreNetwork, type StoreSockets } from '../network/sockets.ts';
+import type { StoreCalls } from '../network/store-calls.ts';
 import { createS3Client } from './client.ts';
 import { classifyS3Failure, mayBeWrongRegion, regionIn, statusOf } from './errors.ts';
-import { createSockets, type StoreNetwork, type StoreSockets } from '../network/sockets.ts';
 
 const BYTES_PER_EXTRA_RETRY = 16 * 1024 * 1024;
 /**
@@ -188,4 +188,21 @@ export class CurrentClient {
     this.#regionsOfClients.set(client, this.#region);
     return client;
   }
+}
+
+/** What an `S3UnderStore` shares with its lister, its readers and its writer. */
+export interface S3Parts {
+  readonly mount: MountConfig;
+  readonly limits: UfsLimits;
+  readonly dependencies: UnderStoreDependencies;
+  /** Aborted when the store is closed. */
+  readonly closing: AbortSignal;
+  readonly current: CurrentClient;
+  readonly calls: StoreCalls<S3Client>;
+  /** Runs a call whose answer fits into memory, with a deadline and retries. */
+  readonly document: <T>(
+    action: string,
+    signal: AbortSignal,
+    call: (client: S3Client, signal: AbortSignal) => Promise<T>,
+  ) => Promise<T>;
 }

@@ -26,16 +26,13 @@ import type {
   RangeRequest,
 } from '../../under-store.ts';
 import { PROXY_REFUSAL } from '../../../wire/io/tunnel.ts';
-import { AddressBook } from '../network/address-book.ts';
-import { attributesOfBody } from './attributes.ts';
-import { checkHead } from './answer-head.ts';
-import { BucketEndpoints } from './bucket-endpoints.ts';
+import { AddressBook } from '../network/sockets.ts';
+import { attributesOfBody, objectChecksumOf } from './checksum.ts';
+import { checkHead, conditionHeader, isTimeVersion } from './version.ts';
+import { BucketEndpoints, encodeKey, Sigv4Signer } from './sigv4.ts';
 import { REQUEST_PAYER } from './client.ts';
-import { objectChecksumOf } from './checksum.ts';
-import { conditionHeader, isTimeVersion } from './version.ts';
-import { encodeKey, Sigv4Signer } from './sigv4.ts';
-import type { S3Parts } from './s3-parts.ts';
-import { isUnpacked, storedEncodingHeaders } from './stored-encoding.ts';
+import type { S3Parts } from './current-client.ts';
+import { isUnpacked, storedEncodingHeaders } from './middleware.ts';
 
 /**
  * Stores refuse a signature whose time is more than 15 minutes wrong. The clock offset is corrected

@@ -23,7 +23,7 @@ import type {
 } from '../../under-store.ts';
 import { ListingOrder, type StorePage, badListing, type Entry } from './listing-order.ts';
 import { fetchKeys, decoderOf, isLastPage } from './listing.ts';
-import type { S3Parts } from './s3-parts.ts';
+import type { S3Parts } from './current-client.ts';
 import { versionFrom } from './version.ts';
 
 export class S3Lister {

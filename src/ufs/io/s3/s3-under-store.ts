@@ -1,7 +1,7 @@
 /**
  * S3 and S3-compatible stores as under stores, through the AWS SDK.
  *
- * This file has the HEAD requests. `lister.ts`, `reader.ts`, `direct.ts` and `writer.ts` do the rest.
+ * This file has HEAD and GET. `lister.ts`, `direct.ts` and `writer.ts` do the rest.
  * `current-client.ts` reads credentials again after a refusal, and `errors.ts` classifies errors.
  */
 import type { Readable } from 'node:stream';
@@ -11,36 +11,34 @@ import {
   type HeadObjectCommandInput,
   type HeadObjectCommandOutput,
   type S3Client,
+  type GetObjectCommandOutput,
 } from '@aws-sdk/client-s3';
 import { RingloadError } from '../../../base/errors.ts';
 import type { StopSignal } from '../../../base/stop-signal.ts';
 import { throwIfCancelled } from '../../cancel.ts';
-import { checkRange } from '../../check-range.ts';
 import { checkMount, UFS_DEFAULT_LIMITS, type MountConfig } from '../../mounts.ts';
-import type {
-  BrowsePage,
-  BrowseRequest,
-  DirectReads,
-  ListPage,
-  ListRequest,
-  RangeMover,
-  ObjectChecksum,
-  ObjectPart,
-  RangeRequest,
-  UfsObject,
-  UnderStore,
+import {
+  checkRange,
+  type BrowsePage,
+  type BrowseRequest,
+  type DirectReads,
+  type ListPage,
+  type ListRequest,
+  type RangeMover,
+  type ObjectChecksum,
+  type ObjectPart,
+  type RangeRequest,
+  type UfsObject,
+  type UnderStore,
 } from '../../under-store.ts';
 import type { UnderStoreDependencies } from '../dependencies.ts';
 import { StoreCalls } from '../network/store-calls.ts';
-import { attributesOf } from './attributes.ts';
-import { objectChecksumOf } from './checksum.ts';
-import { CurrentClient } from './current-client.ts';
+import { attributesOf, objectChecksumOf, attributesOfBody, verifierOf } from './checksum.ts';
+import { CurrentClient, type S3Parts } from './current-client.ts';
 import { S3Direct } from './direct.ts';
 import { statusOf } from './errors.ts';
 import { S3Lister } from './lister.ts';
-import { readRange } from './reader.ts';
-import type { S3Parts } from './s3-parts.ts';
-import { conditionOf, targetOf, versionFrom } from './version.ts';
+import { conditionOf, targetOf, versionFrom, checkHead } from './version.ts';
 import { S3Writer } from './writer.ts';
 
 export class S3UnderStore implements UnderStore {
@@ -178,4 +176,43 @@ async function headObject(
     }
     return head();
   }
+}
+
+/**
+ * Reads ranges of S3 objects through the SDK. The head of a response is checked before its body.
+ */
+async function* readRange(
+  { calls, mount }: S3Parts,
+  request: RangeRequest,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array> {
+  checkRange(request);
+  yield* calls.range(request, signal, async (client, start, scope) => {
+    const sent = client.send(getCommand(request, start), { abortSignal: scope.signal });
+    const output = await scope.race(sent, (late) => bodyOf(late).destroy());
+    const body = bodyOf(output);
+    try {
+      checkHead(output, request, start);
+    } catch (thrown) {
+      body.destroy();
+      throw thrown;
+    }
+    const isWhole = start === 0 && request.length === request.sizeBytes;
+    const attributes = request.onAttributes && attributesOfBody(attributesOf(output), isWhole);
+    if (attributes) request.onAttributes(attributes);
+    if (!isWhole || mount.responseChecksums === 'ignore') return { body };
+    return { body, verifier: verifierOf(output, { md5: mount.responseChecksums === 'thorough' }) };
+  });
+}
+
+function getCommand(request: RangeRequest, start: number): GetObjectCommand {
+  const target = { ...targetOf(request.path), ...conditionOf(request.version) };
+  const end = request.offset + request.length;
+  // No range for a whole object: stores send the object's checksum only without a range.
+  if (start === 0 && end === request.sizeBytes) return new GetObjectCommand(target);
+  return new GetObjectCommand({ ...target, Range: `bytes=${start}-${end - 1}` });
+}
+
+function bodyOf(output: GetObjectCommandOutput): Readable {
+  return output.Body as Readable;
 }

@@ -5,7 +5,6 @@
  * it has no condition on the existing object. The deadlines cover the time in which the store accepts
  * each piece and answers, but not the time in which the client sends the pieces.
  */
-import { setMaxListeners } from 'node:events';
 import { Readable } from 'node:stream';
 import {
   AbortMultipartUploadCommand,
@@ -20,8 +19,9 @@ import {
   type CopyPartResult,
   type S3Client,
 } from '@aws-sdk/client-s3';
-import { RingloadError } from '../../../base/errors.ts';
-import { Scope, throwIfCancelled } from '../../cancel.ts';
+import { throwIfCancelled, type Scope } from '../../cancel.ts';
+import { openScope } from '../dependencies.ts';
+import { badResponse } from '../network/failures.ts';
 import type {
   CompleteRequest,
   CopiedRange,
@@ -36,12 +36,13 @@ import type {
   WriteAnswer,
   WriteField,
 } from '../../store-writer.ts';
-import type { S3Parts } from './s3-parts.ts';
+import type { S3Parts } from './current-client.ts';
 import { conditionHeader, targetOf } from './version.ts';
 
 /** A store joins parts and makes copies before it answers. For a large object that takes minutes. */
 const COMPLETE_TIMEOUT_MS = 600_000;
 
+type Attempt = (client: S3Client, scope: Scope) => Promise<WriteAnswer>;
 type BodyCommand = PutObjectCommand | UploadPartCommand;
 
 /** A write with a body. `command` creates a new command for each attempt. */
@@ -121,7 +122,7 @@ export class S3Writer implements StoreWriter, UploadWriter {
     });
     const { UploadId: uploadId } = output;
     if (uploadId !== undefined && uploadId !== '') return uploadId;
-    throw new RingloadError('ufs_bad_response', `cannot ${action}: the answer has no upload id`);
+    throw badResponse(action, 'the answer has no upload id');
   }
 
   putPart(request: PartRequest, signal: AbortSignal): Promise<WriteAnswer> {
@@ -142,28 +143,19 @@ export class S3Writer implements StoreWriter, UploadWriter {
     const action = `complete the upload of ${path}`;
     const Parts = parts.map(({ partNumber, etag }) => ({ PartNumber: partNumber, ETag: etag }));
     const input = { ...targetOf(path), UploadId: uploadId, MultipartUpload: { Parts } };
-    return this.#tried(
-      action,
-      { retryMaxCount: 0, isResendable: true },
-      signal,
-      async (client, scope) => {
-        const command = new CompleteMultipartUploadCommand(input);
-        addFields(command, fields);
-        const told = answeredFieldsOf(command, onHead);
-        scope.limit(this.#parts.dependencies.clock, COMPLETE_TIMEOUT_MS);
-        const { ETag: etag, Key: key } = await scope.race(
-          client.send(command, { abortSignal: scope.signal }),
-        );
-        // The store sends its headers before the upload is complete, so only the body tells the result.
-        if (etag === undefined && key === undefined && !told().some(([name]) => name === 'etag')) {
-          throw new RingloadError(
-            'ufs_bad_response',
-            `cannot ${action}: the response has no result`,
-          );
-        }
-        return { fields: [...told(), ...(etag === undefined ? [] : [['etag', etag] as const])] };
-      },
-    );
+    return this.#slow(action, signal, async (client, scope) => {
+      const command = new CompleteMultipartUploadCommand(input);
+      addFields(command, fields);
+      const told = answeredFieldsOf(command, onHead);
+      const { ETag: etag, Key: key } = await scope.race(
+        client.send(command, { abortSignal: scope.signal }),
+      );
+      // The store sends its headers before the upload is complete, so only the body tells the result.
+      if (etag === undefined && key === undefined && !told().some(([name]) => name === 'etag')) {
+        throw badResponse(action, 'the response has no result');
+      }
+      return { fields: [...told(), ...(etag === undefined ? [] : [['etag', etag] as const])] };
+    });
   }
 
   async abort({ path, uploadId }: UploadTarget, signal: AbortSignal): Promise<void> {
@@ -218,29 +210,31 @@ export class S3Writer implements StoreWriter, UploadWriter {
       `x-amz-copy-source-${name}`,
       value,
     ]);
+    return this.#slow(action, signal, async (client, scope) => {
+      let told = (): readonly WriteField[] => [];
+      const prepare = (command: Stacked): void => {
+        addFields(command, [...fields, ...pin]);
+        told = answeredFieldsOf(command);
+      };
+      const { ETag: etag, LastModified: time } =
+        (await scope.race(send(client, prepare, scope.signal))) ?? {};
+      if (etag === undefined) throw badResponse(action, 'the response has no result');
+      const others = told().filter(([name]) => name !== 'etag');
+      // SeaweedFS leaves out the quotes here.
+      const quoted = etag.endsWith('"') ? etag : `"${etag}"`;
+      return { fields: [...others, ['etag', quoted]], ...(time && { mtimeMs: time.getTime() }) };
+    });
+  }
+
+  /** A request whose response may take minutes. It is not retried. */
+  #slow(action: string, signal: AbortSignal, attempt: Attempt): Promise<WriteAnswer> {
     return this.#tried(
       action,
       { retryMaxCount: 0, isResendable: true },
       signal,
-      async (client, scope) => {
-        let told = (): readonly WriteField[] => [];
-        const prepare = (command: Stacked): void => {
-          addFields(command, [...fields, ...pin]);
-          told = answeredFieldsOf(command);
-        };
+      (client, scope) => {
         scope.limit(this.#parts.dependencies.clock, COMPLETE_TIMEOUT_MS);
-        const { ETag: etag, LastModified: time } =
-          (await scope.race(send(client, prepare, scope.signal))) ?? {};
-        if (etag === undefined) {
-          throw new RingloadError(
-            'ufs_bad_response',
-            `cannot ${action}: the response has no result`,
-          );
-        }
-        const others = told().filter(([name]) => name !== 'etag');
-        // SeaweedFS leaves out the quotes here.
-        const quoted = etag.endsWith('"') ? etag : `"${etag}"`;
-        return { fields: [...others, ['etag', quoted]], ...(time && { mtimeMs: time.getTime() }) };
+        return attempt(client, scope);
       },
     );
   }
@@ -261,13 +255,13 @@ export class S3Writer implements StoreWriter, UploadWriter {
     action: string,
     { retryMaxCount, isResendable }: { retryMaxCount: number; isResendable: boolean },
     signal: AbortSignal,
-    attempt: (client: S3Client, scope: Scope) => Promise<WriteAnswer>,
+    attempt: Attempt,
   ): Promise<WriteAnswer> {
     const { current } = this.#parts;
     const retries = current.retries(retryMaxCount);
     for (;;) {
       const { client } = current;
-      const scope = this.#scope(action, signal);
+      const scope = openScope(action, signal, this.#parts.closing);
       try {
         return await attempt(client, scope);
       } catch (thrown) {
@@ -322,14 +316,6 @@ export class S3Writer implements StoreWriter, UploadWriter {
       scope.limit(dependencies.clock, limits.listTimeoutMs);
     }
     return Readable.from(watched(), { objectMode: true, highWaterMark: 1 });
-  }
-
-  #scope(action: string, signal: AbortSignal): Scope {
-    const { closing } = this.#parts;
-    throwIfCancelled(closing);
-    throwIfCancelled(signal);
-    setMaxListeners(0, signal);
-    return new Scope(action, [signal, closing]);
   }
 }
 

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { AddressBook } from '../../../../src/ufs/io/network/address-book.ts';
+import { AddressBook } from '../../../../src/ufs/io/network/sockets.ts';
 import { ManualClock } from '../../../support/memory/manual-clock.ts';
 
 test('store addresses: requests that begin together share one look-up, also when it is renewed', async (t) => {

@@ -1,7 +1,7 @@
 /** Objects of a page that are taken out before the SDK reads the rest. */
 import test from 'ava';
 
-import { takeContents } from '../../../../src/ufs/io/s3/contents.ts';
+import { takeContents } from '../../../../src/ufs/io/s3/listing.ts';
 import type { UfsObject } from '../../../../src/ufs/under-store.ts';
 import { listAll } from '../../../conformance/under-store.ts';
 import { S3Fixture } from '../../../support/s3-fixture.ts';

@@ -1,13 +1,13 @@
 /**
- * Applies this peer's part of the cluster's bandwidth limit. Each peer requests a lease from the
- * leader a few times per second; the leader grants the leases. Inactive without
- * `ufs.clusterBandwidthBps`.
+ * The limits that members share: the bandwidth of the cluster, and the messages with which the loads
+ * of all peers give way to readers and to an overloaded store.
  */
-import { type Clock, type Timer, repeat } from '../../base/clock.ts';
-import { RingloadError } from '../../base/errors.ts';
-import type { PeerId, Term } from '../../base/ids.ts';
-import type { ClusterState } from '../../cluster/cluster-state.ts';
-import type { Bandwidth } from '../../data/bandwidth.ts';
+import { repeat, type Clock, type Timer } from '../base/clock.ts';
+import { RingloadError } from '../base/errors.ts';
+import type { PeerId, Term } from '../base/ids.ts';
+import type { ClusterState } from '../cluster/cluster-state.ts';
+import type { Bandwidth } from '../data/bandwidth.ts';
+import type { DemandCount } from '../data/demand-count.ts';
 import {
   LEASE_DEADLINE_MS,
   LEASE_FORESIGHT_MS,
@@ -17,9 +17,10 @@ import {
   type Lease,
   type LeaseId,
   type LeaseRequest,
-} from '../../data/lease-book.ts';
-import type { PeerCalls } from '../peer-calls.ts';
-import type { Consensus } from '../../raft/consensus.ts';
+} from '../data/lease-book.ts';
+import type { SlowDown } from '../data/slow-down.ts';
+import type { Consensus } from '../raft/consensus.ts';
+import type { PeerCalls } from './peer-calls.ts';
 
 /** How often the rate is updated. Must not be longer than the delay that `LeaseBook` allows for. */
 const LOOK_MS = 200;
@@ -38,6 +39,11 @@ export interface BandwidthLeaseOptions {
   readonly clock: Clock;
 }
 
+/**
+ * Applies this peer's part of the cluster's bandwidth limit. Each peer requests a lease from the
+ * leader a few times per second; the leader grants the leases. Inactive without
+ * `ufs.clusterBandwidthBps`.
+ */
 export class BandwidthLeases {
   readonly #options: BandwidthLeaseOptions;
   readonly #holder: LeaseHolder;
@@ -131,4 +137,53 @@ export class BandwidthLeases {
     const { members } = this.#options.state();
     return [...members.values()].filter(({ state }) => state !== 'left').map(({ id }) => id);
   }
+}
+
+/** How long a message counts, and the least time between two: about what a miss takes. */
+const TOLD_MS = 100;
+
+interface Parts {
+  readonly self: PeerId;
+  readonly calls: PeerCalls;
+  readonly state: { readonly current: ClusterState };
+}
+
+/**
+ * Peers on one host share its disk, line and processors. So they tell each other when a reader waits
+ * for a fill, and their loads give way as for a reader of their own. Older peers ignore the message.
+ */
+export function shareDemands(
+  demands: DemandCount,
+  clock: Clock,
+  { self, calls, state }: Parts,
+): void {
+  calls.readerWaits.handle(() => {
+    clock.setTimer(TOLD_MS, demands.beginElsewhere());
+  });
+  let toldMs = -Infinity;
+  demands.onBegin = () => {
+    if (clock.nowMs() - toldMs < TOLD_MS) return;
+    toldMs = clock.nowMs();
+    const { members } = state.current;
+    const host = hostOf(members.get(self)?.address ?? '');
+    for (const { id, address, state: memberState } of members.values()) {
+      const isNear = id !== self && memberState === 'up' && hostOf(address) === host;
+      if (isNear) calls.readerWaits.send(id, null);
+    }
+  };
+}
+
+function hostOf(address: string): string {
+  return address.slice(0, address.lastIndexOf(':'));
+}
+
+/**
+ * Slows this peer down together with the other members.
+ * @returns a function to call when an under store asks this peer to slow down
+ */
+export function shareSlowDown(slowDown: SlowDown, calls: PeerCalls): () => void {
+  calls.slowDown.handle(() => slowDown.complain());
+  return () => {
+    if (slowDown.complain()) calls.slowDown.broadcast(null);
+  };
 }

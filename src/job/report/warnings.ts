@@ -1,11 +1,15 @@
-/** The warning for a load whose filters leave out every file. Status and plan both show it. */
+/**
+ * The warnings that a status and a plan share: filters that leave out every file, and deleted files
+ * that stay in the caches.
+ */
 import { formatSize } from '../../base/units.ts';
+import type { KeptFiles } from '../../cluster/job-record.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { JobCounters } from './job-status.ts';
 
 type Counters = Pick<JobCounters, 'listedFiles' | 'filteredFiles'>;
 
-export function isAllFiltered({ listedFiles, filteredFiles }: Counters): boolean {
+function isAllFiltered({ listedFiles, filteredFiles }: Counters): boolean {
   return listedFiles > 0 && filteredFiles === listedFiles;
 }
 
@@ -57,4 +61,24 @@ function conditionsOf(spec: JobSpec): string[] {
     (modifiedAfterMs ?? modifiedBeforeMs) !== undefined &&
       'the limits for the time of modification',
   ].filter((condition) => typeof condition === 'string');
+}
+
+export const FREE_ADVICE = "'ringload cache free PATH' removes what must not be served";
+
+const WHY = {
+  pinned:
+    "under an admin's pin: an admin removes pinned files with 'ringload load --even-pinned' or 'ringload cache free --even-pinned'",
+  filtered: `outside the filters of this load: ${FREE_ADVICE}`,
+  unsure: `because an empty or unreadable directory, or a store that fails, proves no deletion: ${FREE_ADVICE}`,
+} as const;
+
+export function keptFileWarnings(kept: KeptFiles): string[] {
+  return (['pinned', 'filtered', 'unsure'] as const).flatMap((reason) => {
+    const count = kept[reason];
+    if (count === 0) return [];
+    const what = reason === 'unsure' ? 'possibly deleted' : 'deleted';
+    const example = kept.examples[reason] ?? '';
+    const files = count === 1 ? `file (${example}) stays` : `files (such as ${example}) stay`;
+    return `${count} ${what} ${files} cached ${WHY[reason]}`;
+  });
 }
