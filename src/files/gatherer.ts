@@ -147,11 +147,9 @@ class EarlyRead {
     this.#open = iterator;
     const moreBytes = length - this.#heldBytes;
     const isLong = length > SHORT_MAX_BYTES || (moreBytes > 0 && !this.#room.fits(moreBytes));
-    if (this.#isClosed || isLong) {
-      if (this.#isClosed) await iterator.return?.();
-      return { ...opened, chunks: { [Symbol.asyncIterator]: () => iterator } };
-    }
-    this.#hold(length);
+    if (this.#isClosed) await iterator.return?.();
+    if (isLong) return { ...opened, chunks: { [Symbol.asyncIterator]: () => iterator } };
+    if (!this.#isClosed) this.#hold(length);
     const chunks: Uint8Array[] = [];
     let readBytes = 0;
     for (let step = await iterator.next(); !step.done; step = await iterator.next()) {

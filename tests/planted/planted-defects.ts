@@ -103,8 +103,8 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     name: 'leader: a retry is counted twice',
     breaks: 'S3',
     file: 'job/leader/pass-account.ts',
-    find: 'counted.retriedTaskCount += 1;',
-    replace: 'counted.retriedTaskCount += 2;',
+    find: 'countedOf(file).retriedTaskCount += 1;',
+    replace: 'countedOf(file).retriedTaskCount += 2;',
     tests: ['job/leader/job-run.test.js'],
   },
   {

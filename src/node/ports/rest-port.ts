@@ -2,7 +2,7 @@
  * The REST port. Answers requests while the peer is still starting, and refuses connections when
  * there are too many.
  */
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import { createServer, IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { DescriptorGate } from '../../base/descriptors.ts';
 import { SILENT_MAX_MS, SilentClients } from '../../base/http/closing.ts';
@@ -36,6 +36,23 @@ export interface RestPortOptions {
   readonly onRefused: () => void;
 }
 
+/**
+ * Node gives every request with an `Upgrade` field to the listener for links. Only those for a WebSocket
+ * belong there: Java's client and `curl --http2` offer HTTP/2 with ordinary requests.
+ */
+class RestRequest extends IncomingMessage {
+  declare private offersUpgrade: boolean | null;
+
+  get upgrade(): boolean {
+    // CONNECT has no such field.
+    return this.offersUpgrade === true && /^websocket$/i.test(this.headers.upgrade ?? 'websocket');
+  }
+
+  set upgrade(offersUpgrade: boolean | null) {
+    this.offersUpgrade = offersUpgrade;
+  }
+}
+
 export class RestPort {
   readonly server: Server;
   readonly #handover: Handover;
@@ -49,6 +66,7 @@ export class RestPort {
   constructor({ http, descriptors, tls, onRefused }: RestPortOptions) {
     this.server = createServer({
       ...SERVER_OPTIONS,
+      IncomingMessage: RestRequest,
       headersTimeout: http.headersTimeoutMs,
       requestTimeout: http.requestTimeoutMs,
       // Why: by default Node checks only every 30 s, so shorter time limits would have no effect.

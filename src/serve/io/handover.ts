@@ -115,8 +115,13 @@ function requestOf({ request }: ThreadExchange, client: GuestClient): IncomingMe
   }
   const stream = Readable.from(request.body ?? [], { objectMode: false });
   const message = Object.assign(stream, {
-    ...{ method: request.method, url: request.target, headers, socket: client },
-    ...{ httpVersionMajor: 1, httpVersionMinor: 1, complete: !request.body },
+    method: request.method,
+    url: request.target,
+    httpVersionMajor: 1,
+    httpVersionMinor: 1,
+    headers,
+    socket: client,
+    complete: !request.body,
   });
   // Like those of Node, a body that nobody reads has no error that could end the process.
   message.on('error', () => undefined).once('end', () => (message.complete = true));

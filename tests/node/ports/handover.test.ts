@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { subscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { mkdir, writeFile } from 'node:fs/promises';
+import { get, type IncomingMessage } from 'node:http';
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
@@ -78,6 +79,8 @@ async function load(): Promise<void> {
   await waitFor(async () => (await api.job(jobId)).state === 'SUCCEEDED', { what: 'the load' });
 }
 
+type Options = Partial<Omit<Dispatcher.RequestOptions, 'headers'>> & { headers?: object };
+
 /** One connection. */
 function clientOf(port: 'rest' | 'worker' = 'rest', scheme = 'http'): Client & AsyncDisposable {
   const address = port === 'rest' ? peer.node.restAddress : peer.node.workerAddress?.slice(7);
@@ -85,14 +88,14 @@ function clientOf(port: 'rest' | 'worker' = 'rest', scheme = 'http'): Client & A
   return Object.assign(client, { [Symbol.asyncDispose]: () => client.destroy() });
 }
 
-async function send(client: Client, path: string, more: Partial<Dispatcher.RequestOptions> = {}) {
+async function send(client: Client, path: string, more: Options = {}) {
   const all = { ...headers, ...more.headers } as Record<string, string>;
   const response = await client.request({ path, method: 'GET', ...more, headers: all });
   const body = Buffer.from(await response.body.arrayBuffer());
   return { status: response.statusCode, headers: response.headers, body };
 }
 
-const post = (body: object): Partial<Dispatcher.RequestOptions> => ({
+const post = (body: object): Options => ({
   ...{ method: 'POST', body: JSON.stringify(body) },
   headers: { 'content-type': 'application/json' },
 });
@@ -245,6 +248,16 @@ test.serial('handover: requests that are sent at once get their responses in ord
   t.regex(text, /"code":"payload_too_large"/);
 });
 
+test.serial('handover: an offer of HTTP/2 is ignored, in either thread', async (t) => {
+  const [host = '', port] = peer.node.restAddress.split(':');
+  const offer = { ...headers, connection: 'Upgrade, HTTP2-Settings', upgrade: 'h2c' };
+  for (const path of ['/v1/jobs', content('f 1')]) {
+    const request = get({ host, port, path, headers: offer, agent: false });
+    const [response] = (await once(request, 'response')) as [IncomingMessage];
+    t.is(response.resume().statusCode, 200, path);
+  }
+});
+
 test.serial('handover: what threads serve is counted by route', async (t) => {
   await using client = clientOf();
   const count = async (): Promise<number> => {
@@ -281,7 +294,7 @@ test.serial(
     const batch = post({ format: 'frames', base: `${root}/`, files: ['f 1', 'f 3'] });
     const { body } = await send(client, '/v1/files/batch', {
       ...batch,
-      headers: { ...batch.headers, ...as.headers } as Record<string, string>,
+      headers: { ...batch.headers, ...as.headers },
     });
     t.deepEqual(
       framesOf(body).map(({ error }) => error?.code),
