@@ -7,6 +7,7 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
+import { LARGE_SEGMENT_MIN_BYTES } from '../../src/cache/regions/layout.ts';
 import { DOORS as PRODUCT_DOORS } from '../../src/files/door.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { flipCopies } from './damage.ts';
@@ -123,11 +124,11 @@ async function shared(name: string, replicas?: number, sizes = SIZES) {
 }
 
 /** A directory for each door, for cases in which the first read changes the caches. */
-async function separate(prefix: string, replicas?: number) {
+async function separate(prefix: string, replicas?: number, sizes = SIZES) {
   const rows = ALL.map(([name, door]) => ({
     name,
     door,
-    ...stage.stores[door.store].add(`${prefix}-${name}`, SIZES),
+    ...stage.stores[door.store].add(`${prefix}-${name}`, sizes),
   }));
   if (replicas !== undefined) await Promise.all(rows.map(({ path }) => stage.load(path, replicas)));
   return rows;
@@ -240,7 +241,9 @@ for (const [where, replicas] of [
   test.serial(`doors: a damaged block ${where}`, async (t) => {
     const cells = new Cells();
     const corruptCount = (peer: Peer) => metricOf(peer, 'ringload_segments_corrupt_total');
-    for (const { name, door, files } of await separate(`damaged-${replicas}`, replicas)) {
+    // Only segments of this size begin at the edge of a page, where `flipCopies` looks for them.
+    const sizes = [LARGE_SEGMENT_MIN_BYTES, LONG_BYTES];
+    for (const { name, door, files } of await separate(`damaged-${replicas}`, replicas, sizes)) {
       if (name === 'peer' && replicas === 1) continue;
       for (const file of files) {
         // In a long file it is the second block of the second segment: the head has left by then.
