@@ -1,7 +1,7 @@
 /** The tests of reading once more, in the way of other systems than Linux: every byte is copied. */
 export default {
   files: [
-    'build/tests/serve/**/!(kernel|sender).test.js',
+    'build/tests/serve/**/!(kernel|relay-pipe|sender).test.js',
     'build/tests/s3/{known-objects*,distant}.test.js',
     'build/tests/fault/{reuse,cache,doors}.test.js',
   ],

@@ -3,6 +3,7 @@ import { availableParallelism } from 'node:os';
 import { RingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { KnownNames } from '../../cached/known-names.ts';
+import { isActiveState } from '../../cluster/job-record.ts';
 import { mayOpenS3, tlsOf } from '../../config/trust.ts';
 import type { FileSource } from '../../files/door.ts';
 import { HEAD_MAX_BYTES, type ShortResponse } from '../../serve/io/client-options.ts';
@@ -160,13 +161,23 @@ function tellThreads(
   const tell = (): void => {
     send();
   };
-  served.onManyFiles((paths) => {
-    send(paths);
+  let warmUpPaths: readonly string[] | undefined;
+  /** A warm-up beside a load would take processor time from it. */
+  const warmUpIfIdle = (): void => {
+    if (!warmUpPaths) return;
+    for (const job of state.current.jobs.values()) if (isActiveState(job.state)) return;
+    send(warmUpPaths);
+    warmUpPaths = undefined;
     // Threads that start later get the last news, and clients at once.
     send();
+  };
+  served.onManyFiles((paths) => {
+    warmUpPaths = paths;
+    warmUpIfIdle();
   });
   state.onChange(({ members }) => {
     if (told?.members !== members || told.view !== local.shared.view) tell();
+    warmUpIfIdle();
   });
   network.onLinkChange(tell);
   access.onChange(() => {

@@ -13,12 +13,13 @@ import {
 } from '../../../../data/io/store-thread/chunk-port.ts';
 import type { Resumed } from '../../../../data/pieces.ts';
 import type { GuestClient, ProducedBody, RequestHead } from '../../../read-plan.ts';
-import type {
-  FromClientThread,
-  PieceEnd,
-  WholeResponse,
-  SentPiece,
-  ToClientThread,
+import {
+  portOf,
+  type FromClientThread,
+  type PieceEnd,
+  type WholeResponse,
+  type SentPiece,
+  type ToClientThread,
 } from './client-messages.ts';
 import type { FileBytes } from '../sending/memory-file.ts';
 import type { SendOutlet } from '../sending/sender.ts';
@@ -69,6 +70,8 @@ export class ForwardedExchange implements SendOutlet {
   #stop: (() => void) | undefined;
   /** Passes the body on to the thread that reads it. */
   #sender: ChunkSender | undefined;
+  /** The whole body of a client that has left before the main thread asked for it. */
+  #leftBody: Buffer | undefined;
   #unwantedBytes = 0;
   #wantsBody: boolean;
   /** The response is given: what still comes is thrown away. */
@@ -93,6 +96,11 @@ export class ForwardedExchange implements SendOutlet {
   }
 
   hear(message: Extract<ToClientThread, { readonly id: number }>): void {
+    if (this.#leftBody) {
+      if (message.kind === 'body') this.#sender = new ChunkSender(message.port, ignore);
+      else portOf(message)?.close();
+      this.#end();
+    }
     if (this.#isOver) return;
     switch (message.kind) {
       case 'answer':
@@ -308,9 +316,22 @@ export class ForwardedExchange implements SendOutlet {
     this.#response.socket?.setTimeout(this.#parts.writeStallMs);
   }
 
+  /** A request that has arrived whole is carried out, even if its client has left. */
   #over(): void {
     this.#isOver = true;
-    this.#sender?.end(GONE);
+    if (this.#body?.complete === true && !this.#isAnswered && !this.#response.headersSent) {
+      const body = this.#body.removeAllListeners('data').pause();
+      this.#leftBody = (body.read() as Buffer | null) ?? Buffer.alloc(0);
+      if (!this.#sender) return;
+    }
+    this.#end();
+  }
+
+  #end(): void {
+    const rest = this.#leftBody;
+    if (rest && rest.length > 0 && this.#sender?.isClosed === false) this.#sender.write(rest);
+    this.#sender?.end(rest ? undefined : GONE);
+    this.#leftBody = undefined;
     this.#stop?.();
     this.#stop = undefined;
     this.#parts.tell({ kind: 'over', id: this.id });

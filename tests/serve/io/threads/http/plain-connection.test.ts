@@ -162,6 +162,22 @@ test('plain connections: any requests in any pieces are answered as Node alone a
   }
 });
 
+test('plain connections: a whole request is carried out after its client has left', async (t) => {
+  const seen: string[] = [];
+  let leave = (): void => undefined;
+  const left = new Promise<void>((resolve) => (leave = resolve));
+  const port = await start(t, {
+    answer: async (request) => {
+      await left;
+      return answerAll(seen)(request);
+    },
+  });
+  await converse(port, [Buffer.from(REQUESTS[3] ?? '')]);
+  leave();
+  await waitFor(() => seen.length > 0, { what: 'the body to be read' });
+  t.deepEqual(seen, [answerTo('PUT', '/d', 5).text]);
+});
+
 test('plain connections: a request at every split is answered once', async (t) => {
   const port = await start(t);
   const text = `${REQUESTS[1] ?? ''}${REQUESTS[3] ?? ''}${REQUESTS[0] ?? ''}`;
