@@ -154,8 +154,12 @@ export interface ThreadEngine {
     head: RequestHead,
     guest: GuestClient | undefined,
   ): { readonly plan: ReadPlan; readonly onDone?: (() => void) | undefined } | undefined;
-  /** Makes the body that the main thread has ordered with {@link ThreadSender.produce}. */
-  produce(order: unknown, request: InnerRequest): ProducedBody;
+  /** Makes the body that {@link ThreadSender.produce} has ordered. `recycle` takes used inner chunks. */
+  produce(
+    order: unknown,
+    request: InnerRequest,
+    recycle: (chunk: Uint8Array) => void,
+  ): ProducedBody;
   /** What holds for all threads from now on: see `ClientServer.tell`. */
   onNews(news: unknown): void;
   /** See {@link ThreadSender.advise}. */

@@ -30,7 +30,7 @@ const gatherer = new Gatherer();
 export function batchBody(
   { format, items }: BatchRequest,
   read: ReadRange,
-  recycle: (chunk: Uint8Array) => void = () => undefined,
+  recycle: (chunk: Uint8Array) => void,
 ): ProducedBody {
   const wanted = items.map(({ wanted }) => ('code' in wanted ? fromWireError(wanted) : wanted));
   const names = items.map(({ name }) => name);
@@ -43,8 +43,9 @@ export function threadBatchBody(
   { principal, ...batch }: BatchOrder,
   plan: (request: FileRequest) => ReadPlan | undefined,
   request: InnerRequest,
+  recycle: (chunk: Uint8Array) => void,
 ): ProducedBody {
-  return batchBody(batch, async (wanted) => {
+  const read: ReadRange = async (wanted) => {
     const { path, range: part } = wanted;
     const last = part?.length === undefined ? {} : { last: part.offset + part.length - 1 };
     const range = part && ({ kind: 'from', first: part.offset, ...last } as const);
@@ -58,7 +59,8 @@ export function threadBatchBody(
     if (status !== 200) throw fromWireError(JSON.parse(text) as WireError);
     const [length, version, mtimeMs] = JSON.parse(text) as [number, string, number];
     return { record: { version, mtimeMs }, length, chunks };
-  });
+  };
+  return batchBody(batch, read, recycle);
 }
 
 /** The response to an inner request. Its one field has the facts of the entry. @throws as `rangeOf` */

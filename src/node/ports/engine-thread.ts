@@ -96,8 +96,8 @@ const engine: ThreadEngine = {
     const plan = request && files.plan(request);
     return plan && { plan, onDone: request.onDone };
   },
-  produce: (order, request) =>
-    threadBatchBody(order as BatchOrder, (item) => files.plan(item), request),
+  produce: (order, request, recycle) =>
+    threadBatchBody(order as BatchOrder, (item) => files.plan(item), request, recycle),
   onNews: (news) => {
     const { clients } = news as OthersNews;
     if (clients && clients.number !== others?.clients?.number) {

@@ -36,7 +36,7 @@ import {
   type ExchangeParts,
   type ForwardedRequest,
 } from './forwarded-exchange.ts';
-import { InnerWriter } from './inner-response.ts';
+import { InnerWriter, recycleInner } from './inner-response.ts';
 import type { ReadEnds } from './streamed-read.ts';
 import { PlanRunner } from './plan-runner.ts';
 
@@ -248,7 +248,7 @@ export class Dispatcher {
       waiting.shift()?.();
       return response.response;
     };
-    return this.#engine.produce(order, request);
+    return this.#engine.produce(order, request, recycleInner);
   }
 
   #receive(message: ToClientThread | CloseOrder): void {

@@ -5,6 +5,26 @@
 import { RingloadError } from '../../../../base/errors.ts';
 import type { InnerResponse, PlannedHead } from '../../../read-plan.ts';
 import type { ClientResponse } from '../http/plain-response.ts';
+import { SEND_MAX_BYTES, SendBuffers } from '../sending/send-buffers.ts';
+
+/** Fresh memory for each file would cost more than its bytes. A batch reads up to 64 files ahead. */
+const buffers = new SendBuffers(128);
+const lent = new WeakMap<ArrayBufferLike, Buffer>();
+
+/** A copy, because the writer uses its memory again. */
+function copyOf(bytes: Uint8Array): Uint8Array {
+  if (bytes.length > SEND_MAX_BYTES) return Buffer.from(bytes);
+  const buffer = buffers.take(bytes.length);
+  lent.set(buffer.buffer, buffer);
+  buffer.set(bytes);
+  return buffer.subarray(0, bytes.length);
+}
+
+/** To be called at most once for a chunk of an inner response, when its memory may be used again. */
+export function recycleInner(chunk: Uint8Array): void {
+  const buffer = lent.get(chunk.buffer);
+  if (buffer) buffers.giveBack(buffer);
+}
 
 export class InnerWriter implements ClientResponse {
   readonly socket = null;
@@ -32,13 +52,12 @@ export class InnerWriter implements ClientResponse {
   }
 
   write(bytes: Uint8Array, done: () => void): void {
-    // A copy, because the writer uses its memory again.
-    this.#chunks.push({ bytes: Buffer.from(bytes), done });
+    this.#chunks.push({ bytes: copyOf(bytes), done });
     this.#begin(this.#reader);
   }
 
   end(bytes?: Uint8Array, done?: () => void): void {
-    const last = bytes ? [Buffer.from(bytes)] : [];
+    const last = bytes ? [copyOf(bytes)] : [];
     if (this.#isBegun && last[0]) this.#chunks.push({ bytes: last[0], done: () => undefined });
     this.#begin(() => last);
     // As with a socket, writers are called back after their call has returned.

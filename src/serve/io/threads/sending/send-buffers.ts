@@ -12,6 +12,11 @@ const FREE_MAX_COUNT = 32;
 
 export class SendBuffers {
   readonly #free = new Map<number, Buffer[]>();
+  readonly #freeMaxCount: number;
+
+  constructor(freeMaxCount = FREE_MAX_COUNT) {
+    this.#freeMaxCount = freeMaxCount;
+  }
 
   /** Room for a head and so many bytes. Bytes beyond {@link SEND_MAX_BYTES} use the room for the head. */
   take(bodyBytes: number): Buffer {
@@ -22,7 +27,7 @@ export class SendBuffers {
   giveBack(buffer: Buffer): void {
     const free = this.#free.get(buffer.length);
     if (!free) this.#free.set(buffer.length, [buffer]);
-    else if (free.length < FREE_MAX_COUNT) free.push(buffer);
+    else if (free.length < this.#freeMaxCount) free.push(buffer);
   }
 }
 
