@@ -1,10 +1,10 @@
 import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs';
 import { constants } from 'node:os';
-import test from 'ava';
 import { kernel } from '../../../src/serve/io/kernel.ts';
+import { requires } from '../../support/requires.ts';
 
 const O_CLOEXEC = 0o2000000;
-const onLinux = process.platform === 'linux' ? test : test.skip;
+const onLinux = requires(process.platform === 'linux' ? undefined : 'Linux');
 
 onLinux('a copied descriptor outlives the first one, and no child process inherits it', (t) => {
   const first = openSync(process.execPath, 'r');

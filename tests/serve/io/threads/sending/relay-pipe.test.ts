@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net';
-import ava, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { ReadBudget } from '../../../../../src/cache/read-budget.ts';
 import { PeerConnections } from '../../../../../src/data/io/peer-connections.ts';
 import { FileBytes } from '../../../../../src/serve/io/threads/sending/memory-file.ts';
@@ -11,9 +11,10 @@ import { SendBuffers } from '../../../../../src/serve/io/threads/sending/send-bu
 import type { SendOutlet } from '../../../../../src/serve/io/threads/sending/sender.ts';
 import { sendFile } from '../../../../../src/serve/io/threads/sending/socket-files.ts';
 import { keyOf } from '../../../../data/support.ts';
+import { requires } from '../../../../support/requires.ts';
 import { waitFor } from '../../../../support/wait-for.ts';
 
-const test = process.platform === 'linux' ? ava : ava.skip;
+const test = requires(process.platform === 'linux' ? undefined : 'Linux');
 /** More than the buffers of a connection take. */
 const BYTES = randomBytes(12 * 1024 * 1024 + 5);
 
