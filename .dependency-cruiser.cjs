@@ -1,7 +1,13 @@
 /** Rules of dependency-cruiser, generated from the table in `scripts/layers.cjs`. */
 'use strict';
 
-const { GROUPS, DYNAMIC_ONLY, SINGLE_IMPORTER, CORE_GROUPS } = require('./scripts/layers.cjs');
+const {
+  GROUPS,
+  DYNAMIC_ONLY,
+  SINGLE_IMPORTER,
+  CORE_GROUPS,
+  STORE_KINDS,
+} = require('./scripts/layers.cjs');
 
 const escape = (text) => text.replace(/[.*+?^${}()|[\]\\/]/g, '\\$&');
 const anyOf = (names) => `(${names.map(escape).join('|')})`;
@@ -21,6 +27,7 @@ function importRules(group, { imports }) {
   const dynamicGroups = DYNAMIC_ONLY.filter(({ from }) => from === group).map(({ to }) => to);
   const seen = [group, ...groups, ...typeGroups, ...dynamicGroups];
   const allowed = [`^src/${anyOf(seen)}/`, ...files.map((file) => `^src/${escape(file)}$`)];
+  if (group !== 'base') allowed.push(STORE_KINDS);
   const rules = [
     error(
       `layer-${group}`,
@@ -37,7 +44,7 @@ function importRules(group, { imports }) {
         { path: `^src/${group}/` },
         {
           path: `^src/${anyOf(typeGroups)}/`,
-          pathNot: files.map((file) => `^src/${escape(file)}$`),
+          pathNot: [STORE_KINDS, ...files.map((file) => `^src/${escape(file)}$`)],
           dependencyTypesNot: ['type-only'],
         },
       ),
@@ -92,15 +99,27 @@ const singleImporterRule = (single) =>
     { path: packagePath(single.package) },
   );
 
-/** Those of the table, and the S3 client, which only `io/` files import. */
-const BUNDLED_PACKAGES = [
-  ...Object.values(GROUPS).flatMap(({ packages = [] }) => packages),
-  '@aws-sdk/client-s3',
-];
+const BUNDLED_PACKAGES = Object.values(GROUPS).flatMap(({ packages = [] }) => packages);
 
 module.exports = {
   forbidden: [
-    error('no-cycles', 'files must not import each other in a circle', {}, { circular: true }),
+    error(
+      'no-cycles',
+      'files must not import each other in a circle',
+      {},
+      // A kind opens a store, which parses paths by the table. The next rule keeps that out of start-up.
+      { circular: true, viaOnly: { pathNot: STORE_KINDS } },
+    ),
+    error(
+      'pure-store-kinds',
+      'a kind of store imports types, src/base and other kinds; the rest by dynamic import',
+      { path: STORE_KINDS },
+      {
+        pathNot: [STORE_KINDS, '^src/base/(?!io/)'],
+        dynamic: false,
+        dependencyTypesNot: ['type-only'],
+      },
+    ),
     error('no-unresolvable', 'the import names nothing', {}, { couldNotResolve: true }),
     error(
       'no-undeclared-package',
@@ -139,7 +158,7 @@ module.exports = {
     error(
       'io-only-from-node',
       'only src/node wires io files together',
-      { path: '^src/', pathNot: ['^src/node/', '^src/.+/io/'] },
+      { path: '^src/', pathNot: ['^src/(node|stores)/', '^src/.+/io/'] },
       { path: '^src/.+/io/' },
     ),
     ...Object.entries(GROUPS).map(([group, row]) => ioRule(group, row)),

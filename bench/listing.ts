@@ -5,7 +5,7 @@
  */
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { S3UnderStore } from '../src/ufs/io/s3/s3-under-store.ts';
+import { S3UnderStore } from '../src/stores/s3/s3-under-store.ts';
 import type { UnderStore } from '../src/ufs/under-store.ts';
 import { Child, cleanEnvironment } from '../tests/support/child.ts';
 import { ufsDependencies } from '../tests/support/ufs-dependencies.ts';

@@ -62,6 +62,17 @@ const withoutChildProcess = {
     plugin.onLoad({ filter: /.*/, namespace: 'unused' }, () => ({ contents: '' }));
   },
 };
+/** Paths need the table of stores everywhere. The stores themselves are only where they are opened. */
+const withoutStores = {
+  name: 'no store is opened',
+  setup(plugin) {
+    plugin.onResolve({ filter: /^\.\// }, ({ path, importer, kind }) =>
+      kind === 'dynamic-import' && importer.endsWith('/kind.ts')
+        ? { path, external: true }
+        : undefined,
+    );
+  },
+};
 /** What imports `require` of Node gets it: bundled packages that are CommonJS expect it. */
 const BANNER =
   "import { createRequire as requireAt } from 'node:module';\nconst require = requireAt(import.meta.url);";
@@ -144,7 +155,7 @@ async function translateFiles() {
 /**
  * A thread is one file, beside the module that starts it: a dozen shared files would cost it 7 ms. The
  * command line is split, since each command needs a part of it, and shares no file with the others, so
- * that it reads few.
+ * that it reads few. So is the store thread, which needs the libraries of its mounts only.
  */
 async function bundleProgram() {
   const options = {
@@ -161,10 +172,12 @@ async function bundleProgram() {
     banner: { js: BANNER },
     logLevel: 'warning',
   };
+  const { 'cli/store-worker': storeWorker, ...threads } = workers();
   await Promise.all([
     bundle({ ...options, entryPoints: { 'cli/main': 'src/cli/main.ts' }, splitting: true }),
     bundle({ ...options, entryPoints: { index: 'src/index.ts' }, splitting: true }),
-    bundle({ ...options, entryPoints: workers() }),
+    bundle({ ...options, entryPoints: { 'cli/store-worker': storeWorker }, splitting: true }),
+    bundle({ ...options, entryPoints: threads, plugins: [...options.plugins, withoutStores] }),
   ]);
   chmodSync(join(program, 'cli/main.js'), 0o755);
 }
@@ -186,6 +199,7 @@ async function bundleConsole() {
     sourcesContent: false,
     minify: true,
     metafile: true,
+    plugins: [withoutStores],
     logLevel: 'warning',
   });
   const names = Object.keys(metafile.outputs).map((path) => path.slice(folder.length + 1));

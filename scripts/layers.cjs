@@ -32,7 +32,12 @@ const GROUPS = {
   raft: { core: true, imports: ['base'], packages: ['@coaty/consensus.raft'] },
   cache: { core: true, imports: ['base'] },
   wire: { core: true, imports: ['base', 'tls'] },
-  ufs: { core: true, imports: ['base', 'wire'], ioOf: ['wire'] },
+  ufs: { core: true, imports: ['base', 'wire'] },
+  // All of it is io, except what describes the kinds of stores: see `STORE_KINDS`.
+  stores: {
+    imports: ['base', 'wire', 'ufs'],
+    packages: ['@aws-sdk/client-s3', '@azure/identity', 'google-auth-library', 'zod'],
+  },
   data: {
     core: true,
     imports: [
@@ -44,7 +49,7 @@ const GROUPS = {
       'ufs/wrap-stores.ts',
       'wire',
     ],
-    ioOf: ['wire'],
+    ioOf: ['base', 'wire'],
   },
   serve: {
     core: true,
@@ -142,7 +147,7 @@ const GROUPS = {
       'files/door.ts',
       'files/gatherer.ts',
       'serve/read-plan.ts',
-      'ufs/hub-path.ts',
+      'stores/hub/hub-path.ts',
       'ufs/under-store.ts',
       'ufs/browse.ts',
     ],
@@ -173,6 +178,7 @@ const GROUPS = {
     imports: [
       'base',
       'ufs',
+      'types:stores',
       'cluster',
       'member',
       'config',
@@ -180,7 +186,7 @@ const GROUPS = {
       'types:peer',
       'types:http',
     ],
-    ioOf: ['base', 'ufs'],
+    ioOf: ['base'],
   },
   doctor: {
     imports: [
@@ -203,6 +209,7 @@ const GROUPS = {
       'base',
       'cache',
       'ufs',
+      'stores/hub/hub-path.ts',
       'cluster',
       'job',
       'files',
@@ -216,6 +223,7 @@ const GROUPS = {
   },
   node: {
     imports: [
+      'stores',
       'mounts',
       'doctor',
       'services',
@@ -262,6 +270,12 @@ const GROUPS = {
   },
 };
 
+/**
+ * The files that describe the kinds of stores. Every group above `base` may import them, so they are
+ * pure, and reach the rest of their folder by dynamic import only.
+ */
+const STORE_KINDS = '^src/stores/(table|kind|[^/]+/kind)\\.ts$';
+
 /** Groups that may be reached by dynamic import only, and from where. */
 const DYNAMIC_ONLY = [
   { from: 'cli', to: 'node' },
@@ -277,4 +291,4 @@ const SINGLE_IMPORTER = [
 
 const CORE_GROUPS = Object.keys(GROUPS).filter((name) => GROUPS[name].core);
 
-module.exports = { GROUPS, DYNAMIC_ONLY, SINGLE_IMPORTER, CORE_GROUPS };
+module.exports = { GROUPS, DYNAMIC_ONLY, SINGLE_IMPORTER, CORE_GROUPS, STORE_KINDS };

@@ -2,7 +2,7 @@
 import type { ChildrenPage, ChildrenRequest, DirectoryService } from '../http/services.ts';
 import { compareUtf8 } from '../base/text/utf8-order.ts';
 import { browseMount, type NamesOfCaches } from '../ufs/browse.ts';
-import { isHubIndex } from '../ufs/hub-path.ts';
+import { isHubIndex } from '../stores/hub/hub-path.ts';
 import { isAtOrBelow } from '../ufs/path.ts';
 import type { UnderStores } from '../ufs/under-store.ts';
 

@@ -18,6 +18,6 @@ export const CI_ONLY = [
   'sim/raft/planted-bugs',
   'support-tests/*',
   'tooling/{bench,layers,lint,local-cluster,run-tests}',
-  'ufs/io/s3/storm',
-  'ufs/io/store-writers',
+  'stores/s3/storm',
+  'stores/store-writers',
 ];

@@ -54,5 +54,5 @@ export default {
   files: [`${FOLDER}/*.mjs`, ...unit.files, ...joined.map((path) => `!${builtOf(path)}`)],
   // The tests of a file take turns, so the first of many long ones ends late.
   timeout: '5m',
-  sortTestFiles: longestFirst(['on-virtual-time', 'ufs', 'cli', 'sim/', 'joined/']),
+  sortTestFiles: longestFirst(['on-virtual-time', 'stores', 'cli', 'sim/', 'joined/']),
 };

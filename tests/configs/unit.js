@@ -16,13 +16,13 @@ export default {
   // Twice the cores of a small machine: many files wait for deadlines most of the time.
   concurrency: 4,
   sortTestFiles: longestFirst([
-    'ufs/io/s3/read-faults',
+    'stores/s3/read-faults',
     'sim/',
     'cli/content',
     'cli/wait',
     'conformance/',
     'tooling/',
-    'ufs/io/',
+    'stores/',
     'serve/io/',
     'tls/',
   ]),

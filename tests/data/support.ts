@@ -8,7 +8,7 @@ import { MemorySegmentStore } from '../support/memory/memory-segment-store.ts';
 import type { SegmentKey } from '../../src/cache/segment-store.ts';
 import type { DataPlane, FillCommand, FillResult, FillSource } from '../../src/data/data-plane.ts';
 import { Checksummer } from '../../src/data/io/checksummer.ts';
-import { sumOf } from '../../src/data/io/extra-sum.ts';
+import { sumOf } from '../../src/base/io/running-sum.ts';
 import { SilentPeers } from '../../src/data/silent-peers.ts';
 import type { LoadRequest } from '../../src/data/segment-loader.ts';
 

@@ -1,7 +1,7 @@
 /** Directories with files, directories, odd names and links, drawn from a seed. Paths are latin1 strings. */
 import { lstat, mkdir, realpath, symlink, writeFile } from 'node:fs/promises';
 import { randomInt, type Random } from '../../src/base/random.ts';
-import { keyOfName, textOf } from '../../src/ufs/io/file/names.ts';
+import { keyOfName, textOf } from '../../src/stores/file/names.ts';
 
 const NAMES = [
   'a',

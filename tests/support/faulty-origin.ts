@@ -9,7 +9,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 import { SeededRandom, type Random } from '../../src/base/random.ts';
 import type { CombinableSum } from '../../src/base/checksums/crc-combine.ts';
-import { ExtraSum } from '../../src/data/io/extra-sum.ts';
+import { ExtraSum } from '../../src/base/io/running-sum.ts';
 import { ObjectSet, type VirtualObject } from '../../src/sample/object-set.ts';
 import { bytesOf, sha256Of } from './sample-objects.ts';
 import { errorReply, type ObjectChecksums, type SampleReply } from '../../src/sample/s3-answer.ts';

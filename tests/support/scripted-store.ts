@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { createServer, type IncomingHttpHeaders, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { S3UnderStore } from '../../src/ufs/io/s3/s3-under-store.ts';
+import { S3UnderStore } from '../../src/stores/s3/s3-under-store.ts';
 import { CANARY_KEY, CANARY_SECRET, PATIENT_LIMITS } from './s3-fixture.ts';
 import { ufsDependencies } from './ufs-dependencies.ts';
 

@@ -3,7 +3,7 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import test from 'ava';
 import { browseByList } from '../../src/ufs/browse.ts';
-import { FileUnderStore } from '../../src/ufs/io/file/file-under-store.ts';
+import { FileUnderStore } from '../../src/stores/file/file-under-store.ts';
 import { MemoryUnderStore } from '../support/memory/memory-under-store.ts';
 import { comparePaths } from '../../src/ufs/path.ts';
 import type { BrowsePage, BrowseRequest, UnderStore } from '../../src/ufs/under-store.ts';

@@ -19,7 +19,7 @@ import {
 import type { WriteTurns } from '../write-turns.ts';
 import type { PeerSegments } from '../peer-segments.ts';
 import { Checksummer } from './checksummer.ts';
-import { ExtraSum } from './extra-sum.ts';
+import { ExtraSum } from '../../base/io/running-sum.ts';
 
 const WRITE_BUFFER_BYTES = 1024 * 1024;
 

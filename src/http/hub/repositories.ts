@@ -6,7 +6,12 @@ import { createHash } from 'node:crypto';
 import { BoundedMap } from '../../base/bounded-map.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { readRange } from '../../files/door.ts';
-import { HUB_INDEX_FILE, type HubFile, type HubIndex, type HubKind } from '../../ufs/hub-path.ts';
+import {
+  HUB_INDEX_FILE,
+  type HubFile,
+  type HubIndex,
+  type HubKind,
+} from '../../stores/hub/hub-path.ts';
 import type { FileService } from '../services.ts';
 
 const INDEX_KEPT_MAX_COUNT = 32;

@@ -4,7 +4,7 @@
  * the hub's API as `huggingface_hub` reads it.
  */
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
-import type { HubFile, HubKind } from '../../ufs/hub-path.ts';
+import type { HubFile, HubKind } from '../../stores/hub/hub-path.ts';
 import { readBody } from '../body.ts';
 import type { HttpContext, HttpDeps } from '../context.ts';
 import { serveContent, threadOf } from '../doors/send.ts';

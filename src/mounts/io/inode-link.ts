@@ -1,7 +1,7 @@
 /** Carries the questions with which peers compare the inode numbers of a `file://` mount. */
 import type { PeerCalls } from '../../member/peer-calls.ts';
 import type { PeerNetwork } from '../../peer/peer-network.ts';
-import type { InodeQuestion, OtherHosts } from '../../ufs/io/dependencies.ts';
+import type { InodeQuestion, OtherHosts } from '../../stores/kit/dependencies.ts';
 
 interface Links {
   readonly network: Pick<PeerNetwork, 'links'>;

@@ -8,7 +8,7 @@ import type { ClusterState } from '../../cluster/cluster-state.ts';
 import type { Command } from '../../cluster/commands.ts';
 import { isActiveState } from '../../cluster/job-record.ts';
 import type { RingloadConfig } from '../../config/schema/schema.ts';
-import { sumOf } from '../../data/io/extra-sum.ts';
+import { sumOf } from '../../base/io/running-sum.ts';
 import { Coordinator } from '../../job/leader/coordinator.ts';
 import { Executor, type ExecutorLimits } from '../../job/owner/executor.ts';
 import type { FailureSink } from '../../job/leader/job-driver.ts';

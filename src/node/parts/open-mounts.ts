@@ -16,8 +16,8 @@ import type { MountHealth } from '../../mounts/mount-health.ts';
 import type { Closer } from '../closer.ts';
 import type { NodeOptions } from '../node-options.ts';
 import { systemClock, systemRandom } from '../system.ts';
-import type { UnderStoreDependencies } from '../../ufs/io/dependencies.ts';
-import { openUnderStore, tellNetwork } from '../../ufs/io/open-under-stores.ts';
+import type { UnderStoreDependencies } from '../../stores/kit/dependencies.ts';
+import { openUnderStore, tellNetwork } from '../../stores/open-stores.ts';
 import { meterStore } from '../../mounts/metered-stores.ts';
 
 interface MountParts extends Required<

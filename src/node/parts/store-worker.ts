@@ -17,7 +17,7 @@ import { AHEAD_WRITE_MAX_COUNT, WriteTurns } from '../../data/write-turns.ts';
 import { newRunningSum } from '../../s3/io/running-sums.ts';
 import { handleWrites } from '../../s3/io/thread-writes.ts';
 import { ObjectWrites } from '../../s3/writes/object-writes.ts';
-import { openUnderStore } from '../../ufs/io/open-under-stores.ts';
+import { openUnderStore } from '../../stores/open-stores.ts';
 import type { MountConfig } from '../../ufs/mounts.ts';
 import type { UnderStore, UnderStores } from '../../ufs/under-store.ts';
 import { LiveMounts } from '../../mounts/live-mounts.ts';

@@ -2,7 +2,7 @@ import test from 'ava';
 import { COMBINABLE_SUMS, carrySum, formatSum } from '../../../src/base/checksums/crc-combine.ts';
 import { Crc64Nvme } from '../../../src/base/checksums/crc64nvme.ts';
 import { randomInt, SeededRandom } from '../../../src/base/random.ts';
-import { ExtraSum } from '../../../src/data/io/extra-sum.ts';
+import { ExtraSum } from '../../../src/base/io/running-sum.ts';
 import { seedOf } from '../../support/seed.ts';
 
 const CHECK = Buffer.from('123456789');

@@ -1,7 +1,7 @@
 /** The compliance suite of under stores over an S3 server that none of us wrote. */
 import test from 'ava';
 import { bytesOf } from '../../support/sample-objects.ts';
-import { S3UnderStore } from '../../../src/ufs/io/s3/s3-under-store.ts';
+import { S3UnderStore } from '../../../src/stores/s3/s3-under-store.ts';
 import {
   testUnderStore,
   type UnderStoreFixture,

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { COMBINABLE_SUMS, type CombinableSum } from '../../../src/base/checksums/crc-combine.ts';
-import { ExtraSum } from '../../../src/data/io/extra-sum.ts';
+import { ExtraSum } from '../../../src/base/io/running-sum.ts';
 import { OriginCheck } from '../../../src/job/leader/origin-check.ts';
 
 const BYTES = Buffer.from(Array.from({ length: 250 }, (_unused, at) => at));

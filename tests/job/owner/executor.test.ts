@@ -4,7 +4,7 @@ import { RingloadError, type ErrorCode } from '../../../src/base/errors.ts';
 import { epoch, jobId, peerId, term } from '../../../src/base/ids.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
-import { sumOf } from '../../../src/data/io/extra-sum.ts';
+import { sumOf } from '../../../src/base/io/running-sum.ts';
 import { SegmentLoader } from '../../../src/data/segment-loader.ts';
 import { Executor, type ExecutorLimits } from '../../../src/job/owner/executor.ts';
 import {

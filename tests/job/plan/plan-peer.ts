@@ -7,7 +7,7 @@ import { openFileSegmentStore } from '../../../src/cache/io/open-file-segment-st
 import type { Disk } from '../../../src/cache/io/regions/disk.ts';
 import type { DataPlane, FillCommand, FillResult } from '../../../src/data/data-plane.ts';
 import { Checksummer } from '../../../src/data/io/checksummer.ts';
-import { sumOf } from '../../../src/data/io/extra-sum.ts';
+import { sumOf } from '../../../src/base/io/running-sum.ts';
 import { SegmentLoader } from '../../../src/data/segment-loader.ts';
 import { Executor, type ExecutorOptions } from '../../../src/job/owner/executor.ts';
 import { PlannedTasks } from '../../../src/job/owner/planned-tasks.ts';

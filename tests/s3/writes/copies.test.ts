@@ -4,7 +4,7 @@ import type { ServerResponse } from 'node:http';
 import { join } from 'node:path';
 import { S3, type CopyObjectCommandInput } from '@aws-sdk/client-s3';
 import test from 'ava';
-import { FileUnderStore } from '../../../src/ufs/io/file/file-under-store.ts';
+import { FileUnderStore } from '../../../src/stores/file/file-under-store.ts';
 import { MountTable } from '../../../src/ufs/mounts.ts';
 import { ODD_KEYS } from '../../support/odd-keys.ts';
 import { startScriptedStore, type StoreRequest } from '../../support/scripted-store.ts';

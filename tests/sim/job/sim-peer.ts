@@ -14,7 +14,7 @@ import type { Command } from '../../../src/cluster/commands.ts';
 import { isActiveState } from '../../../src/cluster/job-record.ts';
 import type { DataPlane, FillCommand, FillResult } from '../../../src/data/data-plane.ts';
 import { Checksummer } from '../../../src/data/io/checksummer.ts';
-import { sumOf } from '../../../src/data/io/extra-sum.ts';
+import { sumOf } from '../../../src/base/io/running-sum.ts';
 import { SegmentLoader } from '../../../src/data/segment-loader.ts';
 import { newMutes } from '../../data/support.ts';
 import { Coordinator } from '../../../src/job/leader/coordinator.ts';

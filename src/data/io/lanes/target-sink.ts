@@ -10,7 +10,7 @@ import type { CombinableSum } from '../../../base/checksums/crc-combine.ts';
 import { CHECKSUM_BLOCK_BYTES } from '../../../cache/segment-store.ts';
 import type { ObjectChecksum } from '../../../ufs/under-store.ts';
 import { TrailMemory } from '../../trail-memory.ts';
-import { ExtraSum } from '../extra-sum.ts';
+import { ExtraSum } from '../../../base/io/running-sum.ts';
 import { crc32cOf } from '../folding-memory.ts';
 import type { BatchReport, BlockRun, LaneTarget } from './lane-orders.ts';
 import { PAGE_BYTES, type PageBuffers } from './page-buffers.ts';

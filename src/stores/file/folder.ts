@@ -1,0 +1,312 @@
+/**
+ * The mounted directory: where its paths are in the file system, and which symbolic links are followed.
+ *
+ * A link is followed if its target lies inside the mounted directory. Its file keeps the path of the
+ * link. All other links are left out: those that lead outside the mount, to nothing, or back to a
+ * directory above them. The path of the mount itself may contain links to any place. A listing for a
+ * principal with paths also leaves out links that lead outside these paths.
+ *
+ * Locations are real paths: absolute, without links, as latin1 strings with one character for each byte.
+ */
+import type { BigIntStats } from 'node:fs';
+import {
+  constants,
+  lstat,
+  open,
+  opendir,
+  readlink,
+  realpath,
+  type FileHandle,
+} from 'node:fs/promises';
+import { posix } from 'node:path';
+import { RingloadError } from '../../base/errors.ts';
+import type { Scope } from '../../ufs/cancel.ts';
+import { isAtOrBelow, parsePath } from '../../ufs/path.ts';
+import { classed } from './versions.ts';
+import { keyOfName, latin1, nameOfKey, textOf } from './names.ts';
+
+/** A location, as the functions of `node:fs` take it. */
+export function bytesOf(location: string): Buffer {
+  return Buffer.from(location === '' ? '/' : location, 'latin1');
+}
+
+/** The names of unfinished files and uploads begin with this. They are neither listed nor read. */
+export const UNFINISHED_PREFIX = '.ringload-unfinished-';
+
+/** What a path leads to. */
+export interface Place {
+  readonly location: string;
+  /** Location of the mounted directory; empty for the root of the file system. */
+  readonly mount: string;
+}
+
+/** Where a symbolic link leads. */
+export type Target =
+  | { readonly kind: 'file' | 'directory'; readonly location: string; readonly stats: BigIntStats }
+  | { readonly kind: 'other' }
+  | { readonly kind: 'left-out'; readonly reason: string };
+
+export const LEADS_OUTSIDE = 'a symbolic link that leads outside the mount is not followed';
+export const LEADS_TO_OTHERS =
+  'a symbolic link that leads outside the paths of the principal is not followed';
+
+/** Links that are followed in one path, as in Linux. */
+const LINK_MAX_COUNT = 40;
+
+export class MountedFolder {
+  readonly #mountPath: string;
+
+  constructor(mountPath: string) {
+    this.#mountPath = mountPath;
+  }
+
+  /**
+   * Undefined if the path does not exist.
+   * @throws path_not_mounted; ufs_forbidden if a link leads outside the mount; as `findMount`
+   */
+  async find(path: string, scope: Scope): Promise<Place | undefined> {
+    const below = this.nameBelow(path);
+    const mount = await this.findMount(scope);
+    if (below === undefined) return undefined;
+    const location = await scope.race(resolved(mount + below)).catch(unlessMissing);
+    if (location === undefined) return undefined;
+    if (!isWithin(mount, location)) {
+      throw new RingloadError('ufs_forbidden', `cannot ${scope.action}: ${LEADS_OUTSIDE}`);
+    }
+    if (location.includes(`/${UNFINISHED_PREFIX}`, mount.length)) return undefined;
+    return { location, mount };
+  }
+
+  /** The path of a place inside the mount that has no links in it. */
+  pathOf({ location, mount }: Place): string {
+    return this.#mountPath + textOf(keyOfName(location.slice(mount.length)));
+  }
+
+  /** As `UnderStore.resolve`: the part of the path that exists is resolved, and the rest is kept. */
+  async resolve(path: string, scope: Scope, linkCount = 0): Promise<string> {
+    for (let end = path.length; end >= this.#mountPath.length;) {
+      const place = await this.find(path.slice(0, end), scope).catch(unlessUnreadable);
+      if (place) {
+        const rest = path.slice(end);
+        const next = linkCount < LINK_MAX_COUNT && (await this.#behindDeadLink(place, rest, scope));
+        return next ? this.resolve(next, scope, linkCount + 1) : this.pathOf(place) + rest;
+      }
+      end = path.lastIndexOf('/', end - 1);
+    }
+    return path;
+  }
+
+  /**
+   * Where `rest` leads from a directory if its first name is a link to nothing. Else a caller could tell
+   * whether the target exists. @throws ufs_forbidden if the link leads outside the mount
+   */
+  async #behindDeadLink(place: Place, rest: string, scope: Scope): Promise<string | undefined> {
+    const [first = ''] = /^\/[^/]+/.exec(rest) ?? [];
+    const name = nameOfKey(latin1(first));
+    if (!name) return undefined;
+    const reading = readlink(bytesOf(place.location + name), 'latin1').catch(() => undefined);
+    const text = await scope.race(reading);
+    if (text === undefined) return undefined;
+    const location = posix.resolve(place.location || '/', text);
+    if (isWithin(place.mount, location))
+      return this.pathOf({ ...place, location }) + rest.slice(first.length);
+    throw new RingloadError('ufs_forbidden', `cannot ${scope.action}: ${LEADS_OUTSIDE}`);
+  }
+
+  /**
+   * For a path that does not exist: whether the nearest directory above it has other entries. An empty
+   * directory, or a link to nothing, is what remains of a file system that is not mounted.
+   */
+  async lacks(path: string, scope: Scope): Promise<boolean> {
+    const mount = await this.findMount(scope);
+    const below = this.nameBelow(path);
+    if (below === undefined) return false;
+    let location = mount + below;
+    const exists = (): Promise<unknown> =>
+      scope.race(lstat(bytesOf(location))).catch(unlessMissing);
+    while (location !== mount && !(await exists())) {
+      location = location.slice(0, location.lastIndexOf('/'));
+    }
+    try {
+      return !(await scope.race(isEmpty(location)));
+    } catch (thrown) {
+      // A file has taken the place of a directory.
+      return (thrown as NodeJS.ErrnoException).code === 'ENOTDIR';
+    }
+  }
+
+  /**
+   * The name of a path relative to the mount: empty, or with a slash at its start. Undefined if no file
+   * can have this path. @throws path_not_mounted, invalid_argument
+   */
+  nameBelow(path: string): string | undefined {
+    parsePath(path);
+    if (!isAtOrBelow(this.#mountPath, path)) {
+      throw new RingloadError('path_not_mounted', `${path} lies outside ${this.#mountPath}`);
+    }
+    return nameOfKey(latin1(path.slice(this.#mountPath.length)));
+  }
+
+  /**
+   * Call it before "nothing is there" is reported. A file system that is not mounted leaves an empty
+   * directory behind, and only files in the caches tell that apart from a mount without files.
+   * @throws ufs_unavailable
+   */
+  async requireMounted(isCached: (path: string) => Promise<boolean>, scope: Scope): Promise<void> {
+    const mount = await this.findMount(scope);
+    if (!(await scope.race(isEmpty(mount)).catch(() => false))) return;
+    if (!(await scope.race(isCached(this.#mountPath)))) return;
+    throw new RingloadError(
+      'ufs_unavailable',
+      `cannot ${scope.action}: the directory of ${this.#mountPath} is empty although files of it are cached: mount its file system, or run ringload cache free if they were deleted`,
+    );
+  }
+
+  /** The location of the mounted directory. @throws ufs_unavailable if it does not exist */
+  async findMount(scope: Scope): Promise<string> {
+    const name = nameOfKey(latin1(`/${parsePath(this.#mountPath).key}`));
+    const location = name && (await scope.race(resolved(name)).catch(unlessMissing));
+    if (location !== undefined) return location === '/' ? '' : location;
+    const message = `cannot ${scope.action}: the directory of ${this.#mountPath} does not exist`;
+    throw new RingloadError('ufs_unavailable', message);
+  }
+
+  /**
+   * The locations of all directories from the mount down to the one at `path`.
+   * @throws ufs_forbidden if a link on the way leads back to one of them
+   */
+  async wayTo(path: string, { mount }: Place, scope: Scope): Promise<readonly string[]> {
+    const names = this.nameBelow(path) ?? '';
+    let location = mount;
+    const way = [location];
+    for (const name of names.split('/').slice(1)) {
+      const expected = `${location}/${name}`;
+      location = await scope.race(resolved(expected));
+      if (location !== expected && way.includes(location)) {
+        throw new RingloadError('ufs_forbidden', `cannot ${scope.action}: ${LEADS_BACK}`);
+      }
+      way.push(location);
+    }
+    return way;
+  }
+}
+
+const LEADS_BACK = 'a symbolic link that leads back to a directory above it is not followed';
+
+/**
+ * Where the link at `location` leads. `way` has the locations of the directories that were passed on
+ * the way to it. @throws the errors of realpath and lstat that are not about the link itself
+ */
+export async function targetOf(
+  location: string,
+  mount: string,
+  way: readonly string[],
+): Promise<Target> {
+  try {
+    const target = await resolved(location);
+    if (!isWithin(mount, target)) return { kind: 'left-out', reason: LEADS_OUTSIDE };
+    const stats = await lstat(bytesOf(target), { bigint: true });
+    if (stats.isFile()) return { kind: 'file', location: target, stats };
+    if (!stats.isDirectory()) return { kind: 'other' };
+    if (way.includes(target)) return { kind: 'left-out', reason: LEADS_BACK };
+    return { kind: 'directory', location: target, stats };
+  } catch (thrown) {
+    const { code } = thrown as NodeJS.ErrnoException;
+    if (code === 'ENOENT' || code === 'ENOTDIR') {
+      return { kind: 'left-out', reason: 'the target of this symbolic link does not exist' };
+    }
+    if (code === 'ELOOP') return { kind: 'left-out', reason: 'this symbolic link leads to itself' };
+    if (code === 'EACCES' || code === 'EPERM' || code === 'ENAMETOOLONG') {
+      return {
+        kind: 'left-out',
+        reason: `the target of this symbolic link is out of reach: ${code}`,
+      };
+    }
+    throw thrown;
+  }
+}
+
+/**
+ * Opens the file at a place for reading. On Linux, the location of the opened file is checked too:
+ * then no link that changes between the search and the opening leads outside the mount. Elsewhere only
+ * a change of the last component is noticed.
+ * @throws ufs_forbidden, ufs_not_found
+ */
+export async function openFile(
+  path: string,
+  { location, mount }: Place,
+  scope: Scope,
+): Promise<{ file: FileHandle; stats: BigIntStats; place: Place }> {
+  // Without NONBLOCK, opening a FIFO would wait for a writer.
+  const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
+  const file = await scope.race(open(bytesOf(location), flags), release);
+  try {
+    const facts = Promise.all([file.stat({ bigint: true }), locationOf(file)]);
+    const [stats, opened] = await scope.race(facts);
+    if (opened !== undefined && !isWithin(mount, opened)) {
+      throw new RingloadError('ufs_forbidden', `cannot ${scope.action}: ${LEADS_OUTSIDE}`);
+    }
+    // Linux marks the location of an open file that was deleted or replaced.
+    const isThere = opened === undefined || opened === `${location} (deleted)`;
+    if (stats.isFile())
+      return { file, stats, place: { location: isThere ? location : opened, mount } };
+    throw new RingloadError('ufs_not_found', `${path} is not a regular file`);
+  } catch (thrown) {
+    release(file);
+    throw thrown;
+  }
+}
+
+/** Closes a file without waiting: closing waits for pending reads, and a read may hang. */
+export function release(file: FileHandle): void {
+  file.close().catch(() => undefined);
+}
+
+/** The location of an opened file. Undefined where the system has no `/proc`. */
+function locationOf(file: FileHandle): Promise<string | undefined> {
+  return readlink(`/proc/self/fd/${file.fd}`, 'latin1').catch(unlessMissing);
+}
+
+/** The location that a path leads to; all links are followed. */
+export function resolved(location: string): Promise<string> {
+  return realpath(bytesOf(location), 'latin1');
+}
+
+async function isEmpty(location: string): Promise<boolean> {
+  const directory = await opendir(bytesOf(location), { bufferSize: 1 });
+  return (await directory.read().finally(() => directory.close())) === null;
+}
+
+function isWithin(mount: string, location: string): boolean {
+  return location === mount || location.startsWith(`${mount}/`);
+}
+
+/** For `catch`: undefined if nothing exists there. */
+export function unlessMissing(thrown: unknown): undefined {
+  if (classed(thrown, 'find it').code === 'ufs_not_found') return undefined;
+  throw thrown;
+}
+
+/** For `catch`: false if something exists there already. */
+export function unlessThere(thrown: unknown): false {
+  if ((thrown as NodeJS.ErrnoException).code === 'EEXIST') return false;
+  throw thrown;
+}
+
+/** Syncs a directory: only then are new and removed names in it durable. */
+export async function sync(directory: string): Promise<void> {
+  const handle = await open(bytesOf(directory), 'r');
+  try {
+    await handle.sync();
+  } finally {
+    await handle.close();
+  }
+}
+
+/** For `catch`: undefined if the system denies the access. */
+function unlessUnreadable(thrown: unknown): undefined {
+  if (!(thrown instanceof RingloadError) && classed(thrown, 'find it').code === 'ufs_forbidden') {
+    return undefined;
+  }
+  throw thrown;
+}

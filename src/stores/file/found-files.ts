@@ -1,0 +1,92 @@
+/** Turns what a walk finds into objects of a listing, or into the reason why they are not listed. */
+import { lstat } from 'node:fs/promises';
+import type { Clock } from '../../base/clock.ts';
+import { RingloadError } from '../../base/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import type { UfsObject, UnlistedPath } from '../../ufs/under-store.ts';
+import { bytesOf, targetOf, unlessMissing } from './folder.ts';
+import { describe } from './versions.ts';
+import { UNREADABLE, type Found } from './walk.ts';
+
+/** Most characters of a path in a message. */
+const SHOWN_MAX_LENGTH = 200;
+
+/** Undefined for directories, and if the file no longer exists. @throws the errors of lstat */
+export async function describeOne(
+  path: string,
+  found: Found,
+  { mount, pathAt }: { readonly mount: string; readonly pathAt: (location: string) => string },
+): Promise<UfsObject | UnlistedPath | undefined> {
+  switch (found.kind) {
+    case 'file':
+      try {
+        const stats = await lstat(bytesOf(found.location), { bigint: true });
+        return stats.isFile() ? describe(path, stats, pathAt(found.location)) : undefined;
+      } catch (thrown) {
+        const { code = '' } = thrown as NodeJS.ErrnoException;
+        if (UNREADABLE.has(code)) return unreadable(path, code);
+        unlessMissing(thrown);
+        return undefined;
+      }
+    case 'link': {
+      const target = await targetOf(found.location, mount, []);
+      if (target.kind === 'file') return describe(path, target.stats, pathAt(target.location));
+      return target.kind === 'left-out' ? leftOut(path, target.reason) : undefined;
+    }
+    case 'left-out':
+      return leftOut(path, found.reason);
+    case 'unreadable':
+      return unreadable(path, found.errno);
+    case 'directory':
+      return undefined;
+  }
+}
+
+export function leftOut(path: string, reason: string): UnlistedPath {
+  return { path, error: { code: 'ufs_forbidden', message: reason }, isExcluded: true };
+}
+
+function unreadable(path: string, errno: string): UnlistedPath {
+  const reason = errno === 'ENAMETOOLONG' ? 'its path is longer than the system allows' : errno;
+  return { path, error: { code: 'ufs_forbidden', message: `cannot read it: ${reason}` } };
+}
+
+/** For callers that need all files or an error. */
+export function failureOf({ path, error }: UnlistedPath): RingloadError {
+  const shown = path.length > SHOWN_MAX_LENGTH ? `${path.slice(0, SHOWN_MAX_LENGTH)}…` : path;
+  return new RingloadError(error.code, `cannot list ${shown}: ${error.message}`);
+}
+
+const FORGET_MS = 3_600_000;
+/** Most links named in an hour. */
+const NAMED_MAX_COUNT = 1_000;
+
+/** Writes to the log which symbolic links the listings of a mount leave out, each once an hour. */
+export class LeftOutLinks {
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  readonly #named = new Set<string>();
+  #sinceMs = 0;
+
+  constructor(clock: Clock, logger: Logger) {
+    this.#clock = clock;
+    this.#logger = logger;
+  }
+
+  add(path: string, reason: string): void {
+    const nowMs = this.#clock.nowMs();
+    if (this.#named.size === 0 || nowMs - this.#sinceMs > FORGET_MS) {
+      this.#named.clear();
+      this.#sinceMs = nowMs;
+    }
+    if (this.#named.has(path) || this.#named.size > NAMED_MAX_COUNT) return;
+    this.#named.add(path);
+    if (this.#named.size > NAMED_MAX_COUNT) {
+      this.#logger.warn('more symbolic links are left out; they are not named', {
+        named: NAMED_MAX_COUNT,
+      });
+      return;
+    }
+    this.#logger.warn('symbolic link left out', { path, reason });
+  }
+}

@@ -1,0 +1,359 @@
+/**
+ * Walks a directory tree in the order of the keys (UTF-8 bytes of the whole paths). Only the
+ * directories on the way to the current file are in memory.
+ *
+ * Keys are latin1 strings with one character for each byte of their UTF-8 form, so `<` compares bytes.
+ * A directory sorts as its name with a slash: then a depth-first walk returns whole paths in order
+ * (`a-b` < `a/b` < `ab`). At most `2 * chunkMaxCount` names of a directory are in memory; a larger
+ * directory is read again for each further chunk.
+ *
+ * The walk follows symbolic links as `folder.ts` says, and names those that it leaves out. It also
+ * names directories that cannot be read. Sockets, devices and pipes are no files and are skipped.
+ */
+import type { Dirent } from 'node:fs';
+import { lstat, opendir } from 'node:fs/promises';
+import { BoundedMap } from '../../base/bounded-map.ts';
+import type { Clock } from '../../base/clock.ts';
+import { bytesOf, LEADS_TO_OTHERS, targetOf, UNFINISHED_PREFIX, unlessMissing } from './folder.ts';
+import { keyOfName, nameOfKey } from './names.ts';
+
+/** Most names taken from one directory at a time. */
+const CHUNK_MAX_COUNT = 50_000;
+const READ_AHEAD_COUNT = 1_024;
+const LINK_CONCURRENCY = 16;
+/**
+ * A change within this time after another one may leave the mtime of a directory as it is, because
+ * some file systems count whole seconds.
+ */
+const MTIME_STEP_MS = 2_000;
+const NS_PER_MS = 1_000_000n;
+
+/** What a walk finds. `key` is relative to the top; the key of a directory ends with a slash. */
+export type Found =
+  | {
+      readonly kind: 'file' | 'link' | 'directory';
+      readonly key: string;
+      readonly location: string;
+    }
+  /** A symbolic link that is not followed. */
+  | { readonly kind: 'left-out'; readonly key: string; readonly reason: string }
+  /** A directory that cannot be read. */
+  | { readonly kind: 'unreadable'; readonly key: string; readonly errno: string };
+
+export interface WalkOptions {
+  /** Locations of the directories from the mount down to the top of the walk. */
+  readonly way: readonly string[];
+  /** Relative key; the walk returns only later ones. Default: from the start. */
+  readonly after?: string;
+  /** Returns each directory and does not enter it. */
+  readonly isFlat?: boolean;
+  /** Whether a link may lead to the directory at this location. Default: to any in the mount. */
+  readonly mayEnter?: ((location: string) => boolean) | undefined;
+  /** The wall clock. Given if {@link FileWalk.isCurrent} will be asked. */
+  readonly wallMs?: () => number;
+  readonly chunkMaxCount?: number;
+}
+
+interface Frame {
+  /** Key relative to the top of the walk, with a slash at its end. Empty for the top. */
+  readonly prefix: string;
+  readonly location: string;
+  /** The cursor relative to this directory: keys up to it are skipped. Empty: skip nothing. */
+  readonly skipTo: string;
+  chunk: Chunk;
+  next: number;
+}
+
+interface Chunk {
+  readonly names: readonly string[];
+  /** The symbolic links among the names: the location of a directory, or why a link is left out. */
+  readonly links: ReadonlyMap<string, Link>;
+  /** True if the directory has more names after the last of `names`. */
+  readonly isTruncated: boolean;
+  /** Mtime of the directory before it was read. Undefined if it does not tell of later changes. */
+  readonly mtimeNs?: bigint | undefined;
+}
+
+type Link = { readonly location: string } | { readonly reason: string } | 'file';
+
+/** Behind the key of a directory: sorts after all keys below it, because no UTF-8 has this byte. */
+export const PAST_ALL = '\xff';
+
+/** Errors of a directory that concern nothing beside it. */
+export const UNREADABLE = new Set(['ENAMETOOLONG', 'EACCES', 'EPERM', 'ELOOP']);
+const EMPTY: Chunk = { names: [], links: new Map(), isTruncated: false };
+
+export class FileWalk {
+  readonly #options: WalkOptions;
+  readonly #frames: Frame[] = [];
+  readonly #chunkMaxCount: number;
+  #pending: Omit<Frame, 'chunk' | 'next'> | undefined;
+  #returned: Found | undefined;
+
+  constructor(options: WalkOptions) {
+    const { way, after = '', chunkMaxCount = CHUNK_MAX_COUNT } = options;
+    this.#options = options;
+    this.#chunkMaxCount = chunkMaxCount;
+    this.#pending = { prefix: '', location: way.at(-1) ?? '', skipTo: after };
+  }
+
+  /**
+   * Up to `limit` finds; fewer only at the end of the walk, or once `signal` has aborted.
+   * @throws the errors of opendir for the top, and those that may pass
+   */
+  async take(limit: number, signal: AbortSignal): Promise<readonly Found[]> {
+    const found: Found[] = [];
+    while (found.length < limit && !signal.aborted) {
+      const one = this.#nextHere() ?? (await this.#nextElsewhere(signal));
+      if (!one) break;
+      found.push(one);
+    }
+    return found;
+  }
+
+  /** Takes back the last find: the next `take` begins with it. */
+  giveBack(found: Found): void {
+    this.#returned = found;
+  }
+
+  /** Whether the directories that the walk is in are as they were when they were read. */
+  async isCurrent(): Promise<boolean> {
+    const same = this.#frames.map(async ({ location, chunk: { mtimeNs } }) => {
+      return mtimeNs !== undefined && (await mtimeOf(location)) === mtimeNs;
+    });
+    return (await Promise.all(same)).every(Boolean);
+  }
+
+  /** The next file of the current chunk. Undefined if something has to be read first. */
+  #nextHere(): Found | undefined {
+    const returned = this.#returned;
+    if (returned) {
+      this.#returned = undefined;
+      return returned;
+    }
+    const frame = this.#pending ? undefined : this.#frames.at(-1);
+    const name = frame?.chunk.names[frame.next];
+    if (!frame || name === undefined) return undefined;
+    const isDirectory = name.endsWith('/');
+    if (isDirectory && !this.#options.isFlat) return undefined;
+    frame.next++;
+    const key = frame.prefix + name;
+    const link = frame.chunk.links.get(name);
+    if (typeof link === 'object' && 'reason' in link) {
+      return { kind: 'left-out', key, reason: link.reason };
+    }
+    const kind = isDirectory ? 'directory' : link ? 'link' : 'file';
+    return { kind, key, location: locationOf(frame.location, name) };
+  }
+
+  /** Enters and leaves directories until there is a next file. */
+  async #nextElsewhere(signal: AbortSignal): Promise<Found | undefined> {
+    while (!signal.aborted) {
+      const frame = this.#frames.at(-1);
+      const name = frame?.chunk.names[frame.next];
+      if (this.#pending) {
+        const unreadable = await this.#enter(this.#pending);
+        if (unreadable) return unreadable;
+      } else if (!frame) return undefined;
+      else if (name === undefined) await this.#refillOrLeave(frame);
+      else {
+        frame.next++;
+        const { links } = frame.chunk;
+        const link = links.size > 0 ? links.get(name) : undefined;
+        const target = typeof link === 'object' && 'location' in link ? link.location : undefined;
+        this.#pending = {
+          prefix: frame.prefix + name,
+          location: target ?? locationOf(frame.location, name.slice(0, -1)),
+          skipTo: frame.skipTo.startsWith(name) ? frame.skipTo.slice(name.length) : '',
+        };
+      }
+      const next = this.#nextHere();
+      if (next) return next;
+    }
+    return undefined;
+  }
+
+  async #enter(place: Omit<Frame, 'chunk' | 'next'>): Promise<Found | undefined> {
+    const { skipTo, prefix } = place;
+    if (skipTo === PAST_ALL) {
+      this.#pending = undefined;
+      return undefined;
+    }
+    const isFlat = this.#options.isFlat === true;
+    const isWanted = (name: string): boolean =>
+      name > skipTo ||
+      (name.endsWith('/') && skipTo.startsWith(name) && !(isFlat && name === skipTo));
+    let chunk = EMPTY;
+    let unreadable: Found | undefined;
+    try {
+      chunk = await this.#read(place.location, isWanted);
+    } catch (thrown) {
+      const { code = '' } = thrown as NodeJS.ErrnoException;
+      if (prefix === '') throw thrown;
+      if (UNREADABLE.has(code)) unreadable = { kind: 'unreadable', key: prefix, errno: code };
+      // Otherwise the directory was removed or replaced after its parent was read: it has no files.
+      else if (code !== 'ENOENT' && code !== 'ENOTDIR') throw thrown;
+    }
+    this.#pending = undefined;
+    this.#frames.push({ ...place, chunk, next: 0 });
+    return unreadable;
+  }
+
+  async #refillOrLeave(frame: Frame): Promise<void> {
+    const last = frame.chunk.names.at(-1);
+    if (!frame.chunk.isTruncated || last === undefined) {
+      this.#frames.pop();
+      return;
+    }
+    frame.chunk = await this.#read(frame.location, (name) => name > last);
+    frame.next = 0;
+  }
+
+  /** The first names of a directory that `isWanted` accepts, in order. */
+  async #read(location: string, isWanted: (name: string) => boolean): Promise<Chunk> {
+    const mtimeNs = await this.#settledMtimeOf(location);
+    const links = new Map<string, Link>();
+    let names: string[] = [];
+    let unresolved: string[] = [];
+    let isTruncated = false;
+    let bound: string | undefined;
+    const add = (name: string): boolean => {
+      if (!isWanted(name) || (bound !== undefined && name > bound)) return false;
+      names.push(name);
+      return true;
+    };
+    const cut = (): void => {
+      if (names.length < 2 * this.#chunkMaxCount) return;
+      names = names.sort(byteOrder).slice(0, this.#chunkMaxCount);
+      bound = names.at(-1);
+      isTruncated = true;
+      for (const name of links.keys()) if (bound !== undefined && name > bound) links.delete(name);
+    };
+    const resolve = async (): Promise<void> => {
+      for (const [name, link] of await this.#resolve(location, unresolved)) {
+        if (add(name)) links.set(name, link);
+      }
+      unresolved = [];
+      cut();
+    };
+    for await (const entry of await openDirectory(location)) {
+      if (entry.name.startsWith(UNFINISHED_PREFIX)) continue;
+      const name = keyOfName(entry.name);
+      if (entry.isFile()) add(name);
+      else if (entry.isDirectory()) add(`${name}/`);
+      else if (entry.isSymbolicLink() && (isWanted(name) || isWanted(`${name}/`))) {
+        unresolved.push(name);
+        if (unresolved.length === READ_AHEAD_COUNT) await resolve();
+      }
+      cut();
+    }
+    if (unresolved.length > 0) await resolve();
+    names.sort(byteOrder);
+    if (names.length > this.#chunkMaxCount) isTruncated = true;
+    return { names: names.slice(0, this.#chunkMaxCount), links, isTruncated, mtimeNs };
+  }
+
+  /** Undefined if a later change could leave the mtime as it is, or if the walk is not watched. */
+  async #settledMtimeOf(location: string): Promise<bigint | undefined> {
+    const { wallMs } = this.#options;
+    if (!wallMs) return undefined;
+    const mtimeNs = await mtimeOf(location);
+    const isSettled = mtimeNs !== undefined && mtimeNs / NS_PER_MS < wallMs() - MTIME_STEP_MS;
+    return isSettled ? mtimeNs : undefined;
+  }
+
+  /** Where the links of a directory lead. The name of a link to a directory gets a slash. */
+  async #resolve(
+    directory: string,
+    names: readonly string[],
+  ): Promise<readonly (readonly [name: string, link: Link])[]> {
+    const { way, mayEnter } = this.#options;
+    const mount = way[0] ?? '';
+    const passed = [...way, ...this.#frames.map(({ location }) => location), directory];
+    const resolved: (readonly [string, Link])[] = [];
+    for (let start = 0; start < names.length; start += LINK_CONCURRENCY) {
+      const group = names.slice(start, start + LINK_CONCURRENCY);
+      const targets = group.map((name) => targetOf(locationOf(directory, name), mount, passed));
+      for (const [index, target] of (await Promise.all(targets)).entries()) {
+        const name = group[index] ?? '';
+        if (target.kind === 'file') resolved.push([name, 'file']);
+        else if (target.kind === 'directory' && mayEnter?.(target.location) === false)
+          resolved.push([name, { reason: LEADS_TO_OTHERS }]);
+        else if (target.kind === 'directory')
+          resolved.push([`${name}/`, { location: target.location }]);
+        else if (target.kind === 'left-out') resolved.push([name, target]);
+      }
+    }
+    return resolved;
+  }
+}
+
+/** Where the entry of a directory with this key is. */
+function locationOf(directory: string, key: string): string {
+  return `${directory}/${nameOfKey(key) ?? key}`;
+}
+
+async function openDirectory(location: string): Promise<AsyncIterable<Dirent>> {
+  // opendir accepts a Buffer as path, but its type declaration does not say so.
+  const path = bytesOf(location) as unknown as string;
+  return await opendir(path, { encoding: 'latin1', bufferSize: READ_AHEAD_COUNT });
+}
+
+async function mtimeOf(location: string): Promise<bigint | undefined> {
+  const stats = await lstat(bytesOf(location), { bigint: true }).catch(unlessMissing);
+  return stats?.mtimeNs;
+}
+
+function byteOrder(left: string, right: string): number {
+  if (left === right) return 0;
+  return left < right ? -1 : 1;
+}
+
+/** Most walks kept. The one that has waited longest goes first. */
+const WALK_MAX_COUNT = 8;
+const KEEP_MS = 120_000;
+
+/**
+ * Directory walks that are kept between the pages of a listing, so that the next page need not read the
+ * directories again. A walk is taken once: a second request for the same page needs a new walk.
+ */
+export class KeptWalks {
+  readonly #clock: Clock;
+  readonly #walks = new BoundedMap<string, { readonly walk: FileWalk; readonly sinceMs: number }>(
+    WALK_MAX_COUNT,
+  );
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Takes the walk that goes on after `cursor`. */
+  take(listing: string, cursor: string): FileWalk | undefined {
+    const key = keyOf(listing, cursor);
+    this.#dropOld();
+    const kept = this.#walks.get(key);
+    this.#walks.delete(key);
+    return kept?.walk;
+  }
+
+  keep(listing: string, cursor: string, walk: FileWalk): void {
+    this.#walks.set(keyOf(listing, cursor), { walk, sinceMs: this.#clock.nowMs() });
+    this.#dropOld();
+  }
+
+  clear(): void {
+    this.#walks.clear();
+  }
+
+  #dropOld(): void {
+    const oldestMs = this.#clock.nowMs() - KEEP_MS;
+    for (const [key, { sinceMs }] of this.#walks) {
+      if (sinceMs >= oldestMs) break;
+      this.#walks.delete(key);
+    }
+  }
+}
+
+function keyOf(listing: string, cursor: string): string {
+  return `${listing}\0${cursor}`;
+}

@@ -1,0 +1,264 @@
+/**
+ * Writes into a mounted directory. A new file gets a hidden name in its target directory first, and
+ * its real name only after all of it is synced to the disk.
+ *
+ * Missing directories are created and never removed. Content type, user metadata and other attributes
+ * are not stored, because a file system has no place for them. If a crash interrupts a write, the
+ * unfinished file stays under its hidden name.
+ */
+import { createHash } from 'node:crypto';
+import type { BigIntStats } from 'node:fs';
+import { link, lstat, mkdir, open, rename, unlink, type FileHandle } from 'node:fs/promises';
+import type { Clock } from '../../base/clock.ts';
+import { RingloadError } from '../../base/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import { randomInt, type Random } from '../../base/random.ts';
+import { throwIfCancelled, type Scope } from '../../ufs/cancel.ts';
+import type { UfsLimits } from '../../ufs/mounts.ts';
+import type { PutRequest, StoreWriter, WriteAnswer, WriteField } from '../../ufs/store-writer.ts';
+import { classed, describe, type FileVersions } from './versions.ts';
+import {
+  bytesOf,
+  resolved,
+  sync,
+  targetOf,
+  UNFINISHED_PREFIX,
+  unlessMissing,
+  unlessThere,
+  type MountedFolder,
+} from './folder.ts';
+import { keyOfName, textOf } from './names.ts';
+import { openScope } from '../kit/dependencies.ts';
+import { FileUploads } from './uploads.ts';
+
+export interface FileWriterParts {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly limits: UfsLimits;
+  readonly versions: FileVersions;
+  readonly closing: AbortSignal;
+}
+
+/** The directory and the name of a file, as latin1 strings with one character for each byte. */
+interface Target {
+  readonly directory: string;
+  readonly name: string;
+}
+
+/** Errors that mean: something else already has the name, or no file can have it. */
+const IN_THE_WAY = new Set(['ENOTDIR', 'EEXIST', 'EISDIR', 'ENOTEMPTY', 'ENAMETOOLONG']);
+
+export class FileWriter implements StoreWriter {
+  readonly uploads: FileUploads;
+  readonly #folder: MountedFolder;
+  readonly #parts: FileWriterParts;
+
+  constructor(folder: MountedFolder, parts: FileWriterParts) {
+    this.#folder = folder;
+    this.#parts = parts;
+    this.uploads = new FileUploads({
+      ...parts,
+      folder,
+      timeoutMs: parts.limits.listTimeoutMs,
+      run: (action, signal, work) => this.#run(action, signal, work),
+      check: (path, scope) => this.#find(path, scope),
+      fill: (location, request, scope) => this.#fill(location, request, scope),
+      put: (request, scope, onBegin) => this.#put(request, scope, onBegin),
+    });
+  }
+
+  put(request: PutRequest, signal: AbortSignal): Promise<WriteAnswer> {
+    return this.#run(`write ${request.path}`, signal, (scope) => this.#put(request, scope));
+  }
+
+  delete(path: string, signal: AbortSignal): Promise<WriteAnswer> {
+    return this.#run(`delete ${path}`, signal, async (scope) => {
+      const place = await this.#find(path, scope);
+      if (!place) return { fields: [] };
+      await scope.race(unlink(bytesOf(`${place.directory}/${place.name}`))).catch(unlessMissing);
+      await sync(place.directory);
+      return { fields: [] };
+    });
+  }
+
+  async #put(
+    request: PutRequest,
+    scope: Scope,
+    onBegin?: (location: string) => Promise<void>,
+  ): Promise<WriteAnswer> {
+    const { path, fields } = request;
+    const isNew = isForNew(fields);
+    const place = await this.#placeFor(path, scope);
+    const unfinished = `${place.directory}/${UNFINISHED_PREFIX}${this.#newName()}`;
+    await onBegin?.(unfinished);
+    try {
+      const written = describe(path, await this.#fill(unfinished, request, scope), path);
+      await this.#putInPlace(unfinished, place, isNew);
+      const [{ version } = written] = await this.#parts.versions.agreed([written]);
+      return { fields: [['etag', `"${version}"`]], mtimeMs: written.mtimeMs };
+    } finally {
+      await unlink(bytesOf(unfinished)).catch(() => undefined);
+    }
+  }
+
+  async #run<T>(
+    action: string,
+    signal: AbortSignal,
+    work: (scope: Scope) => Promise<T>,
+  ): Promise<T> {
+    const scope = openScope(action, signal, this.#parts.closing);
+    try {
+      return await work(scope);
+    } catch (thrown) {
+      const code = (thrown as NodeJS.ErrnoException).code ?? '';
+      throw IN_THE_WAY.has(code) ? refused(`cannot ${action}: ${code}`) : classed(thrown, action);
+    } finally {
+      scope.release();
+    }
+  }
+
+  /** Writes the body to the unfinished file and syncs it. */
+  async #fill(unfinished: string, request: PutRequest, scope: Scope): Promise<BigIntStats> {
+    const { clock, limits } = this.#parts;
+    const { body, fields } = request;
+    const md5 = fields.find(([name]) => name === 'content-md5')?.[1];
+    const hash = md5 === undefined ? undefined : createHash('md5');
+    const file = await scope.race(open(bytesOf(unfinished), 'wx'), (late) => void late.close());
+    try {
+      for await (const piece of body instanceof Uint8Array ? [body] : body) {
+        throwIfCancelled(scope.signal);
+        const lift = scope.limit(clock, limits.requestTimeoutMs);
+        hash?.update(piece);
+        await scope.race(writeAll(file, piece));
+        lift();
+      }
+      if (hash && hash.digest('base64') !== md5) throw otherDigest();
+      scope.limit(clock, limits.listTimeoutMs);
+      await scope.race(file.sync());
+      return await file.stat({ bigint: true });
+    } finally {
+      await file.close();
+    }
+  }
+
+  async #putInPlace(unfinished: string, place: Target, isNew: boolean): Promise<void> {
+    const target = bytesOf(`${place.directory}/${place.name}`);
+    const written = bytesOf(unfinished);
+    if (isNew) {
+      await link(written, target).catch((thrown: unknown) => {
+        if ((thrown as NodeJS.ErrnoException).code === 'EEXIST') throw exists();
+        throw thrown;
+      });
+    } else {
+      await rename(written, target);
+    }
+    await sync(place.directory);
+  }
+
+  /** Creates missing directories one by one, so that none is created through a symbolic link. */
+  async #placeFor(path: string, scope: Scope): Promise<Target> {
+    const { mount, directory, name } = await this.#locate(path, scope);
+    let reached = mount;
+    for (const part of directory.slice(mount.length).split('/').slice(1)) {
+      const above = reached;
+      reached = `${above}/${part}`;
+      const isMade = await scope.race(mkdir(bytesOf(reached))).then(() => true, unlessThere);
+      if (isMade) await sync(above);
+      else await this.#refuseOthers(path, reached, scope);
+    }
+    return { directory, name };
+  }
+
+  /** Undefined if the file does not exist. A link to a file is a file: the link itself is deleted. */
+  async #find(path: string, scope: Scope): Promise<Target | undefined> {
+    const { mount, directory, name } = await this.#locate(path, scope);
+    const found = await scope.race(resolved(directory)).catch(unlessMissing);
+    if (found === undefined) {
+      // The response must not reveal which directories exist behind a link.
+      const parent = path.slice(0, path.lastIndexOf('/'));
+      if ((await this.#folder.resolve(parent, scope)) === parent) return undefined;
+    }
+    if (found !== (directory === '' ? '/' : directory)) throw throughLink(path);
+    const location = `${directory}/${name}`;
+    const stats = await scope.race(lstat(bytesOf(location))).catch(unlessMissing);
+    const isLink = stats?.isSymbolicLink() === true;
+    const kind = isLink ? (await scope.race(targetOf(location, mount, []))).kind : undefined;
+    return stats?.isFile() === true || kind === 'file' ? { directory, name } : undefined;
+  }
+
+  /** Resolves symbolic links in the mount's own path. @throws path_not_mounted, invalid_argument */
+  async #locate(path: string, scope: Scope): Promise<Target & { readonly mount: string }> {
+    const below = this.#folder.nameBelow(path);
+    if (below === undefined) {
+      throw refused(
+        `cannot write ${path}: no file can have this name, because ‛ spells valid UTF-8`,
+      );
+    }
+    if (below === '') {
+      throw new RingloadError('path_not_mounted', `${path} is the mounted directory itself`);
+    }
+    const slash = below.lastIndexOf('/');
+    const name = below.slice(slash + 1);
+    if (below.includes(`/${UNFINISHED_PREFIX}`)) {
+      throw refused(`cannot write ${path}: the prefix ${UNFINISHED_PREFIX} is reserved`);
+    }
+    const mount = await this.#folder.findMount(scope);
+    return { mount, directory: mount + below.slice(0, slash), name };
+  }
+
+  async #refuseOthers(path: string, directory: string, scope: Scope): Promise<void> {
+    const stats = await scope.race(lstat(bytesOf(directory)));
+    if (stats.isDirectory()) return;
+    if (stats.isSymbolicLink()) throw throughLink(path);
+    throw refused(`cannot write ${path}: ${textOf(keyOfName(directory))} is not a directory`);
+  }
+
+  #newName(): string {
+    const { random } = this.#parts;
+    return Array.from({ length: 4 }, () => randomInt(random, 2 ** 24).toString(36)).join('');
+  }
+}
+
+/** Whether the write must fail if the file exists. @throws for conditions that are not supported */
+function isForNew(fields: readonly WriteField[]): boolean {
+  const asked = fields.filter(([name]) => name === 'if-match' || name === 'if-none-match');
+  const [first] = asked;
+  if (!first) return false;
+  if (asked.length === 1 && first[0] === 'if-none-match' && first[1] === '*') return true;
+  throw new RingloadError(
+    'method_not_allowed',
+    'a file system supports no condition except If-None-Match: *',
+    {
+      details: { s3Code: 'NotImplemented', status: 501 },
+    },
+  );
+}
+
+function exists(): RingloadError {
+  return new RingloadError('ufs_changed', 'the file exists already', {
+    details: { s3Code: 'PreconditionFailed', status: 412 },
+  });
+}
+
+function otherDigest(): RingloadError {
+  return new RingloadError('ufs_corrupt', 'the Content-MD5 does not match the received bytes', {
+    details: { s3Code: 'BadDigest', status: 400 },
+  });
+}
+
+async function writeAll(file: FileHandle, bytes: Uint8Array): Promise<void> {
+  for (let done = 0; done < bytes.length;) {
+    done += (await file.write(bytes, done, bytes.length - done)).bytesWritten;
+  }
+}
+
+function refused(message: string): RingloadError {
+  return new RingloadError('invalid_argument', message, { details: { status: 400 } });
+}
+
+function throughLink(path: string): RingloadError {
+  return new RingloadError('ufs_forbidden', `${path} is reached through a symbolic link`, {
+    details: { status: 403 },
+  });
+}

@@ -1,0 +1,216 @@
+/**
+ * Converts the errors of requests to a store to the error codes of Ringload.
+ *
+ * The error objects of an SDK are not passed on, because they contain the request with its signature and
+ * arbitrary text from the server. A message contains only the path, the error code of the store, the
+ * HTTP status and the request id. Each of these from the server is checked to be a short word without
+ * blanks.
+ */
+import { isOutOfDescriptors } from '../../base/descriptors.ts';
+import { RingloadError, type ErrorCode } from '../../base/errors.ts';
+import type { Failure } from '../../ufs/retry.ts';
+import { AUTHORITY_VARIABLES } from '../../wire/io/authorities.ts';
+import { ProxyRefusal } from '../../wire/io/tunnel.ts';
+
+type Again = Failure['again'];
+
+export interface Verdict {
+  readonly code: ErrorCode;
+  readonly again: Again;
+  readonly hint?: string;
+  /** True if the whole bucket is missing, so that no other key of the bucket can be found either. */
+  readonly isBucketGone?: true;
+  /** True if the mount has to be changed first: later attempts, also of a job, cannot help. */
+  readonly isFinal?: true;
+}
+
+/** What the answers of one kind of store mean. */
+export interface StoreDialect {
+  /** By the error code of the store. Answers without one are judged by their status. */
+  readonly byCode: Readonly<Record<string, Verdict>>;
+  readonly byStatus: Readonly<Record<number, Verdict>>;
+}
+
+/** The port of an endpoint speaks another scheme. Its message says which one. */
+export class WrongScheme extends Error {
+  readonly code = 'EPROTO';
+}
+
+export const CREDENTIALS: Verdict = { code: 'ufs_credentials', again: 'never' };
+export const UNAVAILABLE: Verdict = { code: 'ufs_unavailable', again: 'soon' };
+export const THROTTLED: Verdict = { code: 'ufs_throttled', again: 'later' };
+const NO_DESCRIPTORS: Verdict = {
+  code: 'overloaded',
+  again: 'later',
+  hint: 'this peer has reached its limit of open files',
+};
+export const FORBIDDEN: Verdict = { code: 'ufs_forbidden', again: 'never' };
+export const NOT_FOUND: Verdict = { code: 'ufs_not_found', again: 'never' };
+const BAD_RESPONSE: Verdict = { code: 'ufs_bad_response', again: 'soon' };
+const REDIRECTED: Verdict = {
+  code: 'ufs_bad_response',
+  again: 'never',
+  hint: 'redirects are not followed',
+  isFinal: true,
+};
+const NO_TLS: Verdict = { code: 'ufs_unavailable', again: 'never', isFinal: true };
+const PROXY_LOGIN: Verdict = {
+  code: 'ufs_unavailable',
+  again: 'never',
+  hint: 'the proxy asks for credentials: write them into the URL in HTTP_PROXY',
+  isFinal: true,
+};
+
+const CERTIFICATE_CODE = /^(CERT_|ERR_TLS_CERT_|UNABLE_TO_|SELF_SIGNED_|DEPTH_ZERO_)/;
+/** The bytes were damaged on the way. Other errors of TLS mean that both sides cannot agree. */
+const DAMAGED_RECORD = /^ERR_SSL_.*(?:BAD_RECORD_MAC|DECRYPTION_FAILED)/;
+const PLAIN_PORT = /WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG|UNKNOWN_PROTOCOL/;
+const TOKEN = /^[A-Za-z0-9._:/+=-]{1,128}$/;
+
+/** An answer that is no success, in the form of the errors of the AWS SDK. */
+export interface ServiceError {
+  readonly name?: unknown;
+  /** The error code of the store. Default `name`. */
+  readonly Code?: unknown;
+  readonly $fault?: unknown;
+  readonly $response?: { readonly headers?: Readonly<Record<string, string | undefined>> };
+  readonly $metadata?: { readonly httpStatusCode?: unknown; readonly requestId?: unknown };
+}
+
+interface ForeignError extends ServiceError {
+  readonly code?: unknown;
+  /** Set if a DNS look-up failed. */
+  readonly syscall?: unknown;
+  readonly hostname?: unknown;
+  /** The name of the proxy, if the request was sent to one. */
+  readonly proxy?: unknown;
+}
+
+/**
+ * Classifies an error that a request or the stream of its body threw.
+ * @param action names the call in the message, for example `read s3://bucket/key`.
+ */
+export function classifyFailure(thrown: unknown, action: string, dialect: StoreDialect): Failure {
+  if (thrown instanceof RingloadError) return { error: thrown, again: againOf(thrown) };
+  const foreign = (typeof thrown === 'object' && thrown !== null ? thrown : {}) as ForeignError;
+  const status = foreign.$metadata?.httpStatusCode;
+  if (foreign.$fault !== undefined && typeof status === 'number') {
+    return serviceFailure(foreign, status, action, dialect);
+  }
+  const name = tokenOf(foreign.name) ?? 'Error';
+  const code = tokenOf(foreign.code) ?? name;
+  const verdict = explained(thrown) ?? {
+    ...proxyHint(foreign),
+    ...transportVerdict(name, code),
+    ...lookupHint(foreign),
+  };
+  const hint = verdict.hint === undefined ? '' : `; ${verdict.hint}`;
+  const message = `cannot ${action}: ${code}${hint}`;
+  const details = { cause: code, ...(verdict.isFinal && { final: true }) };
+  const error = new RingloadError(verdict.code, message, { details });
+  return { error, again: verdict.again };
+}
+
+function serviceFailure(
+  foreign: ServiceError,
+  status: number,
+  action: string,
+  { byCode, byStatus }: StoreDialect,
+): Failure {
+  const s3Code = tokenOf(foreign.Code) ?? tokenOf(foreign.name) ?? 'Unknown';
+  const requestId = tokenOf(foreign.$metadata?.requestId);
+  const verdict = (Object.hasOwn(byCode, s3Code) && byCode[s3Code]) || {
+    ...(byStatus[status] ?? verdictOn(status)),
+    ...redirectHint(foreign, status),
+  };
+  const shownId = requestId === undefined ? '' : `, request ${requestId}`;
+  const hint = verdict.hint === undefined ? '' : `; ${verdict.hint}`;
+  const details = {
+    status,
+    s3Code,
+    ...(requestId !== undefined && { requestId }),
+    ...(verdict.isBucketGone && { bucket: true }),
+    ...(verdict.isFinal && { final: true }),
+  };
+  const error = new RingloadError(
+    verdict.code,
+    `cannot ${action}: ${s3Code} (HTTP ${status}${shownId})${hint}`,
+    { details },
+  );
+  return { error, again: verdict.again };
+}
+
+/** Names the server that a redirect leads to. The rest of its URL may contain a signature. */
+function redirectHint({ $response }: ServiceError, status: number): { readonly hint?: string } {
+  const location = $response?.headers?.['location'] ?? '';
+  if (status < 300 || status >= 400 || !URL.canParse(location)) return {};
+  const origin = tokenOf(new URL(location).origin);
+  return origin === undefined ? {} : { hint: `${REDIRECTED.hint}: this one leads to ${origin}` };
+}
+
+function verdictOn(status: number): Verdict {
+  if (status === 404) return NOT_FOUND;
+  if (status === 401) return CREDENTIALS;
+  if (status === 407) return PROXY_LOGIN;
+  if (status === 412) return { code: 'ufs_changed', again: 'never' };
+  if (status === 416) return { code: 'ufs_changed', again: 'never' };
+  if (status === 429 || status === 503) return THROTTLED;
+  if (status >= 300 && status < 400) return REDIRECTED;
+  if (status === 408 || status === 409 || status >= 500) return UNAVAILABLE;
+  return status >= 400 ? FORBIDDEN : BAD_RESPONSE;
+}
+
+/** The verdict on errors that say what to do. */
+function explained(thrown: unknown): Verdict | undefined {
+  if (thrown instanceof WrongScheme) return { ...NO_TLS, hint: thrown.message };
+  if (!(thrown instanceof ProxyRefusal)) return undefined;
+  // With 5xx the proxy says that it cannot reach the store at the moment.
+  if (thrown.status >= 500) return { ...UNAVAILABLE, hint: thrown.message };
+  return { ...UNAVAILABLE, again: 'never', isFinal: true, hint: thrown.message };
+}
+
+/** Names the proxy that a failed request was sent to. */
+function proxyHint({ proxy }: ForeignError): { readonly hint?: string } {
+  return typeof proxy === 'string' ? { hint: `through the proxy ${proxy}` } : {};
+}
+
+function transportVerdict(name: string, code: string): Verdict {
+  if (name === 'CredentialsProviderError' || name === 'TokenProviderError') {
+    return { ...CREDENTIALS, hint: 'no credentials could be loaded' };
+  }
+  if (isOutOfDescriptors(code)) return NO_DESCRIPTORS;
+  if (CERTIFICATE_CODE.test(code)) {
+    const hint = `the server certificate is not accepted: ${AUTHORITY_VARIABLES.join(' and ')} may name files with further authorities`;
+    return { ...UNAVAILABLE, again: 'never', hint };
+  }
+  if (PLAIN_PORT.test(code)) return { ...NO_TLS, hint: 'the port does not speak TLS' };
+  if (/^ERR_(?:SSL|TLS)_/.test(code) && !DAMAGED_RECORD.test(code)) {
+    return { ...UNAVAILABLE, again: 'never', hint: 'the TLS handshake failed' };
+  }
+  // HPE_ codes come from the HTTP parser. Errors of the XML parser and of the SDK's decoding match no
+  // other case, so they become BAD_RESPONSE at the end.
+  if (code.startsWith('HPE_')) return BAD_RESPONSE;
+  const isTransport = /^(E[A-Z_]+|TimeoutError|AbortError|ERR_(STREAM|SOCKET|HTTP|SSL)_\w+)$/.test(
+    code,
+  );
+  return isTransport ? UNAVAILABLE : BAD_RESPONSE;
+}
+
+/** Names the host that could not be resolved. The bucket name may be part of the host name. */
+function lookupHint({ syscall, hostname }: ForeignError): { readonly hint?: string } {
+  const name = syscall === 'getaddrinfo' ? tokenOf(hostname) : undefined;
+  return name === undefined ? {} : { hint: `the name ${name} cannot be resolved` };
+}
+
+/** Whether to retry after our own checks refused an answer: the fault may be in this connection. */
+function againOf(error: RingloadError): Again {
+  return error.code === 'ufs_unavailable' || error.code === 'ufs_bad_response' ? 'soon' : 'never';
+}
+
+function tokenOf(value: unknown): string | undefined {
+  return typeof value === 'string' && TOKEN.test(value) ? value : undefined;
+}
+
+export function badResponse(action: string, finding: string): RingloadError {
+  return new RingloadError('ufs_bad_response', `cannot ${action}: ${finding}`);
+}

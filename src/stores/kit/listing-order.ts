@@ -1,0 +1,294 @@
+/**
+ * Continues listings of a store, whatever the order in which the store lists.
+ *
+ * S3 lists keys in the order of their UTF-8 bytes, and continues after any key (StartAfter). Some
+ * stores list in another order: directory by directory (`a/1` before `a-x`), or page by page without
+ * any order. Some of them ignore StartAfter. Such a store gives itself away by a key that is not
+ * greater than the key before it, or not greater than StartAfter. From then on its listings are
+ * continued by its own continuation tokens.
+ *
+ * The cursor is a key in both cases: everything that the store lists up to this key, in its own order,
+ * has been listed. So another peer can continue a listing. Without a token for the cursor, the peer
+ * lists from the beginning until it finds the key.
+ */
+import { BoundedMap } from '../../base/bounded-map.ts';
+import { RingloadError } from '../../base/errors.ts';
+import { comparePaths } from '../../ufs/path.ts';
+
+/** An object, or a group of keys up to a delimiter. */
+export interface Entry {
+  readonly path: string;
+  readonly isGroup?: true;
+}
+
+export interface StorePage<T extends Entry> {
+  /** As the store sent them. */
+  readonly entries: readonly T[];
+  readonly isLast: boolean;
+  /** Continuation token of the next page. */
+  readonly token: string | undefined;
+}
+
+export interface Listing<T extends Entry> {
+  /** Tells listings with different parameters apart. It is part of error messages. */
+  readonly name: string;
+  /** The cursor: the last entry of the page before. Undefined: from the start. */
+  readonly after: string | undefined;
+  /** Most entries in the answer, 1 or more. */
+  readonly limit: number;
+  /** See `ListRequest.isGuess`. */
+  readonly isGuess?: boolean | undefined;
+  /** Requests one page. A token goes before `after`. */
+  readonly fetch: (from: { after?: string; token?: string }) => Promise<StorePage<T>>;
+}
+
+export interface Answer<T extends Entry> {
+  readonly entries: readonly T[];
+  readonly done: boolean;
+  /** The entries are in the order of the store, not in that of their bytes. */
+  readonly hasOwnOrder: boolean;
+}
+
+/**
+ * Most pages without an entry that are skipped in a row. Stores send such pages for ranges of deleted
+ * keys.
+ */
+const EMPTY_PAGE_MAX_COUNT = 1_000;
+/** Most cursors whose continuation is kept in memory. */
+const PLACE_MAX_COUNT = 256;
+
+/** A place in a listing: entries that were received and not given out, then the pages that follow. */
+interface Place {
+  readonly entries: readonly Entry[];
+  /** Undefined if no page follows. */
+  readonly rest: TokenChain | undefined;
+}
+
+export class ListingOrder {
+  readonly #onOwnOrder: () => void;
+  #hasOwnOrder = false;
+  #knowsStartAfter = false;
+  /** The first entry of the last listing that began at its start. */
+  #begin: { readonly name: string; readonly path: string } | undefined;
+  /** By listing and cursor. Only for a store with its own order. */
+  readonly #places = new BoundedMap<string, Place>(PLACE_MAX_COUNT);
+
+  /** @param onOwnOrder called once, when the store turns out to have its own order. */
+  constructor(onOwnOrder: () => void) {
+    this.#onOwnOrder = onOwnOrder;
+  }
+
+  get hasOwnOrder(): boolean {
+    return this.#hasOwnOrder;
+  }
+
+  /** @throws ufs_bad_response, and the errors of `fetch` */
+  async next<T extends Entry>(listing: Listing<T>): Promise<Answer<T>> {
+    if (!this.#hasOwnOrder) {
+      const answer = await nextByKey(listing);
+      if (answer && (await this.#isAfterCursor(listing, answer))) return answer;
+      this.#leaveKeyOrder();
+    }
+    if (listing.isGuess === true) return { entries: [], done: false, hasOwnOrder: true };
+    return this.#nextByToken(listing);
+  }
+
+  /** Other listings may have noticed the store's order meanwhile. */
+  #leaveKeyOrder(): void {
+    if (this.#hasOwnOrder) return;
+    this.#hasOwnOrder = true;
+    this.#onOwnOrder();
+  }
+
+  /**
+   * False if the store ignores StartAfter, so that the answer is the beginning of the listing. It may
+   * look right, if its keys happen to be greater than the cursor. One good answer proves the store.
+   */
+  async #isAfterCursor<T extends Entry>(listing: Listing<T>, answer: Answer<T>): Promise<boolean> {
+    const { name, after } = listing;
+    const [entry] = answer.entries;
+    if (after === undefined) {
+      if (entry) this.#begin = { name, path: entry.path };
+      return true;
+    }
+    if (this.#knowsStartAfter || !entry) return true;
+    const known = this.#begin?.name === name ? this.#begin.path : undefined;
+    const first = known ?? (await forward(listing, START)).entries[0]?.path;
+    if (first !== undefined && comparePaths(first, after) > 0) {
+      if ((await firstAfter(listing, first)) === first) return false;
+    }
+    this.#knowsStartAfter = true;
+    return true;
+  }
+
+  async #nextByToken<T extends Entry>(listing: Listing<T>): Promise<Answer<T>> {
+    const { limit } = listing;
+    const place = await this.#placeAfter(listing);
+    // Places are kept by the name of the listing, so their entries are of the type of the listing.
+    const entries = place.entries.slice(0, limit) as unknown as readonly T[];
+    const left = { entries: place.entries.slice(limit), rest: place.rest };
+    const last = entries.at(-1);
+    const done = left.entries.length === 0 && !left.rest;
+    if (last && !done) this.#places.set(keyOf(listing, last.path), left);
+    return { entries, done, hasOwnOrder: true };
+  }
+
+  /** The place at the cursor, with at least one entry unless the listing ends there. */
+  async #placeAfter<T extends Entry>(listing: Listing<T>): Promise<Place> {
+    const { after } = listing;
+    if (after === undefined) return forward(listing, START);
+    const key = keyOf(listing, after);
+    const known = this.#places.get(key);
+    if (!known) return forward(listing, await find(listing, after));
+    try {
+      return await forward(listing, known);
+    } catch (thrown) {
+      // The token may have expired. The next attempt looks for the key.
+      this.#places.delete(key);
+      throw thrown;
+    }
+  }
+}
+
+function keyOf({ name }: { readonly name: string }, after: string): string {
+  return `${name}\0${after}`;
+}
+
+/** The continuation tokens of a listing. A store that goes round in a circle is noticed. */
+class TokenChain {
+  readonly token: string | undefined;
+  readonly #pageCount: number;
+  readonly #emptyCount: number;
+  /** An earlier token. It is replaced after 1, 2, 4, 8 … pages, so it is met again in any circle. */
+  readonly #mark: string | undefined;
+
+  constructor(token?: string, pageCount = 0, emptyCount = 0, mark?: string) {
+    this.token = token;
+    this.#pageCount = pageCount;
+    this.#emptyCount = emptyCount;
+    this.#mark = mark;
+  }
+
+  /** The chain behind a page that is not the last one. @throws ufs_bad_response */
+  follow(name: string, { entries, token }: StorePage<Entry>): TokenChain {
+    if (token === undefined || token === '') {
+      throw badListing(name, 'a page is not the last one but has no continuation token');
+    }
+    if (token === this.#mark || token === this.token) {
+      throw badListing(name, 'a continuation token is repeated');
+    }
+    const emptyCount = entries.length === 0 ? this.#emptyCount + 1 : 0;
+    if (emptyCount > EMPTY_PAGE_MAX_COUNT) {
+      throw badListing(name, `${EMPTY_PAGE_MAX_COUNT} pages in a row had no new key`);
+    }
+    const pageCount = this.#pageCount + 1;
+    const isPowerOfTwo = (pageCount & (pageCount - 1)) === 0;
+    return new TokenChain(token, pageCount, emptyCount, isPowerOfTwo ? token : this.#mark);
+  }
+}
+
+const START: Place = { entries: [], rest: new TokenChain() };
+const END: Place = { entries: [], rest: undefined };
+
+/** The next page of a store with the order of S3. Undefined if the store has another order. */
+async function nextByKey<T extends Entry>(listing: Listing<T>): Promise<Answer<T> | undefined> {
+  const { name, after, limit, fetch } = listing;
+  let chain = new TokenChain();
+  for (;;) {
+    const page = await fetch({
+      ...(after !== undefined && { after }),
+      ...(chain.token !== undefined && { token: chain.token }),
+    });
+    const entries = newEntries(page.entries, after);
+    if (!entries) return undefined;
+    if (entries.length > 0 || page.isLast) {
+      const done = page.isLast && entries.length <= limit;
+      return { entries: entries.slice(0, limit), done, hasOwnOrder: false };
+    }
+    chain = chain.follow(name, { ...page, entries });
+  }
+}
+
+/** The first entry that the store lists with StartAfter `after`, behind pages without an entry. */
+async function firstAfter<T extends Entry>(
+  { name, fetch }: Listing<T>,
+  after: string,
+): Promise<string | undefined> {
+  for (let chain = new TokenChain(); ;) {
+    const page = await fetch({
+      after,
+      ...(chain.token !== undefined && { token: chain.token }),
+    });
+    const [entry] = page.entries;
+    if (entry || page.isLast) return entry?.path;
+    chain = chain.follow(name, page);
+  }
+}
+
+/** Leaves out repeated entries. Undefined if the entries are not in the order of their bytes. */
+function newEntries<T extends Entry>(
+  entries: readonly T[],
+  after: string | undefined,
+): readonly T[] | undefined {
+  const found: T[] = [];
+  let previous = after;
+  for (const entry of entries) {
+    const order = previous === undefined ? 1 : comparePaths(entry.path, previous);
+    if (order > 0) {
+      found.push(entry);
+      previous = entry.path;
+      continue;
+    }
+    // S3 lists a group again if `after` is a key within the group.
+    const isRepeated = order === 0 || (entry.isGroup && after?.startsWith(entry.path));
+    if (!isRepeated) return undefined;
+  }
+  return found;
+}
+
+/** Skips empty pages. */
+async function forward<T extends Entry>(listing: Listing<T>, from: Place): Promise<Place> {
+  let place = from;
+  while (place.entries.length === 0 && place.rest) place = await turn(listing, place.rest);
+  return place;
+}
+
+async function turn<T extends Entry>({ name, fetch }: Listing<T>, at: TokenChain): Promise<Place> {
+  const page = await fetch(at.token === undefined ? {} : { token: at.token });
+  return { entries: page.entries, rest: page.isLast ? undefined : at.follow(name, page) };
+}
+
+/**
+ * The place behind the entry `after`, by listing from the beginning.
+ *
+ * If the entry is gone and all other entries are in the order of their bytes, the place is before the
+ * first greater one. In another order the place is unknown: the listing begins again, because an entry
+ * that is listed twice does less harm than one that is skipped.
+ */
+async function find<T extends Entry>(listing: Listing<T>, after: string): Promise<Place> {
+  let greater: Place | undefined;
+  let found: Place | undefined;
+  let isSorted = true;
+  let previous = '';
+  for (let place = START; place.rest;) {
+    place = await turn(listing, place.rest);
+    const { rest } = place;
+    for (const [index, { path, isGroup }] of place.entries.entries()) {
+      if (path === after) {
+        if (found) throw badListing(listing.name, `it has the group ${after} on several pages`);
+        found = { entries: place.entries.slice(index + 1), rest };
+        if (!isGroup) return found;
+      }
+      isSorted &&= comparePaths(path, previous) >= 0;
+      previous = path;
+      if (!greater && comparePaths(path, after) > 0) {
+        greater = { entries: place.entries.slice(index), rest };
+      }
+    }
+  }
+  return found ?? (isSorted ? (greater ?? END) : START);
+}
+
+export function badListing(name: string, finding: string): RingloadError {
+  return new RingloadError('ufs_bad_response', `listing of ${name} is not usable: ${finding}`);
+}

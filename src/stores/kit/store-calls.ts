@@ -1,0 +1,237 @@
+/**
+ * Calls to a store over HTTP, with their timeouts and retries: documents, which fit into memory, and
+ * ranges, whose bodies are streamed.
+ *
+ * A body that breaks off is requested again from the first missing byte. One that arrives too slowly is
+ * given up in the same way; only time spent waiting for the store counts, not the time that the consumer
+ * needs. The last chunk is held back until the body has ended with the right length and checksum.
+ */
+import { setMaxListeners } from 'node:events';
+import type { Readable } from 'node:stream';
+
+import type { Clock } from '../../base/clock.ts';
+import { RingloadError } from '../../base/errors.ts';
+import { cancellation, Scope, throwIfCancelled } from '../../ufs/cancel.ts';
+import type { UfsLimits } from '../../ufs/mounts.ts';
+import type { Failure, RetryLoop } from '../../ufs/retry.ts';
+import type { RangeRequest } from '../../ufs/under-store.ts';
+
+/** What a kind of store knows about its attempts. */
+export interface Attempts<Client> {
+  /** For the next attempt. */
+  readonly client: Client;
+  /** @param lengthBytes of a range; 0 for a document */
+  retriesFor(lengthBytes: number): RetryLoop;
+  succeeded(): void;
+  /** @param client the one that made the attempt */
+  failureOf(thrown: unknown, action: string, client: Client): Failure | Promise<Failure>;
+}
+
+/** Compares a whole object with the checksum that its response names. */
+export interface BodyVerifier {
+  readonly algorithm: string;
+  update(chunk: Uint8Array): void;
+  /** Call it once, after the last byte. */
+  matches(): boolean;
+}
+
+/** Requests the range from the object's byte `start` on, and checks the head of the response. */
+type OpenRange<Client> = (
+  client: Client,
+  start: number,
+  scope: Scope,
+) => Promise<{ readonly body: Readable; readonly verifier?: BodyVerifier | undefined }>;
+
+/** The progress of one read over all its attempts. */
+interface RangeProgress {
+  readonly request: RangeRequest;
+  receivedBytes: number;
+  waitedMs: number;
+  verifier?: BodyVerifier | undefined;
+}
+
+interface CallParts {
+  readonly clock: Clock;
+  readonly limits: UfsLimits;
+  /** Aborted when the store is closed. */
+  readonly closing: AbortSignal;
+}
+
+export class StoreCalls<Client> {
+  readonly #attempts: Attempts<Client>;
+  readonly #parts: CallParts;
+
+  constructor(attempts: Attempts<Client>, parts: CallParts) {
+    this.#attempts = attempts;
+    this.#parts = parts;
+    setMaxListeners(0, parts.closing);
+  }
+
+  /** @param action names the call in messages, for example `stat s3://bucket/key` */
+  async document<T>(
+    action: string,
+    signal: AbortSignal,
+    call: (client: Client, scope: Scope) => Promise<T>,
+  ): Promise<T> {
+    const { clock, limits, closing } = this.#parts;
+    // Hundreds of calls of a job share one signal. Node would warn about a listener leak.
+    setMaxListeners(0, signal);
+    const retries = this.#attempts.retriesFor(0);
+    for (;;) {
+      const { client } = this.#attempts;
+      const scope = new Scope(action, [signal, closing]);
+      try {
+        throwIfCancelled(scope.signal);
+        scope.limit(clock, limits.listTimeoutMs);
+        const value = await scope.race(call(client, scope));
+        this.#attempts.succeeded();
+        return value;
+      } catch (thrown) {
+        throwIfCancelled(signal);
+        throwIfCancelled(closing);
+        await retries.waitOrThrow(await this.#attempts.failureOf(thrown, action, client), signal);
+      } finally {
+        scope.release();
+      }
+    }
+  }
+
+  async *range(
+    request: RangeRequest,
+    signal: AbortSignal,
+    open: OpenRange<Client>,
+  ): AsyncGenerator<Uint8Array> {
+    setMaxListeners(0, signal);
+    const progress: RangeProgress = { request, receivedBytes: 0, waitedMs: 0 };
+    const retries = this.#attempts.retriesFor(request.length);
+    const scope = new Scope(`read ${request.path}`, [signal, this.#parts.closing]);
+    try {
+      for (;;) {
+        const { client } = this.#attempts;
+        const attempt = new Scope(scope.action, [scope.signal]);
+        try {
+          const lift = attempt.limit(this.#parts.clock, this.#parts.limits.requestTimeoutMs);
+          const start = request.offset + progress.receivedBytes;
+          const { body, verifier } = await open(client, start, attempt);
+          lift();
+          if (progress.receivedBytes === 0) progress.verifier = verifier;
+          yield* counted(watchBody(body, progress, attempt, this.#parts), progress);
+          this.#attempts.succeeded();
+          return;
+        } catch (thrown) {
+          throwIfCancelled(scope.signal);
+          const failure = await this.#attempts.failureOf(thrown, scope.action, client);
+          // All bytes were received, so nothing is left to resume: the body itself was wrong.
+          if (progress.receivedBytes >= request.length) throw failure.error;
+          await retries.waitOrThrow(failure, scope.signal);
+        } finally {
+          attempt.release();
+        }
+      }
+    } finally {
+      scope.release();
+    }
+  }
+}
+
+async function* counted(
+  chunks: AsyncIterable<Uint8Array>,
+  progress: RangeProgress,
+): AsyncGenerator<Uint8Array> {
+  const { request, verifier } = progress;
+  const { path, length } = request;
+  let last: Uint8Array | undefined;
+  for await (const chunk of chunks) {
+    if (chunk.length === 0) continue;
+    progress.receivedBytes += chunk.length;
+    if (progress.receivedBytes > length) {
+      throw new RingloadError('ufs_bad_response', `the body of ${path} is too long`);
+    }
+    verifier?.update(chunk);
+    if (progress.receivedBytes === length) last = chunk;
+    else yield chunk;
+  }
+  if (!last) throw cutBody(progress);
+  if (verifier?.matches() === false) {
+    throw new RingloadError('ufs_corrupt', `${path} does not match its ${verifier.algorithm}`);
+  }
+  if (verifier) request.onChecked?.();
+  yield last;
+}
+
+function cutBody({ request, receivedBytes }: RangeProgress): RingloadError {
+  return unavailable(
+    `the body of ${request.path} ended after ${receivedBytes} of ${request.length} bytes`,
+  );
+}
+
+const TICKS_PER_WINDOW = 4;
+
+/**
+ * Yields the chunks of the body as they arrive. If the consumer stops early or an error occurs, the
+ * body is destroyed, which closes the connection.
+ * @throws ufs_unavailable if the body is too slow; cancelled; or the error of the stream
+ */
+async function* watchBody(
+  body: Readable,
+  progress: RangeProgress,
+  { signal, action }: Scope,
+  { clock, limits }: CallParts,
+): AsyncGenerator<Uint8Array> {
+  const { throughputWindowMs: windowMs, throughputMinBytes, readTimeoutMs } = limits;
+  const chunks = body[Symbol.asyncIterator]() as AsyncIterator<Uint8Array>;
+  let waitStartMs: number | undefined;
+  let windowWaitedMs = 0;
+  let windowBytes = 0;
+  let reason: RingloadError | undefined;
+
+  const give = (error: RingloadError): void => {
+    reason ??= error;
+    body.destroy(reason);
+  };
+  const check = (): void => {
+    timer = clock.setTimer(windowMs / TICKS_PER_WINDOW, check);
+    const currentMs = waitStartMs === undefined ? 0 : clock.nowMs() - waitStartMs;
+    if (progress.waitedMs + currentMs >= readTimeoutMs) {
+      give(unavailable(`${action}: gave up after waiting ${readTimeoutMs} ms`));
+    } else if (windowWaitedMs + currentMs >= windowMs) {
+      // The last window may need fewer bytes.
+      const missingBytes = progress.request.length - progress.receivedBytes;
+      if (windowBytes < Math.min(throughputMinBytes, missingBytes + windowBytes)) {
+        give(unavailable(`${action}: ${windowBytes} bytes within ${windowMs} ms`));
+      }
+      windowWaitedMs = -currentMs;
+      windowBytes = 0;
+    }
+  };
+  const onAbort = (): void => {
+    give(cancellation(signal));
+  };
+  let timer = clock.setTimer(windowMs / TICKS_PER_WINDOW, check);
+  signal.addEventListener('abort', onAbort, { once: true });
+  try {
+    if (signal.aborted) throw cancellation(signal);
+    for (;;) {
+      const startMs = clock.nowMs();
+      waitStartMs = startMs;
+      const step = await chunks.next();
+      const tookMs = clock.nowMs() - startMs;
+      waitStartMs = undefined;
+      progress.waitedMs += tookMs;
+      windowWaitedMs += tookMs;
+      if (step.done === true) return;
+      windowBytes += step.value.length;
+      yield step.value;
+    }
+  } catch (thrown) {
+    throw reason ?? thrown;
+  } finally {
+    timer.cancel();
+    signal.removeEventListener('abort', onAbort);
+    body.destroy();
+  }
+}
+
+function unavailable(message: string): RingloadError {
+  return new RingloadError('ufs_unavailable', message);
+}

@@ -1,0 +1,65 @@
+/** Creates the under stores of the configured mounts. */
+import { AUTHORITY_VARIABLES, certificatesIn } from '../wire/io/authorities.ts';
+import { checkMount, MountTable, type MountConfig } from '../ufs/mounts.ts';
+import { parsePath } from '../ufs/path.ts';
+import type { UnderStore } from '../ufs/under-store.ts';
+import type { UnderStoreDependencies } from './kit/dependencies.ts';
+import { FileUnderStore } from './file/file-under-store.ts';
+import { Proxies } from './kit/proxies.ts';
+
+/**
+ * Creates the stores without connecting: each store connects at its first call.
+ * @throws config_invalid naming the mount and the rule that it breaks.
+ */
+export async function openUnderStores(
+  mounts: readonly MountConfig[],
+  dependencies: UnderStoreDependencies,
+): Promise<MountTable> {
+  if (mounts.some(({ path }) => !path.startsWith('file://'))) tellNetwork(dependencies);
+  const opened = mounts.map(async (mount) => ({
+    path: mount.path,
+    store: await openUnderStore(mount, dependencies),
+  }));
+  return new MountTable(await Promise.all(opened));
+}
+
+/** Creates one store, without connecting. @throws config_invalid */
+export async function openUnderStore(
+  mount: MountConfig,
+  dependencies: UnderStoreDependencies,
+): Promise<UnderStore> {
+  const { path } = checkMount(mount);
+  switch (parsePath(path).scheme) {
+    case 's3': {
+      // Imported only if a mount needs it: the SDK costs 20 MB of memory and 0.2 s.
+      const { S3UnderStore } = await import('./s3/s3-under-store.ts');
+      return new S3UnderStore(mount, dependencies);
+    }
+    case 'hf': {
+      const { HubUnderStore } = await import('./hub/hub-under-store.ts');
+      return new HubUnderStore(mount, dependencies);
+    }
+    case 'file':
+      return new FileUnderStore(mount, dependencies);
+  }
+}
+
+/** Logs at the start how the environment changes the way to S3 endpoints. */
+export function tellNetwork({ env, logger }: Pick<UnderStoreDependencies, 'env' | 'logger'>): void {
+  const { names, exceptions, unusable } = new Proxies(env);
+  if (Object.keys(names).length > 0) {
+    logger.info('S3 endpoints are reached through a proxy', { ...names, except: exceptions });
+  }
+  for (const variable of unusable) {
+    logger.warn('variable ignored, because it names no HTTP proxy', { variable });
+  }
+  for (const variable of AUTHORITY_VARIABLES) {
+    const path = env[variable]?.trim() ?? '';
+    if (path === '') continue;
+    const certificateCount = certificatesIn(path).length;
+    const fields = { variable, path, certificateCount };
+    if (certificateCount > 0)
+      logger.info('S3 endpoints may have certificates of these authorities', fields);
+    else logger.warn('file without readable certificates ignored', fields);
+  }
+}
