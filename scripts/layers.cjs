@@ -171,7 +171,7 @@ const GROUPS = {
       'ufs/store-writer.ts',
       'ufs/under-store.ts',
     ],
-    ioOf: ['data'],
+    ioOf: ['base', 'data'],
     packages: [],
   },
   mounts: {

@@ -1,10 +1,10 @@
 /** Creates the under stores of the configured mounts. */
 import { AUTHORITY_VARIABLES, certificatesIn } from '../wire/io/authorities.ts';
 import { checkMount, MountTable, type MountConfig } from '../ufs/mounts.ts';
-import { parsePath } from '../ufs/path.ts';
 import type { UnderStore } from '../ufs/under-store.ts';
 import type { UnderStoreDependencies } from './kit/dependencies.ts';
-import { FileUnderStore } from './file/file-under-store.ts';
+import { invariant } from '../base/invariant.ts';
+import { kindOf } from './table.ts';
 import { Proxies } from './kit/proxies.ts';
 
 /**
@@ -15,7 +15,7 @@ export async function openUnderStores(
   mounts: readonly MountConfig[],
   dependencies: UnderStoreDependencies,
 ): Promise<MountTable> {
-  if (mounts.some(({ path }) => !path.startsWith('file://'))) tellNetwork(dependencies);
+  if (mounts.some(({ path }) => kindOf(path)?.isDirectory !== true)) tellNetwork(dependencies);
   const opened = mounts.map(async (mount) => ({
     path: mount.path,
     store: await openUnderStore(mount, dependencies),
@@ -28,20 +28,10 @@ export async function openUnderStore(
   mount: MountConfig,
   dependencies: UnderStoreDependencies,
 ): Promise<UnderStore> {
-  const { path } = checkMount(mount);
-  switch (parsePath(path).scheme) {
-    case 's3': {
-      // Imported only if a mount needs it: the SDK costs 20 MB of memory and 0.2 s.
-      const { S3UnderStore } = await import('./s3/s3-under-store.ts');
-      return new S3UnderStore(mount, dependencies);
-    }
-    case 'hf': {
-      const { HubUnderStore } = await import('./hub/hub-under-store.ts');
-      return new HubUnderStore(mount, dependencies);
-    }
-    case 'file':
-      return new FileUnderStore(mount, dependencies);
-  }
+  const checked = checkMount(mount);
+  const kind = kindOf(checked.path);
+  invariant(kind !== undefined, 'a checked mount has a kind');
+  return kind.open(checked, dependencies);
 }
 
 /** Logs at the start how the environment changes the way to S3 endpoints. */

@@ -26,7 +26,7 @@ export class Scope {
   readonly #controller = new AbortController();
   readonly #undo = new Set<() => void>();
 
-  constructor(action: string, sources: readonly AbortSignal[]) {
+  constructor(action: string, sources: readonly StopSignal[]) {
     this.action = action;
     for (const source of sources) {
       const onAbort = (): void => {

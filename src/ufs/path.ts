@@ -2,33 +2,22 @@
  * Canonical UFS paths: `scheme://authority/key`.
  *
  * The key is exactly the key in the store. Nothing here decodes or normalises it, and no URL parser
- * is used, because `a/../b`, `//` and `%41` are valid and different S3 keys. Only `file://` paths
- * refuse segments that a file system would interpret (`.`, `..`, empty). `mounts.ts` decides whether
+ * is used, because `a/../b`, `//` and `%41` are valid and different S3 keys. A kind of store
+ * may refuse more, such as segments that a file system would interpret. `mounts.ts` decides whether
  * a path is mounted. Wildcards are not part of a path: requests that allow them parse them.
  */
 import { compareUtf8 } from '../base/text/utf8-order.ts';
 import { RingloadError } from '../base/errors.ts';
+import type { PathParts } from '../stores/kind.ts';
+import { kindOf, STORE_KINDS } from '../stores/table.ts';
 
 /** Paths are ordered by their UTF-8 bytes, as in S3 listings. */
 export { compareUtf8 as comparePaths };
-
-export type UfsScheme = 's3' | 'file' | 'hf';
-
-export interface UfsPath {
-  readonly scheme: UfsScheme;
-  /** The bucket; of `hf` the organisation, or `datasets`. Empty for `file`. */
-  readonly authority: string;
-  /** Without the slash after the authority. Empty if the path is a whole bucket. */
-  readonly key: string;
-}
 
 /** Longest path in UTF-8 bytes. */
 export const PATH_MAX_BYTES = 2048;
 
 const UNPAIRED_SURROGATE = /\p{Surrogate}/u;
-const BUCKET = /^[A-Za-z0-9._-]{1,255}$/;
-/** Passes all checks. A load parses the path of each object several times. */
-const USUAL_S3_PATH = /^s3:\/\/([A-Za-z0-9][\w.-]{0,254})\/([ -~]{0,1024})$/;
 const SHOWN_MAX_LENGTH = 200;
 const encoder = new TextEncoder();
 /** The most UTF-8 bytes that one UTF-16 code unit becomes (a surrogate pair becomes four). */
@@ -38,16 +27,14 @@ const UTF8_MAX_BYTES = 3;
  * Parses a path without changing it: a trailing slash is part of the key.
  * @throws invalid_argument naming the value and the rule that it breaks.
  */
-export function parsePath(text: string): UfsPath {
-  const usual = USUAL_S3_PATH.exec(text);
-  if (usual) return { scheme: 's3', authority: usual[1] ?? '', key: usual[2] ?? '' };
+export function parsePath(text: string): PathParts {
   const parts = splitPath(text);
-  if (!parts) {
-    throw refused(text, 'has no scheme: write s3://bucket/key, file:///directory or hf://org/name');
-  }
-  const { scheme, authority, key } = parts;
-  if (scheme !== 's3' && scheme !== 'file' && scheme !== 'hf') {
-    throw refused(text, `has the unknown scheme '${scheme}': known are s3, file and hf`);
+  if (!parts)
+    throw refused(text, `has no scheme: write ${STORE_KINDS.map(({ form }) => form).join(', ')}`);
+  const kind = kindOf(text);
+  if (!kind) {
+    const known = STORE_KINDS.flatMap(({ schemes }) => schemes).join(', ');
+    throw refused(text, `has the unknown scheme '${parts.scheme}': known are ${known}`);
   }
   const fault = textFault(text);
   if (fault === 'nul') throw refused(text, 'contains a NUL character');
@@ -55,13 +42,13 @@ export function parsePath(text: string): UfsPath {
   if (fault === 'size') {
     throw refused(text, `has ${utf8Length(text)} bytes, the limit is ${PATH_MAX_BYTES}`);
   }
-  if (scheme === 'file') checkFile(text, authority, key);
-  else checkBucket(text, authority);
-  return { scheme, authority, key };
+  const rule = kind.pathFault(parts);
+  if (rule !== undefined) throw refused(text, rule);
+  return parts;
 }
 
 /** The parts of any text of the form `scheme://authority/key`, unchecked. */
-export function splitPath(text: string): Record<keyof UfsPath, string> | undefined {
+export function splitPath(text: string): PathParts | undefined {
   const scheme = /^([A-Za-z][A-Za-z0-9+.-]*):\/\//.exec(text)?.[1];
   if (scheme === undefined) return undefined;
   const begin = scheme.length + 3;
@@ -87,7 +74,7 @@ export function utf8Length(text: string): number {
  * The canonical text of a path. It is the inverse of {@link parsePath}, except that a bucket has no
  * slash at its end.
  */
-export function formatPath(path: UfsPath): string {
+export function formatPath(path: PathParts): string {
   const head = `${path.scheme}://${path.authority}`;
   return path.key === '' ? head : `${head}/${path.key}`;
 }
@@ -111,23 +98,6 @@ export function isAtOrBelow(root: string, path: string): boolean {
 }
 
 const SLASH = 0x2f;
-
-function checkBucket(text: string, bucket: string): void {
-  if (bucket === '') throw refused(text, 'has an empty bucket name');
-  if (bucket.includes('@')) throw refused(text, "has user information ('@') before the bucket");
-  if (!BUCKET.test(bucket) || bucket === '.' || bucket === '..') {
-    throw refused(text, 'has a bucket name with characters other than letters, digits, . _ -');
-  }
-}
-
-function checkFile(text: string, authority: string, key: string): void {
-  if (authority !== '') throw refused(text, 'names a host: write file:///directory');
-  if (key === '') throw refused(text, 'names the root of the file system');
-  for (const segment of key.split('/')) {
-    if (segment === '..' || segment === '.') throw refused(text, `has the segment '${segment}'`);
-    if (segment === '') throw refused(text, 'has an empty segment');
-  }
-}
 
 function refused(text: string, rule: string): RingloadError {
   const shown = text.length > SHOWN_MAX_LENGTH ? `${text.slice(0, SHOWN_MAX_LENGTH)}…` : text;

@@ -22,6 +22,8 @@ export interface Failure {
    * - `never`: another attempt cannot help.
    */
   readonly again: 'soon' | 'later' | 'corrected' | 'moved' | 'never';
+  /** The wait that the store has announced. The error has it as `retryAfterMs`. */
+  readonly waitMs?: number;
 }
 
 /** The budget that all calls to one store share: a retry takes one token, a success adds a tenth. */
@@ -78,13 +80,16 @@ export class RetryLoop {
       return;
     }
     if (failure.again === 'later') this.#policy.onThrottled?.();
-    if (failure.again === 'never' || this.#count >= retryMaxCount || !this.#mayRetry(failure)) {
+    // A long wait is the caller's: a job has patience for it, and a reader has not.
+    const { waitMs = 0 } = failure;
+    const isOver = this.#count >= retryMaxCount || waitMs > retryDelayMaxMs;
+    if (failure.again === 'never' || isOver || !this.#mayRetry(failure)) {
       throw failure.error;
     }
     const factor = failure.again === 'later' ? THROTTLED_FACTOR : 1;
     const delayMs = backoff(++this.#count, retryDelayMs * factor, retryDelayMaxMs);
     try {
-      await sleep(clock, jitter(random, delayMs), signal);
+      await sleep(clock, waitMs + jitter(random, delayMs), signal);
     } catch {
       throw cancellation(signal);
     }

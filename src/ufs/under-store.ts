@@ -4,7 +4,7 @@
  * A path is a canonical URI, `scheme://authority/key`. Its key is exactly the key in the store, never
  * percent-encoded and never normalised. Paths are ordered by their UTF-8 bytes.
  */
-import type { CombinableSum } from '../base/checksums/crc-combine.ts';
+import type { CombinableSum, HashAlgorithm, SumAlgorithm } from '../base/checksums/crc-combine.ts';
 import type { WireError } from '../base/errors.ts';
 import { invariant } from '../base/invariant.ts';
 import type { ObjectAttributes } from '../base/object-attributes.ts';
@@ -23,6 +23,8 @@ export interface UfsObject {
   readonly mtimeMs: number;
   /** True if it is worth calling {@link UnderStore.checksum}: the store may have a checksum. */
   readonly mayHaveChecksum?: boolean;
+  /** The store's hash of the whole object. Only in listings. */
+  readonly hash?: ObjectSum & { readonly algorithm: HashAlgorithm };
   /** Content type, user metadata and so on. Absent if unknown. */
   readonly attributes?: ObjectAttributes;
   /**
@@ -36,11 +38,16 @@ export interface UfsObject {
   readonly isRemembered?: boolean;
 }
 
-/** The checksum of a whole object. It can be computed from the checksums of the object's ranges. */
-export interface ObjectChecksum {
-  readonly algorithm: CombinableSum;
-  /** 8 or 16 lower-case hex digits. */
+/** A checksum or hash of a whole object. */
+export interface ObjectSum {
+  readonly algorithm: SumAlgorithm;
+  /** Lower-case hex digits. */
   readonly value: string;
+}
+
+/** A sum that can be computed from the checksums of the object's ranges. */
+export interface ObjectChecksum extends ObjectSum {
+  readonly algorithm: CombinableSum;
 }
 
 /** Limits the symbolic links that a listing follows. Stores without links ignore it. */
@@ -233,6 +240,8 @@ export interface DirectReads {
   readonly watch: AnswerWatch;
   /** The head of the first request for the range. Undefined: the range needs `moveRange`. */
   headOf(range: RangeRequest): string | undefined;
+  /** See {@link DirectRequest.sum}. */
+  sumFor?(range: RangeRequest): SumAlgorithm | undefined;
   /**
    * Judges the result of that request. Undefined: it is not a success, and has to go to `resume`.
    * @param crc32c of the body
@@ -249,12 +258,16 @@ export interface DirectRequest {
   readonly head: string;
   /** The answer header that gives the number of extra bytes that follow the range in the body. */
   readonly tailHeader?: string;
+  /** What to compute of a whole object besides CRC32C. */
+  readonly sum?: SumAlgorithm;
 }
 
 /** Its address is an IP address: the under store resolves host names, because it checks them. */
 export interface DirectEndpoint extends Endpoint {
   /** Most connections to this endpoint. Absent: the usual limit. */
   readonly laneMaxCount?: number;
+  /** What to compute of a whole object besides CRC32C, by the first of these headers that it has. */
+  readonly sumHeaders?: Readonly<Record<string, SumAlgorithm>>;
 }
 
 /** Deadlines for one answer, in milliseconds. */
@@ -278,7 +291,7 @@ export type MoveOutcome =
   | {
       readonly kind: 'moved';
       readonly head: ResponseHead;
-      readonly sum?: ObjectChecksum;
+      readonly sum?: ObjectSum;
       readonly tail?: string;
     }
   /** The answer does not contain the range: it is an error, or its length is wrong. */

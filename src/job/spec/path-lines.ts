@@ -17,7 +17,7 @@
 import { invalidArgument, type RingloadError } from '../../base/errors.ts';
 import { encodingOf } from '../../base/text/saved-text.ts';
 import { JOB_LIMITS } from './spec.ts';
-import { asS3Path } from './canonical-path.ts';
+import { respelled } from '../../stores/table.ts';
 
 /** What `aws s3 ls` and `s5cmd ls` print before the key: date, time and size, or a mark of directories. */
 const LISTED =
@@ -268,7 +268,7 @@ export class PathLines {
     if (key !== cell && !key.includes('://')) {
       throw this.#refused(row, `'${key}' has no bucket: write s3://bucket/${key}`);
     }
-    const path = key.startsWith('/') ? `file://${key}` : asS3Path(key);
+    const path = key.startsWith('/') ? `file://${key}` : respelled(key);
     return shortened(path.length > 1 && path.endsWith('/') ? path.slice(0, -1) : path);
   }
 
@@ -288,7 +288,7 @@ function keyOf(cell: string): string {
 }
 
 function isPath(cell: string): boolean {
-  return PATH.test(asS3Path(keyOf(cell.trimStart())));
+  return PATH.test(respelled(keyOf(cell.trimStart())));
 }
 
 function looksLikePath(cell: string): boolean {

@@ -29,6 +29,8 @@ export interface StoreDialect {
   /** By the error code of the store. Answers without one are judged by their status. */
   readonly byCode: Readonly<Record<string, Verdict>>;
   readonly byStatus: Readonly<Record<number, Verdict>>;
+  /** Follows the message about a redirect to a host that the mount may not contact. */
+  readonly redirectHint?: string;
 }
 
 /** The port of an endpoint speaks another scheme. Its message says which one. */
@@ -65,6 +67,8 @@ const CERTIFICATE_CODE = /^(CERT_|ERR_TLS_CERT_|UNABLE_TO_|SELF_SIGNED_|DEPTH_ZE
 /** The bytes were damaged on the way. Other errors of TLS mean that both sides cannot agree. */
 const DAMAGED_RECORD = /^ERR_SSL_.*(?:BAD_RECORD_MAC|DECRYPTION_FAILED)/;
 const PLAIN_PORT = /WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG|UNKNOWN_PROTOCOL/;
+/** A mistaken header must not silence a mount for days. */
+const WAIT_MAX_MS = 15 * 60_000;
 const TOKEN = /^[A-Za-z0-9._:/+=-]{1,128}$/;
 
 /** An answer that is no success, in the form of the errors of the AWS SDK. */
@@ -72,6 +76,8 @@ export interface ServiceError {
   readonly name?: unknown;
   /** The error code of the store. Default `name`. */
   readonly Code?: unknown;
+  /** The wait that the store announces. Default: that of `Retry-After`. */
+  readonly waitMs?: number | undefined;
   readonly $fault?: unknown;
   readonly $response?: { readonly headers?: Readonly<Record<string, string | undefined>> };
   readonly $metadata?: { readonly httpStatusCode?: unknown; readonly requestId?: unknown };
@@ -124,9 +130,12 @@ function serviceFailure(
     ...redirectHint(foreign, status),
   };
   const shownId = requestId === undefined ? '' : `, request ${requestId}`;
-  const hint = verdict.hint === undefined ? '' : `; ${verdict.hint}`;
+  const waitMs = verdict.again === 'later' ? announcedWaitMs(foreign) : undefined;
+  const wait = waitMs === undefined ? '' : `; the store asks to wait ${Math.ceil(waitMs / 1000)} s`;
+  const hint = (verdict.hint === undefined ? '' : `; ${verdict.hint}`) + wait;
   const details = {
     status,
+    ...(waitMs !== undefined && { retryAfterMs: waitMs }),
     s3Code,
     ...(requestId !== undefined && { requestId }),
     ...(verdict.isBucketGone && { bucket: true }),
@@ -137,7 +146,15 @@ function serviceFailure(
     `cannot ${action}: ${s3Code} (HTTP ${status}${shownId})${hint}`,
     { details },
   );
-  return { error, again: verdict.again };
+  return { error, again: verdict.again, ...(waitMs !== undefined && { waitMs }) };
+}
+
+/** `Retry-After` has seconds, or a date of the store's clock (RFC 9110, section 10.2.3). */
+function announcedWaitMs({ waitMs, $response }: ServiceError): number | undefined {
+  const { 'retry-after': after = '', date = '' } = $response?.headers ?? {};
+  const told = /^\d+$/.test(after) ? Number(after) * 1000 : Date.parse(after) - Date.parse(date);
+  const ms = waitMs ?? told;
+  return ms > 0 ? Math.min(ms, WAIT_MAX_MS) : undefined;
 }
 
 /** Names the server that a redirect leads to. The rest of its URL may contain a signature. */
@@ -204,6 +221,7 @@ function lookupHint({ syscall, hostname }: ForeignError): { readonly hint?: stri
 
 /** Whether to retry after our own checks refused an answer: the fault may be in this connection. */
 function againOf(error: RingloadError): Again {
+  if (error.details['final'] === true) return 'never';
   return error.code === 'ufs_unavailable' || error.code === 'ufs_bad_response' ? 'soon' : 'never';
 }
 

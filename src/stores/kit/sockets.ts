@@ -105,6 +105,11 @@ export function urlOf(
   return new URL(`${protocol}//${name}:${port ?? ''}`);
 }
 
+/** Without the brackets of an IPv6 address. */
+export function hostOf({ hostname }: URL): string {
+  return hostname.startsWith('[') ? hostname.slice(1, -1) : hostname;
+}
+
 const KEPT_MS = 20_000;
 
 interface Entry {

@@ -14,7 +14,8 @@ import { RingloadError } from '../../base/errors.ts';
 import { cancellation, Scope, throwIfCancelled } from '../../ufs/cancel.ts';
 import type { UfsLimits } from '../../ufs/mounts.ts';
 import type { Failure, RetryLoop } from '../../ufs/retry.ts';
-import type { RangeRequest } from '../../ufs/under-store.ts';
+import type { ObjectSum, RangeRequest } from '../../ufs/under-store.ts';
+import { ExtraSum } from '../../base/io/running-sum.ts';
 
 /** What a kind of store knows about its attempts. */
 export interface Attempts<Client> {
@@ -35,12 +36,29 @@ export interface BodyVerifier {
   matches(): boolean;
 }
 
+/** @param sizeBytes of the whole object */
+export function verifierFor({ algorithm, value }: ObjectSum, sizeBytes: number): BodyVerifier {
+  const sum = new ExtraSum(algorithm, sizeBytes);
+  return {
+    algorithm,
+    update: (chunk) => {
+      sum.update(chunk);
+    },
+    matches: () => sum.result() === value,
+  };
+}
+
 /** Requests the range from the object's byte `start` on, and checks the head of the response. */
 type OpenRange<Client> = (
   client: Client,
   start: number,
   scope: Scope,
-) => Promise<{ readonly body: Readable; readonly verifier?: BodyVerifier | undefined }>;
+) => Promise<{
+  readonly body: Readable;
+  readonly verifier?: BodyVerifier | undefined;
+  /** The body is the whole object. */
+  readonly isUnranged?: boolean | undefined;
+}>;
 
 /** The progress of one read over all its attempts. */
 interface RangeProgress {
@@ -112,10 +130,12 @@ export class StoreCalls<Client> {
         try {
           const lift = attempt.limit(this.#parts.clock, this.#parts.limits.requestTimeoutMs);
           const start = request.offset + progress.receivedBytes;
-          const { body, verifier } = await open(client, start, attempt);
+          const { body, verifier, isUnranged } = await open(client, start, attempt);
           lift();
           if (progress.receivedBytes === 0) progress.verifier = verifier;
-          yield* counted(watchBody(body, progress, attempt, this.#parts), progress);
+          const chunks = watchBody(body, progress, attempt, this.#parts);
+          const end = request.offset + request.length;
+          yield* counted(isUnranged === true ? between(chunks, start, end) : chunks, progress);
           this.#attempts.succeeded();
           return;
         } catch (thrown) {
@@ -131,6 +151,19 @@ export class StoreCalls<Client> {
     } finally {
       scope.release();
     }
+  }
+}
+
+async function* between(
+  chunks: AsyncIterable<Uint8Array>,
+  start: number,
+  end: number,
+): AsyncGenerator<Uint8Array> {
+  let at = 0;
+  for await (const chunk of chunks) {
+    yield chunk.subarray(Math.max(0, start - at), end - at);
+    at += chunk.length;
+    if (at >= end) return;
   }
 }
 

@@ -9,19 +9,15 @@
  *
  * The attributes of an object, which include its checksums, are read here too.
  */
-import { createHash } from 'node:crypto';
-import { crc32 } from 'node:zlib';
 import type { GetObjectCommandOutput, HeadObjectCommandOutput } from '@aws-sdk/client-s3';
-import { crc32c } from '@node-rs/crc32';
 import { COMBINABLE_SUMS, type CombinableSum } from '../../base/checksums/crc-combine.ts';
-import { Crc64Nvme } from '../../base/checksums/crc64nvme.ts';
 import {
   fitInRecord,
   attributesAmong,
   type ObjectAttributes,
 } from '../../base/object-attributes.ts';
 import type { ObjectChecksum } from '../../ufs/under-store.ts';
-import type { BodyVerifier } from '../kit/store-calls.ts';
+import { verifierFor, type BodyVerifier } from '../kit/store-calls.ts';
 
 export interface ResponseChecksums {
   readonly ChecksumCRC32C?: string | undefined;
@@ -40,21 +36,18 @@ export function verifierOf(
   options: { readonly md5: boolean } = { md5: false },
 ): BodyVerifier | undefined {
   if (answer.ChecksumType !== 'COMPOSITE') {
-    const { ChecksumCRC32C, ChecksumCRC32, ChecksumCRC64NVME } = answer;
-    const { ChecksumSHA256, ChecksumSHA1 } = answer;
-    if (isWhole(ChecksumCRC32C)) return crcVerifier('crc32c', crc32c, ChecksumCRC32C);
-    if (isWhole(ChecksumCRC32)) {
-      return crcVerifier('crc32', (bytes, value) => crc32(bytes, value), ChecksumCRC32);
+    for (const name of ['CRC32C', 'CRC32', 'CRC64NVME', 'SHA256', 'SHA1'] as const) {
+      const value = answer[`Checksum${name}`];
+      if (!isWhole(value)) continue;
+      const algorithm = name.toLowerCase() as Lowercase<typeof name>;
+      return verifierFor({ algorithm, value: Buffer.from(value, 'base64').toString('hex') }, 0);
     }
-    if (isWhole(ChecksumCRC64NVME)) return crc64Verifier(ChecksumCRC64NVME);
-    if (isWhole(ChecksumSHA256)) return hashVerifier('sha256', ChecksumSHA256);
-    if (isWhole(ChecksumSHA1)) return hashVerifier('sha1', ChecksumSHA1);
   }
   // The ETag of an object that is encrypted with a key of KMS is no MD5.
   const isMd5 = options.md5 && answer.ServerSideEncryption?.startsWith('aws:kms') !== true;
   const md5 = isMd5 ? /^"([0-9a-f]{32})"$/.exec(answer.ETag ?? '')?.[1] : undefined;
   if (md5 === undefined) return undefined;
-  return hashVerifier('md5', Buffer.from(md5, 'hex').toString('base64'));
+  return verifierFor({ algorithm: 'md5', value: md5 }, 0);
 }
 
 /**
@@ -81,49 +74,6 @@ export function objectChecksumOf(answer: ResponseChecksums): ObjectChecksum | un
 
 function isWhole(value: string | undefined): value is string {
   return value !== undefined && /^[A-Za-z0-9+/]+=*$/.test(value);
-}
-
-function crcVerifier(
-  algorithm: string,
-  step: (bytes: Uint8Array, value: number) => number,
-  expected: string,
-): BodyVerifier {
-  let value = 0;
-  return {
-    algorithm,
-    update: (bytes) => {
-      value = step(bytes, value);
-    },
-    matches: () => {
-      const bytes = Buffer.alloc(4);
-      bytes.writeUInt32BE(value >>> 0);
-      return bytes.toString('base64') === expected;
-    },
-  };
-}
-
-function crc64Verifier(expected: string): BodyVerifier {
-  const sum = new Crc64Nvme();
-  return {
-    algorithm: 'crc64nvme',
-    update: (bytes) => {
-      sum.update(bytes);
-    },
-    matches: () => {
-      const bytes = Buffer.alloc(8);
-      bytes.writeBigUInt64BE(sum.value());
-      return bytes.toString('base64') === expected;
-    },
-  };
-}
-
-function hashVerifier(algorithm: 'md5' | 'sha1' | 'sha256', expected: string): BodyVerifier {
-  const hash = createHash(algorithm);
-  return {
-    algorithm,
-    update: (bytes) => void hash.update(bytes),
-    matches: () => hash.digest('base64') === expected,
-  };
 }
 
 /** Object attributes (content type, user metadata, checksums) of an answer, as header fields. */

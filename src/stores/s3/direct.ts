@@ -8,28 +8,24 @@
  */
 import type { StopSignal } from '../../base/stop-signal.ts';
 import type { GetObjectCommandOutput, S3Client } from '@aws-sdk/client-s3';
-import type { CombinableSum } from '../../base/checksums/crc-combine.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { attributesIn } from '../../base/object-attributes.ts';
-import { type HttpProxy, proxyHeaders } from '../../wire/endpoint.ts';
 import type { ResponseHead } from '../../wire/http-head.ts';
 import { parsePath } from '../../ufs/path.ts';
 import type { RetryLoop } from '../../ufs/retry.ts';
 import type {
-  AnswerWatch,
   DirectEndpoint,
   DirectReads,
   MoveOutcome,
-  ObjectChecksum,
   ObjectFacts,
   RangeMover,
   RangeRequest,
 } from '../../ufs/under-store.ts';
-import { PROXY_REFUSAL } from '../../wire/io/tunnel.ts';
-import { AddressBook } from '../kit/sockets.ts';
+import { checkSum, isOurs, LaneWays, linesOf, responseIn } from '../kit/lanes.ts';
+import { encodeKey } from '../kit/protocol.ts';
 import { attributesOfBody, objectChecksumOf } from './checksum.ts';
 import { checkHead, conditionHeader, isTimeVersion } from './version.ts';
-import { BucketEndpoints, encodeKey, Sigv4Signer } from './sigv4.ts';
+import { BucketEndpoints, Sigv4Signer } from './sigv4.ts';
 import { REQUEST_PAYER } from './client.ts';
 import type { S3Parts } from './current-client.ts';
 import { isUnpacked, storedEncodingHeaders } from './middleware.ts';
@@ -40,8 +36,11 @@ import { isUnpacked, storedEncodingHeaders } from './middleware.ts';
  */
 const CLOCK_TOLERANCE_MS = 5 * 60_000;
 
-/** The data plane tells only the code of an error. For these, a request of the SDK tells more. */
-const TOLD_BY_SDK = new Set([PROXY_REFUSAL, 'ERR_SSL_WRONG_VERSION_NUMBER']);
+const SUM_HEADERS = {
+  'x-amz-checksum-crc32c': 'crc32c',
+  'x-amz-checksum-crc32': 'crc32',
+  'x-amz-checksum-crc64nvme': 'crc64nvme',
+} as const;
 
 /** The header lines that say who asks, for the path of a request. */
 type Identity = (path: string) => string;
@@ -74,25 +73,19 @@ interface Attempt {
 export class S3Direct {
   readonly #parts: S3Parts;
   readonly #signer = new Sigv4Signer();
-  readonly #addresses: AddressBook;
+  readonly #ways: LaneWays;
   readonly #endpoints = new BucketEndpoints();
-  readonly #watch: AnswerWatch;
-  /** The same object for the same address: a message to a lane thread then has it once. */
-  #last: { readonly url: URL; readonly endpoint: DirectEndpoint } | undefined;
   /** The Date header by which the clock offset of a client was checked last. */
   #checked: { readonly client: S3Client; readonly date: string } | undefined;
 
   constructor(parts: S3Parts) {
     this.#parts = parts;
-    this.#addresses = new AddressBook(parts.dependencies.clock, parts.current.network.lookup);
-    const { limits } = parts;
-    this.#watch = {
-      connectTimeoutMs: limits.connectTimeoutMs,
-      headTimeoutMs: limits.requestTimeoutMs,
-      windowMs: limits.throughputWindowMs,
-      minBytesPerWindow: limits.throughputMinBytes,
-      bodyTimeoutMs: limits.readTimeoutMs,
-    };
+    this.#ways = new LaneWays(
+      parts.current.network,
+      parts.limits,
+      parts.dependencies.clock,
+      SUM_HEADERS,
+    );
   }
 
   /**
@@ -117,7 +110,7 @@ export class S3Direct {
         const outcome = await mover.move(
           { endpoint: route.endpoint, head },
           start,
-          this.#watch,
+          this.#ways.watch,
           signal,
         );
         if (outcome.kind === 'broken') start = outcome.keptBytes;
@@ -142,7 +135,7 @@ export class S3Direct {
     if (!route) return undefined;
     return {
       endpoint: route.endpoint,
-      watch: this.#watch,
+      watch: this.#ways.watch,
       headOf: (range) =>
         range.path.startsWith(route.root) ? this.#headOf(route, range, 0) : undefined,
       accept: (request, outcome, crc32c) => {
@@ -162,12 +155,10 @@ export class S3Direct {
    * has unpacked it, or the SDK has to read the response or find the reason of a failure.
    * @throws the error that the response means
    */
-  #judge(client: S3Client, { outcome, request, start, crc32c }: Attempt): ObjectFacts | undefined {
-    if (outcome.kind === 'unfit') return undefined;
-    if (outcome.kind === 'broken') {
-      if (TOLD_BY_SDK.has(outcome.systemCode)) return undefined;
-      throw Object.assign(new Error(outcome.systemCode), { code: outcome.systemCode });
-    }
+  #judge(client: S3Client, attempt: Attempt): ObjectFacts | undefined {
+    const { request, start, crc32c } = attempt;
+    const outcome = responseIn(attempt.outcome);
+    if (!outcome) return undefined;
     const { head } = outcome;
     this.#correctClock(client, head);
     if (isUnpacked(head.headers)) return undefined;
@@ -206,15 +197,10 @@ export class S3Direct {
     const place = await this.#endpoints.of(client, bucket);
     if (!place) return undefined;
     const { url, prefix, region } = place;
-    const { mount, current, dependencies } = this.#parts;
+    const { mount, dependencies } = this.#parts;
     const isAnonymous = mount.credentials?.kind === 'anonymous';
     const credentials = isAnonymous ? undefined : await client.config.credentials();
-    const proxy = current.network.proxies.of(url);
-    const isForwarded = proxy !== undefined && url.protocol === 'http:';
-    const address = await this.#addresses.lookup(proxy?.host ?? hostOf(url));
-    if (this.#last?.url !== url || this.#last.endpoint.address !== address) {
-      this.#last = { url, endpoint: this.#endpointOf(url, proxy, address) };
-    }
+    const way = await this.#ways.to(url);
     const atMs = dependencies.clock.wallMs() + client.config.systemClockOffset;
     const identityWith = (more: Readonly<Record<string, string>>): Identity => {
       const { requestPayer } = mount;
@@ -227,12 +213,11 @@ export class S3Direct {
       return () => lines;
     };
     return {
-      endpoint: this.#last.endpoint,
+      endpoint: way.endpoint,
       root: `s3://${bucket}/`,
-      origin: isForwarded ? url.origin : '',
+      origin: way.origin,
       prefix,
-      lines:
-        linesOf(storedEncodingHeaders(client)) + (isForwarded ? linesOf(proxyHeaders(proxy)) : ''),
+      lines: linesOf(storedEncodingHeaders(client)) + way.lines,
       identityWith,
     };
   }
@@ -253,19 +238,6 @@ export class S3Direct {
     // No range for a whole object: stores send the object's checksum only without a range.
     const rangeLine = isWhole ? '' : `range: bytes=${from}-${end - 1}\r\n`;
     return `GET ${route.origin}${path} HTTP/1.1\r\n${lines}${rangeLine}\r\n`;
-  }
-
-  #endpointOf(url: URL, proxy: HttpProxy | undefined, address: string): DirectEndpoint {
-    const { authorityFiles } = this.#parts.current.network;
-    const name = hostOf(url);
-    const isTls = url.protocol === 'https:';
-    const port = Number(url.port || (isTls ? 443 : 80));
-    const server = proxy ?? { host: name, port, isTls };
-    const endpoint = { address, port: server.port };
-    if (!isTls && !server.isTls) return endpoint;
-    const tls = { serverName: isTls ? name : server.host, authorityFiles };
-    if (!proxy || !isTls) return { ...endpoint, tls };
-    return { ...endpoint, tls, tunnel: { proxy, target: `${url.hostname}:${port}` } };
   }
 }
 
@@ -290,23 +262,7 @@ function checkBody(
       ? undefined
       : false;
   }
-  const { algorithm, value } = given;
-  const own = algorithm === 'crc32c' ? hexOf(crc32c) : sumOf(sum, algorithm);
-  if (own === undefined) return false;
-  if (own !== value)
-    throw new RingloadError('ufs_corrupt', `${path} does not match its ${algorithm}`);
-  return true;
-}
-
-/** Without the brackets of an IPv6 address. */
-function hostOf({ hostname }: URL): string {
-  return hostname.startsWith('[') ? hostname.slice(1, -1) : hostname;
-}
-
-function linesOf(fields: Readonly<Record<string, string>>): string {
-  let lines = '';
-  for (const name in fields) lines += `${name}: ${fields[name] ?? ''}\r\n`;
-  return lines;
+  return checkSum(given, { sum, crc32c }, path);
 }
 
 /** Converts the headers to the SDK's output type, with the fields that {@link checkHead} needs. */
@@ -331,19 +287,6 @@ function serviceError({ status, headers }: ResponseHead, body: string): Error {
     $response: { headers },
     $metadata: { httpStatusCode: status, requestId: headers['x-amz-request-id'] },
   });
-}
-
-/** Whether the error has nothing to do with the store, so that another attempt would not help. */
-function isOurs(thrown: unknown): boolean {
-  return thrown instanceof RingloadError && !thrown.code.startsWith('ufs_');
-}
-
-function hexOf(crc: number): string {
-  return crc.toString(16).padStart(8, '0');
-}
-
-function sumOf(sum: ObjectChecksum | undefined, algorithm: CombinableSum): string | undefined {
-  return sum?.algorithm === algorithm ? sum.value : undefined;
 }
 
 /** Whether the ETag is the MD5 of the object. That is so if the object was written in one part. */

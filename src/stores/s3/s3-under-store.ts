@@ -37,7 +37,8 @@ import { attributesOf, objectChecksumOf, attributesOfBody, verifierOf } from './
 import { CurrentClient, type S3Parts } from './current-client.ts';
 import { S3Direct } from './direct.ts';
 import { statusOf } from './errors.ts';
-import { S3Lister } from './lister.ts';
+import type { KeyLister } from '../kit/key-lister.ts';
+import { s3Lister } from './lister.ts';
 import { conditionOf, targetOf, versionFrom, checkHead } from './version.ts';
 import { S3Writer } from './writer.ts';
 
@@ -47,7 +48,7 @@ export class S3UnderStore implements UnderStore {
   readonly writer?: S3Writer;
   readonly #parts: S3Parts;
   readonly #closing = new AbortController();
-  readonly #lister: S3Lister;
+  readonly #lister: KeyLister;
   readonly #direct: S3Direct;
 
   /** @throws config_invalid */
@@ -68,7 +69,7 @@ export class S3UnderStore implements UnderStore {
         calls.document(action, signal, (client, scope) => call(client, scope.signal)),
     };
     this.#parts = parts;
-    this.#lister = new S3Lister(parts, (path, signal) => this.stat(path, signal));
+    this.#lister = s3Lister(parts, (path, signal) => this.stat(path, signal));
     this.#direct = new S3Direct(parts);
     if (config.writes === 'through') this.writer = new S3Writer(parts);
   }

@@ -1,13 +1,7 @@
 /** Signatures and endpoints for the requests that the SDK does not send. */
 import { hash } from 'node:crypto';
 import { GetObjectCommand, type S3Client } from '@aws-sdk/client-s3';
-import {
-  basicTime,
-  signatureOf,
-  signingKey,
-  stringToSign,
-  uriEncode,
-} from '../../base/http/sigv4.ts';
+import { basicTime, signatureOf, signingKey, stringToSign } from '../../base/http/sigv4.ts';
 
 export interface Credentials {
   readonly accessKeyId: string;
@@ -71,12 +65,6 @@ export class Sigv4Signer {
     }
     return this.#key.bytes;
   }
-}
-
-/** Percent-encodes a key as S3 signatures require it. Slashes stay. */
-export function encodeKey(key: string): string {
-  if (/^[\w./~-]*$/.test(key)) return key;
-  return uriEncode(Buffer.from(key)).replaceAll('%2F', '/');
 }
 
 export interface BucketEndpoint {

@@ -1,10 +1,6 @@
 import test from 'ava';
-import {
-  encodeKey,
-  Sigv4Signer,
-  type Credentials,
-  type GetRequests,
-} from '../../../src/stores/s3/sigv4.ts';
+import { encodeKey } from '../../../src/stores/kit/protocol.ts';
+import { Sigv4Signer, type Credentials, type GetRequests } from '../../../src/stores/s3/sigv4.ts';
 
 // The identity of the examples in the documentation of Signature Version 4.
 const CREDENTIALS = {

@@ -6,7 +6,8 @@
  * exchange.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import type { CombinableSum } from '../../../base/checksums/crc-combine.ts';
+import type { SumAlgorithm } from '../../../base/checksums/crc-combine.ts';
+import type { DirectRequest } from '../../../ufs/under-store.ts';
 import { HEAD_MAX_BYTES, type ResponseHead } from '../../../wire/http-head.ts';
 import type {
   BodyTaker,
@@ -199,7 +200,8 @@ export class Exchange implements ResponseHandler, BodyTaker {
     this.#windowMs = this.#parts.nowMs();
     this.#windowBytes = rest.length;
     const isWhole = this.order.start === 0 && headers['content-range'] === undefined;
-    const algorithm = this.order.sum ?? (isWhole ? sumToCompute(headers) : undefined);
+    const algorithm =
+      this.order.sum ?? (isWhole ? sumToCompute(this.order.request, headers) : undefined);
     if (algorithm !== undefined && this.order.start === 0) this.#range?.computeSum(algorithm);
     const body = rest.subarray(0, bodyBytes);
     if (this.order.tellsBegin === true) this.#parts.tell({ kind: 'begun', id: this.order.id });
@@ -290,10 +292,14 @@ export class Exchange implements ResponseHandler, BodyTaker {
   }
 }
 
-/** The checksum that the head announces, besides CRC32C, which is computed anyway. */
-function sumToCompute(headers: ResponseHead['headers']): CombinableSum | undefined {
-  if (headers['x-amz-checksum-type'] === 'COMPOSITE') return undefined;
-  if ('x-amz-checksum-crc32c' in headers) return undefined;
-  if ('x-amz-checksum-crc32' in headers) return 'crc32';
-  return 'x-amz-checksum-crc64nvme' in headers ? 'crc64nvme' : undefined;
+/** The sum that the store has of a whole object, besides CRC32C, which is computed anyway. */
+function sumToCompute(
+  { sum, endpoint: { sumHeaders = {} } }: DirectRequest,
+  headers: ResponseHead['headers'],
+): SumAlgorithm | undefined {
+  let algorithm = sum;
+  // The sum of an object in parts ends with their number, and is no sum of its bytes.
+  for (const name in sumHeaders)
+    if (headers[name]?.includes('-') === false) algorithm ??= sumHeaders[name];
+  return algorithm === 'crc32c' ? undefined : algorithm;
 }

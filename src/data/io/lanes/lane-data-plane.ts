@@ -126,7 +126,16 @@ export class LaneDataPlane implements DataPlane {
       others.push(command);
     }
     if (sent.length === 0) return others;
-    const group = { endpoint: reads.endpoint, watch: reads.watch, heads, targets };
+    const sums =
+      reads.sumFor &&
+      sent.map(({ source }) => (source.kind === 'ufs' ? reads.sumFor?.(source.range) : undefined));
+    const group = {
+      endpoint: reads.endpoint,
+      watch: reads.watch,
+      heads,
+      targets,
+      ...(sums && { sums }),
+    };
     const hurry = threads.runAll(group, signal, (outcomes, firstId) => {
       const filled: Filled<Command>[] = [];
       for (const outcome of outcomes) {

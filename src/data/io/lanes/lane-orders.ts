@@ -1,6 +1,6 @@
 /** Messages between the main thread and a lane thread. Plain values: they are cloned. */
 import type { CombinableSum } from '../../../base/checksums/crc-combine.ts';
-import type { AnswerWatch, DirectRequest, ObjectChecksum } from '../../../ufs/under-store.ts';
+import type { AnswerWatch, DirectRequest, ObjectSum } from '../../../ufs/under-store.ts';
 import type { ResponseHead } from '../../../wire/http-head.ts';
 import type { BucketShare } from '../../bandwidth-buckets.ts';
 
@@ -37,6 +37,8 @@ export type UnnumberedOrder = Omit<LaneOrder, 'id' | 'isPrefetch'>;
 export interface GroupOrder extends Pick<LaneOrder, 'id' | 'watch'> {
   readonly endpoint: DirectRequest['endpoint'];
   readonly heads: readonly string[];
+  /** The `sum` of each request, if the store names any. */
+  readonly sums?: readonly DirectRequest['sum'][];
   readonly targets: readonly LaneTarget[];
   readonly tellsMiddle: boolean;
 }
@@ -94,7 +96,7 @@ export type LaneReport =
         readonly kind: 'moved';
         readonly head: ResponseHead;
         readonly blocks: BlockRun;
-        readonly sum?: ObjectChecksum;
+        readonly sum?: ObjectSum;
         readonly tail?: string;
       })
   | (Received & { readonly kind: 'answered'; readonly head: ResponseHead; readonly body: string })

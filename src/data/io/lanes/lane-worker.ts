@@ -116,11 +116,12 @@ function gather(report: FromLanes): void {
   gathering ??= setTimeout(send, GATHER_MS);
 }
 
-function runGroup({ id, endpoint, watch, heads, targets, tellsMiddle }: GroupOrder): void {
+function runGroup({ id, endpoint, watch, heads, sums, targets, tellsMiddle }: GroupOrder): void {
   const set = setOf(endpoint);
   for (let position = 0; position < targets.length; position++) grouped.add(id + position);
   targets.forEach((target, position) => {
-    const request = { endpoint, head: heads[position] ?? '' };
+    const sum = sums?.[position];
+    const request = { endpoint, head: heads[position] ?? '', ...(sum && { sum }) };
     set.run(
       { id: id + position, request, watch, target, start: 0, isPrefetch: true, tellsMiddle },
       gather,

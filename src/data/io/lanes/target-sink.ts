@@ -6,9 +6,9 @@
  * written, nothing is received. Invariant: bytes are written in order, and no write is under way
  * after `finish` or `stop`.
  */
-import type { CombinableSum } from '../../../base/checksums/crc-combine.ts';
+import type { SumAlgorithm } from '../../../base/checksums/crc-combine.ts';
 import { CHECKSUM_BLOCK_BYTES } from '../../../cache/segment-store.ts';
-import type { ObjectChecksum } from '../../../ufs/under-store.ts';
+import type { ObjectSum } from '../../../ufs/under-store.ts';
 import { TrailMemory } from '../../trail-memory.ts';
 import { ExtraSum } from '../../../base/io/running-sum.ts';
 import { crc32cOf } from '../folding-memory.ts';
@@ -25,7 +25,7 @@ export interface SinkParts {
 export interface SinkFacts extends BatchReport {
   readonly blocks: BlockRun;
   /** The second checksum, if one was computed. */
-  readonly sum?: ObjectChecksum;
+  readonly sum?: ObjectSum;
 }
 
 /** Where the body of an answer goes. */
@@ -125,8 +125,8 @@ export class TargetSink implements BodySink {
   }
 
   /** May be called only before the first byte, and only when the whole target is received. */
-  computeSum(algorithm: CombinableSum): void {
-    this.#sum = new ExtraSum(algorithm);
+  computeSum(algorithm: SumAlgorithm): void {
+    this.#sum = new ExtraSum(algorithm, this.missingBytes);
   }
 
   /**

@@ -1,0 +1,32 @@
+/** A file system that every peer has mounted at the same path. */
+import { WRITES, type StoreKind } from '../kind.ts';
+
+const settings = {
+  writes: WRITES,
+  inodes: {
+    description:
+      'whether the version of a file contains its inode number: auto (the default: unless peers see different numbers for one file), use, or ignore',
+    values: ['auto', 'use', 'ignore'],
+  },
+} as const;
+
+export const FILE: StoreKind<typeof settings> = {
+  title: 'a directory',
+  schemes: ['file'],
+  form: 'file:///directory',
+  pathFault({ authority, key }) {
+    if (authority !== '') return 'names a host: write file:///directory';
+    if (key === '') return 'names the root of the file system';
+    for (const segment of key.split('/')) {
+      if (segment === '..' || segment === '.') return `has the segment '${segment}'`;
+      if (segment === '') return 'has an empty segment';
+    }
+    return undefined;
+  },
+  settings,
+  isDirectory: true,
+  async open(mount, dependencies) {
+    const { FileUnderStore } = await import('./file-under-store.ts');
+    return new FileUnderStore(mount, dependencies);
+  },
+};

@@ -1,0 +1,20 @@
+/** The Hugging Face hub, or a mirror of it. */
+import { bucketFault, ENDPOINT, type StoreKind } from '../kind.ts';
+
+const settings = { endpoint: ENDPOINT } as const;
+
+export const HUB: StoreKind<typeof settings> = {
+  title: 'the Hugging Face hub',
+  schemes: ['hf'],
+  form: 'hf://org[/name]',
+  pathFault: bucketFault,
+  mountOf: ({ authority, key }) =>
+    authority === 'datasets' ? `hf://datasets/${key.split('/')[0] ?? ''}` : `hf://${authority}`,
+  settings,
+  credentials: { absent: 'the token in HF_TOKEN, if it is set', one: 'an access token' },
+  variables: ['HF_TOKEN'],
+  async open(mount, dependencies) {
+    const { HubUnderStore } = await import('./hub-under-store.ts');
+    return new HubUnderStore(mount, dependencies);
+  },
+};

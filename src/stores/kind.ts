@@ -1,0 +1,132 @@
+/**
+ * What describes a kind of store. Paths, the configuration, `mount add`, OpenAPI, help, doctor, health,
+ * the console and the redaction of logs all follow from these values: `table.ts` lists them, and no
+ * other file names a scheme.
+ *
+ * Every thread and the console import the table. So a kind is plain data and pure functions, and its
+ * `open` reaches the store with its libraries by a dynamic import.
+ */
+import type { ErrorCode } from '../base/errors.ts';
+import type { MountConfig } from '../ufs/mounts.ts';
+import type { UnderStore } from '../ufs/under-store.ts';
+import type { UnderStoreDependencies } from './kit/dependencies.ts';
+
+/** `scheme://authority/key`. */
+export interface PathParts {
+  readonly scheme: string;
+  readonly authority: string;
+  /** Without the slash after the authority. */
+  readonly key: string;
+}
+
+/** A setting of a mount: one of some words, true or false, or a text. It never holds a secret. */
+export type Setting = { readonly description: string } & (
+  | { readonly values: readonly string[] }
+  | { readonly isFlag: true }
+  /** `expected` follows the word "expected" in the message about a text that does not match. */
+  | { readonly pattern: RegExp; readonly expected: string }
+);
+
+export type Settings = Readonly<Record<string, Setting>>;
+
+/** A mount with the settings of its kind, which have been checked. */
+export type MountOf<Own extends Settings> = MountConfig & {
+  readonly [Name in keyof Own as string extends Name ? never : Name]?: Own[Name] extends {
+    readonly values: readonly (infer Value)[];
+  }
+    ? Value
+    : Own[Name] extends { readonly isFlag: true }
+      ? boolean
+      : string;
+};
+
+/** Where the S3 port shows a mount: the path of a key is `base` and the key. */
+export interface BucketPlace {
+  /** Absent: the mount is a bucket only by `bucket=NAME`. */
+  readonly name?: string;
+  /** Ends with a slash. */
+  readonly base: string;
+}
+
+type Environment = UnderStoreDependencies['env'];
+
+export interface StoreKind<Own extends Settings = Settings> {
+  /** For people: `Azure Blob Storage`. */
+  readonly title: string;
+  readonly schemes: readonly string[];
+  /** How a mount is written, for messages and help: `az://account/container[/prefix]`. */
+  readonly form: string;
+  /** Why this can be no path of the store, as the rest of a sentence that begins with the path. */
+  pathFault(path: PathParts): string | undefined;
+  /** The canonical path, if the text is another spelling of a path of this kind. */
+  respell?(text: string): string | undefined;
+  /** The usual mount for a path, such as its bucket. Absent: `scheme://authority`. */
+  mountOf?(path: PathParts): string;
+  /** Absent: named after the last segment of the mount's path, with keys relative to that path. */
+  bucketOf?(mount: MountOf<Own>, env: Environment): BucketPlace;
+
+  /** Besides `credentials`, `freshness` and `bucket`. Kinds may share a setting, and its values. */
+  readonly settings: Own;
+  /** Why the mount cannot work, although each setting is well-formed. It never repeats a value. */
+  mountFault?(mount: MountOf<Own>): string | undefined;
+  /** What `credentials=` may name besides `anonymous`: descriptions, by the number of secrets. */
+  readonly credentials?: {
+    /** Who the peer is without the setting. */
+    readonly absent: string;
+    /** `env:NAME`, `file:/PATH`. */
+    readonly one?: string;
+    /** `env:NAME:NAME`, `file:/PATH:/PATH`. */
+    readonly two?: string;
+  };
+  /** The environment variables that the store reads. A name that ends with `_` is a prefix. */
+  readonly variables?: readonly string[];
+  /** Secrets inside text: a word in lower case that all matches have, and a pattern whose first group stays. */
+  readonly secrets?: readonly (readonly [hint: string, pattern: RegExp])[];
+
+  /** True for a file system of the hosts: it has links, and only the configuration mounts it. */
+  readonly isDirectory?: boolean;
+  /** Promises of a load that the store's protocol cannot keep. A report repeats these sentences. */
+  readonly caveats?: readonly string[];
+  /** True if a listing may leave out files that exist, so that it proves no deletion. */
+  readonly listsPartly?: boolean;
+  /** What `ringload doctor` advises for an error of the store. */
+  readonly advice?: Readonly<Partial<Record<ErrorCode, string>>>;
+
+  /** Creates the store without connecting. @throws config_invalid */
+  open(mount: MountOf<Own>, dependencies: UnderStoreDependencies): Promise<UnderStore>;
+}
+
+export const ENDPOINT = {
+  description: 'where the store is reached, if not at the usual address of its service',
+  pattern: /^https?:\/\/[^/?#@\s]+\/?$/,
+  expected: 'http(s)://host[:port]',
+} as const satisfies Setting;
+
+/** For services that may stand below a path of their host. */
+export const ENDPOINT_WITH_PATH = {
+  ...ENDPOINT,
+  pattern: /^https?:\/\/[^/?#@\s]+(?:\/[\w.~-]+)*\/?$/,
+  expected: 'http(s)://host[:port][/path]',
+} as const satisfies Setting;
+
+export const WRITES = {
+  description:
+    'what happens when S3 clients write objects: refused (the default), or through (objects are written to the store, and all peers drop their cached copies)',
+  values: ['refused', 'through'],
+} as const satisfies Setting;
+
+export const RESPONSE_CHECKSUMS = {
+  description:
+    "which of the store's checksums are compared with the bytes: verify (the default), thorough (also those that cost further requests), or ignore",
+  values: ['verify', 'thorough', 'ignore'],
+} as const satisfies Setting;
+
+const BUCKET = /^[A-Za-z0-9._-]{1,255}$/;
+
+/** {@link StoreKind.pathFault} of a store whose authority is the name of a bucket. */
+export function bucketFault({ authority }: PathParts): string | undefined {
+  if (authority === '') return 'has an empty bucket name';
+  if (authority.includes('@')) return "has user information ('@') before the bucket";
+  if (BUCKET.test(authority) && authority !== '.' && authority !== '..') return undefined;
+  return 'has a bucket name with characters other than letters, digits, . _ -';
+}

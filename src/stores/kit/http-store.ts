@@ -1,0 +1,159 @@
+/**
+ * The base of a store over HTTP. A store gives it a {@link StoreProtocol} and adds `list` and `stat`.
+ * It gets lanes, kept connections, proxies, TLS, redirects, timeouts, retries, resumed ranges, the
+ * comparison of checksums, and the waits that the store announces.
+ */
+import type { Readable } from 'node:stream';
+import { RingloadError } from '../../base/errors.ts';
+import type { StopSignal } from '../../base/stop-signal.ts';
+import { throwIfCancelled, type Scope } from '../../ufs/cancel.ts';
+import { UFS_DEFAULT_LIMITS, type MountConfig, type UfsLimits } from '../../ufs/mounts.ts';
+import {
+  checkRange,
+  type DirectReads,
+  type ListPage,
+  type ListRequest,
+  type ObjectChecksum,
+  type RangeMover,
+  type RangeRequest,
+  type UfsObject,
+  type UnderStore,
+} from '../../ufs/under-store.ts';
+import { openScope, type UnderStoreDependencies } from './dependencies.ts';
+import { badResponse } from './failures.ts';
+import { LaneReads } from './lane-reads.ts';
+import { isWhole, type StoreProtocol, type StoreRequest } from './protocol.ts';
+import { StoreCalls, verifierFor } from './store-calls.ts';
+import { bodyOf, StoreClient, type SendOptions, type StoreResponse } from './store-client.ts';
+
+/** A page of 5,000 long names fits. */
+const DOCUMENT_MAX_BYTES = 64 * 1024 * 1024;
+
+/** A response with its whole body. */
+export interface StoreDocument extends Omit<StoreResponse, 'body'> {
+  readonly text: string;
+}
+
+export abstract class HttpStore implements UnderStore {
+  readonly client: StoreClient;
+  readonly calls: StoreCalls<StoreClient>;
+  readonly limits: UfsLimits;
+  readonly #closing = new AbortController();
+  readonly #lanes: LaneReads;
+  readonly #dependencies: UnderStoreDependencies;
+  readonly #isCompared: boolean;
+
+  constructor(mount: MountConfig, dependencies: UnderStoreDependencies, protocol: StoreProtocol) {
+    const { clock } = dependencies;
+    const limits = { ...UFS_DEFAULT_LIMITS, ...mount.limits };
+    this.limits = limits;
+    this.#dependencies = dependencies;
+    this.#isCompared = mount.responseChecksums !== 'ignore';
+    this.client = new StoreClient(protocol, limits, dependencies);
+    this.calls = new StoreCalls(this.client, { clock, limits, closing: this.closing });
+    this.#lanes = new LaneReads(this.client, limits, clock, this.#isCompared);
+  }
+
+  /** Aborted when the store is closed. */
+  get closing(): AbortSignal {
+    return this.#closing.signal;
+  }
+
+  abstract list(request: ListRequest, signal: AbortSignal): Promise<ListPage>;
+  abstract stat(path: string, signal: AbortSignal): Promise<UfsObject>;
+
+  checksum(
+    _object: Pick<UfsObject, 'path' | 'version'>,
+    _signal: AbortSignal,
+  ): Promise<ObjectChecksum | undefined> {
+    return Promise.resolve(undefined);
+  }
+
+  /**
+   * One request whose response fits into memory, with a timeout and retries.
+   * @param action names the call in messages, for example `stat az://account/container/key`
+   * @param read what it throws counts as a failed attempt; a SyntaxError is ufs_bad_response
+   */
+  document<T>(
+    action: string,
+    request: StoreRequest & SendOptions,
+    signal: AbortSignal,
+    read: (document: StoreDocument) => T,
+  ): Promise<T> {
+    return this.calls.document(action, signal, (_client, scope) =>
+      this.#attempt(request, scope, read),
+    );
+  }
+
+  /** As {@link document} for a request that is sent once, however long it takes: an upload of a stream. */
+  async upload<T>(
+    action: string,
+    request: StoreRequest,
+    signal: AbortSignal,
+    read: (document: StoreDocument) => T,
+  ): Promise<T> {
+    const scope = openScope(action, signal, this.closing);
+    try {
+      scope.limit(this.#dependencies.clock, this.limits.readTimeoutMs);
+      return await this.#attempt(request, scope, read);
+    } catch (thrown) {
+      throw this.client.failureOf(thrown, action).error;
+    } finally {
+      scope.release();
+    }
+  }
+
+  async *readRange(range: RangeRequest, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    checkRange(range);
+    yield* this.calls.range(range, signal, async (client, from, scope) => {
+      const request =
+        client.protocol.request(range, from) ?? (await client.locate(range, from, scope.signal));
+      const response = await client.send(request, scope, { quota: 'ranges' });
+      const body: Readable = response.body;
+      try {
+        const { sum, attributes, isUnranged } = client.protocol.judge(response, range, from);
+        if (attributes) range.onAttributes?.(attributes);
+        const isCompared = sum !== undefined && this.#isCompared && isWhole(range, from);
+        const verifier = isCompared ? verifierFor(sum, range.sizeBytes) : undefined;
+        return { body, verifier, isUnranged };
+      } catch (thrown) {
+        body.destroy();
+        throw thrown;
+      }
+    });
+  }
+
+  /** Closing the store does not stop a move that has begun: the `mover` has to stop it. */
+  async moveRange(range: RangeRequest, mover: RangeMover, signal: StopSignal): Promise<boolean> {
+    checkRange(range);
+    throwIfCancelled(this.closing);
+    return this.#lanes.move(range, mover, signal);
+  }
+
+  async directReads(path: string): Promise<DirectReads | undefined> {
+    throwIfCancelled(this.closing);
+    return this.#lanes.group(path, this.closing);
+  }
+
+  close(): Promise<void> {
+    this.#closing.abort(new RingloadError('cancelled', 'the under store is closed'));
+    this.client.close();
+    return Promise.resolve();
+  }
+
+  async #attempt<T>(
+    request: StoreRequest & SendOptions,
+    scope: Scope,
+    read: (document: StoreDocument) => T,
+  ): Promise<T> {
+    const response = await this.client.send(request, scope, request);
+    const text = (await bodyOf(response, DOCUMENT_MAX_BYTES, scope)).toString();
+    try {
+      return read({ ...response, text });
+    } catch (thrown) {
+      if (thrown instanceof SyntaxError)
+        throw badResponse(scope.action, 'the response is malformed');
+      throw thrown;
+    }
+  }
+}

@@ -1,0 +1,186 @@
+/**
+ * Reads the ranges of a store over HTTP through lanes: prepares each request and judges its response,
+ * while a lane thread receives the bytes. A body that breaks off is requested again from the first
+ * missing block. What a lane cannot read, such as a chunked body, is left to the stream.
+ */
+import { BoundedMap } from '../../base/bounded-map.ts';
+import type { Clock } from '../../base/clock.ts';
+import { RingloadError } from '../../base/errors.ts';
+import type { StopSignal } from '../../base/stop-signal.ts';
+import { Scope } from '../../ufs/cancel.ts';
+import type { UfsLimits } from '../../ufs/mounts.ts';
+import type { RetryLoop } from '../../ufs/retry.ts';
+import type { DirectReads, ObjectFacts, RangeMover, RangeRequest } from '../../ufs/under-store.ts';
+import { checkSum, isOurs, LaneWays, linesOf, responseIn } from './lanes.ts';
+import type { LaneResponse, LaneWay } from './lanes.ts';
+import { isWhole, type Signer, type StoreRequest } from './protocol.ts';
+import { isRedirectHead, USUAL_HEADERS, type StoreClient } from './store-client.ts';
+
+/** A request line and header lines. Line breaks in a token or an ETag would make more of them. */
+const UNFIT_CHARACTER = /[^\t -~\x80-\xff]/;
+const URL_MAX_COUNT = 64;
+
+export class LaneReads {
+  readonly #client: StoreClient;
+  readonly #ways: LaneWays;
+  readonly #clock: Clock;
+  readonly #isCompared: boolean;
+  readonly #urls = new BoundedMap<string, URL>(URL_MAX_COUNT);
+
+  /** @param isCompared whether the sums of the store count */
+  constructor(client: StoreClient, limits: UfsLimits, clock: Clock, isCompared: boolean) {
+    this.#client = client;
+    this.#clock = clock;
+    this.#isCompared = isCompared;
+    const sumHeaders = isCompared ? client.protocol.sumHeaders : undefined;
+    this.#ways = new LaneWays(client.sockets.network, limits, clock, sumHeaders);
+  }
+
+  /**
+   * False if the range has to be read as a stream.
+   * @param sent the first request, if `mover` has its result already
+   */
+  async move(
+    range: RangeRequest,
+    mover: RangeMover,
+    signal: StopSignal,
+    sent?: StoreRequest,
+  ): Promise<boolean> {
+    const client = this.#client;
+    const action = `read ${range.path}`;
+    let retries: RetryLoop | undefined;
+    let start = 0;
+    for (let known = sent; ; known = undefined) {
+      try {
+        let request = known ?? (await this.#firstRequest(range, range.offset + start, signal));
+        for (let count = 0; ; count++) {
+          const [sign, way] = await this.#prepare(request.origin, action, signal);
+          const sum = start === 0 ? this.#sumFor(range) : undefined;
+          const head = this.#headOf(request, sign, way);
+          const direct = { endpoint: way.endpoint, head, ...(sum && { sum }) };
+          const outcome = await mover.move(direct, start, this.#ways.watch, signal);
+          if (outcome.kind === 'broken') start = outcome.keptBytes;
+          const response = responseIn(outcome);
+          if (!response) return false;
+          if (response.kind === 'answered' && isRedirectHead(response.head)) {
+            request = client.follow(
+              request,
+              response.head.headers['location'] ?? '',
+              action,
+              count,
+            );
+            continue;
+          }
+          if (response.kind === 'answered' && response.head.status >= 300) {
+            throw client.refusal(response.head, response.body, request, 'ranges');
+          }
+          const crc32c = response.kind === 'moved' ? mover.crc32c() : 0;
+          const facts = this.#judge(response, range, range.offset + start, crc32c);
+          if (facts?.isChecked === true) range.onChecked?.();
+          if (facts?.attributes) range.onAttributes?.(facts.attributes);
+          return facts !== undefined;
+        }
+      } catch (thrown) {
+        if (signal.aborted || isOurs(thrown)) throw thrown;
+        retries ??= client.retriesFor(range.length);
+        await retries.waitOrThrow(client.failureOf(thrown, action), signal);
+      }
+    }
+  }
+
+  /** For many small objects at the store's first origin. */
+  async group(path: string, signal: StopSignal): Promise<DirectReads | undefined> {
+    const { protocol } = this.#client;
+    const [origin] = protocol.origins;
+    if (origin === undefined || this.#client.waitMsOf('ranges') > 0) return undefined;
+    const [sign, way] = await this.#prepare(origin, `read ${path}`, signal);
+    const byPath = new Map<string, StoreRequest>();
+    return {
+      endpoint: way.endpoint,
+      watch: this.#ways.watch,
+      headOf: (range) => {
+        const request = protocol.request(range, range.offset);
+        if (request?.origin !== origin) return undefined;
+        byPath.set(`${range.offset} ${range.path}`, request);
+        return this.#headOf(request, sign, way);
+      },
+      sumFor: (range) => this.#sumFor(range),
+      accept: (range, outcome, crc32c) => {
+        try {
+          return outcome.kind === 'moved'
+            ? this.#judge(outcome, range, range.offset, crc32c)
+            : undefined;
+        } catch {
+          // `move` meets the same error, and knows what follows from it.
+          return undefined;
+        }
+      },
+      resume: (range, mover, until) =>
+        this.move(range, mover, until, byPath.get(`${range.offset} ${range.path}`)),
+    };
+  }
+
+  async #firstRequest(
+    range: RangeRequest,
+    from: number,
+    signal: StopSignal,
+  ): Promise<StoreRequest> {
+    const action = `read ${range.path}`;
+    await this.#client.obeyWait('ranges', action, signal);
+    return this.#client.protocol.request(range, from) ?? this.#client.locate(range, from, signal);
+  }
+
+  /** A source of tokens, or of addresses, may not respond. */
+  async #prepare(origin: string, action: string, signal: StopSignal): Promise<[Signer, LaneWay]> {
+    const way = this.#ways.to(this.#urlOf(origin));
+    way.catch(() => undefined);
+    const sign = this.#client.protocol.signer();
+    if (typeof sign === 'function') return [sign, await way];
+    const scope = new Scope(action, [signal]);
+    try {
+      scope.limit(this.#clock, this.#ways.watch.headTimeoutMs);
+      return await scope.race(Promise.all([sign, way]));
+    } finally {
+      scope.release();
+    }
+  }
+
+  #headOf(request: StoreRequest, sign: Signer, way: LaneWay): string {
+    const { target, headers } = this.#client.signed(request, sign);
+    const fields = { host: this.#urlOf(request.origin).host, ...USUAL_HEADERS, ...headers };
+    if (UNFIT_CHARACTER.test(target + Object.values(fields).join(''))) {
+      const message = `a header for ${request.origin} has a control character: look at the credentials`;
+      throw new RingloadError('ufs_credentials', message);
+    }
+    return `GET ${way.origin}${target} HTTP/1.1\r\n${linesOf(fields)}${way.lines}\r\n`;
+  }
+
+  /** Undefined: only a stream can take the range out of this response. */
+  #judge(
+    response: LaneResponse,
+    range: RangeRequest,
+    from: number,
+    crc32c: number,
+  ): ObjectFacts | undefined {
+    const { sum, attributes, isUnranged } = this.#client.protocol.judge(response.head, range, from);
+    if (isUnranged === true) return undefined;
+    if (response.kind === 'answered') {
+      throw new RingloadError('ufs_bad_response', `the body of ${range.path} has a wrong length`);
+    }
+    const isCompared = sum !== undefined && this.#isCompared && isWhole(range, from);
+    const isChecked = isCompared && checkSum(sum, { sum: response.sum, crc32c }, range.path);
+    this.#client.succeeded();
+    return { isChecked, attributes };
+  }
+
+  #sumFor(range: RangeRequest): ReturnType<NonNullable<DirectReads['sumFor']>> {
+    const isCompared = this.#isCompared && isWhole(range, range.offset);
+    return isCompared ? this.#client.protocol.sumFor?.(range) : undefined;
+  }
+
+  #urlOf(origin: string): URL {
+    const url = this.#urls.get(origin) ?? new URL(origin);
+    this.#urls.set(origin, url);
+    return url;
+  }
+}

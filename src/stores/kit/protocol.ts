@@ -1,0 +1,135 @@
+/**
+ * What a store over HTTP tells the kit: how to ask for a range, how to judge the response, and who asks.
+ * `http-store.ts` does the rest.
+ */
+import type { SumAlgorithm } from '../../base/checksums/crc-combine.ts';
+import type { ObjectAttributes } from '../../base/object-attributes.ts';
+import type { Failure } from '../../ufs/retry.ts';
+import type { ObjectSum, RangeRequest } from '../../ufs/under-store.ts';
+import type { ResponseHead } from '../../wire/http-head.ts';
+import { badResponse, type StoreDialect } from './failures.ts';
+
+export type Headers = Readonly<Record<string, string>>;
+
+/** No URL, because a parser of URLs would remove `..` and `.` from a key. */
+export interface StoreRequest {
+  /** Default: GET. */
+  readonly method?: string;
+  /** As `URL.origin` writes it. */
+  readonly origin: string;
+  /** Path and query, percent-encoded. */
+  readonly target: string;
+  /** With names in lower case, and without credentials: they follow a redirect. */
+  readonly headers?: Headers;
+  /** A stream needs `content-length`. It is sent once: no retry, and no redirect. */
+  readonly body?: Uint8Array | AsyncIterable<Uint8Array>;
+}
+
+/** Adds the credentials. It runs for each request, so it is to be cheap. */
+export type Signer = (request: StoreRequest) => StoreRequest;
+
+/** What a response that is no success says. Texts are shown only if they are single words. */
+export interface Refusal {
+  /** A key of {@link StoreDialect.byCode}. */
+  readonly code?: string | undefined;
+  readonly requestId?: string | undefined;
+  /** The wait that the store announces. Default: that of `Retry-After`. */
+  readonly waitMs?: number | undefined;
+}
+
+/** What the response for a range tells besides its bytes. */
+export interface RangeFacts {
+  /** Of the whole object. It is compared if the range is the whole object. */
+  readonly sum?: ObjectSum | undefined;
+  readonly attributes?: ObjectAttributes | undefined;
+  /** The server has ignored the range, and sends the whole object. */
+  readonly isUnranged?: boolean;
+}
+
+export interface StoreProtocol {
+  readonly dialect: StoreDialect;
+  /** The only origins that get credentials. */
+  readonly origins: readonly string[];
+  /**
+   * Whether a redirect or a link may lead to this other origin. Absent: none may. No redirect leads
+   * from https to http, or to a link-local address.
+   */
+  mayFollow?(url: URL): boolean;
+  /** Called for each attempt, and once for a group of small objects. @throws ufs_credentials */
+  signer(): Signer | Promise<Signer>;
+  /**
+   * Drops what may have caused the failure, such as a token or a signed address.
+   * @param request the last one of the attempt, without credentials
+   * @returns whether the next attempt is made with something new
+   */
+  renew?(failure: Failure, request: StoreRequest): boolean;
+  /** @param body its first bytes */
+  refusalOf?(head: ResponseHead, body: string): Refusal;
+
+  /** For the range from the object's byte `from` on. Undefined: {@link locate} makes it. */
+  request(range: RangeRequest, from: number): StoreRequest | undefined;
+  /** As {@link request}, where the store has to be asked first. */
+  locate?(range: RangeRequest, from: number): Promise<StoreRequest>;
+  /**
+   * Checks that a response with status 200 or 206 has these bytes of this version.
+   * @throws ufs_changed, ufs_bad_response
+   */
+  judge(head: ResponseHead, range: RangeRequest, from: number): RangeFacts;
+  /** What {@link judge} is going to name as `sum` of this whole object, if that is known beforehand. */
+  sumFor?(range: RangeRequest): SumAlgorithm | undefined;
+  /** Otherwise: the algorithm by the header that carries its value. CRC32C needs neither. */
+  readonly sumHeaders?: Readonly<Record<string, SumAlgorithm>>;
+}
+
+export function isWhole({ offset, length, sizeBytes }: RangeRequest, from: number): boolean {
+  return from === 0 && offset + length === sizeBytes;
+}
+
+/** None for a whole object: many stores send its checksum only then. */
+export function rangeHeader(range: RangeRequest, from: number): Headers {
+  return isWhole(range, from) ? {} : { range: `bytes=${from}-${range.offset + range.length - 1}` };
+}
+
+/** The part of `judge` for servers that know `Range`. @throws ufs_bad_response */
+export function checkExtent(
+  { status, headers }: ResponseHead,
+  range: RangeRequest,
+  from: number,
+): void {
+  const end = range.offset + range.length;
+  const action = `use the answer for ${range.path}`;
+  if (status === 206) {
+    const expected = `bytes ${from}-${end - 1}/${range.sizeBytes}`;
+    if (headers['content-range'] !== expected) {
+      throw badResponse(action, `Content-Range is not ${expected}`);
+    }
+  } else if (status !== 200 || !isWhole(range, from)) {
+    throw badResponse(action, `HTTP ${status} in place of a partial answer`);
+  }
+  const length = headers['content-length'];
+  if (length !== undefined && Number(length) !== end - from) {
+    throw badResponse(action, `Content-Length is ${Number(length)}, expected ${end - from}`);
+  }
+}
+
+/** Percent-encodes all but the unreserved characters of RFC 3986, and the slashes. */
+export function encodeKey(key: string): string {
+  if (/^[\w.~/-]*$/.test(key)) return key;
+  return encodeURIComponent(key)
+    .replaceAll('%2F', '/')
+    .replace(/[!'()*]/g, (mark) => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`);
+}
+
+/** `?name=value&…` without the values that are undefined; empty if none is left. */
+export function queryOf(values: Readonly<Record<string, string | number | undefined>>): string {
+  const pairs = Object.entries(values).flatMap(([name, value]) =>
+    value === undefined ? [] : [`${name}=${encodeURIComponent(value)}`],
+  );
+  return pairs.length === 0 ? '' : `?${pairs.join('&')}`;
+}
+
+export const anonymous: Signer = (request) => request;
+
+export function withHeaders(headers: Headers): Signer {
+  return (request) => ({ ...request, headers: { ...request.headers, ...headers } });
+}

@@ -1,0 +1,60 @@
+/** Reads the secrets that the `credentials` of a mount name. */
+import { readFileSync } from 'node:fs';
+import { RingloadError } from '../../base/errors.ts';
+import type { MountConfig } from '../../ufs/mounts.ts';
+import type { UnderStoreDependencies } from './dependencies.ts';
+
+/** So long a file is not read again, because each request asks for it. */
+const KEPT_MS = 1_000;
+
+export class Secrets {
+  readonly #mount: MountConfig;
+  readonly #dependencies: Pick<UnderStoreDependencies, 'env' | 'clock'>;
+  #kept: { readonly values: readonly string[]; readonly atMs: number } | undefined;
+
+  constructor(mount: MountConfig, dependencies: Pick<UnderStoreDependencies, 'env' | 'clock'>) {
+    this.#mount = mount;
+    this.#dependencies = dependencies;
+  }
+
+  /**
+   * In the order of the setting, without white space around them. None if the setting is absent or
+   * `anonymous`. The same array as long as the values stay the same.
+   * @throws ufs_credentials naming the variable or the file that is missing
+   */
+  values(): readonly string[] {
+    const atMs = this.#dependencies.clock.nowMs();
+    if (this.#kept && atMs - this.#kept.atMs < KEPT_MS) return this.#kept.values;
+    const { kind, ...places } = this.#mount.credentials ?? { kind: 'anonymous' };
+    const read = Object.values(places).map((place) => this.#read(kind.startsWith('env'), place));
+    const last = this.#kept?.values;
+    const values = last?.every((value, at) => value === read[at]) === true ? last : read;
+    this.#kept = { values, atMs };
+    return values;
+  }
+
+  /** Reads them again at once, after the store has refused them. @returns whether they have changed */
+  renew(): boolean {
+    const last = this.#kept?.values;
+    if (last) this.#kept = { values: last, atMs: -Infinity };
+    try {
+      return this.values() !== last;
+    } catch {
+      return false;
+    }
+  }
+
+  #read(isVariable: boolean, place: string): string {
+    let why = isVariable ? `the variable ${place} is not set` : `the file ${place} is empty`;
+    try {
+      const value = isVariable ? this.#dependencies.env[place] : readFileSync(place, 'utf8');
+      if (value?.trim()) return value.trim();
+    } catch {
+      why = `the file ${place} cannot be read`;
+    }
+    throw new RingloadError(
+      'ufs_credentials',
+      `mount ${this.#mount.path} has no credentials: ${why}`,
+    );
+  }
+}

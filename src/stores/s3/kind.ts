@@ -1,0 +1,75 @@
+/** Amazon S3, and stores that speak its protocol. */
+import { bucketFault, ENDPOINT, RESPONSE_CHECKSUMS, WRITES, type StoreKind } from '../kind.ts';
+
+const settings = {
+  endpoint: ENDPOINT,
+  region: {
+    description: 'the region of the bucket; the default is that of the AWS chain',
+    pattern: /^[a-z0-9-]{1,63}$/,
+    expected: 'a region such as us-east-1',
+  },
+  forcePathStyle: {
+    description: 'whether the bucket is in the path of the URL, and not in the host name',
+    isFlag: true,
+  },
+  responseChecksums: RESPONSE_CHECKSUMS,
+  requestPayer: {
+    description: 'agrees to pay for the requests to a bucket with requester pays',
+    values: ['requester'],
+  },
+  writes: WRITES,
+} as const;
+
+export const S3: StoreKind<typeof settings> = {
+  title: 'Amazon S3, or a store that speaks S3',
+  schemes: ['s3'],
+  form: 's3://bucket[/prefix]',
+  pathFault: bucketFault,
+  respell,
+  settings,
+  credentials: { absent: 'the standard AWS chain', two: 'a key id and its secret' },
+  variables: ['AWS_'],
+  async open(mount, dependencies) {
+    const { S3UnderStore } = await import('./s3-under-store.ts');
+    return new S3UnderStore(mount, dependencies);
+  },
+};
+
+const S3_SCHEME = /^s3[an]?:\/\//i;
+/** `https://bucket.s3.region.amazonaws.com/key`, also with `s3-region`, `dualstack` and without region. */
+const BUCKET_ADDRESS =
+  /^https?:\/\/(?:([a-z0-9][a-z0-9.-]*)\.)?s3(?:[.-](?:dualstack\.)?[a-z0-9-]+)?\.amazonaws\.com(?:\.cn)?(?::443)?\/([^?#]*)/i;
+/** `https://region.console.aws.amazon.com/s3/buckets/bucket?prefix=key`. */
+const CONSOLE_ADDRESS =
+  /^https:\/\/[a-z0-9.-]*console\.aws\.amazon\.com\/s3\/(?:buckets|object)\/([^/?#]+)[^?]*\??([^#]*)/i;
+
+/** `arn:aws:s3:::bucket/key`, also of the partitions `aws-cn` and `aws-us-gov`. */
+const RESOURCE_NAME = /^arn:aws[a-z-]*:s3:::/i;
+
+/**
+ * Other ways to write an S3 path: those of Hadoop, of S3's own addresses, and of AWS's console. An
+ * address whose percent-encoding is broken is none.
+ */
+function respell(text: string): string | undefined {
+  if (text.startsWith('s3://')) return text;
+  if (RESOURCE_NAME.test(text)) return text.replace(RESOURCE_NAME, 's3://');
+  if (S3_SCHEME.test(text)) return text.replace(S3_SCHEME, 's3://');
+  try {
+    return fromConsole(text) ?? fromAddress(text);
+  } catch {
+    return undefined;
+  }
+}
+
+function fromAddress(text: string): string | undefined {
+  const [, bucket, path] = BUCKET_ADDRESS.exec(text) ?? [];
+  if (path === undefined) return undefined;
+  return `s3://${bucket === undefined ? '' : `${bucket}/`}${decodeURIComponent(path)}`;
+}
+
+function fromConsole(text: string): string | undefined {
+  const [, bucket, query] = CONSOLE_ADDRESS.exec(text) ?? [];
+  if (bucket === undefined) return undefined;
+  const prefix = new URLSearchParams(query).get('prefix') ?? '';
+  return `s3://${decodeURIComponent(bucket)}/${prefix}`;
+}

@@ -1,0 +1,26 @@
+/** The kinds of stores. A store is a folder beside this file, and a line of this table. */
+import { FILE } from './file/kind.ts';
+import { HUB } from './hub/kind.ts';
+import type { StoreKind } from './kind.ts';
+import { S3 } from './s3/kind.ts';
+
+/** Of two kinds that know a spelling, the first one gets it. */
+export const STORE_KINDS: readonly StoreKind[] = [S3, FILE, HUB];
+
+const BY_SCHEME = new Map(
+  STORE_KINDS.flatMap((kind) => kind.schemes.map((scheme) => [scheme, kind] as const)),
+);
+
+/** The kind of store of a path. Undefined for an unknown scheme. */
+export function kindOf(path: string): StoreKind | undefined {
+  return BY_SCHEME.get(path.slice(0, Math.max(0, path.indexOf('://'))));
+}
+
+/** The canonical path if the text is another spelling of one; otherwise the text. */
+export function respelled(text: string): string {
+  for (const kind of STORE_KINDS) {
+    const path = kind.respell?.(text);
+    if (path !== undefined) return path;
+  }
+  return text;
+}
