@@ -27,6 +27,8 @@ export interface UnderStoreSuite {
   readonly isNesting: boolean;
   /** The store lists all keys in an order of its own. */
   readonly hasOwnOrder?: boolean;
+  /** It lists files that Ringload makes, which the suites leave out of their comparisons. */
+  readonly isMadeUp?: (path: string) => boolean;
 }
 
 const SEGMENT_BYTES = 64 * 1024;
@@ -34,6 +36,8 @@ const never = new AbortController().signal;
 
 export function testUnderStore(suite: UnderStoreSuite): void {
   const { name, open, oddKeys, isNesting, hasOwnOrder = false } = suite;
+  const isOwn = ({ path }: UfsObject): boolean => suite.isMadeUp?.(path) !== true;
+  const listOwn: typeof listAll = async (...given) => (await listAll(...given)).filter(isOwn);
   const ordered = (paths: readonly string[]): readonly string[] =>
     hasOwnOrder ? paths.toSorted(comparePaths) : paths;
 
@@ -43,7 +47,7 @@ export function testUnderStore(suite: UnderStoreSuite): void {
     for (const [index, key] of oddKeys.entries()) {
       contents.set(`${fixture.root}/${key}`, await fixture.put(key, 10 + index));
     }
-    const listed = await listAll(fixture.store, fixture.root, 7);
+    const listed = await listOwn(fixture.store, fixture.root, 7);
     t.deepEqual(ordered(listed.map(({ path }) => path)), [...contents.keys()].sort(comparePaths));
     for (const object of listed) {
       t.deepEqual(withoutMtime(await fixture.store.stat(object.path, never)), withoutMtime(object));
@@ -73,7 +77,7 @@ export function testUnderStore(suite: UnderStoreSuite): void {
   test(`${name}: an empty file is listed and found`, async (t) => {
     await using fixture = await open();
     await fixture.put('empty', 0);
-    const listed = await listAll(fixture.store, fixture.root, 10);
+    const listed = await listOwn(fixture.store, fixture.root, 10);
     const found = await fixture.store.stat(`${fixture.root}/empty`, never);
     t.is(found.sizeBytes, 0);
     t.deepEqual(listed.map(withoutMtime), [withoutMtime(found)]);
@@ -84,7 +88,7 @@ export function testUnderStore(suite: UnderStoreSuite): void {
     const keys = ['a-b', 'a.b/c', 'a/b', 'a/b-c', 'a/b.c', 'a0', 'ab/c', 'b'];
     for (const key of keys) await fixture.put(key, 3);
     const listed = async (key: string): Promise<string[]> => {
-      const objects = await listAll(fixture.store, `${fixture.root}/${key}`, 2);
+      const objects = await listOwn(fixture.store, `${fixture.root}/${key}`, 2);
       return objects.map(({ path }) => path.slice(fixture.root.length + 1));
     };
     t.deepEqual(await listed('a'), ['a/b', 'a/b-c', 'a/b.c']);
@@ -100,7 +104,7 @@ export function testUnderStore(suite: UnderStoreSuite): void {
       await using fixture = await open();
       for (const key of ['a', 'a-', 'a/', 'a//', 'a/b', 'ab']) await fixture.put(key, 1);
       for (const limit of [1, 2, 3, 1_000]) {
-        const objects = await listAll(fixture.store, `${fixture.root}/a`, limit);
+        const objects = await listOwn(fixture.store, `${fixture.root}/a`, limit);
         const keys = objects.map(({ path }) => path.slice(fixture.root.length + 1));
         t.deepEqual(keys, ['a', 'a/', 'a//', 'a/b'], `pages of ${limit}`);
       }
@@ -124,17 +128,17 @@ export function testUnderStore(suite: UnderStoreSuite): void {
     ];
     const kept = keys.filter((key) => key !== 'd/1');
     for (const key of kept) await fixture.put(key, 1);
-    const all = (await listAll(fixture.store, fixture.root, 1_000)).map(({ path }) => path);
+    const all = (await listOwn(fixture.store, fixture.root, 1_000)).map(({ path }) => path);
     t.deepEqual(ordered(all), kept.map((key) => `${fixture.root}/${key}`).sort(comparePaths));
     for (let limit = 1; limit <= kept.length + 1; limit++) {
-      const paths = (await listAll(fixture.store, fixture.root, limit)).map(({ path }) => path);
+      const paths = (await listOwn(fixture.store, fixture.root, limit)).map(({ path }) => path);
       t.deepEqual(paths, all, `pages of ${limit}`);
     }
     for (const [index, after] of all.entries()) {
       const request = { root: fixture.root, after, limit: 1_000 };
       const page = await fixture.store.list(request, never);
       t.deepEqual(
-        page.objects.map(({ path }) => path),
+        page.objects.filter(isOwn).map(({ path }) => path),
         all.slice(index + 1),
         `after ${after}`,
       );
@@ -154,7 +158,7 @@ export function testUnderStore(suite: UnderStoreSuite): void {
     await using fixture = await open();
     const count = 2_050;
     for (let i = 0; i < count; i++) await fixture.put(`many/${i % 3}/${i}`, 1);
-    const objects = await listAll(fixture.store, `${fixture.root}/many`, 1_000);
+    const objects = await listOwn(fixture.store, `${fixture.root}/many`, 1_000);
     t.is(objects.length, count);
     t.is(new Set(objects.map(({ path }) => path)).size, count);
   });

@@ -1,13 +1,13 @@
-/** What every store that takes writes promises: memory, a directory, and S3 through the SDK. */
+/** The writers that no server of the conformance suites covers, and what only a directory refuses. */
 import { mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import { RingloadError } from '../../src/base/errors.ts';
 import { FileUnderStore } from '../../src/stores/file/file-under-store.ts';
 import { S3UnderStore } from '../../src/stores/s3/s3-under-store.ts';
 import { MemoryUnderStore } from '../support/memory/memory-under-store.ts';
-import type { PutRequest, StoreWriter } from '../../src/ufs/store-writer.ts';
+import { codeOf } from '../conformance/under-store.ts';
+import { bytesOf, put, testWriter, writerOf } from '../conformance/writer.ts';
 import type { UnderStore } from '../../src/ufs/under-store.ts';
 import { KEY_ID, S3World, SECRET } from '../s3/support.ts';
 import { ODD_KEYS } from '../support/odd-keys.ts';
@@ -79,97 +79,8 @@ function withBytesOf(store: S3UnderStore, { reads }: S3World): UnderStore {
   };
 }
 
-async function bytesOf({ store, root }: Fixture, key: string): Promise<string> {
-  const object = await store.stat(`${root}/${key}`, never);
-  if (object.sizeBytes === 0) return '';
-  const pieces: Uint8Array[] = [];
-  const whole = { ...object, offset: 0, length: object.sizeBytes };
-  for await (const piece of store.readRange(whole, never)) pieces.push(piece);
-  return Buffer.concat(pieces).toString();
-}
-
-function writerOf({ store }: Fixture): StoreWriter {
-  if (!store.writer) throw new Error('it takes no writes');
-  return store.writer;
-}
-
-function put(
-  fixture: Fixture,
-  key: string,
-  body: string | AsyncIterable<Uint8Array>,
-  more: Partial<PutRequest> = {},
-): Promise<unknown> {
-  const bytes = typeof body === 'string' ? Buffer.from(body) : body;
-  const sizeBytes = bytes instanceof Uint8Array ? bytes.length : 0;
-  const request = { path: `${fixture.root}/${key}`, sizeBytes, body: bytes, fields: [], ...more };
-  return writerOf(fixture).put(request, never);
-}
-
-async function codeOf(call: Promise<unknown>): Promise<string> {
-  return call.then(
-    () => 'done',
-    (thrown: unknown) => (thrown instanceof RingloadError ? thrown.code : String(thrown)),
-  );
-}
-
-async function* pieces(count: number, failure?: Error): AsyncGenerator<Uint8Array> {
-  for (let i = 0; i < count; i++) yield Buffer.alloc(64 * 1024, String(i % 10));
-  if (failure) throw failure;
-}
-
-for (const [name, open] of [
-  ['memory', openMemory],
-  ['file', openFile],
-  ['s3', openS3],
-] as const) {
-  test(`writers: ${name}: what was put is there, whatever its name, until it is deleted`, async (t) => {
-    await using fixture = await open();
-    const keys = ODD_KEYS.filter((key) => !key.endsWith('/'));
-    for (const key of [...keys, 'deep/er/still/deeper']) {
-      await put(fixture, key, `1 ${key}`);
-      await put(fixture, key, key);
-      t.is(await bytesOf(fixture, key), key);
-    }
-    await put(fixture, 'empty', '');
-    t.is(await bytesOf(fixture, 'empty'), '');
-    for (const key of [...keys, 'empty']) {
-      await writerOf(fixture).delete(`${fixture.root}/${key}`, never);
-      await writerOf(fixture).delete(`${fixture.root}/${key}`, never);
-      t.is(await codeOf(fixture.store.stat(`${fixture.root}/${key}`, never)), 'ufs_not_found');
-    }
-  });
-
-  test(`writers: ${name}: a body in pieces arrives whole, one that breaks not at all`, async (t) => {
-    await using fixture = await open();
-    await put(fixture, 'a', 'before');
-    const sizeBytes = 40 * 64 * 1024;
-    const broken = pieces(20, new RingloadError('cancelled', 'the client went away'));
-    t.is(await codeOf(put(fixture, 'a', broken, { sizeBytes })), 'cancelled');
-    t.is(await bytesOf(fixture, 'a'), 'before');
-    await put(fixture, 'a', pieces(40), { sizeBytes });
-    const { sizeBytes: found } = await fixture.store.stat(`${fixture.root}/a`, never);
-    t.is(found, sizeBytes);
-    const { objects } = await fixture.store.list({ root: fixture.root, limit: 10 }, never);
-    t.is(objects.length, 1, 'nothing is left of what broke');
-  });
-
-  test(`writers: ${name}: what must be new is written once`, async (t) => {
-    await using fixture = await open();
-    const fields = [['if-none-match', '*']] as const;
-    const tries = ['one', 'two', 'three'].map((text) =>
-      codeOf(put(fixture, 'a', text, { fields })),
-    );
-    t.deepEqual((await Promise.all(tries)).sort(), ['done', 'ufs_changed', 'ufs_changed']);
-  });
-
-  test(`writers: ${name}: what is cancelled before it begins does nothing`, async (t) => {
-    await using fixture = await open();
-    const aborted = AbortSignal.abort();
-    const request = { path: `${fixture.root}/a`, sizeBytes: 1, body: Buffer.from('x'), fields: [] };
-    t.is(await codeOf(writerOf(fixture).put(request, aborted)), 'cancelled');
-    t.is(await codeOf(fixture.store.stat(`${fixture.root}/a`, never)), 'ufs_not_found');
-  });
-}
+testWriter({ name: 'memory', open: openMemory, oddKeys: ODD_KEYS });
+testWriter({ name: 's3', open: openS3, oddKeys: ODD_KEYS });
 
 test('writers: file: nothing is written through links, or outside, or over a directory', async (t) => {
   await using fixture = await openFile();
@@ -191,8 +102,8 @@ test('writers: file: nothing is written through links, or outside, or over a dir
   }
   const remove = (key: string) => writerOf(fixture).delete(`${fixture.root}/${key}`, never);
   t.is(await codeOf(remove('link/kept')), 'ufs_forbidden');
-  t.is(await codeOf(remove('link')), 'done');
-  t.is(await codeOf(remove('dir')), 'done');
+  t.is(await codeOf(remove('link')), undefined);
+  t.is(await codeOf(remove('dir')), undefined);
   t.deepEqual(await readdir(outside.folder ?? ''), ['kept']);
   t.deepEqual((await readdir(folder)).sort(), ['dir', 'file', 'link']);
   t.is((await readFile(join(folder, 'file'))).toString(), 'x');

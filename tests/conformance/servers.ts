@@ -1,0 +1,27 @@
+/** The servers that CI runs the conformance suites on: `store.ts` alone, and `loads.ts` with real peers. */
+import { ODD_KEYS, S3_ONLY_ODD_KEYS } from '../support/odd-keys.ts';
+import { startDirectory } from '../support/stores/file.ts';
+import { startS3 } from '../support/stores/s3.ts';
+import type { ServerSuite } from './server-suite.ts';
+
+const ANY_KEYS: readonly string[] = [...ODD_KEYS, ...S3_ONLY_ODD_KEYS];
+
+export const SERVERS: readonly ServerSuite[] = [
+  {
+    name: 'file',
+    start: startDirectory,
+    oddKeys: ODD_KEYS,
+    isNesting: false,
+    writes: true,
+    hasLanes: false,
+  },
+  { name: 's3', start: () => startS3(''), oddKeys: ANY_KEYS, isNesting: true, hasChecksums: true },
+  {
+    name: 's3 prefix',
+    start: () => startS3('some/root/'),
+    oddKeys: ANY_KEYS,
+    isNesting: true,
+    hasChecksums: true,
+    isVariant: true,
+  },
+];

@@ -1,0 +1,140 @@
+/**
+ * What every store promises, opened by the table of kinds as a peer opens it: `under-store.ts`, and
+ * directories, lanes, checksums, a server that comes back, and writes.
+ */
+import { randomBytes } from 'node:crypto';
+import test from 'ava';
+import { parseMount } from '../../src/config/schema/list-items.ts';
+import { openUnderStore } from '../../src/stores/open-stores.ts';
+import { browseByList } from '../../src/ufs/browse.ts';
+import type { MountConfig } from '../../src/ufs/mounts.ts';
+import { comparePaths } from '../../src/ufs/path.ts';
+import type { BrowseRequest, UnderStore } from '../../src/ufs/under-store.ts';
+import { LaneReader } from '../support/lane-reader.ts';
+import { ufsDependencies } from '../support/ufs-dependencies.ts';
+import { putAll, type ServerSuite } from './server-suite.ts';
+import { codeOf, read, testUnderStore } from './under-store.ts';
+import { testWriter } from './writer.ts';
+
+const never = new AbortController().signal;
+const QUICK_RETRIES = { retryDelayMs: 2, retryDelayMaxMs: 20 };
+
+export function testStore(suite: ServerSuite): void {
+  const { name, isMadeUp = () => false, hasLanes = true } = suite;
+  const open = async (settings = '') => {
+    const server = await suite.start();
+    const mount = {
+      ...(parseMount(server.mount + settings) as MountConfig),
+      limits: QUICK_RETRIES,
+    };
+    const store = await openUnderStore(mount, ufsDependencies(server.env));
+    return {
+      server,
+      store,
+      root: server.root,
+      put: async (key: string, sizeBytes: number) => {
+        const bytes = randomBytes(sizeBytes);
+        await server.put(key, bytes);
+        return bytes;
+      },
+      delete: (key: string) => server.delete(key),
+      [Symbol.asyncDispose]: async () => {
+        await store.close();
+        await server[Symbol.asyncDispose]();
+      },
+    };
+  };
+  testUnderStore({ ...suite, open });
+  if (suite.writes === true) testWriter({ ...suite, open: () => open(',writes=through') });
+
+  test(`${name}: a directory has its files and its directories, in pages of any size`, async (t) => {
+    await using fixture = await open();
+    const { server, store, root } = fixture;
+    const keys = ['d/a', 'd/b-c/1', 'd/b.txt', 'd/b/1', 'd/b/2/3', 'd/b0', 'd/c/1', 'dd/1', 'e'];
+    await putAll(
+      server,
+      keys.map((key) => [key, 2]),
+    );
+    const level = async (prefix: string, limit: number): Promise<string[]> => {
+      const paths = await browseAll(store, { prefix: `${root}/${prefix}`, delimiter: '/', limit });
+      return paths.filter((path) => !isMadeUp(path)).map((path) => path.slice(root.length + 1));
+    };
+    for (const limit of [1, 2, 1_000]) {
+      t.deepEqual(await level('', limit), ['d/', 'dd/', 'e']);
+      t.deepEqual(await level('d/', limit), ['d/a', 'd/b-c/', 'd/b.txt', 'd/b/', 'd/b0', 'd/c/']);
+      t.deepEqual(await level('d/b', limit), ['d/b-c/', 'd/b.txt', 'd/b/', 'd/b0']);
+      t.deepEqual(await level('none/', limit), []);
+    }
+    t.is(await codeOf(store.stat(`${root}/d`, never)), 'ufs_not_found', 'a directory is no file');
+  });
+
+  test(`${name}: ranges ${hasLanes ? 'take lanes' : 'are streamed'}, with odd names too, and of one version`, async (t) => {
+    await using fixture = await open();
+    await using lanes = await LaneReader.open();
+    const { store, root } = fixture;
+    for (const key of ['large', ...suite.oddKeys]) {
+      const sizeBytes = key === 'large' ? 300_001 : 9;
+      const bytes = await fixture.put(key, sizeBytes);
+      const object = await store.stat(`${root}/${key}`, never);
+      const ranges = key === 'large' ? [0, 1, 65_536, 300_000] : [0];
+      for (const offset of ranges) {
+        const length = offset === 0 ? sizeBytes : Math.min(100_000, sizeBytes - offset);
+        const received = await lanes.read(store, { ...object, offset, length }, never);
+        t.true(received.equals(bytes.subarray(offset, offset + length)), `${key} from ${offset}`);
+      }
+    }
+    t.is(lanes.fallbackCount === 0, hasLanes);
+    const range = { ...(await store.stat(`${root}/large`, never)), offset: 70_000, length: 70_000 };
+    await fixture.put('large', 300_001);
+    t.is(await codeOf(lanes.read(store, range, never)), 'ufs_changed');
+    const newer = { ...range, ...(await store.stat(range.path, never)) };
+    await fixture.delete('large');
+    t.is(await codeOf(lanes.read(store, newer, never)), 'ufs_not_found');
+  });
+
+  test(`${name}: a whole object is ${suite.hasChecksums ? '' : 'not '}compared with a checksum`, async (t) => {
+    await using fixture = await open();
+    await using lanes = await LaneReader.open();
+    const { server, store, root } = fixture;
+    await fixture.put('file', 100_000);
+    const object = await store.stat(`${root}/file`, never);
+    let checkedCount = 0;
+    const whole = { ...object, offset: 0, length: 100_000, onChecked: () => checkedCount++ };
+    const ways = [
+      () => lanes.read(store, whole, never),
+      async () => {
+        for await (const chunk of store.readRange(whole, never)) t.true(chunk.length > 0);
+      },
+    ];
+    for (const way of ways) await way();
+    t.is(checkedCount, suite.hasChecksums ? 2 : 0);
+    if (!suite.hasChecksums || !server.damage) return;
+    server.damage('file');
+    for (const way of ways) t.is(await codeOf(way()), 'ufs_corrupt');
+  });
+
+  test(`${name}: an unreachable server is never taken for an empty one, and serves when it is back`, async (t) => {
+    await using fixture = await open();
+    const { server, store, root } = fixture;
+    const bytes = await fixture.put('file', 10);
+    const object = await store.stat(`${root}/file`, never);
+    await server.stop();
+    t.is(await codeOf(store.list({ root, limit: 10 }, never)), 'ufs_unavailable');
+    t.is(await codeOf(read(store, object, 0, 10)), 'ufs_unavailable');
+    await server.start();
+    t.deepEqual(Buffer.from(await read(store, object, 0, 10)), bytes);
+  });
+}
+
+async function browseAll(store: UnderStore, first: BrowseRequest): Promise<string[]> {
+  const paths: string[] = [];
+  for (let request = first; ;) {
+    const page = await (store.browse?.(request, never) ??
+      browseByList((asked) => store.list(asked, never), request));
+    const found = [...page.objects.map(({ path }) => path), ...page.groups].sort(comparePaths);
+    if (found.length > request.limit) throw new Error('a page is larger than its limit');
+    paths.push(...found);
+    if (page.done) return paths.sort(comparePaths);
+    request = { ...first, after: page.cursor ?? found.at(-1)! };
+  }
+}
