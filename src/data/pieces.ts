@@ -5,7 +5,7 @@
  * bytes of a piece were sent before it takes the next one. So a source that breaks is replaced at
  * the byte that was reached.
  */
-import type { RingloadError } from '../base/errors.ts';
+import { RingloadError } from '../base/errors.ts';
 import type { PlacedSegment } from '../cache/segment-store.ts';
 import type { RangeRequest, UnderStores } from '../ufs/under-store.ts';
 import type { BodyWatch } from './peer-segments.ts';
@@ -110,4 +110,27 @@ async function* withFirst(
   rest: AsyncIterator<Uint8Array>,
 ): AsyncGenerator<Uint8Array> {
   for (let step = first; !step.done; step = await rest.next()) yield step.value;
+}
+
+/**
+ * Holds the last chunk back until the body has ended, because its source may still find it wrong. So a
+ * reader that gets `length` bytes has the right ones. @throws ufs_bad_response, or what the body throws
+ */
+export async function* exactly(
+  length: number,
+  body: AsyncIterable<Uint8Array>,
+): AsyncGenerator<Uint8Array> {
+  let receivedBytes = 0;
+  let last: Uint8Array | undefined;
+  for await (const chunk of body) {
+    receivedBytes += chunk.length;
+    if (receivedBytes > length) break;
+    if (receivedBytes < length) yield chunk;
+    else last ??= chunk;
+  }
+  if (receivedBytes !== length) {
+    const message = `a source sent ${receivedBytes} bytes, not the ${length} that were asked for`;
+    throw new RingloadError('ufs_bad_response', message);
+  }
+  if (last) yield last;
 }

@@ -2,6 +2,7 @@
 export default {
   files: [
     'build/tests/serve/**/!(kernel|relay-pipe|sender).test.js',
+    'build/tests/node/ports/handover.test.js',
     'build/tests/s3/{known-objects*,distant}.test.js',
     'build/tests/fault/{reuse,cache,doors}.test.js',
   ],

@@ -594,7 +594,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: 'store thread: the last chunk of a range leaves before its store has checked it',
     breaks: 'S1',
-    file: 'data/io/store-thread/thread-ranges.ts',
+    file: 'data/pieces.ts',
     find: 'else last ??= chunk;',
     replace: 'else yield (last = chunk);',
     tests: ['data/io/store-thread/thread-ranges.test.js'],

@@ -63,7 +63,7 @@ export const cache = z.strictObject({
   }),
   sendfile: choice({
     description:
-      'Whether the peer uses system calls that Node lacks, such as `sendfile`, to send cached bytes: auto (on Linux, if the optional package `koffi` loads), off (every byte is copied to its socket, at the REST port by the main thread). A peer with a TLS certificate always copies.',
+      'Whether the peer uses `sendfile` and other system calls that Node lacks to send cached bytes: auto (on Linux, if the optional package `koffi` loads), off (every byte is copied to its socket). A peer with a TLS certificate always copies.',
     values: ['auto', 'off'],
     default: 'auto',
   }),

@@ -5,8 +5,9 @@
 import type { ServerResponse } from 'node:http';
 import { errorFor, NOBODY } from '../../access/principal.ts';
 import type { Clock } from '../../base/clock.ts';
-import { toRingloadError, RingloadError } from '../../base/errors.ts';
+import { toRingloadError } from '../../base/errors.ts';
 import { WRITE_STALL_MAX_MS } from '../../base/http/closing.ts';
+import { exactly } from '../../data/pieces.ts';
 import { openResponse, readRange } from '../../files/door.ts';
 import type { WantedRange } from '../../files/gatherer.ts';
 import type { ThreadSender } from '../../serve/read-plan.ts';
@@ -77,6 +78,7 @@ export function serveBatch(ctx: HttpContext, deps: HttpDeps, batch: BatchRequest
         body.recycle(chunk);
       };
       await streamBody(ctx, { chunks: body, recycle }, deps);
+      ctx.respond = false;
       return;
     }
     const order: BatchOrder = { ...batch, principal };
@@ -94,165 +96,61 @@ export function serveBatch(ctx: HttpContext, deps: HttpDeps, batch: BatchRequest
   });
 }
 
-export interface StreamedBody {
+interface StreamedBody {
   /** Absent: the end of the source is the end of the body. */
   readonly lengthBytes?: number;
   readonly chunks: AsyncIterable<Uint8Array>;
   /** Called for each chunk after it was sent. */
-  readonly recycle?: (chunk: Uint8Array) => void;
+  readonly recycle: (chunk: Uint8Array) => void;
 }
 
 /**
- * Sends the headers that are set on `ctx`, then the body. Nothing is sent before the first chunk has
- * arrived, so that earlier errors can still be answered with an error document.
- *
- * Invariant: the last chunk is written only after the source has ended with the declared length. If the
- * source fails, or yields too few or too many bytes, the connection is cut, so that a client never takes
- * a wrong body for a complete one. If the client disconnects, the source is closed.
+ * Sends the headers that are set on `ctx` with the first chunk, so that earlier errors can still get an
+ * error document. If the client disconnects, the source is closed.
  * @throws the error of the source if it fails before its first chunk; later errors cut the connection
  */
 async function streamBody(ctx: HttpContext, body: StreamedBody, deps: HttpDeps): Promise<void> {
-  const source = new CheckedSource(body);
-  const client = new Client(ctx.res, deps.clock);
-  let headersSent = false;
+  const { res } = ctx;
+  const source = body.chunks[Symbol.asyncIterator]();
+  const chunks = { [Symbol.asyncIterator]: () => source };
+  // Not awaited, because the source may still wait for its own data. It has its own deadline.
+  const close = (): void => void source.return?.().catch(ignore);
+  res.on('error', ignore).once('close', close);
   try {
-    for (;;) {
-      const chunk = await client.orGone(source.next());
-      if (chunk === 'gone') return;
-      if (!headersSent) {
-        headersSent = true;
-        // The headers are sent together with the first chunk.
-        ctx.respond = false;
-      }
-      if (chunk === undefined) break;
-      if ((await client.write(chunk)) === 'gone') return;
-      body.recycle?.(chunk);
+    const { lengthBytes } = body;
+    for await (const chunk of lengthBytes === undefined ? chunks : exactly(lengthBytes, chunks)) {
+      if (!(await write(res, chunk, deps.clock))) break;
+      body.recycle(chunk);
     }
-    ctx.res.end();
+    res.end();
   } catch (thrown) {
-    if (!headersSent) throw thrown;
+    if (res.destroyed) return;
+    if (!res.headersSent) throw thrown;
     deps.logger.warn('connection cut: the source of the body failed', {
       requestId: ctx.state.requestId,
-      error: thrown instanceof Error ? thrown.message : String(thrown),
+      error: toRingloadError(thrown).message,
     });
-    ctx.res.destroy();
+    res.destroy();
   } finally {
-    client.release();
-    if (!headersSent && client.isGone) ctx.respond = false;
-    source.close();
+    close();
   }
 }
 
-/** Yields exactly the declared number of bytes, or throws before it yields the last chunk. */
-class CheckedSource {
-  readonly #iterator: AsyncIterator<Uint8Array>;
-  readonly #lengthBytes: number | undefined;
-  #receivedBytes = 0;
-  #isDone = false;
-
-  constructor(body: StreamedBody) {
-    this.#iterator = body.chunks[Symbol.asyncIterator]();
-    this.#lengthBytes = body.lengthBytes;
-  }
-
-  /** Undefined at the end. */
-  async next(): Promise<Uint8Array | undefined> {
-    if (this.#isDone) return undefined;
-    const step = await this.#iterator.next();
-    if (step.done) {
-      this.#finish();
-      return undefined;
-    }
-    this.#receivedBytes += step.value.length;
-    if (this.#receivedBytes >= (this.#lengthBytes ?? Infinity)) await this.#expectEnd();
-    return step.value;
-  }
-
-  close(): void {
-    if (this.#isDone) return;
-    this.#isDone = true;
-    // Not awaited, because the source may still wait for its own data. It has its own deadline.
-    Promise.resolve(this.#iterator.return?.()).catch(() => undefined);
-  }
-
-  async #expectEnd(): Promise<void> {
-    for (let step = await this.#iterator.next(); ; step = await this.#iterator.next()) {
-      if (step.done) break;
-      this.#receivedBytes += step.value.length;
-      if (this.#receivedBytes > (this.#lengthBytes ?? Infinity)) break;
-    }
-    this.#finish();
-  }
-
-  #finish(): void {
-    if (this.#lengthBytes !== undefined && this.#receivedBytes !== this.#lengthBytes) {
-      throw new RingloadError(
-        'internal',
-        `file body: expected ${this.#lengthBytes} bytes, got ${this.#receivedBytes} or more`,
-      );
-    }
-    this.#isDone = true;
-  }
-}
-
-/** The client's connection. Detects that the client has disconnected or accepts no bytes. */
-class Client {
-  isGone: boolean;
-  readonly #res: ServerResponse;
-  readonly #clock: Clock;
-  /** Ends the current wait. */
-  #wake: () => void = ignore;
-
-  constructor(res: ServerResponse, clock: Clock) {
-    this.#res = res;
-    this.#clock = clock;
-    this.isGone = res.closed || res.destroyed;
-    res.on('close', this.#onClose).on('error', ignore);
-  }
-
-  /**
-   * The result of `work`, or `gone` as soon as the connection is closed.
-   *
-   * Promise.race with one long-lived promise would leak memory: each race leaves a callback on that
-   * promise until the connection ends, and a body may have millions of chunks.
-   */
-  orGone<T>(work: Promise<T>): Promise<T | 'gone'> {
-    return new Promise((resolve, reject) => {
-      this.#wake = () => {
-        resolve('gone');
-      };
-      work.then(resolve, reject);
-      if (this.isGone) this.#wake();
-    });
-  }
-
-  /** Resolves with `ok` when the kernel has the whole chunk. Then its memory can be used again. */
-  async write(chunk: Uint8Array): Promise<'ok' | 'gone'> {
-    if (this.isGone) return 'gone';
-    const sent = new Promise<'ok'>((resolve) => {
-      this.#res.write(chunk, (error) => {
-        // After an error it is unknown whether the memory is still in use, so it stays unresolved.
-        if (!error) resolve('ok');
-      });
-    });
-    const timer = this.#clock.setTimer(WRITE_STALL_MAX_MS, () => this.#res.destroy());
-    try {
-      return await this.orGone(sent);
-    } finally {
+/** Resolves when the kernel has the whole chunk. False: the client is gone, or has accepted nothing. */
+function write(res: ServerResponse, chunk: Uint8Array, clock: Clock): Promise<boolean> {
+  return new Promise((resolve) => {
+    const timer = clock.setTimer(WRITE_STALL_MAX_MS, () => res.destroy());
+    const end = (isSent = false): void => {
       timer.cancel();
-    }
-  }
-
-  /** Stops watching the connection. The error handler stays, so that late socket errors are ignored. */
-  release(): void {
-    this.#res.off('close', this.#onClose);
-    this.#wake = ignore;
-  }
-
-  readonly #onClose = (): void => {
-    this.isGone = true;
-    this.#wake();
-  };
+      res.off('close', end);
+      resolve(isSent);
+    };
+    if (res.destroyed) end();
+    else
+      res.on('close', end).write(chunk, (error) => {
+        if (!error) end(true);
+      });
+  });
 }
 
 function ignore(): void {

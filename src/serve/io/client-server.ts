@@ -15,7 +15,7 @@ import {
 } from '../thread-loads.ts';
 import type { ClientServerOptions, GuestPort } from './client-options.ts';
 import { ClientThread } from './client-thread.ts';
-import { kernel } from './kernel.ts';
+import { copyDescriptor } from './kernel.ts';
 
 /** @throws address_in_use */
 export async function startClientServer(options: ClientServerOptions): Promise<ClientServer> {
@@ -71,7 +71,7 @@ export class ClientServer {
     const { _handle: handle } = socket as { _handle?: { readonly fd?: number } | null };
     if (!thread || socket.readableLength + socket.writableLength > 0) return false;
     // Node passes no socket to another thread, and two threads cannot share a descriptor.
-    const fd = kernel()?.dup(handle?.fd ?? -1) ?? -1;
+    const fd = copyDescriptor(handle?.fd ?? -1);
     if (fd < 0) return false;
     const { name, rules } = port;
     const { remoteAddress = '', localAddress = '' } = socket;

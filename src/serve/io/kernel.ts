@@ -1,5 +1,5 @@
 /**
- * The system calls of Linux that Node lacks, through the optional package `koffi`.
+ * The system calls that Node lacks, through the optional package `koffi`.
  *
  * A thread loads the package at its first call of {@link kernel}. That takes 15 ms and 3 MB, so an idle
  * peer does not do it. A call returns what the system call returns, and a failure as the negative
@@ -9,10 +9,8 @@ import { constants, openSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
 
+/** The calls with which Linux sends bytes. */
 export interface Kernel {
-  /** Another descriptor for the same socket or file. Child processes do not inherit it. */
-  dup(fd: number): number;
-  close(fd: number): number;
   /** A new file in memory, which is closed when this thread ends. Undefined: the system refuses it. */
   openMemoryFile(name: string): number | undefined;
   /** As {@link openMemoryFile}, a pipe: one descriptor for both ends, which never waits. */
@@ -44,7 +42,6 @@ interface SystemCall {
 
 /** The constants below have these values on these processors, and `long` has 64 bits. */
 const ARCHITECTURES = ['x64', 'arm64'];
-const F_DUPFD_CLOEXEC = 1030;
 const F_SETPIPE_SZ = 1031;
 const O_CLOEXEC = 0x80000;
 const SPLICE_F_NONBLOCK = 2;
@@ -61,6 +58,10 @@ const TEXT_MAX_BYTES = 16 * 1024;
 
 /** The most that a process without privileges gets by default. */
 const PIPE_BYTES = 1024 * 1024;
+
+const F_DUPFD_CLOEXEC: Partial<Record<string, number>> = { linux: 1030, darwin: 67, freebsd: 17 };
+/** Node never closes a descriptor of the standard streams. */
+const COPY_MIN_FD = 3;
 
 const SWITCHED_OFF = 'ringload: kernel calls are off';
 
@@ -85,13 +86,38 @@ export function whyNoKernel(): string | undefined {
   return typeof loaded === 'string' ? loaded : undefined;
 }
 
+let copy: ((fd: number) => number) | undefined;
+
+/**
+ * Another descriptor for the same socket or file, which child processes do not inherit. It needs only
+ * `koffi`, and does not depend on `cache.sendfile`. Negative: there is none.
+ */
+export function copyDescriptor(fd: number): number {
+  if (!copy) {
+    copy = () => -1;
+    const command = F_DUPFD_CLOEXEC[process.platform];
+    try {
+      // Declared as variadic, because macOS on arm64 passes such arguments in another way.
+      const fcntl = requireKoffi().load(null).func('int fcntl(int, int, ...)');
+      if (command !== undefined) copy = (first) => fcntl(first, command, 'int', COPY_MIN_FD);
+    } catch {
+      // `whyNoKernel` has the reason.
+    }
+  }
+  return copy(fd);
+}
+
+function requireKoffi(): Koffi {
+  return createRequire(import.meta.url)('koffi') as Koffi;
+}
+
 function load(): Kernel | string {
   if (getEnvironmentData(SWITCHED_OFF) === true) return 'cache.sendfile is off';
   if (process.platform !== 'linux' || !ARCHITECTURES.includes(process.arch)) {
     return `sendfile is not used on ${process.platform} ${process.arch}`;
   }
   try {
-    return declare(createRequire(import.meta.url)('koffi') as Koffi);
+    return declare(requireKoffi());
   } catch (thrown) {
     return `the package koffi does not load: ${(thrown as Error).message.split('\n')[0] ?? ''}`;
   }
@@ -124,8 +150,6 @@ function declare(koffi: Koffi): Kernel {
   /** An `off_t`, or a `struct iovec`. */
   const words = new BigUint64Array(new ArrayBuffer(16));
   return {
-    dup: (fd) => checked(fcntl(fd, F_DUPFD_CLOEXEC, 0)),
-    close: (fd) => checked(close(fd)),
     openMemoryFile: (name) => openByNode(memfdCreate(name, MFD_CLOEXEC)),
     openPipe: () => {
       const ends = new Int32Array(2);

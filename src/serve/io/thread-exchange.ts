@@ -8,6 +8,7 @@ import { fromWireError, RingloadError, toRingloadError } from '../../base/errors
 import type { Field } from '../../base/http/header-map.ts';
 import type { Logger } from '../../base/logger.ts';
 import { GONE, RemoteChunks } from '../../data/io/store-thread/chunk-port.ts';
+import { exactly } from '../../data/pieces.ts';
 import type { HeldReads, Piece, PieceFlow, PieceReport } from '../../data/pieces.ts';
 import { pairsOf, servedRange, type ThreadResponse, type ThreadRead } from '../read-plan.ts';
 import {
@@ -175,24 +176,13 @@ export class ThreadExchange {
     return { sentBytes, failure };
   }
 
-  /** The last chunk is held back until its source has ended, because the source may still fail. */
   async #sendChunks(piece: Piece): Promise<PieceReport> {
     let sentBytes = 0;
-    let takenBytes = 0;
-    const chunks = piece.chunks()[Symbol.asyncIterator]();
     try {
-      for (let step = await chunks.next(); !step.done;) {
-        const chunk = step.value;
-        takenBytes += chunk.length;
-        let following: IteratorResult<Uint8Array> | undefined;
-        if (takenBytes >= piece.length) following = await chunks.next();
-        if (takenBytes > piece.length || following?.done === false) {
-          throw new RingloadError('ufs_bad_response', 'a source sent more than was asked for');
-        }
+      for await (const chunk of exactly(piece.length, piece.chunks())) {
         if (!(await this.write(chunk))) return { sentBytes, failure: GONE };
         sentBytes += chunk.length;
         this.#uses.recycle?.(chunk);
-        step = following ?? (await chunks.next());
       }
     } catch (thrown) {
       return { sentBytes, failure: toRingloadError(thrown) };

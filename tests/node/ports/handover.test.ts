@@ -14,6 +14,7 @@ import { fileIdOf } from '../../../src/http/alluxio/worker/file-id.ts';
 import { CertificateFiles } from '../../support/certificate-files.ts';
 import { framesOf } from '../../support/frames.ts';
 import { PeerApi } from '../../support/peer-api.ts';
+import { WITHOUT_SENDFILE } from '../../support/peer-process.ts';
 import { tempFolder, type TempFolder } from '../../support/temp-folder.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { ready, startNode, type TestNode } from '../support/test-node.ts';
@@ -56,6 +57,7 @@ test.before(async () => {
   const env = {
     ...certificates.env,
     RINGLOAD_ACCESS_FILE: file,
+    RINGLOAD_CACHE_SENDFILE: WITHOUT_SENDFILE ? 'off' : 'auto',
     RINGLOAD_HF_REPOSITORIES: `file://${mount}`,
     RINGLOAD_WORKER_ENABLED: 'true',
     RINGLOAD_WORKER_PORT: '0',

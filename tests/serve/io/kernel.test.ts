@@ -1,6 +1,6 @@
 import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs';
 import { constants } from 'node:os';
-import { kernel } from '../../../src/serve/io/kernel.ts';
+import { allowKernel, copyDescriptor, kernel } from '../../../src/serve/io/kernel.ts';
 import { requires } from '../../support/requires.ts';
 
 const O_CLOEXEC = 0o2000000;
@@ -9,14 +9,16 @@ const onLinux = requires(process.platform === 'linux' ? undefined : 'Linux');
 onLinux('a copied descriptor outlives the first one, and no child process inherits it', (t) => {
   const first = openSync(process.execPath, 'r');
   const { ino } = fstatSync(first);
-  const copy = kernel()?.dup(first) ?? -1;
+  allowKernel(false);
+  const copy = copyDescriptor(first);
+  allowKernel(true);
   closeSync(first);
   t.is(fstatSync(copy).ino, ino);
   const flags = /flags:\s*(\d+)/.exec(readFileSync(`/proc/self/fdinfo/${copy}`, 'utf8'))?.[1];
   t.is(Number.parseInt(flags ?? '', 8) & O_CLOEXEC, O_CLOEXEC);
-  t.is(kernel()?.close(copy), 0);
+  t.is(copyDescriptor(-1), -1);
 });
 
 onLinux('a system call that fails returns the negative errno', (t) => {
-  t.is(kernel()?.dup(-1), -constants.errno.EBADF);
+  t.is(kernel()?.punch(-1, 0, 1), -constants.errno.EBADF);
 });

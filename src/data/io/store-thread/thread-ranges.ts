@@ -3,11 +3,10 @@
  * the client. It also charges reads and copies to the bandwidth limit, which the main thread keeps.
  */
 import type { MessagePort } from 'node:worker_threads';
-import { RingloadError } from '../../../base/errors.ts';
 import type { RangeRequest, UnderStores } from '../../../ufs/under-store.ts';
 import type { BucketShare } from '../../bandwidth-buckets.ts';
 import type { Admission, Bandwidth, FillToLimit } from '../../bandwidth.ts';
-import type { Piece } from '../../pieces.ts';
+import { exactly, type Piece } from '../../pieces.ts';
 import { ChunkSender, INTERRUPTED, RemoteChunks } from './chunk-port.ts';
 import type { CallName, ThreadCalls } from './thread-calls.ts';
 
@@ -94,24 +93,4 @@ export function handleRanges(
       sender?.end(failure);
     }
   });
-}
-
-/** Holds the last chunk back until the body has ended, because the store may still find it wrong. */
-async function* exactly(
-  length: number,
-  body: AsyncIterable<Uint8Array>,
-): AsyncGenerator<Uint8Array> {
-  let receivedBytes = 0;
-  let last: Uint8Array | undefined;
-  for await (const chunk of body) {
-    receivedBytes += chunk.length;
-    if (receivedBytes > length) break;
-    if (receivedBytes < length) yield chunk;
-    else last ??= chunk;
-  }
-  if (!last || receivedBytes !== length) {
-    const message = `the store sent ${receivedBytes} bytes, not the ${length} that were asked for`;
-    throw new RingloadError('ufs_bad_response', message);
-  }
-  yield last;
 }
