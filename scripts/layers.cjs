@@ -125,7 +125,10 @@ const GROUPS = {
     imports: ['base', 'ufs/path.ts', 'ufs/under-store.ts'],
     packages: ['yaml'],
   },
-  config: { imports: ['base', 'access', 'tls'], packages: ['zod', 'yaml'] },
+  config: {
+    imports: ['base', 'access', 'tls', 'types:ufs', 'ufs/path.ts'],
+    packages: ['zod', 'yaml'],
+  },
   // Any Node module: it reads the files of certificates, and looks at them again.
   tls: { imports: ['base'], packages: [] },
   obs: { imports: ['base'], packages: ['pino', 'prom-client'] },
@@ -274,7 +277,7 @@ const GROUPS = {
  * The files that describe the kinds of stores. Every group above `base` may import them, so they are
  * pure, and reach the rest of their folder by dynamic import only.
  */
-const STORE_KINDS = '^src/stores/(table|kind|[^/]+/kind)\\.ts$';
+const STORE_KINDS = '^src/stores/(table|kind|settings|[^/]+/kind)\\.ts$';
 
 /** Groups that may be reached by dynamic import only, and from where. */
 const DYNAMIC_ONLY = [

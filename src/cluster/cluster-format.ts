@@ -15,27 +15,44 @@
  */
 import { RingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
+import { FORMAT_2_SETTINGS } from '../stores/settings.ts';
 import type { Command } from './commands.ts';
 import { isPresent, type Announcement, type Member } from './member.ts';
+import type { MountChanges } from './mount-record.ts';
 
 /** Format of the first release, whose peers do not announce a format. */
 export const FIRST_FORMAT = 1;
 
 /** The newest format that this version reads and writes. */
-export const CLUSTER_FORMAT = 2;
+export const CLUSTER_FORMAT = 3;
 
 /** The format in which a kind of command was added; kinds that are not listed are in the first one. */
 const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
   'cluster.useFormat': 2,
   'rule.keep': 2,
-  'mount.add': 2,
-  'mount.set': 2,
   'mount.remove': 2,
 };
 
 /** The format that the cluster has to use before the command may be written to the log. */
 export function formatNeededBy(command: Command): number {
+  if (command.kind === 'mount.add') return formatOfMount(command.mount.path, command.mount);
+  if (command.kind === 'mount.set') return formatOfMount(command.path, command.changes);
   return FORMAT_OF_KIND[command.kind] ?? FIRST_FORMAT;
+}
+
+const FORMAT_2_PATH = /^(?:s3|hf):\/\/[^/]/;
+const FORMAT_2_ENDPOINT = /^https?:\/\/[^/]+\/?$/;
+
+/**
+ * Peers of format 2 drop other settings from their state, and with another path in it they take up no
+ * mount at all. From format 3 on a peer stores any mount, and leaves out only those it cannot use.
+ */
+function formatOfMount(path: string, { path: _path, ...settings }: MountChanges): number {
+  const isKnown = ([name, value]: [string, unknown]): boolean =>
+    name === 'endpoint' && typeof value === 'string'
+      ? FORMAT_2_ENDPOINT.test(value)
+      : value === null || FORMAT_2_SETTINGS.includes(name);
+  return FORMAT_2_PATH.test(path) && Object.entries(settings).every(isKnown) ? 2 : 3;
 }
 
 /** The error of a peer that meets a format which it does not read. */

@@ -3,40 +3,25 @@
  * settings that hold on every peer. It names where peers find the store's credentials, and never has a
  * secret itself: the cluster state lies on every disk and travels in snapshots.
  */
-import type { MountConfig } from '../ufs/mounts.ts';
-
-export interface MountSettings extends Omit<MountConfig, 'path' | 'limits'> {
-  /** As `ufs.mounts` takes it: `immutable`, `always`, `skip`, or a duration. */
-  readonly freshness?: string;
-}
+import { inOrder } from '../stores/settings.ts';
+import type { MountSettings } from '../ufs/mounts.ts';
 
 export interface MountRecord extends MountSettings {
   /** Canonical, without trailing slash. */
   readonly path: string;
 }
 
-/** The settings, in the order in which they are stored and shown. */
-export const MOUNT_FIELDS = [
-  'endpoint',
-  'region',
-  'forcePathStyle',
-  'credentials',
-  'responseChecksums',
-  'requestPayer',
-  'freshness',
-  'writes',
-] as const satisfies readonly (keyof MountSettings)[];
-
 /** A change of one mount. `null` removes a setting, so that its default holds. */
-export type MountChanges = {
-  readonly [Field in keyof MountSettings]?: MountSettings[Field] | null;
-};
+export type MountChanges = Readonly<Record<string, unknown>>;
 
-/** The mount after the change. Equal mounts have equal bytes, in whatever order they were set. */
+/**
+ * The mount after the change. Equal mounts have equal bytes, in whatever order they were set. Settings
+ * that this version does not know are kept, so that all peers have the same state.
+ */
 export function changedMount(mount: MountRecord, changes: MountChanges): MountRecord {
-  const settings = MOUNT_FIELDS.flatMap((field) => {
-    const value = changes[field] === undefined ? mount[field] : changes[field];
-    return value === undefined || value === null ? [] : [[field, value] as const];
+  const settings = inOrder(Object.keys({ ...mount, ...changes })).flatMap((name) => {
+    const value = changes[name] === undefined ? mount[name] : changes[name];
+    return name === 'path' || value === undefined || value === null ? [] : [[name, value] as const];
   });
-  return { path: mount.path, ...(Object.fromEntries(settings) as MountSettings) };
+  return { path: mount.path, ...Object.fromEntries(settings) };
 }

@@ -6,10 +6,12 @@
  * No message of this file repeats a refused value, because it may be a secret.
  */
 import { invalidArgument, type RingloadError } from '../base/errors.ts';
+import { SETTING_NAMES } from '../stores/settings.ts';
+import { kindOf, respelled } from '../stores/table.ts';
 import { lowerFirst, printable } from './sources/layer.ts';
 import { nearest } from './nearest.ts';
-import { mount as mountSchema } from './schema/data-options.ts';
-import { MOUNT_KEYS, parseMountSetting } from './schema/list-items.ts';
+import { mount as mountSchema, mountPath } from './schema/mount.ts';
+import { parseMountSetting } from './schema/list-items.ts';
 import type { MountOptions } from './schema/schema.ts';
 
 /** Settings by name; null: back to the default. */
@@ -36,7 +38,7 @@ export function parseMountSettings(texts: readonly string[]): GivenSettings {
   for (const text of texts) {
     const equals = text.indexOf('=');
     if (equals <= 0) {
-      const message = `setting ${settings.size + 1} is not <name>=<value>: use ${MOUNT_KEYS.join(', ')}`;
+      const message = `setting ${settings.size + 1} is not <name>=<value>: use ${SETTING_NAMES.join(', ')}`;
       throw invalidArgument(message);
     }
     const [name, value] = [text.slice(0, equals), text.slice(equals + 1)];
@@ -58,53 +60,58 @@ function parsed(name: string, value: string): unknown {
   }
 }
 
-/** The path of a mount of the cluster. @throws invalid_argument */
-export function checkClusterMountPath(path: string): void {
-  if (/^s3:\/\/[^/]*@/.test(path)) {
-    throw invalidArgument(`the path of the mount has a user or key before the bucket: ${REMEDY}`);
+/** The path of a mount of the cluster, in its canonical spelling. @throws invalid_argument */
+export function checkClusterMountPath(typed: string): string {
+  const path = respelled(typed);
+  if (/^[^/]*\/\/[^/]*@/.test(path)) {
+    throw invalidArgument(
+      `the path of the mount has a user or key before the bucket or host: ${REMEDY}`,
+    );
   }
-  if (path.startsWith('file://')) {
+  if (kindOf(path)?.isDirectory) {
     const rule =
       'directories of the hosts are mounted by the configuration of the peers (ufs.mounts)';
     throw invalidArgument(`mount ${printable(path)}: ${rule}`);
   }
-  const result = mountSchema.shape.path.safeParse(path);
-  if (result.success) return;
+  const result = mountPath.safeParse(path);
+  if (result.success) return path;
   const rule = result.error.issues.map(({ message }) => lowerFirst(message)).join('; ');
   throw invalidArgument(`mount '${printable(path)}': ${rule}`);
 }
 
 /**
- * The settings of the mount at `path`, checked one by one. Those that are null stay null.
+ * The settings of the mount at `path`, checked. Those that are null stay null.
+ * @param known the settings that the mount has so far
  * @throws invalid_argument naming the setting and the rule
  */
 export function checkMountSettings(
-  mountPath: string,
+  path: string,
   settings: GivenSettings,
-): {
-  readonly [Key in keyof Omit<MountOptions, 'path'>]?: MountOptions[Key] | null;
-} {
+  known: GivenSettings = {},
+): GivenSettings {
   const given = Object.entries(settings).filter(([, value]) => value !== undefined);
   for (const [name] of given) checkName(name);
-  const present = Object.fromEntries(given.filter(([, value]) => value !== null));
-  const result = mountSchema.safeParse({ path: mountPath, ...present });
+  const all = Object.entries({ ...known, ...Object.fromEntries(given), path });
+  const present = Object.fromEntries(all.filter(([, value]) => value !== null));
+  const result = mountSchema.safeParse(present);
   if (!result.success) {
     const [issue] = result.error.issues;
-    const name = String(issue?.path[0] ?? 'credentials');
+    const name = issue?.path[0]?.toString();
+    const rule = lowerFirst(issue?.message ?? 'it is malformed');
+    if (name === undefined) throw invalidArgument(`mount ${printable(path)}: ${rule}`);
     const isUrl = name === 'endpoint' && String(present['endpoint']).includes('@');
-    throw refused(name, isUrl ? REMEDY : lowerFirst(issue?.message ?? 'it is malformed'));
+    throw refused(name, isUrl ? REMEDY : rule);
   }
-  const { path: _path, ...checked } = result.data;
-  if (checked.credentials) checkCredentials(checked.credentials);
-  const removed = given.filter(([, value]) => value === null);
-  return { ...checked, ...Object.fromEntries(removed) };
+  const { data } = result;
+  if (settings['credentials'] && data.credentials) checkCredentials(data.credentials);
+  return Object.fromEntries(given.map(([name]) => [name, data[name] ?? null]));
 }
 
 function checkName(name: string): void {
-  if (MOUNT_KEYS.includes(name)) return;
+  if (SETTING_NAMES.includes(name)) return;
   if (SECRET_NAME.test(name)) throw refused(name, REMEDY);
-  const near = nearest(name, MOUNT_KEYS);
-  const hint = near === undefined ? `use ${MOUNT_KEYS.join(', ')}` : `did you mean ${near}?`;
+  const near = nearest(name, SETTING_NAMES);
+  const hint = near === undefined ? `use ${SETTING_NAMES.join(', ')}` : `did you mean ${near}?`;
   throw invalidArgument(`setting ${printable(name)} of a mount is unknown: ${hint}`);
 }
 

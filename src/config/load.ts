@@ -15,6 +15,7 @@ import {
   readEnvLayer,
   readFlagLayer,
 } from './sources/text-sources.ts';
+import { SETTING_NAMES } from '../stores/settings.ts';
 import { findConfigFile, readConfigFile, standardPaths, exists } from './sources/files.ts';
 import { sizedDirectories, takePercentages } from './disk-shares.ts';
 import {
@@ -254,13 +255,7 @@ const INNER_KEYS = [
   'path',
   'capacityBytes',
   'maxBytes',
-  'endpoint',
-  'region',
-  'forcePathStyle',
-  'credentials',
-  'responseChecksums',
-  'requestPayer',
-  'inodes',
+  ...SETTING_NAMES,
   'kind',
   'accessKeyIdName',
   'secretAccessKeyName',

@@ -87,12 +87,16 @@ interface Call {
 
 type ResponseOf<Result> = Result extends Lines<infer Line> ? Line : Exclude<Result, void>;
 
-/** The names of all members at any depth, such as `spec.path`. */
+/** The names of all members at any depth, such as `spec.path`. An index signature of unknown values has none. */
 type MemberNames<T> = T extends string | number | boolean
   ? never
   : T extends readonly (infer Item)[]
     ? MemberNames<Item>
-    : { [Key in keyof T & string]-?: Key | `${Key}.${MemberNames<T[Key]>}` }[keyof T & string];
+    : unknown extends T[keyof T]
+      ? NamesIn<{ [Key in keyof T as string extends Key ? never : Key]: T[Key] }>
+      : NamesIn<T>;
+type NamesIn<T> = { [Key in keyof T & string]-?: Key | `${Key}.${MemberNames<T[Key]>}` }[keyof T &
+  string];
 
 /** The services remove these members from every job before they return it. */
 type Internal = `${string}.${'linksWithin' | 'keepMs'}`;

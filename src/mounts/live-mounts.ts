@@ -106,13 +106,23 @@ export class LiveMounts implements UnderStores {
   async #use(ofCluster: readonly MountRecord[]): Promise<void> {
     if (this.#isClosed) return;
     const ownPaths = new Set(this.#own.map(({ path }) => path));
-    const others = ofCluster.filter(({ path }) => !ownPaths.has(path));
+    const others = ofCluster.filter(({ path }) => !ownPaths.has(path) && this.#knows(path));
     const inForce = [
       ...this.#own,
       ...others.map((mount): MountInForce => ({ ...mount, source: 'cluster' })),
     ];
     if (JSON.stringify(inForce) !== JSON.stringify(this.#inForce)) await this.#change(inForce);
     this.#ofCluster = new Map(ofCluster.map((mount) => [mount.path, mount]));
+  }
+
+  /** A newer version may have added a mount of a kind, or with a path, that this one lacks. */
+  #knows(path: string): boolean {
+    try {
+      return canonicalRoot(path) === path;
+    } catch (thrown) {
+      this.#unusable(path, toRingloadError(thrown));
+      return false;
+    }
   }
 
   async #change(inForce: readonly MountInForce[]): Promise<void> {

@@ -64,7 +64,8 @@ export class NodeMountService implements MountService {
 
   async set(path: string, settings: SentSettings): Promise<MountAnswer> {
     const mountPath = pathOf(path);
-    const changes = checkMountSettings(mountPath, settings);
+    const known = this.#options.state().mounts.get(mountPath);
+    const changes = checkMountSettings(mountPath, settings, known);
     return this.#change({ kind: 'mount.set', path: mountPath, changes });
   }
 
@@ -112,6 +113,5 @@ export class NodeMountService implements MountService {
 
 /** @throws invalid_argument */
 function pathOf(text: string): string {
-  checkClusterMountPath(text);
-  return canonicalRoot(text);
+  return canonicalRoot(checkClusterMountPath(text));
 }

@@ -24,7 +24,7 @@ export type Setting = { readonly description: string } & (
   | { readonly values: readonly string[] }
   | { readonly isFlag: true }
   /** `expected` follows the word "expected" in the message about a text that does not match. */
-  | { readonly pattern: RegExp; readonly expected: string }
+  | { readonly pattern: Pick<RegExp, 'test'>; readonly expected: string }
 );
 
 export type Settings = Readonly<Record<string, Setting>>;
@@ -60,6 +60,8 @@ export interface StoreKind<Own extends Settings = Settings> {
   pathFault(path: PathParts): string | undefined;
   /** The canonical path, if the text is another spelling of a path of this kind. */
   respell?(text: string): string | undefined;
+  /** Why this text, a name of the kind's service, cannot be mounted, and what to mount in its place. */
+  refusal?(text: string): string | undefined;
   /** The usual mount for a path, such as its bucket. Absent: `scheme://authority`. */
   mountOf?(path: PathParts): string;
   /** Absent: named after the last segment of the mount's path, with keys relative to that path. */
@@ -67,6 +69,8 @@ export interface StoreKind<Own extends Settings = Settings> {
 
   /** Besides `credentials`, `freshness` and `bucket`. Kinds may share a setting, and its values. */
   readonly settings: Own;
+  /** Settings of other kinds that released versions accept for this one. They have no effect. */
+  readonly ignores?: readonly string[];
   /** Why the mount cannot work, although each setting is well-formed. It never repeats a value. */
   mountFault?(mount: MountOf<Own>): string | undefined;
   /** What `credentials=` may name besides `anonymous`: descriptions, by the number of secrets. */
@@ -121,12 +125,12 @@ export const RESPONSE_CHECKSUMS = {
   values: ['verify', 'thorough', 'ignore'],
 } as const satisfies Setting;
 
-const BUCKET = /^[A-Za-z0-9._-]{1,255}$/;
+export const BUCKET_NAME = /^(?!\.\.?$)[A-Za-z0-9._-]{1,255}$/;
 
 /** {@link StoreKind.pathFault} of a store whose authority is the name of a bucket. */
 export function bucketFault({ authority }: PathParts): string | undefined {
   if (authority === '') return 'has an empty bucket name';
   if (authority.includes('@')) return "has user information ('@') before the bucket";
-  if (BUCKET.test(authority) && authority !== '.' && authority !== '..') return undefined;
+  if (BUCKET_NAME.test(authority)) return undefined;
   return 'has a bucket name with characters other than letters, digits, . _ -';
 }

@@ -7,6 +7,9 @@ import { S3 } from './s3/kind.ts';
 /** Of two kinds that know a spelling, the first one gets it. */
 export const STORE_KINDS: readonly StoreKind[] = [S3, FILE, HUB];
 
+/** The kinds that the cluster can mount. */
+export const REMOTE_KINDS = STORE_KINDS.filter(({ isDirectory }) => !isDirectory);
+
 const BY_SCHEME = new Map(
   STORE_KINDS.flatMap((kind) => kind.schemes.map((scheme) => [scheme, kind] as const)),
 );
@@ -14,6 +17,11 @@ const BY_SCHEME = new Map(
 /** The kind of store of a path. Undefined for an unknown scheme. */
 export function kindOf(path: string): StoreKind | undefined {
   return BY_SCHEME.get(path.slice(0, Math.max(0, path.indexOf('://'))));
+}
+
+/** Why the text, a name that some service has, cannot be mounted. It follows the word "it". */
+export function refusalOf(text: string): string | undefined {
+  return STORE_KINDS.map((kind) => kind.refusal?.(text)).find((why) => why !== undefined);
 }
 
 /** The canonical path if the text is another spelling of one; otherwise the text. */

@@ -7,11 +7,12 @@
  * or files); it never contains the credentials.
  */
 import { RingloadError } from '../base/errors.ts';
-import { refusalOfAwsName } from '../base/text/aws-names.ts';
+import { settingFault } from '../stores/settings.ts';
+import { kindOf, refusalOf } from '../stores/table.ts';
 import { canonicalRoot, isAtOrBelow, parsePath } from './path.ts';
 import type { UnderStore, UnderStores } from './under-store.ts';
 
-/** The source of a mount's credentials. A mount without one uses the standard AWS chain. */
+/** The source of a mount's credentials. Its kind of store says what they mean. */
 export type CredentialSource =
   /** Requests are not signed. For public buckets. */
   | { readonly kind: 'anonymous' }
@@ -33,7 +34,7 @@ export type CredentialSource =
     }
   | TokenSource;
 
-/** The source of the access token of a `hf://` mount. */
+/** The source of a single secret, such as a token. */
 export type TokenSource =
   | { readonly kind: 'env-token'; readonly tokenName: string }
   | { readonly kind: 'file-token'; readonly tokenPath: string };
@@ -86,45 +87,23 @@ export const UFS_DEFAULT_LIMITS: UfsLimits = {
   connectionMaxCount: 128,
 };
 
-export interface MountConfig {
-  /** The mounted prefix: `s3://bucket`, `s3://bucket/prefix`, `file:///directory` or `hf://org/name`. */
-  readonly path: string;
-  /**
-   * `http(s)://host[:port]`. Default: AWS_ENDPOINT_URL_S3, then AWS_ENDPOINT_URL, then `endpoint_url`
-   * of the profile in the AWS configuration, then the endpoint of AWS for the region.
-   */
+/**
+ * The settings that code outside a store reads. `stores/kind.ts` and `stores/settings.ts` describe
+ * them, and each kind of store adds its own.
+ */
+export interface MountSettings {
   readonly endpoint?: string;
-  /** Default: the region of the standard AWS chain; us-east-1 if the chain has none. */
-  readonly region?: string;
-  /**
-   * Whether the bucket is in the path of the URL and not in the host name. Default: true for every
-   * endpoint that is not the default one of AWS, because S3-compatible servers expect it. Always so if
-   * the endpoint is an IP address, or the bucket's name cannot be part of a host name.
-   */
-  readonly forcePathStyle?: boolean;
   readonly credentials?: CredentialSource;
-  /**
-   * Which checksums of the store are compared with the received bytes.
-   * - `verify` (default): checksums of whole objects, if the store sends one with the object or its
-   *   listing says that it has one.
-   * - `thorough`: also asks the store for the checksum of every object of several segments, and uses
-   *   the ETag of a single-part object as its MD5. MD5 costs 1.4 s of CPU per GB.
-   * - `ignore`: none. For stores that send composite multipart checksums as if they covered the
-   *   whole object.
-   */
   readonly responseChecksums?: 'verify' | 'thorough' | 'ignore';
-  /**
-   * `requester`: this account pays for requests and transfer. A bucket with requester pays refuses all
-   * other requests.
-   */
-  readonly requestPayer?: 'requester';
-  /** `through`: writes of S3 clients go to the under store. `refused` (default): writes fail. */
+  readonly freshness?: string;
   readonly writes?: 'refused' | 'through';
-  /**
-   * Only for `file://`: whether the version of a file contains its inode number. `auto` (default): until
-   * two peers see different numbers for one file.
-   */
-  readonly inodes?: 'auto' | 'use' | 'ignore';
+  readonly bucket?: string;
+  readonly [setting: string]: unknown;
+}
+
+export interface MountConfig extends MountSettings {
+  /** The mounted prefix. */
+  readonly path: string;
   readonly limits?: Partial<UfsLimits>;
 }
 
@@ -132,19 +111,16 @@ export interface MountConfig {
  * Checks one mount and returns it with its canonical path.
  * @throws config_invalid naming the mount and the rule.
  */
-export function checkMount(mount: MountConfig): MountConfig {
-  const refusal = refusalOfAwsName(mount.path);
+export function checkMount<Mount extends MountConfig>(mount: Mount): Mount {
+  const refusal = refusalOf(mount.path);
   if (refusal !== undefined) throw invalid(mount.path, refusal);
   const path = canonicalMountPath(mount.path);
-  if (mount.endpoint !== undefined) checkEndpoint(path, mount.endpoint);
-  const { credentials } = mount;
-  if (credentials !== undefined && credentials.kind !== 'anonymous') {
-    const isHub = path.startsWith('hf://');
-    if (isHub !== isToken(credentials)) {
-      throw invalid(path, isHub ? 'its credentials are one token' : 'its credentials are two keys');
-    }
-  }
-  for (const [name, value] of Object.entries(mount.limits ?? {})) {
+  const { limits, ...settings } = { ...mount, path };
+  const kind = kindOf(path);
+  const fault = kind && settingFault(kind, settings);
+  if (fault?.name === 'endpoint') checkEndpoint(path, mount.endpoint ?? '');
+  if (fault) throw invalid(path, fault.name ? `${fault.name}: ${fault.rule}` : fault.rule);
+  for (const [name, value] of Object.entries(limits ?? {})) {
     const smallest = name === 'retryMaxCount' || name === 'throughputMinBytes' ? 0 : 1;
     if (!Number.isSafeInteger(value) || value < smallest) {
       throw invalid(path, `limits.${name} is ${value}, expected a whole number from ${smallest}`);
@@ -188,12 +164,14 @@ export class MountTable implements UnderStores {
   }
 }
 
-/** Names the mount that would contain the path: its bucket, or its organisation on the hub. */
+/** Names the usual mount that would contain the path. */
 function mountAdvice(path: string): string {
-  if (path.startsWith('file:')) {
-    return 'a directory is mounted in the configuration of every peer: --mount file:///DIRECTORY';
+  const kind = kindOf(path);
+  const parts = parsePath(path);
+  if (kind?.isDirectory) {
+    return `a directory is mounted in the configuration of every peer: --mount ${parts.scheme}:///DIRECTORY`;
   }
-  const [mount = path] = /^hf:\/\/datasets\/[^/]+|^\w+:\/\/[^/]+/.exec(path) ?? [];
+  const mount = kind?.mountOf?.(parts) ?? `${parts.scheme}://${parts.authority}`;
   return `add it with 'ringload mount add ${mount}'`;
 }
 
@@ -207,6 +185,7 @@ function canonicalMountPath(text: string): string {
   }
 }
 
+/** Says more exactly what is wrong with an endpoint that was refused. */
 function checkEndpoint(path: string, endpoint: string): void {
   const url = URL.canParse(endpoint) ? new URL(endpoint) : undefined;
   if (!url || (url.protocol !== 'http:' && url.protocol !== 'https:')) {

@@ -23,7 +23,7 @@ test('mounts: a repeated request to add is answered, another mount at the path i
 
 test('mounts: a change keeps the other settings, and null gives the default back', (t) => {
   const world = mounted('s3://b');
-  const set = (changes: object): unknown =>
+  const set = (changes: Record<string, unknown>): unknown =>
     world.value({ kind: 'mount.set', path: 's3://b', changes });
   set({ region: 'eu-1' });
   t.deepEqual(set({ endpoint: 'http://store:9000' }), { mount: MOUNT });

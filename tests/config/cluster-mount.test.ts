@@ -1,11 +1,11 @@
 import test from 'ava';
-import { MOUNT_FIELDS } from '../../src/cluster/mount-record.ts';
+import { changedMount } from '../../src/cluster/mount-record.ts';
 import {
   checkClusterMountPath,
   checkMountSettings,
   parseMountSettings,
 } from '../../src/config/cluster-mount.ts';
-import { MOUNT_KEYS } from '../../src/config/schema/list-items.ts';
+import { SETTING_NAMES } from '../../src/stores/settings.ts';
 
 const KEY_ID = 'AKIAIOSFODNN7EXAMPLE';
 const SECRET = 'wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY';
@@ -20,7 +20,14 @@ function refusal(...texts: string[]): string {
 }
 
 test('cluster mount: the cluster stores every setting that the configuration takes', (t) => {
-  t.deepEqual([...MOUNT_FIELDS, 'inodes'], MOUNT_KEYS);
+  const all = Object.fromEntries(SETTING_NAMES.toReversed().map((name) => [name, 'x']));
+  const stored = Object.keys(changedMount({ path: 's3://b' }, all));
+  t.deepEqual(stored, ['path', ...SETTING_NAMES]);
+  t.is(
+    stored.slice(0, 9).join(' '),
+    'path endpoint region forcePathStyle credentials responseChecksums requestPayer freshness writes',
+    'the order of the released versions',
+  );
 });
 
 test('cluster mount: settings are those of the configuration, and nothing gives a default back', (t) => {
@@ -88,7 +95,7 @@ test('cluster mount: directories of a host are for its own configuration', (t) =
       { code: 'invalid_argument' },
     ).message;
   t.regex(refused('file:///etc'), /configuration of the peers/);
-  t.regex(refused('gs://b'), /s3:\/\/bucket/);
+  t.regex(refused('ftp://b'), /s3:\/\/bucket/);
   t.notThrows(() => {
     checkClusterMountPath('s3://bucket/prefix');
   });

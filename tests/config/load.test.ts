@@ -321,8 +321,12 @@ test('config: mounts are checked', async (t) => {
     'bucket',
     's3:///key',
     's3://',
-    'S3://b',
-    'http://169.254.169.254/',
+    'ftp://host/',
+    'file:///',
+    's3://b,inodes=use',
+    's3://b,bucket=a/b',
+    'hf://org,credentials=env:A:B',
+    'file:///d,region=No',
     'file://host/dir',
     's3://b,endpoint=ftp://x',
     's3://b,endpoint=http://h/path',
@@ -339,8 +343,22 @@ test('config: mounts are checked', async (t) => {
     await refused(t, { flags: { mount: ['s3://b/a', 's3://b/a/'] } }),
     /name s3:\/\/b\/a twice/,
   );
-  const mount = ['s3://b', 's3://b/a', 'file:///', 's3://b2/,credentials=anonymous'];
+  const mount = ['s3://b', 's3://b/a', 'file:///d', 's3://b2/,credentials=anonymous'];
   t.is((await load(t, { flags: { mount } })).config.ufs.mounts.length, 4);
+});
+
+test('config: a mount may have another spelling, and the settings that releases ignored', async (t) => {
+  const mount = [
+    'S3://b',
+    'https://c.s3.amazonaws.com/data',
+    'file:///d,region=eu-west-1,endpoint=http://h,credentials=env:A:B,requestPayer=requester',
+    'hf://org,writes=through,forcePathStyle=true,responseChecksums=ignore',
+  ];
+  const { mounts } = (await load(t, { flags: { mount } })).config.ufs;
+  t.deepEqual(
+    mounts.map(({ path }) => path),
+    ['s3://b', 's3://c/data', 'file:///d', 'hf://org'],
+  );
 });
 
 test('config: the result is frozen through and through', async (t) => {

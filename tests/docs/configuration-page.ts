@@ -12,6 +12,9 @@ import {
   OPTION_BY_KEY,
   showValue,
 } from '../../src/config/schema/schema.ts';
+import type { Settings } from '../../src/stores/kind.ts';
+import { COMMON_SETTINGS, credentialForms, expectedOf } from '../../src/stores/settings.ts';
+import { STORE_KINDS } from '../../src/stores/table.ts';
 import { DEFAULT_PRESET, PRESET_NAMES, PRESETS } from '../../src/config/schema/presets.ts';
 
 const NOTICE = '<!-- Generated from the source; `npm run docs` writes it again. -->';
@@ -42,7 +45,7 @@ export function configurationPage(): string {
         .map(optionEntry)
         .join('\n')}`,
   );
-  return `# Configuration\n\n${NOTICE}\n\n${INTRODUCTION}\n\n${presetTable()}\n\n${OTHER_VARIABLES}\n\n${sections.join('\n\n')}\n`;
+  return `# Configuration\n\n${NOTICE}\n\n${INTRODUCTION}\n\n${presetTable()}\n\n${OTHER_VARIABLES}\n\n${mountSettings()}\n\n${sections.join('\n\n')}\n`;
 }
 
 const INTRODUCTION = `Every option can be given as a flag of \`ringload serve\`, as an environment variable, or in a YAML file. Flags win over the environment, the environment over the file, the file over the preset, the preset over the default. A list from a stronger source replaces the whole list.
@@ -65,7 +68,7 @@ ufs:
     - { path: s3://models, endpoint: 'http://minio:9000', forcePathStyle: true }
 \`\`\`
 
-The same mounts as flags: \`--mount s3://datasets/public --mount s3://models,endpoint=http://minio:9000,forcePathStyle=true\`. A mount contains no secrets; it names the variables or files that hold its credentials: \`credentials=anonymous\`, \`credentials=env:ID_NAME:SECRET_NAME[:TOKEN_NAME]\`, \`credentials=file:ID_PATH:SECRET_PATH[:TOKEN_PATH]\`; in the file \`credentials: { kind: env, accessKeyIdName: …, secretAccessKeyName: … }\` or \`{ kind: file, accessKeyIdPath: …, secretAccessKeyPath: … }\`. In environment variables, blanks separate the items of a list.
+The same mounts as flags: \`--mount s3://datasets/public --mount s3://models,endpoint=http://minio:9000,forcePathStyle=true\`. A mount contains no secrets; it names the variables or files that hold its credentials: \`credentials=anonymous\`, \`credentials=env:ID_NAME:SECRET_NAME[:TOKEN_NAME]\`, \`credentials=file:ID_PATH:SECRET_PATH[:TOKEN_PATH]\`; in the file \`credentials: { kind: env, accessKeyIdName: …, secretAccessKeyName: … }\` or \`{ kind: file, accessKeyIdPath: …, secretAccessKeyPath: … }\`. A single secret, such as a token, is \`credentials=env:NAME\` or \`credentials=file:PATH\`; in the file \`{ kind: env-token, tokenName: … }\` or \`{ kind: file-token, tokenPath: … }\`. In environment variables, blanks separate the items of a list.
 
 A size without a unit is in bytes; units are powers of 1024: \`64KiB\`, \`8MiB\`, \`1.5GiB\`. A duration without a unit is in milliseconds: \`250ms\`, \`30s\`, \`5m\`, \`2h\`, \`7d\`. An empty variable counts as not set. A peer does not start (exit code 78) when a name is not listed here, a value is out of its range, or options contradict each other; the error message names the option and the line.`;
 
@@ -90,6 +93,31 @@ function presetTable(): string {
   ].join('\n');
 }
 
+function mountSettings(): string {
+  const code = (words: readonly string[]): string => words.map((word) => `\`${word}\``).join(', ');
+  const rowsOf = (settings: Settings): string[] =>
+    Object.entries(settings).map(
+      ([name, setting]) => `| \`${name}\` | ${expectedOf(setting)} | ${setting.description} |`,
+    );
+  const table = (rows: readonly string[]): string =>
+    ['| setting | values | meaning |', '|---|---|---|', ...rows].join('\n');
+  const kinds = STORE_KINDS.map((kind) => {
+    const { credentials, variables } = kind;
+    const identity = `| \`credentials\` | ${credentialForms(kind).join('; ')} | without it: ${credentials?.absent} |`;
+    return [
+      `### \`${kind.form}\``,
+      `Mounts ${kind.title}.${variables ? ` Reads the variables ${code(variables.map((name) => name.replace(/_$/, '_…')))}.` : ''}`,
+      table([...rowsOf(kind.settings), ...(credentials ? [identity] : [])]),
+    ].join('\n\n');
+  });
+  return [
+    '## Settings of mounts',
+    '`--mount`, the file and `ringload mount add` take the same settings. Every mount may have these:',
+    table(rowsOf(COMMON_SETTINGS)),
+    ...kinds,
+  ].join('\n\n');
+}
+
 const OTHER_VARIABLES = [
   '## Other variables',
   '',
@@ -99,7 +127,7 @@ const OTHER_VARIABLES = [
   '',
   'S3 credentials and regions that no mount names come from the standard `AWS_…` variables, files and services. `AWS_ENDPOINT_URL_S3`, else `AWS_ENDPOINT_URL`, is the endpoint of every S3 mount without one.',
   '',
-  '`HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`, also in lower case, are for the endpoints of S3 mounts, except loopback addresses; peers never use a proxy to reach each other. `NO_PROXY` takes names, which cover their subdomains, addresses and subnets. `AWS_CA_BUNDLE` and `SSL_CERT_FILE` name files with certificates (PEM) of further authorities. The log tells at the start which of these variables are in use.',
+  '`HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`, also in lower case, are for the endpoints of all stores, except loopback addresses; peers never use a proxy to reach each other. `NO_PROXY` takes names, which cover their subdomains, addresses and subnets. `AWS_CA_BUNDLE` and `SSL_CERT_FILE` name files with certificates (PEM) of further authorities. The log tells at the start which of these variables are in use.',
 ].join('\n');
 
 function optionEntry(option: ConfigOption): string {

@@ -44,7 +44,7 @@ test('live mounts: those of the configuration win, and are there without the clu
       ['s3://c', undefined, 'cluster'],
     ],
   );
-  t.is(mounted.ofCluster('s3://b')?.region, 'eu-1');
+  t.is(mounted.ofCluster('s3://b')?.['region'], 'eu-1');
   t.is(opened.length, 2);
   await mounted.use([]);
   t.deepEqual(mounted.mounts, ['s3://b']);

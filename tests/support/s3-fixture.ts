@@ -44,6 +44,7 @@ export const CANARY_SECRET = 'canarysecretcanarysecret';
 
 /** `credentials: undefined` leaves them to the standard AWS chain. */
 export interface MountOverrides extends Omit<Partial<MountConfig>, 'credentials'> {
+  readonly limits?: NonNullable<MountConfig['limits']>;
   readonly credentials?: MountConfig['credentials'] | undefined;
 }
 

@@ -3,6 +3,7 @@ import type { PeerId } from '../../base/ids.ts';
 import { parseMountSettings } from '../../config/cluster-mount.ts';
 import { formatMountSettings, splitMount } from '../../config/schema/list-items.ts';
 import type { MountList, MountRecord, MountView } from '../../http/services.ts';
+import { respelled } from '../../stores/table.ts';
 import type { CliContext } from '../context.ts';
 import { formatCount, type NameOf, peerNames, plural, printable, tableLines } from '../format.ts';
 import { type CommandInput, withoutSlash } from '../input.ts';
@@ -32,7 +33,7 @@ export async function runMountChange(
 }
 
 export async function runMountRemove(context: CliContext, input: CommandInput): Promise<number> {
-  const path = withoutSlash(input.argument(0));
+  const path = withoutSlash(respelled(input.argument(0)));
   const client = await context.connect();
   const answer = await client.mounts.remove(path);
   await context.print(answer, () => [

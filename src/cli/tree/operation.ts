@@ -1,4 +1,6 @@
 /** Commands for those who operate a cluster: events, checks, access and mounts. */
+import { anyOf, inOrder, settingNamesOf } from '../../stores/settings.ts';
+import { REMOTE_KINDS } from '../../stores/table.ts';
 import { ROLES } from '../../access/principal.ts';
 import type { ArgumentSpec, CommandSpec, OptionSpec } from '../command.ts';
 
@@ -116,12 +118,11 @@ export const access: CommandSpec = {
 
 const PATH_ARGUMENT: ArgumentSpec = {
   name: '<path>',
-  description: 's3://bucket, a prefix such as s3://bucket/data, or hf://organisation',
+  description: anyOf(REMOTE_KINDS.map(({ form }) => form)),
 };
 const SETTINGS_ARGUMENT: ArgumentSpec = {
   name: '[settings...]',
-  description:
-    'name=value: endpoint, region, forcePathStyle, credentials, responseChecksums, requestPayer, freshness, writes; see ufs.mounts in docs/CONFIGURATION.md',
+  description: `name=value: ${inOrder(REMOTE_KINDS.flatMap(settingNamesOf)).join(', ')}; see "Settings of mounts" in docs/CONFIGURATION.md`,
 };
 
 /** Commands for the mounts of the cluster. */

@@ -3,8 +3,6 @@
  * whole schema and its conventions.
  */
 import * as z from 'zod';
-import { refusalOfAwsName } from '../../base/text/aws-names.ts';
-import { parseFreshness } from '../../base/path-rule.ts';
 import { GIB, KIB, MIB } from '../../base/units.ts';
 import {
   formatCacheDirectory,
@@ -12,6 +10,7 @@ import {
   parseCacheDirectory,
   parseMount,
 } from './list-items.ts';
+import { mount, MOUNT_PATHS } from './mount.ts';
 import {
   bytes,
   bytesValue,
@@ -92,88 +91,10 @@ export const lanes = z.strictObject({
   }),
 });
 
-const MOUNT_PATHS = 's3://bucket[/prefix], file:///directory or hf://org[/name]';
-
-const NAME = z.string().min(1).max(255);
-const CREDENTIALS = z.discriminatedUnion('kind', [
-  z.strictObject({ kind: z.literal('anonymous') }),
-  z.strictObject({
-    kind: z.literal('env'),
-    accessKeyIdName: NAME,
-    secretAccessKeyName: NAME,
-    sessionTokenName: NAME.exactOptional(),
-  }),
-  z.strictObject({
-    kind: z.literal('file'),
-    accessKeyIdPath: z.string().min(1),
-    secretAccessKeyPath: z.string().min(1),
-    sessionTokenPath: z.string().min(1).exactOptional(),
-  }),
-  z.strictObject({ kind: z.literal('env-token'), tokenName: NAME }),
-  z.strictObject({ kind: z.literal('file-token'), tokenPath: z.string().min(1) }),
-]);
-
-const MOUNT = z.strictObject({
-  path: z
-    .string()
-    .max(2048)
-    .regex(/^(?:(?:s3|hf):\/\/[A-Za-z0-9._-]+(?:\/|$)|file:\/\/\/)/, {
-      error: ({ input }) => {
-        const refusal = refusalOfAwsName(String(input));
-        return refusal ? `it ${refusal}` : `expected ${MOUNT_PATHS}`;
-      },
-    })
-    .refine((path) => refusalOfAwsName(path) === undefined, {
-      error: ({ input }) => `it ${refusalOfAwsName(String(input))}`,
-    }),
-  endpoint: z
-    .string()
-    .regex(/^https?:\/\/[^/?#@\s]+\/?$/, 'expected http(s)://host[:port]')
-    .exactOptional(),
-  region: z
-    .string()
-    .regex(/^[a-z0-9-]{1,63}$/, 'expected a region such as us-east-1')
-    .exactOptional(),
-  forcePathStyle: z.boolean().exactOptional(),
-  credentials: CREDENTIALS.exactOptional(),
-  responseChecksums: z.enum(['verify', 'thorough', 'ignore']).exactOptional(),
-  freshness: z
-    .string()
-    .refine(isFreshness, 'expected immutable, always, skip or a duration')
-    .exactOptional(),
-  requestPayer: z.literal('requester').exactOptional(),
-  writes: z.enum(['refused', 'through']).exactOptional(),
-  inodes: z.enum(['auto', 'use', 'ignore']).exactOptional(),
-});
-
-export const mount = MOUNT.refine(
-  ({ path, credentials }) =>
-    credentials === undefined ||
-    credentials.kind === 'anonymous' ||
-    credentials.kind.endsWith('-token') === path.startsWith('hf://'),
-  {
-    path: ['credentials'],
-    error:
-      'expected two keys (env:ID:SECRET, file:ID:SECRET), for hf:// one token (env:TOKEN, file:TOKEN)',
-  },
-).refine(({ path, inodes }) => inodes === undefined || path.startsWith('file://'), {
-  path: ['inodes'],
-  error: 'only file:// mounts have inodes',
-});
-
-function isFreshness(text: string): boolean {
-  try {
-    parseFreshness(text);
-    return true;
-  } catch {
-    return false;
-  }
-}
-
 export const ufs = z.strictObject({
   mounts: list({
     description:
-      'Prefixes of under file systems that this peer may load and read, besides the mounts of the cluster (docs/MOUNTS.md); peers contact no other under store. A mount has a `path`, and optionally `endpoint`, `region`, `forcePathStyle`, `credentials`, `responseChecksums`, `requestPayer`, `freshness`, `writes` and `inodes`. Without `credentials` the standard AWS chain is used, and for `hf://` the variable HF_TOKEN. `requestPayer=requester` agrees to pay for requests to a bucket with requester pays. `freshness` sets how long cached files are served without asking the store for their version: immutable (the default: until the file is loaded again; if it is set explicitly, files that were never loaded are also looked up only once), always (the store is asked for each read), skip (files are never cached), or a duration such as 30s (the store is asked again after this time). `freshness` must be the same on all peers; a rule set by `ringload cache rule` for the same path wins over it. `writes` sets what happens when S3 clients write objects: refused (the default), or through (objects are written to the store, and all peers drop their cached copies). `inodes` sets whether the version of a `file://` file contains its inode number: auto (the default: unless peers see different numbers for one file), use, or ignore.',
+      'Prefixes of under stores that this peer may load and read, besides the mounts of the cluster (docs/MOUNTS.md); peers contact no other under store. A mount has a `path`, and optionally the settings of its kind of store: see "Settings of mounts" in docs/CONFIGURATION.md.',
     flag: 'mount',
     item: mount,
     maxCount: 1_000,

@@ -6,21 +6,11 @@
  * may contain commas.
  */
 import type { RingloadError } from '../../base/errors.ts';
+import { SETTING_NAMES, settingsNamed } from '../../stores/settings.ts';
 import { nearest } from '../nearest.ts';
 import { configInvalid, printable } from '../sources/layer.ts';
 
-export const MOUNT_KEYS: readonly string[] = [
-  'endpoint',
-  'region',
-  'forcePathStyle',
-  'credentials',
-  'responseChecksums',
-  'requestPayer',
-  'freshness',
-  'writes',
-  'inodes',
-];
-const MOUNT_SPLIT = new RegExp(`,(?=(?:${MOUNT_KEYS.join('|')})=)`);
+const MOUNT_SPLIT = new RegExp(`,(?=(?:${SETTING_NAMES.join('|')})=)`);
 
 /**
  * The path of a mount, and its settings as `key=value`.
@@ -29,7 +19,7 @@ const MOUNT_SPLIT = new RegExp(`,(?=(?:${MOUNT_KEYS.join('|')})=)`);
 export function splitMount(text: string): readonly [path: string, ...settings: string[]] {
   const [path = '', ...settings] = text.split(MOUNT_SPLIT);
   for (const [, name = ''] of path.matchAll(/,([A-Za-z]+)=/g)) {
-    const meant = nearest(name, MOUNT_KEYS);
+    const meant = nearest(name, SETTING_NAMES);
     if (meant !== undefined) {
       throw malformed(text, `has the unknown setting ${name}: did you mean ${meant}?`);
     }
@@ -53,13 +43,14 @@ export function parseMount(text: string): unknown {
 /** The value of one setting, as the configuration file would have it. @throws config_invalid */
 export function parseMountSetting(key: string, value: string): unknown {
   if (key === 'credentials') return parseCredentials(value);
-  if (key === 'forcePathStyle' && (value === 'true' || value === 'false')) return value === 'true';
+  const isFlag = settingsNamed(key).some((setting) => 'isFlag' in setting);
+  if (isFlag && (value === 'true' || value === 'false')) return value === 'true';
   return value;
 }
 
 /**
- * `anonymous`, `env:ID_NAME:SECRET_NAME[:TOKEN_NAME]` or `file:ID_PATH:SECRET_PATH[:TOKEN_PATH]`; for
- * `hf://` the one name of a token.
+ * `anonymous`, `env:ID_NAME:SECRET_NAME[:TOKEN_NAME]` or `file:ID_PATH:SECRET_PATH[:TOKEN_PATH]`, or
+ * the one name of a single secret.
  */
 function parseCredentials(text: string): unknown {
   const [kind, id, secret, token, ...rest] = text.split(':');
@@ -69,7 +60,7 @@ function parseCredentials(text: string): unknown {
     if (kind === 'file') return { kind: 'file-token', tokenPath: id };
   }
   if ((kind !== 'env' && kind !== 'file') || !id || !secret || rest.length > 0) {
-    throw malformed(text, 'is not anonymous, env:ID:SECRET[:TOKEN] or file:ID:SECRET[:TOKEN]');
+    throw malformed(text, 'is not anonymous, env:NAME[:NAME[:NAME]] or file:PATH[:PATH[:PATH]]');
   }
   if (kind === 'env') {
     const names = { kind, accessKeyIdName: id, secretAccessKeyName: secret };
@@ -86,7 +77,7 @@ export function formatMount(item: unknown): string {
 
 /** The settings of a mount, each as `key=value`. */
 export function formatMountSettings(mount: Readonly<Record<string, unknown>>): string[] {
-  return MOUNT_KEYS.filter((key) => mount[key] !== undefined).map(
+  return SETTING_NAMES.filter((key) => mount[key] !== undefined).map(
     (key) => `${key}=${key === 'credentials' ? formatCredentials(mount[key]) : String(mount[key])}`,
   );
 }

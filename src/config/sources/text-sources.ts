@@ -1,5 +1,6 @@
 /** The sources whose values are text: flags and environment variables. */
 import { RingloadError } from '../../base/errors.ts';
+import { STORE_KINDS } from '../../stores/table.ts';
 import {
   configInvalid,
   type Layer,
@@ -67,7 +68,7 @@ function parseFlag(option: ConfigOption, value: NonNullable<FlagValue>, origin: 
 }
 
 // Reads options from environment variables. Only `readEnv` and `readMountEnv` use `process.env`;
-// apart from them, only the AWS SDK reads its own variables.
+// apart from them, only the libraries of the clouds read their own variables.
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -113,30 +114,27 @@ export function readEnv(): Environment {
   return env;
 }
 
-const AWS_PREFIX = 'AWS_';
 const NETWORK_ENV_NAMES = ['HTTP_PROXY', 'HTTPS_PROXY', 'NO_PROXY'].flatMap((name) => [
   name,
   name.toLowerCase(),
 ]);
 
 /**
- * A copy of the variables that mounts use: AWS settings, proxies, certificate authorities, and the
- * variables that the mounts' credentials name.
+ * A copy of the variables that mounts use: those of the kinds of stores, proxies, certificate
+ * authorities, and the variables that the mounts' credentials name.
  */
-export function readMountEnv(
-  mounts: readonly (Pick<MountOptions, 'path'> & Partial<MountOptions>)[],
-): Environment {
-  const named = new Set<string>(['SSL_CERT_FILE', 'HF_TOKEN', ...NETWORK_ENV_NAMES]);
+export function readMountEnv(mounts: readonly MountOptions[]): Environment {
+  const ofKinds = STORE_KINDS.flatMap(({ variables = [] }) => variables);
+  const prefixes = ofKinds.filter((name) => name.endsWith('_'));
+  const named = new Set<string>(['SSL_CERT_FILE', ...ofKinds, ...NETWORK_ENV_NAMES]);
   for (const { credentials } of mounts) {
-    if (credentials?.kind === 'env-token') named.add(credentials.tokenName);
-    if (credentials?.kind !== 'env') continue;
-    const { accessKeyIdName, secretAccessKeyName, sessionTokenName } = credentials;
-    for (const name of [accessKeyIdName, secretAccessKeyName, sessionTokenName]) {
-      if (name !== undefined) named.add(name);
-    }
+    const { kind, ...names } = credentials ?? { kind: 'anonymous' };
+    if (kind.startsWith('env')) for (const name of Object.values(names)) named.add(name);
   }
   return Object.fromEntries(
-    Object.entries(process.env).filter(([name]) => name.startsWith(AWS_PREFIX) || named.has(name)),
+    Object.entries(process.env).filter(
+      ([name]) => named.has(name) || prefixes.some((prefix) => name.startsWith(prefix)),
+    ),
   );
 }
 

@@ -2,6 +2,10 @@
 import { AUDIT_ACTIONS, type AuditAction } from '../../access/audit.ts';
 import type { ClusterId, Epoch, Term } from '../../base/ids.ts';
 import { freshness } from './files.ts';
+import type { MountRecord } from '../../cluster/mount-record.ts';
+import type { StoreKind } from '../../stores/kind.ts';
+import { inOrder, settingNamesOf, settingsNamed } from '../../stores/settings.ts';
+import { REMOTE_KINDS, STORE_KINDS } from '../../stores/table.ts';
 import {
   choice,
   count,
@@ -185,29 +189,43 @@ export const history = named('History', {
 const variable = optional(text, 'name of an environment variable of each peer');
 const file = optional(text, 'path of a file on each peer');
 
-const settings = {
-  endpoint: optional({ ...text, examples: ['https://store.example:9000'] }),
-  region: optional(text),
-  forcePathStyle: optional(flag),
-  credentials: optional(
-    object({
-      kind: choice(['anonymous', 'env', 'file', 'env-token', 'file-token']),
-      accessKeyIdName: variable,
-      accessKeyIdPath: file,
-      secretAccessKeyName: variable,
-      secretAccessKeyPath: file,
-      sessionTokenName: variable,
-      sessionTokenPath: file,
-      tokenName: variable,
-      tokenPath: file,
-    }),
-    'where each peer finds the keys of the store; without it the AWS chain is used',
-  ),
-  responseChecksums: optional(choice(['verify', 'thorough', 'ignore'])),
-  requestPayer: optional(choice(['requester'])),
-  freshness: optional(freshness),
-  writes: optional(choice(['refused', 'through'])),
-};
+const credentials = optional(
+  object({
+    kind: choice(['anonymous', 'env', 'file', 'env-token', 'file-token']),
+    accessKeyIdName: variable,
+    accessKeyIdPath: file,
+    secretAccessKeyName: variable,
+    secretAccessKeyPath: file,
+    sessionTokenName: variable,
+    sessionTokenPath: file,
+    tokenName: variable,
+    tokenPath: file,
+  }),
+  'where each peer finds the secrets of the store; without it the usual identity of that store is used',
+);
+
+/** Admits the values that any kind of store has for the setting. */
+function settingSchema(name: string): Schema {
+  const forms = settingsNamed(name);
+  const description = [...new Set(forms.map((form) => form.description))].join('; or ');
+  if (forms.every((form) => 'isFlag' in form)) return described(flag, description);
+  if (!forms.every((form) => 'values' in form)) return described(text, description);
+  return described(choice([...new Set(forms.flatMap(({ values }) => values))]), description);
+}
+
+function settingsOf(kinds: readonly StoreKind[]) {
+  const names = inOrder(kinds.flatMap(settingNamesOf));
+  const all = Object.fromEntries(names.map((name) => [name, optional(settingSchema(name))]));
+  // The type names only the settings that code outside the stores reads.
+  const typed = all as {
+    [Name in 'endpoint' | 'responseChecksums' | 'writes' | 'bucket']: ReturnType<
+      typeof optional<NonNullable<MountRecord[Name]>>
+    >;
+  };
+  return { ...typed, credentials, freshness: optional(freshness) };
+}
+
+const settings = settingsOf(REMOTE_KINDS);
 type Settings = typeof settings;
 
 const changes = Object.fromEntries(
@@ -229,7 +247,7 @@ const waitingFor = listOf(
   'members that do not answer; the change is in force on all others',
 );
 
-const record = { path, ...settings, inodes: optional(choice(['auto', 'use', 'ignore'])) };
+const record = { path, ...settingsOf(STORE_KINDS) };
 
 export const mountAnswer = named('MountAnswer', {
   mount: object(record),

@@ -24,12 +24,7 @@ import {
   type UnderStore,
   type UnlistedPath,
 } from '../../ufs/under-store.ts';
-import {
-  checkMount,
-  UFS_DEFAULT_LIMITS,
-  type MountConfig,
-  type UfsLimits,
-} from '../../ufs/mounts.ts';
+import { checkMount, UFS_DEFAULT_LIMITS, type UfsLimits } from '../../ufs/mounts.ts';
 import { comparePaths, isAmong, lastOf } from '../../ufs/path.ts';
 import { openScope, type UnderStoreDependencies } from '../kit/dependencies.ts';
 import { classed, describe, changed, FileVersions } from './versions.ts';
@@ -46,6 +41,7 @@ import { describeOne, failureOf, leftOut, LeftOutLinks } from './found-files.ts'
 import { KeptWalks, FileWalk, PAST_ALL, type Found, type WalkOptions } from './walk.ts';
 import { latin1, textOf } from './names.ts';
 import { FileWriter } from './writer.ts';
+import type { FileMount } from './kind.ts';
 
 const CHUNK_BYTES = 256 * 1024;
 const STAT_CONCURRENCY = 16;
@@ -68,7 +64,7 @@ export class FileUnderStore implements UnderStore {
   readonly #closing = new AbortController();
 
   /** @throws config_invalid */
-  constructor(mount: MountConfig, dependencies: UnderStoreDependencies) {
+  constructor(mount: FileMount, dependencies: UnderStoreDependencies) {
     const { clock, random, logger } = dependencies;
     const checked = checkMount(mount);
     this.#folder = new MountedFolder(checked.path);

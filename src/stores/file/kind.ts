@@ -1,5 +1,5 @@
 /** A file system that every peer has mounted at the same path. */
-import { WRITES, type StoreKind } from '../kind.ts';
+import { WRITES, type MountOf, type StoreKind } from '../kind.ts';
 
 const settings = {
   writes: WRITES,
@@ -9,6 +9,8 @@ const settings = {
     values: ['auto', 'use', 'ignore'],
   },
 } as const;
+
+export type FileMount = MountOf<typeof settings>;
 
 export const FILE: StoreKind<typeof settings> = {
   title: 'a directory',
@@ -24,6 +26,14 @@ export const FILE: StoreKind<typeof settings> = {
     return undefined;
   },
   settings,
+  ignores: [
+    'endpoint',
+    'region',
+    'forcePathStyle',
+    'credentials',
+    'responseChecksums',
+    'requestPayer',
+  ],
   isDirectory: true,
   async open(mount, dependencies) {
     const { FileUnderStore } = await import('./file-under-store.ts');

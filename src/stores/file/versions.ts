@@ -14,9 +14,9 @@
 import { createHash } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';
 import { RingloadError, type ErrorCode } from '../../base/errors.ts';
-import type { MountConfig } from '../../ufs/mounts.ts';
 import type { RangeRequest, UfsObject } from '../../ufs/under-store.ts';
 import { onMainThread, type UnderStoreDependencies } from '../kit/dependencies.ts';
+import type { FileMount } from './kind.ts';
 
 /** Looks at a file now. `isShared`: the file system is known to give all hosts the same inodes. */
 type Look = (path: string) => Promise<{ readonly object: UfsObject; readonly isShared: boolean }>;
@@ -39,7 +39,7 @@ export class FileVersions {
   #comparison: Promise<void> = Promise.resolve();
 
   constructor(
-    { path, inodes = 'auto' }: Pick<MountConfig, 'path' | 'inodes'>,
+    { path, inodes = 'auto' }: Pick<FileMount, 'path' | 'inodes'>,
     dependencies: Pick<UnderStoreDependencies, 'hosts' | 'logger' | 'onMainThread'>,
     look: Look,
   ) {

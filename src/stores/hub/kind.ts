@@ -12,6 +12,7 @@ export const HUB: StoreKind<typeof settings> = {
     authority === 'datasets' ? `hf://datasets/${key.split('/')[0] ?? ''}` : `hf://${authority}`,
   settings,
   credentials: { absent: 'the token in HF_TOKEN, if it is set', one: 'an access token' },
+  ignores: ['region', 'forcePathStyle', 'responseChecksums', 'requestPayer', 'writes'],
   variables: ['HF_TOKEN'],
   async open(mount, dependencies) {
     const { HubUnderStore } = await import('./hub-under-store.ts');

@@ -13,16 +13,11 @@ import { S3Client, type S3ClientConfig } from '@aws-sdk/client-s3';
 
 import type { Clock, Timer } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
-import {
-  checkMount,
-  type CredentialSource,
-  isToken,
-  type MountConfig,
-  type UfsLimits,
-} from '../../ufs/mounts.ts';
+import { checkMount, type CredentialSource, isToken, type UfsLimits } from '../../ufs/mounts.ts';
 import type { UnderStoreDependencies } from '../kit/dependencies.ts';
 import { isLinkLocal, type StoreSockets } from '../kit/sockets.ts';
 import { noticeWrongScheme, sendThroughProxies, askForStoredEncoding } from './middleware.ts';
+import type { S3Mount } from './kind.ts';
 
 const DEFAULT_REGION = 'us-east-1';
 
@@ -38,7 +33,7 @@ const SILENCE = { trace: ignore, debug: ignore, info: ignore, warn: ignore, erro
 
 /** @throws config_invalid */
 export function createS3Client(
-  mount: MountConfig,
+  mount: S3Mount,
   limits: UfsLimits,
   sockets: StoreSockets,
   { env, clock }: UnderStoreDependencies,
@@ -91,7 +86,7 @@ export function createS3Client(
  * Applies the rules for endpoints outside AWS to every endpoint that the SDK finds. Without an endpoint
  * in the mount or in the environment, the SDK looks for one in the profile of the AWS configuration.
  */
-function treatCustomEndpoints({ config }: S3Client, mount: MountConfig): void {
+function treatCustomEndpoints({ config }: S3Client, mount: S3Mount): void {
   const { endpointProvider } = config;
   config.endpointProvider = (parameters, context) => {
     const { Endpoint: endpoint, ForcePathStyle: isPathStyle } = parameters;
@@ -279,7 +274,7 @@ function tooLarge(): RingloadError {
   );
 }
 
-function checkEndpointAddress(mount: MountConfig, endpoint: string): void {
+function checkEndpointAddress(mount: S3Mount, endpoint: string): void {
   const host = new URL(endpoint).hostname.replace(/^\[|\]$/g, '');
   if (isIP(host) === 0 || !isLinkLocal(host)) return;
   throw new RingloadError('config_invalid', `mount ${mount.path}: its endpoint is link-local`);

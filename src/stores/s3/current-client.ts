@@ -9,7 +9,7 @@
  */
 import { HeadBucketCommand, type S3Client } from '@aws-sdk/client-s3';
 import { withTimeout } from '../../base/clock.ts';
-import type { MountConfig, UfsLimits } from '../../ufs/mounts.ts';
+import type { UfsLimits } from '../../ufs/mounts.ts';
 import { parsePath } from '../../ufs/path.ts';
 import { RetryBudget, RetryLoop, type Failure } from '../../ufs/retry.ts';
 import type { UnderStoreDependencies } from '../kit/dependencies.ts';
@@ -17,6 +17,7 @@ import { createSockets, type StoreNetwork, type StoreSockets } from '../kit/sock
 import type { StoreCalls } from '../kit/store-calls.ts';
 import { createS3Client } from './client.ts';
 import { classifyS3Failure, mayBeWrongRegion, regionIn, statusOf } from './errors.ts';
+import type { S3Mount } from './kind.ts';
 
 const BYTES_PER_EXTRA_RETRY = 16 * 1024 * 1024;
 /**
@@ -36,7 +37,7 @@ interface Probe {
 }
 
 export class CurrentClient {
-  readonly #mount: MountConfig;
+  readonly #mount: S3Mount;
   readonly #limits: UfsLimits;
   readonly #dependencies: UnderStoreDependencies;
   readonly #sockets: StoreSockets;
@@ -53,7 +54,7 @@ export class CurrentClient {
   /** True if the store has accepted the current credentials. */
   #isTaken = false;
 
-  constructor(mount: MountConfig, limits: UfsLimits, dependencies: UnderStoreDependencies) {
+  constructor(mount: S3Mount, limits: UfsLimits, dependencies: UnderStoreDependencies) {
     this.#mount = mount;
     this.#limits = limits;
     this.#dependencies = dependencies;
@@ -192,7 +193,7 @@ export class CurrentClient {
 
 /** What an `S3UnderStore` shares with its lister, its readers and its writer. */
 export interface S3Parts {
-  readonly mount: MountConfig;
+  readonly mount: S3Mount;
   readonly limits: UfsLimits;
   readonly dependencies: UnderStoreDependencies;
   /** Aborted when the store is closed. */

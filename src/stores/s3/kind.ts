@@ -1,15 +1,23 @@
 /** Amazon S3, and stores that speak its protocol. */
-import { bucketFault, ENDPOINT, RESPONSE_CHECKSUMS, WRITES, type StoreKind } from '../kind.ts';
+import {
+  bucketFault,
+  ENDPOINT,
+  RESPONSE_CHECKSUMS,
+  WRITES,
+  type MountOf,
+  type StoreKind,
+} from '../kind.ts';
 
 const settings = {
   endpoint: ENDPOINT,
   region: {
-    description: 'the region of the bucket; the default is that of the AWS chain',
+    description: 'the region of the bucket; the default is that of the AWS chain, or us-east-1',
     pattern: /^[a-z0-9-]{1,63}$/,
     expected: 'a region such as us-east-1',
   },
   forcePathStyle: {
-    description: 'whether the bucket is in the path of the URL, and not in the host name',
+    description:
+      'whether the bucket is in the path of the URL, and not in the host name; the default is true for every endpoint that is not the usual one of AWS',
     isFlag: true,
   },
   responseChecksums: RESPONSE_CHECKSUMS,
@@ -20,12 +28,15 @@ const settings = {
   writes: WRITES,
 } as const;
 
+export type S3Mount = MountOf<typeof settings>;
+
 export const S3: StoreKind<typeof settings> = {
   title: 'Amazon S3, or a store that speaks S3',
   schemes: ['s3'],
   form: 's3://bucket[/prefix]',
   pathFault: bucketFault,
   respell,
+  refusal,
   settings,
   credentials: { absent: 'the standard AWS chain', two: 'a key id and its secret' },
   variables: ['AWS_'],
@@ -72,4 +83,25 @@ function fromConsole(text: string): string | undefined {
   if (bucket === undefined) return undefined;
   const prefix = new URLSearchParams(query).get('prefix') ?? '';
   return `s3://${decodeURIComponent(bucket)}/${prefix}`;
+}
+
+const ARN =
+  /^(?:s3:\/\/)?arn:[^:]*:(?<service>s3[a-z-]*):(?<region>[^:]*):(?<account>[^:]*):(?<resource>.*)$/;
+
+/** See "Access point aliases" and "General purpose bucket naming rules" in the user guide of S3. */
+function refusal(path: string): string | undefined {
+  if (/^s3:\/\/[^/]*--xa?-s3(?:\/|$)/.test(path)) {
+    const remedy =
+      'mount a general purpose bucket, or a directory (file:///…) where Mountpoint for Amazon S3 shows the bucket';
+    return `is a directory bucket (S3 Express One Zone), which is not supported: ${remedy}`;
+  }
+  const { account, region, resource = '' } = ARN.exec(path)?.groups ?? {};
+  if (account === undefined) return undefined;
+  if (account === '') return `is the ARN of a bucket: write s3://${resource}`;
+  if (region === '') {
+    return 'is a multi-region access point, which is not supported: mount one of its buckets';
+  }
+  const name = /accesspoint[/:]([^/:]+)/.exec(resource)?.[1] ?? 'name';
+  const remedy = `write its alias in place of a bucket, s3://${name}-…-s3alias`;
+  return `is the ARN of an access point: ${remedy} (aws s3control get-access-point shows it)`;
 }

@@ -16,7 +16,7 @@ import {
 import { RingloadError } from '../../base/errors.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import { throwIfCancelled } from '../../ufs/cancel.ts';
-import { checkMount, UFS_DEFAULT_LIMITS, type MountConfig } from '../../ufs/mounts.ts';
+import { checkMount, UFS_DEFAULT_LIMITS } from '../../ufs/mounts.ts';
 import {
   checkRange,
   type BrowsePage,
@@ -41,6 +41,7 @@ import type { KeyLister } from '../kit/key-lister.ts';
 import { s3Lister } from './lister.ts';
 import { conditionOf, targetOf, versionFrom, checkHead } from './version.ts';
 import { S3Writer } from './writer.ts';
+import type { S3Mount } from './kind.ts';
 
 export class S3UnderStore implements UnderStore {
   readonly listsByKey = true;
@@ -52,7 +53,7 @@ export class S3UnderStore implements UnderStore {
   readonly #direct: S3Direct;
 
   /** @throws config_invalid */
-  constructor(config: MountConfig, dependencies: UnderStoreDependencies) {
+  constructor(config: S3Mount, dependencies: UnderStoreDependencies) {
     const mount = checkMount(config);
     const limits = { ...UFS_DEFAULT_LIMITS, ...config.limits };
     const closing = this.#closing.signal;
