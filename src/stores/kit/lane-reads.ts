@@ -9,15 +9,12 @@ import { RingloadError } from '../../base/errors.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import { Scope } from '../../ufs/cancel.ts';
 import type { UfsLimits } from '../../ufs/mounts.ts';
-import type { RetryLoop } from '../../ufs/retry.ts';
 import type { DirectReads, ObjectFacts, RangeMover, RangeRequest } from '../../ufs/under-store.ts';
-import { checkSum, isOurs, LaneWays, linesOf, responseIn } from './lanes.ts';
+import { checkSum, LaneWays, linesOf, moveInAttempts, responseIn } from './lanes.ts';
 import type { LaneResponse, LaneWay } from './lanes.ts';
 import { isWhole, type Signer, type StoreRequest } from './protocol.ts';
 import { isRedirectHead, USUAL_HEADERS, type StoreClient } from './store-client.ts';
 
-/** A request line and header lines. Line breaks in a token or an ETag would make more of them. */
-const UNFIT_CHARACTER = /[^\t -~\x80-\xff]/;
 const URL_MAX_COUNT = 64;
 
 export class LaneReads {
@@ -40,52 +37,34 @@ export class LaneReads {
    * False if the range has to be read as a stream.
    * @param sent the first request, if `mover` has its result already
    */
-  async move(
+  move(
     range: RangeRequest,
     mover: RangeMover,
     signal: StopSignal,
     sent?: StoreRequest,
   ): Promise<boolean> {
-    const client = this.#client;
     const action = `read ${range.path}`;
-    let retries: RetryLoop | undefined;
-    let start = 0;
-    for (let known = sent; ; known = undefined) {
-      try {
-        let request = known ?? (await this.#firstRequest(range, range.offset + start, signal));
-        for (let count = 0; ; count++) {
-          const [sign, way] = await this.#prepare(request.origin, action, signal);
-          const sum = start === 0 ? this.#sumFor(range) : undefined;
-          const head = this.#headOf(request, sign, way);
-          const direct = { endpoint: way.endpoint, head, ...(sum && { sum }) };
-          const outcome = await mover.move(direct, start, this.#ways.watch, signal);
-          if (outcome.kind === 'broken') start = outcome.keptBytes;
-          const response = responseIn(outcome);
-          if (!response) return false;
-          if (response.kind === 'answered' && isRedirectHead(response.head)) {
-            request = client.follow(
-              request,
-              response.head.headers['location'] ?? '',
-              action,
-              count,
-            );
-            continue;
-          }
-          if (response.kind === 'answered' && response.head.status >= 300) {
-            throw client.refusal(response.head, response.body, request, 'ranges');
-          }
-          const crc32c = response.kind === 'moved' ? mover.crc32c() : 0;
-          const facts = this.#judge(response, range, range.offset + start, crc32c);
-          if (facts?.isChecked === true) range.onChecked?.();
-          if (facts?.attributes) range.onAttributes?.(facts.attributes);
-          return facts !== undefined;
+    return moveInAttempts(range, this.#client, signal, async (client, progress) => {
+      const known = progress.isFirst ? sent : undefined;
+      const from = range.offset + progress.keptBytes;
+      let request = known ?? (await this.#firstRequest(range, from, signal));
+      for (let count = 0; ; count++) {
+        const [sign, way] = await this.#prepare(request.origin, action, signal);
+        const sum = progress.keptBytes === 0 ? this.#sumFor(range) : undefined;
+        const head = this.#headOf(request, sign, way);
+        const direct = { endpoint: way.endpoint, head, ...(sum && { sum }) };
+        const outcome = await mover.move(direct, progress.keptBytes, this.#ways.watch, signal);
+        const response = responseIn(outcome, progress);
+        if (!response) return undefined;
+        if (response.kind === 'moved') return this.#judge(response, range, from, mover.crc32c());
+        const { status, headers } = response.head;
+        if (status < 300) return this.#judge(response, range, from, 0);
+        if (!isRedirectHead(response.head)) {
+          throw client.refusal(response.head, response.body, request, 'ranges');
         }
-      } catch (thrown) {
-        if (signal.aborted || isOurs(thrown)) throw thrown;
-        retries ??= client.retriesFor(range.length);
-        await retries.waitOrThrow(client.failureOf(thrown, action), signal);
+        request = client.follow(request, headers['location'] ?? '', action, count);
       }
-    }
+    });
   }
 
   /** For many small objects at the store's first origin. */
@@ -148,10 +127,6 @@ export class LaneReads {
   #headOf(request: StoreRequest, sign: Signer, way: LaneWay): string {
     const { target, headers } = this.#client.signed(request, sign);
     const fields = { host: this.#urlOf(request.origin).host, ...USUAL_HEADERS, ...headers };
-    if (UNFIT_CHARACTER.test(target + Object.values(fields).join(''))) {
-      const message = `a header for ${request.origin} has a control character: look at the credentials`;
-      throw new RingloadError('ufs_credentials', message);
-    }
     return `GET ${way.origin}${target} HTTP/1.1\r\n${linesOf(fields)}${way.lines}\r\n`;
   }
 

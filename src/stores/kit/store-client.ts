@@ -27,6 +27,7 @@ import { createSockets, hostOf, isLinkLocal, type StoreSockets } from './sockets
 
 const REDIRECT_MAX_COUNT = 5;
 const REDIRECTS = new Set([301, 302, 303, 307, 308]);
+const UNFIT_CHARACTER = /[^\t -~\x80-\xff]/;
 const REFUSAL_MAX_BYTES = 16 * 1024;
 const BYTES_PER_EXTRA_RETRY = 16 * 1024 * 1024;
 
@@ -114,8 +115,13 @@ export class StoreClient {
     }
   }
 
+  /** @throws ufs_credentials if they would add lines to the head */
   signed(request: StoreRequest, sign: Signer): StoreRequest {
-    return this.protocol.origins.includes(request.origin) ? sign(request) : request;
+    const signed = this.protocol.origins.includes(request.origin) ? sign(request) : request;
+    if (!UNFIT_CHARACTER.test(signed.target + Object.values(signed.headers ?? {}).join('')))
+      return signed;
+    const message = `a request to ${request.origin} would have a control character: look at the credentials of the mount`;
+    throw new RingloadError('ufs_credentials', message);
   }
 
   /**

@@ -12,7 +12,6 @@ import { RingloadError } from '../../base/errors.ts';
 import { attributesIn } from '../../base/object-attributes.ts';
 import type { ResponseHead } from '../../wire/http-head.ts';
 import { parsePath } from '../../ufs/path.ts';
-import type { RetryLoop } from '../../ufs/retry.ts';
 import type {
   DirectEndpoint,
   DirectReads,
@@ -21,7 +20,14 @@ import type {
   RangeMover,
   RangeRequest,
 } from '../../ufs/under-store.ts';
-import { checkSum, isOurs, LaneWays, linesOf, responseIn } from '../kit/lanes.ts';
+import {
+  checkSum,
+  LaneWays,
+  linesOf,
+  moveInAttempts,
+  responseIn,
+  type LaneResponse,
+} from '../kit/lanes.ts';
 import { encodeKey } from '../kit/protocol.ts';
 import { attributesOfBody, objectChecksumOf } from './checksum.ts';
 import { checkHead, conditionHeader, isTimeVersion } from './version.ts';
@@ -62,7 +68,7 @@ interface Route {
 }
 
 interface Attempt {
-  readonly outcome: MoveOutcome;
+  readonly outcome: LaneResponse;
   readonly request: RangeRequest;
   /** Bytes of the range that earlier attempts have received. */
   readonly start: number;
@@ -93,39 +99,34 @@ export class S3Direct {
    * @param sent how the first request was made, if `mover` has its result already
    * @throws as `readRange` does
    */
-  async move(
+  move(
     request: RangeRequest,
     mover: RangeMover,
     signal: StopSignal,
     sent?: { readonly client: S3Client; readonly route: Route },
   ): Promise<boolean> {
-    let retries: RetryLoop | undefined;
-    let start = 0;
-    for (let known = sent; ; known = undefined) {
-      const { client } = known ?? this.#parts.current;
-      try {
-        const route = known?.route ?? (await this.#routeOf(client, request.path));
+    return moveInAttempts(
+      request,
+      this.#parts.current,
+      signal,
+      async (client, progress) => {
+        const { keptBytes: start, isFirst } = progress;
+        const route =
+          (isFirst ? sent?.route : undefined) ?? (await this.#routeOf(client, request.path));
         const head = route && this.#headOf(route, request, start);
-        if (!route || head === undefined) return false;
-        const outcome = await mover.move(
+        if (!route || head === undefined) return undefined;
+        const moving = mover.move(
           { endpoint: route.endpoint, head },
           start,
           this.#ways.watch,
           signal,
         );
-        if (outcome.kind === 'broken') start = outcome.keptBytes;
-        const crc32c = outcome.kind === 'moved' ? mover.crc32c() : 0;
-        const facts = this.#judge(client, { outcome, request, start, crc32c });
-        if (facts?.isChecked === true) request.onChecked?.();
-        if (facts?.attributes) request.onAttributes?.(facts.attributes);
-        return facts !== undefined;
-      } catch (thrown) {
-        if (signal.aborted || isOurs(thrown)) throw thrown;
-        const failure = await this.#parts.current.failureOf(thrown, `read ${request.path}`, client);
-        retries ??= this.#parts.current.retriesFor(request.length);
-        await retries.waitOrThrow(failure, signal);
-      }
-    }
+        const outcome = responseIn(await moving, progress);
+        const crc32c = outcome?.kind === 'moved' ? mover.crc32c() : 0;
+        return outcome && this.#judge(client, { outcome, request, start, crc32c });
+      },
+      sent?.client,
+    );
   }
 
   /** @throws what the SDK throws when it finds no credentials or no address */
@@ -139,6 +140,7 @@ export class S3Direct {
       headOf: (range) =>
         range.path.startsWith(route.root) ? this.#headOf(route, range, 0) : undefined,
       accept: (request, outcome, crc32c) => {
+        if (outcome.kind !== 'moved') return undefined;
         try {
           return this.#judge(client, { outcome, request, start: 0, crc32c });
         } catch {
@@ -155,10 +157,7 @@ export class S3Direct {
    * has unpacked it, or the SDK has to read the response or find the reason of a failure.
    * @throws the error that the response means
    */
-  #judge(client: S3Client, attempt: Attempt): ObjectFacts | undefined {
-    const { request, start, crc32c } = attempt;
-    const outcome = responseIn(attempt.outcome);
-    if (!outcome) return undefined;
+  #judge(client: S3Client, { outcome, request, start, crc32c }: Attempt): ObjectFacts | undefined {
     const { head } = outcome;
     this.#correctClock(client, head);
     if (isUnpacked(head.headers)) return undefined;
