@@ -7,7 +7,7 @@
 
 export interface ResponseHead {
   readonly status: number;
-  /** By lower-case name. If a header is repeated, the last value counts. */
+  /** By lower-case name. The values of a repeated `x-` header form a list; of others the last counts. */
   readonly headers: Readonly<Record<string, string>>;
 }
 
@@ -84,7 +84,8 @@ export function parseHead(text: string): ParsedHead {
     if (name === 'content-length' && (headers[name] ?? value) !== value) {
       return unfit('the answer has two lengths');
     }
-    headers[name] = value;
+    const earlier = name.startsWith('x-') ? headers[name] : undefined;
+    headers[name] = earlier === undefined || earlier === value ? value : `${earlier}, ${value}`;
   }
   return judge(status, headers);
 }

@@ -76,6 +76,11 @@ test('response head: equal lengths twice are one, a content coding belongs to th
   t.like(packed, { kind: 'head', bodyBytes: 3 });
 });
 
+test('response head: a repeated extension header keeps all its values', (t) => {
+  const parsed = parseHead(head('content-length: 1', 'x-hash: crc32c=a', 'x-hash: md5=b'));
+  t.like(parsed, { head: { headers: { 'x-hash': 'crc32c=a, md5=b' } } });
+});
+
 test('response head: names like __proto__ are plain headers', (t) => {
   const parsed = parseHead(head('content-length: 1', '__proto__: x', 'constructor: y'));
   t.is(parsed.kind, 'head');
