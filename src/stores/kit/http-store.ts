@@ -6,7 +6,7 @@
 import type { Readable } from 'node:stream';
 import { RingloadError } from '../../base/errors.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
-import { throwIfCancelled, type Scope } from '../../ufs/cancel.ts';
+import { Scope, throwIfCancelled } from '../../ufs/cancel.ts';
 import { UFS_DEFAULT_LIMITS, type MountConfig, type UfsLimits } from '../../ufs/mounts.ts';
 import {
   checkRange,
@@ -85,27 +85,61 @@ export abstract class HttpStore implements UnderStore {
     );
   }
 
-  /** As {@link document} for a request that is sent once, however long it takes: an upload of a stream. */
+  /**
+   * As {@link document} for a request that changes the store. Its timeouts cover the time in which the
+   * store accepts each piece and responds, and not the time in which the client sends the pieces. A body
+   * in memory is sent again after its credentials were renewed, and after any failure if `isRepeatable`.
+   */
   async upload<T>(
     action: string,
-    request: StoreRequest,
+    request: StoreRequest & { readonly isRepeatable?: boolean },
     signal: AbortSignal,
     read: (document: StoreDocument) => T,
   ): Promise<T> {
-    const scope = openScope(action, signal, this.closing);
-    try {
-      scope.limit(this.#dependencies.clock, this.limits.readTimeoutMs);
-      return await this.#attempt(request, scope, read);
-    } catch (thrown) {
-      throw this.client.failureOf(thrown, action).error;
-    } finally {
-      scope.release();
+    const { body, isRepeatable = false } = request;
+    const isStream = body !== undefined && !(body instanceof Uint8Array);
+    const retries = this.client.retriesFor(0);
+    for (;;) {
+      const end = new AbortController();
+      const outer = openScope(action, signal, this.closing);
+      const scope = new Scope(action, [outer.signal, end.signal]);
+      try {
+        const lift = scope.limit(this.#dependencies.clock, this.limits.readTimeoutMs);
+        const sent = isStream ? { ...request, body: this.#watched(body, scope, lift) } : request;
+        return await this.#attempt(sent, scope, read);
+      } catch (thrown) {
+        // A store may refuse a body before it has all of it.
+        end.abort();
+        const failure = this.client.failureOf(thrown, action);
+        if (isStream || !(isRepeatable || failure.again === 'corrected')) throw failure.error;
+        await retries.waitOrThrow(failure, outer.signal);
+      } finally {
+        scope.release();
+        outer.release();
+      }
     }
+  }
+
+  async *#watched(
+    body: AsyncIterable<Uint8Array>,
+    scope: Scope,
+    begun: () => void,
+  ): AsyncGenerator<Uint8Array> {
+    const { clock } = this.#dependencies;
+    begun();
+    for await (const piece of body) {
+      throwIfCancelled(scope.signal);
+      const lift = scope.limit(clock, this.limits.requestTimeoutMs);
+      yield piece;
+      lift();
+    }
+    throwIfCancelled(scope.signal);
+    scope.limit(clock, this.limits.listTimeoutMs);
   }
 
   async *readRange(range: RangeRequest, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     checkRange(range);
-    yield* this.calls.range(range, signal, async (client, from, scope) => {
+    const chunks = this.calls.range(range, signal, async (client, from, scope) => {
       const request =
         client.protocol.request(range, from) ?? (await client.locate(range, from, scope.signal));
       const response = await client.send(request, scope, { quota: 'ranges' });
@@ -121,24 +155,43 @@ export abstract class HttpStore implements UnderStore {
         throw thrown;
       }
     });
+    try {
+      yield* chunks;
+    } catch (thrown) {
+      await this.#rethrow(thrown, range);
+    }
   }
 
   /** Closing the store does not stop a move that has begun: the `mover` has to stop it. */
   async moveRange(range: RangeRequest, mover: RangeMover, signal: StopSignal): Promise<boolean> {
     checkRange(range);
     throwIfCancelled(this.closing);
-    return this.#lanes.move(range, mover, signal);
+    return this.#lanes
+      .move(range, mover, signal)
+      .catch((thrown: unknown) => this.#rethrow(thrown, range));
   }
 
   async directReads(path: string): Promise<DirectReads | undefined> {
     throwIfCancelled(this.closing);
-    return this.#lanes.group(path, this.closing);
+    const reads = await this.#lanes.group(path, this.closing);
+    if (!reads || this.client.protocol.readsByVersion !== true) return reads;
+    const resume: DirectReads['resume'] = (range, mover, signal) =>
+      reads.resume(range, mover, signal).catch((thrown: unknown) => this.#rethrow(thrown, range));
+    return { ...reads, resume };
   }
 
   close(): Promise<void> {
     this.#closing.abort(new RingloadError('cancelled', 'the under store is closed'));
     this.client.close();
     return Promise.resolve();
+  }
+
+  /** See {@link StoreProtocol.readsByVersion}. */
+  async #rethrow(thrown: unknown, { path, version }: RangeRequest): Promise<never> {
+    const isMissing = thrown instanceof RingloadError && thrown.code === 'ufs_not_found';
+    if (!isMissing || this.client.protocol.readsByVersion !== true) throw thrown;
+    if ((await this.stat(path, this.closing)).version === version) throw thrown;
+    throw new RingloadError('ufs_changed', `${path} has another version than ${version} now`);
   }
 
   async #attempt<T>(

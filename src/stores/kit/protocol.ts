@@ -64,7 +64,12 @@ export interface StoreProtocol {
    */
   renew?(failure: Failure, request: StoreRequest): boolean;
   /** @param body its first bytes */
-  refusalOf?(head: ResponseHead, body: string): Refusal;
+  refusalOf?(head: ResponseHead, body: string, request: StoreRequest): Refusal;
+  /**
+   * True if {@link request} has the version in its address, so that a replaced object is not found.
+   * A `stat` then tells `ufs_changed` from `ufs_not_found`.
+   */
+  readonly readsByVersion?: boolean;
 
   /** For the range from the object's byte `from` on. Undefined: {@link locate} makes it. */
   request(range: RangeRequest, from: number): StoreRequest | undefined;

@@ -57,7 +57,7 @@ class StoreRefusal extends Error implements ServiceError {
 
   constructor(head: ResponseHead, body: string, request: StoreRequest, protocol: StoreProtocol) {
     super(`HTTP ${head.status}`);
-    const { code, requestId, waitMs } = protocol.refusalOf?.(head, body) ?? {};
+    const { code, requestId, waitMs } = protocol.refusalOf?.(head, body, request) ?? {};
     this.Code = code ?? 'Refused';
     this.$metadata = { httpStatusCode: head.status, requestId };
     this.$response = head;
