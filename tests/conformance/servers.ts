@@ -1,6 +1,7 @@
 /** The servers that CI runs the conformance suites on: `store.ts` alone, and `loads.ts` with real peers. */
 import { ODD_KEYS, S3_ONLY_ODD_KEYS } from '../support/odd-keys.ts';
 import { startDirectory } from '../support/stores/file.ts';
+import { startGcs } from '../support/stores/gcs.ts';
 import { startS3 } from '../support/stores/s3.ts';
 import type { ServerSuite } from './server-suite.ts';
 
@@ -23,5 +24,13 @@ export const SERVERS: readonly ServerSuite[] = [
     isNesting: true,
     hasChecksums: true,
     isVariant: true,
+  },
+  {
+    name: 'gcs',
+    start: () => startGcs(),
+    oddKeys: ANY_KEYS,
+    isNesting: true,
+    hasChecksums: true,
+    writes: true,
   },
 ];

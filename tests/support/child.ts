@@ -135,7 +135,7 @@ function killAll(): void {
 
 /** Reading the certificate authorities of a host would cost each process a tenth of a second. */
 const FOREIGN_SETTINGS =
-  /^(?:AWS_|RINGLOAD_|(?:(?:https?|no|all)_proxy|NODE_V8_COVERAGE|NODE_EXTRA_CA_CERTS|SSL_CERT_FILE)$)/i;
+  /^(?:AWS_|GOOGLE_|GCE_|STORAGE_EMULATOR_|RINGLOAD_|(?:(?:https?|no|all)_proxy|NODE_V8_COVERAGE|NODE_EXTRA_CA_CERTS|SSL_CERT_FILE)$)/i;
 
 /**
  * This process's environment without what changes how clients and peers behave (AWS settings such
@@ -148,6 +148,8 @@ export function cleanEnvironment(settings: NodeJS.ProcessEnv = {}): NodeJS.Proce
     AWS_EC2_METADATA_DISABLED: 'true',
     AWS_CONFIG_FILE: '/dev/null',
     AWS_SHARED_CREDENTIALS_FILE: '/dev/null',
+    METADATA_SERVER_DETECTION: 'none',
+    CLOUDSDK_CONFIG: '/dev/null',
   };
   return { ...Object.fromEntries(kept), ...chain, ...SUITE_CLIENT, ...settings };
 }

@@ -1,0 +1,74 @@
+/** Google Cloud Storage. */
+import { bucketFault, ENDPOINT, RESPONSE_CHECKSUMS, WRITES, type StoreKind } from '../kind.ts';
+
+const settings = {
+  endpoint: ENDPOINT,
+  billingProject: {
+    description: 'the Google Cloud project that pays for requests to a bucket with requester pays',
+    pattern: /^[a-z0-9][a-z0-9.:-]{0,127}$/,
+    expected: 'the id or number of a project',
+  },
+  responseChecksums: RESPONSE_CHECKSUMS,
+  writes: WRITES,
+} as const;
+
+export const GCS: StoreKind<typeof settings> = {
+  title: 'Google Cloud Storage',
+  schemes: ['gs'],
+  form: 'gs://bucket[/prefix]',
+  pathFault: bucketFault,
+  respell,
+  bucketOf: ({ path }) => {
+    const name = path.split('/')[2] ?? '';
+    return { name, base: `gs://${name}/` };
+  },
+  settings,
+  credentials: {
+    absent: 'application default credentials',
+    one: 'a credentials file of Google (JSON), or an access token',
+  },
+  variables: [
+    'GOOGLE_APPLICATION_CREDENTIALS',
+    'CLOUDSDK_CONFIG',
+    'HOME',
+    'GCE_METADATA_HOST',
+    'METADATA_SERVER_DETECTION',
+    'STORAGE_EMULATOR_HOST',
+  ],
+  secrets: [
+    ['ya29.', /(\bya29\.)[\w.~+/=-]+/g],
+    ['x-goog-signature', /(x-goog-signature=)[^&\s"']+/gi],
+    ['private_key', /(private_key\\?"\s*:\s*\\?")[^"]+/g],
+    ['refresh_token', /(refresh_token(?:=|\\?"\s*:\s*\\?"))[^&\s"]+/g],
+    ['client_secret', /(client_secret(?:=|\\?"\s*:\s*\\?"))[^&\s"]+/g],
+  ],
+  advice: {
+    ufs_credentials:
+      'Give each peer an identity: workload identity, a service account of its machine, GOOGLE_APPLICATION_CREDENTIALS, or credentials=file:/PATH/key.json. A public bucket needs credentials=anonymous.',
+    ufs_forbidden:
+      'Grant the identity of the peers roles/storage.objectViewer on the bucket, or roles/storage.objectUser for writes=through. A bucket with requester pays needs billingProject=PROJECT.',
+    ufs_not_found: 'Check the name of the bucket in the path of the mount.',
+  },
+  async open(mount, dependencies) {
+    const { GcsStore } = await import('./gcs-store.ts');
+    return new GcsStore(mount, dependencies);
+  },
+};
+
+const SCHEME = /^gc?s:\/\//i;
+/** The addresses of the XML API, with the bucket in the host or the path, and those for browsers. */
+const ADDRESS =
+  /^https?:\/\/(?:(?:([a-z0-9][a-z0-9._-]*)\.)?storage\.googleapis\.com|storage\.cloud\.google\.com|console\.cloud\.google\.com\/storage\/browser(?:\/_details)?)(?::443)?\/([^?#]*)/i;
+
+function respell(text: string): string | undefined {
+  if (SCHEME.test(text)) return text.replace(SCHEME, 'gs://');
+  const [, bucket, path] = ADDRESS.exec(text) ?? [];
+  if (path === undefined) return undefined;
+  // The console adds its state behind a semicolon.
+  const name = /^\w+:\/\/console/i.test(text) ? path.replace(/;.*/, '') : path;
+  try {
+    return `gs://${bucket === undefined ? '' : `${bucket}/`}${decodeURIComponent(name)}`;
+  } catch {
+    return undefined;
+  }
+}

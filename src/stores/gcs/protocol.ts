@@ -1,0 +1,160 @@
+/**
+ * The requests to Google Cloud Storage, and what its responses mean.
+ *
+ * Listings and descriptions use the JSON API. Bytes come from the XML API, whose responses have the
+ * object's metadata. A read names the generation in its address, so that Google's caches of public
+ * objects cannot respond with another one.
+ */
+import { RingloadError } from '../../base/errors.ts';
+import { fitInRecord } from '../../base/object-attributes.ts';
+import type { MountConfig } from '../../ufs/mounts.ts';
+import { parsePath } from '../../ufs/path.ts';
+import type { Failure } from '../../ufs/retry.ts';
+import type { RangeRequest } from '../../ufs/under-store.ts';
+import type { ResponseHead } from '../../wire/http-head.ts';
+import { BearerTokens } from '../kit/bearer-tokens.ts';
+import { onMainThread, type UnderStoreDependencies } from '../kit/dependencies.ts';
+import { badResponse, CREDENTIALS, FORBIDDEN, NOT_FOUND, THROTTLED } from '../kit/failures.ts';
+import type { StoreDialect, Verdict } from '../kit/failures.ts';
+import { anonymous, checkExtent, isWhole, queryOf, rangeHeader } from '../kit/protocol.ts';
+import type { RangeFacts, Refusal, Signer, StoreProtocol, StoreRequest } from '../kit/protocol.ts';
+import { googleTokens } from './identity.ts';
+import { attributesOfHeaders, checksumOf, generationOf, versionOf } from './objects.ts';
+
+export type GcsMount = MountConfig & { readonly billingProject?: string };
+export type Query = Parameters<typeof queryOf>[0];
+
+const forbidden = (hint: string): Verdict => ({ ...FORBIDDEN, hint });
+const INVALID: Verdict = { code: 'invalid_argument', again: 'never' };
+
+const DIALECT: StoreDialect = {
+  byCode: {
+    NoSuchBucket: { ...NOT_FOUND, hint: 'the bucket does not exist', isBucketGone: true },
+    UserProjectMissing: forbidden('the bucket has requester pays: set billingProject=PROJECT'),
+    UserProjectInvalid: forbidden('the project in billingProject does not exist'),
+    UserProjectAccessDenied: forbidden(
+      'the identity needs serviceusage.services.use in the project of billingProject',
+    ),
+    AnonymousCaller: forbidden('the bucket is not public: the mount needs credentials'),
+    InsufficientScope: forbidden("the access scopes of the machine's service account forbid it"),
+    CustomerKey: forbidden('objects with a customer-supplied encryption key are not supported'),
+    BadDigest: { code: 'ufs_corrupt', again: 'never' },
+    invalid: INVALID,
+    InvalidArgument: INVALID,
+  },
+  byStatus: {
+    401: { ...CREDENTIALS, hint: 'the access token is wrong or has expired: check credentials' },
+    403: forbidden('the identity of the mount (credentials) lacks a role on the bucket'),
+    429: { ...THROTTLED, hint: 'the bucket limits requests; load.throttlePatienceMs applies' },
+  },
+};
+
+/** The JSON API has one code for many causes. Its messages tell them apart. */
+const CAUSES = Object.entries({
+  NoSuchBucket: /specified bucket does not exist/i,
+  UserProjectMissing: /requester pays bucket but no user project/i,
+  UserProjectInvalid: /project specified in the request is invalid/i,
+  UserProjectAccessDenied: /serviceusage\.services\.use/,
+  AnonymousCaller: /Anonymous caller/,
+  InsufficientScope: /scope\(s\) are not authorized|insufficient authentication scopes/i,
+  CustomerKey: /encrypted by a customer-supplied/i,
+  BadDigest: /Provided (?:MD5|CRC32C)/,
+});
+
+export class GcsProtocol implements StoreProtocol {
+  readonly dialect = DIALECT;
+  readonly origins: readonly [string];
+  readonly readsByVersion = true;
+  readonly #tokens: BearerTokens | undefined;
+  readonly #project: string | undefined;
+
+  /** @throws config_invalid */
+  constructor(mount: GcsMount, dependencies: UnderStoreDependencies) {
+    const emulator = mount.endpoint ? '' : (dependencies.env['STORAGE_EMULATOR_HOST'] ?? '');
+    const url = emulator.replace(/^(?!https?:\/\/)(?=.)/, 'http://');
+    const endpoint = url || (mount.endpoint ?? 'https://storage.googleapis.com');
+    if (!URL.canParse(endpoint)) {
+      throw new RingloadError('config_invalid', 'STORAGE_EMULATOR_HOST is not host:port or a URL');
+    }
+    this.origins = [new URL(endpoint).origin];
+    this.#project = mount.billingProject;
+    // An emulator does not get the identity of the host.
+    if (mount.credentials ? mount.credentials.kind === 'anonymous' : emulator !== '') return;
+    // So only one thread loads Google's library.
+    const token = onMainThread(dependencies, 'token', googleTokens(mount, dependencies));
+    this.#tokens = new BearerTokens(() => token(undefined), dependencies.clock);
+  }
+
+  /** @param resource the part of the address behind `/storage/v1` */
+  json(resource: string, query: Query, root = ''): StoreRequest {
+    const all = queryOf({ ...query, prettyPrint: 'false', userProject: this.#project });
+    return { origin: this.origins[0], target: `${root}/storage/v1${resource}${all}` };
+  }
+
+  xml(path: string, query: string, headers: StoreRequest['headers']): StoreRequest {
+    const { bucket, key } = namesOf(path);
+    return {
+      origin: this.origins[0],
+      target: `/${bucket}/${encodeURIComponent(key)}${query}`,
+      headers: { ...headers, ...(this.#project && { 'x-goog-user-project': this.#project }) },
+    };
+  }
+
+  signer(): Signer | Promise<Signer> {
+    return this.#tokens?.signer() ?? anonymous;
+  }
+
+  renew({ error }: Failure, request: StoreRequest): boolean {
+    return error.code === 'ufs_credentials' && this.#tokens?.renew(request) === true;
+  }
+
+  refusalOf({ status, headers }: ResponseHead, body: string, { target }: StoreRequest): Refusal {
+    const isListing = status === 404 && /^\/storage\/v1\/b\/[^/]+\/o\?/.test(target);
+    // The body of a 404 may repeat the name of the object.
+    const said = status === 404 ? body.replace(/No such object: .*/s, '') : body;
+    const cause = isListing ? 'NoSuchBucket' : CAUSES.find(([, text]) => text.test(said))?.[0];
+    const code = cause ?? /(?:<Code>|"reason":\s*")(\w+)/.exec(body)?.[1];
+    return { code, requestId: headers['x-guploader-uploadid'] };
+  }
+
+  /** Without `Accept-Encoding`, an object that is stored with gzip comes unpacked and whole. */
+  request(range: RangeRequest, from: number): StoreRequest {
+    const generation = generationOf(range.version);
+    const headers = { 'accept-encoding': 'gzip', ...rangeHeader(range, from) };
+    return this.xml(range.path, generation ? `?generation=${generation}` : '', headers);
+  }
+
+  judge(head: ResponseHead, range: RangeRequest, from: number): RangeFacts {
+    const { status, headers } = head;
+    const generation = headers['x-goog-generation'];
+    if (generation === undefined) {
+      throw badResponse(`read ${range.path}`, 'the response has no x-goog-generation');
+    }
+    if (versionOf(generation) !== range.version) {
+      throw new RingloadError('ufs_changed', `${range.path} has the generation ${generation} now`);
+    }
+    // Google ignores the range for some objects that are stored with gzip.
+    const isUnranged = status === 200 && !isWhole(range, from) && 'content-encoding' in headers;
+    if (isUnranged) checkExtent(head, { ...range, offset: 0, length: range.sizeBytes }, 0);
+    else checkExtent(head, range, from);
+    const attributes = attributesOfHeaders(headers);
+    return {
+      sum: checksumOf(/crc32c=([^,\s]+)/.exec(headers['x-goog-hash'] ?? '')?.[1]),
+      attributes: fitInRecord(attributes) ? attributes : undefined,
+      isUnranged,
+    };
+  }
+}
+
+/** @throws invalid_argument for a bucket */
+export function namesOf(path: string): { readonly bucket: string; readonly key: string } {
+  const { authority: bucket, key } = parsePath(path);
+  if (key === '') throw new RingloadError('invalid_argument', `${path} names a bucket, not a file`);
+  return { bucket, key };
+}
+
+/** The address of an object in the JSON API. */
+export function resourceAt(path: string): string {
+  const { bucket, key } = namesOf(path);
+  return `/b/${bucket}/o/${encodeURIComponent(key)}`;
+}
