@@ -1,5 +1,6 @@
 /** How readers reach the other peers. The node implements it over links and data endpoints. */
 import type { PeerId } from '../base/ids.ts';
+import type { Owners } from '../base/placement.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import type { SegmentKey } from '../cache/segment-store.ts';
 import type { Piece, PieceWatch } from '../data/pieces.ts';
@@ -35,15 +36,8 @@ export interface ReadNetwork {
 }
 
 /** The ring as readers see it. */
-export interface ReadPlacement {
+export interface ReadPlacement extends Owners {
   readonly self: PeerId;
-  /** Members whose catalogues together list every cached file. */
-  readonly members: readonly PeerId[];
-  readonly ownersOf: (
-    segment: { path: string; index: number; segmented: boolean },
-    count: number,
-  ) => readonly PeerId[];
-  readonly isReachable: (peer: PeerId) => boolean;
 }
 
 interface HomeSearch {

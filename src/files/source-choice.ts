@@ -1,6 +1,7 @@
 /**
  * Chooses the peer to read a segment from, decides when to ask a second peer as well, and how long
- * a peer may be silent. It learns from the reads of this peer.
+ * a peer may be silent. The main thread and each serving thread have one, which learns from the reads
+ * of that thread. The main thread names peers by their ids, a serving thread by their data endpoints.
  *
  * Of two owners drawn at random, the one with fewer open requests is asked. This is nearly as good
  * as asking the least busy of all, and readers that choose at the same moment do not all choose the
@@ -59,31 +60,43 @@ interface PeerFacts {
   bytesPerMs: number | undefined;
 }
 
-export interface SourceChoiceOptions {
+export interface SourceChoiceOptions<Peer> {
   readonly clock: Clock;
   readonly random: Random;
   /** When the peer last sent anything over its link. Default: never. */
-  readonly lastHeardMs?: (peer: PeerId) => number | undefined;
+  readonly lastHeardMs?: (peer: Peer) => number | undefined;
+  /** The pause of {@link SilentPeers}. */
+  readonly pauseMs?: number | undefined;
 }
 
-export class SourceChoice {
+export class SourceChoice<Peer extends string = PeerId> {
   readonly #clock: Clock;
   readonly #random: Random;
-  readonly #lastHeardMs: (peer: PeerId) => number | undefined;
-  readonly #facts = new Map<PeerId, PeerFacts>();
+  readonly #lastHeardMs: (peer: Peer) => number | undefined;
+  readonly #facts = new Map<Peer, PeerFacts>();
   readonly #silent: SilentPeers;
   readonly #firstByteMs = new RecentTimes();
   #hedgeCredit = HEDGE_BURST_COUNT;
 
-  constructor({ clock, random, lastHeardMs = () => undefined }: SourceChoiceOptions) {
+  constructor({
+    clock,
+    random,
+    lastHeardMs = () => undefined,
+    pauseMs,
+  }: SourceChoiceOptions<Peer>) {
     this.#clock = clock;
     this.#random = random;
-    this.#silent = new SilentPeers(clock);
+    this.#silent = new SilentPeers(clock, pauseMs);
     this.#lastHeardMs = lastHeardMs;
   }
 
+  /** The owners to ask for a segment, the best one first. Those that are passed over are left out. */
+  among(owners: readonly Peer[]): Peer[] {
+    return this.order(owners.filter((peer) => !this.isPassedOver(peer)));
+  }
+
   /** All peers: first the better of two drawn at random, then the others in their order. */
-  order(peers: readonly PeerId[]): PeerId[] {
+  order(peers: readonly Peer[]): Peer[] {
     const first = this.#betterOfTwo(peers);
     return first === undefined ? [] : [first, ...peers.filter((peer) => peer !== first)];
   }
@@ -92,22 +105,22 @@ export class SourceChoice {
    * Whether to ask the peer only after all others. Every 5 s one caller gets false for a quiet
    * peer, as a test.
    */
-  isPassedOver(peer: PeerId): boolean {
+  isPassedOver(peer: Peer): boolean {
     return !this.#silent.mayAsk(peer);
   }
 
   /** Whether the peer was silent for too long and has not answered since. */
-  isQuiet(peer: PeerId): boolean {
+  isQuiet(peer: Peer): boolean {
     return this.#silent.isSilent(peer);
   }
 
   /** The peer answered, or its link is back. */
-  noteAlive(peer: PeerId): void {
+  noteAlive(peer: Peer): void {
     this.#silent.responded(peer);
   }
 
   /** A request failed. An error that the peer sent, such as `not_found`, proves that it answers. */
-  noteFailure(peer: PeerId, thrown: unknown): void {
+  noteFailure(peer: Peer, thrown: unknown): void {
     if (!NO_ANSWER.has(toRingloadError(thrown).code)) this.noteAlive(peer);
   }
 
@@ -116,7 +129,7 @@ export class SourceChoice {
    * @returns whether the peer sent nothing to any reader since then. A peer that answers others is
    * only busy: to read its segments from elsewhere would make more work for all.
    */
-  isMute(peer: PeerId, sinceMs: number): boolean {
+  isMute(peer: Peer, sinceMs: number): boolean {
     this.#firstByteMs.add(this.#clock.nowMs() - sinceMs);
     return !this.#silent.hasResponded(peer, sinceMs);
   }
@@ -125,12 +138,12 @@ export class SourceChoice {
    * Whether the peer was heard over its link since then: its data port may be blocked, or the peer
    * too busy to answer there.
    */
-  isLinked(peer: PeerId, sinceMs: number): boolean {
+  isLinked(peer: Peer, sinceMs: number): boolean {
     return (this.#lastHeardMs(peer) ?? -Infinity) > sinceMs;
   }
 
   /** The peer was silent for too long: it is quiet from now on. */
-  noteSilence(peer: PeerId): void {
+  noteSilence(peer: Peer): void {
     this.#silent.timedOut(peer);
   }
 
@@ -155,13 +168,13 @@ export class SourceChoice {
   }
 
   /** How long a body may stand still, judged by the peer's usual rate. */
-  bodyPatienceMs(peer: PeerId): number {
+  bodyPatienceMs(peer: Peer): number {
     const bytesPerMs = this.#facts.get(peer)?.bytesPerMs;
     return patience(bytesPerMs === undefined ? 0 : STEP_BYTES / bytesPerMs);
   }
 
   /** A request is sent. */
-  begin(peer: PeerId): PeerRequest {
+  begin(peer: Peer): PeerRequest {
     const facts = this.#of(peer);
     facts.requestCount++;
     this.#hedgeCredit = Math.min(HEDGE_BURST_COUNT, this.#hedgeCredit + HEDGE_SHARE);
@@ -185,7 +198,7 @@ export class SourceChoice {
     };
   }
 
-  #betterOfTwo(peers: readonly PeerId[]): PeerId | undefined {
+  #betterOfTwo(peers: readonly Peer[]): Peer | undefined {
     if (peers.length < 2) return peers[0];
     const one = randomInt(this.#random, peers.length);
     const two = (one + 1 + randomInt(this.#random, peers.length - 1)) % peers.length;
@@ -194,11 +207,11 @@ export class SourceChoice {
     return this.#busyOf(second) < this.#busyOf(first) ? second : first;
   }
 
-  #busyOf(peer: PeerId): number {
+  #busyOf(peer: Peer): number {
     return this.#facts.get(peer)?.requestCount ?? 0;
   }
 
-  #of(peer: PeerId): PeerFacts {
+  #of(peer: Peer): PeerFacts {
     let facts = this.#facts.get(peer);
     if (!facts) {
       facts = { requestCount: 0, bytesPerMs: undefined };

@@ -103,7 +103,7 @@ export class SourceWays {
     const { record } = slice;
     const near = ownersAndNext(slice, placement);
     const owners = near.slice(0, record.replicaCount).filter((peer) => isOther(placement, peer));
-    const awake = owners.filter((peer) => !choice.isPassedOver(peer));
+    const awake = choice.among(owners);
     const quiet = owners.filter((peer) => !awake.includes(peer));
     // A file that no job loaded can only be on its owners or, after a ring change, on their
     // successors.
@@ -112,7 +112,7 @@ export class SourceWays {
     );
     const isLikelyMissed = this.#misses.has(record.path);
     const early = isLikelyMissed ? this.#askHolders(others, slice) : undefined;
-    for (const peer of choice.order(awake)) yield this.#peerWay(progress, peer);
+    for (const peer of awake) yield this.#peerWay(progress, peer);
     if (others.length > 0) yield this.#holderWay(progress, others, early);
     for (const peer of this.fillersOf(slice, placement)) {
       if (peer === placement.self) break;

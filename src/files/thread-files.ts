@@ -3,7 +3,7 @@
  * thread, from what the threads share in memory.
  *
  * - This peer is a home of the file: its record and the places of its segments are in that memory. A
- *   segment that is not in this cache is requested from its first owner.
+ *   segment that is not in this cache is requested from the owner that `source-choice.ts` picks.
  * - Otherwise the first home of the file is asked for the record and the bytes at once. If it sends only
  *   the record, the response is planned as at a home.
  *
@@ -13,14 +13,16 @@
 import { staysWithin } from '../access/link-rights.ts';
 import { mayUse } from '../access/principal.ts';
 import { BoundedMap } from '../base/bounded-map.ts';
+import type { FileSegment } from '../base/placement.ts';
 import { decodeRecord } from '../cache/index/record-text.ts';
 import type { DescribedFile } from '../cache/file-catalog.ts';
-import { blocksFrom, type HeldSegment, type SegmentKey } from '../cache/segment-store.ts';
+import type { HeldSegment, SegmentKey } from '../cache/segment-store.ts';
 import { formatFileRequest, RECORD_HEADER } from '../data/file-request.ts';
 import { formatSegmentRequest } from '../data/segment-request.ts';
-import type { SilentPeers } from '../data/silent-peers.ts';
 import {
+  heldRange,
   REMOTE_MAX_BYTES,
+  type ChosenPeer,
   type RemotePlan,
   type RemoteReads,
   type PlannedHead,
@@ -32,10 +34,11 @@ import {
 } from '../serve/read-plan.ts';
 import type { FileRequest } from './door.ts';
 import { keyOf } from './segment-slice.ts';
+import type { SourceChoice } from './source-choice.ts';
 
-/** The data endpoint of another peer. */
-export interface OtherPeer {
-  readonly endpoint: string;
+/** The data endpoints of other peers. */
+interface OtherPeers {
+  readonly endpoints: readonly string[];
   readonly token: string | undefined;
   /** What this peer knows of the cluster: see `SharedRecords`. */
   readonly view: string;
@@ -46,13 +49,9 @@ export interface ThreadFilesOptions {
   readonly findRecord: (path: string) => DescribedFile | undefined;
   /** Finds a segment in this peer's cache. */
   readonly openSegment: (key: SegmentKey) => HeldSegment | undefined;
-  /** The first owner of a segment; undefined if it is this peer, or if only the main thread may ask. */
-  readonly ownerOf: (segment: {
-    readonly path: string;
-    readonly index: number;
-    readonly segmented: boolean;
-  }) => OtherPeer | undefined;
-  readonly silent: SilentPeers;
+  /** Those of the first `count` owners that can be reached; undefined: only the main thread may ask. */
+  readonly ownersOf: (segment: FileSegment, count: number) => OtherPeers | undefined;
+  readonly choice: SourceChoice<string>;
   readonly nowMs: () => number;
 }
 
@@ -119,12 +118,12 @@ export class ThreadFiles {
     const here = this.#localPart(record, within);
     const isShort = length <= REMOTE_MAX_BYTES && from + length <= record.segmentSizeBytes;
     if (!here && isShort) return this.#fromOwner(record, within, head);
-    const first = here ?? this.#longPart(record, within);
+    const first = here ?? this.#remotePart(record, within);
     if (!first) return undefined;
     const begin = within.index * record.segmentSizeBytes + from;
     const next = (sentBytes: number): LocalPart | RemotePart | undefined => {
       const rest = withinOf(record, begin + sentBytes, length - sentBytes);
-      return this.#localPart(record, rest) ?? this.#longPart(record, rest);
+      return this.#localPart(record, rest) ?? this.#remotePart(record, rest);
     };
     const { status, headers } = head;
     return { status, headers, body: { length, version: record.version, first, next } };
@@ -135,16 +134,10 @@ export class ThreadFiles {
     const { index, from } = within;
     const length = Math.min(within.length, record.segmentSizeBytes - from);
     const held = this.#options.openSegment(keyOf({ record, index }));
-    if (!held) return undefined;
-    const { generation, offset, lengthBytes: segmentBytes, crc32c, blockCrc32c } = held;
-    if (from + length > segmentBytes) {
-      held.close();
-      return undefined;
-    }
-    const blocks = blocksFrom(blockCrc32c, from);
-    const { path } = held;
+    const range = held && heldRange(held, from, length);
+    if (!range) return undefined;
     return {
-      range: { path, generation, offset, segmentBytes, crc32c, from, length, blocks },
+      range,
       close: held.close,
       onSent: () => {
         this.#entries.push(held.id);
@@ -164,44 +157,34 @@ export class ThreadFiles {
     );
   }
 
-  /** Among several owners the main thread chooses: it knows which of them are busy. */
-  #longPart(record: DescribedFile, within: Within): RemotePart | undefined {
-    return record.replicaCount === 1 ? this.#remotePart(record, within) : undefined;
-  }
-
-  /** The part of the range that is in its first segment, from the first owner of that segment. */
+  /** The part of the range that is in its first segment, from an owner of that segment. */
   #remotePart(record: DescribedFile, within: Within): RemotePart | undefined {
     const { path, segmented } = record;
     const { index, from } = within;
     const length = Math.min(within.length, record.segmentSizeBytes - from);
-    const owner = this.#options.ownerOf({ path, index, segmented });
-    const name = `${path}\0segment ${index}`;
-    if (!owner || !this.#mayAsk(owner, name)) return undefined;
+    const owners = this.#options.ownersOf({ path, index, segmented }, record.replicaCount);
+    const peer = owners && this.#choose(owners, `${path}\0segment ${index}`);
+    if (!peer) return undefined;
     return {
-      endpoint: owner.endpoint,
-      token: owner.token,
+      peer,
       request: { key: keyOf({ record, index }), offset: from, length },
       onSent: () => {
-        this.#count(owner.endpoint, record, { index, from, length });
-      },
-      onFailed: (why) => {
-        this.#failed(owner, name, why);
+        this.#count(peer.endpoint, record, { index, from, length });
       },
     };
   }
 
   #fromHome(request: FileRequest): RemotePlan | undefined {
     const { path, range, isHead } = request;
-    const home = this.#options.ownerOf({ path, index: 0, segmented: true });
+    const homes = this.#options.ownersOf({ path, index: 0, segmented: true }, 1);
     const position = range?.kind === 'from' ? Math.floor(range.first / MISSED_BYTES) : range?.kind;
-    const name = `${path}\0${position ?? ''}`;
-    if (!home || !this.#mayAsk(home, name)) return undefined;
-    const { endpoint, token, view } = home;
+    const peer = homes && this.#choose(homes, `${path}\0${position ?? ''}`);
+    if (!peer) return undefined;
+    const { endpoint } = peer;
     let sent: { readonly record: DescribedFile; readonly within: Within } | undefined;
     return {
-      endpoint,
-      token,
-      target: formatFileRequest({ path, view, range, isHead }),
+      peer,
+      target: formatFileRequest({ path, view: homes.view, range, isHead }),
       headOf: ({ [RECORD_HEADER]: text = '' }, bodyBytes) => {
         const record = recordIn(path, text);
         if (!record) return undefined;
@@ -211,37 +194,36 @@ export class ThreadFiles {
         return head;
       },
       insteadOf: ({ [RECORD_HEADER]: text }) => {
-        this.#options.silent.responded(endpoint);
+        this.#options.choice.noteAlive(endpoint);
         const record = text === undefined ? undefined : recordIn(path, text);
         return record && this.#fromRecord(record, request);
       },
       onSent: () => {
         if (sent) this.#count(endpoint, sent.record, sent.within);
-        else this.#options.silent.responded(endpoint);
-      },
-      onFailed: (why) => {
-        this.#failed(home, name, why);
+        else this.#options.choice.noteAlive(endpoint);
       },
     };
   }
 
-  #mayAsk({ endpoint }: OtherPeer, name: string): boolean {
-    const { silent, nowMs } = this.#options;
-    return nowMs() >= (this.#missed.get(name) ?? 0) && silent.mayAsk(endpoint);
-  }
-
-  #failed({ endpoint }: OtherPeer, name: string, why: PeerFailure): void {
-    const { silent, nowMs } = this.#options;
-    if (why === 'refused') {
-      silent.responded(endpoint);
-      this.#missed.set(name, nowMs() + MISSED_MS);
-    } else if (why === 'broken' || !silent.hasResponded(endpoint, nowMs() - BUSY_MS)) {
-      silent.timedOut(endpoint);
-    }
+  /** @param name of the wanted bytes */
+  #choose({ endpoints, token }: OtherPeers, name: string): ChosenPeer | undefined {
+    const { choice, nowMs } = this.#options;
+    if (nowMs() < (this.#missed.get(name) ?? 0)) return undefined;
+    const [endpoint] = choice.among(endpoints);
+    if (endpoint === undefined) return undefined;
+    const onFailed = (why: PeerFailure): void => {
+      if (why === 'refused') {
+        choice.noteAlive(endpoint);
+        this.#missed.set(name, nowMs() + MISSED_MS);
+      } else if (why === 'broken' || choice.isMute(endpoint, nowMs() - BUSY_MS)) {
+        choice.noteSilence(endpoint);
+      }
+    };
+    return { endpoint, token, begin: () => choice.begin(endpoint), onFailed };
   }
 
   #count(endpoint: string, record: DescribedFile, { index, length }: Within): void {
-    this.#options.silent.responded(endpoint);
+    this.#options.choice.noteAlive(endpoint);
     const name = `${record.path}\0${index}`;
     let read = this.#reads.get(name);
     if (!read) this.#reads.set(name, (read = { record, index, count: 0, bytes: 0 }));

@@ -1,7 +1,8 @@
 /** The cluster as the scheduler of a job sees it: owners of keys, and reachable peers. */
 import type { Epoch, PeerId } from '../base/ids.ts';
+import type { Owners } from '../base/placement.ts';
 
-export interface Placement {
+export interface Placement extends Pick<Owners, 'ownersOf'> {
   readonly epoch: Epoch;
   /** Peers on the ring for which the next peers on the ring stand in. Absent: none. */
   readonly missed?: ReadonlySet<PeerId>;
@@ -13,11 +14,6 @@ export interface Placement {
   readonly reachableCount: number;
   /** Bytes that all caches together can hold. */
   readonly capacityBytes: number;
-  /** The first `count` distinct owners of a segment; fewer if the ring has fewer peers. */
-  ownersOf(
-    segment: { path: string; index: number; segmented: boolean },
-    count: number,
-  ): readonly PeerId[];
   /** Whether the peer is on the ring. It may be alive or suspect. */
   isOnRing(peer: PeerId): boolean;
   /**

@@ -1,9 +1,10 @@
 /**
- * The first owners of all keys as plain values, for threads that ask other peers by themselves: the
+ * The owners of all keys as plain values, for threads that ask other peers by themselves: the
  * points of the ring, and the data endpoints of its members.
  */
-import { placementKey, type Placement, pointOf } from '../ring/hash-points.ts';
-import { firstIndexAt, type PointTable } from '../ring/point-table.ts';
+import type { FileSegment } from '../base/placement.ts';
+import { placementKey, pointOf } from '../ring/hash-points.ts';
+import { collectOwners, firstIndexAt, type PointTable } from '../ring/point-table.ts';
 
 export interface FirstOwners {
   readonly table: PointTable;
@@ -11,10 +12,13 @@ export interface FirstOwners {
   readonly endpoints: readonly (string | null)[];
 }
 
-export function firstOwnerOf(
+/** The data endpoints of those of the first `count` owners that can be asked. */
+export function otherOwnersOf(
   { table, endpoints }: FirstOwners,
-  segment: Placement,
-): string | undefined {
-  const owner = table.owners[firstIndexAt(table, pointOf(placementKey(segment)))];
-  return (owner === undefined ? undefined : endpoints[owner]) ?? undefined;
+  segment: FileSegment,
+  count: number,
+): string[] {
+  const owners = new Int32Array(Math.min(count, endpoints.length));
+  collectOwners(table, firstIndexAt(table, pointOf(placementKey(segment))), owners);
+  return [...owners].flatMap((owner) => endpoints[owner] ?? []);
 }

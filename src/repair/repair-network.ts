@@ -1,5 +1,6 @@
 /** How a repairing peer reaches the other peers, and the rings that it compares. */
 import type { Epoch, PeerId } from '../base/ids.ts';
+import type { FileSegment, Owners } from '../base/placement.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import type { SegmentKey } from '../cache/segment-store.ts';
 
@@ -24,23 +25,13 @@ export interface RepairNetwork {
   handOver(peer: PeerId, records: readonly FileRecord[]): Promise<readonly FileRecord[]>;
 }
 
-interface Place {
-  readonly path: string;
-  readonly index: number;
-  readonly segmented: boolean;
-}
-
-export interface RepairPlacement {
+export interface RepairPlacement extends Owners {
   readonly epoch: Epoch;
-  /** All peers that may hold data, reachable or not. */
-  readonly members: readonly PeerId[];
-  ownersOf(segment: Place, count: number): readonly PeerId[];
   /** The owners before the last ring change. Undefined when no earlier ring is known. */
-  ownersBefore(segment: Place, count: number): readonly PeerId[] | undefined;
+  ownersBefore(segment: FileSegment, count: number): readonly PeerId[] | undefined;
   /**
    * Other peers that may hold a segment: its owners before the last ring change, and draining
    * members. Only peers that are reachable or expected back.
    */
-  formerOwnersOf(segment: Place, count: number): readonly PeerId[];
-  isReachable(peer: PeerId): boolean;
+  formerOwnersOf(segment: FileSegment, count: number): readonly PeerId[];
 }

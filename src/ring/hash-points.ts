@@ -14,6 +14,7 @@ import { createHash, hash } from 'node:crypto';
 import HashRing from 'hashring';
 import type { PeerId } from '../base/ids.ts';
 import { invariant } from '../base/invariant.ts';
+import type { FileSegment } from '../base/placement.ts';
 import { readUint32Le } from '../base/text/binary-text.ts';
 
 /**
@@ -69,14 +70,6 @@ function md5(key: string): Buffer {
 /** Separates path and index. No path contains it, so no two placements share a key. */
 const SEPARATOR = '\0';
 
-export interface Placement {
-  readonly path: string;
-  /** 0-based index of the segment. */
-  readonly index: number;
-  /** False: all segments of the file are placed with its metadata. */
-  readonly segmented: boolean;
-}
-
 /** Key of a file's metadata. The owners of this key are the file's home. */
 export function fileKey(path: string): string {
   return path;
@@ -95,7 +88,7 @@ export function segmentKey(path: string, index: number): string {
  * files are, needs one set of owners and not two. A change of a key moves data, so it is a change
  * of the stored format; the tests compare the keys with fixed tables.
  */
-export function placementKey(placement: Placement): string {
+export function placementKey(placement: FileSegment): string {
   return placement.segmented
     ? segmentKey(placement.path, placement.index)
     : fileKey(placement.path);

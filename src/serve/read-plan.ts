@@ -6,7 +6,12 @@
 import type { RingloadError } from '../base/errors.ts';
 import type { Field } from '../base/http/header-map.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
-import { CHECKSUM_BLOCK_BYTES, type PlacedSegment } from '../cache/segment-store.ts';
+import {
+  blocksFrom,
+  CHECKSUM_BLOCK_BYTES,
+  type HeldSegment,
+  type PlacedSegment,
+} from '../cache/segment-store.ts';
 import type { HeldReads, PieceFlow, Resumed } from '../data/pieces.ts';
 import type { SegmentRequest } from '../data/segment-request.ts';
 
@@ -27,13 +32,20 @@ export interface LocalPart {
 /** `refused`: the peer does not have the bytes. `slow`: it said nothing for too long. */
 export type PeerFailure = 'refused' | 'broken' | 'slow';
 
-/** A part of a response that lies in one segment of another peer. It is sent on as it arrives. */
-export interface RemotePart {
+/** The peer that the engine has chosen for one request. */
+export interface ChosenPeer {
   readonly endpoint: string;
   readonly token: string | undefined;
+  /** To be called when the request is sent, and `ended` when the peer has no more work with it. */
+  readonly begin: () => { ended(): void };
+  readonly onFailed: (why: PeerFailure) => void;
+}
+
+/** A part of a response that lies in one segment of another peer. It is sent on as it arrives. */
+export interface RemotePart {
+  readonly peer: ChosenPeer;
   readonly request: SegmentRequest;
   readonly onSent: () => void;
-  readonly onFailed: (why: PeerFailure) => void;
 }
 
 /** A response that is sent part by part, or has no body. */
@@ -50,8 +62,7 @@ export interface StreamedPlan extends PlannedHead {
 
 /** A short response with bytes of another peer, which has them at hand. */
 export interface RemotePlan {
-  readonly endpoint: string;
-  readonly token: string | undefined;
+  readonly peer: ChosenPeer;
   /** What the peer is asked: path and query. */
   readonly target: string;
   /**
@@ -72,7 +83,6 @@ export interface RemotePlan {
   readonly insteadOf?: (
     headers: Readonly<Record<string, string>>,
   ) => StreamedPlan | RemotePlan | undefined;
-  readonly onFailed: (why: PeerFailure) => void;
 }
 
 /** Longer responses of other peers are sent on piece by piece. */
@@ -258,5 +268,20 @@ export function servedRange(segment: PlacedSegment, from: number, length: number
   const first = Math.floor(from / CHECKSUM_BLOCK_BYTES);
   const last = Math.ceil((from + length) / CHECKSUM_BLOCK_BYTES);
   const blocks = blockCrc32c.slice(first, last);
+  return { path, generation, offset, segmentBytes, crc32c, from, length, blocks };
+}
+
+/** The same for a segment that a serving thread holds. Closes it if the range is outside. */
+export function heldRange(
+  held: HeldSegment,
+  from: number,
+  length: number,
+): ServedRange | undefined {
+  const { path, generation, offset, lengthBytes: segmentBytes, crc32c, blockCrc32c } = held;
+  if (length < 0 || from + length > segmentBytes) {
+    held.close();
+    return undefined;
+  }
+  const blocks = blocksFrom(blockCrc32c, from);
   return { path, generation, offset, segmentBytes, crc32c, from, length, blocks };
 }

@@ -1,5 +1,6 @@
 /** How a verifying peer reaches the disks of all peers, including its own. */
 import type { Epoch, PeerId } from '../base/ids.ts';
+import type { Owners } from '../base/placement.ts';
 import type { FileRecord, ScanRequest } from '../cache/file-catalog.ts';
 import type { SegmentCheck } from '../cache/segment-store.ts';
 
@@ -29,14 +30,7 @@ export interface VerifyNetwork {
   restoreRecord(peer: PeerId, record: FileRecord): Promise<boolean>;
 }
 
-export interface VerifyPlacement {
+export interface VerifyPlacement extends Owners {
   readonly epoch: Epoch;
-  /** Peers whose catalogues together contain every cached file. */
-  readonly members: readonly PeerId[];
-  readonly ownersOf: (
-    segment: { path: string; index: number; segmented: boolean },
-    count: number,
-  ) => readonly PeerId[];
   readonly isOnRing: (peer: PeerId) => boolean;
-  readonly isReachable: (peer: PeerId) => boolean;
 }

@@ -2,9 +2,9 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { workerData } from 'node:worker_threads';
 import type { Principal } from '../../access/principal.ts';
-import { SilentPeers } from '../../data/silent-peers.ts';
 import type { FileRequest } from '../../files/door.ts';
 import { keyOf } from '../../files/segment-slice.ts';
+import { SourceChoice } from '../../files/source-choice.ts';
 import { ThreadFiles } from '../../files/thread-files.ts';
 import { threadBatchBody, type BatchOrder } from '../../http/doors/batch.ts';
 import {
@@ -12,7 +12,7 @@ import {
   type DoorSettings,
   type RepositoryAdvice,
 } from '../../http/doors/thread-doors.ts';
-import { firstOwnerOf, type FirstOwners } from '../../member/first-owners.ts';
+import { otherOwnersOf, type FirstOwners } from '../../member/first-owners.ts';
 import { Authenticator, type S3Clients } from '../../s3/authenticator.ts';
 import { bucketsOf } from '../../s3/buckets.ts';
 import { ObjectDoor } from '../../s3/object-door.ts';
@@ -20,7 +20,7 @@ import type { ClientThreadOptions } from '../../serve/io/threads/clients/client-
 import { Dispatcher } from '../../serve/io/threads/clients/dispatcher.ts';
 import type { GuestClient, ReadPlan, RequestHead, ThreadEngine } from '../../serve/read-plan.ts';
 import { isAtOrBelow } from '../../ufs/path.ts';
-import { systemClock } from '../system.ts';
+import { systemClock, systemRandom } from '../system.ts';
 import { openSharedCache, type SharedCache } from './shared-cache.ts';
 
 export interface EngineThreadData extends SharedCache {
@@ -29,7 +29,7 @@ export interface EngineThreadData extends SharedCache {
   readonly domain?: string;
   readonly who: S3Clients;
   readonly doors: DoorSettings;
-  /** The pause of {@link SilentPeers}. */
+  /** Passed to {@link SourceChoice} as its pause. */
   readonly silentMs?: number;
 }
 
@@ -68,15 +68,14 @@ const doors = new ThreadDoors(data.doors, nowMs, (path) => records.find(path)?.v
 const files = new ThreadFiles({
   findRecord: (path) => records.find(path),
   openSegment: (key) => segments.open(key),
-  ownerOf: (segment) => {
+  ownersOf: (segment, count) => {
     const { path } = segment;
     if (!others || others.view !== records.view || !records.mayAskOthers(path)) return undefined;
     if (!mounts.some((mount) => isAtOrBelow(mount, path))) return undefined;
     const { owners, token, view } = others;
-    const endpoint = firstOwnerOf(owners, segment);
-    return endpoint === undefined ? undefined : { endpoint, token, view };
+    return { endpoints: otherOwnersOf(owners, segment, count), token, view };
   },
-  silent: new SilentPeers(systemClock, data.silentMs),
+  choice: new SourceChoice({ clock: systemClock, random: systemRandom(), pauseMs: data.silentMs }),
   nowMs,
 });
 
@@ -129,7 +128,7 @@ async function warmUp(paths: readonly string[]): Promise<void> {
     try {
       const request = door.match(head);
       const plan = request && files.plan(request);
-      return plan && !('endpoint' in plan) ? plan : undefined;
+      return plan && !('peer' in plan) ? plan : undefined;
     } catch {
       return undefined;
     }

@@ -38,7 +38,7 @@ export class PlanRunner {
   }
 
   run(response: ClientResponse, answer: ReadPlan, ends: PlanEnds): void {
-    if ('endpoint' in answer) {
+    if ('peer' in answer) {
       const leave = (): void => {
         const last = this.#asking.pop();
         if (last && last !== exchange) this.#asking[this.#asking.indexOf(exchange)] = last;
@@ -111,6 +111,7 @@ class RemoteRead {
   readonly #uses: PeerUses;
   readonly #sinceMs: number;
   #taken: TakenConnection | undefined;
+  #request: { ended(): void } | undefined;
   /** On its way to the client. */
   #sending: Buffer | undefined;
   /** The response is complete, the client is gone, or the main thread has taken over. */
@@ -130,16 +131,19 @@ class RemoteRead {
   }
 
   start(): void {
-    const taken = this.#parts.peers.take(this.#answer.endpoint);
+    const { peer, target } = this.#answer;
+    const { endpoint, token } = peer;
+    const taken = this.#parts.peers.take(endpoint);
     if (!taken) {
       this.#forward();
       return;
     }
     this.#taken = taken;
+    this.#request = peer.begin();
     this.#response.once('close', () => {
       this.#closed();
     });
-    taken.connection.begin(formatDataRequest(this.#answer), {
+    taken.connection.begin(formatDataRequest({ endpoint, target, token }), {
       isWhole: true,
       resolve: (answered) => {
         this.#answered(answered);
@@ -159,13 +163,14 @@ class RemoteRead {
     const taken = this.#taken;
     if (!taken) return;
     this.#taken = undefined;
+    this.#request?.ended();
     const { peers, room, writeStallMs } = this.#parts;
     let head: PlannedHead | undefined;
     let instead: StreamedPlan | RemotePlan | undefined;
     try {
       if (status === 200) head = this.#answer.headOf(headers, bodyBytes);
       else instead = this.#answer.insteadOf?.(headers);
-      if (!head && !instead) this.#answer.onFailed(status === 200 ? 'broken' : 'refused');
+      if (!head && !instead) this.#answer.peer.onFailed(status === 200 ? 'broken' : 'refused');
     } catch {
       // The client is to get an error.
     }
@@ -195,7 +200,7 @@ class RemoteRead {
   #failed(why: 'broken' | 'slow'): void {
     if (!this.#taken) return;
     this.#letGo('it is asked for elsewhere');
-    this.#answer.onFailed(why);
+    this.#answer.peer.onFailed(why);
     this.#forward();
   }
 
@@ -218,6 +223,7 @@ class RemoteRead {
   #letGo(reason: string): void {
     const taken = this.#taken;
     this.#taken = undefined;
+    this.#request?.ended();
     taken?.connection.close(reason);
     taken?.lease.end();
   }

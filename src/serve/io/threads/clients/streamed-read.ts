@@ -141,17 +141,20 @@ class PartRelay {
   readonly #part: RemotePart;
   readonly #onEnd: (isSent: boolean) => void;
   readonly #gone = new AbortController();
+  readonly #request: { ended(): void };
   #read: PeerRead | undefined;
 
   /** `onEnd` is called once, unless the relay is stopped before. */
   constructor(part: RemotePart, onEnd: (isSent: boolean) => void) {
     this.#part = part;
     this.#onEnd = onEnd;
+    this.#request = part.peer.begin();
   }
 
   /** Never rejects. */
   async start(outlet: Outlet, { peers, shortMaxMs }: RelayParts): Promise<void> {
-    const { endpoint, token, request } = this.#part;
+    const { request, peer } = this.#part;
+    const { endpoint, token } = peer;
     const { signal } = this.#gone;
     const late = setTimeout(() => {
       this.#fail('slow');
@@ -172,6 +175,7 @@ class PartRelay {
 
   /** The client is gone. */
   stop(): void {
+    this.#request.ended();
     this.#read?.drop();
     this.#gone.abort();
   }
@@ -182,6 +186,7 @@ class PartRelay {
         this.#fail('broken');
         return;
       }
+      this.#request.ended();
       this.#part.onSent();
       this.#onEnd(true);
     });
@@ -190,7 +195,7 @@ class PartRelay {
   #fail(why: PeerFailure): void {
     if (this.#gone.signal.aborted) return;
     this.stop();
-    this.#part.onFailed(why);
+    this.#part.peer.onFailed(why);
     this.#onEnd(false);
   }
 }

@@ -6,11 +6,11 @@
  */
 import { timingSafeEqual } from 'node:crypto';
 import { resolveRange } from '../../../../base/http/byte-range.ts';
-import { blocksFrom, type HeldSegment, type SegmentKey } from '../../../../cache/segment-store.ts';
+import type { HeldSegment, SegmentKey } from '../../../../cache/segment-store.ts';
 import { BATCHED_MAX_BYTES, parseBatchRequest } from '../../../../data/batch-request.ts';
 import { isFileRequest, parseFileRequest, RECORD_HEADER } from '../../../../data/file-request.ts';
 import { CRC_HEADER, parseSegmentRequest } from '../../../../data/segment-request.ts';
-import type { ServedRange } from '../../../read-plan.ts';
+import { heldRange, REMOTE_MAX_BYTES, type ServedRange } from '../../../read-plan.ts';
 
 /** The record of a file, as far as it says where bytes are. */
 export interface OwnRecord {
@@ -52,9 +52,6 @@ interface Asked {
   readonly target: string;
   readonly authorization: string;
 }
-
-/** Longer responses to `/file` are refused, because the asking thread waits for the whole answer. */
-export const FILE_RANGE_MAX_BYTES = 256 * 1024;
 
 /** While the secret of the cluster changes, peers present its tokens in as many combinations. */
 const ACCEPTED_MAX_COUNT = 4;
@@ -131,7 +128,8 @@ export class OwnSegments {
     const index = Math.floor(within.offset / segmentSizeBytes);
     const from = within.offset - index * segmentSizeBytes;
     const isOneSegment = from + within.length <= segmentSizeBytes;
-    if (!isOneSegment || within.length > FILE_RANGE_MAX_BYTES) return refusal;
+    // The asking thread waits for the whole response.
+    if (!isOneSegment || within.length > REMOTE_MAX_BYTES) return refusal;
     const key = { path: asked.path, version, segmentSizeBytes, index };
     const held = openSegment(key);
     return (held && this.#rangeOf(key, held, { from, length: within.length, headers })) ?? refusal;
@@ -147,30 +145,19 @@ export class OwnSegments {
       readonly headers: readonly string[];
     },
   ): OwnRange | undefined {
-    const { path, generation, offset, lengthBytes: segmentBytes, crc32c, blockCrc32c } = held;
-    const { from, length = segmentBytes - from, headers } = asked;
-    if (length < 0 || from + length > segmentBytes) {
-      held.close();
-      return undefined;
-    }
-    return {
-      key,
-      range: {
-        path,
-        generation,
-        offset,
-        segmentBytes,
-        crc32c,
-        from,
-        length,
-        blocks: blocksFrom(blockCrc32c, from),
-      },
-      headers: [CRC_HEADER, String(crc32c), ...headers],
-      close: held.close,
-      onSent: () => {
-        this.#entries.push(held.id);
-      },
-    };
+    const { from, length = held.lengthBytes - from, headers } = asked;
+    const range = heldRange(held, from, length);
+    return (
+      range && {
+        key,
+        range,
+        headers: [CRC_HEADER, String(held.crc32c), ...headers],
+        close: held.close,
+        onSent: () => {
+          this.#entries.push(held.id);
+        },
+      }
+    );
   }
 
   #isAccepted(authorization: string): boolean {

@@ -1,0 +1,72 @@
+/** How a serving thread chooses among the owners of a segment that this peer lacks. */
+import test from 'ava';
+import { ANYONE } from '../../src/access/principal.ts';
+import { SeededRandom } from '../../src/base/random.ts';
+import { MIB } from '../../src/base/units.ts';
+import { SourceChoice } from '../../src/files/source-choice.ts';
+import { ThreadFiles } from '../../src/files/thread-files.ts';
+import { otherOwnersOf } from '../../src/member/first-owners.ts';
+import type { ChosenPeer } from '../../src/serve/read-plan.ts';
+import { ManualClock } from '../support/memory/manual-clock.ts';
+
+const RECORD = {
+  ...{ path: 's3://b/f', sizeBytes: MIB, version: 'one', mtimeMs: 0, attributes: [] },
+  ...{ segmentSizeBytes: MIB, segmented: true, replicaCount: 3 },
+};
+/** This peer, two more owners, and a member that is no owner. */
+const OWNERS = {
+  table: { values: Uint32Array.of(0, 1, 2, 3), owners: Uint16Array.of(0, 1, 2, 3) },
+  endpoints: [null, 'a', 'b', 'c'],
+};
+
+/** @returns gives the peer that the thread asks for a range of this length */
+function chooser(length: number): () => ChosenPeer | undefined {
+  const clock = new ManualClock();
+  const files = new ThreadFiles({
+    findRecord: () => RECORD,
+    openSegment: () => undefined,
+    ownersOf: (segment, count) => ({
+      endpoints: otherOwnersOf(OWNERS, segment, count),
+      token: undefined,
+      view: '',
+    }),
+    choice: new SourceChoice({ clock, random: new SeededRandom(1) }),
+    nowMs: () => clock.nowMs(),
+  });
+  const respond = () => ({ status: 206, headers: [], range: { offset: 0, length } });
+  return () => {
+    const plan = files.plan({
+      path: RECORD.path,
+      principal: ANYONE,
+      range: undefined,
+      isHead: false,
+      respond,
+    });
+    const first = plan && 'peer' in plan ? plan : plan?.body?.first;
+    return first && 'peer' in first ? first.peer : undefined;
+  };
+}
+
+for (const length of [1, MIB]) {
+  test(`thread files: ${length} bytes come from the owner with fewer open requests`, (t) => {
+    const choose = chooser(length);
+    const chosen = (): Set<unknown> =>
+      new Set(Array.from({ length: 30 }, () => choose()?.endpoint));
+    t.deepEqual(chosen(), new Set(['a', 'b']));
+    const busy = choose();
+    const request = busy?.begin();
+    t.deepEqual(chosen(), new Set([busy?.endpoint === 'a' ? 'b' : 'a']));
+    request?.ended();
+    t.is(chosen().size, 2);
+  });
+
+  test(`thread files: for ${length} bytes a silent owner gives way to another, then to the main thread`, (t) => {
+    const choose = chooser(length);
+    const first = choose();
+    first?.onFailed('slow');
+    const second = choose();
+    t.deepEqual(new Set([first?.endpoint, second?.endpoint]), new Set(['a', 'b']));
+    second?.onFailed('broken');
+    t.is(choose(), undefined);
+  });
+}
