@@ -42,10 +42,18 @@ function isDialectPath(path: string): boolean {
   return path === '/v1/load' || path.startsWith('/v1/load/') || path.startsWith('/api/v1/');
 }
 
-/** Aborts with `cancelled` when the connection of the response closes. */
+/**
+ * Aborts with `cancelled` when the connection of the response closes. For a response that may take long,
+ * a client that closes its side has left: only a write could tell the difference.
+ */
 export function clientGone(response: ServerResponse): AbortSignal {
   const client = new AbortController();
+  const { socket } = response;
+  const cut = (): void => void response.destroy();
+  if (socket?.readableEnded === true) cut();
+  socket?.once('end', cut);
   response.once('close', () => {
+    socket?.off('end', cut);
     client.abort(new RingloadError('cancelled', 'the client disconnected'));
   });
   return client.signal;

@@ -128,6 +128,7 @@ export class ConnectionForms {
     server.on('secureConnection', (socket) => {
       // Why: after an alert, Node leaves the connection open, though nothing can be sent any more.
       socket.on('error', () => socket.destroy());
+      socket.allowHalfOpen = true;
       this.#use(socket, isRefused);
     });
     this.#servers.set(isRefused, { server, certificates });

@@ -50,14 +50,14 @@ function chooser(length: number): () => ChosenPeer | undefined {
 for (const length of [1, MIB]) {
   test(`thread files: ${length} bytes come from the owner with fewer open requests`, (t) => {
     const choose = chooser(length);
-    const chosen = (): Set<unknown> =>
-      new Set(Array.from({ length: 30 }, () => choose()?.endpoint));
-    t.deepEqual(chosen(), new Set(['a', 'b']));
+    const chosen = (): unknown[] =>
+      [...new Set(Array.from({ length: 30 }, () => choose()?.endpoint))].sort();
+    t.deepEqual(chosen(), ['a', 'b']);
     const busy = choose();
     const request = busy?.begin();
-    t.deepEqual(chosen(), new Set([busy?.endpoint === 'a' ? 'b' : 'a']));
+    t.deepEqual(chosen(), [busy?.endpoint === 'a' ? 'b' : 'a']);
     request?.ended();
-    t.is(chosen().size, 2);
+    t.is(chosen().length, 2);
   });
 
   test(`thread files: for ${length} bytes a silent owner gives way to another, then to the main thread`, (t) => {
@@ -65,7 +65,7 @@ for (const length of [1, MIB]) {
     const first = choose();
     first?.onFailed('slow');
     const second = choose();
-    t.deepEqual(new Set([first?.endpoint, second?.endpoint]), new Set(['a', 'b']));
+    t.deepEqual([first?.endpoint, second?.endpoint].sort(), ['a', 'b']);
     second?.onFailed('broken');
     t.is(choose(), undefined);
   });

@@ -32,6 +32,8 @@ const ADDRESS_MAX_COUNT = 10_000;
  * @returns reads the requests of a connection
  */
 export function httpReaderOf(server: Server): (socket: Socket) => void {
+  // Otherwise Node drops the responses to a client that closes its side after its last request.
+  Object.assign(server, { httpAllowHalfOpen: true });
   const readers = server.listeners('connection') as ((socket: Socket) => void)[];
   server.removeAllListeners('connection');
   return (socket) => {
