@@ -22,8 +22,10 @@ export const DOORS = ['s3', 'rest', 'hub', 'batch', 'alluxio'] as const;
 export interface FileResponse {
   readonly status: number;
   readonly headers: readonly Field[];
-  /** The bytes of the body. Absent: the response has no body. */
+  /** The bytes of the file that are the body. */
   readonly range?: ByteRange | undefined;
+  /** In place of `range`, in a serving thread: a body that the door has made of the record. */
+  readonly bytes?: Uint8Array;
 }
 
 export interface FileRequest {
@@ -31,6 +33,7 @@ export interface FileRequest {
   readonly principal: Principal;
   /** The bytes that the response will probably have, so that a home can send them with the record. */
   readonly range: RangeSpec | undefined;
+  /** Only the record is needed. */
   readonly isHead: boolean;
   /** @throws the error that the client is to get. A serving thread leaves that to the main thread. */
   readonly respond: (record: DescribedFile) => FileResponse;

@@ -241,10 +241,10 @@ function headOf(
   { principal, respond }: FileRequest,
 ): { readonly head: PlannedHead; readonly within?: Within } {
   if (!staysWithin(principal, record)) throw new Error('the main thread decides about links');
-  const { status, headers, range } = respond(record);
+  const { status, headers, range, bytes } = respond(record);
   const fields: string[] = [];
   for (const field of headers) fields.push(field[0], field[1]);
-  const head = { status, headers: fields };
+  const head = { status, headers: fields, bytes };
   if (!range || range.length === 0) return { head };
   return { head, within: withinOf(record, range.offset, range.length) };
 }

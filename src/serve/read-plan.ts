@@ -19,6 +19,8 @@ export interface PlannedHead {
   readonly status: number;
   /** Names and values in turn. */
   readonly headers: readonly string[];
+  /** The whole body, of a response that has no bytes of the file. */
+  readonly bytes?: Uint8Array | undefined;
 }
 
 /** A part of a response that lies in one segment of this peer's cache. */

@@ -90,9 +90,10 @@ class Peers:
         body: object = None,
         peers: Sequence[str] = (),
         is_new: bool = False,
+        headers: Mapping[str, str] | None = None,
     ) -> Any:
         """The JSON that a peer answers. The arguments are those of :meth:`open`."""
-        return self._json(*self.open(method, target, query, body, peers, is_new=is_new))
+        return self._json(*self.open(method, target, query, body, peers, headers, is_new))
 
     def _json(self, peer: str, response: urllib3.BaseHTTPResponse) -> Any:
         try:

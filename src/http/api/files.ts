@@ -4,6 +4,7 @@ import { parseRange } from '../../base/http/byte-range.ts';
 import { checkFilePath, jobPathOf } from '../../job/spec/canonical-path.ts';
 import { parseBatchRequest } from '../doors/batch-request.ts';
 import { FRAMES, TAR } from '../doors/batch-formats.ts';
+import { minimalStat, prefersMinimal } from '../doors/content.ts';
 import { serveBatch, serveContent } from '../doors/send.ts';
 import { boolean, json, raw, route, whole, type Route } from '../route.ts';
 import * as schemas from '../schemas/files.ts';
@@ -30,12 +31,17 @@ export const FILE_ROUTES = [
     role: 'read',
     summary: "Show a file's metadata. With a Range header, return those bytes of the file",
     input: { path },
-    headers,
+    headers: {
+      ...headers,
+      Prefer: '`return=minimal`: metadata without its optional fields, which is faster',
+    },
     output: { 200: json(schemas.fileStat, 'metadata'), 206: bytes },
-    run: ({ path }, { services, ctx, deps }) =>
-      ctx.method === 'GET' && parseRange(ctx.get('Range')) !== undefined
-        ? serveContent(ctx, deps, path)
-        : services.files.stat(path),
+    run: async ({ path }, { services, ctx, deps }) => {
+      if (ctx.method === 'GET' && parseRange(ctx.get('Range')))
+        return serveContent(ctx, deps, path);
+      const stat = await services.files.stat(path);
+      return prefersMinimal(ctx) ? minimalStat(stat, stat.source) : stat;
+    },
   }),
 
   route('GET /v1/files/content', {

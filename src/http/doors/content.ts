@@ -10,6 +10,7 @@ import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { FileResponse } from '../../files/door.ts';
 import { quoted } from '../../job/spec/canonical-path.ts';
 import { RefusedRequest } from '../problem.ts';
+import type { FileStat } from '../services.ts';
 
 export interface ContentRequest {
   readonly isHead: boolean;
@@ -63,4 +64,15 @@ function isModified(record: FileRecord, { headers }: ContentRequest): boolean {
     'conflict',
     `file ${quoted(record.path)} has the version ${entityTagOf(record)}, not the requested one`,
   );
+}
+
+/** Whether the client needs only the fields that {@link minimalStat} keeps (RFC 7240). */
+export function prefersMinimal(headers: ContentRequest['headers']): boolean {
+  return /(?:^|,)\s*return\s*=\s*"?minimal\b/i.test(headers.get('prefer'));
+}
+
+/** The metadata of a file without its optional fields, which the serving threads do not know. */
+export function minimalStat(record: FileRecord, source: FileStat['source']): FileStat {
+  const { path, sizeBytes, version, mtimeMs, segmentSizeBytes, segmented, replicaCount } = record;
+  return { path, sizeBytes, version, mtimeMs, segmentSizeBytes, segmented, replicaCount, source };
 }

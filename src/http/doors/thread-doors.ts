@@ -8,7 +8,8 @@ import { ANYONE, mayUse, type Principal } from '../../access/principal.ts';
 import { BoundedMap } from '../../base/bounded-map.ts';
 import { parseRange, type RangeSpec } from '../../base/http/byte-range.ts';
 import { HeaderMap, type Field } from '../../base/http/header-map.ts';
-import type { FileRequest } from '../../files/door.ts';
+import type { FileRecord } from '../../cache/file-catalog.ts';
+import type { FileRequest, FileResponse } from '../../files/door.ts';
 import { checkFilePath, jobPathOf } from '../../job/spec/canonical-path.ts';
 import type { CountedRequests, GuestClient, RequestHead } from '../../serve/read-plan.ts';
 import { tokenOf } from '../access/guard.ts';
@@ -16,7 +17,8 @@ import { pathFromQuery } from '../alluxio/worker/file-id.ts';
 import { pageOf, rangeOf, windowOf } from '../alluxio/worker/windows.ts';
 import { refuseForeignPage, NOSNIFF, requestIdOf } from '../middleware.ts';
 import { parseTarget, type RequestTarget } from '../query.ts';
-import { contentResponse, type ContentRequest } from './content.ts';
+import { JSON_TYPE } from '../reply.ts';
+import { contentResponse, minimalStat, prefersMinimal, type ContentRequest } from './content.ts';
 
 /** Plain values. */
 export interface DoorSettings {
@@ -91,9 +93,10 @@ export class ThreadDoors {
     const isWorker = client.port === 'worker';
     const target = parseTarget(head.target, queryMaxBytes, { isLenient: isWorker });
     const asked = parseRange(headers.get('range'));
+    const isStat = target.path === '/v1/files' && !asked && prefersMinimal(headers);
     const named = isWorker
       ? this.#page(target, head.target)
-      : (fileOf(target, !isHead && asked !== undefined) ??
+      : (fileOf(target, !isHead && (isStat || asked !== undefined)) ??
         (isHead ? undefined : this.#hubFile(target, principal)));
     if (!named) return undefined;
     const { route, path, window, pinned } = named;
@@ -102,15 +105,17 @@ export class ThreadDoors {
       path,
       principal,
       range: window ? named.range : asked,
-      isHead,
+      isHead: isHead || isStat,
       respond: (record) => {
         if (pinned && pinned.version !== record.version) throw new Error('another commit');
-        const response = contentResponse(record, { isHead, headers, window });
+        const response = isStat
+          ? statResponse(record)
+          : contentResponse(record, { isHead, headers, window });
         const all: Field[] = [['X-Request-Id', requestIdOf(headers.get('x-request-id'))], NOSNIFF];
         if (pinned) all.push(['X-Repo-Commit', pinned.commit]);
         all.push(...response.headers);
         ({ status } = response);
-        return { status, headers: all, range: response.range };
+        return { ...response, headers: all };
       },
       onDone: () => {
         this.#count(route, method, status).push((this.#nowMs() - sinceMs) / 1000);
@@ -178,7 +183,17 @@ export class ThreadDoors {
   }
 }
 
-function fileOf({ path: route, query }: RequestTarget, hasRange: boolean): Named | undefined {
-  if (route !== '/v1/files/content' && !(route === '/v1/files' && hasRange)) return undefined;
+function statResponse(record: FileRecord): FileResponse {
+  const bytes = Buffer.from(JSON.stringify(minimalStat(record, 'catalog')));
+  const headers: Field[] = [
+    ['Content-Type', JSON_TYPE],
+    ['Content-Length', String(bytes.length)],
+  ];
+  return { status: 200, headers, bytes };
+}
+
+/** @param isForThread a request for `/v1/files` needs nothing that only its route knows */
+function fileOf({ path: route, query }: RequestTarget, isForThread: boolean): Named | undefined {
+  if (route !== '/v1/files/content' && !(route === '/v1/files' && isForThread)) return undefined;
   return { route, path: checkFilePath(query.allowOnly('path').require('path')) };
 }

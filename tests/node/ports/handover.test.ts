@@ -233,6 +233,73 @@ test.serial('handover: the thread and the route send the same heads', async (t) 
   }
 });
 
+test.serial(
+  'handover: minimal metadata needs no main thread, and is that of the route',
+  async (t) => {
+    await using client = clientOf();
+    await using second = clientOf();
+    const minimal = { headers: { prefer: 'return=minimal', 'x-request-id': 'id' } };
+    for (const name of FILES.keys()) {
+      const target = `/v1/files?path=${pathOf(name)}`;
+      const inMain = await send(second, `http://127.0.0.1${target}`, minimal);
+      delete inMain.headers['date'];
+      const whole = JSON.parse((await send(client, target)).body.toString()) as Record<
+        string,
+        unknown
+      >;
+      const {
+        loadedBy,
+        linkTarget: _link,
+        afterFree: _free,
+        attributes: _all,
+        ...required
+      } = whole;
+      t.is(typeof loadedBy, 'string');
+      t.deepEqual(JSON.parse(inMain.body.toString()), required);
+      await waitFor(
+        async () => {
+          const before = routedCount();
+          const inThread = await send(client, target, minimal);
+          delete inThread.headers['date'];
+          t.deepEqual(inThread, inMain);
+          return routedCount() === before;
+        },
+        { what: 'metadata without the route' },
+      );
+    }
+    const guest = { headers: { ...minimal.headers, authorization: 'Bearer guest' } };
+    t.is((await send(client, `/v1/files?path=${pathOf('f 3')}`, guest)).status, 403);
+    t.is((await send(client, `/v1/files?path=${pathOf('none')}`, minimal)).status, 404);
+  },
+);
+
+for (const scheme of ['http', 'https']) {
+  test.serial(
+    `handover: a client that half-closes after its request over ${scheme} gets the response`,
+    async (t) => {
+      const body = JSON.stringify({ format: 'frames', files: [`${root}/f 1`] });
+      const fields = 'host: localhost\r\nauthorization: Bearer ops\r\n';
+      const json = `content-type: application/json\r\ncontent-length: ${body.length}\r\n`;
+      const file = FILES.get('f 1') as Buffer;
+      const { restAddress, workerAddress = '' } = peer.node;
+      for (const [address, request, expected] of [
+        [restAddress, `GET ${content('f 1')} HTTP/1.1\r\n${fields}\r\n`, file],
+        [restAddress, `GET ${content('f 1')} HTTP/1.1\r\n${fields}connection: close\r\n\r\n`, file],
+        [restAddress, `GET http://localhost${content('f 1')} HTTP/1.0\r\n${fields}\r\n`, file],
+        [restAddress, `GET /v1/files/list?root=${pathOf('')} HTTP/1.1\r\n${fields}\r\n`, 'f 11'],
+        [restAddress, `POST /v1/files/batch HTTP/1.1\r\n${fields}${json}\r\n${body}`, file],
+        [workerAddress, `GET ${byId('chunk')('f 1')} HTTP/1.0\r\n${fields}\r\n`, file],
+      ] as const) {
+        const options = { host: '127.0.0.1', port: Number(address.split(':').at(-1)), ca };
+        const socket = scheme === 'http' ? connect(options) : connectTls(options);
+        await once(socket, scheme === 'http' ? 'connect' : 'secureConnect');
+        const response = Buffer.concat((await socket.end(request).toArray()) as Buffer[]);
+        t.true(response.includes(expected), request);
+      }
+    },
+  );
+}
+
 test.serial('handover: requests that are sent at once get their responses in order', async (t) => {
   const [host = '', port] = peer.node.restAddress.split(':');
   const socket = connect(Number(port), host);

@@ -188,8 +188,8 @@ class RemoteRead {
     response.on('error', ignore);
     response.writeHead(head.status, head.headers as string[]);
     // The head of the peer's response is not needed any more, so its place is free.
-    response.useRoom?.(scratch.subarray(0, rest.byteOffset - scratch.byteOffset));
-    response.end(rest, () => {
+    if (!head.bytes) response.useRoom?.(scratch.subarray(0, rest.byteOffset - scratch.byteOffset));
+    response.end(head.bytes ?? rest, () => {
       this.#sending = undefined;
       room.giveBack(scratch.length);
       giveBackScratch(scratch);

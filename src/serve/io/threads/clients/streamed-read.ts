@@ -46,7 +46,7 @@ export class StreamedRead implements SendOutlet {
   }
 
   start(): void {
-    const { status, headers, body } = this.#answer;
+    const { status, headers, body, bytes } = this.#answer;
     const response = this.#response;
     response.on('error', ignore);
     response.once('close', () => {
@@ -61,7 +61,7 @@ export class StreamedRead implements SendOutlet {
       return;
     }
     response.writeHead(status, headers as string[]);
-    response.end();
+    response.end(bytes);
   }
 
   write(bytes: Buffer | FileBytes, done: (error?: Error | null) => void, room?: Buffer): void {
