@@ -27,6 +27,8 @@ export interface StorePage<T extends Entry> {
   readonly isLast: boolean;
   /** Continuation token of the next page. */
   readonly token: string | undefined;
+  /** True if the store knows that it has its own order, before any key shows it. */
+  readonly hasOwnOrder?: boolean;
 }
 
 export interface Listing<T extends Entry> {
@@ -200,7 +202,7 @@ async function nextByKey<T extends Entry>(listing: Listing<T>): Promise<Answer<T
       ...(chain.token !== undefined && { token: chain.token }),
     });
     const entries = newEntries(page.entries, after);
-    if (!entries) return undefined;
+    if (!entries || page.hasOwnOrder === true) return undefined;
     if (entries.length > 0 || page.isLast) {
       const done = page.isLast && entries.length <= limit;
       return { entries: entries.slice(0, limit), done, hasOwnOrder: false };
