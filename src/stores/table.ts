@@ -1,4 +1,5 @@
 /** The kinds of stores. A store is a folder beside this file, and a line of this table. */
+import { AZURE } from './azure/kind.ts';
 import { FILE } from './file/kind.ts';
 import { GCS } from './gcs/kind.ts';
 import { HUB } from './hub/kind.ts';
@@ -6,7 +7,7 @@ import type { StoreKind } from './kind.ts';
 import { S3 } from './s3/kind.ts';
 
 /** Of two kinds that know a spelling, the first one gets it. */
-export const STORE_KINDS: readonly StoreKind[] = [S3, FILE, HUB, GCS];
+export const STORE_KINDS: readonly StoreKind[] = [S3, FILE, HUB, AZURE, GCS];
 
 /** The kinds that the cluster can mount. */
 export const REMOTE_KINDS = STORE_KINDS.filter(({ isDirectory }) => !isDirectory);

@@ -1,5 +1,6 @@
 /** The servers that CI runs the conformance suites on: `store.ts` alone, and `loads.ts` with real peers. */
 import { ODD_KEYS, S3_ONLY_ODD_KEYS } from '../support/odd-keys.ts';
+import { startAzure } from '../support/stores/azure.ts';
 import { startDirectory } from '../support/stores/file.ts';
 import { startGcs } from '../support/stores/gcs.ts';
 import { startS3 } from '../support/stores/s3.ts';
@@ -30,6 +31,24 @@ export const SERVERS: readonly ServerSuite[] = [
     start: () => startGcs(),
     oddKeys: ANY_KEYS,
     isNesting: true,
+    hasChecksums: true,
+    writes: true,
+  },
+  {
+    name: 'azure',
+    start: () => startAzure(),
+    // Azure resolves the segments `.` and `..`.
+    oddKeys: ANY_KEYS.filter((key) => !/(?:^|\/)\.\.?(?:\/|$)/.test(key)),
+    isNesting: true,
+    hasChecksums: true,
+    writes: true,
+  },
+  {
+    name: 'azure hierarchical',
+    start: () => startAzure({ isHierarchical: true, prefix: 'some/root/' }),
+    oddKeys: ODD_KEYS,
+    isNesting: false,
+    hasOwnOrder: true,
     hasChecksums: true,
     writes: true,
   },

@@ -1,0 +1,189 @@
+/** The requests for blobs, and what Azure's responses mean. */
+import { RingloadError } from '../../base/errors.ts';
+import { attributesIn, type ObjectAttributes } from '../../base/object-attributes.ts';
+import type { RangeRequest, UfsObject } from '../../ufs/under-store.ts';
+import type { ResponseHead } from '../../wire/http-head.ts';
+import { badResponse, CREDENTIALS, FORBIDDEN, NOT_FOUND, THROTTLED } from '../kit/failures.ts';
+import type { StoreDialect, Verdict } from '../kit/failures.ts';
+import { checkExtent, encodeKey, rangeHeader } from '../kit/protocol.ts';
+import type { Headers, RangeFacts, StoreProtocol, StoreRequest } from '../kit/protocol.ts';
+import { API_VERSION, type Identity } from './identity.ts';
+
+/** Names that begin so belong to uploads in parts. */
+export const UNFINISHED = '/.ringload-unfinished-';
+/** Azure resolves such segments, and takes a backslash for a slash: it would reach another blob. */
+const DOT_SEGMENT = /[/\\]\.\.?(?:[/\\]|$)/;
+/** The codes by which the S3 port tells a client that its own request is at fault. */
+const S3_CODES = new Map([
+  ['Md5Mismatch', 'BadDigest'],
+  ['InvalidBlockList', 'InvalidPart'],
+  ['RequestBodyTooLarge', 'EntityTooLarge'],
+]);
+/** S3's storage classes by Azure's access tiers. */
+export const STORAGE_CLASSES: Headers = {
+  Cool: 'STANDARD_IA',
+  Cold: 'GLACIER_IR',
+  Archive: 'GLACIER',
+};
+
+export class BlobProtocol implements StoreProtocol {
+  readonly identity: Identity;
+  readonly dialect: StoreDialect;
+  readonly origins: readonly [string];
+  readonly sumHeaders = { 'content-md5': 'md5' } as const;
+  readonly #basePath: string;
+
+  constructor(identity: Identity) {
+    const { origin, pathname } = new URL(identity.endpoint);
+    this.identity = identity;
+    this.dialect = dialectOf(identity.name);
+    this.origins = [origin];
+    this.#basePath = pathname.replace(/\/$/, '');
+  }
+
+  signer: StoreProtocol['signer'] = () => this.identity.signer();
+
+  renew: NonNullable<StoreProtocol['renew']> = ({ error }, request) =>
+    error.code === 'ufs_credentials' && this.identity.renew(request);
+
+  refusalOf: NonNullable<StoreProtocol['refusalOf']> = ({ headers }) => {
+    const { 'x-ms-error-code': code, 'x-ms-retry-after-ms': waitMs } = headers;
+    return {
+      code: S3_CODES.get(code ?? '') ?? code,
+      requestId: headers['x-ms-request-id'],
+      waitMs: Number(waitMs) || undefined,
+    };
+  };
+
+  /** The request for a blob or container. @throws invalid_argument for a name that Azure would change */
+  to(path: string, method: string, headers?: Headers, query = ''): StoreRequest {
+    const fault = nameFault(path);
+    if (fault) throw fault;
+    const target = `${this.#basePath}/${encodeKey(nameOf(path))}${query}`;
+    const all = { 'x-ms-version': API_VERSION, ...headers };
+    return { method, origin: this.origins[0], target, headers: all };
+  }
+
+  request(range: RangeRequest, from: number): StoreRequest {
+    const headers = { 'if-match': etagOf(range.version), ...rangeHeader(range, from) };
+    return this.to(range.path, 'GET', headers);
+  }
+
+  judge(head: ResponseHead, range: RangeRequest, from: number): RangeFacts {
+    const { status, headers } = head;
+    const version = versionOf(headers['etag'], range.path);
+    if (version !== range.version) {
+      const message = `${range.path} has the version ${version} now, not ${range.version}`;
+      throw new RingloadError('ufs_changed', message);
+    }
+    checkExtent(head, range, from);
+    const sum = status === 200 ? md5Of(headers['content-md5']) : undefined;
+    return { sum, attributes: attributesOf(headers) };
+  }
+}
+
+/** `container/key`. */
+export function nameOf(path: string): string {
+  return path.slice(path.indexOf('/', 'az://'.length) + 1);
+}
+
+export function nameFault(path: string): RingloadError | undefined {
+  if (!DOT_SEGMENT.test(path)) return undefined;
+  const message = `${path} has a segment . or .., by which Azure would reach another blob`;
+  return new RingloadError('invalid_argument', message);
+}
+
+/**
+ * Listings have ETags without quotes, and headers with them. The suffix is that of an S3 object in
+ * parts: without it some S3 clients take the ETag for an MD5. @throws ufs_bad_response
+ */
+export function versionOf(etag: string | undefined, path: string): string {
+  const bare = etag?.startsWith('"') ? etag.slice(1, -1) : etag;
+  if (bare !== undefined && /^[\w.-]{1,128}$/.test(bare)) return `${bare}-1`;
+  throw badResponse(`use the response for ${path}`, 'it has no strong ETag');
+}
+
+/** The inverse of {@link versionOf}, also for the quoted version that an S3 client names. */
+export function etagOf(version: string): string {
+  return version === '*' ? version : `"${version.replaceAll('"', '').replace(/-1$/, '')}"`;
+}
+
+export function md5Of(base64: string | undefined): UfsObject['hash'] {
+  const value = base64 ? Buffer.from(base64, 'base64').toString('hex') : '';
+  return value.length === 32 ? { algorithm: 'md5', value } : undefined;
+}
+
+const ESCAPED_NAME = /^s3_((?:[0-9a-f]{2})+)$/;
+
+/** Azure's names of metadata are identifiers. Others, such as `s3cmd-attrs`, are stored in hex. */
+export function metadataName(name: string): string {
+  const isKept = /^[a-z_]\w*$/.test(name) && !ESCAPED_NAME.test(name);
+  return isKept ? name : `s3_${Buffer.from(name).toString('hex')}`;
+}
+
+export function attributesOf(headers: Headers): ObjectAttributes {
+  const attributes = [...attributesIn(headers)];
+  for (const header in headers) {
+    if (!header.startsWith('x-ms-meta-')) continue;
+    const stored = header.slice('x-ms-meta-'.length);
+    const name = Buffer.from(ESCAPED_NAME.exec(stored)?.[1] ?? '', 'hex').toString();
+    const shown = /^[a-z0-9!#$%&'*+.^_`|~-]+$/.test(name) ? name : stored;
+    attributes.push(...attributesIn({ [`x-amz-meta-${shown}`]: headers[header] ?? '' }));
+  }
+  return attributes;
+}
+
+function dialectOf(identity: string): StoreDialect {
+  const forbidden = (hint: string): Verdict => ({ ...FORBIDDEN, hint });
+  const refused = {
+    ...CREDENTIALS,
+    hint: `Azure refuses ${identity}: it is wrong or has expired, or the clock is wrong`,
+  };
+  const isPrivate = {
+    ...CREDENTIALS,
+    hint: `${identity} does not open this container, or it does not exist: set credentials`,
+  };
+  const noRole = forbidden(
+    `${identity} lacks a right: it needs the role Storage Blob Data Reader (Contributor for writes), or as a SAS the permissions rl (rlcwd)`,
+  );
+  const firewall = forbidden(`the account's firewall, or the limits of ${identity}, keep it out`);
+  const changed: Verdict = { code: 'ufs_changed', again: 'never' };
+  const invalid: Verdict = { code: 'invalid_argument', again: 'never' };
+  return {
+    byCode: {
+      AuthenticationFailed: refused,
+      InvalidAuthenticationInfo: refused,
+      NoAuthenticationInformation: isPrivate,
+      PublicAccessNotPermitted: isPrivate,
+      // It has the status 404, and proves no deletion.
+      ResourceNotFound: isPrivate,
+      KeyBasedAuthenticationNotPermitted: {
+        ...CREDENTIALS,
+        hint: 'the account takes no keys: set identity=managed, or use a service principal',
+      },
+      AuthorizationPermissionMismatch: noRole,
+      AuthorizationResourceTypeMismatch: noRole,
+      AuthorizationFailure: firewall,
+      AuthorizationSourceIPMismatch: firewall,
+      ContainerNotFound: {
+        ...NOT_FOUND,
+        hint: "the account has no such container: check the mount's path",
+        isBucketGone: true,
+      },
+      BlobArchived: forbidden('the blob is archived and must be rehydrated first'),
+      BlobBeingRehydrated: forbidden('the blob is archived, and its rehydration has not ended'),
+      LeaseIdMissing: forbidden('another client has a lease on the blob'),
+      BlobAlreadyExists: changed,
+      InvalidMetadata: invalid,
+      InvalidUri: invalid,
+      OutOfRangeInput: invalid,
+      PathConflict: { ...invalid, hint: 'a file and a directory cannot have the same name' },
+      ServerBusy: {
+        ...THROTTLED,
+        hint: 'the account is at its limit of requests or bandwidth; a load waits for load.throttlePatienceMs',
+      },
+    },
+    // Azure's conflicts are states of a blob or container that a retry does not change.
+    byStatus: { 409: FORBIDDEN },
+  };
+}

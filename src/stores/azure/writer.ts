@@ -1,0 +1,289 @@
+/**
+ * Writes the objects of S3 clients as block blobs.
+ *
+ * Azure has no uploads: it keeps uncommitted blocks for the name of a blob, for a week or until the next
+ * commit of that name. So an upload is a small blob in the mount, which holds the attributes until the
+ * commit, and a part is a block. The id of a block has the upload, the part's number, its time and a
+ * random number. The part's ETag is the end of that id. So any peer can list and commit the parts.
+ */
+import { createHash, randomBytes } from 'node:crypto';
+import type { Clock } from '../../base/clock.ts';
+import { RingloadError } from '../../base/errors.ts';
+import type { CompleteRequest, CopiedRange, CopyRequest } from '../../ufs/store-writer.ts';
+import type { PartCopyRequest, PartPage, PartRequest, PutRequest } from '../../ufs/store-writer.ts';
+import type { StoreWriter, UploadTarget, UploadWriter } from '../../ufs/store-writer.ts';
+import type { WriteAnswer, WriteField } from '../../ufs/store-writer.ts';
+import type { HttpStore } from '../kit/http-store.ts';
+import { queryOf, type Headers, type StoreRequest } from '../kit/protocol.ts';
+import {
+  etagOf,
+  metadataName,
+  nameOf,
+  STORAGE_CLASSES,
+  UNFINISHED,
+  versionOf,
+} from './protocol.ts';
+import type { BlobProtocol } from './protocol.ts';
+
+const BLOCK_BLOB = { 'x-ms-blob-type': 'BlockBlob' };
+const PROPERTY = /^(?:cache-control|content-(?:disposition|encoding|language|type))$/;
+/** Azure refuses a block without bytes, so such a part is only this ETag. */
+const EMPTY_PART = '"0-1"';
+const NO_BYTES = new Uint8Array();
+
+export class BlobWriter implements StoreWriter, UploadWriter {
+  readonly uploads: UploadWriter = this;
+  readonly #store: HttpStore;
+  readonly #protocol: BlobProtocol;
+  readonly #mount: string;
+  readonly #clock: Clock;
+  #partMs = 0;
+
+  constructor(store: HttpStore, protocol: BlobProtocol, mount: string, clock: Clock) {
+    this.#store = store;
+    this.#protocol = protocol;
+    this.#mount = mount;
+    this.#clock = clock;
+  }
+
+  async put(request: PutRequest, signal: AbortSignal): Promise<WriteAnswer> {
+    const { path, fields } = request;
+    const sent = this.#put(writable(path), { ...BLOCK_BLOB, ...headersOf(fields) }, request);
+    return written(path, await this.#send(`write ${path}`, sent, signal));
+  }
+
+  async copy({ path, source, fields }: CopyRequest, signal: AbortSignal): Promise<WriteAnswer> {
+    const isKept = new Map(fields).get('x-amz-metadata-directive') !== 'REPLACE';
+    const kept = isKept ? (await this.#store.stat(source.path, signal)).attributes : undefined;
+    const own = { ...BLOCK_BLOB, ...headersOf([...(kept ?? []), ...fields]) };
+    const headers = { 'x-ms-copy-source-blob-properties': 'false', ...own };
+    return written(path, await this.#copy(source, writable(path), headers, '', signal));
+  }
+
+  async delete(path: string, signal: AbortSignal): Promise<WriteAnswer> {
+    await this.#delete(writable(path), signal);
+    return { fields: [] };
+  }
+
+  async create(path: string, fields: readonly WriteField[], signal: AbortSignal): Promise<string> {
+    const uploadId = randomBytes(8).toString('hex');
+    const body = Buffer.from(JSON.stringify({ path: writable(path), fields }));
+    const note = this.#put(this.#noteOf({ path, uploadId }), BLOCK_BLOB, bytes(body));
+    await this.#send(`begin an upload of ${path}`, note, signal);
+    return uploadId;
+  }
+
+  async putPart(request: PartRequest, signal: AbortSignal): Promise<WriteAnswer> {
+    const { path, partNumber, sizeBytes, fields } = request;
+    const { query, response } = await this.#newBlock(request, signal);
+    if (sizeBytes === 0) return { fields: [['etag', EMPTY_PART]] };
+    const sent = this.#put(path, headersOf(fields), request, query);
+    await this.#send(`write part ${partNumber} of ${path}`, sent, signal);
+    return response;
+  }
+
+  async copyPart(request: PartCopyRequest, signal: AbortSignal): Promise<WriteAnswer> {
+    const { path, source } = request;
+    const { query, response } = await this.#newBlock(request, signal);
+    const { offset = 0, length } = source.range ?? {};
+    const range = length && { 'x-ms-source-range': `bytes=${offset}-${offset + length - 1}` };
+    await this.#copy(source, path, { ...range }, query, signal);
+    return response;
+  }
+
+  async complete(request: CompleteRequest, signal: AbortSignal): Promise<WriteAnswer> {
+    const { path, uploadId, fields } = request;
+    const attributes = await this.#attributesOf(request, signal);
+    const blocks = await this.#blocks(request, signal);
+    const sizes = new Map(blocks.map(({ id, sizeBytes }) => [id, sizeBytes]));
+    let xml = '<?xml version="1.0" encoding="utf-8"?><BlockList>';
+    let sizeBytes = 0;
+    for (const { partNumber, etag } of request.parts) {
+      const tag = etag.replaceAll('"', '');
+      if (`"${tag}"` === EMPTY_PART) continue;
+      const id = blockId(uploadId, partNumber, tag.replace(/-1$/, ''));
+      if (!sizes.has(id)) {
+        const cause = 'it has another ETag, or another write of the key has dropped it';
+        throw refusal('InvalidPart', `part ${partNumber} of ${path} is missing: ${cause}`);
+      }
+      xml += `<Latest>${id}</Latest>`;
+      sizeBytes += sizes.get(id) ?? 0;
+    }
+    if (Number(new Map(fields).get('x-amz-mp-object-size') ?? sizeBytes) !== sizeBytes) {
+      throw refusal('InvalidRequest', `the parts of ${path} have ${sizeBytes} bytes`);
+    }
+    const list = bytes(Buffer.from(`${xml}</BlockList>`));
+    const commit = this.#put(path, headersOf([...attributes, ...fields]), list, '?comp=blocklist');
+    const headers = await this.#send(`complete the upload of ${path}`, commit, signal);
+    // The blob is written, whatever becomes of the note.
+    await this.#delete(this.#noteOf(request), signal).catch(() => undefined);
+    return written(path, headers);
+  }
+
+  async abort(target: UploadTarget, signal: AbortSignal): Promise<void> {
+    await this.#attributesOf(target, signal);
+    await this.#delete(this.#noteOf(target), signal);
+  }
+
+  async parts(
+    request: UploadTarget & { readonly after: number; readonly limit: number },
+    signal: AbortSignal,
+  ): Promise<PartPage> {
+    await this.#attributesOf(request, signal);
+    const blocks = await this.#blocks(request, signal);
+    blocks.sort((a, b) => a.partNumber - b.partNumber || a.mtimeMs - b.mtimeMs);
+    const rest = blocks.filter(
+      ({ partNumber }, at) =>
+        partNumber > request.after && partNumber !== blocks[at + 1]?.partNumber,
+    );
+    const parts = rest.slice(0, request.limit).map(({ id: _id, ...part }) => part);
+    const next = parts.at(-1)?.partNumber;
+    return { parts, ...(rest.length > parts.length && next !== undefined && { next }) };
+  }
+
+  #noteOf({ path, uploadId }: UploadTarget): string {
+    const hash = createHash('sha256').update(`${uploadId}\0${path}`).digest('hex');
+    return `${this.#mount}${UNFINISHED}upload-${hash}`;
+  }
+
+  /** @throws NoSuchUpload */
+  async #attributesOf(target: UploadTarget, signal: AbortSignal): Promise<WriteField[]> {
+    const request = this.#protocol.to(this.#noteOf(target), 'GET');
+    const action = `find the upload of ${target.path}`;
+    const note = await this.#store
+      .document(action, request, signal, ({ text }) => JSON.parse(text) as { fields: WriteField[] })
+      .catch(unlessMissing);
+    if (note) return note.fields;
+    throw refusal('NoSuchUpload', `${target.path} has no such upload`);
+  }
+
+  async #newBlock(
+    part: UploadTarget & { readonly partNumber: number },
+    signal: AbortSignal,
+  ): Promise<{ readonly query: string; readonly response: WriteAnswer }> {
+    await this.#attributesOf(part, signal);
+    this.#partMs = Math.max(this.#partMs + 1, Math.floor(this.#clock.wallMs()));
+    const tag = this.#partMs.toString(16).padStart(12, '0') + randomBytes(4).toString('hex');
+    const query = queryOf({ comp: 'block', blockid: blockId(part.uploadId, part.partNumber, tag) });
+    return { query, response: { fields: [['etag', `"${tag}-1"`]] } };
+  }
+
+  /** The uncommitted blocks of the upload. */
+  async #blocks(
+    { path, uploadId }: UploadTarget,
+    signal: AbortSignal,
+  ): Promise<(PartPage['parts'][number] & { readonly id: string })[]> {
+    const request = this.#protocol.to(path, 'GET', {}, '?comp=blocklist&blocklisttype=uncommitted');
+    const xml = await this.#store
+      .document(`list parts of ${path}`, request, signal, ({ text }) => text)
+      .catch(unlessMissing);
+    const found = (xml ?? '').matchAll(/<Name>([^<]+)<\/Name>\s*<Size>(\d+)</g);
+    return [...found].flatMap(([, id = '', size]) => {
+      const [upload, number, tag = ''] = Buffer.from(id, 'base64').toString().split('.');
+      if (upload !== uploadId) return [];
+      const mtimeMs = Number.parseInt(tag.slice(0, 12), 16);
+      return {
+        id,
+        partNumber: Number(number),
+        etag: `"${tag}-1"`,
+        sizeBytes: Number(size),
+        mtimeMs,
+      };
+    });
+  }
+
+  /** Where Azure cannot read the source, as behind a firewall, the status 501 makes the peer copy. */
+  async #copy(
+    { path, version }: CopiedRange,
+    target: string,
+    headers: Headers,
+    query: string,
+    signal: AbortSignal,
+  ): Promise<Headers> {
+    const from = this.#protocol.to(path, 'GET');
+    const source = await this.#protocol.identity.sourceHeaders(from, nameOf(path));
+    const all = { 'x-ms-source-if-match': etagOf(version), ...source, ...headers };
+    const request = this.#put(target, all, bytes(NO_BYTES), query);
+    try {
+      return await this.#store.upload(`copy ${path}`, request, signal, (head) => head.headers);
+    } catch (thrown) {
+      const { code, message, details } = thrown as RingloadError;
+      if (details['s3Code'] !== 'CannotVerifyCopySource') throw thrown;
+      throw new RingloadError(code, message, { details: { status: 501 } });
+    }
+  }
+
+  async #delete(path: string, signal: AbortSignal): Promise<void> {
+    const request = this.#protocol.to(path, 'DELETE');
+    await this.#store.document(`delete ${path}`, request, signal, () => true).catch(unlessMissing);
+  }
+
+  #put(
+    path: string,
+    headers: Headers,
+    { body, sizeBytes }: Pick<PutRequest, 'body' | 'sizeBytes'>,
+    query?: string,
+  ): StoreRequest {
+    const all = { 'content-length': String(sizeBytes), ...headers };
+    return { body, ...this.#protocol.to(path, 'PUT', all, query) };
+  }
+
+  /** A write is sent again only if its body is in memory and it has no condition. */
+  #send(action: string, request: StoreRequest, signal: AbortSignal): Promise<Headers> {
+    const { body, headers = {} } = request;
+    const isOnce =
+      !(body instanceof Uint8Array) || 'if-match' in headers || 'if-none-match' in headers;
+    const way = isOnce ? 'upload' : 'document';
+    return this.#store[way](action, request, signal, (head) => head.headers);
+  }
+}
+
+/** Azure's headers for the fields that it supports. */
+function headersOf(fields: readonly WriteField[]): Headers {
+  const headers: Record<string, string> = {};
+  for (const [name, value] of fields) {
+    if (PROPERTY.test(name)) headers[`x-ms-blob-${name}`] = value;
+    else if (name === 'content-md5' || name === 'if-none-match') headers[name] = value;
+    else if (name === 'if-match') headers[name] = etagOf(value);
+    else if (name === 'x-amz-tagging') headers['x-ms-tags'] = value;
+    else if (name.startsWith('x-amz-meta-')) {
+      headers[`x-ms-meta-${metadataName(name.slice('x-amz-meta-'.length))}`] = value;
+    } else if (name === 'x-amz-storage-class') {
+      const tier = Object.keys(STORAGE_CLASSES).find((key) => STORAGE_CLASSES[key] === value);
+      if (tier !== undefined) headers['x-ms-access-tier'] = tier;
+    }
+  }
+  return headers;
+}
+
+/** All ids have one length, as Azure demands of the blocks of a blob. */
+function blockId(uploadId: string, partNumber: number, tag: string): string {
+  const id = `${uploadId}.${String(partNumber).padStart(10, '0')}.${tag}`;
+  return Buffer.from(id).toString('base64');
+}
+
+function bytes(body: Uint8Array): Pick<PutRequest, 'body' | 'sizeBytes'> {
+  return { body, sizeBytes: body.length };
+}
+
+function written(path: string, headers: Headers): WriteAnswer {
+  const mtimeMs = Date.parse(headers['last-modified'] ?? '');
+  const etag = `"${versionOf(headers['etag'], path)}"`;
+  return { fields: [['etag', etag]], ...(mtimeMs > 0 && { mtimeMs }) };
+}
+
+function writable(path: string): string {
+  if (!path.includes(UNFINISHED)) return path;
+  throw refusal('InvalidArgument', `${path}: names like this one belong to uploads in parts`);
+}
+
+/** A directory that has files is no object either. */
+function unlessMissing(thrown: unknown): undefined {
+  const { s3Code } = thrown instanceof RingloadError ? thrown.details : {};
+  if (s3Code === 'BlobNotFound' || s3Code === 'DirectoryIsNotEmpty') return undefined;
+  throw thrown;
+}
+
+function refusal(s3Code: string, message: string): RingloadError {
+  return new RingloadError('invalid_argument', message, { details: { status: 400, s3Code } });
+}
