@@ -52,6 +52,14 @@ export class NullOwners implements OwnerTransport {
     throw new Error('nothing here is ever found damaged');
   }
 
+  async hash(): Promise<never> {
+    throw new Error('no object here has a hash');
+  }
+
+  async record(): Promise<void> {
+    throw new Error('nothing here is ever compared');
+  }
+
   recall(): void {
     // All was answered by the time that anybody could ask for it back.
   }

@@ -125,6 +125,12 @@ export interface WireError {
   readonly details?: ErrorDetails;
 }
 
+/** How long the under store has asked to wait. Undefined for all other errors. */
+export function announcedWaitMs({ code, details }: WireError): number | undefined {
+  const waitMs = details?.['retryAfterMs'];
+  return code === 'ufs_throttled' && typeof waitMs === 'number' ? waitMs : undefined;
+}
+
 export function isErrorCode(text: string): text is ErrorCode {
   return Object.hasOwn(ERROR_TABLE, text);
 }

@@ -29,6 +29,19 @@ export interface FileRecord {
   readonly afterFree?: number;
   /** Attributes of the object, from the answer that brought its first byte. */
   readonly attributes?: ObjectAttributes;
+  /**
+   * What a load has found when it compared this version with the checksum or hash of its store:
+   * {@link CORRUPT}; the sum of the digests of the segments that had the hash; or `sound`, which only
+   * replaces the former.
+   */
+  readonly comparison?: string;
+}
+
+/** A record with this `comparison` stands for no cached file: it keeps readers from that version. */
+export const CORRUPT = 'corrupt';
+
+export function isCorrupt(record: FileRecord | undefined): boolean {
+  return record?.comparison === CORRUPT;
 }
 
 /** A record with all that a client is told of the object. */

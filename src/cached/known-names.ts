@@ -9,6 +9,7 @@ import type { PeerId } from '../base/ids.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import type { ClusterState } from '../cluster/cluster-state.ts';
 import { isActiveState, type JobRecord, rootsOf } from '../cluster/job-record.ts';
+import { kindOf } from '../stores/table.ts';
 import { browseByList, isWithinLimit, keptPage } from '../ufs/browse.ts';
 import { isAtOrBelow } from '../ufs/path.ts';
 import type { BrowsePage, BrowseRequest, ListPage, ListRequest } from '../ufs/under-store.ts';
@@ -101,6 +102,8 @@ export class KnownNames {
   async orMissing<T>(path: string, find: () => Promise<T>): Promise<T> {
     const asked = settled(find());
     const isGone = [...this.#failedMs.keys()].some((mount) => isAtOrBelow(mount, path));
+    // A load by a partial listing has not seen that a file is missing.
+    if (kindOf(path)?.listsPartly === true) return outcomeOf(await asked);
     const first = await this.#soon(asked, isGone ? SHORT_PATIENCE_MS : PATIENCE_MS);
     if ((!first || isAway(first)) && (await this.areKnown(path)) && !(await this.#has(path))) {
       throw new RingloadError('ufs_not_found', `${path} does not exist, as its last load has seen`);

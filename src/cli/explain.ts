@@ -3,6 +3,7 @@
  * cluster, and the results of loads. Pure: the caller provides the data.
  */
 import type { PeerId } from '../base/ids.ts';
+import { isCorrupt } from '../cache/file-catalog.ts';
 import type { ClusterView, FilePlacement, SegmentPlacement } from '../http/services.ts';
 import { isActive, type JobStatus } from '../job/report/job-status.ts';
 import type { RuleAnswer } from './client/answers.ts';
@@ -29,6 +30,9 @@ export interface Explanation {
   readonly reasons: readonly string[];
 }
 
+const CORRUPT_REASON =
+  'it did not match the checksum of its store, so reads are refused until a load finds it sound';
+
 /** @param placement undefined when the cluster has no record of the file. */
 export function explainFile(
   path: string,
@@ -47,6 +51,7 @@ export function explainFile(
   const segmentCount = placement ? segmentCountOf(placement) : 0;
   const cached = placement ? extentOf(placement, counts) : 'not';
   const reasons = [
+    ...(isCorrupt(placement?.record) ? [CORRUPT_REASON] : []),
     ...ruleReasons(rules),
     ...(placement ? [] : ['no peer has a record of this file']),
     ...(placement && segments.length === 0 ? [noSegmentsReason(placement)] : []),

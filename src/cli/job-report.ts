@@ -50,11 +50,12 @@ function fields(status: JobStatus): (Field | false)[] {
     !spec.metadataOnly && ['stored', `${formatSize(counters.replicaBytes)} in ${copies}`],
     !spec.metadataOnly && ['from ufs', ufsText(status)],
     !spec.metadataOnly && ['from peers', formatSize(counters.copiedBytes)],
-    counters.checkedFiles + counters.uncheckedFiles > 0 && ['checksums', checksumsText(counters)],
+    checksumsField(counters),
     ['tasks', tasksText(counters, status.retryQueueLength)],
     certificate !== undefined && ['certificate', certificateText(certificate)],
     !certificate && status.digest !== undefined && ['digest', printable(status.digest)],
     status.warning !== undefined && ['warning', printable(status.warning)],
+    ...caveatFields(status),
     status.stale && ['note', 'from a checkpoint: no leader can confirm this at the moment'],
   ];
 }
@@ -142,10 +143,20 @@ function ufsText({ counters, amplification, trafficIncomplete }: JobStatus): str
   return `${bytes}, amplification ${trafficIncomplete ? 'at least ' : ''}${amplification.toFixed(3)}`;
 }
 
-function checksumsText({ checkedFiles, uncheckedFiles }: JobCounters): string {
-  const matching = `${plural(checkedFiles, 'file matches', 'files match')} the object's checksum`;
-  if (uncheckedFiles === 0) return matching;
-  return `${matching}, ${plural(uncheckedFiles, 'file has', 'files have')} no checksum in the under store`;
+/** Older peers do not send `missedCheckFiles`. */
+function checksumsField(counters: Partial<JobCounters>): Field | false {
+  const { checkedFiles = 0, uncheckedFiles = 0, missedCheckFiles = 0 } = counters;
+  const have = (count: number): string => plural(count, 'file has', 'files have');
+  const parts = [
+    `${plural(checkedFiles, 'file matches', 'files match')} the object's checksum`,
+    uncheckedFiles > 0 ? `${have(uncheckedFiles)} no checksum in the under store` : [],
+    missedCheckFiles > 0 ? `${have(missedCheckFiles)} one that could not be compared` : [],
+  ].flat();
+  return checkedFiles + uncheckedFiles + missedCheckFiles > 0 && ['checksums', parts.join(', ')];
+}
+
+export function caveatFields({ caveats = [] }: Pick<JobStatus, 'caveats'>): Field[] {
+  return caveats.map((caveat) => ['note', printable(caveat)]);
 }
 
 function tasksText(counters: JobCounters, retryQueueLength: number): string {

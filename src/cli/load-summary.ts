@@ -11,7 +11,7 @@ import {
   plural,
   printable,
 } from './format.ts';
-import { loadedText, removedField } from './job-report.ts';
+import { caveatFields, loadedText, removedField } from './job-report.ts';
 import { averageRates } from './progress/view.ts';
 import { hubEndpointOf, servingMembers } from './reader-addresses.ts';
 
@@ -26,6 +26,7 @@ export async function loadSummaryLines(
   const isReadable = files > 0 && !spec.metadataOnly;
   const fields: (Field | false)[] = [
     warning !== undefined && ['warning', printable(warning)],
+    ...caveatFields(status),
     ['took', tookText(status)],
     removedField(counters),
     files > 0 &&

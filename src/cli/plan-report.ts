@@ -10,7 +10,7 @@ import {
   printable,
   tableLines,
 } from './format.ts';
-import { failureLines, pathField, removedField } from './job-report.ts';
+import { caveatFields, failureLines, pathField, removedField } from './job-report.ts';
 
 const EVICTIONS_SHOWN_MAX = 20;
 
@@ -31,6 +31,7 @@ function fields(plan: LoadPlan): (Field | false)[] {
     pathField(spec),
     ['fits', fits ? 'yes' : 'no'],
     ...warnings.map((warning): Field => [fits ? 'note' : 'reason', printable(warning)]),
+    ...caveatFields(plan),
     ['files', filesText(plan)],
     removedField(counters),
     ...filtered.map(({ filter, files, bytes }): Field => {

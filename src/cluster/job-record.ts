@@ -96,6 +96,8 @@ export interface JobCheckpoint {
   readonly kept?: KeptFiles;
   /** Only with the verdict: the index file has paths that were not loaded. */
   readonly listWarning?: string;
+  /** Only with the verdict: promises of a load that the protocols of its stores cannot keep. */
+  readonly caveats?: readonly string[];
 }
 
 export interface JobRecord<Spec extends RecordedSpec = RecordedSpec> {

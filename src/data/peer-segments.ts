@@ -1,4 +1,6 @@
 /** Segments that other peers hold, as byte streams; over HTTP in production. */
+import type { HashAlgorithm } from '../base/checksums/crc-combine.ts';
+import type { SegmentKey } from '../cache/segment-store.ts';
 import type { SegmentRequest } from './segment-request.ts';
 
 export interface PeerSegment {
@@ -28,3 +30,26 @@ export interface PeerSegments {
   ): Promise<PeerSegment>;
   close(): void;
 }
+
+export interface HashOrder {
+  /** Names the running hash of one file. Segment 0 begins it. */
+  readonly id: string;
+  readonly algorithm: HashAlgorithm;
+  readonly fileSizeBytes: number;
+  readonly key: SegmentKey;
+  /** Of a peer that holds the segment. */
+  readonly endpoint: string;
+}
+
+export interface HashedBytes {
+  /** Of the bytes that were read. */
+  readonly crc32c: number;
+  /** The hash of the file, after its last segment. */
+  readonly value?: string;
+}
+
+/**
+ * Adds the next segment of a file to its running hash.
+ * @throws as {@link PeerSegments.open}; conflict if the hash has not reached this segment
+ */
+export type HashSegment = (order: HashOrder) => Promise<HashedBytes>;

@@ -4,15 +4,20 @@
  * A loaded file is answered as it was loaded, without the under store and without a quorum. A file that
  * was never loaded is looked up in the under store. A path with a freshness rule is looked up as often
  * as the rule says. It is not answered when the under store cannot be asked, so the promised bound on
- * its age holds.
+ * its age holds. A version that a load has marked as corrupt is refused.
  */
 import { BoundedMap } from '../base/bounded-map.ts';
 import { hashOfText, type Mark } from '../base/change-marks.ts';
 import { withTimeout, type Clock } from '../base/clock.ts';
-import { toRingloadError } from '../base/errors.ts';
+import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { ObjectAttributes } from '../base/object-attributes.ts';
 import type { Freshness } from '../base/path-rule.ts';
-import { withLinkTarget, type FileCatalog, type FileRecord } from '../cache/file-catalog.ts';
+import {
+  isCorrupt,
+  withLinkTarget,
+  type FileCatalog,
+  type FileRecord,
+} from '../cache/file-catalog.ts';
 import type { SharedRecords } from '../cache/index/shared-records.ts';
 import { isAtOrBelow } from '../ufs/path.ts';
 import type { UfsObject, UnderStores } from '../ufs/under-store.ts';
@@ -100,6 +105,7 @@ export class FileFinder {
     // Before the search, so that every later change raises the mark.
     const mark = this.#options.shared?.marks.now(hashOfText(path));
     const { record, isOwn } = await this.#cachedRecord(path);
+    if (record && isCorrupt(record)) return this.#otherVersionThan(record);
     const written = this.#options.written?.stateOf(path);
     if (written === 'open') return this.#validate(path, record, 0);
     if (typeof said === 'object') return this.#validate(path, record, said.revalidateAfterMs);
@@ -109,6 +115,19 @@ export class FileFinder {
     const found = await this.#statImmutable(path, record, maxAgeMs);
     const isServed = isOwn && record?.version !== this.#incomplete.get(path);
     return mark && isServed ? { ...found, mark } : found;
+  }
+
+  /** The record that `stat` finds, or the mark for which it refuses the file. */
+  protected async recordOrMark(path: string): Promise<FileRecord> {
+    try {
+      const { source: _, ...record } = await this.stat(path);
+      return record;
+    } catch (thrown) {
+      const isRefused = toRingloadError(thrown).code === 'ufs_corrupt';
+      const mark = isRefused ? (await this.#cachedRecord(path)).record : undefined;
+      if (!mark) throw thrown;
+      return mark;
+    }
   }
 
   /** Whether the rules for a path let cached files be served without asking the store. */
@@ -125,7 +144,7 @@ export class FileFinder {
     const { written, placement, stores } = this.#options;
     const { path, version } = record;
     if (!stores.mounts.some((mount) => isAtOrBelow(mount, path))) return false;
-    if (!this.mayTrustCaches(path)) return false;
+    if (!this.mayTrustCaches(path) || isCorrupt(record)) return false;
     if (written?.stateOf(path) !== undefined || this.#incomplete.get(path) === version)
       return false;
     const here = placement();
@@ -165,6 +184,16 @@ export class FileFinder {
       if (cached) return cached;
       throw thrown;
     }
+  }
+
+  /** @throws ufs_corrupt unless the store has replaced or deleted the marked version */
+  async #otherVersionThan({ path, version }: FileRecord): Promise<FoundFile> {
+    const object = await this.#heads.get(path, 0).catch((thrown: unknown) => {
+      if (toRingloadError(thrown).code === 'ufs_not_found') throw thrown;
+    });
+    if (object && object.version !== version) return this.#fromStore(object);
+    const message = `${path} did not match the checksum of its store when it was loaded: load it again when the store has the right bytes`;
+    throw new RingloadError('ufs_corrupt', message, { details: { final: true } });
   }
 
   async #validateWritten(path: string, record: FileRecord | undefined): Promise<FoundFile> {

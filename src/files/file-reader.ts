@@ -7,7 +7,7 @@
 import { toRingloadError } from '../base/errors.ts';
 import type { ByteRange } from '../base/http/byte-range.ts';
 import type { PeerId } from '../base/ids.ts';
-import type { FileCatalog, FileRecord } from '../cache/file-catalog.ts';
+import { isCorrupt, type FileCatalog, type FileRecord } from '../cache/file-catalog.ts';
 import {
   storePiece,
   type HeldReads,
@@ -82,8 +82,7 @@ export class FileReader extends FileFinder implements FileSource {
    * @param from index of the first segment
    */
   async placement(path: string, from = 0): Promise<FilePlacement> {
-    const { source: _, ...record } = await this.stat(path);
-    return placementOf(this.#options, record, from);
+    return placementOf(this.#options, await this.recordOrMark(path), from);
   }
 
   /** Reads from the under store, past all caches. */
@@ -180,7 +179,7 @@ export async function listFiles(
   );
   const byPath = new Map<string, FileRecord>();
   for (const record of pages.flat())
-    if (isFreed?.(record) !== true) byPath.set(record.path, record);
+    if (isFreed?.(record) !== true && !isCorrupt(record)) byPath.set(record.path, record);
   // A full page may have freed records. What its peer has behind it is not known yet.
   const [end] = pages.flatMap((page) => page[limit - 1]?.path ?? []).sort(comparePaths);
   const merged = [...byPath.values()]

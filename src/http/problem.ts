@@ -6,6 +6,7 @@
 import { STATUS_CODES } from 'node:http';
 import { errorFor, NOBODY, type Principal } from '../access/principal.ts';
 import {
+  announcedWaitMs,
   RingloadError,
   toRingloadError,
   type ErrorCode,
@@ -61,7 +62,13 @@ export function problemOf(
   };
 }
 
-/** Whether the client should send the same request again after {@link RETRY_AFTER_S}. */
+/** The value of `Retry-After`: what is left of a wait that the under store has announced, if any. */
+export function retryAfterOf({ code, detail, details = {} }: Problem): string {
+  const waitMs = announcedWaitMs({ code, message: detail, details }) ?? 0;
+  return String(Math.max(RETRY_AFTER_S, Math.ceil(waitMs / 1000)));
+}
+
+/** Whether the client should send the same request again after {@link retryAfterOf}. */
 export function isTemporary(status: number): boolean {
   return status === 429 || status === 503;
 }

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
 import { RingloadError } from '../base/errors.ts';
-import { isTemporary, PROBLEM_TYPE, problemOf, RETRY_AFTER_S, type Problem } from './problem.ts';
+import { isTemporary, PROBLEM_TYPE, problemOf, retryAfterOf, type Problem } from './problem.ts';
 import type { HttpContext, HttpDeps } from './context.ts';
 
 export const JSON_TYPE = 'application/json';
@@ -28,7 +28,7 @@ export function replyJson(ctx: HttpContext, value: unknown, status = 200): void 
 export function replyProblem(ctx: HttpContext, thrown: unknown): Problem {
   const problem = problemOf(thrown, ctx.state);
   ctx.status = problem.status;
-  if (isTemporary(problem.status)) ctx.set('Retry-After', String(RETRY_AFTER_S));
+  if (isTemporary(problem.status)) ctx.set('Retry-After', retryAfterOf(problem));
   // Alluxio's clients read `message`. RFC 9457 allows additional members.
   const body =
     ctx.state.tellsMessage || isDialectPath(ctx.state.path)

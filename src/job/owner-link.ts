@@ -1,10 +1,15 @@
 /** Carries tasks and results between the leader and the owners, which may be the same peer. */
-import type { Call, Message } from '../base/peer-call.ts';
+import type { PeerId } from '../base/ids.ts';
+import { ifUnknown, type Call, type Message } from '../base/peer-call.ts';
+import type { FileRecord } from '../cache/file-catalog.ts';
 import type { Coordinator } from './leader/coordinator.ts';
 import type { Executor } from './owner/executor.ts';
 import type {
   BatchAck,
+  ComparedRecord,
   DiscardedFile,
+  HashReply,
+  HashRequest,
   InventoryReply,
   InventoryRequest,
   LeaderTransport,
@@ -20,6 +25,8 @@ interface TaskCalls {
   readonly taskResults: Call<ResultFrame>;
   readonly taskInventory: Call<InventoryRequest, InventoryReply>;
   readonly taskDiscard: Call<DiscardedFile>;
+  readonly taskHash: Call<HashRequest, HashReply>;
+  readonly taskRecord: Call<ComparedRecord>;
   readonly taskCancel: Message<PassRef>;
   readonly taskRecall: Message<TaskRecall>;
 }
@@ -30,12 +37,22 @@ export interface OwnerLink extends OwnerTransport, LeaderTransport {
 }
 
 /** @param lastFree returns the number of the newest free that this peer knows. */
-export function ownerLink(calls: TaskCalls, lastFree: () => number): OwnerLink {
+export function ownerLink(calls: TaskCalls, lastFree: () => number, self: PeerId): OwnerLink {
+  const stamped = (record: FileRecord): FileRecord =>
+    lastFree() > 0 ? { ...record, afterFree: lastFree() } : record;
   return {
     sendBatch: (to, batch) => calls.taskBatch.ask(to, { ...batch, afterFree: lastFree() }),
     sendResults: calls.taskResults.ask,
     inventory: calls.taskInventory.ask,
-    discard: calls.taskDiscard.ask,
+    discard: (to, file) =>
+      calls.taskDiscard.ask(to, file.mark ? { ...file, mark: stamped(file.mark) } : file),
+    // The leader hashes in place of an older peer, and such a peer records no comparison.
+    hash: (to, request) =>
+      calls.taskHash.ask(to, request).catch(ifUnknown(() => calls.taskHash.ask(self, request))),
+    record: (to, compared) =>
+      calls.taskRecord
+        .ask(to, { ...compared, record: stamped(compared.record) })
+        .catch(ifUnknown(() => Promise.resolve())),
     cancel: calls.taskCancel.send,
     recall: calls.taskRecall.send,
     attach: (executor, coordinator) => {
@@ -43,6 +60,8 @@ export function ownerLink(calls: TaskCalls, lastFree: () => number): OwnerLink {
       calls.taskResults.handle((frame, from) => coordinator.takeResults(from, frame));
       calls.taskInventory.handle((request) => executor.inventory(request));
       calls.taskDiscard.handle((file) => executor.discard(file));
+      calls.taskHash.handle((request) => executor.hash(request));
+      calls.taskRecord.handle((compared) => executor.record(compared));
       calls.taskCancel.handle((pass) => executor.cancel(pass));
       calls.taskRecall.handle((recall, from) => executor.recall(from, recall));
     },

@@ -5,11 +5,11 @@
  * Every order carries (job, run, term, epoch). An owner refuses an order that is older than what it
  * knows.
  */
-import type { CombinableSum } from '../base/checksums/crc-combine.ts';
+import type { CombinableSum, HashAlgorithm } from '../base/checksums/crc-combine.ts';
 import type { WireError } from '../base/errors.ts';
 import type { Epoch, JobId, PeerId, Term } from '../base/ids.ts';
 import type { ObjectAttributes } from '../base/object-attributes.ts';
-import type { RecordInventory } from '../cache/file-catalog.ts';
+import type { FileRecord, RecordInventory } from '../cache/file-catalog.ts';
 import type { Inventory } from '../cache/segment-store.ts';
 import type { TallyCounts } from '../cluster/job-record.ts';
 
@@ -25,6 +25,8 @@ export interface TaskFile {
   readonly linkTarget?: string;
   /** Kind of the under store's checksum of the whole file. Owners compute it per segment. */
   readonly sum?: CombinableSum;
+  /** The listing has a hash of the file, so its record keeps the result of a comparison. */
+  readonly hasHash?: boolean;
   /** The resident segments did not match that checksum and must be fetched again. */
   readonly isRefetched?: boolean;
   /** Further properties of the object, for its record. */
@@ -109,6 +111,8 @@ export interface TaskResult {
   readonly sum?: string;
   /** The segment is the whole file and matched the checksum that came with it. */
   readonly isChecked?: boolean;
+  /** As the file's record has it, if the task stored one. */
+  readonly comparison?: string;
   /** Further properties of the object that the other homes of its record do not know yet. */
   readonly attributes?: ObjectAttributes;
   readonly error?: WireError;
@@ -151,6 +155,35 @@ export interface DiscardedFile {
   readonly version: string;
   readonly sizeBytes: number;
   readonly segmentSizeBytes: number;
+  /** Only for a home of the file: the record that takes the place of its own. */
+  readonly mark?: FileRecord;
+}
+
+export interface HashedSegment {
+  /** A peer that holds it. */
+  readonly source: PeerId;
+  /** As that peer has acknowledged it. */
+  readonly digest: string;
+}
+
+/** The next segments of a file, in order, for its running hash. */
+export interface HashRequest {
+  /** The same for all requests about one attempt at one file. */
+  readonly id: string;
+  readonly file: Omit<DiscardedFile, 'mark'>;
+  readonly algorithm: HashAlgorithm;
+  readonly firstIndex: number;
+  readonly segments: readonly HashedSegment[];
+}
+
+export interface HashReply {
+  /** Lower-case hex digits; present after the last segment of the file. */
+  readonly value?: string;
+}
+
+/** A record that the pass holds already, with the result of the comparison of its file. */
+export interface ComparedRecord extends PassRef {
+  readonly record: FileRecord;
 }
 
 /** How the leader reaches owners. The node implements it with peer links. */
@@ -161,6 +194,9 @@ export interface OwnerTransport {
   inventory(to: PeerId, request: InventoryRequest): Promise<InventoryReply>;
   /** Deletes a file that does not match the checksum of its object. */
   discard(to: PeerId, file: DiscardedFile): Promise<void>;
+  /** @throws as `sendBatch`, and the error of a segment that cannot be read. */
+  hash(to: PeerId, request: HashRequest): Promise<HashReply>;
+  record(to: PeerId, compared: ComparedRecord): Promise<void>;
   /** Best effort: drop these tasks and answer them as cancelled. */
   recall(to: PeerId, recall: TaskRecall): void;
   /** Best effort: drop all waiting tasks of this run of the job. */

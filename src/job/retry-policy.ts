@@ -1,5 +1,5 @@
 /** Decides by the error code what follows a failed task. */
-import type { WireError } from '../base/errors.ts';
+import { RingloadError, type WireError } from '../base/errors.ts';
 
 const RENEWAL_PATIENCE_MS = 60_000;
 
@@ -9,6 +9,22 @@ const RENEWAL_PATIENCE_MS = 60_000;
  */
 export function renewalPatienceMs(limits: { readonly throttlePatienceMs: number }): number {
   return Math.min(RENEWAL_PATIENCE_MS, limits.throttlePatienceMs);
+}
+
+/**
+ * The error with which a load gives up, if the store would have kept it waiting for longer than its
+ * patience at the end of an announced wait.
+ * @param totalMs from the first refusal to the end of that wait
+ */
+export function beyondPatience(
+  { code, message, details }: WireError,
+  totalMs: number,
+  { throttlePatienceMs }: { readonly throttlePatienceMs: number },
+): RingloadError | undefined {
+  if (totalMs <= throttlePatienceMs) return undefined;
+  const seconds = (ms: number): string => `${String(Math.ceil(ms / 1000))} s`;
+  const why = `the load would wait for ${seconds(totalMs)}, and load.throttlePatienceMs allows ${seconds(throttlePatienceMs)}`;
+  return new RingloadError(code, `${message}; ${why}`, { details: { ...details, final: true } });
 }
 
 /** Whether the store says that the credentials were valid once. Then new ones are on their way. */

@@ -75,6 +75,9 @@ export const PEER_CALLS = {
   taskResults: call<task.ResultFrame>('task.results', 10_000),
   taskInventory: call<task.InventoryRequest, task.InventoryReply>('task.inventory', WHOLE_CACHE_MS),
   taskDiscard: call<task.DiscardedFile>('task.discard', 10_000),
+  /** Several requests share one thread, and each has up to 128 MiB or one segment. */
+  taskHash: call<task.HashRequest, task.HashReply>('task.hash', 120_000),
+  taskRecord: call<task.ComparedRecord>('task.record', 10_000),
   taskCancel: message<task.PassRef>('task.cancel'),
   taskRecall: message<task.TaskRecall>('task.recall'),
   /** The attributes that the under store sent to the owner that fetched the segment. */

@@ -9,6 +9,7 @@
 import type { JobId } from '../base/ids.ts';
 import { withAttributes } from '../base/object-attributes.ts';
 import {
+  isCorrupt,
   isSameContent,
   withLinkTarget,
   type FileRecord,
@@ -29,6 +30,12 @@ export function mergeRecords(
   offered: FileRecord,
   orderOf: JobOrder,
 ): FileRecord {
+  if (known.version === offered.version && isCorrupt(known) !== isCorrupt(offered)) {
+    const [marked, other] = isCorrupt(known) ? [known, offered] : [offered, known];
+    // The load that has marked a file takes that back if its second fetch is sound.
+    const lead = ageOf(other, orderOf) - ageOf(marked, orderOf);
+    return lead > 0 || (lead === 0 && other.comparison !== undefined) ? other : marked;
+  }
   if (isSameContent(known, offered)) {
     const isWider = offered.replicaCount > known.replicaCount;
     const [wider, other] = isWider ? [offered, known] : [known, offered];
@@ -110,6 +117,7 @@ export async function storeOffered(
     const isStale =
       !isSameContent(merged, offered) ||
       merged.replicaCount !== offered.replicaCount ||
+      isCorrupt(merged) !== isCorrupt(offered) ||
       merged.afterFree !== offered.afterFree;
     if (isStale) kept.push(merged);
   }

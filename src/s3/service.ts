@@ -8,7 +8,7 @@
 import { linkResolver, LinkRights } from '../access/link-rights.ts';
 import { ANYONE, mayUse, NOBODY, type Principal, textFor } from '../access/principal.ts';
 import type { Clock, Timer } from '../base/clock.ts';
-import { toRingloadError } from '../base/errors.ts';
+import { announcedWaitMs, toRingloadError } from '../base/errors.ts';
 import { HeaderMap, type Field } from '../base/http/header-map.ts';
 import { WorkLimit } from '../base/work-limit.ts';
 import type { Logger } from '../base/logger.ts';
@@ -275,6 +275,9 @@ export function errorAnswer(
   const fields: Field[] = [...error.fields, ['Resource', resource], ['RequestId', requestId]];
   const answer = xmlAnswer(error.status, errorXml(error.code, error.message, fields));
   const headers = [...commonHeaders(requestId), ...error.headers, ...answer.headers];
-  if (error.status === 503) headers.push(['retry-after', '1']);
+  if (error.status === 503) {
+    const waitMs = announcedWaitMs(toRingloadError(error.cause)) ?? 1000;
+    headers.push(['retry-after', String(Math.ceil(waitMs / 1000))]);
+  }
   return request.method === 'HEAD' ? { status: error.status, headers } : { ...answer, headers };
 }

@@ -211,6 +211,7 @@ export class NodeJobService implements JobService {
       elapsedMs: times.elapsedOf(record),
       stale,
       brief,
+      storeWaitMs: driver?.storeWaitMs,
       queuePlace: places.get(record.id),
       failuresSavedTo: this.#options.failureListOf(record.id),
     });

@@ -2,15 +2,16 @@
  * Verifies jobs, on any peer: reads the certificate from the replicated state and lets the owners
  * check their disks.
  */
-import type { Clock } from '../base/clock.ts';
 import { RingloadError } from '../base/errors.ts';
 import type { FileCatalog, FileRecord } from '../cache/file-catalog.ts';
+import { Attempts, type AttemptsOptions } from '../job/leader/attempts.ts';
 import { compileFilters } from '../job/spec/file-filter.ts';
 import type { Certificate, JobStatus } from '../job/report/job-status.ts';
 import type { ClusterParts } from '../member/cluster-parts.ts';
 import { type JobOrder, storeOffered } from '../repair/record-order.ts';
 import { objectsOf, scopeOf, type JobScope } from '../job/listing/roots.ts';
 import type { UnderStores } from '../ufs/under-store.ts';
+import { overriding, wrapStores } from '../ufs/wrap-stores.ts';
 import { JobVerifier, type VerifiedJob } from '../verify/job-verifier.ts';
 import type { VerifyEvent } from '../verify/report.ts';
 import type { LocalVerifier } from '../verify/local-verifier.ts';
@@ -20,13 +21,13 @@ import type { LocalVerifier } from '../verify/local-verifier.ts';
  */
 const RUNNING_MAX_COUNT = 2;
 
-export interface VerifyServiceOptions extends Pick<ClusterParts, 'calls' | 'ring'> {
+export interface VerifyServiceOptions
+  extends AttemptsOptions, Pick<ClusterParts, 'calls' | 'ring'> {
   readonly here: LocalVerifier;
   readonly catalog: FileCatalog;
   readonly stores: UnderStores;
   readonly jobOrder: JobOrder;
   readonly isFreed: (record: FileRecord) => boolean;
-  readonly clock: Clock;
 }
 
 export class VerifyService {
@@ -70,7 +71,7 @@ export class VerifyService {
         isOnRing: (peer) => current.has(peer),
       },
       currentEpoch: () => ring.ring().epoch,
-      list: (abort) => objectsOf(status.spec, stores, abort),
+      list: (abort) => objectsOf(status.spec, this.#patient(stores), abort),
       jobOrder,
       clock,
       repair: options.repair,
@@ -79,6 +80,16 @@ export class VerifyService {
       throw new RingloadError('overloaded', 'other verifications run on this peer: try later');
     }
     return this.#counted(verifier.run(signal));
+  }
+
+  /** Their listings obey the waits that a store announces. */
+  #patient(stores: UnderStores): UnderStores {
+    const attempts = new Attempts(this.#options);
+    return wrapStores(stores, (store) =>
+      overriding(store, (inner) => ({
+        list: (request, signal) => attempts.obeyWaits(() => inner.list(request, signal), signal),
+      })),
+    );
   }
 
   async *#counted(events: AsyncGenerator<VerifyEvent>): AsyncGenerator<VerifyEvent> {
@@ -93,7 +104,7 @@ export class VerifyService {
 
 /** @throws conflict */
 function verifiedJobOf(
-  { id, spec, state, endedAtMs, certificate }: JobStatus,
+  { id, spec, state, endedAtMs, certificate, caveats = [] }: JobStatus,
   scope: JobScope,
 ): VerifiedJob {
   if (!certificate) {
@@ -112,6 +123,7 @@ function verifiedJobOf(
     segmentSizeBytes,
     segmented,
     roots: scope.roots,
+    caveats,
     accepts: (file) => scope.holds(file.path) && isKept(file),
     endedAtMs: endedAtMs ?? Infinity,
     certified: sumsOf(certificate),

@@ -48,6 +48,8 @@ export interface VerifiedJob {
   /** Wall-clock milliseconds since 1970. Later objects do not belong to the job. */
   readonly endedAtMs: number;
   readonly certified: CopySums;
+  /** What the stores of the job cannot promise, such as whole listings. Default: nothing. */
+  readonly caveats?: readonly string[];
 }
 
 export interface VerifierOptions {
@@ -244,7 +246,9 @@ export class JobVerifier {
     const ringChanged = currentEpoch() !== placement.epoch;
     if (ringChanged) this.#notes.push('the ring changed during the verification: verify again');
     if (found.recordCount < certified.recordCount && total.differenceCount === 0) {
-      this.#notes.push('certified files are missing on all peers and in the under store');
+      const { caveats = [] } = job;
+      const where = caveats.length > 0 ? 'the listing of the under store' : 'the under store';
+      this.#notes.push(`certified files are missing on all peers and in ${where}`, ...caveats);
     }
     const isRepaired = total.differenceCount === total.repaired.fromPeer + total.repaired.fromUfs;
     return {
@@ -295,6 +299,7 @@ async function* lostFiles(
     if (!next.done && next.value.path === object.path) continue;
     if (object.mtimeMs > job.endedAtMs || !job.accepts(object)) continue;
     const { segmentSizeBytes, segmented, replicaCount, id: loadedBy } = job;
-    yield { ...object, segmentSizeBytes, segmented, replicaCount, loadedBy };
+    const { hash: _, ...file } = object;
+    yield { ...file, segmentSizeBytes, segmented, replicaCount, loadedBy };
   }
 }

@@ -82,6 +82,9 @@ export function LoadPage({ id }: { readonly id: string }): JSX.Element {
         }}
       />
       <Figures job={job} />
+      {job.caveats?.map((caveat) => (
+        <p class="soft" key={caveat}>{`Note: ${caveat}`}</p>
+      ))}
       <Failures job={job} />
       <LoadPeers job={job} />
     </>
@@ -166,6 +169,8 @@ function onceOf(amplification: number | undefined): string | undefined {
 function Figures({ job }: { readonly job: JobStatus }): JSX.Element {
   const { counters, amplification, elapsedMs, trafficIncomplete } = job;
   const rate = elapsedMs > 0 ? (1000 * counters.loadedBytes) / elapsedMs : 0;
+  // An older leader does not send the second counter.
+  const uncompared = counters.uncheckedFiles + (counters.missedCheckFiles || 0);
   const least = trafficIncomplete ? 'at least ' : '';
   const figures: readonly (readonly [string, string, (string | undefined)?])[] = [
     ['loaded', formatSize(counters.loadedBytes), plural(counters.loadedFiles, 'file')],
@@ -183,6 +188,15 @@ function Figures({ job }: { readonly job: JobStatus }): JSX.Element {
       : []),
     ...(counters.removedFiles > 0
       ? [['removed', formatCount(counters.removedFiles), 'deleted in the store'] as const]
+      : []),
+    ...(counters.checkedFiles + uncompared > 0
+      ? [
+          [
+            'match the store',
+            formatCount(counters.checkedFiles),
+            uncompared > 0 ? `${formatCount(uncompared)} not compared` : 'by checksum',
+          ] as const,
+        ]
       : []),
     ['stored', formatSize(counters.replicaBytes), 'all copies'],
     ['from the store', `${least}${formatSize(counters.ufsBytes)}`, onceOf(amplification)],

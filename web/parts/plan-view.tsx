@@ -42,7 +42,7 @@ function Planned({ plan }: { readonly plan: LoadPlan }): JSX.Element {
         <Icon name={weight === 'warn' || weight === 'bad' ? 'bad' : 'good'} />
         <div>
           <strong>{verdict}</strong>
-          {warnings.map((warning) => (
+          {[...warnings, ...(plan.caveats ?? [])].map((warning) => (
             <p key={warning}>{warning}</p>
           ))}
           {!plan.complete && (

@@ -2,11 +2,18 @@
  * Runs load commands. The texts are those of Alluxio's command line, so that scripts that read them
  * keep working.
  */
-import { RingloadError, toRingloadError, ERROR_TABLE, type ErrorCode } from '../../base/errors.ts';
+import {
+  announcedWaitMs,
+  RingloadError,
+  toRingloadError,
+  ERROR_TABLE,
+  type ErrorCode,
+} from '../../base/errors.ts';
 import { isActive, type JobStatus } from '../../job/report/job-status.ts';
 import { jsonReport, longReport, reportHeader, shortReport } from '../../job/report/report.ts';
 import { ifNotFound, type SubmitAnswer } from '../client/answers.ts';
 import type { RingloadClient } from '../client/client.ts';
+import { pause } from '../client/peer-caller.ts';
 import type { CliContext } from '../context.ts';
 import { printable, formatCount, plural } from '../format.ts';
 import { jobReportLines } from '../job-report.ts';
@@ -55,7 +62,7 @@ export async function runOwnLoad(context: CliContext, request: LoadRequest): Pro
   warnOfList(context, request);
   const client = await context.connect();
   if (request.isPlan) return printPlan(context, client, request);
-  const answer = await client.submit(request.submit);
+  const answer = await submitAfterWait(context, client, request);
   const path = printable(request.path);
   if (!request.wait) {
     await context.print({ path: request.path, ...answer }, () => [answer.jobId]);
@@ -64,6 +71,24 @@ export async function runOwnLoad(context: CliContext, request: LoadRequest): Pro
   context.terminal.message(`${OUTCOME_WORDS[answer.outcome]} ${path}, job ${answer.jobId}`);
   const { waitMaxMs, hasDetails = false } = request;
   return waitAndReport(context, client, answer.jobId, { waitMaxMs, mayBeShort: !hasDetails });
+}
+
+/** A submit needs the version of its index file. If the store announces a wait, it is sent once more. */
+async function submitAfterWait(
+  context: CliContext,
+  client: RingloadClient,
+  { submit: load, waitMaxMs = Infinity }: LoadRequest,
+): Promise<SubmitAnswer> {
+  try {
+    return await client.submit(load);
+  } catch (thrown) {
+    const error = toRingloadError(thrown);
+    const waitMs = announcedWaitMs(error);
+    if (waitMs === undefined || !error.retryable || waitMs > waitMaxMs) throw thrown;
+    context.terminal.message(`waiting: ${printable(error.message)}`);
+    await pause(waitMs, context.interrupt());
+    return client.submit(load);
+  }
 }
 
 /** How long the listing of a plan may take. The peers allow no more. */

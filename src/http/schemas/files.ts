@@ -38,6 +38,10 @@ const record = {
     listOf({ ...listOf(text), minItems: 2, maxItems: 2 }),
     'header fields of the S3 object, such as content type and user metadata',
   ),
+  comparison: optional(
+    text,
+    '`corrupt` if the file is refused because it did not match the checksum of its store; any other value if a load has found it to match',
+  ),
 };
 const fileRecord = named('FileRecord', record);
 

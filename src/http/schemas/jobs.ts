@@ -159,6 +159,7 @@ const jobCounters = named('JobCounters', {
   ...listed,
   ...counts('replicaFiles', 'relayedBytes', 'ufsBytes', 'copiedBytes'),
   ...counts('checkedFiles', 'uncheckedFiles'),
+  missedCheckFiles: newerCount,
   uncomparedFiles: newerCount,
   removedFiles: newerCount,
   ...counts('taskCount', 'failedTaskCount', 'retriedTaskCount', 'movedTaskCount'),
@@ -223,6 +224,11 @@ export const jobStatus = named('JobStatus', {
     text,
     'what to look at, such as paths that do not exist or filters that match no file',
   ),
+  storeWaitMs: optional(count, 'what is left of a wait that a store has announced'),
+  caveats: optional(
+    listOf(text),
+    'promises of a load that the protocols of its stores cannot keep',
+  ),
   ...counts('term', 'epoch'),
   leaderId: optional(peerId),
   stale: flag,
@@ -255,6 +261,7 @@ export const loadPlan = named('LoadPlan', {
   coveredTo: optional(path, 'the last path of an incomplete plan'),
   fits: described(flag, 'false if the load cannot succeed as the cluster is'),
   warnings: listOf(text, 'if the load does not fit, the first ones tell why'),
+  caveats: optional(listOf(text), 'as in the status of the job'),
   counters: described(
     object({ ...listed, ...counts('ufsBytes', 'copiedBytes'), removedFiles: newerCount }),
     'what the counters of the job will be',

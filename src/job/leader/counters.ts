@@ -41,6 +41,7 @@ export function addCounters(target: MutableCounters, delta: JobCounters): void {
   target.copiedBytes += delta.copiedBytes;
   target.checkedFiles += delta.checkedFiles;
   target.uncheckedFiles += delta.uncheckedFiles;
+  target.missedCheckFiles += delta.missedCheckFiles;
   target.uncomparedFiles += delta.uncomparedFiles;
   target.removedFiles += delta.removedFiles;
   target.taskCount += delta.taskCount;
@@ -53,6 +54,7 @@ export function addCounters(target: MutableCounters, delta: JobCounters): void {
 const WORK_NAMES = [
   'checkedFiles',
   'uncheckedFiles',
+  'missedCheckFiles',
   'removedFiles',
   'taskCount',
   'failedTaskCount',
@@ -93,6 +95,10 @@ export class InventorySum {
     this.#segmentCount += 1;
     this.#bytes += lengthBytes;
     this.#digest.add(digest);
+  }
+
+  get hasRecords(): boolean {
+    return this.#recordCount > 0;
   }
 
   addRecord(digest: string): void {

@@ -5,7 +5,7 @@
  * none, and the store gets no request. Most candidates still exist: a filter left them out, or they lie
  * on a peer that is no owner. A listing clears those, a page at a time. For each of the rest the store
  * is asked by name, just before the removal. So a file stays that was written after the listing had
- * passed its name, and so does one that a faulty listing lacks.
+ * passed its name, and so does one that a faulty or partial listing lacks.
  *
  * A missing file also stays, and is counted, if a filter of the load leaves it out, if an admin has
  * pinned it, or if the store's word is weak evidence: the root is empty, the store doubts the absence,
@@ -19,8 +19,9 @@ import type { Logger } from '../../base/logger.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { KeptFiles } from '../../cluster/job-record.ts';
 import type { RuleBook } from '../../cluster/rule-book.ts';
+import { kindOf } from '../../stores/table.ts';
 import { comparePaths } from '../../ufs/path.ts';
-import type { ListPage, ListRequest, UnderStores } from '../../ufs/under-store.ts';
+import type { ListPage, ListRequest, UnderStore, UnderStores } from '../../ufs/under-store.ts';
 import { Fifo } from '../fifo.ts';
 import { directoriesOf, rootOf } from '../listing/roots.ts';
 import { compileFilters, type FileFilter } from '../spec/file-filter.ts';
@@ -179,16 +180,9 @@ export class DeletedFiles {
     return isPinned ? 'pinned' : undefined;
   }
 
-  /** A listing and not `stat`: S3 refuses the HEAD of a missing key where a policy names prefixes. */
   async #evidenceOf(path: string): Promise<Evidence> {
-    const page = await this.#list({
-      root: path,
-      limit: 1,
-      namesUnlisted: true,
-      provesAbsence: true,
-    });
-    if (page?.objects[0]?.path === path) return 'present';
-    if (!page || page.unlisted?.some((each) => each.path === path)) return 'weak';
+    const evidence = await this.#lookUp(path);
+    if (evidence !== 'absent') return evidence;
     const root = rootOf(this.#options.roots, path) ?? path;
     if (this.#lastRoot?.path !== root) {
       const first = this.#list({ root, limit: 1, namesUnlisted: true });
@@ -198,25 +192,46 @@ export class DeletedFiles {
     return (await this.#lastRoot.hasFiles) ? 'absent' : 'weak';
   }
 
-  /** Undefined if the store refuses the request, or fails. */
-  #list(request: ListRequest): Promise<ListPage | undefined> {
-    return this.#options.signals.runAbortable((signal) => this.#insist(request, signal));
+  /**
+   * By a listing where that is whole: S3 refuses the HEAD of a missing key where a policy names
+   * prefixes.
+   */
+  async #lookUp(path: string): Promise<Evidence> {
+    if (kindOf(path)?.listsPartly === true) {
+      const found = await this.#ask(path, (store, signal) =>
+        store.stat(path, signal).then(() => 'present' as const, absentIfNotFound),
+      );
+      return found ?? 'weak';
+    }
+    const request = { root: path, limit: 1, namesUnlisted: true, provesAbsence: true };
+    const page = await this.#list(request);
+    if (page?.objects[0]?.path === path) return 'present';
+    return !page || page.unlisted?.some((each) => each.path === path) ? 'weak' : 'absent';
   }
 
-  async #insist(request: ListRequest, signal: AbortSignal): Promise<ListPage | undefined> {
-    const { stores, attempts } = this.#options;
-    const isWorthwhile = attempts.patience();
-    for (let attempt = 1; !this.#storeFailure; attempt += 1) {
-      try {
-        return await stores.storeOf(request.root).list(request, signal);
-      } catch (thrown) {
-        const error = toRingloadError(thrown);
-        if (!signal.aborted && isWorthwhile(error, attempt)) await attempts.rest(attempt, signal);
-        else if (attempt === 1 && !signal.aborted) return undefined;
-        else this.#storeFailed(error);
-      }
+  #list(request: ListRequest): Promise<ListPage | undefined> {
+    return this.#ask(request.root, (store, signal) => store.list(request, signal));
+  }
+
+  /** Undefined if the store refuses the request, or fails. */
+  async #ask<T>(
+    path: string,
+    ask: (store: UnderStore, signal: AbortSignal) => Promise<T>,
+  ): Promise<T | undefined> {
+    const { stores, attempts, signals } = this.#options;
+    let attemptCount = 0;
+    const attempt = async (signal: AbortSignal): Promise<T | undefined> => {
+      attemptCount += 1;
+      return this.#storeFailure ? undefined : ask(stores.storeOf(path), signal);
+    };
+    try {
+      return await signals.runAbortable((signal) => attempts.insist(() => attempt(signal), signal));
+    } catch (thrown) {
+      // A refusal at the first attempt concerns only this name.
+      const isRefusal = attemptCount === 1 && toRingloadError(thrown).code !== 'ufs_throttled';
+      if (!isRefusal || signals.isAborted) this.#storeFailed(thrown);
+      return undefined;
     }
-    return undefined;
   }
 
   #storeFailed(thrown: unknown): void {
@@ -226,6 +241,11 @@ export class DeletedFiles {
     const { code, message } = (this.#storeFailure = toRingloadError(thrown));
     logger.warn('deleted files are not removed: the store failed', { code, reason: message });
   }
+}
+
+function absentIfNotFound(thrown: unknown): Evidence {
+  if (toRingloadError(thrown).code !== 'ufs_not_found') throw thrown;
+  return 'absent';
 }
 
 /** One record for each version and segment size that a peer has of the file. */

@@ -17,6 +17,7 @@ import {
 } from './counters.ts';
 import { Fifo } from '../fifo.ts';
 import type { JobCounters } from '../report/job-status.ts';
+import type { HashCheck } from './hash-checks.ts';
 import type { OriginCheck } from './origin-check.ts';
 
 export interface FileFailure {
@@ -48,14 +49,24 @@ export interface PassFile {
   failure?: FileFailure;
   /** Whether this job stored any of the file's segments. */
   loaded: boolean;
-  /** The under store was asked for a checksum of this version, and has answered. */
-  isChecksumKnown: boolean;
+  /** Of the request for the checksum of this version. */
+  checksumState: 'unasked' | 'known' | 'failed';
   /** Set when the under store has a checksum of the whole file. */
   check: OriginCheck | undefined;
-  /** The file is one segment, and it matched the checksum that came with it. */
+  /** Set when the listing has a hash of the file, from its first stored segment on. */
+  hashCheck: HashCheck | undefined;
+  /** The hasher of each attempt that has failed. */
+  failedHashers: readonly PeerId[];
+  /** The file has matched its checksum or hash. */
   isChecked: boolean;
-  /** Owners that were told to delete the file and have not answered yet. */
-  discardCount: number;
+  /** What the records at its homes say of earlier comparisons that found it sound. */
+  recorded: readonly string[];
+  /** A home has marked this version as corrupt. */
+  isMarked: boolean;
+  /** The homes were told that the file is sound. */
+  isRecorded: boolean;
+  /** Peers that were told to delete the file or to record its comparison, and have not responded. */
+  orderCount: number;
   /** The file did not match its checksum once, and is being loaded for the second time. */
   isRefetched: boolean;
   /**
@@ -66,6 +77,8 @@ export interface PassFile {
   /** What each owner acknowledged to hold of the file: one sum for each owner. */
   acknowledged: AcknowledgedSum[];
 }
+
+const NONE: readonly never[] = [];
 
 export function openFile(object: UfsObject, unitCount: number): PassFile {
   return {
@@ -79,10 +92,15 @@ export function openFile(object: UfsObject, unitCount: number): PassFile {
     settled: false,
     merged: false,
     loaded: false,
-    isChecksumKnown: false,
+    checksumState: 'unasked',
     check: undefined,
+    hashCheck: undefined,
+    failedHashers: NONE,
     isChecked: false,
-    discardCount: 0,
+    recorded: NONE,
+    isMarked: false,
+    isRecorded: false,
+    orderCount: 0,
     isRefetched: false,
     counted: undefined,
     acknowledged: [],

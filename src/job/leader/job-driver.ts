@@ -3,7 +3,14 @@
  * their results back to the run as events. While its term lasts, it is the only writer of the job's
  * checkpoints. It stops when a commit fails because this peer was deposed or the run is over.
  */
-import { RingloadError, toRingloadError, toWireError } from '../../base/errors.ts';
+import {
+  announcedWaitMs,
+  errorFields,
+  RingloadError,
+  toRingloadError,
+  toWireError,
+  type WireError,
+} from '../../base/errors.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { failpoint, pausePoint } from '../../base/failpoint.ts';
 import type { PeerId } from '../../base/ids.ts';
@@ -12,21 +19,15 @@ import type { Logger } from '../../base/logger.ts';
 import type { Random } from '../../base/random.ts';
 import type { Command } from '../../cluster/commands.ts';
 import type { FreeRecord } from '../../cluster/frees.ts';
-import type { ObjectChecksum, UfsObject, UnderStore, UnderStores } from '../../ufs/under-store.ts';
-import { ATTEMPT_MAX_COUNT, Attempts } from './attempts.ts';
+import type { UfsObject, UnderStore, UnderStores } from '../../ufs/under-store.ts';
+import { Attempts } from './attempts.ts';
 import { type Caches, DeletedFiles } from './deleted-files.ts';
 import { type CachedObjects, JobLister } from './job-lister.ts';
 import { JobRun } from './job-run.ts';
 import type { RunStart, RunView } from './run-contract.ts';
 import type { FailedFile } from '../report/job-status.ts';
 import type { Placement } from '../placement.ts';
-import {
-  type DiscardedFile,
-  leaseOf,
-  type OwnerTransport,
-  type ResultFrame,
-  type TaskBatch,
-} from '../protocol.ts';
+import { leaseOf, type OwnerTransport, type ResultFrame, type TaskBatch } from '../protocol.ts';
 import { hasOneRoot } from '../listing/roots.ts';
 import type { RunEffect, RunEvent } from './run-events.ts';
 import { TaskSignals } from '../task-signals.ts';
@@ -88,6 +89,11 @@ export class JobDriver {
 
   get view(): RunView {
     return this.#run;
+  }
+
+  /** What is left of the longest wait that a store has announced to this run; 0 if none. */
+  get storeWaitMs(): number {
+    return Math.max(this.#attempts.waitMs, this.#run.pausedUntilMs - this.#options.clock.nowMs());
   }
 
   get run(): number {
@@ -163,24 +169,37 @@ export class JobDriver {
   }
 
   async #perform(effect: RunEffect): Promise<void> {
+    const { owners } = this.#options;
     switch (effect.kind) {
       case 'list':
         await this.#list(effect);
         return;
       case 'stat':
-        await this.#signals.runAbortable((signal) => this.#stat(effect.path, signal));
+        await this.#signals.runAbortable((signal) => this.#stat(effect, signal));
         return;
       case 'ask-checksum':
         await this.#signals.runAbortable((signal) => this.#askChecksum(effect.object, signal));
         return;
       case 'discard':
-        await this.#signals.runAbortable((signal) => this.#discard(effect.to, effect.file, signal));
+        await this.#order(effect, () => owners.discard(effect.to, effect.file));
+        this.#dispatch({ kind: 'discarded', path: effect.file.path });
         return;
+      case 'hash': {
+        const reply = await owners.hash(effect.to, effect.request).catch(toWireError);
+        this.#dispatch({ kind: 'hashed', id: effect.request.id, reply });
+        return;
+      }
+      case 'record': {
+        const compared = { ...this.#run.passRef, record: effect.record };
+        const error = await this.#order(effect, () => owners.record(effect.to, compared));
+        this.#dispatch({ kind: 'recorded', path: effect.record.path, error });
+        return;
+      }
       case 'send':
         await this.#send(effect.to, effect.batch);
         return;
       case 'recall':
-        this.#options.owners.recall(effect.to, effect.recall);
+        owners.recall(effect.to, effect.recall);
         return;
       case 'remove-deleted':
         await this.#removeDeleted();
@@ -201,10 +220,11 @@ export class JobDriver {
         await this.#checkpoint(effect);
         return;
       case 'finish': {
-        const { warning } = this.#lister;
+        const { warning, caveats } = this.#lister;
         const checkpoint = {
           ...effect.checkpoint,
           ...(warning !== undefined && { listWarning: warning }),
+          ...(caveats.length > 0 && { caveats }),
         };
         await this.#signals.runAbortable((signal) =>
           this.#finish({ ...effect, checkpoint }, signal),
@@ -252,61 +272,53 @@ export class JobDriver {
     }
   }
 
-  async #stat(path: string, signal: AbortSignal): Promise<void> {
-    const isWorthwhile = this.#attempts.patience();
-    for (let attempt = 1; !signal.aborted; attempt += 1) {
-      try {
-        this.#dispatch({ kind: 'stat', path, found: await this.#storeOf(path).stat(path, signal) });
-        return;
-      } catch (thrown) {
-        const error = toRingloadError(thrown);
-        if (this.#signals.isAborted) return;
-        if (!isWorthwhile(error, attempt)) {
-          this.#dispatch({ kind: 'stat', path, found: toWireError(error) });
-          return;
-        }
-        await this.#attempts.rest(attempt, signal);
-      }
-    }
+  async #stat(
+    { path, wantsHash }: Extract<RunEffect, { kind: 'stat' }>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const lookUp = async (): Promise<UfsObject> => {
+      const store = this.#storeOf(path);
+      const found = await store.stat(path, signal);
+      if (!wantsHash || found.hash) return found;
+      const [listed] = (await store.list({ root: path, limit: 1 }, signal)).objects;
+      return listed?.path === path ? listed : found;
+    };
+    const found = await this.#attempts.insist(lookUp, signal).catch(toWireError);
+    this.#dispatch({ kind: 'stat', path, found });
   }
 
   #storeOf(path: string): UnderStore {
     return this.#options.stores.storeOf(path);
   }
 
-  async #discard(to: PeerId, file: DiscardedFile, signal: AbortSignal): Promise<void> {
-    for (let attempt = 1; !signal.aborted; attempt += 1) {
-      try {
-        await this.#options.owners.discard(to, file);
-        break;
-      } catch (thrown) {
-        const { code, message } = toRingloadError(thrown);
-        this.#options.logger.warn('owner did not delete a file that does not match its checksum', {
-          to,
-          code,
-          reason: message,
-        });
-        if (attempt >= ATTEMPT_MAX_COUNT) break;
-        await this.#attempts.rest(attempt, signal);
-      }
+  /** Sends an order about a compared file. @returns the error, if all attempts have failed */
+  async #order(
+    { kind, to }: { kind: string; to: PeerId },
+    send: () => Promise<void>,
+  ): Promise<WireError | undefined> {
+    try {
+      await this.#signals.runAbortable((signal) => this.#attempts.insist(send, signal));
+      return undefined;
+    } catch (thrown) {
+      if (this.#signals.isAborted) return undefined;
+      const fields = { order: kind, to, ...errorFields(thrown) };
+      this.#options.logger.warn('peer did not carry out the result of a comparison', fields);
+      return toWireError(thrown);
     }
-    this.#dispatch({ kind: 'discarded', path: file.path });
   }
 
   /** Asks the under store for the checksum of an object. The load also goes on without one. */
   async #askChecksum({ path, version }: UfsObject, signal: AbortSignal): Promise<void> {
-    let found: ObjectChecksum | undefined;
     try {
-      found = await this.#storeOf(path).checksum({ path, version }, signal);
+      const ask = () => this.#storeOf(path).checksum({ path, version }, signal);
+      const found = await this.#attempts.obeyWaits(ask, signal);
+      this.#dispatch({ kind: 'checksum', path, version, found });
     } catch (thrown) {
-      const { code, message } = toRingloadError(thrown);
-      this.#options.logger.debug('checksum of an object not received', {
-        path,
-        code,
-        reason: message,
-      });
+      if (announcedWaitMs(toRingloadError(thrown)) !== undefined) this.#listFailed(thrown);
+      const fields = { path, ...errorFields(thrown) };
+      this.#options.logger.debug('checksum of an object not received', fields);
+      this.#dispatch({ kind: 'checksum', path, version, found: undefined, hasFailed: true });
     }
-    this.#dispatch({ kind: 'checksum', path, version, found });
   }
 
   async #send(to: PeerId, batch: TaskBatch): Promise<void> {

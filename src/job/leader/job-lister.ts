@@ -3,7 +3,7 @@
  * again while that may help. If the store is away and the caches know all names, they answer.
  */
 import { sleep, type Clock } from '../../base/clock.ts';
-import { fromWireError, type RingloadError, toRingloadError } from '../../base/errors.ts';
+import { fromWireError, type RingloadError } from '../../base/errors.ts';
 import { failpoint, pausePoint } from '../../base/failpoint.ts';
 import { invariant } from '../../base/invariant.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -12,6 +12,7 @@ import type { ListPage, ListRequest, UnderStores } from '../../ufs/under-store.t
 import { type PageRequest, ListAhead } from '../listing/list-ahead.ts';
 import { MissingPrefixes, nothingAt, RootPages, type PageSource } from '../listing/root-pages.ts';
 import { hasOneRoot, rootsOf, touches, unfitRoot } from '../listing/roots.ts';
+import { caveatsOf } from '../report/warnings.ts';
 import type { PathList } from '../spec/path-list.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { TaskSignals } from '../task-signals.ts';
@@ -57,6 +58,15 @@ export class JobLister {
   /** Says that the index file has paths that are not loaded. Undefined until the file was read. */
   get warning(): string | undefined {
     return this.#warning;
+  }
+
+  /** What the stores of the job cannot promise. For an index file, once it was read. */
+  get caveats(): string[] {
+    const { spec, stores } = this.#options;
+    const roots = this.#roots;
+    const listed =
+      spec.index && roots ? stores.mounts.filter((mount) => touches(roots, mount)) : [];
+    return caveatsOf(spec, listed);
   }
 
   /** Whether the path may contain or be a file of the job. */
@@ -181,30 +191,16 @@ export class JobLister {
    * Calls `ask` again while it fails with errors that a retry may solve.
    * @throws RingloadError when a retry cannot help, or after too many attempts.
    */
-  async #insist<T>(ask: () => Promise<T>, signal: AbortSignal): Promise<T> {
+  #insist<T>(ask: () => Promise<T>, signal: AbortSignal): Promise<T> {
     const { attempts, logger } = this.#options;
-    const isWorthwhile = attempts.patience();
-    for (let attempt = 1; ; attempt += 1) {
-      try {
-        return await ask();
-      } catch (thrown) {
-        const error = toRingloadError(thrown);
-        if (signal.aborted) throw error;
-        logger.warn('listing failed', {
-          code: error.code,
-          reason: error.message,
-          attempt,
-        });
-        const mayUseCaches = attempt >= ATTEMPTS_BEFORE_CACHES && !this.#storeFailure;
-        if (mayUseCaches && (await this.#canDoWithout(error))) {
-          this.#storeFailure = error;
-          continue;
-        }
-        if (!isWorthwhile(error, attempt)) throw error;
-        this.#pages?.slowDown();
-        await attempts.rest(attempt, signal);
-      }
-    }
+    return attempts.insist(ask, signal, async (error, attempt) => {
+      logger.warn('listing failed', { code: error.code, reason: error.message, attempt });
+      const mayUseCaches = attempt >= ATTEMPTS_BEFORE_CACHES && !this.#storeFailure;
+      const usesCaches = mayUseCaches && (await this.#canDoWithout(error));
+      if (usesCaches) this.#storeFailure = error;
+      else this.#pages?.slowDown();
+      return usesCaches;
+    });
   }
 }
 

@@ -120,6 +120,9 @@ export class JobRun implements RunView {
   get retryingTasks(): readonly TaskIncident[] {
     return this.#incidents.retryingTasks;
   }
+  get pausedUntilMs(): number {
+    return this.#pass.pausedUntilMs;
+  }
   get passRef(): PassRef {
     return { ...this.#start.ref, pass: this.#passNumber };
   }
@@ -183,6 +186,12 @@ export class JobRun implements RunView {
         return;
       case 'discarded':
         this.#pass.takeDiscarded(event.path);
+        return;
+      case 'hashed':
+        this.#pass.takeHash(event.id, event.reply, this.#nowMs);
+        return;
+      case 'recorded':
+        this.#pass.takeRecorded(event.path, event.error);
         return;
       case 'batch-taken':
         // A peer that ends before its first report must not look as if it had read nothing.

@@ -11,7 +11,13 @@ import type {
   JobStatus,
   PeerRow,
 } from '../report/job-status.ts';
-import { FREE_ADVICE, keptFileWarnings, noMatchWarning } from '../report/warnings.ts';
+import {
+  caveatsOf,
+  FREE_ADVICE,
+  keptFileWarnings,
+  noMatchWarning,
+  storeWaitWarning,
+} from '../report/warnings.ts';
 import type { JobSpec } from '../spec/spec.ts';
 
 export interface ViewContext {
@@ -28,6 +34,8 @@ export interface ViewContext {
   readonly brief?: boolean;
   /** Place of a waiting job in the queue. */
   readonly queuePlace?: number | undefined;
+  /** What is left of a wait that a store has announced to the live run. Default 0. */
+  readonly storeWaitMs?: number | undefined;
 }
 
 /** @param run the live run, on the leader. Without it the figures come from the last checkpoint. */
@@ -43,7 +51,10 @@ export function viewJob(
   // Why not while it runs: a file that matches may still be listed.
   const noMatch =
     record.state === 'SUCCEEDED' ? noMatchWarning(record.spec as JobSpec, counters) : undefined;
+  const storeWaitMs = isActiveState(record.state) ? Math.ceil(context.storeWaitMs ?? 0) : 0;
+  const caveats = record.checkpoint?.caveats ?? caveatsOf(record.spec as JobSpec);
   const warnings = [
+    storeWaitMs > 0 ? storeWaitWarning(storeWaitMs) : [],
     noMatch ?? warningOf(counters, failures) ?? [],
     record.checkpoint?.listWarning ?? [],
     removalWarnings(record, context.state),
@@ -55,6 +66,8 @@ export function viewJob(
       run && record.state !== 'STOPPED' && isActiveState(record.state) ? run.state : record.state,
     ...(context.queuePlace !== undefined && { queuePlace: context.queuePlace }),
     ...(warnings.length > 0 && { warning: warnings.join('; ') }),
+    ...(storeWaitMs > 0 && { storeWaitMs }),
+    ...(caveats.length > 0 && { caveats }),
     ...(record.failure && { failure: record.failure }),
     createdAtMs: record.createdAtMs,
     ...(record.endedAtMs !== undefined && { endedAtMs: record.endedAtMs }),

@@ -1,16 +1,28 @@
 /**
- * The checksums that the under store has of the files of one pass. They are requested before owners
- * fetch, and compared when the whole file is stored. A file that does not match is deleted from the
- * owners and fetched once more.
+ * Decides whether a stored file is what its under store has, and what follows from that.
+ *
+ * A checksum is requested before owners fetch, and combined from those of the segments
+ * (`origin-check.ts`). A hash comes with the listing (`hash-checks.ts`). A file that does not match is
+ * deleted on all peers and fetched once more; after a second mismatch it fails. Its homes keep a record
+ * that marks this version as corrupt, so that no reader fetches the same bytes again. Only a load that
+ * finds the file sound replaces the mark.
  */
 import type { WireError } from '../../base/errors.ts';
+import type { JobId, PeerId } from '../../base/ids.ts';
+import { CORRUPT, type FileRecord } from '../../cache/file-catalog.ts';
 import type { ObjectChecksum, UfsObject } from '../../ufs/under-store.ts';
+import type { Placement } from '../placement.ts';
+import type { JobSpec } from '../spec/spec.ts';
 import type { PassFile } from './file-window.ts';
+import type { HashChecks } from './hash-checks.ts';
 import { OriginCheck } from './origin-check.ts';
 import type { RunEffect } from './run-events.ts';
 
 export interface OriginChecksOptions {
-  readonly segmentSizeBytes: number;
+  readonly jobId: JobId;
+  readonly spec: JobSpec;
+  readonly hashes: Pick<HashChecks, 'verdictOn'>;
+  readonly placement: () => Placement;
   /** Objects that did not match their checksums in earlier passes. This class adds to the set. */
   readonly corrupt: Set<string>;
   readonly emit: (effect: RunEffect) => void;
@@ -18,12 +30,20 @@ export interface OriginChecksOptions {
   readonly fail: (file: PassFile, error: WireError) => void;
 }
 
+export interface ChecksumAnswer {
+  readonly path: string;
+  readonly version: string;
+  /** Undefined when the under store has no checksum of the object, or did not respond. */
+  readonly found: ObjectChecksum | undefined;
+  readonly hasFailed?: boolean;
+}
+
 export class OriginChecks {
   readonly #options: OriginChecksOptions;
   /** Files whose checksum was requested from the under store, by path. */
   readonly #asked = new Map<string, PassFile>();
-  /** Files that owners were told to delete, by path. */
-  readonly #discarding = new Map<string, PassFile>();
+  /** Files for which peers were told to delete or to record something, by path. */
+  readonly #ordered = new Map<string, PassFile>();
 
   constructor(options: OriginChecksOptions) {
     this.#options = options;
@@ -45,64 +65,103 @@ export class OriginChecks {
    */
   awaitsChecksum(file: PassFile): boolean {
     const { object } = file;
-    const isWanted = object.mayHaveChecksum === true && file.unitCount > 1;
-    if (!isWanted || file.isChecksumKnown || file.openedCount > 0) return false;
+    const isWanted = object.mayHaveChecksum === true && !object.hash && file.unitCount > 1;
+    if (!isWanted || file.checksumState !== 'unasked' || file.openedCount > 0) return false;
     this.#asked.set(object.path, file);
     this.#options.emit({ kind: 'ask-checksum', object });
     return true;
   }
 
   /** @returns the file that was waiting for this checksum. */
-  takeChecksum(answer: {
-    path: string;
-    version: string;
-    found: ObjectChecksum | undefined;
-  }): PassFile | undefined {
+  takeChecksum(answer: ChecksumAnswer): PassFile | undefined {
     const file = this.#asked.get(answer.path);
     if (file?.object.version !== answer.version) return undefined;
     this.#asked.delete(answer.path);
-    file.isChecksumKnown = true;
+    file.checksumState = answer.hasFailed === true ? 'failed' : 'known';
     if (answer.found) file.check = new OriginCheck(answer.found, file.object.sizeBytes);
     return file;
   }
 
-  /** Called when the whole file is stored. False when it does not match its checksum. */
+  /** Called when the whole file is stored. False while it is compared, and when it does not match. */
   isSound(file: PassFile): boolean {
-    const { check } = file;
-    if (check?.verdict() !== 'mismatch') return true;
+    if (file.orderCount > 0) return false;
+    const verdict = this.#options.hashes.verdictOn(file) ?? file.check?.verdict();
+    if (verdict === 'pending') return false;
+    if (verdict !== 'mismatch') {
+      file.isChecked ||= verdict === 'match';
+      return !this.#recordComparison(file);
+    }
     // Answers to the file's last tasks must arrive before the file is deleted or starts over.
-    if (file.inflightCount > 0 || file.discardCount > 0) return false;
+    if (file.inflightCount > 0) return false;
     this.#discard(file);
     if (file.isRefetched) {
       this.#options.corrupt.add(nameOf(file.object));
       this.#options.fail(file, corruptError(file));
     } else {
       file.isRefetched = true;
-      if (file.discardCount === 0) this.#options.refetch(file);
+      if (file.orderCount === 0) this.#options.refetch(file);
     }
     return false;
   }
 
-  /** Tells all owners to delete the file. Its copies must not be served and do not count. */
+  /** Tells the homes that the file is sound, if it was hashed or is marked. True if it told any. */
+  #recordComparison(file: PassFile): boolean {
+    const { hashCheck, isMarked } = file;
+    const isNews = hashCheck?.value !== undefined || isMarked;
+    if (!isNews || file.isRecorded || this.#options.spec.metadataOnly) return false;
+    file.isRecorded = true;
+    const record = this.#recordOf(file, hashCheck?.sum.toString() ?? 'sound');
+    const homes = file.acknowledged.filter(({ sum }) => sum.hasRecords);
+    this.#await(file, homes.length);
+    for (const { owner: to } of homes) this.#options.emit({ kind: 'record', to, record });
+    return homes.length > 0;
+  }
+
+  /** Tells all peers to delete the file: readers may have left copies on any of them. */
   #discard(file: PassFile): void {
+    const { spec, emit } = this.#options;
+    const placement = this.#options.placement();
     const { path, version, sizeBytes } = file.object;
-    const { segmentSizeBytes } = this.#options;
-    const discarded = { path, version, sizeBytes, segmentSizeBytes };
-    file.discardCount = file.acknowledged.length;
-    this.#discarding.set(path, file);
-    for (const { owner: to } of file.acknowledged) {
-      this.#options.emit({ kind: 'discard', to, file: discarded });
+    const discarded = { path, version, sizeBytes, segmentSizeBytes: spec.segmentSizeBytes };
+    const ring = placement.ownersOf({ path, index: 0, segmented: true }, placement.memberCount);
+    const homes = ring.slice(0, spec.replicaCount);
+    const peers = new Set<PeerId>(ring.filter((peer) => placement.isReachable(peer)));
+    for (const { owner } of file.acknowledged) peers.add(owner);
+    const mark = this.#recordOf(file, CORRUPT);
+    this.#await(file, peers.size);
+    for (const to of peers) {
+      emit({ kind: 'discard', to, file: homes.includes(to) ? { ...discarded, mark } : discarded });
     }
     file.acknowledged = [];
   }
 
-  /** @returns the file, once every owner has deleted it. */
-  takeDiscarded(path: string): PassFile | undefined {
-    const file = this.#discarding.get(path);
+  #await(file: PassFile, orderCount: number): void {
+    file.orderCount = orderCount;
+    if (orderCount > 0) this.#ordered.set(file.object.path, file);
+  }
+
+  #recordOf({ object }: PassFile, comparison: string): FileRecord {
+    const { path, version, sizeBytes, mtimeMs, linkTarget } = object;
+    const { segmentSizeBytes, segmented, replicaCount } = this.#options.spec;
+    const layout = { segmentSizeBytes, segmented, replicaCount };
+    const record = { path, version, sizeBytes, mtimeMs, ...layout, comparison };
+    const loadedBy = this.#options.jobId;
+    return { ...record, loadedBy, ...(linkTarget !== undefined && { linkTarget }) };
+  }
+
+  /** The file with an outstanding order, if a home has marked it as corrupt. */
+  markedFile(path: string): PassFile | undefined {
+    const file = this.#ordered.get(path);
+    return file?.isMarked === true ? file : undefined;
+  }
+
+  /** A peer has carried out its order. @returns the file, once all peers have. */
+  takeOrderEnd(path: string): PassFile | undefined {
+    const file = this.#ordered.get(path);
     if (!file) return undefined;
-    file.discardCount -= 1;
-    if (file.discardCount > 0) return undefined;
-    this.#discarding.delete(path);
+    file.orderCount -= 1;
+    if (file.orderCount > 0) return undefined;
+    this.#ordered.delete(path);
     return file;
   }
 }
@@ -112,6 +171,6 @@ function nameOf({ path, version }: UfsObject): string {
 }
 
 function corruptError({ object, check }: PassFile): WireError {
-  const sum = check?.algorithm ?? 'checksum';
+  const sum = object.hash?.algorithm ?? check?.algorithm ?? 'checksum';
   return { code: 'ufs_corrupt', message: `${object.path} does not match its ${sum}` };
 }

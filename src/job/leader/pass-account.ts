@@ -8,6 +8,7 @@
 import { invariant } from '../../base/invariant.ts';
 import { withAttributes } from '../../base/object-attributes.ts';
 import type { WireError } from '../../base/errors.ts';
+import { CORRUPT } from '../../cache/file-catalog.ts';
 import type { UfsObject } from '../../ufs/under-store.ts';
 import { countedOf, type PassFile, type FileWindow } from './file-window.ts';
 import type { TaskResult } from '../protocol.ts';
@@ -18,8 +19,8 @@ export interface AccountOptions {
   /** True when files are compared with the checksums of their objects and counted by the result. */
   readonly countsChecks: boolean;
   /**
-   * Called when the whole file is stored. False when the file is not settled yet, because it does
-   * not match its checksum.
+   * Called when the whole file is stored. False when the file is not settled yet, because it is
+   * being compared with its checksum or does not match.
    */
   readonly isSound: (file: PassFile) => boolean;
 }
@@ -53,9 +54,11 @@ export class PassAccount {
     return true;
   }
 
-  #noteChecks(unit: Unit, { sum, isChecked }: TaskResult): void {
+  #noteChecks(unit: Unit, { sum, isChecked, comparison }: TaskResult): void {
     const { file, index, length } = unit;
     if (isChecked === true && file.unitCount === 1) file.isChecked = true;
+    if (comparison === CORRUPT) file.isMarked = true;
+    else if (comparison !== undefined) file.recorded = [...file.recorded, comparison];
     if (sum === undefined || unit.summed || !file.check) return;
     unit.summed = true;
     file.check.add(index * this.#options.segmentSizeBytes, length, sum);
@@ -121,7 +124,7 @@ export class PassAccount {
 
   settleIfOver(file: PassFile): void {
     if (file.settled) return;
-    const isOut = file.inflightCount > 0 || file.discardCount > 0;
+    const isOut = file.inflightCount > 0 || file.orderCount > 0;
     if (file.failure ? isOut : file.settledCount < file.unitCount) return;
     if (!file.failure && !this.#options.isSound(file)) return;
     file.settled = true;
@@ -131,8 +134,9 @@ export class PassAccount {
     else if (file.loaded) counted.loadedFiles = 1;
     else counted.skippedFiles = 1;
     if (!this.#options.countsChecks || file.object.sizeBytes === 0) return;
-    if (file.failure || !file.loaded) return;
-    if (file.isChecked || file.check?.verdict() === 'match') counted.checkedFiles = 1;
+    if (file.failure || !(file.loaded || file.hashCheck)) return;
+    if (file.isChecked) counted.checkedFiles = 1;
+    else if (file.check || file.checksumState === 'failed') counted.missedCheckFiles = 1;
     else counted.uncheckedFiles = 1;
   }
 

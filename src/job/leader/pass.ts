@@ -7,23 +7,24 @@
  */
 import type { WireError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
-import type { ObjectChecksum, UfsObject, UnlistedPath } from '../../ufs/under-store.ts';
+import type { UfsObject, UnlistedPath } from '../../ufs/under-store.ts';
 import { comparePaths } from '../../ufs/path.ts';
 import { Assigner } from './tasks/assigner.ts';
 import { FileRestarts } from './file-restarts.ts';
 import { openFile, type PassFile, type FileWindow } from './file-window.ts';
 import { Fifo } from '../fifo.ts';
+import { HashChecks } from './hash-checks.ts';
 import type { IncidentLog } from './incident-log.ts';
-import { OriginChecks } from './origin-checks.ts';
+import { OriginChecks, type ChecksumAnswer } from './origin-checks.ts';
 import { PassAccount } from './pass-account.ts';
 import type { JobPage } from '../listing/root-pages.ts';
 import type { Placement } from '../placement.ts';
-import type { PassRef, TaskResult } from '../protocol.ts';
+import { leaseOf, type HashReply, type PassRef, type TaskResult } from '../protocol.ts';
 import type { RunStart } from './run-contract.ts';
 import { isWireError, type RunEffect } from './run-events.ts';
 import { buildBatch } from './tasks/task-batch.ts';
 import { TaskFailures } from './tasks/task-failures.ts';
-import { cutUnit, unitCountOf, type PassTask } from './tasks/unit.ts';
+import { cutUnit, isFirstCopy, unitCountOf, type PassTask } from './tasks/unit.ts';
 
 const LIST_PAGE_MAX_COUNT = 1000;
 
@@ -53,6 +54,7 @@ export class Pass {
   readonly #restarts = new FileRestarts();
   readonly #toOpen = new Fifo<PassFile>();
   readonly #checks: OriginChecks;
+  readonly #hashes: HashChecks;
   readonly #failures: TaskFailures;
   #placement: Placement;
   #listed: string | undefined;
@@ -65,17 +67,7 @@ export class Pass {
     const { replicaCount, segmented, batchSize } = spec;
     this.#options = options;
     this.#placement = placement;
-    this.#checks = new OriginChecks({
-      segmentSizeBytes: spec.segmentSizeBytes,
-      corrupt: options.corrupt,
-      emit: options.emit,
-      refetch: (file) => {
-        this.#refetch(file);
-      },
-      fail: (file, error) => {
-        this.#failFile(file, error);
-      },
-    });
+    [this.#hashes, this.#checks] = this.#openChecks();
     this.#account = new PassAccount(options.window, {
       segmentSizeBytes: spec.segmentSizeBytes,
       // Only the first pass counts checksums. Later passes find the files resident.
@@ -92,6 +84,7 @@ export class Pass {
       askPeersFirst,
       shape: { replicaCount, segmented, batchSize },
       onSettled: (unit) => {
+        this.#hashes.unitSettled(unit);
         this.#account.unitSettled(unit);
       },
       onMoved: (unit) => {
@@ -113,6 +106,17 @@ export class Pass {
     });
   }
 
+  #openChecks(): [HashChecks, OriginChecks] {
+    const { ref, spec, limits, corrupt, emit, firstTaskId } = this.#options;
+    const placement = (): Placement => this.#placement;
+    const restart = this.#startOver.bind(this);
+    const fail = this.#failFile.bind(this);
+    const name = `${leaseOf(ref)}/${String(ref.term)}.${String(firstTaskId)}`;
+    const hashes = new HashChecks({ name, shape: spec, limits, placement, emit, restart, fail });
+    const parts = { jobId: ref.jobId, spec, hashes, placement, corrupt, emit, fail };
+    return [hashes, new OriginChecks({ ...parts, refetch: restart })];
+  }
+
   get window(): FileWindow {
     return this.#options.window;
   }
@@ -128,6 +132,10 @@ export class Pass {
   }
   get openUnitCount(): number {
     return this.#assigner.openUnitCount;
+  }
+  /** The end of the longest wait that the under store has announced to tasks. */
+  get pausedUntilMs(): number {
+    return this.#failures.pausedUntilMs;
   }
   get nextTaskId(): number {
     return this.#assigner.nextTaskId;
@@ -156,7 +164,8 @@ export class Pass {
     this.settleWhatIsOver();
     this.#openUnits();
     this.#listMore();
-    this.#sendBatches();
+    if (nowMs >= this.pausedUntilMs) this.#sendBatches();
+    this.#hashes.pump();
     this.window.mergeSettled();
   }
 
@@ -169,6 +178,7 @@ export class Pass {
 
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
+    this.#hashes.tick(nowMs);
     for (const task of this.#assigner.tick(nowMs)) this.#failures.takeSilence(task, nowMs);
     for (const { to, taskIds, alsoRunning } of this.#assigner.takeRecalls(nowMs)) {
       const recall = { ...this.#options.ref, taskIds, alsoRunning };
@@ -259,19 +269,34 @@ export class Pass {
     }
   }
 
-  takeChecksum(answer: { path: string; version: string; found: ObjectChecksum | undefined }): void {
+  takeChecksum(answer: ChecksumAnswer): void {
     const file = this.#checks.takeChecksum(answer);
     if (file) this.#toOpen.push(file);
   }
 
   takeDiscarded(path: string): void {
-    const file = this.#checks.takeDiscarded(path);
+    const file = this.#checks.takeOrderEnd(path);
     if (file?.failure) this.#account.settleIfOver(file);
-    else if (file) this.#refetch(file);
+    else if (file) this.#startOver(file);
   }
 
-  #refetch(file: PassFile): void {
+  takeHash(id: string, reply: HashReply | WireError, nowMs: number): void {
+    const file = this.#hashes.takeReply(id, reply, nowMs);
+    if (file) this.#account.settleIfOver(file);
+  }
+
+  takeRecorded(path: string, error: WireError | undefined): void {
+    const marked = error && this.#checks.markedFile(path);
+    // Its home would go on refusing the file, although the load says that it is cached.
+    if (error && marked) this.#failFile(marked, error);
+    const file = this.#checks.takeOrderEnd(path);
+    if (file) this.#account.settleIfOver(file);
+  }
+
+  /** The same version once more. Its owners acknowledge everything again. */
+  #startOver(file: PassFile): void {
     file.check?.reset();
+    file.acknowledged = [];
     this.#restart(file, file.object);
   }
 
@@ -323,7 +348,10 @@ export class Pass {
 
   #takeStored(task: PassTask, result: TaskResult): boolean {
     const isNew = this.#account.takeStored(task, result);
-    if (!task.unit.closed) this.#assigner.addHolder(task);
+    if (isFirstCopy(task) && result.status === 'loaded') this.#failures.takeProgress();
+    if (task.unit.closed) return isNew;
+    if (result.digest !== undefined) this.#hashes.takeCopy(task.unit, result.digest);
+    this.#assigner.addHolder(task);
     return isNew;
   }
 
@@ -353,7 +381,8 @@ export class Pass {
     if (!this.#restarts.report(task, error)) return;
     file.restartCount += 1;
     file.openedCount = file.unitCount;
-    this.#options.emit({ kind: 'stat', path: file.object.path });
+    const { path, hash } = file.object;
+    this.#options.emit({ kind: 'stat', path, wantsHash: hash !== undefined });
   }
 
   takeStat(path: string, found: UfsObject | WireError): void {
@@ -380,10 +409,14 @@ export class Pass {
   /** The file starts over with `found` as its object. No task of the old version is out. */
   #restart(file: PassFile, found: UfsObject): void {
     if (found.version !== file.object.version) {
-      file.isChecksumKnown = false;
+      file.checksumState = 'unasked';
       file.check = undefined;
       file.isRefetched = false;
     }
+    file.hashCheck = undefined;
+    file.isChecked = false;
+    file.isMarked = false;
+    file.recorded = [];
     this.#account.restart(file, found, this.#unitCountOf(found));
     this.#toOpen.push(file);
   }

@@ -4,6 +4,7 @@
  */
 import type { WireError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
+import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { JobCheckpoint, KeptFiles } from '../../cluster/job-record.ts';
 import type { ObjectChecksum, UfsObject } from '../../ufs/under-store.ts';
 import type { FailedFile } from '../report/job-status.ts';
@@ -11,6 +12,8 @@ import type { JobPage } from '../listing/root-pages.ts';
 import type { Placement } from '../placement.ts';
 import type {
   DiscardedFile,
+  HashReply,
+  HashRequest,
   InventoryReply,
   ResultFrame,
   TaskBatch,
@@ -30,9 +33,13 @@ export type RunEvent =
       readonly path: string;
       readonly version: string;
       readonly found: ObjectChecksum | undefined;
+      readonly hasFailed?: boolean;
     }
-  /** The owner has deleted the file, or cannot be reached. */
+  /** The peer has deleted the file, or cannot be reached. */
   | { readonly kind: 'discarded'; readonly path: string }
+  | { readonly kind: 'hashed'; readonly id: string; readonly reply: HashReply | WireError }
+  /** Without `error`, the home has stored the comparison of the file. */
+  | { readonly kind: 'recorded'; readonly path: string; readonly error: WireError | undefined }
   | {
       readonly kind: 'batch-taken';
       readonly to: PeerId;
@@ -60,9 +67,12 @@ export type RunEvent =
 
 export type RunEffect =
   | { readonly kind: 'list'; readonly after: string | undefined; readonly limit: number }
-  | { readonly kind: 'stat'; readonly path: string }
+  /** With `wantsHash`, the object is looked up as a listing has it. */
+  | { readonly kind: 'stat'; readonly path: string; readonly wantsHash: boolean }
   | { readonly kind: 'ask-checksum'; readonly object: UfsObject }
   | { readonly kind: 'discard'; readonly to: PeerId; readonly file: DiscardedFile }
+  | { readonly kind: 'hash'; readonly to: PeerId; readonly request: HashRequest }
+  | { readonly kind: 'record'; readonly to: PeerId; readonly record: FileRecord }
   | { readonly kind: 'send'; readonly to: PeerId; readonly batch: TaskBatch }
   /** Best effort: the owner shall drop these tasks and answer them as cancelled. */
   | { readonly kind: 'recall'; readonly to: PeerId; readonly recall: TaskRecall }

@@ -1,10 +1,15 @@
 /** Checks a load before it is submitted or planned, while its user still waits for the answer. */
 import { withTimeout, type Clock } from '../../base/clock.ts';
-import { invalidArgument, RingloadError, toRingloadError } from '../../base/errors.ts';
+import {
+  announcedWaitMs,
+  invalidArgument,
+  RingloadError,
+  toRingloadError,
+} from '../../base/errors.ts';
 import { pinIndex, rootsOf } from './roots.ts';
 import { nothingAt } from './root-pages.ts';
 import { FREE_ADVICE } from '../report/warnings.ts';
-import { haveExpired } from '../retry-policy.ts';
+import { beyondPatience, haveExpired } from '../retry-policy.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
 
@@ -18,6 +23,8 @@ export interface PreflightOptions {
   readonly isSkipped?: (path: string) => boolean;
   /** Whether the caches have a file at or below the path. Default: they have none. */
   readonly isCached?: (path: string) => Promise<boolean>;
+  /** Absent: a refusal for the index file does not say whether it is worth the wait. */
+  readonly limits?: { readonly throttlePatienceMs: number };
   /** Largest segment: a segment must fit into one region of the cache. */
   readonly segmentMaxBytes: number;
 }
@@ -34,7 +41,7 @@ export class JobPreflight {
    * @returns the spec with the version of its index file.
    */
   async check(spec: JobSpec): Promise<JobSpec> {
-    const { stores, segmentMaxBytes, clock } = this.#options;
+    const { stores, segmentMaxBytes, clock, limits } = this.#options;
     const store = stores.storeOf(spec.path);
     for (const path of [spec.path, ...(spec.paths ?? [])]) {
       stores.storeOf(path);
@@ -49,7 +56,11 @@ export class JobPreflight {
     if (spec.index) {
       const index = await withTimeout(clock, PREFLIGHT_TIMEOUT_MS, (signal) =>
         pinIndex(store, spec.path, signal, spec),
-      );
+      ).catch((thrown: unknown) => {
+        // Without the version of its index there is no job yet, so the wait is the caller's.
+        const error = toRingloadError(thrown);
+        throw (limits && beyondPatience(error, announcedWaitMs(error) ?? 0, limits)) ?? thrown;
+      });
       return { ...spec, index };
     }
     // When one of several paths does not exist, the job reports it as a failed file.

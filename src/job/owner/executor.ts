@@ -14,7 +14,10 @@ import type { SegmentStore } from '../../cache/segment-store.ts';
 import {
   leaseOf,
   type BatchAck,
+  type ComparedRecord,
   type DiscardedFile,
+  type HashReply,
+  type HashRequest,
   type InventoryReply,
   type InventoryRequest,
   type LeaderTransport,
@@ -24,6 +27,7 @@ import {
   type TaskRecall,
   type TaskResult,
 } from '../protocol.ts';
+import { hashSegments, type HasherOptions } from './file-hasher.ts';
 import { ResultOutbox } from './result-outbox.ts';
 import { TaskPerformer, type EndedTask, type PerformerOptions } from './task-performer.ts';
 import { TaskQueue, type Order, type TaskQueueLimits } from './task-queue.ts';
@@ -38,7 +42,7 @@ export interface ExecutorLimits extends TaskQueueLimits {
   readonly resultBatchMaxCount: number;
 }
 
-export interface ExecutorOptions extends PerformerOptions {
+export interface ExecutorOptions extends PerformerOptions, HasherOptions {
   readonly store: SegmentStore & {
     /** Jobs that hold leases in this cache. */
     leaseHolders(): ReadonlySet<JobId>;
@@ -133,12 +137,27 @@ export class Executor {
   }
 
   /** Deletes a file whose bytes do not match the checksum of its object. */
-  async discard({ path, version, sizeBytes, segmentSizeBytes }: DiscardedFile): Promise<void> {
+  async discard({ mark, ...file }: DiscardedFile): Promise<void> {
+    const { path, version, sizeBytes, segmentSizeBytes } = file;
     const { store, catalog } = this.#options;
+    // The job itself replaces its pass as a holder, so the mark counts in no inventory.
+    if (mark?.loadedBy) await this.#performer.records.put([mark], true, mark.loadedBy);
     for (let index = 0; index * segmentSizeBytes < sizeBytes; index += 1) {
       await store.drop({ path, version, segmentSizeBytes, index });
     }
-    if ((await catalog.get(path))?.version === version) await catalog.delete(path);
+    if (!mark && (await catalog.get(path))?.version === version) await catalog.delete(path);
+  }
+
+  hash(request: HashRequest): Promise<HashReply> {
+    return hashSegments(request, this.#options);
+  }
+
+  /** Stores the result of a comparison in the record of its file. */
+  async record({ record, ...pass }: ComparedRecord): Promise<void> {
+    const known = await this.#options.catalog.get(record.path);
+    // A write or another load may have replaced the record while the file was hashed.
+    if (known?.version !== record.version || this.#isOver(pass.jobId, pass.run)) return;
+    await this.#performer.records.put([record], false, leaseOf(pass));
   }
 
   /**

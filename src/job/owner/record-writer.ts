@@ -5,6 +5,7 @@
 import type { JobId } from '../../base/ids.ts';
 import { withAttributes } from '../../base/object-attributes.ts';
 import {
+  isCorrupt,
   isSameContent,
   withLinkTarget,
   type FileCatalog,
@@ -35,7 +36,8 @@ export class RecordWriter {
    * stored records once they are durable.
    *
    * If another job has stored an equal record, the name of that job stays in it, and the number of
-   * replicas is never reduced. The attributes of both records are kept.
+   * replicas is never reduced. The attributes of both records are kept, and the known
+   * comparison unless the record has one.
    */
   put(records: readonly FileRecord[], reload: boolean, holder: JobId): Promise<FileRecord[]> {
     return new Promise((resolve, reject) => {
@@ -69,7 +71,8 @@ export class RecordWriter {
     for (const { records, reload, holder } of group) {
       for (const wanted of records) {
         const before = written.get(wanted.path) ?? known[held.length];
-        const record = changed(before, wanted, reload);
+        const merged = changed(before, wanted, reload);
+        const record = compared(merged, wanted.comparison ?? lastingComparison(before, wanted));
         written.set(wanted.path, record);
         held.push({ holder, record, isNew: record !== before });
       }
@@ -83,10 +86,22 @@ export class RecordWriter {
 function changed(known: FileRecord | undefined, record: FileRecord, reload: boolean): FileRecord {
   if (!known || !isSameContent(known, record)) return record;
   const { attributes = known.attributes } = record;
-  if (reload) return attributed(record, attributes);
+  if (reload || isCorrupt(known)) return attributed(record, attributes);
   const { replicaCount } = record;
   const more = known.replicaCount < replicaCount ? withReplicas(known, record) : known;
   return withLinkTarget(attributed(more, attributes), record.linkTarget);
+}
+
+/** The mark of a corrupt version holds however the file is cut. */
+function lastingComparison(known: FileRecord | undefined, record: FileRecord): string | undefined {
+  if (known?.version !== record.version) return undefined;
+  return isCorrupt(known) || isSameContent(known, record) ? known.comparison : undefined;
+}
+
+/** The record with this comparison. Returns the same object if it has it already. */
+function compared(record: FileRecord, comparison: string | undefined): FileRecord {
+  const isKnown = comparison === undefined || comparison === record.comparison;
+  return isKnown ? record : { ...record, comparison };
 }
 
 /** The wanted record, with the job that loaded the file as it is known. */

@@ -99,11 +99,11 @@ const LOAD_MAX_COUNT = 3;
 export class TaskPerformer {
   readonly #options: PerformerOptions;
   readonly #tallies = new BoundedMap<JobId, Mutable<TallyCounts>>(TALLY_MAX_COUNT);
-  readonly #records: RecordWriter;
+  readonly records: RecordWriter;
 
   constructor(options: PerformerOptions) {
     this.#options = options;
-    this.#records = new RecordWriter(options.catalog);
+    this.records = new RecordWriter(options.catalog);
   }
 
   /** Never rejects. `onEnded` is not called before this call has returned. */
@@ -137,7 +137,7 @@ export class TaskPerformer {
     task: Task,
     record: FileRecord,
   ): Promise<TaskResult> {
-    const [stored] = await this.#records.put([record], batch.options.reload, leaseOf(pass));
+    const [stored] = await this.records.put([record], batch.options.reload, leaseOf(pass));
     return resultOf(task, record, stored?.loadedBy === batch.jobId);
   }
 
@@ -160,7 +160,7 @@ export class TaskPerformer {
       else stored.push({ work, outcome });
     }
     try {
-      await this.#writeRecords(batch.jobId, stored, holder);
+      await this.#writeRecords(batch, stored, holder);
       group.signal.throwIfAborted();
     } catch (thrown) {
       for (const { work } of stored)
@@ -189,8 +189,12 @@ export class TaskPerformer {
   }
 
   /** Counts the segments as work of the job, and stores the records that their tasks carry. */
-  async #writeRecords(jobId: JobId, stored: readonly StoredWork[], holder: JobId): Promise<void> {
-    const tally = this.tallyOf(jobId);
+  async #writeRecords(
+    batch: TaskBatch,
+    stored: readonly StoredWork[],
+    holder: JobId,
+  ): Promise<void> {
+    const tally = this.tallyOf(batch.jobId);
     const homed: Work[] = [];
     for (const { work, outcome } of stored) {
       const { task } = work;
@@ -203,10 +207,13 @@ export class TaskPerformer {
         ? await this.#attributesFromSource(task, work.key)
         : outcome.attributes;
       if (attributes) work.record = withAttributes(work.record, attributes);
+      if (outcome.isChecked === true && batch.files[task.file]?.hasHash === true) {
+        work.record = { comparison: digestOf(outcome), ...work.record };
+      }
       if (task.record) homed.push(work);
     }
     if (homed.length === 0) return;
-    const records = await this.#records.put(
+    const records = await this.records.put(
       homed.map(({ record }) => record),
       false,
       holder,
@@ -312,7 +319,9 @@ export class TaskPerformer {
 /** @param isOurs this job has stored it, now or earlier */
 function resultOf(task: Task, record: FileRecord, isOurs: boolean): Mutable<TaskResult> {
   const result: Mutable<TaskResult> = { id: task.id, status: isOurs ? 'loaded' : 'resident' };
-  if (task.record) result.recordDigest = recordDigestText(record);
+  if (!task.record) return result;
+  result.recordDigest = recordDigestText(record);
+  if (record.comparison !== undefined) result.comparison = record.comparison;
   return result;
 }
 
@@ -321,12 +330,15 @@ function segmentResultOf(
   { task, record }: Work,
   outcome: LoadOutcome,
 ): Mutable<TaskResult> {
-  const { key, lengthBytes, crc32c, loadedBy } = outcome.segment;
-  const result = resultOf(task, record, loadedBy === batch.jobId);
-  result.digest = formatDigest(outcome.digest ?? segmentDigest(key, lengthBytes, crc32c));
+  const result = resultOf(task, record, outcome.segment.loadedBy === batch.jobId);
+  result.digest = digestOf(outcome);
   if (outcome.isChecked === true) result.isChecked = true;
   if (record.attributes && areAttributesNews(batch, task)) result.attributes = record.attributes;
   return result;
+}
+
+function digestOf({ digest, segment: { key, lengthBytes, crc32c } }: LoadOutcome): string {
+  return formatDigest(digest ?? segmentDigest(key, lengthBytes, crc32c));
 }
 
 /** Whether the leader did not send the object's attributes, and other homes need them. */

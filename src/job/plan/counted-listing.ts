@@ -28,15 +28,17 @@ export class CountedListing {
   /** Their listings are counted. */
   readonly stores: UnderStores;
   readonly lister: JobLister;
+  readonly attempts: Attempts;
   readonly #signals = new TaskSignals();
 
   /** @throws path_not_mounted */
   constructor(spec: JobSpec, { stores, clock, random, logger, limits }: ListingOptions) {
     this.stores = wrapStores(stores, (store) => this.#count(store));
+    this.attempts = new Attempts({ clock, random, limits });
     this.lister = new JobLister({
       spec,
       stores: this.stores,
-      attempts: new Attempts({ clock, random, limits }),
+      attempts: this.attempts,
       signals: this.#signals,
       clock,
       logger,
@@ -108,7 +110,7 @@ export class PlannedRemoval {
         onRemoved: (count) => {
           this.removedFiles += count;
         },
-        attempts: new Attempts(options),
+        attempts: listing.attempts,
         signals: this.#signals,
         logger,
       });

@@ -5,7 +5,7 @@ import type { ClusterState } from '../../cluster/cluster-state.ts';
 import { runElapsedOf, type JobRecord } from '../../cluster/job-record.ts';
 import { lackOfCapacity, lackOfPeers } from '../leader/feasibility.ts';
 import type { Placement } from '../placement.ts';
-import { keptFileWarnings, noMatchWarning } from '../report/warnings.ts';
+import { keptFileWarnings, noMatchWarning, storeWaitWarning } from '../report/warnings.ts';
 import type { LoadPlan, PlannedCounters, PlannedPeer } from '../report/load-plan.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { CountedListing, FilterCount, PlannedRemoval } from './counted-listing.ts';
@@ -26,7 +26,7 @@ export interface Findings {
   readonly outcome: PassOutcome;
   readonly owners: PlannedOwners;
   readonly peers: ReadonlyMap<PeerId, PlannedOutcome | undefined>;
-  readonly listing: Pick<CountedListing, 'requestCount' | 'lister'>;
+  readonly listing: Pick<CountedListing, 'requestCount' | 'lister' | 'attempts'>;
   readonly filters: Pick<FilterCount, 'counts'>;
   readonly removal: Pick<PlannedRemoval, 'removedFiles' | 'kept' | 'isCut'>;
 }
@@ -34,6 +34,7 @@ export interface Findings {
 export function describePlan(found: Findings, options: PlannedCluster): LoadPlan {
   const { spec, outcome, owners, peers, listing, filters } = found;
   const { state } = options;
+  const { caveats } = listing.lister;
   const { counters: passed, isWhole, cursor, checksumCount } = outcome;
   const counters: PlannedCounters = {
     listedFiles: passed.listedFiles,
@@ -63,6 +64,7 @@ export function describePlan(found: Findings, options: PlannedCluster): LoadPlan
     ...(!isWhole && cursor !== undefined && { coveredTo: cursor }),
     fits: obstacles.length === 0,
     warnings: [...obstacles, ...remarksOf(found, options)],
+    ...(caveats.length > 0 && { caveats }),
     counters,
     filtered: filters.counts(),
     storeRequests: {
@@ -133,6 +135,7 @@ function remarksOf(
     const upTo = outcome.cursor === undefined ? 'nothing' : `the files up to ${outcome.cursor}`;
     remarks.push(`the plan covers ${upTo}: its time was over before the end of the listing`);
   }
+  if (listing.attempts.waitMs > 0) remarks.push(storeWaitWarning(listing.attempts.waitMs));
   if (outcome.isWhole && removal.isCut) {
     remarks.push('the load may remove more files: the time was over before all were counted');
   }

@@ -44,13 +44,18 @@ export interface JobCounters {
   readonly ufsBytes: number;
   /** Bytes copied between peers for this job. */
   readonly copiedBytes: number;
-  /** Files whose bytes, as fetched for this job, match the checksum of their object. */
+  /** Files that match the checksum of their object: fetched ones, and all whose listing has a hash. */
   readonly checkedFiles: number;
   /**
    * Files fetched for this job whose object has no comparable checksum. Composite checksums of
    * multipart uploads cannot be compared.
    */
   readonly uncheckedFiles: number;
+  /**
+   * Files fetched for this job whose checksum could not be compared: its request failed, or a part of
+   * the file was cached already.
+   */
+  readonly missedCheckFiles: number;
   /** Files that were found in the caches and not compared with the store, which did not answer. */
   readonly uncomparedFiles: number;
   /** Files that the store has deleted, and that were removed from the caches. They are not listed. */
@@ -79,6 +84,7 @@ export const ZERO_COUNTERS: JobCounters = {
   copiedBytes: 0,
   checkedFiles: 0,
   uncheckedFiles: 0,
+  missedCheckFiles: 0,
   uncomparedFiles: 0,
   removedFiles: 0,
   taskCount: 0,
@@ -145,6 +151,10 @@ export interface JobStatus {
   readonly queuePlace?: number;
   /** What a user should look at while the job still runs, such as a list of paths that do not exist. */
   readonly warning?: string;
+  /** What is left of a wait that a store has announced. Absent: the job does not wait for one. */
+  readonly storeWaitMs?: number;
+  /** Promises of a load that the protocols of its stores cannot keep. Absent: none. */
+  readonly caveats?: readonly string[];
   /** Why a job FAILED. */
   readonly failure?: { readonly code: ErrorCode; readonly message: string };
   /** Wall-clock milliseconds since 1970. */

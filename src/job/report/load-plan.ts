@@ -70,6 +70,8 @@ export interface LoadPlan {
   readonly fits: boolean;
   /** When the load does not fit, the first one tells why. */
   readonly warnings: readonly string[];
+  /** As in the status of the job. */
+  readonly caveats?: readonly string[];
   readonly counters: PlannedCounters;
   readonly filtered: readonly FilteredFiles[];
   /** Requests to the store: pages of the listing, questions for checksums, and reads. */

@@ -1,9 +1,10 @@
 /**
- * The warnings that a status and a plan share: filters that leave out every file, and deleted files
- * that stay in the caches.
+ * The warnings that a status and a plan share: filters that leave out every file, what a store cannot
+ * promise or makes a load wait for, and deleted files that stay in the caches.
  */
 import { formatSize } from '../../base/units.ts';
 import type { KeptFiles } from '../../cluster/job-record.ts';
+import { kindOf } from '../../stores/table.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { JobCounters } from './job-status.ts';
 
@@ -61,6 +62,18 @@ function conditionsOf(spec: JobSpec): string[] {
     (modifiedAfterMs ?? modifiedBeforeMs) !== undefined &&
       'the limits for the time of modification',
   ].filter((condition) => typeof condition === 'string');
+}
+
+/** What the stores of a load cannot promise. @param listed paths that its index file reaches */
+export function caveatsOf(
+  { path, paths = [path], index }: JobSpec,
+  listed: readonly string[] = [],
+): string[] {
+  return [...new Set((index ? listed : paths).flatMap((root) => kindOf(root)?.caveats ?? []))];
+}
+
+export function storeWaitWarning(waitMs: number): string {
+  return `the store limits requests, and has asked to wait: the load goes on in ${Math.ceil(waitMs / 1000)} s`;
 }
 
 export const FREE_ADVICE = "'ringload cache free PATH' removes what must not be served";

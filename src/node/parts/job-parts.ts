@@ -35,6 +35,7 @@ interface Context {
     | 'store'
     | 'catalog'
     | 'loader'
+    | 'hashSegment'
     | 'demands'
     | 'expectLoad'
     | 'stores'
@@ -72,7 +73,7 @@ export function openJobParts(context: Context): {
     await proposer.commitAsLeader(times.timed(command));
     if (command.kind === 'job.finish') countFiles(metrics, command.checkpoint.counters);
   };
-  const link = ownerLink(calls, () => cluster.frees.lastFree);
+  const link = ownerLink(calls, () => cluster.frees.lastFree, self);
   calls.attributes.handle((key) => local.loader.told(key));
   const executor = openExecutor(context, link);
   const caches = openRemoval(context);
@@ -192,6 +193,7 @@ function openExecutor(
       return cluster.calls.attributes.ask(peer, key);
     },
     sumOf,
+    hashSegment: local.hashSegment,
     runOf: (jobId) => {
       const record = state.current.jobs.get(jobId);
       return record && { run: record.run, active: isActiveState(record.state) };

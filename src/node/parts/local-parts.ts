@@ -22,12 +22,13 @@ import { DemandCount } from '../../data/demand-count.ts';
 import { peerTimeouts, type PeerAccess, dataTokens } from '../../data/io/data-endpoint.ts';
 import { SegmentClient } from '../../data/io/segment-client.ts';
 import type { StoreThread } from '../../data/io/store-thread/store-thread.ts';
+import { hashInThread } from '../../data/io/store-thread/thread-hashes.ts';
 import { openThreadRange } from '../../data/io/store-thread/thread-ranges.ts';
 import type { OpenStoreRange } from '../../data/pieces.ts';
 import { startSegmentServer, type SegmentServer } from '../../serve/io/segment-server.ts';
 import { limitStores } from '../../data/limited-stores.ts';
 import { SilentPeers } from '../../data/silent-peers.ts';
-import type { PeerSegments } from '../../data/peer-segments.ts';
+import type { HashSegment, PeerSegments } from '../../data/peer-segments.ts';
 import { SlowDown } from '../../data/slow-down.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
 import type { Closer } from '../closer.ts';
@@ -58,6 +59,7 @@ export interface LocalParts {
   readonly stores: UnderStores;
   /** Absent: the main thread reads the ranges that go past the caches. */
   readonly openStoreRange?: OpenStoreRange;
+  readonly hashSegment: HashSegment;
   readonly client: PeerSegments;
   readonly mutes: SilentPeers;
   readonly loader: DrainAwareLoader;
@@ -244,6 +246,7 @@ export async function openLocalParts(
     store,
     stores: limitStores(stores, bandwidth),
     openStoreRange: (range, signal) => openThreadRange(storeThread, range, signal),
+    hashSegment: hashInThread(storeThread, token),
     mounted: stores,
     storeThread,
     health,

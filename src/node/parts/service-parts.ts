@@ -101,6 +101,8 @@ export function openServices(context: Context): Services {
     isSkipped: (path: string) => rules.freshnessOf(path) === 'skip',
     isCached,
     segmentMaxBytes: cache.regionSizeBytes,
+    limits: runLimits(load),
+    random: local.random(),
   };
   const waits = closer.own('waits for jobs', new JobWaits({ state, clock }));
   const events = closer.own('events', new EventBook(state));
@@ -123,8 +125,6 @@ export function openServices(context: Context): Services {
   const plans = new NodePlanService({
     ...parts,
     tasks: closer.own('plans', new PlannedTasks(local)),
-    limits: runLimits(load),
-    random: local.random(),
   });
   const cacheService = new NodeCacheService({
     ...parts,

@@ -10,6 +10,7 @@ import { TargetFiles } from '../../data/io/lanes/target-files.ts';
 import { CLOSE } from '../../data/io/store-thread/store-thread.ts';
 import { PortCalls } from '../../data/io/store-thread/thread-calls.ts';
 import { handleFills } from '../../data/io/store-thread/thread-fills.ts';
+import { handleHashes } from '../../data/io/store-thread/thread-hashes.ts';
 import { admitOnMainThread, handleRanges } from '../../data/io/store-thread/thread-ranges.ts';
 import { lowerPriority, NICENESS } from '../../data/io/thread-priority.ts';
 import { limitStores } from '../../data/limited-stores.ts';
@@ -55,6 +56,7 @@ handleFills(main, {
   turns: new WriteTurns(() => demands.value > 0, AHEAD_WRITE_MAX_COUNT),
   admissionOf,
 });
+handleHashes(main, data.peers);
 handleRanges(
   main,
   () => whenOpen(limited),

@@ -54,6 +54,8 @@ function open({ runningMaxCount = 10 } = {}) {
       },
       inventory: () => Promise.reject(new RingloadError('peer_unreachable', 'away')),
       discard: () => Promise.resolve(),
+      hash: () => Promise.resolve({}),
+      record: () => Promise.resolve(),
       recall: () => undefined,
       cancel: (_to, pass) => void cancelled.push(pass),
     },

@@ -48,6 +48,7 @@ function open(limits: Partial<ExecutorLimits> = {}, store = newStore()) {
     letGo: 0,
   };
   const executor = new Executor({
+    hashSegment: () => Promise.reject(new Error('no object here has a hash')),
     store,
     catalog,
     loader: new SegmentLoader({ store, plane, mutes: newMutes(clock), logger: silentLogger }),

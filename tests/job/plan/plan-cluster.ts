@@ -183,6 +183,8 @@ export class PlanCluster {
         Promise.resolve(this.#peer(to).executor.accept(leader, batch)),
       inventory: (to, request) => this.#peer(to).executor.inventory(request),
       discard: (to, file) => this.#peer(to).executor.discard(file),
+      hash: (to, request) => this.#peer(to).executor.hash(request),
+      record: (to, compared) => this.#peer(to).executor.record(compared),
       recall: (to, recall) => {
         this.#peer(to).executor.recall(leader, recall);
       },

@@ -58,6 +58,7 @@ export async function openPlanPeer(options: PlanPeerOptions): Promise<PlanPeer> 
     logger: silentLogger,
   });
   const executor = new Executor({
+    hashSegment: () => Promise.reject(new Error('no object here has a hash')),
     ...options,
     store,
     catalog,

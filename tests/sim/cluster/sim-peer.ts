@@ -215,6 +215,7 @@ export class SimPeer {
       },
     };
     const local: LocalParts = {
+      hashSegment: () => Promise.reject(new Error('no object here has a hash')),
       clock,
       random: () => this.#chance.random,
       identity: this.identity,

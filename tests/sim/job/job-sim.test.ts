@@ -1,4 +1,5 @@
 /** Whole loads of simulated clusters. */
+import { hash } from 'node:crypto';
 import test, { type ExecutionContext } from 'ava';
 import { RingloadError } from '../../../src/base/errors.ts';
 import { isActiveState, type JobRecord } from '../../../src/cluster/job-record.ts';
@@ -86,6 +87,8 @@ function put({ cluster, files }: Sim, number: number): void {
   const size = cluster.pick(4) === 0 ? cluster.pick(3) : cluster.pick(5 * SEGMENT_BYTES);
   const bytes = Uint8Array.from({ length: size }, () => cluster.pick(256));
   const { version } = cluster.under.put(path, bytes);
+  if (number % 3 === 0)
+    cluster.under.hashes.set(version, { algorithm: 'sha256', value: hash('sha256', bytes) });
   files.set(path, { bytes, version });
 }
 

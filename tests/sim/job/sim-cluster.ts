@@ -51,7 +51,7 @@ export class SimCluster {
   /** UFS reads by `path@version#offset`, and the time of the last one. */
   readonly reads = new Map<string, number>();
   lastReadMs = -Infinity;
-  ufsFault: (path: string) => RingloadError | undefined = () => undefined;
+  ufsFault: (path: string, operation: string) => RingloadError | undefined = () => undefined;
   state: ClusterState = EMPTY_STATE;
   term = 0;
   leader: SimPeer | undefined;
@@ -71,7 +71,7 @@ export class SimCluster {
       ...options.spec,
     };
     this.under.onCall = ({ operation, path, offset }) => {
-      const fault = this.ufsFault(path);
+      const fault = this.ufsFault(path, operation);
       if (fault) throw fault;
       if (operation !== 'readRange') return;
       const name = `${path}#${offset ?? 0}`;
@@ -117,11 +117,11 @@ export class SimCluster {
     return this.state.jobs.get(JOB);
   }
 
-  submit(): CommandResult {
+  submit(jobId = JOB): CommandResult {
     const { spec } = this;
     return this.#apply({
       kind: 'job.submit',
-      jobId: JOB,
+      jobId,
       spec,
       activeMaxCount: 10,
       atMs: this.clock.wallMs(),
@@ -366,6 +366,10 @@ export class SimCluster {
           this.#request(from, peerOf(to), (peer) => peer.executor.inventory(pass)),
         discard: (to, file) =>
           this.#request(from, peerOf(to), (peer) => peer.executor.discard(copy(file))),
+        hash: (to, request) =>
+          this.#request(from, peerOf(to), (peer) => peer.executor.hash(copy(request))),
+        record: (to, compared) =>
+          this.#request(from, peerOf(to), (peer) => peer.executor.record(copy(compared))),
         recall: (to, recall) => {
           const peer = peerOf(to);
           if (!this.#isLost() && peer?.alive) peer.executor.recall(from, recall);

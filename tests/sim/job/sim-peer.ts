@@ -15,6 +15,8 @@ import { isActiveState } from '../../../src/cluster/job-record.ts';
 import type { DataPlane, FillCommand, FillResult } from '../../../src/data/data-plane.ts';
 import { Checksummer } from '../../../src/data/io/checksummer.ts';
 import { sumOf } from '../../../src/base/io/running-sum.ts';
+import { RunningHashes } from '../../../src/data/io/store-thread/thread-hashes.ts';
+import type { HashSegment } from '../../../src/data/peer-segments.ts';
 import { SegmentLoader } from '../../../src/data/segment-loader.ts';
 import { newMutes } from '../../data/support.ts';
 import { Coordinator } from '../../../src/job/leader/coordinator.ts';
@@ -58,6 +60,8 @@ export class SimPeer {
   wiped: { readonly store: MemorySegmentStore; readonly atMs: number } | undefined;
   /** The replicated state as far as this peer has applied it. */
   seen: ClusterState;
+  /** Segments that this peer has read for hashes. */
+  hashedCount = 0;
   loader!: SegmentLoader;
   executor!: Executor;
   coordinator!: Coordinator;
@@ -93,6 +97,7 @@ export class SimPeer {
       currentTerm: this.#options.term,
       endpointOf,
       sumOf,
+      hashSegment: this.#hasher(),
       runOf: (jobId) => {
         const record = this.seen.jobs.get(jobId);
         return record && { run: record.run, active: isActiveState(record.state) };
@@ -124,6 +129,21 @@ export class SimPeer {
     }
   }
 
+  #hasher(): HashSegment {
+    const { clock, network } = this.#options;
+    const hashes = new RunningHashes({
+      open: async (endpoint, { key }, signal) => {
+        await sleep(clock, 1);
+        const segment = await network.peerAt(this.id, endpoint)?.store.lookup(key);
+        if (!segment) throw new RingloadError('not_found', `${endpoint} sends no such segment`);
+        this.hashedCount += 1;
+        const source = { kind: 'peer', endpoint, key, lengthBytes: segment.lengthBytes } as const;
+        return { ...segment, body: this.#open({ source }, signal) };
+      },
+    });
+    return (order) => hashes.add(order, new AbortController().signal);
+  }
+
   #plane(): DataPlane {
     const { store } = this;
     const fill = (command: FillCommand, signal: AbortSignal): Promise<FillResult> =>
@@ -149,8 +169,8 @@ export class SimPeer {
         receivedBytes += chunk.length;
       }
     } catch (thrown) {
-      const { code, message } = toRingloadError(signal.aborted ? signal.reason : thrown);
-      throw new RingloadError(code, message, { details: { receivedBytes } });
+      const { code, message, details } = toRingloadError(signal.aborted ? signal.reason : thrown);
+      throw new RingloadError(code, message, { details: { ...details, receivedBytes } });
     }
     return { ...sums.result(), lengthBytes: extent.lengthBytes, receivedBytes };
   }
@@ -167,7 +187,10 @@ export class SimPeer {
     }
   }
 
-  async *#open({ source }: FillCommand, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+  async *#open(
+    { source }: Pick<FillCommand, 'source'>,
+    signal: AbortSignal,
+  ): AsyncGenerator<Uint8Array> {
     const { network, under } = this.#options;
     if (source.kind === 'ufs') {
       yield* under.readRange(source.range, signal);

@@ -89,7 +89,7 @@ export class MemoryUnderStore implements UnderStore {
     const end = this.#indexAtOrAfter(`${request.root}0`);
     for (; index < end && objects.length < request.limit; index++) {
       const object = this.#objects[index];
-      if (object && isAtOrBelow(request.root, object.path)) objects.push(describe(object));
+      if (object && isAtOrBelow(request.root, object.path)) objects.push(this.#listed(object));
     }
     const cursor = objects.at(-1)?.path ?? request.after;
     const page = { objects, done: index >= end };
@@ -128,6 +128,10 @@ export class MemoryUnderStore implements UnderStore {
     }
   }
 
+  /** What listings give as `hash`, by version. Tests set them. */
+  readonly hashes = new Map<string, NonNullable<UfsObject['hash']>>();
+  /** Whether listings say that an object has one of {@link checksums}. */
+  promisesChecksums = false;
   /** The answers of `checksum`, by path. Tests set them. */
   readonly checksums = new Map<string, ObjectChecksum>();
 
@@ -150,6 +154,15 @@ export class MemoryUnderStore implements UnderStore {
     throwIfCancelled(signal);
     await this.onCall?.(call);
     throwIfCancelled(signal);
+  }
+
+  #listed(object: StoredObject): UfsObject {
+    const hash = this.hashes.get(object.version);
+    return {
+      ...describe(object),
+      ...(hash && { hash }),
+      ...(this.checksums.has(object.path) && this.promisesChecksums && { mayHaveChecksum: true }),
+    };
   }
 
   #find(path: string): StoredObject {

@@ -28,6 +28,7 @@ function taskFileOf({ object, check, isRefetched }: PassFile): TaskFile {
   };
   if (linkTarget !== undefined) file.linkTarget = linkTarget;
   if (check) file.sum = check.algorithm;
+  if (object.hash) file.hasHash = true;
   if (isRefetched) file.isRefetched = true;
   return file;
 }

@@ -1,10 +1,10 @@
 /** Decides what follows a failed task: another attempt, or the failure of its file or job. */
-import type { WireError } from '../../../base/errors.ts';
+import { announcedWaitMs, type WireError } from '../../../base/errors.ts';
 import type { Assigner } from './assigner.ts';
 import type { PassFile } from '../file-window.ts';
 import type { IncidentLog } from '../incident-log.ts';
 import type { PassAccount } from '../pass-account.ts';
-import { classify, renewalPatienceMs } from '../../retry-policy.ts';
+import { beyondPatience, classify, renewalPatienceMs } from '../../retry-policy.ts';
 import type { RunLimits } from '../run-contract.ts';
 import type { PassTask } from './unit.ts';
 
@@ -21,6 +21,10 @@ export interface TaskFailuresOptions {
 
 export class TaskFailures {
   readonly #options: TaskFailuresOptions;
+  /** No task is sent before this time, because the under store has asked for that. */
+  pausedUntilMs = -Infinity;
+  /** The first announced wait since the last successful fetch. */
+  #pausedSinceMs: number | undefined;
 
   constructor(options: TaskFailuresOptions) {
     this.#options = options;
@@ -56,6 +60,11 @@ export class TaskFailures {
     else this.retry(task, error, nowMs, action === 'elsewhere');
   }
 
+  /** The under store has sent a segment: a load that gets on between its waits has patience again. */
+  takeProgress(): void {
+    this.#pausedSinceMs = undefined;
+  }
+
   /** The owner of the task fell silent. */
   takeSilence(task: PassTask, nowMs: number): void {
     const seconds = String(Math.round(this.#options.limits.silentAfterMs / 1000));
@@ -85,6 +94,11 @@ export class TaskFailures {
   #waitForStore(task: PassTask, error: WireError, nowMs: number): void {
     const { limits, assigner } = this.#options;
     const { unit } = task;
+    const waitMs = announcedWaitMs(error);
+    if (waitMs !== undefined) {
+      this.#pause(task, error, nowMs, nowMs + waitMs);
+      return;
+    }
     unit.throttledSinceMs ??= nowMs;
     if (nowMs - unit.throttledSinceMs >= limits.throttlePatienceMs) {
       this.retry(task, error, nowMs);
@@ -92,6 +106,19 @@ export class TaskFailures {
     }
     this.#note(task, error);
     assigner.waitForStore(unit, nowMs);
+  }
+
+  /** The whole pass waits, because a quota holds for all peers. */
+  #pause(task: PassTask, error: WireError, nowMs: number, endMs: number): void {
+    const { limits, assigner, failJob } = this.#options;
+    const refusal = beyondPatience(error, endMs - (this.#pausedSinceMs ??= nowMs), limits);
+    if (refusal) {
+      failJob(refusal);
+      return;
+    }
+    this.pausedUntilMs = Math.max(this.pausedUntilMs, endMs);
+    this.#note(task, error);
+    assigner.again(task.unit);
   }
 
   /** The store refuses the credentials: the job fails if they are not renewed in time. */
