@@ -170,6 +170,7 @@ const GROUPS = {
       'types:files',
       'http/conditions.ts',
       'ufs/browse.ts',
+      'ufs/bucket-names.ts',
       'ufs/path.ts',
       'ufs/store-writer.ts',
       'ufs/under-store.ts',

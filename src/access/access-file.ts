@@ -27,6 +27,7 @@ import { decodeSavedText } from '../base/text/saved-text.ts';
 import { canonicalRoot, isAtOrBelow } from '../ufs/path.ts';
 import type { AccessEntry } from './access-list.ts';
 import { type Role, ROLES } from './principal.ts';
+import { kindOf } from '../stores/table.ts';
 
 const ACCESS_FILE_MAX_BYTES = 4 * 1024 * 1024;
 const PRINCIPAL_NAME = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$/;
@@ -235,7 +236,7 @@ export function accessPath(text: string): string {
   const rule = key.includes('*')
     ? 'has a *: a path stands for everything below it'
     : key.split('/').some((part) => part === '' || part === '.' || part === '..') &&
-        !path.startsWith('file://')
+        !kindOf(path)?.isDirectory
       ? 'has an empty component, . or ..'
       : undefined;
   if (rule === undefined) return path;

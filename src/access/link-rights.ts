@@ -15,6 +15,7 @@ import { RingloadError, toRingloadError } from '../base/errors.ts';
 import { isAmong } from '../ufs/path.ts';
 import type { LinkLimit, UnderStores } from '../ufs/under-store.ts';
 import type { Principal } from './principal.ts';
+import { kindOf } from '../stores/table.ts';
 
 /** The path that links lead this one to now. Undefined if they leave the mount. Never rejects. */
 export type ResolveLinks = (path: string) => Promise<string | undefined>;
@@ -40,7 +41,7 @@ export function linkResolver(stores: UnderStores, clock: Clock): ResolveLinks {
 }
 
 function hasLinks(path: string): boolean {
-  return path.startsWith('file://');
+  return kindOf(path)?.isDirectory === true;
 }
 
 /** Whether the record alone shows that no link leads a file outside the paths of the principal. */

@@ -13,7 +13,7 @@ import {
 } from './format.ts';
 import { caveatFields, loadedText, removedField } from './job-report.ts';
 import { averageRates } from './progress/view.ts';
-import { hubEndpointOf, servingMembers } from './reader-addresses.ts';
+import { hubEndpointOf, isOfHub, servingMembers } from './reader-addresses.ts';
 
 /** @param peerFlag for the commands that it suggests */
 export async function loadSummaryLines(
@@ -77,7 +77,7 @@ async function usualReadCommand(
   client: RingloadClient,
 ): Promise<string | undefined> {
   const [member] = servingMembers(await client.cluster());
-  if (member && spec.path.startsWith('hf://')) return `export HF_ENDPOINT=${hubEndpointOf(member)}`;
+  if (member && isOfHub(spec.path)) return `export HF_ENDPOINT=${hubEndpointOf(member)}`;
   if (member?.s3Endpoint === undefined) return undefined;
   const options = `--endpoint-url ${member.s3Endpoint}${member.s3Anonymous ? ' --no-sign-request' : ''}`;
   // An index file is not among the files that it lists.
@@ -90,11 +90,19 @@ async function usualReadCommand(
 
 /** The name of a path at the S3 port; undefined when no bucket there has it. */
 async function s3PathOf(path: string, client: RingloadClient): Promise<string | undefined> {
-  if (path.startsWith('s3://')) return path;
   const { mounts } = await client.mounts.list();
-  for (const bucket of bucketsOf(mounts.map((mount) => mount.path)).values()) {
-    const mount = bucket.mounts.find(({ base }) => `${path}/`.startsWith(base));
-    if (mount) return `s3://${bucket.name}${path.slice(mount.path.length)}`;
+  const told = mounts.flatMap(({ path: mount, peers: [{ bucket, base } = {}] }) =>
+    bucket === undefined || base === undefined ? [] : [{ path: mount, bucket, base }],
+  );
+  // Older peers do not tell their names.
+  const isTold = mounts.some(({ peers }) => peers[0]?.base !== undefined);
+  const buckets = bucketsOf({
+    mounts: mounts.map((each) => each.path),
+    named: isTold ? told : undefined,
+  });
+  for (const { name, mounts: within } of buckets.values()) {
+    const mount = within.find((each) => `${path}/`.startsWith(each.base + each.keyPrefix));
+    if (mount) return `s3://${name}${path.slice(mount.base.length - 1)}`;
   }
   return undefined;
 }

@@ -1,5 +1,7 @@
 /** Where clients read what is cached. The end of a load and the console both show it. */
 import type { ClusterView, MemberView } from '../http/services.ts';
+import { HUB } from '../stores/hub/kind.ts';
+import { kindOf } from '../stores/table.ts';
 
 /** Members that take requests at the moment; the one that answered is first. */
 export function servingMembers({ members }: Pick<ClusterView, 'members'>): MemberView[] {
@@ -15,4 +17,9 @@ export function restEndpointOf({ restEndpoint, address }: MemberView): string {
 /** The value of `HF_ENDPOINT`. */
 export function hubEndpointOf(member: MemberView): string {
   return `${restEndpointOf(member)}/hf`;
+}
+
+/** Whether the clients of Hugging Face read the path, at {@link hubEndpointOf}. */
+export function isOfHub(path: string): boolean {
+  return kindOf(path) === HUB;
 }

@@ -1,6 +1,7 @@
 /** Checks the cluster as a whole: leader, members, and what differs between them. */
 import type { CheckResult, ClusterView, MemberView } from '../http/services.ts';
 import { note, ok, startOrRemove, wrong } from './check.ts';
+import { kindOf } from '../stores/table.ts';
 
 /** What a peer's wall clock shows, less that of this peer, in milliseconds. */
 export type ClockOffsets = ReadonlyMap<string, number>;
@@ -133,7 +134,7 @@ function remedyOfDifference(setting: string, mount: string | undefined): string 
   if (setting.startsWith('endpoint of ')) {
     return 'if these are different stores, give the mount one endpoint on all peers';
   }
-  return mount.startsWith('file://')
+  return kindOf(mount)?.isDirectory
     ? 'give it the same entry in ufs.mounts on all peers'
     : `ringload mount add ${mount}, in place of ufs.mounts on each peer`;
 }

@@ -1,11 +1,13 @@
 /** Checks the store of each mount: list it, read a piece of its first file, ask for a checksum. */
 import { type Clock, withTimeout } from '../base/clock.ts';
-import { type RingloadError, toRingloadError } from '../base/errors.ts';
+import { type ErrorCode, type RingloadError, toRingloadError } from '../base/errors.ts';
 import { formatSize, MIB } from '../base/units.ts';
 import { forEachAtOnce } from '../base/work-limit.ts';
 import type { CheckResult } from '../http/services.ts';
 import type { UfsObject, UnderStore, UnderStores } from '../ufs/under-store.ts';
 import { note, ok, wrong } from './check.ts';
+import { settingNamesOf } from '../stores/settings.ts';
+import { kindOf } from '../stores/table.ts';
 
 const MOUNT = 'mount';
 const LISTED_MAX_COUNT = 20;
@@ -13,6 +15,8 @@ const READ_MAX_BYTES = 4 * MIB;
 /** Mounts that are asked at the same time, and the time for each. */
 const TURN_COUNT = 32;
 const MOUNT_MAX_MS = 4000;
+/** How a server without an index of its directories responds. */
+const NO_INDEX: readonly ErrorCode[] = ['ufs_not_found', 'ufs_forbidden'];
 
 export interface MountOptions {
   readonly stores: UnderStores;
@@ -75,25 +79,41 @@ async function tryStore(
 ): Promise<readonly CheckResult[]> {
   const { store, clock, progress } = trial;
   const startedMs = clock.nowMs();
-  const { objects } = await store.list({ root: path, limit: LISTED_MAX_COUNT }, signal);
+  const kind = kindOf(path);
+  await store.probe?.(signal);
+  const page = await store
+    .list({ root: path, limit: LISTED_MAX_COUNT }, signal)
+    .catch((thrown: unknown) => {
+      const { code } = toRingloadError(thrown);
+      const hasNoIndex = kind?.listsPartly === true && NO_INDEX.includes(code);
+      // The mount lies above what the store can list, such as an organisation on the hub.
+      if (hasNoIndex || (store.probe && code === 'invalid_argument')) return undefined;
+      throw thrown;
+    });
+  if (!page) {
+    const ms = (clock.nowMs() - startedMs).toFixed();
+    return [
+      ok(MOUNT, `${path}: responds in ${ms} ms; the store has no listing of the whole mount`),
+    ];
+  }
+  const { objects } = page;
   const listed = `${path}: lists in ${(clock.nowMs() - startedMs).toFixed()} ms`;
   const [object] = objects
     .filter(({ sizeBytes, refusal }) => sizeBytes > 0 && !refusal)
     .sort((one, other) => other.sizeBytes - one.sizeBytes);
-  if (objects.length === 0 && path.startsWith('file://')) {
+  if (objects.length === 0 && kind?.isDirectory) {
     const remedy = 'check the path, and that its file system is mounted on this host';
     return [note(MOUNT, `${path}: the directory has no files`, remedy)];
   }
   if (!object) return [ok(MOUNT, `${listed}, has no file to read at its start`)];
   progress.step = 'read';
   const text = `${listed}, ${await readText(store, object, clock, signal)}`;
-  if (!path.startsWith('s3://')) return [ok(MOUNT, text)];
+  if (kind?.checksumAdvice === undefined) return [ok(MOUNT, text)];
   progress.step = 'ask for a checksum of';
   const checksum = await store.checksum(object, signal);
   if (checksum) return [ok(MOUNT, `${text}, has checksums (${checksum.algorithm})`)];
   const lack = `${path}: the store has no checksum of ${object.path}, so damage on the way here is not noticed`;
-  const remedy = 'upload with a checksum, such as --checksum-algorithm CRC64NVME';
-  return [note(MOUNT, lack, remedy), ok(MOUNT, text)];
+  return [note(MOUNT, lack, kind.checksumAdvice), ok(MOUNT, text)];
 }
 
 async function readText(
@@ -123,27 +143,33 @@ function remedyOf(
   if (code === 'ufs_changed' || (code === 'ufs_not_found' && step !== 'list')) {
     return 'the file changed during the check: run it again';
   }
-  if (path.startsWith('file://')) {
-    return code === 'ufs_forbidden'
-      ? 'let the user of the peer read the directory, and what its links lead to'
-      : 'check that its file system is mounted on this host and responds';
-  }
-  const isHub = path.startsWith('hf://');
+  const kind = kindOf(path);
+  const advice = kind?.advice?.[code];
+  if (advice !== undefined) return advice;
+  if (!kind || kind.isDirectory)
+    return 'check that its file system is mounted on this host and responds';
+  const names = settingNamesOf(kind);
   switch (code) {
     case 'ufs_credentials':
-      return isHub
-        ? `${set('credentials=env:TOKEN')}, and this variable on every peer`
-        : `${set('credentials=env:ID:SECRET')}, and these variables on every peer`;
-    case 'config_invalid':
-      return set(message.includes('region') ? 'region=…' : 'endpoint=…');
+      return kind.credentials?.one === undefined
+        ? `${set('credentials=env:ID:SECRET')}, and these variables on every peer`
+        : `${set('credentials=env:TOKEN')}, and this variable on every peer`;
+    case 'config_invalid': {
+      const named = names.findLast((name) => name in kind.settings && message.includes(name));
+      const name = named ?? names.find((each) => each === 'endpoint');
+      return name === undefined ? 'check the settings of the mount' : set(`${name}=…`);
+    }
     case 'ufs_forbidden':
-      if (isHub) return 'give the token access to the repository';
-      return `allow these keys to ${step === 'list' ? 'list the bucket' : 'read its objects'}`;
+      return `allow the identity of the mount to ${step === 'list' ? 'list' : 'read'} its files`;
     case 'ufs_not_found':
       return `check its name, or ${isOfCluster ? `ringload mount remove ${path}` : 'remove it from ufs.mounts'}`;
     case 'ufs_throttled':
       return 'the store limits requests: send fewer, or raise its limit';
-    default:
-      return `check the store and the network to it; if its address is wrong: ${set('endpoint=…')}`;
+    default: {
+      const address = names.includes('endpoint')
+        ? `; if its address is wrong: ${set('endpoint=…')}`
+        : '';
+      return `check the store and the network to it${address}`;
+    }
   }
 }

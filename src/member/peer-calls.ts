@@ -208,6 +208,10 @@ export interface MountFacts {
   readonly endpoint?: string;
   readonly reachable?: boolean;
   readonly reason?: string;
+  /** Its place at the S3 port, see `ufs/bucket-names.ts`. Absent from older peers. */
+  readonly bucket?: string;
+  readonly base?: string;
+  readonly whyNoBucket?: string;
 }
 
 /** What a peer reports about itself for `cluster status` and `mount list`. */

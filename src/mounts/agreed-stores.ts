@@ -23,6 +23,7 @@ import type {
 } from '../ufs/under-store.ts';
 import { overriding, wrapStores } from '../ufs/wrap-stores.ts';
 import type { LiveMounts, MountInForce } from './live-mounts.ts';
+import { kindOf } from '../stores/table.ts';
 
 /** An object may be replaced between two questions, so both peers are asked again after this time. */
 const AGAIN_MS = 200;
@@ -62,6 +63,9 @@ export function agreedStores(options: AskingOptions): UnderStores {
   return {
     get mounts() {
       return stores.mounts;
+    },
+    get named() {
+      return stores.named;
     },
     storeOf: (path) => (othersOf(path).length === 0 ? stores : agreed).storeOf(path),
   };
@@ -209,8 +213,6 @@ function digestOf(objects: readonly UfsObject[]): string {
   return hash.digest('base64');
 }
 
-/** What a peer without an endpoint in its settings uses. */
-const AWS = 'the endpoint of AWS';
 /** Log lines about one peer at a time; `cluster status` has all. */
 const TOLD_MAX_COUNT = 10;
 
@@ -277,8 +279,11 @@ export class EndpointWatch {
 
   #ownEndpoints(): Endpoints {
     const { mounted, env } = this.#options;
-    const ofStores = mounted.inForce.filter(({ path }) => path.startsWith('s3://'));
-    return Object.fromEntries(ofStores.map((mount) => [mount.path, endpointOf(mount, env)]));
+    const entries = mounted.inForce.flatMap((mount) => {
+      const endpoint = endpointOf(mount, env);
+      return endpoint === undefined ? [] : [[mount.path, endpoint] as const];
+    });
+    return Object.fromEntries(entries);
   }
 
   #forget(peer: PeerId): void {
@@ -305,11 +310,10 @@ export class EndpointWatch {
   }
 }
 
-/** As the S3 client chooses it; the profile of the AWS configuration is not looked at. */
-function endpointOf({ endpoint }: MountInForce, env: EndpointWatchOptions['env']): string {
-  const given = [endpoint, env['AWS_ENDPOINT_URL_S3'], env['AWS_ENDPOINT_URL']];
-  const found = given.find((text) => text !== undefined && text !== '');
-  if (found === undefined) return AWS;
-  // Without a password that a variable may contain.
-  return URL.canParse(found) ? new URL(found).origin : AWS;
+/** Undefined for a store whose path alone says where it is. */
+function endpointOf(mount: MountInForce, env: EndpointWatchOptions['env']): string | undefined {
+  const kind = kindOf(mount.path);
+  if (kind?.endpointOf) return kind.endpointOf(mount, env);
+  if (!kind || !('endpoint' in kind.settings)) return undefined;
+  return mount.endpoint?.replace(/\/$/, '') ?? `the usual endpoint of ${kind.title}`;
 }

@@ -14,6 +14,7 @@ import type { UfsConfig } from '../config/schema/schema.ts';
 import { MountTable, type MountConfig } from '../ufs/mounts.ts';
 import { canonicalRoot } from '../ufs/path.ts';
 import type { UnderStore, UnderStores } from '../ufs/under-store.ts';
+import { nameMounts, type NamedMount } from '../ufs/bucket-names.ts';
 
 /** Fewest sockets of a mount, even when there are many mounts. */
 const SOCKET_MIN_COUNT = 4;
@@ -28,6 +29,8 @@ export interface LiveMountsOptions {
   readonly socketMaxCount: number;
   /** @throws config_invalid */
   readonly open: (mount: MountConfig) => Promise<UnderStore>;
+  /** The variables that the kinds of stores read. */
+  readonly env?: Readonly<Record<string, string | undefined>>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -47,6 +50,7 @@ export class LiveMounts implements UnderStores {
   readonly #listeners = new Set<() => void>();
   #ofCluster: ReadonlyMap<string, MountRecord> = new Map();
   #inForce: readonly MountInForce[] = [];
+  #named: readonly NamedMount[] = [];
   #table = new MountTable([]);
   #turn: Promise<void> = Promise.resolve();
   #isClosed = false;
@@ -62,6 +66,10 @@ export class LiveMounts implements UnderStores {
 
   get mounts(): readonly string[] {
     return this.#table.mounts;
+  }
+
+  get named(): readonly NamedMount[] {
+    return this.#named;
   }
 
   /** The same array until a mount changes. */
@@ -136,6 +144,7 @@ export class LiveMounts implements UnderStores {
       return open ? [{ path, store: open.store }] : [];
     });
     this.#inForce = inForce;
+    this.#named = nameMounts(inForce, this.#options.env ?? {});
     this.#table = new MountTable(mounted);
     const paths = new Set(this.#table.mounts);
     for (const [path, { store }] of this.#open) {
@@ -198,7 +207,7 @@ function mountConfigs(
   } = ufs;
   const share = Math.max(SOCKET_MIN_COUNT, Math.floor(socketMaxCount / mounts.length));
   const connectionMaxCount = Math.min(ufs.connectionMaxCount, share);
-  return mounts.map(({ freshness: _freshness, source: _source, ...mount }) => ({
+  return mounts.map(({ freshness: _freshness, bucket: _bucket, source: _source, ...mount }) => ({
     ...mount,
     limits: { ...shared, connectionMaxCount },
   }));

@@ -53,6 +53,7 @@ export function meterStore(store: UnderStore, { metrics, clock, note }: StoreMet
     list: (request, signal) => time('list', () => inner.list(request, signal)),
     browse: (request, signal) => time('list', () => inner.browse(request, signal)),
     part: (request, signal) => time('stat', () => inner.part(request, signal)),
+    probe: (signal) => time('stat', () => inner.probe(signal)),
     stat: (path, signal) => time('stat', () => inner.stat(path, signal)),
     async *readRange(request, signal) {
       const end = begin('read');

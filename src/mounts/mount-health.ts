@@ -1,11 +1,12 @@
 /**
- * Whether each mount's store can be reached from this peer. Every call to a store tells it; an S3 store that
- * got no request for a minute is asked for one key.
+ * Whether each mount's store can be reached from this peer. Every call to a store tells it; a remote store
+ * that got no request for a minute is probed.
  */
 import { sleep, withTimeout, type Clock, type Timer, repeat } from '../base/clock.ts';
 import { toRingloadError, type ErrorCode, type RingloadError } from '../base/errors.ts';
 import { forEachAtOnce } from '../base/work-limit.ts';
 import type { UnderStores } from '../ufs/under-store.ts';
+import { kindOf } from '../stores/table.ts';
 
 export interface StoreState {
   readonly isReachable: boolean;
@@ -49,7 +50,8 @@ export class MountHealth {
 
   /** A call to the store of the mount has ended. */
   note(mount: string, error?: RingloadError): void {
-    if (error?.code === 'cancelled') return;
+    // Such a call may not have reached the store.
+    if (error?.code === 'cancelled' || error?.code === 'invalid_argument') return;
     const isAway = error !== undefined && isAwayBy(error);
     const atMs = this.#clock.nowMs();
     this.#heard.set(
@@ -89,9 +91,9 @@ export class MountHealth {
   #probeIdle(): void {
     const mounts = this.#stores?.mounts ?? [];
     for (const mount of this.#heard.keys()) if (!mounts.includes(mount)) this.#heard.delete(mount);
-    // One key of a directory or of a repository may cost a look at all of it.
+    // One key of a directory may cost a look at all of it.
     const idle = mounts.filter(
-      (mount) => mount.startsWith('s3://') && this.#isOlder(mount, LOOK_INTERVAL_MS),
+      (mount) => !kindOf(mount)?.isDirectory && this.#isOlder(mount, LOOK_INTERVAL_MS),
     );
     void this.#probeAll(idle);
   }
@@ -110,7 +112,8 @@ export class MountHealth {
     const known = this.#probes.get(mount);
     if (known) return known;
     const probe = withTimeout(this.#clock, PROBE_TIMEOUT_MS, async (signal) => {
-      await this.#stores?.storeOf(mount).list({ root: mount, limit: 1 }, signal);
+      const store = this.#stores?.storeOf(mount);
+      await (store?.probe?.(signal) ?? store?.list({ root: mount, limit: 1 }, signal));
     })
       .catch((thrown: unknown) => {
         this.note(mount, toRingloadError(thrown));

@@ -1,13 +1,13 @@
 /**
  * The buckets of the S3 endpoint: they are the mounts.
  *
- * The mounts `s3://bucket` and `s3://bucket/prefix` are served as `/bucket/key` with the same keys as in
- * the store, so that a client has to change only its endpoint. Only keys below a mounted prefix are
- * served. The mount `file:///some/data` is served as the bucket `data`, with keys relative to the
- * directory. A directory is not served if its name is not a valid bucket name or is already in use.
+ * A mount of S3 has the same bucket and keys as in the store, so that a client has to change only its
+ * endpoint. Only keys below a mounted prefix are served. `ufs/bucket-names.ts` gives the names.
  */
 import { partsOf, type Principal } from '../access/principal.ts';
 import { comparePaths } from '../ufs/path.ts';
+import { nameMounts, type NamedMount } from '../ufs/bucket-names.ts';
+import type { UnderStores } from '../ufs/under-store.ts';
 
 export interface BucketMount {
   /** The canonical path of the mount. */
@@ -24,29 +24,33 @@ export interface Bucket {
   readonly mounts: readonly BucketMount[];
 }
 
-const BUCKET_NAME = /^[A-Za-z0-9._-]{1,255}$/;
+type Mounts = Pick<UnderStores, 'mounts' | 'named'>;
 
-const known = new WeakMap<readonly string[], ReadonlyMap<string, Bucket>>();
+const known = new WeakMap<readonly unknown[], ReadonlyMap<string, Bucket>>();
 
-/** @param mounts must not change: the buckets are kept as long as the array */
-export function bucketsOf(mounts: readonly string[]): ReadonlyMap<string, Bucket> {
-  let buckets = known.get(mounts);
-  if (!buckets) known.set(mounts, (buckets = findBuckets(mounts)));
+/** The buckets are kept as long as the arrays, which must not change. */
+export function bucketsOf({ mounts, named }: Mounts): ReadonlyMap<string, Bucket> {
+  let buckets = known.get(named ?? mounts);
+  if (!buckets) {
+    buckets = findBuckets(
+      named ??
+        nameMounts(
+          mounts.map((path) => ({ path })),
+          {},
+        ),
+    );
+    known.set(named ?? mounts, buckets);
+  }
   return buckets;
 }
 
-function findBuckets(mounts: readonly string[]): ReadonlyMap<string, Bucket> {
+function findBuckets(named: readonly NamedMount[]): ReadonlyMap<string, Bucket> {
   const byName = new Map<string, BucketMount[]>();
-  for (const path of mounts.filter((mount) => mount.startsWith('s3://'))) {
-    const [name = '', ...rest] = path.slice('s3://'.length).split('/');
-    const prefix = rest.join('/');
-    const mount = { path, base: `s3://${name}/`, keyPrefix: prefix === '' ? '' : `${prefix}/` };
-    byName.set(name, [...(byName.get(name) ?? []), mount]);
-  }
-  for (const path of mounts.filter((mount) => mount.startsWith('file://'))) {
-    const name = path.slice(path.lastIndexOf('/') + 1);
-    if (!BUCKET_NAME.test(name) || byName.has(name)) continue;
-    byName.set(name, [{ path, base: `${path}/`, keyPrefix: '' }]);
+  for (const { path, base, bucket } of named) {
+    if (bucket === undefined) continue;
+    const prefix = path.slice(base.length);
+    const mount = { path, base, keyPrefix: prefix === '' ? '' : `${prefix}/` };
+    byName.set(bucket, [...(byName.get(bucket) ?? []), mount]);
   }
   const names = [...byName.keys()].sort(comparePaths);
   return new Map(

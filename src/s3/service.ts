@@ -71,7 +71,7 @@ export class S3Service {
   }
 
   get #buckets(): ReadonlyMap<string, Bucket> {
-    return bucketsOf(this.#options.stores.mounts);
+    return bucketsOf(this.#options.stores);
   }
 
   /** Never rejects: every error becomes an answer. */

@@ -231,8 +231,8 @@ function valuesOf({ settings, mounts }: PeerFacts): Map<string, string> {
 }
 
 /** What decides which bytes clients get. How a peer reaches the store may differ. */
-function rulesOf({ freshness, writes, responseChecksums, inodes }: MountRecord): string {
-  const rules = Object.entries({ freshness, writes, responseChecksums, inodes }).flatMap(
+function rulesOf({ freshness, writes, responseChecksums, inodes, bucket }: MountRecord): string {
+  const rules = Object.entries({ freshness, writes, responseChecksums, inodes, bucket }).flatMap(
     ([name, value]) => (typeof value === 'string' ? [`${name}=${value}`] : []),
   );
   return rules.length === 0 ? 'default settings' : rules.join(' ');

@@ -66,6 +66,12 @@ export interface StoreKind<Own extends Settings = Settings> {
   mountOf?(path: PathParts): string;
   /** Absent: named after the last segment of the mount's path, with keys relative to that path. */
   bucketOf?(mount: MountOf<Own>, env: Environment): BucketPlace;
+  /** True: the mount is a bucket only by `bucket=NAME`, because released versions kept it from S3 clients. */
+  isPrivate?(mount: MountOf<Own>, env: Environment): boolean;
+  /** Released versions have its buckets, so no mount of a later kind takes their names. */
+  readonly keepsBucketNames?: boolean;
+  /** Where the peer reaches the store, without secrets. Absent: the setting `endpoint`. */
+  endpointOf?(mount: MountOf<Own>, env: Environment): string;
 
   /** Besides `credentials`, `freshness` and `bucket`. Kinds may share a setting, and its values. */
   readonly settings: Own;
@@ -95,6 +101,8 @@ export interface StoreKind<Own extends Settings = Settings> {
   readonly listsPartly?: boolean;
   /** What `ringload doctor` advises for an error of the store. */
   readonly advice?: Readonly<Partial<Record<ErrorCode, string>>>;
+  /** What it advises for an object without a checksum. Absent: it does not look for checksums. */
+  readonly checksumAdvice?: string;
 
   /** Creates the store without connecting. @throws config_invalid */
   open(mount: MountOf<Own>, dependencies: UnderStoreDependencies): Promise<UnderStore>;

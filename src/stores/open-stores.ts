@@ -34,7 +34,7 @@ export async function openUnderStore(
   return kind.open(checked, dependencies);
 }
 
-/** Logs at the start how the environment changes the way to S3 endpoints. */
+/** Logs at the start how the environment changes the way to the stores. */
 export function tellNetwork({ env, logger }: Pick<UnderStoreDependencies, 'env' | 'logger'>): void {
   const { names, exceptions, unusable } = new Proxies(env);
   if (Object.keys(names).length > 0) {

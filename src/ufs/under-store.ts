@@ -12,6 +12,7 @@ import type { StopSignal } from '../base/stop-signal.ts';
 import type { Endpoint } from '../wire/endpoint.ts';
 import type { ResponseHead } from '../wire/http-head.ts';
 import type { StoreWriter } from './store-writer.ts';
+import type { NamedMount } from './bucket-names.ts';
 
 /** One version of one object in an under store. */
 export interface UfsObject {
@@ -197,6 +198,11 @@ export interface UnderStore {
    * if the store has no links. @throws ufs_forbidden for a link that leaves the mount, ufs_unavailable
    */
   resolve?(path: string, signal: AbortSignal): Promise<string>;
+  /**
+   * A cheap request that shows whether the store responds and accepts the credentials. Absent: listing
+   * one object of the mount shows it. @throws as `list`
+   */
+  probe?(signal: AbortSignal): Promise<void>;
   /** @throws ufs_not_found, ufs_forbidden, ufs_unavailable, … */
   stat(path: string, signal: AbortSignal): Promise<UfsObject>;
   /**
@@ -326,6 +332,8 @@ export interface UnderStores {
    * removed.
    */
   readonly mounts: readonly string[];
+  /** Their places at the S3 port: the same array until a mount changes. Absent: their paths give them. */
+  readonly named?: readonly NamedMount[] | undefined;
 }
 
 /** @throws InvariantError for a range that is empty or not inside the object: a bug of the caller. */

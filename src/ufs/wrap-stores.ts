@@ -39,6 +39,9 @@ export function wrapStores(
     get mounts() {
       return stores.mounts;
     },
+    get named() {
+      return stores.named;
+    },
     storeOf(path) {
       const store = stores.storeOf(path);
       let known = wrapped.get(store);

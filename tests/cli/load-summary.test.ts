@@ -1,6 +1,6 @@
 /** How `load` ends on a terminal, and that nothing else ends in this way. */
 import test from 'ava';
-import type { MemberView } from '../../src/http/services.ts';
+import type { MemberView, MountView } from '../../src/http/services.ts';
 import { type JobStatus, ZERO_COUNTERS } from '../../src/job/report/job-status.ts';
 import { runInside } from './support/run-inside.ts';
 import { TestPeer } from './support/test-peer.ts';
@@ -22,18 +22,26 @@ interface Case {
   readonly end?: Partial<JobStatus>;
   readonly member?: Partial<MemberView>;
   readonly isScreen?: boolean;
+  readonly mounts?: readonly MountView[];
 }
+
+/** As peers of the releases list them, without the names of buckets. */
+const MOUNTS = ['file:///mnt/data', 's3://b'].map((path): MountView => ({
+  path,
+  source: 'configuration',
+  peers: [],
+}));
 
 /** What a command prints on stdout when its job ends at once. */
 async function printed(
   words: readonly string[],
-  { end, member = OPEN, isScreen = true }: Case = {},
+  { end, member = OPEN, isScreen = true, mounts = MOUNTS }: Case = {},
 ): Promise<string> {
   const world = new World();
   const list = world.mounts.list.bind(world.mounts);
   world.mounts.list = async () => ({
     ...(await list()),
-    mounts: [{ path: 'file:///mnt/data', source: 'configuration', peers: [] }],
+    mounts,
   });
   await using peer = await TestPeer.start(world);
   world.members = [memberOf(PEER_A, peer.address, member)];
@@ -64,6 +72,12 @@ test('load on a terminal: the way to read fits the store and the peer', async (t
   ] as const) {
     t.is(/read it +(.*)/.exec(await printed(['load', path], { member }))?.[1], command);
   }
+});
+
+test('load on a terminal: the way to read has the bucket that the peer names', async (t) => {
+  const peers = [{ id: PEER_A, source: 'cluster', bucket: 'other', base: 's3://b/' }] as const;
+  const mounts = [{ path: 's3://b/p', source: 'cluster', peers }] as const;
+  t.regex(await printed(['load', 's3://b/p/q'], { mounts }), /aws s3 ls s3:\/\/other\/p\/q\/ /);
 });
 
 test('load on a terminal: a warning stays, and nothing is called cached that is not', async (t) => {

@@ -10,6 +10,7 @@ import { NodeMountService } from '../../src/mounts/mount-service.ts';
 import { systemClock } from '../../src/node/system.ts';
 import { World } from '../cluster/support.ts';
 import { FakeNetwork } from '../node/support/fakes.ts';
+import { nameMounts } from '../../src/ufs/bucket-names.ts';
 
 export interface FakeMounts extends MountService {
   /** What peers say besides; by default every peer can use every mount of the cluster. */
@@ -25,11 +26,12 @@ export function fakeMounts(self: PeerId, ...others: readonly PeerId[]): FakeMoun
   const told = new Map<PeerId, readonly MountFacts[]>();
   const silent = new Set<PeerId>();
   const factsOf = (peer: PeerId): PeerFacts => {
-    const mounts = [...world.state.mounts.values()].map((mount): MountFacts => ({
-      mount,
-      source: 'cluster',
-      reachable: true,
-    }));
+    const records = [...world.state.mounts.values()];
+    const named = nameMounts(records, {});
+    const mounts = records.map((mount, at): MountFacts => {
+      const { path: _path, ...place } = named[at]!;
+      return { mount, source: 'cluster', reachable: true, ...place };
+    });
     return {
       version: '1',
       startedAtMs: 1,

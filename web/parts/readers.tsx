@@ -1,7 +1,12 @@
 /** The addresses that readers need, as the variables that their clients take. */
 import type { JSX } from 'preact';
 import { useRef, useState } from 'preact/hooks';
-import { hubEndpointOf, restEndpointOf, servingMembers } from '../../src/cli/reader-addresses.ts';
+import {
+  hubEndpointOf,
+  isOfHub,
+  restEndpointOf,
+  servingMembers,
+} from '../../src/cli/reader-addresses.ts';
 import type { ClusterView } from '../../src/http/services.ts';
 import { book } from '../state/book.ts';
 import { useCell } from '../state/cell.ts';
@@ -10,7 +15,7 @@ import { useCell } from '../state/cell.ts';
 const PEERS_MAX_COUNT = 3;
 
 export function Readers({ view }: { readonly view: ClusterView }): JSX.Element | null {
-  const hasHub = useCell(book).mountPaths.some((path) => path.startsWith('hf://'));
+  const hasHub = useCell(book).mountPaths.some(isOfHub);
   const members = servingMembers(view);
   const [first] = members;
   if (!first) return null;

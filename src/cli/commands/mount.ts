@@ -68,11 +68,12 @@ function mountLines({ mounts, unanswered }: MountList, nameOf: NameOf): string[]
   const notes = [...troubles, ...silent];
   return [
     ...tableLines(
-      ['MOUNT', 'SOURCE', 'STORE', 'SETTINGS'],
+      ['MOUNT', 'SOURCE', 'STORE', 'BUCKET', 'SETTINGS'],
       mounts.map((mount) => [
         printable(mount.path),
         mount.source,
         storeText(mount),
+        [...new Set(mount.peers.flatMap(({ bucket }) => bucket ?? []))].join(', ') || '-',
         printable(settingsText(mount)),
       ]),
     ),
@@ -95,7 +96,11 @@ function troublesOf({ path, peers }: MountView, nameOf: NameOf): string[] {
     endpoints.set(endpoint, [...(endpoints.get(endpoint) ?? []), nameOf(peer.id)]);
   }
   const places = [...endpoints].map(([endpoint, users]) => `${endpoint} by ${users.join(', ')}`);
+  const whyNot = new Set(peers.flatMap(({ whyNoBucket }) => whyNoBucket ?? []));
   return [
+    ...[...whyNot].map(
+      (why) => `${path} is no bucket at the S3 port: ${why}; bucket=NAME gives it a name`,
+    ),
     ...peers
       .filter(({ reachable }) => reachable === false)
       .map(

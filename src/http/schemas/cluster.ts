@@ -269,6 +269,9 @@ export const mountAtPeer = object({
   /** Absent while the peer does not know yet. */
   reachable: optional(flag, 'whether the peer can use the store'),
   reason: optional(text, 'why it cannot'),
+  bucket: optional(text, 'the name of the mount at the S3 port of the peer'),
+  base: optional(text, 'the path of a key of that bucket is this text and the key'),
+  whyNoBucket: optional(text, 'why the mount is no bucket there'),
 });
 
 export const mountList = named('MountList', {

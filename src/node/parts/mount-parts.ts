@@ -59,12 +59,14 @@ function ownFacts(
   const settings = sharedSettings(loaded.describeOrigins());
   return async ({ asksStores }) => {
     if (asksStores) await health.refresh(NEWS_MAX_AGE_MS, STORES_WAIT_MS);
-    const mounts = mounted.inForce.map(({ source, ...mount }): MountFacts => {
+    const mounts = mounted.inForce.map(({ source, ...mount }, at): MountFacts => {
+      const { path: _path, ...place } = mounted.named[at] ?? { path: '' };
       const endpoint = endpoints.endpointOf(mount.path);
       const { isReachable, reason } = health.stateOf(mount.path) ?? {};
       return {
         mount,
         source,
+        ...place,
         ...(endpoint !== undefined && { endpoint }),
         ...(isReachable !== undefined && { reachable: isReachable }),
         ...(reason !== undefined && { reason }),

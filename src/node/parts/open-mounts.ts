@@ -19,6 +19,7 @@ import { systemClock, systemRandom } from '../system.ts';
 import type { UnderStoreDependencies } from '../../stores/kit/dependencies.ts';
 import { openUnderStore, tellNetwork } from '../../stores/open-stores.ts';
 import { meterStore } from '../../mounts/metered-stores.ts';
+import { kindOf } from '../../stores/table.ts';
 
 interface MountParts extends Required<
   Pick<UnderStoreDependencies, 'onThrottled' | 'hosts' | 'isCached'>
@@ -78,6 +79,7 @@ export async function openMounts(
   const mounted: LiveMounts = new LiveMounts({
     ufs,
     socketMaxCount,
+    env: env([]),
     open: async (mount) => {
       const dependencies: UnderStoreDependencies = {
         clock: systemClock,
@@ -94,7 +96,7 @@ export async function openMounts(
           return work;
         },
       };
-      if (!isNetworkTold && mount.path.startsWith('s3://')) {
+      if (!isNetworkTold && !kindOf(mount.path)?.isDirectory) {
         isNetworkTold = true;
         tellNetwork(dependencies);
       }

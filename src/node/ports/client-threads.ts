@@ -154,8 +154,15 @@ function tellThreads(
     const { view } = local.shared;
     told = { view, members: state.current.members };
     const owners = ring.firstOwners(endpointOf);
-    const { mounts } = local.stores;
-    const news: OthersNews = { mounts, owners, token: local.peerReads.token(), view, clients };
+    const { mounts, named } = local.stores;
+    const news: OthersNews = {
+      mounts,
+      named,
+      owners,
+      token: local.peerReads.token(),
+      view,
+      clients,
+    };
     server.tell({ ...news, warmUpPaths });
   };
   const tell = (): void => {
@@ -200,6 +207,7 @@ function threadData(
 ): EngineThreadData {
   return {
     mounts: local.stores.mounts,
+    named: local.stores.named,
     domain: loaded.config.s3.domain,
     who: s3Clients(loaded, access.list),
     doors: {

@@ -22,9 +22,11 @@ import type { GuestClient, ReadPlan, RequestHead, ThreadEngine } from '../../ser
 import { isAtOrBelow } from '../../ufs/path.ts';
 import { systemClock, systemRandom } from '../system.ts';
 import { openSharedCache, type SharedCache } from './shared-cache.ts';
+import type { UnderStores } from '../../ufs/under-store.ts';
 
-export interface EngineThreadData extends SharedCache {
-  readonly mounts: readonly string[];
+type Mounts = Pick<UnderStores, 'mounts' | 'named'>;
+
+export interface EngineThreadData extends SharedCache, Mounts {
   /** Passed to {@link ObjectDoor}. */
   readonly domain?: string;
   readonly who: S3Clients;
@@ -34,8 +36,7 @@ export interface EngineThreadData extends SharedCache {
 }
 
 /** What the main thread tells about mounts, other peers and clients. */
-export interface OthersNews {
-  readonly mounts: readonly string[];
+export interface OthersNews extends Mounts {
   readonly owners: FirstOwners;
   /** Presented to their data endpoints. */
   readonly token: string | undefined;
@@ -61,7 +62,7 @@ const { files: sourceFiles, records, segments } = openSharedCache(data, data.ope
 const nowMs = (): number => systemClock.nowMs();
 let others: OthersNews | undefined;
 let { mounts } = data;
-let buckets = bucketsOf(mounts);
+let buckets = bucketsOf(data);
 const authenticator = new Authenticator({ ...data.who, wallMs: () => systemClock.wallMs() });
 const objects = new ObjectDoor({ buckets: () => buckets, authenticator, domain: data.domain });
 const doors = new ThreadDoors(data.doors, nowMs, (path) => records.find(path)?.version);
@@ -105,7 +106,7 @@ const engine: ThreadEngine = {
     }
     others = news as OthersNews;
     ({ mounts } = others);
-    buckets = bucketsOf(mounts);
+    buckets = bucketsOf(others);
     if (others.warmUpPaths) void warmUp(others.warmUpPaths);
   },
   onAdvice: (advice) => {

@@ -20,6 +20,9 @@ import { ownNames, createServerCloser, listen, portOf } from './listen.ts';
 import { tlsOf } from '../../config/trust.ts';
 import type { OpenedLocalParts } from '../parts/local-parts.ts';
 import type { NodeOptions } from '../node-options.ts';
+import type { LiveMounts } from '../../mounts/live-mounts.ts';
+import { S3 } from '../../stores/s3/kind.ts';
+import { kindOf } from '../../stores/table.ts';
 
 type Context = NodeOptions & {
   readonly local: OpenedLocalParts;
@@ -63,7 +66,7 @@ export async function openWorkerPort(context: Context): Promise<string | undefin
   const doors: WorkerServices = {
     ...pathsOf(local.stores),
     mounts: () => local.stores.mounts,
-    ufsInfo: () => ufsInfoOf(local.mounted.inForce, worker.tellCredentials),
+    ufsInfo: () => ufsInfoOf(local.mounted, worker.tellCredentials),
     pageSizeBytes: worker.pageSizeBytes,
     missingStatus: worker.missingStatus === 'internal' ? 500 : 404,
     port: () => portOf(server),
@@ -93,9 +96,9 @@ export async function openWorkerPort(context: Context): Promise<string | undefin
 
 /** Converts between paths of under stores and paths of the S3 endpoint. */
 export function pathsOf(
-  stores: Pick<UnderStores, 'mounts'>,
+  stores: Pick<UnderStores, 'mounts' | 'named'>,
 ): Pick<WorkerServices, 'alluxioPathOf' | 'pathOf'> {
-  const buckets = (): Bucket[] => [...bucketsOf(stores.mounts).values()];
+  const buckets = (): Bucket[] => [...bucketsOf(stores).values()];
   return {
     alluxioPathOf: (path) => {
       for (const { name, mounts } of buckets()) {
@@ -116,13 +119,15 @@ export function pathsOf(
 }
 
 async function ufsInfoOf(
-  mounts: readonly MountConfig[],
+  mounted: LiveMounts,
   tellsCredentials: boolean,
 ): Promise<ReadonlyMap<string, UfsInfo>> {
-  const { alluxioPathOf } = pathsOf({ mounts: mounts.map(({ path }) => path) });
-  const sorted = [...mounts].sort((left, right) => right.path.length - left.path.length);
+  const { alluxioPathOf } = pathsOf(mounted);
+  const sorted = [...mounted.inForce].sort((left, right) => right.path.length - left.path.length);
   const entries = sorted.map(async (mount): Promise<[string, UfsInfo]> => {
-    const access = tellsCredentials ? await credentialsOf(mount) : undefined;
+    // The clients of Alluxio sign requests to S3 with them, and know no other store's secrets.
+    const isTold = tellsCredentials && kindOf(mount.path) === S3;
+    const access = isTold ? await credentialsOf(mount) : undefined;
     return [
       mount.path,
       {

@@ -59,7 +59,7 @@ export class CopySource {
     refuseUnsupported(headers);
     if (body) throw new S3Error('InvalidRequest', 'A request to copy must not have a body.');
     const name = parseSource(headers.get(COPY_SOURCE));
-    const bucket = bucketsOf(stores.mounts).get(name.bucket);
+    const bucket = bucketsOf(stores).get(name.bucket);
     if (!bucket)
       throw new S3Error('NoSuchBucket', undefined, { fields: [['BucketName', name.bucket]] });
     const path = pathOf(bucket, name.key);

@@ -35,6 +35,10 @@ export const FILE: StoreKind<typeof settings> = {
     'requestPayer',
   ],
   isDirectory: true,
+  keepsBucketNames: true,
+  advice: {
+    ufs_forbidden: 'let the user of the peer read the directory, and what its links lead to',
+  },
   async open(mount, dependencies) {
     const { FileUnderStore } = await import('./file-under-store.ts');
     return new FileUnderStore(mount, dependencies);

@@ -14,6 +14,10 @@ export const HUB: StoreKind<typeof settings> = {
   credentials: { absent: 'the token in HF_TOKEN, if it is set', one: 'an access token' },
   ignores: ['region', 'forcePathStyle', 'responseChecksums', 'requestPayer', 'writes'],
   variables: ['HF_TOKEN'],
+  isPrivate: ({ credentials }, env) =>
+    credentials ? credentials.kind !== 'anonymous' : Boolean(env['HF_TOKEN']?.trim()),
+  secrets: [['hf_', /(\bhf_)[A-Za-z0-9]{30,}/g]],
+  advice: { ufs_forbidden: 'give the token access to the repository' },
   async open(mount, dependencies) {
     const { HubUnderStore } = await import('./hub-under-store.ts');
     return new HubUnderStore(mount, dependencies);

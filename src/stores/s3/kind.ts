@@ -37,9 +37,25 @@ export const S3: StoreKind<typeof settings> = {
   pathFault: bucketFault,
   respell,
   refusal,
+  bucketOf({ path }) {
+    const [, , name = ''] = path.split('/');
+    return { name, base: `s3://${name}/` };
+  },
+  keepsBucketNames: true,
+  /** As the client chooses it; the profile of the AWS configuration is not looked at. */
+  endpointOf({ endpoint }, env) {
+    const given = [endpoint, env['AWS_ENDPOINT_URL_S3'], env['AWS_ENDPOINT_URL']];
+    const found = given.find((text) => text !== undefined && text !== '') ?? '';
+    // Without a password that a variable may contain.
+    return URL.canParse(found) ? new URL(found).origin : 'the endpoint of AWS';
+  },
   settings,
   credentials: { absent: 'the standard AWS chain', two: 'a key id and its secret' },
   variables: ['AWS_'],
+  advice: {
+    ufs_forbidden: 'allow these keys to list the bucket and to read its objects',
+  },
+  checksumAdvice: 'upload with a checksum, such as --checksum-algorithm CRC64NVME',
   async open(mount, dependencies) {
     const { S3UnderStore } = await import('./s3-under-store.ts');
     return new S3UnderStore(mount, dependencies);

@@ -87,7 +87,7 @@ async function listForClient(
   { limit, query }: { readonly limit: number; readonly query: string },
 ): Promise<string[]> {
   const names: string[] = [];
-  const bucket = bucketsOf([ROOT]).get(FaultyOrigin.BUCKET);
+  const bucket = bucketsOf({ mounts: [ROOT] }).get(FaultyOrigin.BUCKET);
   if (!bucket) throw new Error('the mount is no bucket');
   const isV2 = query.includes('list-type=2');
   let from = '';
