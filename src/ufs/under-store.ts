@@ -79,6 +79,11 @@ export interface ListRequest extends LinkLimit {
    * this names the root as unlisted.
    */
   readonly provesAbsence?: boolean;
+  /**
+   * The same object in all requests of one listing of a load. A store that keeps what it has listed asks
+   * anew for each, and gives it one state of the files.
+   */
+  readonly listing?: object;
 }
 
 /** A path that a listing covers but cannot list, with the reason. */
@@ -167,6 +172,12 @@ export interface ObjectPart {
   readonly partCount: number;
 }
 
+/** A response of a store's own API. */
+export interface ApiResponse {
+  readonly text: string;
+  readonly headers: Readonly<Record<string, string>>;
+}
+
 export interface UnderStore {
   /**
    * True if a listing can begin at any key at the same cost: then several pages are requested at the
@@ -203,6 +214,8 @@ export interface UnderStore {
    * one object of the mount shows it. @throws as `list`
    */
   probe?(signal: AbortSignal): Promise<void>;
+  /** Asks the store's own API about a path, for the door that speaks its protocol. @throws ufs_* */
+  askApi?(path: string, question: string, signal: AbortSignal): Promise<ApiResponse>;
   /** @throws ufs_not_found, ufs_forbidden, ufs_unavailable, … */
   stat(path: string, signal: AbortSignal): Promise<UfsObject>;
   /**

@@ -11,6 +11,8 @@ export interface ServerSuite extends Omit<UnderStoreSuite, 'open'> {
   readonly hasChecksums?: boolean;
   /** False: its ranges are read as streams. */
   readonly hasLanes?: boolean;
+  /** So long the store may use an earlier response of its server: that time passes after a change. */
+  readonly remembersMs?: number;
   /** Another server of the list covers its loads. */
   readonly isVariant?: boolean;
 }

@@ -1,8 +1,11 @@
 /** The servers that CI runs the conformance suites on: `store.ts` alone, and `loads.ts` with real peers. */
+import { isHubIndex } from '../../src/stores/hub/hub-path.ts';
+import { BRANCH_KEPT_MS } from '../../src/stores/hub/snapshots.ts';
 import { ODD_KEYS, S3_ONLY_ODD_KEYS } from '../support/odd-keys.ts';
 import { startAzure } from '../support/stores/azure.ts';
 import { startDirectory } from '../support/stores/file.ts';
 import { startGcs } from '../support/stores/gcs.ts';
+import { startHub } from '../support/stores/hub.ts';
 import { startS3 } from '../support/stores/s3.ts';
 import type { ServerSuite } from './server-suite.ts';
 
@@ -16,6 +19,15 @@ export const SERVERS: readonly ServerSuite[] = [
     isNesting: false,
     writes: true,
     hasLanes: false,
+  },
+  {
+    name: 'hub',
+    start: startHub,
+    oddKeys: ODD_KEYS,
+    isNesting: false,
+    hasChecksums: true,
+    isMadeUp: isHubIndex,
+    remembersMs: BRANCH_KEPT_MS,
   },
   { name: 's3', start: () => startS3(''), oddKeys: ANY_KEYS, isNesting: true, hasChecksums: true },
   {

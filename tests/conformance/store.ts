@@ -11,7 +11,7 @@ import type { MountConfig } from '../../src/ufs/mounts.ts';
 import { comparePaths } from '../../src/ufs/path.ts';
 import type { BrowseRequest, UnderStore } from '../../src/ufs/under-store.ts';
 import { LaneReader } from '../support/lane-reader.ts';
-import { ufsDependencies } from '../support/ufs-dependencies.ts';
+import { systemClock, ufsDependencies } from '../support/ufs-dependencies.ts';
 import { putAll, type ServerSuite } from './server-suite.ts';
 import { codeOf, read, testUnderStore } from './under-store.ts';
 import { testWriter } from './writer.ts';
@@ -27,7 +27,9 @@ export function testStore(suite: ServerSuite): void {
       ...(parseMount(server.mount + settings) as MountConfig),
       limits: QUICK_RETRIES,
     };
-    const store = await openUnderStore(mount, ufsDependencies(server.env));
+    let passedMs = 0;
+    const clock = { ...systemClock, nowMs: () => systemClock.nowMs() + passedMs };
+    const store = await openUnderStore(mount, ufsDependencies(server.env, clock));
     return {
       server,
       store,
@@ -35,9 +37,13 @@ export function testStore(suite: ServerSuite): void {
       put: async (key: string, sizeBytes: number) => {
         const bytes = randomBytes(sizeBytes);
         await server.put(key, bytes);
+        passedMs += suite.remembersMs ?? 0;
         return bytes;
       },
-      delete: (key: string) => server.delete(key),
+      delete: (key: string) => {
+        passedMs += suite.remembersMs ?? 0;
+        return server.delete(key);
+      },
       [Symbol.asyncDispose]: async () => {
         await store.close();
         await server[Symbol.asyncDispose]();

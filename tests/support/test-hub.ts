@@ -1,18 +1,37 @@
 /**
- * A hub of models and data sets as Hugging Face's clients know it: revisions, trees in pages, and files
- * that are either sent at once or, if they are large, by a file store of another origin.
+ * A hub of models and data sets as Hugging Face's clients know it: branches and tags, trees in pages,
+ * renamed and gated repositories, quotas, and files that are either sent at once or, if they are large,
+ * at a signed address of another origin.
  */
 import { createHash } from 'node:crypto';
+import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { freePort } from './free-port.ts';
 
 /** From this size on the file store has a file. */
 export const LARGE_BYTES = 10_000;
-const PAGE_ENTRIES = 3;
+const API =
+  /^\/api\/(models|datasets)\/(.+?)(?:\/(revision|tree|commits)\/([^/]+)|\/(refs|auth-check))?$/;
+const RESOLVE = /^\/(.+?)\/resolve\/([^/]+)\/(.+)$/;
+
+interface Blob {
+  readonly content: Buffer;
+  readonly oid: string;
+  /** Of a large file. */
+  readonly sha256: string | undefined;
+}
 
 interface Commit {
   readonly sha: string;
-  readonly files: ReadonlyMap<string, Buffer>;
+  readonly files: ReadonlyMap<string, Blob>;
+  readonly paths: readonly string[];
+}
+
+interface Repository {
+  /** The newest first. */
+  commits: Commit[];
+  /** A name that begins with `v` is a tag. */
+  readonly refs: Map<string, Commit>;
 }
 
 export interface HubRequest {
@@ -22,172 +41,232 @@ export interface HubRequest {
 }
 
 export class TestHub implements AsyncDisposable {
-  /** `org/name` or `datasets/org/name`, with the commits, the newest last. */
-  readonly #repositories = new Map<string, Commit[]>();
-  readonly #servers: readonly [Server, Server];
+  /** By `org/name` or `datasets/org/name`. */
+  readonly #repositories = new Map<string, Repository>();
+  readonly #blobs = new WeakMap<Buffer, Blob>();
+  readonly #large = new Map<string, Buffer>();
+  readonly #servers: readonly Server[];
+  readonly #ports: readonly number[];
+  #commitCount = 0;
   readonly requests: HubRequest[] = [];
   readonly fileStoreRequests: HubRequest[] = [];
+  /** By former or short name. */
+  readonly renamed = new Map<string, string>();
+  /** The token that has access, by repository. */
+  readonly gated = new Map<string, string>();
+  /** Contents that are sent with a flipped bit. */
+  readonly damaged = new Set<Buffer>();
+  /** More fields of each repository's description. */
+  info: object = {};
+  pageEntries = 3;
+  /** Addresses with another signature have expired. */
+  signature = 1;
+  /** Where the links to further pages lead, if not to the hub. */
+  linkOrigin: string | undefined;
   /** Refuses whoever sends another one. */
   token: string | undefined;
   /** Answers all requests with this status. */
   failure: number | undefined;
+  /** By `performance.now()`: the quota is used up until then. */
+  limitedUntilMs = 0;
+  limitedCount = 0;
+  /** Of files. */
+  sentBytes = 0;
   /** Called for each request, after it is recorded and before it is answered. */
   onRequest: (() => void) | undefined;
 
-  private constructor() {
+  private constructor(ports: readonly number[]) {
+    this.#ports = ports;
     this.#servers = [
       createServer((request, response) => {
         this.#answer(request, response);
       }),
       createServer((request, response) => {
-        this.#answerFile(request, response);
+        this.#answerAtFileStore(request, response);
       }),
     ];
   }
 
   static async start(): Promise<TestHub> {
-    const hub = new TestHub();
-    for (const server of hub.#servers) {
-      await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-    }
+    const hub = new TestHub([await freePort(), await freePort()]);
+    await hub.listen();
     return hub;
   }
 
   get url(): string {
-    return urlOf(this.#servers[0]);
+    return `http://127.0.0.1:${this.#ports[0]}`;
   }
 
   /** @returns the new commit, which has these files and no others */
-  commit(repository: string, files: Readonly<Record<string, string | Buffer>>): string {
-    const contents = new Map(
-      Object.entries(files).map(([path, content]) => [path, Buffer.from(content)]),
-    );
-    const commits = this.#repositories.get(repository) ?? [];
-    const hash = createHash('sha1').update(`${repository} ${String(commits.length)}`);
-    for (const [path, content] of contents) hash.update(path).update(content);
-    const sha = hash.digest('hex');
-    this.#repositories.set(repository, [...commits, { sha, files: contents }]);
+  commit(id: string, given: Readonly<Record<string, string | Buffer>>, ref = 'main'): string {
+    const files = new Map(Object.entries(given).map(([path, text]) => [path, this.#blobOf(text)]));
+    const sha = createHash('sha1').update(`${id} ${this.#commitCount++}`).digest('hex');
+    const commit = { sha, files, paths: [...files.keys()] };
+    const repository: Repository = this.#repositories.get(id) ?? { commits: [], refs: new Map() };
+    repository.commits.unshift(commit);
+    repository.refs.set(ref, commit);
+    this.#repositories.set(id, repository);
     return sha;
+  }
+
+  /** Rewrites the history: only the newest commit and its files stay. */
+  squash(id: string): void {
+    const { commits } = this.#repositories.get(id)!;
+    const lost = commits.splice(1).flatMap(({ files }) => [...files.values()]);
+    const kept = new Set([...commits[0]!.files.values()].map(({ sha256 }) => sha256));
+    for (const { sha256 = '' } of lost) if (!kept.has(sha256)) this.#large.delete(sha256);
+  }
+
+  /** Of the requests to the hub itself. */
+  count(part: string): number {
+    return this.requests.filter(({ url }) => url.includes(part)).length;
+  }
+
+  /** At the same ports as before it was closed. */
+  async listen(): Promise<void> {
+    for (const [at, server] of this.#servers.entries()) {
+      await once(server.listen(this.#ports[at], '127.0.0.1'), 'listening');
+    }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     for (const server of this.#servers) {
+      const closed = new Promise((resolve) => server.close(resolve));
       server.closeAllConnections();
-      await new Promise((resolve) => server.close(resolve));
+      await closed;
     }
+  }
+
+  #blobOf(given: string | Buffer): Blob {
+    const content = typeof given === 'string' ? Buffer.from(given) : given;
+    const isLarge = content.length >= LARGE_BYTES;
+    // Git has only a pointer to a large file.
+    const known = this.#blobs.get(content);
+    const sha256 = isLarge ? (known?.sha256 ?? hex('sha256', content)) : undefined;
+    const inGit = sha256 === undefined ? content : Buffer.from(`oid sha256:${sha256}\n`);
+    const blob = known ?? { content, sha256, oid: hex('sha1', `blob ${inGit.length}\0`, inGit) };
+    this.#blobs.set(content, blob);
+    if (sha256 !== undefined) this.#large.set(sha256, content);
+    return blob;
   }
 
   #answer(request: IncomingMessage, response: ServerResponse): void {
     this.requests.push(seen(request));
     this.onRequest?.();
-    if (this.failure !== undefined) {
-      refuse(response, this.failure, 'Failure');
-      return;
-    }
-    if (this.token !== undefined && request.headers.authorization !== `Bearer ${this.token}`) {
-      refuse(response, 401, 'RepoNotFound');
-      return;
-    }
     const url = new URL(request.url ?? '/', this.url);
-    const api =
-      /^\/api\/(models|datasets)\/([^/]+\/[^/]+)\/(revision|tree)\/([^/]+)$/.exec(url.pathname) ??
-      [];
-    const [, kind, id = '', what, revision = ''] = api;
-    if (kind !== undefined) {
-      const name = kind === 'datasets' ? `datasets/${id}` : id;
-      const commit = this.#commitOf(name, decodeURIComponent(revision));
-      if (!commit) {
-        refuse(response, 404, 'RevisionNotFound');
-        return;
-      }
-      if (what === 'tree') {
-        this.#answerTree(url, commit, response);
-        return;
-      }
-      const siblings = [...commit.files.keys()].map((rfilename) => ({ rfilename }));
-      sendJson(response, { id, sha: commit.sha, siblings });
+    const [, kind, name = '', verb, apiRevision, question] = API.exec(url.pathname) ?? [];
+    const [, place = '', fileRevision, file] = (kind ? [] : RESOLVE.exec(url.pathname)) ?? [];
+    const id = kind === 'datasets' ? `datasets/${name}` : kind ? name : place;
+    const refuse = (status: number, code: string): void => {
+      response.writeHead(status, { 'X-Error-Code': code }).end(`{"error":"${code}"}`);
+    };
+    const { authorization } = request.headers;
+    const waitMs = this.limitedUntilMs - performance.now();
+    const renamed = this.renamed.get(id);
+    const repository = this.#repositories.get(id);
+    const revision = decodeURIComponent(apiRevision ?? fileRevision ?? 'main');
+    const commit =
+      repository?.refs.get(revision) ?? repository?.commits.find(({ sha }) => sha === revision);
+    const isBarred = this.gated.has(id) && authorization !== `Bearer ${this.gated.get(id)}`;
+    if (this.failure !== undefined) refuse(this.failure, 'Failure');
+    else if (waitMs > 0) {
+      this.limitedCount++;
+      response.writeHead(429, { RateLimit: `"api";r=0;t=${Math.ceil(waitMs / 1000)}` }).end();
+    } else if (this.token !== undefined && authorization !== `Bearer ${this.token}`) {
+      refuse(401, 'RepoNotFound');
+    } else if (renamed !== undefined) {
+      response.writeHead(307, { Location: request.url?.replace(`/${id}`, `/${renamed}`) }).end();
+    } else if (!repository) refuse(authorization === undefined ? 401 : 404, 'RepoNotFound');
+    else if (!commit) refuse(404, 'RevisionNotFound');
+    else if (isBarred && (file !== undefined || question === 'auth-check')) {
+      refuse(authorization === undefined ? 401 : 403, 'GatedRepo');
+    } else if (file !== undefined) {
+      const blob = commit.files.get(decodeURIComponent(file));
+      response.setHeader('X-Repo-Commit', commit.sha);
+      if (blob) this.#answerFile(request, response, blob);
+      else refuse(404, 'EntryNotFound');
+    } else if (verb === 'tree') sendJson(response, this.#page(url, commit, isBarred, response));
+    else if (verb === 'commits') sendJson(response, historyOf(repository, commit));
+    else if (question === 'refs') sendJson(response, refsOf(repository));
+    else {
+      const siblings = commit.paths.slice(0, 100_000).map((rfilename) => ({ rfilename }));
+      const gated = this.gated.has(id) && 'manual';
+      sendJson(response, { id: name, sha: commit.sha, gated, siblings, ...this.info });
+    }
+  }
+
+  #page(url: URL, { files, paths }: Commit, isMasked: boolean, response: ServerResponse): object[] {
+    const from = Number(url.searchParams.get('cursor') ?? 0);
+    const to = from + this.pageEntries;
+    if (to < paths.length) {
+      url.searchParams.set('cursor', String(to));
+      const next = `${this.linkOrigin ?? url.origin}${url.pathname}${url.search}`;
+      response.setHeader('Link', `<${next}>; rel="next"`);
+    }
+    const entries = paths.slice(from, to).map((path) => {
+      const { content, oid, sha256 } = files.get(path)!;
+      const size = content.length;
+      const lfs = sha256 && { oid: isMasked ? '*'.repeat(64) : sha256, size, pointerSize: 130 };
+      return { type: 'file', path, size, oid, lfs };
+    });
+    return [{ type: 'directory', path: 'folder', size: 0, oid: '0'.repeat(40) }, ...entries];
+  }
+
+  #answerFile(request: IncomingMessage, response: ServerResponse, blob: Blob): void {
+    const { content, oid, sha256 } = blob;
+    if (sha256 === undefined) {
+      response.setHeader('ETag', `"${oid}"`);
+      this.#send(request, response, content);
       return;
     }
-    const [, name = '', wanted = '', path = ''] =
-      /^\/((?:datasets\/)?[^/]+\/[^/]+)\/resolve\/([^/]+)\/(.+)$/.exec(url.pathname) ?? [];
-    const commit = this.#commitOf(name, decodeURIComponent(wanted));
-    const content = commit?.files.get(decodeURIComponent(path));
-    if (!commit || !content) {
-      refuse(response, 404, 'EntryNotFound');
-      return;
-    }
-    response.setHeader('X-Repo-Commit', commit.sha);
-    if (content.length < LARGE_BYTES) {
-      response.setHeader('ETag', `"${gitId(content)}"`);
-      sendRange(request, response, content);
-      return;
-    }
-    const hash = sha256(content);
     response.writeHead(302, {
-      Location: `${urlOf(this.#servers[1])}/${hash}`,
-      'X-Linked-Etag': `"${hash}"`,
+      Location: `http://127.0.0.1:${this.#ports[1]}/${sha256}?Signature=${this.signature}`,
+      'X-Linked-Etag': `"${sha256}"`,
       'X-Linked-Size': content.length,
+      'Content-Length': 0,
     });
     response.end();
   }
 
-  #answerTree(url: URL, { files }: Commit, response: ServerResponse): void {
-    const entries = [...files].map(([path, content]) => ({
-      type: 'file',
-      path,
-      size: content.length,
-      oid: gitId(content),
-      ...(content.length >= LARGE_BYTES && {
-        lfs: { oid: sha256(content), size: content.length, pointerSize: 130 },
-      }),
-    }));
-    const from = Number(url.searchParams.get('cursor') ?? 0);
-    const to = from + PAGE_ENTRIES;
-    if (to < entries.length) {
-      url.searchParams.set('cursor', String(to));
-      response.setHeader('Link', `<${url.href}>; rel="next"`);
-    }
-    const folder = { type: 'directory', path: 'folder', size: 0, oid: '0'.repeat(40) };
-    sendJson(response, [folder, ...entries.slice(from, to)]);
-  }
-
-  #answerFile(request: IncomingMessage, response: ServerResponse): void {
+  #answerAtFileStore(request: IncomingMessage, response: ServerResponse): void {
     this.fileStoreRequests.push(seen(request));
-    for (const commits of this.#repositories.values()) {
-      for (const content of commits.flatMap(({ files }) => [...files.values()])) {
-        if (request.url === `/${sha256(content)}`) {
-          sendRange(request, response, content);
-          return;
-        }
-      }
-    }
-    refuse(response, 404, 'NoSuchKey');
+    const [, hash = '', signature] = /^\/(\w+)\?Signature=(\d+)$/.exec(request.url ?? '') ?? [];
+    const content = this.#large.get(hash);
+    const failure = this.failure ?? (Number(signature) === this.signature ? undefined : 403);
+    if (content && failure === undefined) this.#send(request, response, content);
+    else response.writeHead(failure ?? 404, { 'Content-Length': 0 }).end();
   }
 
-  #commitOf(repository: string, revision: string): Commit | undefined {
-    const commits = this.#repositories.get(repository) ?? [];
-    return revision === 'main' ? commits.at(-1) : commits.find(({ sha }) => sha === revision);
+  #send({ headers, method }: IncomingMessage, response: ServerResponse, sound: Buffer): void {
+    const content = this.damaged.has(sound) ? Buffer.from(sound) : sound;
+    if (content !== sound) content[content.length >> 1]! ^= 1;
+    const [, first, last = ''] = /^bytes=(\d+)-(\d*)$/.exec(headers.range ?? '') ?? [];
+    const end = last === '' ? content.length - 1 : Number(last);
+    const part = content.subarray(Number(first ?? 0), end + 1);
+    response.writeHead(first === undefined ? 200 : 206, {
+      'Content-Length': part.length,
+      ...(first !== undefined && { 'Content-Range': `bytes ${first}-${end}/${content.length}` }),
+    });
+    if (method !== 'HEAD') this.sentBytes += part.length;
+    response.end(part);
   }
 }
 
-function sendRange(
-  { headers, method }: IncomingMessage,
-  response: ServerResponse,
-  content: Buffer,
-) {
-  const [, first, last] = /^bytes=(\d+)-(\d*)$/.exec(headers.range ?? '') ?? [];
-  if (first === undefined) {
-    response.writeHead(200, { 'Content-Length': content.length });
-    response.end(method === 'HEAD' ? undefined : content);
-    return;
-  }
-  const end = last === undefined || last === '' ? content.length - 1 : Number(last);
-  const part = content.subarray(Number(first), end + 1);
-  response.writeHead(206, {
-    'Content-Length': part.length,
-    'Content-Range': `bytes ${first}-${String(end)}/${String(content.length)}`,
-  });
-  response.end(part);
+function historyOf({ commits }: Repository, newest: Commit): object[] {
+  return commits.slice(commits.indexOf(newest)).map(({ sha }) => ({
+    ...{ id: sha, title: 'Upload', message: '', authors: [{ user: 'someone' }] },
+    date: '2025-01-02T03:04:05.000Z',
+  }));
+}
+
+function refsOf({ refs }: Repository): object {
+  const named = (isTag: boolean): object[] =>
+    [...refs]
+      .filter(([name]) => name.startsWith('v') === isTag)
+      .map(([name, { sha }]) => {
+        return { name, ref: `refs/${isTag ? 'tags' : 'heads'}/${name}`, targetCommit: sha };
+      });
+  return { branches: named(false), tags: named(true), converts: [] };
 }
 
 function sendJson(response: ServerResponse, value: unknown): void {
@@ -195,24 +274,10 @@ function sendJson(response: ServerResponse, value: unknown): void {
   response.end(JSON.stringify(value));
 }
 
-function refuse(response: ServerResponse, status: number, code: string): void {
-  response.writeHead(status, { 'X-Error-Code': code });
-  response.end(`{"error":"${code}"}`);
-}
-
 function seen({ method = '', url = '', headers }: IncomingMessage): HubRequest {
   return { method, url, authorization: headers.authorization };
 }
 
-function urlOf(server: Server): string {
-  return `http://127.0.0.1:${String((server.address() as AddressInfo).port)}`;
+function hex(algorithm: string, ...parts: readonly (string | Buffer)[]): string {
+  return parts.reduce((hash, part) => hash.update(part), createHash(algorithm)).digest('hex');
 }
-
-const sha256 = (content: Buffer): string => createHash('sha256').update(content).digest('hex');
-
-/** The id of a git blob. */
-const gitId = (content: Buffer): string =>
-  createHash('sha1')
-    .update(`blob ${String(content.length)}\0`)
-    .update(content)
-    .digest('hex');

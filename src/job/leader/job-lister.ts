@@ -47,6 +47,8 @@ export class JobLister {
   /** Why the store cannot be asked: the names come from the caches from here on. */
   #storeFailure: RingloadError | undefined;
   #warning: string | undefined;
+  /** See {@link ListRequest.listing}. Each pass has its own. */
+  #listing = {};
 
   /** @throws path_not_mounted when the job has one path and it lies outside all mounts. */
   constructor(options: JobListerOptions) {
@@ -91,6 +93,7 @@ export class JobLister {
    * exists at or below the only path.
    */
   async next(after: string | undefined, limit: number): Promise<ListPage> {
+    if (after === undefined) this.#listing = {};
     this.#pages ??= this.#pagesOfRoots(await this.roots());
     const page = await this.#pages.next(after, limit);
     if (after === undefined) this.#checkExists(page);
@@ -158,7 +161,8 @@ export class JobLister {
         const begins = after === undefined && pausePoint('job.list.begin');
         if (begins) await begins;
         const { linksWithin } = this.#options.spec;
-        const request = { root, ...page, namesUnlisted: true, ...(linksWithin && { linksWithin }) };
+        const asked = { root, ...page, namesUnlisted: true, listing: this.#listing };
+        const request = { ...asked, ...(linksWithin && { linksWithin }) };
         if (this.#storeFailure) return this.#listCached(request);
         const listed = await this.#options.stores.storeOf(root).list(request, signal);
         failpoint('job.list.received');

@@ -4,7 +4,8 @@
  * hub's own clients do.
  */
 import { RingloadError } from '../../base/errors.ts';
-import { parsePath } from '../../ufs/path.ts';
+import type { ObjectAttributes } from '../../base/object-attributes.ts';
+import { comparePaths, parsePath } from '../../ufs/path.ts';
 
 export type HubKind = 'models' | 'datasets';
 
@@ -32,7 +33,8 @@ export const HUB_INDEX_FILE = '.ringload-hub.json';
 
 /** Whether a listed path is the {@link HUB_INDEX_FILE} of a repository. */
 export function isHubIndex(path: string): boolean {
-  return path.startsWith('hf://') && parseHubPath(path).file === HUB_INDEX_FILE;
+  const isLikely = path.endsWith(HUB_INDEX_FILE) && path.startsWith('hf://');
+  return isLikely && parseHubPath(path).file === HUB_INDEX_FILE;
 }
 
 /** What a client of the hub has to know about a commit, without asking the hub. */
@@ -50,6 +52,69 @@ export interface HubFile {
   readonly oid: string;
   /** SHA-256 of the content of a large file, which is not in git. */
   readonly sha256?: string;
+  /** `oid` identifies the content, but cannot be computed from it. */
+  readonly isUnhashed?: true;
+}
+
+export function versionOf({ sha256, oid, isUnhashed }: HubFile): string {
+  return isUnhashed ? `id-${oid}` : (sha256 ?? oid);
+}
+
+/** The position of the first of the sorted files whose path is greater than `path`. */
+export function firstAfter(files: readonly HubFile[], path: string): number {
+  let low = 0;
+  for (let high = files.length; low < high;) {
+    const middle = (low + high) >>> 1;
+    if (comparePaths(files[middle]?.path ?? '', path) > 0) high = middle;
+    else low = middle + 1;
+  }
+  return low;
+}
+
+/** Fields of the hub's description of a repository. They travel as an attribute of its index. */
+export type HubInfo = Readonly<Record<string, unknown>>;
+
+const INFO_ATTRIBUTE = 'x-amz-meta-hub';
+/** What a record can carry. */
+const INFO_MAX_LENGTH = 4000;
+/** By importance. */
+const INFO_FIELDS = [
+  ...['id', 'private', 'gated', 'pipeline_tag', 'library_name', 'lastModified', 'createdAt'],
+  ...['transformersInfo', 'mask_token', 'tags', 'safetensors', 'config', 'cardData', 'gguf'],
+];
+
+/** What clients need of a repository's description, so short that a record can carry it. */
+export function essentialsOf(info: HubInfo): HubInfo {
+  const kept: Record<string, unknown> = {};
+  for (const name of INFO_FIELDS) {
+    const value = info[name];
+    if (value === undefined || value === null) continue;
+    const room = INFO_MAX_LENGTH - encodeInfo(kept).length - name.length - 4;
+    let fitting: unknown = value;
+    while (Array.isArray(fitting) && fitting.length > 0 && encodeInfo(fitting).length > room) {
+      fitting = fitting.slice(0, Math.floor(fitting.length * 0.9));
+    }
+    if (encodeInfo(fitting).length <= room) kept[name] = fitting;
+  }
+  return kept;
+}
+
+export function infoAttributes(info: HubInfo): ObjectAttributes {
+  return [[INFO_ATTRIBUTE, encodeInfo(info)]];
+}
+
+/** Undefined for an index that an earlier version has loaded. */
+export function infoIn(attributes: ObjectAttributes = []): HubInfo | undefined {
+  const text = attributes.find(([name]) => name === INFO_ATTRIBUTE)?.[1];
+  return text === undefined ? undefined : (JSON.parse(text) as HubInfo);
+}
+
+/** JSON that a header can carry. */
+function encodeInfo(value: unknown): string {
+  return JSON.stringify(value).replace(
+    /[^ -~]/g,
+    (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
 }
 
 const DEFAULT_REVISION = 'main';

@@ -1,7 +1,7 @@
 /** The Hugging Face hub, or a mirror of it. */
-import { bucketFault, ENDPOINT, type StoreKind } from '../kind.ts';
+import { bucketFault, ENDPOINT_WITH_PATH, RESPONSE_CHECKSUMS, type StoreKind } from '../kind.ts';
 
-const settings = { endpoint: ENDPOINT } as const;
+const settings = { endpoint: ENDPOINT_WITH_PATH, responseChecksums: RESPONSE_CHECKSUMS } as const;
 
 export const HUB: StoreKind<typeof settings> = {
   title: 'the Hugging Face hub',
@@ -12,7 +12,7 @@ export const HUB: StoreKind<typeof settings> = {
     authority === 'datasets' ? `hf://datasets/${key.split('/')[0] ?? ''}` : `hf://${authority}`,
   settings,
   credentials: { absent: 'the token in HF_TOKEN, if it is set', one: 'an access token' },
-  ignores: ['region', 'forcePathStyle', 'responseChecksums', 'requestPayer', 'writes'],
+  ignores: ['region', 'forcePathStyle', 'requestPayer', 'writes'],
   variables: ['HF_TOKEN'],
   isPrivate: ({ credentials }, env) =>
     credentials ? credentials.kind !== 'anonymous' : Boolean(env['HF_TOKEN']?.trim()),

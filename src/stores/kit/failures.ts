@@ -221,7 +221,8 @@ function lookupHint({ syscall, hostname }: ForeignError): { readonly hint?: stri
 
 /** Whether to retry after our own checks refused an answer: the fault may be in this connection. */
 function againOf(error: RingloadError): Again {
-  if (error.details['final'] === true) return 'never';
+  // `retried`: the error is that of a nested call, which has used up its own retries.
+  if (error.details['final'] === true || error.details['retried'] === true) return 'never';
   return error.code === 'ufs_unavailable' || error.code === 'ufs_bad_response' ? 'soon' : 'never';
 }
 

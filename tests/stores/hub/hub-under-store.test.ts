@@ -3,8 +3,9 @@ import type { MountConfig } from '../../../src/ufs/mounts.ts';
 import { HUB_INDEX_FILE, type HubIndex, parseHubPath } from '../../../src/stores/hub/hub-path.ts';
 import { HubUnderStore } from '../../../src/stores/hub/hub-under-store.ts';
 import type { UfsObject } from '../../../src/ufs/under-store.ts';
+import { LaneReader } from '../../support/lane-reader.ts';
 import { LARGE_BYTES, TestHub } from '../../support/test-hub.ts';
-import { ufsDependencies } from '../../support/ufs-dependencies.ts';
+import { fastClock, ufsDependencies } from '../../support/ufs-dependencies.ts';
 
 const SIGNAL = new AbortController().signal;
 const ROOT = 'hf://org/model';
@@ -59,7 +60,12 @@ test('hub: a repository is listed in order and read, large files without the tok
     const name = file.path.slice(ROOT.length + 1) as keyof typeof FILES;
     t.is(await read(store, file), FILES[name].toString());
     t.is(await read(store, file, 2), FILES[name].toString().slice(2));
-    t.deepEqual(await store.stat(file.path, SIGNAL), file);
+    const { hash, ...object } = file;
+    t.deepEqual(await store.stat(file.path, SIGNAL), object);
+    t.deepEqual(hash, {
+      algorithm: name === 'model.safetensors' ? 'sha256' : 'git-sha1',
+      value: file.version,
+    });
   }
   const known = JSON.parse(await read(store, index!)) as HubIndex;
   t.like(known, { id: 'org/model', commit });
@@ -128,4 +134,129 @@ test('hub: paths name repository, revision and file', (t) => {
   for (const path of ['hf://org', 'hf://datasets/org', 'hf://org/a@b@c', 'hf://org/a@../x']) {
     t.throws(() => parseHubPath(path), { code: 'invalid_argument' }, path);
   }
+});
+
+const manyFiles = (count: number): Record<string, string> =>
+  Object.fromEntries(Array.from({ length: count }, (_, at) => [`ü/${at}]`, String(at)]));
+
+test('hub: the index has the bytes that released peers make, in any range', async (t) => {
+  await using hub = await TestHub.start();
+  hub.pageEntries = 1000;
+  const store = openStore(hub, { path: 'hf://org' });
+  for (const count of [0, 1, 1000, 2001]) {
+    hub.commit(`org/m${count}`, count === 1 ? { weights: WEIGHTS } : manyFiles(count));
+    const index = await store.stat(`hf://org/m${count}/${HUB_INDEX_FILE}`, SIGNAL);
+    const text = await read(store, index);
+    const known = JSON.parse(text) as HubIndex;
+    t.is(text, `${JSON.stringify(known, null, 1)}\n`);
+    t.deepEqual([known.files.length, index.version], [count, known.commit]);
+    if (count === 1) t.deepEqual(Object.keys(known.files[0]!), ['path', 'size', 'oid', 'sha256']);
+    t.is(await read(store, index, index.sizeBytes - 50), text.slice(-50));
+  }
+  await store.close();
+});
+
+test('hub: a file in parts is resolved once, and once more when its address has expired', async (t) => {
+  await using hub = await TestHub.start();
+  await using lanes = await LaneReader.open();
+  hub.commit('org/model', FILES);
+  const store = openStore(hub);
+  const object = await store.stat(`${ROOT}/model.safetensors`, SIGNAL);
+  for (const resolveCount of [1, 2]) {
+    const parts = Array.from({ length: 10 }, async (_, at) => {
+      const range = { ...object, offset: at * 3000, length: 3000 };
+      if (at === 9) return Buffer.from(await read(store, object, range.offset));
+      return lanes.read(store, range, SIGNAL);
+    });
+    t.deepEqual(Buffer.concat(await Promise.all(parts)), WEIGHTS);
+    t.is(hub.count('/resolve/'), resolveCount);
+    hub.signature++;
+  }
+  await store.close();
+});
+
+test('hub: one listing serves all readers and all names of a commit', async (t) => {
+  await using hub = await TestHub.start();
+  const commit = hub.commit('org/model', manyFiles(15));
+  const store = openStore(hub);
+  const stats = Object.keys(manyFiles(15)).map((name) => store.stat(`${ROOT}/${name}`, SIGNAL));
+  await Promise.all(stats);
+  t.deepEqual([hub.count('/revision/'), hub.count('/tree/')], [1, 5]);
+  t.is((await listed(store, `${ROOT}@${commit}`, 4)).length, 16);
+  t.is(hub.count('/tree/'), 5);
+  await store.close();
+});
+
+test('hub: each load asks where its branch is, and stays at that commit', async (t) => {
+  await using hub = await TestHub.start();
+  const store = openStore(hub);
+  const namesAt = async (root: string, listing: object): Promise<string[]> =>
+    (await store.list({ root, limit: 9, listing }, SIGNAL)).objects.map(({ path }) => path);
+  const [first, second] = [{}, {}];
+  hub.commit('org/model', { 'a/1': '', 'b/1': '' });
+  t.deepEqual(await namesAt(`${ROOT}/a`, first), [`${ROOT}/a/1`]);
+  hub.commit('org/model', { 'a/2': '', 'b/2': '' });
+  t.deepEqual(await namesAt(`${ROOT}/a`, second), [`${ROOT}/a/2`]);
+  t.deepEqual(await namesAt(`${ROOT}/b`, first), [`${ROOT}/b/1`]);
+  t.is(hub.count('/revision/'), 2);
+  await store.close();
+});
+
+test('hub: a used-up quota is waited for, and the listing goes on at its page', async (t) => {
+  await using hub = await TestHub.start();
+  hub.commit('org/model', manyFiles(15));
+  let passedMs = 0;
+  const clock = { ...fastClock(1), nowMs: () => performance.now() + passedMs };
+  const store = new HubUnderStore({ path: ROOT, endpoint: hub.url }, ufsDependencies({}, clock));
+  hub.onRequest = () => {
+    hub.limitedUntilMs = hub.requests.length === 4 ? performance.now() + 300_000 : 0;
+  };
+  for (let attempt = 0; attempt < 3; attempt++) {
+    await t.throwsAsync(listed(store, ROOT, 1000), {
+      code: 'ufs_throttled',
+      message: /wait \d{3} s/,
+    });
+  }
+  t.is(hub.requests.length, 4);
+  passedMs = 300_000;
+  t.is((await listed(store, ROOT, 1000)).length, 16);
+  t.is(hub.count('/tree/'), 6);
+  await store.close();
+});
+
+test('hub: a link to a page on another host gets no token', async (t) => {
+  await using hub = await TestHub.start();
+  await using other = await TestHub.start();
+  for (const each of [hub, other]) each.commit('org/model', FILES);
+  hub.linkOrigin = other.url;
+  const store = openStore(hub, {}, { HF_TOKEN: 'secret' });
+  t.is((await listed(store, ROOT, 1000)).length, 5);
+  t.like(hub.requests, [{ authorization: 'Bearer secret' }]);
+  t.deepEqual(
+    other.requests.map(({ authorization }) => authorization),
+    [undefined],
+  );
+  await store.close();
+});
+
+test('hub: a gated repository names the token that is missing, until it has access', async (t) => {
+  await using hub = await TestHub.start();
+  hub.commit('org/model', FILES);
+  hub.gated.set('org/model', 'granted');
+  const [stranger, member] = [openStore(hub), openStore(hub, {}, { HF_TOKEN: 'mine' })];
+  for (const [store, message] of [
+    [stranger, /gated.*no token.*HF_TOKEN/],
+    [member, /gated.*the token in HF_TOKEN has no access/],
+  ] as const) {
+    const [index, config, weights] = await listed(store, ROOT, 1000);
+    t.regex(index!.refusal!.message, message);
+    t.is(weights!.hash, undefined);
+    await t.throwsAsync(read(store, weights!), { code: 'ufs_forbidden', message });
+    await t.throwsAsync(store.stat(config!.path, SIGNAL), { code: 'ufs_forbidden', message });
+  }
+  hub.gated.set('org/model', 'mine');
+  const [index, , weights] = await listed(member, ROOT, 1000);
+  t.is(index!.refusal, undefined);
+  t.is(await read(member, weights!), WEIGHTS.toString());
+  await Promise.all([stranger.close(), member.close()]);
 });
