@@ -38,7 +38,8 @@ import {
   type Place,
 } from './folder.ts';
 import { describeOne, failureOf, leftOut, LeftOutLinks } from './found-files.ts';
-import { KeptWalks, FileWalk, PAST_ALL, type Found, type WalkOptions } from './walk.ts';
+import { KeptWalks } from '../kit/kept-walks.ts';
+import { FileWalk, PAST_ALL, type Found, type WalkOptions } from './walk.ts';
 import { latin1, textOf } from './names.ts';
 import { FileWriter } from './writer.ts';
 import type { FileMount } from './kind.ts';
@@ -56,9 +57,9 @@ export class FileUnderStore implements UnderStore {
   readonly #dependencies: UnderStoreDependencies;
   readonly #limits: UfsLimits;
   /** Walks of `list`. Loads take one page after another and shall not lose their walks to `browse`. */
-  readonly #walks: KeptWalks;
+  readonly #walks: KeptWalks<FileWalk>;
   /** Walks of `browse`. */
-  readonly #browsed: KeptWalks;
+  readonly #browsed: KeptWalks<FileWalk>;
   readonly #leftOut: LeftOutLinks;
   readonly #versions: FileVersions;
   readonly #closing = new AbortController();

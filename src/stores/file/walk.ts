@@ -12,8 +12,6 @@
  */
 import type { Dirent } from 'node:fs';
 import { lstat, opendir } from 'node:fs/promises';
-import { BoundedMap } from '../../base/bounded-map.ts';
-import type { Clock } from '../../base/clock.ts';
 import { bytesOf, LEADS_TO_OTHERS, targetOf, UNFINISHED_PREFIX, unlessMissing } from './folder.ts';
 import { keyOfName, nameOfKey } from './names.ts';
 
@@ -307,53 +305,4 @@ async function mtimeOf(location: string): Promise<bigint | undefined> {
 function byteOrder(left: string, right: string): number {
   if (left === right) return 0;
   return left < right ? -1 : 1;
-}
-
-/** Most walks kept. The one that has waited longest goes first. */
-const WALK_MAX_COUNT = 8;
-const KEEP_MS = 120_000;
-
-/**
- * Directory walks that are kept between the pages of a listing, so that the next page need not read the
- * directories again. A walk is taken once: a second request for the same page needs a new walk.
- */
-export class KeptWalks {
-  readonly #clock: Clock;
-  readonly #walks = new BoundedMap<string, { readonly walk: FileWalk; readonly sinceMs: number }>(
-    WALK_MAX_COUNT,
-  );
-
-  constructor(clock: Clock) {
-    this.#clock = clock;
-  }
-
-  /** Takes the walk that goes on after `cursor`. */
-  take(listing: string, cursor: string): FileWalk | undefined {
-    const key = keyOf(listing, cursor);
-    this.#dropOld();
-    const kept = this.#walks.get(key);
-    this.#walks.delete(key);
-    return kept?.walk;
-  }
-
-  keep(listing: string, cursor: string, walk: FileWalk): void {
-    this.#walks.set(keyOf(listing, cursor), { walk, sinceMs: this.#clock.nowMs() });
-    this.#dropOld();
-  }
-
-  clear(): void {
-    this.#walks.clear();
-  }
-
-  #dropOld(): void {
-    const oldestMs = this.#clock.nowMs() - KEEP_MS;
-    for (const [key, { sinceMs }] of this.#walks) {
-      if (sinceMs >= oldestMs) break;
-      this.#walks.delete(key);
-    }
-  }
-}
-
-function keyOf(listing: string, cursor: string): string {
-  return `${listing}\0${cursor}`;
 }

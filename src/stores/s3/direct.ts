@@ -30,7 +30,8 @@ import {
 } from '../kit/lanes.ts';
 import { encodeKey } from '../kit/protocol.ts';
 import { attributesOfBody, objectChecksumOf } from './checksum.ts';
-import { checkHead, conditionHeader, isTimeVersion } from './version.ts';
+import { conditionHeader, isTimeVersion } from '../kit/etags.ts';
+import { checkHead } from './version.ts';
 import { BucketEndpoints, Sigv4Signer } from './sigv4.ts';
 import { REQUEST_PAYER } from './client.ts';
 import type { S3Parts } from './current-client.ts';

@@ -19,7 +19,7 @@ import {
 import { type StorePage, badListing } from '../kit/listing-order.ts';
 import { fetchKeys, decoderOf, isLastPage } from './listing.ts';
 import type { S3Parts } from './current-client.ts';
-import { versionFrom } from './version.ts';
+import { versionFrom } from '../kit/etags.ts';
 
 export function s3Lister(parts: S3Parts, stat: UnderStore['stat']): KeyLister {
   const source: KeySource = {

@@ -13,7 +13,7 @@ import { decodeXmlText } from '../../base/text/xml-text.ts';
 import type { UfsObject } from '../../ufs/under-store.ts';
 import { BOUND_DOCUMENTS } from './client.ts';
 import { badListing, type StorePage } from '../kit/listing-order.ts';
-import { versionFrom } from './version.ts';
+import { versionFrom } from '../kit/etags.ts';
 
 export interface KeyRange {
   readonly bucket: string;

@@ -39,7 +39,8 @@ import { S3Direct } from './direct.ts';
 import { statusOf } from './errors.ts';
 import type { KeyLister } from '../kit/key-lister.ts';
 import { s3Lister } from './lister.ts';
-import { conditionOf, targetOf, versionFrom, checkHead } from './version.ts';
+import { conditionOf, versionFrom } from '../kit/etags.ts';
+import { targetOf, checkHead } from './version.ts';
 import { S3Writer } from './writer.ts';
 import type { S3Mount } from './kind.ts';
 

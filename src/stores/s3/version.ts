@@ -1,43 +1,9 @@
-/**
- * How SDK commands name an object and its version.
- *
- * A version is one string. Normally it is the ETag without its quotes: `9b2c…`, `9b2c…-12`. A weak ETag stays as it is: `W/"…"`.
- * If the store sends no ETag, the version is `mtime:<seconds>`. Then a second write within the same
- * second is not noticed unless it changes the size.
- */
+/** How SDK commands name an object, and whether a response has its version. */
 import type { GetObjectCommandOutput } from '@aws-sdk/client-s3';
 import { RingloadError } from '../../base/errors.ts';
 import { parsePath } from '../../ufs/path.ts';
 import type { RangeRequest } from '../../ufs/under-store.ts';
-
-const MTIME_PREFIX = 'mtime:';
-
-export function versionFrom(etag: string | undefined, modified: Date | undefined): string {
-  const bare = etag === undefined ? '' : bareEtag(etag);
-  if (bare !== '') return bare;
-  return `${MTIME_PREFIX}${Math.floor((modified?.getTime() ?? 0) / 1000)}`;
-}
-
-/** Whether the version is a time, because the store sends no ETag. */
-export function isTimeVersion(version: string): boolean {
-  return version.startsWith(MTIME_PREFIX);
-}
-
-/** The condition with which the store refuses (412) to read any other version. */
-export function conditionOf(version: string): { IfMatch: string } | { IfUnmodifiedSince: Date } {
-  if (isTimeVersion(version)) {
-    return { IfUnmodifiedSince: new Date(Number(version.slice(MTIME_PREFIX.length)) * 1000) };
-  }
-  return { IfMatch: version.startsWith('W/"') ? version : `"${version}"` };
-}
-
-/** The same condition as a header, for requests that are not sent by the SDK. */
-export function conditionHeader(version: string): Record<string, string> {
-  const condition = conditionOf(version);
-  return 'IfMatch' in condition
-    ? { 'if-match': condition.IfMatch }
-    : { 'if-unmodified-since': condition.IfUnmodifiedSince.toUTCString() };
-}
+import { bareEtag, isTimeVersion, versionFrom } from '../kit/etags.ts';
 
 /**
  * Whether an answer has the requested version. `unclear`: the answer has no ETag, or a proxy has made
@@ -54,10 +20,6 @@ function compareVersion(
   const bare = answer.ETag === undefined ? '' : bareEtag(answer.ETag);
   if (bare === version) return 'same';
   return bare === '' || bare === `W/"${version}"` ? 'unclear' : 'other';
-}
-
-function bareEtag(etag: string): string {
-  return /^".*"$/.test(etag) ? etag.slice(1, -1) : etag;
 }
 
 /** Bucket and key of a path, as parameters of SDK commands. @throws invalid_argument for a bucket */

@@ -37,7 +37,8 @@ import type {
   WriteField,
 } from '../../ufs/store-writer.ts';
 import type { S3Parts } from './current-client.ts';
-import { conditionHeader, targetOf } from './version.ts';
+import { conditionHeader } from '../kit/etags.ts';
+import { targetOf } from './version.ts';
 
 /** A store joins parts and makes copies before it answers. For a large object that takes minutes. */
 const COMPLETE_TIMEOUT_MS = 600_000;

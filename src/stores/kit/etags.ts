@@ -1,0 +1,40 @@
+/**
+ * Versions that come from the headers of HTTP, and the conditions that ask for them.
+ *
+ * A version is one string. Normally it is the ETag without its quotes: `9b2c…`, `9b2c…-12`. A weak ETag
+ * stays as it is: `W/"…"`. If the store sends no ETag, the version is `mtime:<seconds>`. Then a second
+ * write within the same second is not noticed unless it changes the size.
+ */
+
+const MTIME_PREFIX = 'mtime:';
+
+export function versionFrom(etag: string | undefined, modified: Date | undefined): string {
+  const bare = etag === undefined ? '' : bareEtag(etag);
+  if (bare !== '') return bare;
+  return `${MTIME_PREFIX}${Math.floor((modified?.getTime() ?? 0) / 1000)}`;
+}
+
+/** Whether the version is a time, because the store sends no ETag. */
+export function isTimeVersion(version: string): boolean {
+  return version.startsWith(MTIME_PREFIX);
+}
+
+/** The condition with which the store refuses (412) to read any other version. */
+export function conditionOf(version: string): { IfMatch: string } | { IfUnmodifiedSince: Date } {
+  if (isTimeVersion(version)) {
+    return { IfUnmodifiedSince: new Date(Number(version.slice(MTIME_PREFIX.length)) * 1000) };
+  }
+  return { IfMatch: version.startsWith('W/"') ? version : `"${version}"` };
+}
+
+/** The same condition as a header, for requests that are not sent by the SDK. */
+export function conditionHeader(version: string): Record<string, string> {
+  const condition = conditionOf(version);
+  return 'IfMatch' in condition
+    ? { 'if-match': condition.IfMatch }
+    : { 'if-unmodified-since': condition.IfUnmodifiedSince.toUTCString() };
+}
+
+export function bareEtag(etag: string): string {
+  return /^".*"$/.test(etag) ? etag.slice(1, -1) : etag;
+}
