@@ -164,6 +164,11 @@ export interface RangeRequest {
   readonly onChecked?: () => void;
   /** Called with the attributes in the answer, if they are small enough to be stored. */
   readonly onAttributes?: (attributes: ObjectAttributes) => void;
+  /**
+   * Called by `readRange` with the bytes that the store has sent besides those of the range. Negative
+   * if bytes of the range were counted for an earlier one.
+   */
+  readonly onTraffic?: (bytes: number) => void;
 }
 
 export interface ObjectPart {

@@ -35,6 +35,8 @@ const NEW_BUFFERS: WriteBuffers = {
 
 interface Progress {
   receivedBytes: number;
+  /** See `RangeRequest.onTraffic`. */
+  otherBytes: number;
   isChecked: boolean;
   attributes: ObjectAttributes | undefined;
   readonly sum: ExtraSum | undefined;
@@ -74,6 +76,7 @@ export class StreamDataPlane implements DataPlane {
     const checksummer = new Checksummer(lengthBytes);
     const progress: Progress = {
       receivedBytes: 0,
+      otherBytes: 0,
       isChecked: false,
       attributes: undefined,
       sum: command.sum === undefined ? undefined : new ExtraSum(command.sum),
@@ -88,18 +91,18 @@ export class StreamDataPlane implements DataPlane {
           'a peer sent a segment that does not match its checksum',
         );
       }
-      const { receivedBytes, sum, isChecked, attributes } = progress;
+      const { sum, isChecked, attributes } = progress;
       return {
         ...checksums,
         lengthBytes,
-        receivedBytes,
+        receivedBytes: trafficOf(progress),
         isChecked,
         ...(sum && { sum: sum.result() }),
         ...(attributes && { attributes }),
       };
     } catch (thrown) {
       const error = signal.aborted ? cancelled(signal, thrown) : toRingloadError(thrown);
-      const details = { ...error.details, receivedBytes: progress.receivedBytes };
+      const details = { ...error.details, receivedBytes: trafficOf(progress) };
       throw new RingloadError(error.code, error.message, { details, cause: thrown });
     }
   }
@@ -121,8 +124,11 @@ export class StreamDataPlane implements DataPlane {
       const onAttributes = (attributes: ObjectAttributes): void => {
         progress.attributes = attributes;
       };
+      const onTraffic = (bytes: number): void => {
+        progress.otherBytes += bytes;
+      };
       const isFirst = source.range.offset === 0;
-      const range = { ...source.range, onChecked, ...(isFirst && { onAttributes }) };
+      const range = { ...source.range, onChecked, onTraffic, ...(isFirst && { onAttributes }) };
       return { body: this.#stores.storeOf(range.path).readRange(range, signal) };
     }
     const { endpoint, key, lengthBytes } = source;
@@ -205,6 +211,10 @@ export class StreamDataPlane implements DataPlane {
     const write = (): Promise<void> => this.#writer.write(extent, position, bytes);
     return this.#turns ? this.#turns.run(write, () => urgency?.isUrgent === false) : write();
   }
+}
+
+function trafficOf({ receivedBytes, otherBytes }: Progress): number {
+  return Math.max(0, receivedBytes + otherBytes);
 }
 
 function cancelled(signal: AbortSignal, cause: unknown): RingloadError {

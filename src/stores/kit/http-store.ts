@@ -23,11 +23,17 @@ import { openScope, type UnderStoreDependencies } from './dependencies.ts';
 import { badResponse } from './failures.ts';
 import { LaneReads } from './lane-reads.ts';
 import { isWhole, type StoreProtocol, type StoreRequest } from './protocol.ts';
+import { Spools } from './spools.ts';
 import { StoreCalls, verifierFor } from './store-calls.ts';
 import { bodyOf, StoreClient, type SendOptions, type StoreResponse } from './store-client.ts';
 
 /** A page of 5,000 long names fits. */
 const DOCUMENT_MAX_BYTES = 64 * 1024 * 1024;
+
+/** Ends the attempts for a range, which then goes to a spool. */
+const UNRANGED = new RingloadError('ufs_bad_response', 'the server ignores Range', {
+  details: { final: true },
+});
 
 /** A response with its whole body. */
 export interface StoreDocument extends Omit<StoreResponse, 'body'> {
@@ -40,6 +46,7 @@ export abstract class HttpStore implements UnderStore {
   readonly limits: UfsLimits;
   readonly #closing = new AbortController();
   readonly #lanes: LaneReads;
+  readonly #spools: Spools;
   readonly #dependencies: UnderStoreDependencies;
   readonly #isCompared: boolean;
 
@@ -52,6 +59,10 @@ export abstract class HttpStore implements UnderStore {
     this.client = new StoreClient(protocol, limits, dependencies);
     this.calls = new StoreCalls(this.client, { clock, limits, closing: this.closing });
     this.#lanes = new LaneReads(this.client, limits, clock, this.#isCompared);
+    // A whole file may take any time, as long as it keeps the least throughput.
+    const patient = { ...limits, readTimeoutMs: Infinity };
+    const calls = new StoreCalls(this.client, { clock, limits: patient, closing: this.closing });
+    this.#spools = new Spools((whole, signal) => this.#stream(calls, whole, signal), clock);
   }
 
   /** Aborted when the store is closed. */
@@ -139,33 +150,27 @@ export abstract class HttpStore implements UnderStore {
 
   async *readRange(range: RangeRequest, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     checkRange(range);
-    const chunks = this.calls.range(range, signal, async (client, from, scope) => {
-      const request =
-        client.protocol.request(range, from) ?? (await client.locate(range, from, scope.signal));
-      const response = await client.send(request, scope, { quota: 'ranges' });
-      const body: Readable = response.body;
+    let doneBytes = 0;
+    if (!this.#spools.has(range)) {
       try {
-        const { sum, attributes, isUnranged } = client.protocol.judge(response, range, from);
-        if (attributes) range.onAttributes?.(attributes);
-        const isCompared = sum !== undefined && this.#isCompared && isWhole(range, from);
-        const verifier = isCompared ? verifierFor(sum, range.sizeBytes) : undefined;
-        return { body, verifier, isUnranged };
+        for await (const chunk of this.#stream(this.calls, range, signal)) {
+          doneBytes += chunk.length;
+          yield chunk;
+        }
+        return;
       } catch (thrown) {
-        body.destroy();
-        throw thrown;
+        if (thrown !== UNRANGED) await this.#rethrow(thrown, range);
       }
-    });
-    try {
-      yield* chunks;
-    } catch (thrown) {
-      await this.#rethrow(thrown, range);
     }
+    const rest = { offset: range.offset + doneBytes, length: range.length - doneBytes };
+    yield* this.#spools.read({ ...range, ...rest }, signal);
   }
 
   /** Closing the store does not stop a move that has begun: the `mover` has to stop it. */
   async moveRange(range: RangeRequest, mover: RangeMover, signal: StopSignal): Promise<boolean> {
     checkRange(range);
     throwIfCancelled(this.closing);
+    if (this.#spools.has(range)) return false;
     return this.#lanes
       .move(range, mover, signal)
       .catch((thrown: unknown) => this.#rethrow(thrown, range));
@@ -182,6 +187,7 @@ export abstract class HttpStore implements UnderStore {
 
   close(): Promise<void> {
     this.#closing.abort(new RingloadError('cancelled', 'the under store is closed'));
+    this.#spools.close();
     this.client.close();
     return Promise.resolve();
   }
@@ -192,6 +198,30 @@ export abstract class HttpStore implements UnderStore {
     if (!isMissing || this.client.protocol.readsByVersion !== true) throw thrown;
     if ((await this.stat(path, this.closing)).version === version) throw thrown;
     throw new RingloadError('ufs_changed', `${path} has another version than ${version} now`);
+  }
+
+  #stream(
+    calls: StoreCalls<StoreClient>,
+    range: RangeRequest,
+    signal: AbortSignal,
+  ): AsyncGenerator<Uint8Array> {
+    return calls.range(range, signal, async (client, from, scope) => {
+      const request =
+        client.protocol.request(range, from) ?? (await client.locate(range, from, scope.signal));
+      const response = await client.send(request, scope, { quota: 'ranges' });
+      const body: Readable = response.body;
+      try {
+        const { sum, attributes, isUnranged } = client.protocol.judge(response, range, from);
+        if (isUnranged === true && !isWhole(range, range.offset)) throw UNRANGED;
+        if (attributes) range.onAttributes?.(attributes);
+        const isCompared = sum !== undefined && this.#isCompared && isWhole(range, from);
+        const verifier = isCompared ? verifierFor(sum, range.sizeBytes) : undefined;
+        return { body, verifier, isUnranged };
+      } catch (thrown) {
+        body.destroy();
+        throw thrown;
+      }
+    });
   }
 
   async #attempt<T>(

@@ -42,7 +42,7 @@ export interface RangeFacts {
   /** Of the whole object. It is compared if the range is the whole object. */
   readonly sum?: ObjectSum | undefined;
   readonly attributes?: ObjectAttributes | undefined;
-  /** The server has ignored the range, and sends the whole object. */
+  /** The server has ignored the range, and sends the whole object: see `spools.ts`. */
   readonly isUnranged?: boolean;
 }
 

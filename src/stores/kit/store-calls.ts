@@ -56,7 +56,7 @@ type OpenRange<Client> = (
 ) => Promise<{
   readonly body: Readable;
   readonly verifier?: BodyVerifier | undefined;
-  /** The body is the whole object. */
+  /** The body begins anew, although the read of a whole object was to be resumed. */
   readonly isUnranged?: boolean | undefined;
 }>;
 
@@ -134,8 +134,7 @@ export class StoreCalls<Client> {
           lift();
           if (progress.receivedBytes === 0) progress.verifier = verifier;
           const chunks = watchBody(body, progress, attempt, this.#parts);
-          const end = request.offset + request.length;
-          yield* counted(isUnranged === true ? between(chunks, start, end) : chunks, progress);
+          yield* counted(isUnranged === true ? from(start, chunks, request) : chunks, progress);
           this.#attempts.succeeded();
           return;
         } catch (thrown) {
@@ -154,16 +153,18 @@ export class StoreCalls<Client> {
   }
 }
 
-async function* between(
-  chunks: AsyncIterable<Uint8Array>,
+/** Skips the bytes that an earlier attempt has yielded. */
+async function* from(
   start: number,
-  end: number,
+  chunks: AsyncIterable<Uint8Array>,
+  { onTraffic }: RangeRequest,
 ): AsyncGenerator<Uint8Array> {
-  let at = 0;
+  let leftBytes = start;
   for await (const chunk of chunks) {
-    yield chunk.subarray(Math.max(0, start - at), end - at);
-    at += chunk.length;
-    if (at >= end) return;
+    const skippedBytes = Math.min(leftBytes, chunk.length);
+    leftBytes -= skippedBytes;
+    onTraffic?.(skippedBytes);
+    yield chunk.subarray(skippedBytes);
   }
 }
 
