@@ -2,12 +2,14 @@
 import { AZURE } from './azure/kind.ts';
 import { FILE } from './file/kind.ts';
 import { GCS } from './gcs/kind.ts';
+import { HDFS } from './hdfs/kind.ts';
+import { HTTP } from './http/kind.ts';
 import { HUB } from './hub/kind.ts';
 import type { StoreKind } from './kind.ts';
 import { S3 } from './s3/kind.ts';
 
-/** Of two kinds that know a spelling, the first one gets it. */
-export const STORE_KINDS: readonly StoreKind[] = [S3, FILE, HUB, AZURE, GCS];
+/** Of two kinds that know a spelling, the first one gets it. HTTP knows every URL, so it is last. */
+export const STORE_KINDS: readonly StoreKind[] = [S3, FILE, HUB, AZURE, GCS, HDFS, HTTP];
 
 /** The kinds that the cluster can mount. */
 export const REMOTE_KINDS = STORE_KINDS.filter(({ isDirectory }) => !isDirectory);

@@ -76,18 +76,26 @@ async function firstLoad(story: Story): Promise<Map<string, Buffer>> {
   const files = await putAll(server, [
     ['data/large', 3 * SEGMENT_BYTES + 17],
     ['data/empty', 0],
-    ['data/odd name+ü%41.txt', 5],
+    [(suite.keyOf ?? String)('data/odd name+ü%41.txt'), 5],
     ...Array.from({ length: 40 }, (_, i) => [`data/small/${i % 3}/${i}`, 1000 + i] as const),
   ]);
   const bytes = [...files.values()].reduce((sum, { length }) => sum + length, 0);
   const sentBefore = server.sentBytes ?? 0;
-  const plan = await cluster.peers[1]!.api.json<LoadPlan>('POST', '/v1/plan', requestOf(story, 'data'));
+  const plan = await cluster.peers[1]!.api.json<LoadPlan>(
+    'POST',
+    '/v1/plan',
+    requestOf(story, 'data'),
+  );
   t.is(server.sentBytes ?? 0, sentBefore, 'a plan reads no object');
   const { counters, amplification } = await load(story, 'data');
   t.like(counters, plan.counters, 'the plan tells what the load does');
   t.like(counters, { loadedFiles: files.size, loadedBytes: bytes, ufsBytes: bytes });
   t.is(amplification, 1);
-  t.is(counters.uncheckedFiles === 0, suite.hasChecksums === true, 'the report tells what was compared');
+  t.is(
+    counters.uncheckedFiles === 0,
+    suite.hasChecksums === true,
+    'the report tells what was compared',
+  );
   await expectBytes(story, files);
   if (server.sentBytes !== undefined) t.is(server.sentBytes - sentBefore, bytes, 'each byte once');
   return files;
@@ -101,11 +109,17 @@ async function keysAtS3Port({ server, cluster }: Story, files?: ReadonlyMap<stri
     forcePathStyle: true,
     credentials: { accessKeyId: 'any', secretAccessKey: 'any' },
   });
-  using _closing = { [Symbol.dispose]: () => { client.destroy(); } };
+  using _closing = {
+    [Symbol.dispose]: () => {
+      client.destroy();
+    },
+  };
   const [mount = ''] = server.mount.split(',');
   const prefix = `${server.root}/`.slice(mount.replace(/\/*$/, '/').length);
   const command = new ListObjectsV2Command({ Bucket: BUCKET, Prefix: `${prefix}data/` });
-  const keys = ((await client.send(command)).Contents ?? []).map(({ Key = '' }) => Key.slice(prefix.length));
+  const keys = ((await client.send(command)).Contents ?? []).map(({ Key = '' }) =>
+    Key.slice(prefix.length),
+  );
   const wrong: string[] = [];
   for (const [key, bytes] of files ?? []) {
     const { Body } = await client.send(new GetObjectCommand({ Bucket: BUCKET, Key: prefix + key }));
@@ -115,7 +129,10 @@ async function keysAtS3Port({ server, cluster }: Story, files?: ReadonlyMap<stri
 }
 
 async function atTheS3Port(story: Story, files: ReadonlyMap<string, Buffer>): Promise<void> {
-  story.t.deepEqual(await keysAtS3Port(story, files), { keys: [...files.keys()].sort(), wrong: [] });
+  story.t.deepEqual(await keysAtS3Port(story, files), {
+    keys: [...files.keys()].sort(),
+    wrong: [],
+  });
 }
 
 async function changedFiles(story: Story, files: Map<string, Buffer>): Promise<void> {
@@ -141,7 +158,10 @@ async function changedFiles(story: Story, files: Map<string, Buffer>): Promise<v
 async function changeOfLeader(story: Story): Promise<void> {
   const { t, server, cluster } = story;
   const keys = Array.from({ length: 60 }, (_, i) => `slow/${['a', 'a-b', 'a.c', 'é'][i % 4]}/${i}`);
-  const files = await putAll(server, keys.map((key) => [key, 50_000]));
+  const files = await putAll(
+    server,
+    keys.map((key) => [key, 50_000]),
+  );
   const leader = await cluster.waitForLeader();
   const next = await cluster.peers.find((peer) => peer !== leader)!.api.self();
   const jobId = await cluster.submit({ ...requestOf(story, 'slow'), bandwidth: 300_000 });
@@ -175,7 +195,10 @@ async function damagedFiles(story: Story): Promise<void> {
 
 async function announcedWait(story: Story): Promise<void> {
   const { t, server } = story;
-  const files = await putAll(server, [['late/a', 10], ['late/b', 10]]);
+  const files = await putAll(server, [
+    ['late/a', 10],
+    ['late/b', 10],
+  ]);
   server.throttle?.(WAIT_S);
   await load(story, 'late');
   const count = server.throttledCount ?? 0;

@@ -13,6 +13,8 @@ export interface ServerSuite extends Omit<UnderStoreSuite, 'open'> {
   readonly hasLanes?: boolean;
   /** So long the store may use an earlier response of its server: that time passes after a change. */
   readonly remembersMs?: number;
+  /** The key of a file with this name, if its protocol has to escape some names. */
+  readonly keyOf?: (name: string) => string;
   /** Another server of the list covers its loads. */
   readonly isVariant?: boolean;
 }

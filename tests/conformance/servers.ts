@@ -6,10 +6,13 @@ import { startAzure } from '../support/stores/azure.ts';
 import { startDirectory } from '../support/stores/file.ts';
 import { startGcs } from '../support/stores/gcs.ts';
 import { startHub } from '../support/stores/hub.ts';
+import { HDFS_ODD_KEYS, startHdfs } from '../support/stores/hdfs.ts';
+import { startWebServer, WEB_ODD_KEYS, webKeyOf } from '../support/stores/http.ts';
 import { startS3 } from '../support/stores/s3.ts';
 import type { ServerSuite } from './server-suite.ts';
 
 const ANY_KEYS: readonly string[] = [...ODD_KEYS, ...S3_ONLY_ODD_KEYS];
+const WEB = { oddKeys: WEB_ODD_KEYS, keyOf: webKeyOf, isNesting: false };
 
 export const SERVERS: readonly ServerSuite[] = [
   {
@@ -63,5 +66,20 @@ export const SERVERS: readonly ServerSuite[] = [
     hasOwnOrder: true,
     hasChecksums: true,
     writes: true,
+  },
+  { name: 'hdfs', start: () => startHdfs(), oddKeys: HDFS_ODD_KEYS, isNesting: false },
+  { name: 'http', start: () => startWebServer(), ...WEB },
+  {
+    name: 'http with JSON, no ETag, no HEAD',
+    start: () => startWebServer({ index: 'json', etag: 'none', refusesHead: true }),
+    ...WEB,
+    isVariant: true,
+  },
+  {
+    name: 'http with weak ETags, no length',
+    start: () => startWebServer({ etag: 'weak', omitsLength: true }),
+    ...WEB,
+    hasLanes: false,
+    isVariant: true,
   },
 ];

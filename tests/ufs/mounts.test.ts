@@ -38,7 +38,8 @@ test('mounts: a path outside is refused with its name and the mounts', (t) => {
   ] as const) {
     t.throws(() => table.storeOf(path), { message: (text) => text.endsWith(advice) });
   }
-  t.throws(() => table.storeOf('http://169.254.169.254/'), { message: /unknown scheme/ });
+  t.throws(() => table.storeOf('http://host/'), { code: 'path_not_mounted' });
+  t.throws(() => table.storeOf('ftp://host/'), { message: /unknown scheme/ });
   t.throws(() => new MountTable([]).storeOf('s3://b'), { message: /none is configured/ });
 });
 

@@ -21,7 +21,7 @@ const refusals: readonly (readonly [text: string, rule: RegExp])[] = [
   ['s3:/bucket/key', /no scheme/],
   ['S3://bucket/key', /unknown scheme 'S3'/],
   ['s3a://bucket/key', /unknown scheme 's3a'/],
-  ['http://169.254.169.254/latest', /unknown scheme 'http'/],
+  ['ftp://host/latest', /unknown scheme 'ftp'/],
   ['s3://', /empty bucket/],
   ['s3:///key', /empty bucket/],
   ['s3://user@bucket/key', /user information/],

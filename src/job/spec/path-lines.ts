@@ -8,6 +8,7 @@
  * - the list may be a table. Its separator is a tab, or the one that `sep=` or the header has.
  *   Cells in double quotes may have separators and line breaks. The paths are in the first column, or
  *   else in the only one that has paths. Further paths behind a first column cause a warning;
+ * - URLs of web servers are paths only in a list that begins with one, or has no other paths;
  * - blanks around a path and one `/` at its end are removed;
  * - an absolute path of a file system means `file://`.
  *
@@ -23,6 +24,7 @@ import { respelled } from '../../stores/table.ts';
 const LISTED =
   /^(?:\d{4}[-/]\d\d[-/]\d\d[ T]\d\d:\d\d:\d\d +[\d.]+(?: Bytes| ?[KMGTPE](?:iB)?)?|DIR|PRE) +/;
 const PATH = /^(?:\/|(?!https?:)[a-z][a-z0-9+.-]*:\/\/)/i;
+const WEB_URL = /^https?:\/\//i;
 /** One word with a slash, which is no date: `bucket/key`, `s3:/bucket`. */
 const MISTYPED = /^(?=.*[a-z])[^\s/]*\/\S*$/i;
 /** `key: value`, as exports have it above their tables. */
@@ -72,6 +74,12 @@ export class PathLines {
   /** Undefined until the first path. */
   #table: Table | undefined;
   #warning: string | undefined;
+  #takesUrls = false;
+
+  readonly #isPath = (cell: string): boolean => {
+    const path = respelled(keyOf(cell.trimStart()));
+    return PATH.test(path) || (this.#takesUrls && WEB_URL.test(path));
+  };
 
   /**
    * @param name the name of the list in messages.
@@ -108,7 +116,7 @@ export class PathLines {
     if (!this.#decoder) this.#begin(this.#start);
     this.#cut(`${this.#decoder?.decode() ?? ''}\n`);
     while (this.#open.length > 0) this.#giveUpQuote();
-    if (!this.#table) this.#giveUpHeader();
+    while (!this.#table) this.#giveUpHeader();
   }
 
   #begin(start: Uint8Array): void {
@@ -141,7 +149,10 @@ export class PathLines {
     const { quote } = cellsOf(text, separator);
     // Files with tabs often have quotes that mean nothing. They must not swallow the next row.
     const isNextRow =
-      first !== line && separator === '\t' && line.text.includes('\t') && hasPath(line.text, '\t');
+      first !== line &&
+      separator === '\t' &&
+      line.text.includes('\t') &&
+      this.#hasPath(line.text, '\t');
     const isLong = this.#open.length > HELD_MAX_COUNT || text.length > LINE_MAX_LENGTH;
     if (quote === 'stray' || isNextRow || isLong) this.#giveUpQuote();
     else if (quote !== 'open') {
@@ -188,14 +199,14 @@ export class PathLines {
   #isComment(text: string): boolean {
     if (!text.startsWith('#')) return false;
     const table = this.#table;
-    if (isPath(text.slice(1)) || table?.column === 0) return true;
+    if (this.#isPath(text.slice(1)) || table?.column === 0) return true;
     if (table) {
       const cell = cellsOf(text, table.separator).cells[table.column] ?? '';
-      return !isPath(cell) && !looksLikePath(cell);
+      return !this.#isPath(cell) && !looksLikePath(cell);
     }
     // `#` is also the title of a column of row numbers.
     if (/^#[,;]/.test(text)) return false;
-    const isRow = (separator: string): boolean => hasPath(text, separator);
+    const isRow = (separator: string): boolean => this.#hasPath(text, separator);
     return PROPERTY.test(text) || !separatorsIn(this.#header).some(isRow);
   }
 
@@ -203,11 +214,14 @@ export class PathLines {
   #tableAt(row: Line): Table | undefined {
     const { text } = row;
     if (/^[\s,;"]*$/.test(text)) return undefined;
+    this.#takesUrls ||=
+      WEB_URL.test(text.replace(/^\s*"?/, '')) &&
+      !SEPARATORS.some((separator) => this.#hasPath(text, separator));
     const declared = SEPARATOR_LINE.exec(text)?.[1];
     this.#declared ??= declared;
     const separator = this.#separatorOf(text);
     const { cells } = cellsOf(text, separator);
-    const column = cells.findIndex(isPath);
+    const column = cells.findIndex(this.#isPath);
     const isProperty = column !== 0 && PROPERTY.test(text);
     const isFirst = !isProperty && (column >= 0 || looksLikePath(cells[0] ?? ''));
     if (isFirst) {
@@ -224,8 +238,8 @@ export class PathLines {
     if (this.#declared !== undefined) return this.#declared;
     const inHeader = separatorsIn(this.#header);
     const inRow = separatorsIn(text);
-    const isBarePath = !text.startsWith('"') && isPath(text);
-    const fitting = (each: string): boolean => inRow.includes(each) && hasPath(text, each);
+    const isBarePath = !text.startsWith('"') && this.#isPath(text);
+    const fitting = (each: string): boolean => inRow.includes(each) && this.#hasPath(text, each);
     return (
       inHeader.find(fitting) ??
       (isBarePath ? inHeader[0] : (inRow.find(fitting) ?? inRow[0])) ??
@@ -235,8 +249,15 @@ export class PathLines {
 
   /** No path has come, so only the first row was a header. The others are passed on, and refused. */
   #giveUpHeader(): void {
-    const [header, ...rows] = this.#above;
+    const above = this.#above;
     this.#above = [];
+    if (!this.#takesUrls && above.some(({ text }) => /https?:\/\//i.test(text))) {
+      this.#takesUrls = true;
+      this.#header = '';
+      for (const row of above) this.#row(row);
+      return;
+    }
+    const [header, ...rows] = above;
     this.#table = { separator: separatorsIn(header?.text ?? '')[0] ?? '\t', column: 0, header: [] };
     if (header && (/[:/]/.test(header.text) || header.text.includes(NOT_UTF8))) this.#row(header);
     for (const row of rows) this.#row(row);
@@ -244,14 +265,14 @@ export class PathLines {
 
   /** A list with a path in its first column is never refused for what its other columns have. */
   #warningOf({ header }: Table, cells: readonly string[], { number }: Line): string | undefined {
-    const other = cells.findIndex((cell, at) => at > 0 && isPath(cell));
+    const other = cells.findIndex((cell, at) => at > 0 && this.#isPath(cell));
     if (other < 0) return undefined;
     return `${this.#name} line ${String(number)}: only column ${columnName(header, 0)} is loaded, but column ${columnName(header, other)} has paths too: give each path a line of its own to load them all`;
   }
 
   #checkColumns({ column, header }: Table, cells: readonly string[], row: Line): void {
     const named = (at: number): string => columnName(header, at);
-    const other = cells.findIndex((cell, at) => at !== column && isPath(cell));
+    const other = cells.findIndex((cell, at) => at !== column && this.#isPath(cell));
     if (other >= 0) {
       const both = [column, other].sort((a, b) => a - b).map(named);
       const rule = `the columns ${both.join(' and ')} both have paths: make the one to load the first column`;
@@ -272,6 +293,10 @@ export class PathLines {
     return shortened(path.length > 1 && path.endsWith('/') ? path.slice(0, -1) : path);
   }
 
+  #hasPath(row: string, separator: string): boolean {
+    return cellsOf(row, separator).cells.some(this.#isPath);
+  }
+
   #refused({ number }: Line, rule: string): RingloadError {
     return invalidArgument(`${this.#name} line ${String(number)}: ${rule}`);
   }
@@ -287,16 +312,8 @@ function keyOf(cell: string): string {
   return cell.replace(LISTED, '').replace(/^\.\//, '');
 }
 
-function isPath(cell: string): boolean {
-  return PATH.test(respelled(keyOf(cell.trimStart())));
-}
-
 function looksLikePath(cell: string): boolean {
   return keyOf(cell) !== cell || MISTYPED.test(cell.slice(0, JOB_LIMITS.pathMaxBytes));
-}
-
-function hasPath(row: string, separator: string): boolean {
-  return cellsOf(row, separator).cells.some(isPath);
 }
 
 /** The separators outside quotes: a tab first, the others in their order. */

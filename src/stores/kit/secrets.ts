@@ -12,7 +12,15 @@ export class Secrets {
   readonly #dependencies: Pick<UnderStoreDependencies, 'env' | 'clock'>;
   #kept: { readonly values: readonly string[]; readonly atMs: number } | undefined;
 
-  constructor(mount: MountConfig, dependencies: Pick<UnderStoreDependencies, 'env' | 'clock'>) {
+  readonly #textOf: (file: Buffer) => string;
+
+  /** @param textOf for files that may be binary. It may throw a RingloadError */
+  constructor(
+    mount: MountConfig,
+    dependencies: Pick<UnderStoreDependencies, 'env' | 'clock'>,
+    textOf = (file: Buffer): string => file.toString(),
+  ) {
+    this.#textOf = textOf;
     this.#mount = mount;
     this.#dependencies = dependencies;
   }
@@ -47,10 +55,11 @@ export class Secrets {
   #read(isVariable: boolean, place: string): string {
     let why = isVariable ? `the variable ${place} is not set` : `the file ${place} is empty`;
     try {
-      const value = isVariable ? this.#dependencies.env[place] : readFileSync(place, 'utf8');
+      const value = isVariable ? this.#dependencies.env[place] : this.#textOf(readFileSync(place));
       if (value?.trim()) return value.trim();
-    } catch {
-      why = `the file ${place} cannot be read`;
+    } catch (thrown) {
+      if (thrown instanceof RingloadError) why = `the file ${place} ${thrown.message}`;
+      else why = `the file ${place} cannot be read`;
     }
     throw new RingloadError(
       'ufs_credentials',

@@ -1,0 +1,299 @@
+/**
+ * HDFS as an under store, read only.
+ *
+ * Name nodes. A request goes to the one that responded last. If that is unreachable or a standby, the
+ * others are tried at once.
+ *
+ * Versions. A version is the file's id, time and length. WebHDFS has no conditions, so each range first
+ * compares the status of `/.reserved/.inodes/ID`, and then reads that path: a file that replaces the
+ * one of the version has another id, and one that was appended to or truncated has another time.
+ *
+ * Data nodes. The name node redirects each range to a data node, from which a lane reads it. A data node
+ * that has failed is excluded for a while, unless no other has the block.
+ */
+import { BoundedMap } from '../../base/bounded-map.ts';
+import type { Clock } from '../../base/clock.ts';
+import { RingloadError } from '../../base/errors.ts';
+import { MIB } from '../../base/units.ts';
+import { Scope, throwIfCancelled } from '../../ufs/cancel.ts';
+import { parsePath } from '../../ufs/path.ts';
+import type {
+  BrowsePage,
+  BrowseRequest,
+  ListPage,
+  ListRequest,
+  RangeRequest,
+  UfsObject,
+} from '../../ufs/under-store.ts';
+import type { MountOf } from '../kind.ts';
+import type { UnderStoreDependencies } from '../kit/dependencies.ts';
+import { badResponse, classifyFailure, type ServiceError } from '../kit/failures.ts';
+import { HttpStore } from '../kit/http-store.ts';
+import { encodeKey, queryOf, type StoreRequest } from '../kit/protocol.ts';
+import { bodyOf, isRedirectHead } from '../kit/store-client.ts';
+import { TreeLister, type TreeBatch, type TreeEntry } from '../kit/tree-lister.ts';
+import { hdfsProtocol } from './hdfs-protocol.ts';
+import type { HdfsSettings } from './kind.ts';
+
+const DOCUMENT_MAX_BYTES = 64 * MIB;
+const EXCLUDED_MS = 60_000;
+const EXCLUDED_MAX_COUNT = 32;
+
+interface FileStatus {
+  readonly type: string;
+  readonly pathSuffix: string;
+  readonly length: number;
+  readonly modificationTime: number;
+  readonly fileId?: number;
+}
+
+interface DataNode {
+  readonly hostName: string;
+  readonly ipAddr: string;
+  readonly xferPort: number;
+  readonly infoPort: number;
+  readonly infoSecurePort: number;
+}
+
+/** The responses that are used, by their only member. */
+interface Documents {
+  readonly FileStatus: FileStatus;
+  readonly DirectoryListing: {
+    readonly partialListing: {
+      readonly FileStatuses: { readonly FileStatus: readonly FileStatus[] };
+    };
+    readonly remainingEntries: number;
+  };
+  readonly LocatedBlocks: {
+    readonly locatedBlocks: readonly { readonly locations: readonly DataNode[] }[];
+  };
+}
+
+type Query = Parameters<typeof queryOf>[0];
+
+export class HdfsStore extends HttpStore {
+  readonly #mount: string;
+  readonly #clock: Clock;
+  readonly #lister: TreeLister;
+  #nameNode = 0;
+  /** The data node of a range's last attempt. The range is located again only if that has failed. */
+  readonly #tried = new WeakMap<RangeRequest, string>();
+  /** Until when, by the address that `excludedatanodes` takes. */
+  readonly #excluded = new BoundedMap<string, number>(EXCLUDED_MAX_COUNT);
+
+  constructor(mount: MountOf<HdfsSettings>, dependencies: UnderStoreDependencies) {
+    super(
+      mount,
+      dependencies,
+      hdfsProtocol(mount, dependencies, (range, from) => this.#locate(range, from)),
+    );
+    this.#mount = mount.path;
+    this.#clock = dependencies.clock;
+    this.#lister = new TreeLister(
+      {
+        stat: (path, signal) => this.stat(path, signal),
+        batch: (...given) => this.#batch(...given),
+      },
+      { clock: this.#clock, pageTimeoutMs: this.limits.listTimeoutMs },
+    );
+  }
+
+  list(request: ListRequest, signal: AbortSignal): Promise<ListPage> {
+    return this.#lister.list(request, signal);
+  }
+
+  browse(request: BrowseRequest, signal: AbortSignal): Promise<BrowsePage> {
+    return this.#lister.browse(request, signal);
+  }
+
+  stat(path: string, signal: AbortSignal): Promise<UfsObject> {
+    return this.calls.document(`stat ${path}`, signal, async (_client, scope) => {
+      const status = await this.#status(parsePath(path).key, scope);
+      if (status && !path.endsWith('/')) return objectOf(path, status);
+      throw noFile(path);
+    });
+  }
+
+  #batch(directory: string, token: string | undefined, signal: AbortSignal): Promise<TreeBatch> {
+    return this.calls.document(`list ${directory}`, signal, async (_client, scope) => {
+      // The name node ignores the documented `startAfter`.
+      const query = { op: 'LISTSTATUS_BATCH', startafter: token };
+      const listing = await this.#get('DirectoryListing', parsePath(directory).key, query, scope);
+      if (!listing && directory === `${this.#mount}/`) {
+        const message = `cannot ${scope.action}: the directory in the path of the mount does not exist`;
+        throw new RingloadError('ufs_not_found', message, { details: { bucket: true } });
+      }
+      const statuses = listing?.partialListing.FileStatuses.FileStatus ?? [];
+      const entries = statuses.flatMap((status): TreeEntry | [] => {
+        const path = directory + status.pathSuffix;
+        // A file lists itself, without a name.
+        if (!/^(?!\.\.?$)[^/]+$/.test(status.pathSuffix)) return [];
+        if (status.type === 'DIRECTORY') return { path: `${path}/` };
+        return status.type === 'FILE' ? { path, object: objectOf(path, status) } : [];
+      });
+      const last = statuses.at(-1)?.pathSuffix;
+      if (!listing?.remainingEntries || last === undefined) return { entries };
+      if (last === token) throw badResponse(scope.action, 'the server ignores startafter');
+      // Names come in the order of signed bytes, in which all others precede ASCII.
+      return {
+        entries,
+        next: { token: last, floor: directory + last.replace(/[\u0080-\uffff].*/s, '') },
+      };
+    });
+  }
+
+  async #locate(range: RangeRequest, from: number): Promise<StoreRequest> {
+    const scope = new Scope(`read ${range.path}`, [this.closing]);
+    try {
+      const key = await this.#keyOfVersion(range, scope);
+      const failed = this.#tried.get(range);
+      this.#tried.delete(range);
+      const extent = { offset: from, length: range.offset + range.length - from };
+      if (failed !== undefined) await this.#exclude(failed, key, extent, scope);
+      for (const [address, untilMs] of this.#excluded) {
+        if (untilMs <= this.#clock.nowMs()) this.#excluded.delete(address);
+      }
+      const excludedatanodes = [...this.#excluded.keys()].join(',');
+      const open = (query: Query): Promise<StoreRequest> =>
+        this.#open(key, { ...extent, ...query }, scope);
+      const request = await (excludedatanodes
+        ? open({ excludedatanodes }).catch(() => open({}))
+        : open({}));
+      this.#tried.set(range, request.origin);
+      return request;
+    } finally {
+      scope.release();
+    }
+  }
+
+  /** Snapshots and routers have no paths of inodes. @throws ufs_changed, ufs_not_found */
+  async #keyOfVersion({ path, version, sizeBytes }: RangeRequest, scope: Scope): Promise<string> {
+    const [fileId] = version.split('-');
+    let status: FileStatus | undefined;
+    for (const key of [`.reserved/.inodes/${fileId ?? ''}`, parsePath(path).key]) {
+      status = await this.#status(key, scope);
+      // A file that is still being written grows, and keeps its time.
+      const isLong = status !== undefined && status.length >= sizeBytes;
+      if (status && isLong && versionOf({ ...status, length: sizeBytes }) === version) return key;
+    }
+    if (!status) throw noFile(path);
+    throw new RingloadError(
+      'ufs_changed',
+      `${path} has the version ${versionOf(status)} now, not ${version}`,
+    );
+  }
+
+  /** The name node knows a data node by its IP address and its port for transfers, not by its URL. */
+  async #exclude(origin: string, key: string, extent: Query, scope: Scope): Promise<void> {
+    const { hostname, port } = new URL(origin);
+    const query = { op: 'GET_BLOCK_LOCATIONS', ...extent };
+    const blocks = await this.#get('LocatedBlocks', key, query, scope).catch(() => undefined);
+    for (const node of blocks?.locatedBlocks[0]?.locations ?? []) {
+      const hasPort = [node.infoPort, node.infoSecurePort].includes(Number(port));
+      if (!hasPort || ![node.hostName.toLowerCase(), node.ipAddr].includes(hostname)) continue;
+      this.#excluded.set(`${node.ipAddr}:${node.xferPort}`, this.#clock.nowMs() + EXCLUDED_MS);
+    }
+  }
+
+  #open(key: string, query: Query, outer: Scope): Promise<StoreRequest> {
+    return this.#atNameNode(key, { op: 'OPEN', ...query }, outer, async (request, scope) => {
+      const response = await this.client.send(request, scope, { keepsRedirect: true });
+      if (!isRedirectHead(response)) {
+        // A gateway sends the bytes itself.
+        response.body.destroy();
+        return request;
+      }
+      await bodyOf(response, DOCUMENT_MAX_BYTES, scope);
+      return this.client.follow(request, response.headers['location'] ?? '', scope.action);
+    });
+  }
+
+  /** Undefined unless it is a file. */
+  async #status(key: string, scope: Scope): Promise<FileStatus | undefined> {
+    const status = await this.#get('FileStatus', key, { op: 'GETFILESTATUS' }, scope);
+    return status?.type === 'FILE' ? status : undefined;
+  }
+
+  /** Undefined if nothing exists at the key. */
+  async #get<Name extends keyof Documents>(
+    name: Name,
+    key: string,
+    query: Query,
+    outer: Scope,
+  ): Promise<Documents[Name] | undefined> {
+    try {
+      return await this.#atNameNode(key, query, outer, async (request, scope) => {
+        const body = await bodyOf(
+          await this.client.send(request, scope),
+          DOCUMENT_MAX_BYTES,
+          scope,
+        );
+        const text = body.toString();
+        const document = text.startsWith('{')
+          ? (JSON.parse(text) as Partial<Documents>)[name]
+          : undefined;
+        if (document) return document;
+        throw badResponse(
+          scope.action,
+          `the response has no ${name}: is this the HTTP port of a name node?`,
+        );
+      });
+    } catch (thrown) {
+      if (this.#codeOf(thrown) === 'ufs_not_found') return undefined;
+      throw thrown;
+    }
+  }
+
+  /** One attempt at each name node, until one is active. */
+  async #atNameNode<T>(
+    key: string,
+    query: Query,
+    outer: Scope,
+    ask: (request: StoreRequest, scope: Scope) => Promise<T>,
+  ): Promise<T> {
+    const { origins } = this.client.protocol;
+    const target = `/webhdfs/v1/${encodeKey(key)}${queryOf(query)}`;
+    const first = this.#nameNode;
+    for (let count = 0; ; count++) {
+      const at = (first + count) % origins.length;
+      const scope = new Scope(outer.action, [outer.signal]);
+      scope.limit(this.#clock, this.limits.requestTimeoutMs);
+      try {
+        return await ask({ origin: origins[at] ?? '', target }, scope);
+      } catch (thrown) {
+        if (this.#codeOf(thrown) !== 'ufs_unavailable' || isOfFile(thrown)) throw thrown;
+        if (this.#nameNode === at) this.#nameNode = (at + 1) % origins.length;
+        throwIfCancelled(outer.signal);
+        if (count + 1 === origins.length) throw thrown;
+      } finally {
+        scope.release();
+      }
+    }
+  }
+
+  #codeOf(thrown: unknown): string {
+    return classifyFailure(thrown, '', this.client.protocol.dialect).error.code;
+  }
+}
+
+/** Whether an active name node has responded, and cannot serve this file. */
+function isOfFile(thrown: unknown): boolean {
+  return /^(?:IO|BlockMissing)Exception$/.test(String((thrown as ServiceError).Code));
+}
+
+function versionOf({ fileId = 0, modificationTime, length }: FileStatus): string {
+  return `${fileId}-${modificationTime}-${length}`;
+}
+
+function objectOf(path: string, status: FileStatus): UfsObject {
+  return {
+    path,
+    sizeBytes: status.length,
+    version: versionOf(status),
+    mtimeMs: status.modificationTime,
+  };
+}
+
+function noFile(path: string): RingloadError {
+  return new RingloadError('ufs_not_found', `${path} does not exist, or is no file`);
+}

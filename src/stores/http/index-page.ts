@@ -1,0 +1,67 @@
+/**
+ * Reads the index of a directory: the JSON of nginx, or the links of an HTML page, as nginx, Apache and
+ * Python's http.server write it. Only what lies directly in the directory counts, so that no link leads
+ * out of it.
+ */
+import { decodeXmlText } from '../../base/text/xml-text.ts';
+import { splitPath } from '../../ufs/path.ts';
+import { pathFault, plainKey } from './kind.ts';
+
+export interface IndexEntry {
+  /** That of a directory ends with a slash. */
+  readonly path: string;
+  /** Only JSON has them exactly. */
+  readonly facts?: { readonly sizeBytes: number; readonly mtimeMs: number };
+}
+
+const LINK = /<a\s(?:[^<>]*?\s)?href\s*=\s*(?:"([^"]*)"|'([^']*)'|([^\s"'<>]+))/gi;
+const TITLE = /<(?:title|h1)>\s*(?:Index of|Directory listing for) /i;
+/** One name, which is no address with a scheme. */
+const PLAIN_LINK = /^[\w~-][\w.~-]*\/?$/;
+
+/**
+ * Undefined if the page is no index.
+ * @param directory its path, with a slash at the end @param url where the page was found
+ */
+export function entriesOf(page: string, directory: string, url: URL): IndexEntry[] | undefined {
+  const isJson = /^\s*\[/.test(page);
+  const entries = isJson ? inJson(page, directory) : inHtml(page, directory, url);
+  if (entries?.length === 0 && !isJson && !TITLE.test(page)) return undefined;
+  return entries?.filter(({ path }) => {
+    const parts = splitPath(path);
+    return parts && /^[^/]+\/?$/.test(path.slice(directory.length)) && !pathFault(parts);
+  });
+}
+
+function inHtml(page: string, directory: string, url: URL): IndexEntry[] {
+  const own = plainKey(url.pathname);
+  const entries: IndexEntry[] = [];
+  for (const [, doubled, single, bare] of page.matchAll(LINK)) {
+    const written = doubled ?? single ?? bare ?? '';
+    if (PLAIN_LINK.test(written)) {
+      entries.push({ path: directory + written });
+      continue;
+    }
+    const link = decodeXmlText(written) ?? written;
+    if (!URL.canParse(link, url.href)) continue;
+    const { origin, pathname, search } = new URL(link, url);
+    const key = plainKey(pathname);
+    if (origin !== url.origin || search !== '' || !key.startsWith(own) || key === own) continue;
+    entries.push({ path: directory + key.slice(own.length) });
+  }
+  return entries;
+}
+
+function inJson(page: string, directory: string): IndexEntry[] | undefined {
+  const entries: IndexEntry[] = [];
+  for (const item of JSON.parse(page) as (Record<string, unknown> | null)[]) {
+    const { name, type, size, mtime } = item ?? {};
+    if (typeof name !== 'string' || typeof type !== 'string') return undefined;
+    const path = directory + plainKey(name.replaceAll('%', '%25').replaceAll('?', '%3F'));
+    const facts = { sizeBytes: Number(size), mtimeMs: Date.parse(String(mtime)) };
+    const isExact = Number.isSafeInteger(facts.sizeBytes) && facts.mtimeMs >= 0;
+    if (type === 'directory') entries.push({ path: `${path}/` });
+    else if (type === 'file') entries.push(isExact ? { path, facts } : { path });
+  }
+  return entries;
+}
