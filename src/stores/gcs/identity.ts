@@ -7,13 +7,15 @@
  * the request with its secrets, so only a status and an error code are passed on.
  */
 import { readFile } from 'node:fs/promises';
+import { Agent } from 'node:http';
 import { join } from 'node:path';
 import type * as Library from 'google-auth-library';
 import { RingloadError } from '../../base/errors.ts';
-import type { MountConfig } from '../../ufs/mounts.ts';
+import { UFS_DEFAULT_LIMITS, type MountConfig } from '../../ufs/mounts.ts';
 import type { BearerToken, TokenSource } from '../kit/bearer-tokens.ts';
 import type { UnderStoreDependencies } from '../kit/dependencies.ts';
 import { Secrets } from '../kit/secrets.ts';
+import { createSockets } from '../kit/sockets.ts';
 
 const SCOPES = ['https://www.googleapis.com/auth/cloud-platform'];
 const TOKEN_URL = 'https://oauth2.googleapis.com/token';
@@ -53,8 +55,9 @@ export function googleTokens(
   async function exchange(text: string, source: string): Promise<BearerToken> {
     // The bundle has the exports of a CommonJS package only as its default.
     const { default: library } = await import('google-auth-library');
+    const agent = createSockets(UFS_DEFAULT_LIMITS, dependencies).https;
     try {
-      const client = clientOf(library, JSON.parse(text) as CredentialsFile);
+      const client = clientOf(library, JSON.parse(text) as CredentialsFile, agent);
       const { token } = await client.getAccessToken();
       if (!token) throw new TypeError('no token');
       const expiresAtMs = client.credentials.expiry_date ?? clock.wallMs() + UNKNOWN_LIFE_MS;
@@ -72,6 +75,8 @@ export function googleTokens(
         throw failure(`the token service for ${source} is unreachable (${String(code)})`, true);
       }
       throw failure(`${source} is no valid credentials file, or names a token that cannot be read`);
+    } finally {
+      agent.destroy();
     }
   }
 
@@ -122,28 +127,38 @@ export function googleTokens(
   };
 }
 
-/** The library ignores the addresses in a file, which Google's other libraries use. */
+/**
+ * The library ignores the addresses in a file, which Google's other libraries use.
+ * @param agent has the mount's proxies and certificate authorities. Plain HTTP leads to a service of the
+ * host, so it takes no proxy.
+ */
 function clientOf(
   library: Omit<typeof Library, 'default'>,
   file: CredentialsFile,
+  agent: Agent,
 ): Library.AuthClient {
   if (file.type === 'impersonated_service_account') {
     const { origin, pathname } = new URL(file.service_account_impersonation_url ?? '');
     return new library.Impersonated({
-      sourceClient: clientOf(library, file.source_credentials ?? {}),
+      sourceClient: clientOf(library, file.source_credentials ?? {}, agent),
       targetPrincipal: /([^/]+):generateAccessToken$/.exec(pathname)?.[1] ?? '',
       targetScopes: SCOPES,
       delegates: file.delegates ?? [],
       endpoint: origin,
     });
   }
-  const options = { transporterOptions: { timeout: TIMEOUT_MS } };
-  const client = new library.GoogleAuth({ scopes: SCOPES }).fromJSON(file, options);
-  client.transporter.interceptors.request.add({
-    resolved: (request) => {
-      if (request.url.href === TOKEN_URL) request.url = new URL(file.token_uri ?? TOKEN_URL);
-      return Promise.resolve(request);
-    },
-  });
+  const client = new library.GoogleAuth({ scopes: SCOPES }).fromJSON(file);
+  // An external account has a second HTTP client for its exchange.
+  const { stsCredential } = client as { stsCredential?: Pick<Library.AuthClient, 'transporter'> };
+  for (const { transporter } of [client, stsCredential ?? client]) {
+    transporter.defaults.timeout = TIMEOUT_MS;
+    transporter.interceptors.request.add({
+      resolved: (request) => {
+        if (request.url.href === TOKEN_URL) request.url = new URL(file.token_uri ?? TOKEN_URL);
+        request.agent = request.url.protocol === 'https:' ? agent : new Agent();
+        return Promise.resolve(request);
+      },
+    });
+  }
   return client;
 }

@@ -22,6 +22,7 @@ export const GCS: StoreKind<typeof settings> = {
     const name = path.split('/')[2] ?? '';
     return { name, base: `gs://${name}/` };
   },
+  endpointOf: (mount, env) => originOf(mount, env) ?? 'STORAGE_EMULATOR_HOST',
   settings,
   credentials: {
     absent: 'application default credentials',
@@ -44,16 +45,26 @@ export const GCS: StoreKind<typeof settings> = {
   ],
   advice: {
     ufs_credentials:
-      'Give each peer an identity: workload identity, a service account of its machine, GOOGLE_APPLICATION_CREDENTIALS, or credentials=file:/PATH/key.json. A public bucket needs credentials=anonymous.',
+      'give each peer an identity: workload identity, a service account of its machine, GOOGLE_APPLICATION_CREDENTIALS or credentials=file:/PATH; a public bucket needs credentials=anonymous',
     ufs_forbidden:
-      'Grant the identity of the peers roles/storage.objectViewer on the bucket, or roles/storage.objectUser for writes=through. A bucket with requester pays needs billingProject=PROJECT.',
-    ufs_not_found: 'Check the name of the bucket in the path of the mount.',
+      'grant the identity roles/storage.objectViewer on the bucket, or roles/storage.objectUser for writes=through; a bucket with requester pays needs billingProject=PROJECT',
+    ufs_not_found: 'check the name of the bucket in the path of the mount',
   },
   async open(mount, dependencies) {
     const { GcsStore } = await import('./gcs-store.ts');
     return new GcsStore(mount, dependencies);
   },
 };
+
+/** Undefined if the variable of the emulator is malformed. */
+export function originOf(
+  { endpoint }: { readonly endpoint?: string },
+  env: Readonly<Record<string, string | undefined>>,
+): string | undefined {
+  const given = endpoint ?? (env['STORAGE_EMULATOR_HOST'] || 'https://storage.googleapis.com');
+  const url = /^https?:\/\//.test(given) ? given : `http://${given}`;
+  return URL.canParse(url) ? new URL(url).origin : undefined;
+}
 
 const SCHEME = /^gc?s:\/\//i;
 /** The addresses of the XML API, with the bucket in the host or the path, and those for browsers. */

@@ -19,6 +19,7 @@ import type { StoreDialect, Verdict } from '../kit/failures.ts';
 import { anonymous, checkExtent, isWhole, queryOf, rangeHeader } from '../kit/protocol.ts';
 import type { RangeFacts, Refusal, Signer, StoreProtocol, StoreRequest } from '../kit/protocol.ts';
 import { googleTokens } from './identity.ts';
+import { originOf } from './kind.ts';
 import { attributesOfHeaders, checksumOf, generationOf, versionOf } from './objects.ts';
 
 export type GcsMount = MountConfig & { readonly billingProject?: string };
@@ -70,16 +71,15 @@ export class GcsProtocol implements StoreProtocol {
 
   /** @throws config_invalid */
   constructor(mount: GcsMount, dependencies: UnderStoreDependencies) {
-    const emulator = mount.endpoint ? '' : (dependencies.env['STORAGE_EMULATOR_HOST'] ?? '');
-    const url = emulator.replace(/^(?!https?:\/\/)(?=.)/, 'http://');
-    const endpoint = url || (mount.endpoint ?? 'https://storage.googleapis.com');
-    if (!URL.canParse(endpoint)) {
+    const origin = originOf(mount, dependencies.env);
+    if (origin === undefined) {
       throw new RingloadError('config_invalid', 'STORAGE_EMULATOR_HOST is not host:port or a URL');
     }
-    this.origins = [new URL(endpoint).origin];
+    this.origins = [origin];
     this.#project = mount.billingProject;
     // An emulator does not get the identity of the host.
-    if (mount.credentials ? mount.credentials.kind === 'anonymous' : emulator !== '') return;
+    const isEmulator = !mount.endpoint && !!dependencies.env['STORAGE_EMULATOR_HOST'];
+    if (mount.credentials ? mount.credentials.kind === 'anonymous' : isEmulator) return;
     // So only one thread loads Google's library.
     const token = onMainThread(dependencies, 'token', googleTokens(mount, dependencies));
     this.#tokens = new BearerTokens(() => token(undefined), dependencies.clock);

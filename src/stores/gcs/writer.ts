@@ -16,6 +16,7 @@ import type { UploadWriter, WriteAnswer, WriteField } from '../../ufs/store-writ
 import { badResponse } from '../kit/failures.ts';
 import type { HttpStore, StoreDocument } from '../kit/http-store.ts';
 import { queryOf, type Headers, type StoreRequest } from '../kit/protocol.ts';
+import { checkJoinedSize, keepsAttributes, refusedWrite, writtenAs } from '../kit/writes.ts';
 import { generationOf, headersOf, objectOf, resourceOf, versionOf } from './objects.ts';
 import type { Resource } from './objects.ts';
 import { namesOf, resourceAt, type GcsProtocol, type Query } from './protocol.ts';
@@ -63,15 +64,14 @@ export class GcsWriter implements StoreWriter, UploadWriter {
       isRepeatable: Object.keys(condition).length === 0,
     };
     return this.#store.upload(`write ${path}`, upload, signal, ({ text }) =>
-      answerOf(objectOf(path, JSON.parse(text) as Resource)),
+      writtenAs(objectOf(path, JSON.parse(text) as Resource)),
     );
   }
 
   /** A large copy between locations or storage classes takes several requests. */
   async copy({ path, source, fields }: CopyRequest, signal: AbortSignal): Promise<WriteAnswer> {
     const store = this.#store;
-    const isReplaced = new Map(fields).get('x-amz-metadata-directive') === 'REPLACE';
-    const kept = isReplaced ? {} : await store.describe(source.path, signal);
+    const kept = keepsAttributes(fields) ? await store.describe(source.path, signal) : {};
     const ifSourceGenerationMatch = generationOf(source.version);
     if (ifSourceGenerationMatch === undefined) throw unmet(source.path);
     const query = { ifSourceGenerationMatch, ...conditionOf(path, fields) };
@@ -87,7 +87,7 @@ export class GcsWriter implements StoreWriter, UploadWriter {
         signal,
         ({ text }) => JSON.parse(text) as { resource?: Resource; rewriteToken?: string },
       );
-      if (step.resource) return answerOf(objectOf(path, step.resource));
+      if (step.resource) return writtenAs(objectOf(path, step.resource));
       rewriteToken = step.rewriteToken;
       if (!rewriteToken) throw badResponse(action, 'the response has no result');
     }
@@ -129,9 +129,18 @@ export class GcsWriter implements StoreWriter, UploadWriter {
     const action = `complete the upload of ${path}`;
     if (Object.keys(conditionOf(path, fields)).length > 0) {
       const message = `cannot ${action}: Google Cloud Storage has no conditions for uploads in parts`;
-      const details = { s3Code: 'NotImplemented', status: 501 };
-      throw new RingloadError('method_not_allowed', message, { details });
+      throw refusedWrite('NotImplemented', message, 501);
     }
+    await checkJoinedSize(upload, async () => {
+      const joined = new Set(parts.map(({ partNumber }) => partNumber));
+      let sizeBytes = 0;
+      for (let after: number | undefined = 0; after !== undefined;) {
+        const page = await this.parts({ ...upload, after, limit: 1_000 }, signal);
+        for (const part of page.parts) if (joined.has(part.partNumber)) sizeBytes += part.sizeBytes;
+        after = page.next !== undefined && page.next > after ? page.next : undefined;
+      }
+      return sizeBytes;
+    });
     const listed = parts.map(
       ({ partNumber, etag }) =>
         `<Part><PartNumber>${partNumber}</PartNumber><ETag>${etag.replace(/[<>&]/g, '')}</ETag></Part>`,
@@ -144,7 +153,7 @@ export class GcsWriter implements StoreWriter, UploadWriter {
       if (textIn(text, 'ETag') === '') throw badResponse(action, 'the response has no result');
       return headers['x-goog-generation'];
     });
-    return answerOf(
+    return writtenAs(
       generation ? { version: versionOf(generation) } : await this.#store.stat(path, signal),
     );
   }
@@ -183,10 +192,6 @@ function conditionOf(path: string, fields: readonly WriteField[]): Query {
 function unmet(path: string): RingloadError {
   const details = { status: 412 };
   return new RingloadError('ufs_changed', `${path} does not meet the condition`, { details });
-}
-
-function answerOf({ version, mtimeMs }: { version: string; mtimeMs?: number }): WriteAnswer {
-  return { fields: [['etag', `"${version}"`]], ...(mtimeMs && { mtimeMs }) };
 }
 
 function partsIn({ text }: StoreDocument): PartPage {

@@ -1,0 +1,20 @@
+import { parseMount } from '../../../src/config/schema/list-items.ts';
+import { openUnderStore } from '../../../src/stores/open-stores.ts';
+import type { MountConfig } from '../../../src/ufs/mounts.ts';
+import type { UnderStore } from '../../../src/ufs/under-store.ts';
+import { ufsDependencies } from '../../support/ufs-dependencies.ts';
+
+export const never = new AbortController().signal;
+
+/** It finds no credentials of the host. */
+export async function openGcs(
+  mount: string,
+  env: Record<string, string> = {},
+): Promise<UnderStore & AsyncDisposable> {
+  const limits = { retryDelayMs: 2, retryDelayMaxMs: 20 };
+  const store = await openUnderStore(
+    { ...(parseMount(mount) as MountConfig), limits },
+    ufsDependencies({ METADATA_SERVER_DETECTION: 'none', HOME: '/dev/null', ...env }),
+  );
+  return Object.assign(store, { [Symbol.asyncDispose]: () => store.close() });
+}
