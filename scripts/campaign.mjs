@@ -36,6 +36,11 @@ const OTHER_PROGRAMS = {
       'under-store-seaweedfs',
     ],
   },
+  'the emulator of Google Cloud Storage': {
+    seconds: 90,
+    programs: ['fake-gcs'],
+    files: ['fake-gcs-server'],
+  },
   PyTorch: {
     seconds: 300,
     programs: ['python-readers', 'torch', 'seaweedfs'],
