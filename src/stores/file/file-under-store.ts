@@ -44,7 +44,8 @@ import { latin1, textOf } from './names.ts';
 import { FileWriter } from './writer.ts';
 import type { FileMount } from './kind.ts';
 
-const CHUNK_BYTES = 256 * 1024;
+/** Each chunk passes the thread pool, and often another thread: smaller ones cost more for each byte. */
+const CHUNK_BYTES = 1024 * 1024;
 const STAT_CONCURRENCY = 16;
 /** A page without objects ends once it names this many links that are left out. */
 const UNLISTED_MAX_COUNT = 1_000;

@@ -4,6 +4,9 @@
  *
  * The sender posts chunks, then the end. The receiver posts how many bytes it has taken, first 0. At most
  * a window of bytes is in transit. A port that closes before the end is an error for the receiver.
+ *
+ * The receiver may post the memory of a chunk back. Fresh memory for each chunk makes both threads collect
+ * garbage all the time, which costs more than the bytes.
  */
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
 import { fromWireError, toWireError, RingloadError, type WireError } from '../../../base/errors.ts';
@@ -23,6 +26,7 @@ type ToReceiver = Uint8Array | { readonly error: WireError | undefined };
 
 export class ChunkSender {
   readonly #port: MessagePort;
+  readonly #spares: ArrayBuffer[] = [];
   #untakenBytes = 0;
   #isWanted = false;
   #isClosed = false;
@@ -30,9 +34,10 @@ export class ChunkSender {
   /** @param onChange called when the receiver takes bytes, and when the port closes */
   constructor(port: MessagePort, onChange: () => void) {
     this.#port = port;
-    port.on('message', (takenBytes: number) => {
+    port.on('message', (message: number | ArrayBuffer) => {
       this.#isWanted = true;
-      this.#untakenBytes -= takenBytes;
+      if (typeof message === 'number') this.#untakenBytes -= message;
+      else this.#spares.push(message);
       onChange();
     });
     port.once('close', () => {
@@ -56,9 +61,22 @@ export class ChunkSender {
 
   /** Takes the memory of `bytes` away from the caller, unless they are part of a larger buffer. */
   write(bytes: Uint8Array): void {
-    const own = bytes.length === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes);
+    if (bytes.length === bytes.buffer.byteLength) this.#post(bytes);
+    else this.writeCopy(bytes);
+  }
+
+  writeCopy(bytes: Uint8Array): void {
+    const spare = this.#spares.pop();
+    const memory =
+      spare && spare.byteLength >= bytes.length ? spare : new ArrayBuffer(bytes.length);
+    const copy = new Uint8Array(memory, 0, bytes.length);
+    copy.set(bytes);
+    this.#post(copy);
+  }
+
+  #post(bytes: Uint8Array): void {
     this.#untakenBytes += bytes.length;
-    this.#port.postMessage(own, [own.buffer as ArrayBuffer]);
+    this.#port.postMessage(bytes, [bytes.buffer as ArrayBuffer]);
   }
 
   /** Only the first call counts. */
@@ -108,6 +126,12 @@ export class ChunkReceiver implements AsyncIterableIterator<Uint8Array> {
     this.#chunks.splice(0, isAlone ? 1 : Infinity);
     this.#port.postMessage(value.length);
     return { done: false, value };
+  }
+
+  /** Gives the memory of a chunk back to the sender. Joined chunks are not the sender's. */
+  recycle(chunk: Uint8Array): void {
+    if (!Buffer.isBuffer(chunk))
+      this.#port.postMessage(chunk.buffer, [chunk.buffer as ArrayBuffer]);
   }
 
   /** Stops reading. A waiting `next` fails. */

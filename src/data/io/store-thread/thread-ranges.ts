@@ -83,7 +83,7 @@ export function handleRanges(
         }
         if (sender.isClosed) return;
         // The store may still use the memory of its chunk.
-        sender.write(new Uint8Array(chunk));
+        sender.writeCopy(chunk);
       }
     } catch (thrown) {
       failure = thrown;

@@ -5,7 +5,12 @@ import test, { type ExecutionContext } from 'ava';
 import { RingloadError } from '../../../../src/base/errors.ts';
 import { MIB } from '../../../../src/base/units.ts';
 import { Bandwidth } from '../../../../src/data/bandwidth.ts';
-import { ChunkReceiver, RemoteChunks } from '../../../../src/data/io/store-thread/chunk-port.ts';
+import {
+  ChunkReceiver,
+  ChunkSender,
+  INTERRUPTED,
+  RemoteChunks,
+} from '../../../../src/data/io/store-thread/chunk-port.ts';
 import { PortCalls } from '../../../../src/data/io/store-thread/thread-calls.ts';
 import {
   admitOnMainThread,
@@ -71,6 +76,30 @@ test('thread ranges: the bytes arrive in order, and the store waits for a slow r
   const expected = Array.from({ length: 40 }, (_, index) => Buffer.alloc(CHUNK_BYTES, index));
   t.true(bytes.equals(Buffer.concat(expected)));
   t.is(seen.countedBytes, bytes.length);
+});
+
+test('thread ranges: memory that the reader gives back carries later chunks', async (t) => {
+  const { port1, port2 } = new MessageChannel();
+  let changeCount = 0;
+  const sender = new ChunkSender(port1, () => changeCount++);
+  const receiver = new ChunkReceiver(port2, INTERRUPTED);
+  t.teardown(() => {
+    sender.end();
+  });
+  const pass = async (bytes: Buffer): Promise<Uint8Array> => {
+    sender.writeCopy(bytes);
+    const chunk = (await receiver.next()).value as Uint8Array;
+    t.true(bytes.equals(chunk));
+    return chunk;
+  };
+  receiver.recycle(await pass(Buffer.alloc(CHUNK_BYTES, 1)));
+  // The begin, the taken bytes, and the memory.
+  await waitFor(() => changeCount === 3, { what: 'the memory to be back' });
+  const short = await pass(Buffer.from('short'));
+  t.is(short.buffer.byteLength, CHUNK_BYTES);
+  receiver.recycle(short);
+  await waitFor(() => changeCount === 5, { what: 'the memory to be back again' });
+  await pass(Buffer.alloc(CHUNK_BYTES + 1, 2));
 });
 
 test('thread ranges: a failure before the first chunk is that of opening', async (t) => {
