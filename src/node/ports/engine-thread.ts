@@ -16,7 +16,7 @@ import { otherOwnersOf, type FirstOwners } from '../../member/first-owners.ts';
 import { Authenticator, type S3Clients } from '../../s3/authenticator.ts';
 import { bucketsOf } from '../../s3/buckets.ts';
 import { ObjectDoor } from '../../s3/object-door.ts';
-import type { ClientThreadOptions } from '../../serve/io/threads/clients/client-messages.ts';
+import type { ClientThreadOptions } from '../../serve/io/threads/thread-messages.ts';
 import { Dispatcher } from '../../serve/io/threads/clients/dispatcher.ts';
 import type { GuestClient, ReadPlan, RequestHead, ThreadEngine } from '../../serve/read-plan.ts';
 import { isAtOrBelow } from '../../ufs/path.ts';

@@ -7,7 +7,7 @@ import type { HotMemory } from '../hot-memory.ts';
 import type { GuestClient, ThreadResponse, ThreadReport } from '../read-plan.ts';
 import type { PortRules } from '../read-plan.ts';
 import type { Responder, ThreadExchange } from './thread-exchange.ts';
-import type { PeerReadBounds } from './threads/clients/client-messages.ts';
+import type { PeerReadBounds } from './threads/thread-messages.ts';
 
 export interface ShortResponse extends ThreadResponse {
   readonly body?: Uint8Array;

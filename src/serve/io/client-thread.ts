@@ -23,7 +23,7 @@ import {
   type FromClientThread,
   type HandedConnection,
   type ToClientThread,
-} from './threads/clients/client-messages.ts';
+} from './threads/thread-messages.ts';
 import { TIMED_OUT } from './threads/http/plain-connection.ts';
 
 /** What a thread shares with the others that listen on its port. */

@@ -18,7 +18,7 @@ import {
   type WholeResponse,
   type SentPiece,
   type ToClientThread,
-} from './threads/clients/client-messages.ts';
+} from './threads/thread-messages.ts';
 
 export interface ThreadRequest extends ThreadRead {
   readonly method: string;

@@ -20,7 +20,7 @@ import type { PortRules } from '../../../read-plan.ts';
 import { countGuest } from '../../../thread-loads.ts';
 import { httpReaderOf } from '../../handover.ts';
 import type { ThreadNews } from '../../serving-thread.ts';
-import type { ClientThreadOptions, FromClientThread, HandedConnection } from './client-messages.ts';
+import type { ClientThreadOptions, FromClientThread, HandedConnection } from '../thread-messages.ts';
 import { KEEP_ALIVE_S, type ClientResponse } from '../http/plain-response.ts';
 import { PlainConnection } from '../http/plain-connection.ts';
 import { SharedPort } from './shared-port.ts';

@@ -29,7 +29,7 @@ import {
   type ClientThreadOptions,
   type FromClientThread,
   type ToClientThread,
-} from './client-messages.ts';
+} from '../thread-messages.ts';
 import { ClientPorts, type ClientRequest } from './client-ports.ts';
 import {
   ForwardedExchange,

@@ -20,7 +20,7 @@ import {
   type WholeResponse,
   type SentPiece,
   type ToClientThread,
-} from './client-messages.ts';
+} from '../thread-messages.ts';
 import type { FileBytes } from '../sending/memory-file.ts';
 import type { SendOutlet } from '../sending/sender.ts';
 import type { PeerRead } from '../../../../data/io/peer-read.ts';

@@ -7,15 +7,15 @@
  * for the first bytes, so that until then another response may take their place.
  */
 import type { MessagePort } from 'node:worker_threads';
-import type { GateBounds } from '../../../../base/descriptors.ts';
-import type { WireError } from '../../../../base/errors.ts';
-import type { TlsPort } from '../../../../base/tls-files.ts';
-import type { Resumed } from '../../../../data/pieces.ts';
-import type { HotMemory } from '../../../hot-memory.ts';
-import type { PeerConnectionsOptions } from '../../../../data/io/peer-connections.ts';
-import type { SegmentRequest } from '../../../../data/segment-request.ts';
-import type { GuestClient, ThreadReport, PortRules, ServedRange } from '../../../read-plan.ts';
-import type { ThreadPlace } from '../../../thread-loads.ts';
+import type { GateBounds } from '../../../base/descriptors.ts';
+import type { WireError } from '../../../base/errors.ts';
+import type { TlsPort } from '../../../base/tls-files.ts';
+import type { Resumed } from '../../../data/pieces.ts';
+import type { HotMemory } from '../../hot-memory.ts';
+import type { PeerConnectionsOptions } from '../../../data/io/peer-connections.ts';
+import type { SegmentRequest } from '../../../data/segment-request.ts';
+import type { GuestClient, ThreadReport, PortRules, ServedRange } from '../../read-plan.ts';
+import type { ThreadPlace } from '../../thread-loads.ts';
 
 export interface ClientThreadOptions {
   readonly place: ThreadPlace;
