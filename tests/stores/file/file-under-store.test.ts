@@ -75,19 +75,19 @@ test('file store: paths outside the mount are refused', async (t) => {
 for (const [how, change] of [
   ['appended to', (path: string) => appendFile(path, 'more')],
   ['truncated', (path: string) => truncate(path, 1_000)],
-  ['replaced', (path: string) => writeFile(path, Buffer.alloc(1024 * 1024, 2))],
+  ['replaced', (path: string) => writeFile(path, Buffer.alloc(4 * 1024 * 1024, 2))],
   [
     'removed and written again',
     async (path: string) => {
       await rm(path);
-      await writeFile(path, Buffer.alloc(1024 * 1024, 3));
+      await writeFile(path, Buffer.alloc(4 * 1024 * 1024, 3));
     },
   ],
 ] as const) {
   test(`file store: a file that is ${how} during a read is never given out in full`, async (t) => {
     await using folder = await Folder.open();
     const path = join(folder.mount, 'f');
-    await writeFile(path, Buffer.alloc(1024 * 1024, 1));
+    await writeFile(path, Buffer.alloc(4 * 1024 * 1024, 1));
     const object = await folder.store.stat(`${folder.root}/f`, never);
     const request = { ...object, offset: 0, length: object.sizeBytes };
     const received: Uint8Array[] = [];
@@ -101,7 +101,7 @@ for (const [how, change] of [
     if (how === 'removed and written again') {
       // The open file is still the old one, in full.
       t.is(code, undefined);
-      t.true(Buffer.concat(received).equals(Buffer.alloc(1024 * 1024, 1)));
+      t.true(Buffer.concat(received).equals(Buffer.alloc(4 * 1024 * 1024, 1)));
     } else {
       t.is(code, 'ufs_changed');
       t.true(Buffer.concat(received).length < object.sizeBytes);

@@ -166,13 +166,21 @@ test('plain connections: a whole request is carried out after its client has lef
   const seen: string[] = [];
   let leave = (): void => undefined;
   const left = new Promise<void>((resolve) => (leave = resolve));
+  let hasArrived = false;
   const port = await start(t, {
     answer: async (request) => {
+      if (request.method === 'GET') return answerAll()(request);
+      hasArrived = true;
       await left;
       return answerAll(seen)(request);
     },
   });
-  await converse(port, [Buffer.from(REQUESTS[3] ?? '')]);
+  const socket = connect(port, '127.0.0.1');
+  socket.write(REQUESTS[3] ?? '');
+  await waitFor(() => hasArrived, { what: 'the request to arrive' });
+  await once(socket.resetAndDestroy(), 'close');
+  // When the thread has served a later connection, it has seen the reset.
+  await converse(port, [Buffer.from(REQUESTS[0] ?? '')], (received) => received !== '');
   leave();
   await waitFor(() => seen.length > 0, { what: 'the body to be read' });
   t.deepEqual(seen, [answerTo('PUT', '/d', 5).text]);
