@@ -62,7 +62,7 @@ const GROUPS = {
       'tls',
       'wire',
     ],
-    ioOf: ['data', 'wire'],
+    ioOf: ['base', 'data', 'wire'],
   },
   cluster: { core: true, imports: ['base', 'ring', 'types:ufs', 'ufs/path.ts'] },
   job: {

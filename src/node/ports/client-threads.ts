@@ -96,9 +96,6 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
     onRefused: () => {
       metrics.count('connections_refused_total', { port: 's3' });
     },
-    recycle: (chunk) => {
-      context.files.recycle(chunk);
-    },
     threadMaxCount,
     thread: {
       file: threadFile(),

@@ -1,11 +1,11 @@
 /** The thread that serves other peers. It asks the main thread for what it does not find by itself. */
 import { workerData } from 'node:worker_threads';
 import { OwnSegments } from '../../serve/io/threads/peers/own-segments.ts';
-import type { ServingOptions } from '../../serve/io/threads/peers/serving-messages.ts';
+import type { PeerThreadOptions } from '../../serve/io/threads/thread-messages.ts';
 import { servePeers } from '../../serve/io/threads/peers/serving.ts';
 import { openSharedCache, type SharedCache } from './shared-cache.ts';
 
-const options = workerData as ServingOptions & SharedCache;
+const options = workerData as PeerThreadOptions & SharedCache;
 const { files, records, segments } = openSharedCache(options, options.openFileMaxCount);
 const own = new OwnSegments({
   openSegment: (key) => segments.open(key),

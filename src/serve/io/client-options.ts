@@ -58,8 +58,6 @@ export interface ClientServerOptions extends Responder {
   readonly tls?: TlsPort | undefined;
   /** Called for each connection that the gate refused. */
   readonly onRefused: () => void;
-  /** Called for each chunk that was sent. */
-  readonly recycle?: (chunk: Uint8Array) => void;
   /** Largest number of threads. Those after the first are started when it has too much to do. Default 1. */
   readonly threadMaxCount?: number;
   /** A thread that waits for less than the rest of the time has too much to do. Default 0.75. */

@@ -7,12 +7,7 @@
  */
 import type { Socket } from 'node:net';
 import { toRingloadError } from '../../base/errors.ts';
-import {
-  forgetThread,
-  guestCountOf,
-  newThreadLoads,
-  SERVING_THREAD_MAX_COUNT,
-} from '../thread-loads.ts';
+import { guestCountOf, newThreadLoads, SERVING_THREAD_MAX_COUNT } from '../thread-loads.ts';
 import type { ClientServerOptions, GuestPort } from './client-options.ts';
 import { ClientThread } from './client-thread.ts';
 import { copyDescriptor } from './kernel.ts';
@@ -57,7 +52,7 @@ export class ClientServer {
   /** Gives news to the engine of each thread, also of one that starts later. Plain values. */
   tell(news: unknown): void {
     this.#news = news;
-    for (const thread of this.#threads) thread.tell(news);
+    for (const thread of this.#threads) thread.post({ kind: 'news', news });
   }
 
   /**
@@ -85,7 +80,7 @@ export class ClientServer {
 
   /** Closes the connections that wait for a further request. */
   closeIdle(): void {
-    for (const thread of this.#threads) thread.closeIdle();
+    for (const thread of this.#threads) thread.post({ kind: 'close-idle' });
   }
 
   /** Accepts no new requests, and waits for running ones for files as long as `grace` allows. */
@@ -105,7 +100,7 @@ export class ClientServer {
     const place = { number: this.#threads.length, loads: this.#loads, busyShare };
     const thread: ClientThread = new ClientThread(this.#options, {
       place,
-      news: this.#news,
+      news: () => this.#news,
       // Why not by the port again: while another thread listens, the port is taken.
       listenerFd: () =>
         this.#threads.find((other) => other !== thread && other.listenerFd !== undefined)
@@ -113,9 +108,6 @@ export class ClientServer {
       guestPorts: this.#guestPorts,
       onBusy: () => {
         void this.#help();
-      },
-      onLost: () => {
-        forgetThread(place);
       },
     });
     this.#threads.push(thread);

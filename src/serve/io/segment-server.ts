@@ -16,13 +16,17 @@ import type { PlacedSegment, SegmentKey } from '../../cache/segment-store.ts';
 import type { Following } from '../../data/fill-trail.ts';
 import { hotMemory, type HotMemory } from '../hot-memory.ts';
 import {
+  CRC_HEADER,
   parseSegmentRequest,
   SEGMENT_PATH,
+  TAIL_BYTES,
+  TAIL_HEADER,
   type SegmentRequest,
 } from '../../data/segment-request.ts';
-import { servedRange, type ServedRange } from '../read-plan.ts';
 import { ServingThread } from './serving-thread.ts';
-import type { FromServing, ServingOptions, ToServing } from './threads/peers/serving-messages.ts';
+import type { ThreadExchange } from './thread-exchange.ts';
+import type { FollowedFill } from './threads/peers/fill-follower.ts';
+import type { PeerThreadOptions } from './threads/thread-messages.ts';
 
 export interface SegmentServerOptions {
   readonly host: string;
@@ -69,195 +73,105 @@ export interface SegmentServer {
   close(): Promise<void>;
 }
 
-/** A request that the thread is answering, or for which it waits for the main thread. */
-interface Asked {
-  readonly gone: AbortController;
-  segment?: PlacedSegment;
-  following?: Following;
-}
-
 /** @throws address_in_use */
 export async function startSegmentServer(options: SegmentServerOptions): Promise<SegmentServer> {
-  const server = new DataServer(options);
-  const port = await server.start();
-  return { port, close: () => server.close() };
+  const { host, bounds, openFileMaxCount, hot = hotMemory(0), tls } = options;
+  const { writeStallMs = WRITE_STALL_MAX_MS, followStallMs = 5000 } = options;
+  const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js';
+  const thread = new ServingThread({
+    ...options,
+    what: 'data endpoint',
+    file:
+      options.thread?.file ??
+      new URL(`./threads/peers/serving-worker.${extension}`, import.meta.url),
+    workerData: (port): PeerThreadOptions => ({
+      ...options.thread?.data,
+      host,
+      port,
+      bounds,
+      openFileMaxCount,
+      hot,
+      writeStallMs,
+      followStallMs,
+      tls,
+    }),
+    onRequest: (exchange) => {
+      respond(options, exchange).catch((thrown: unknown) => {
+        refuse(exchange, toRingloadError(thrown), options.logger);
+      });
+    },
+    hear: (message) => {
+      if (message.kind === 'spoilt') void drop(options, message.key);
+      else if (message.kind === 'read') options.onReads?.(message.entries);
+      else if (message.kind === 'followed') options.onFollowed?.(message);
+    },
+    // Peers read from other owners until the thread runs again.
+    onLost: () => options.onThreadLost?.(),
+  });
+  return { port: await thread.start(options.port), close: () => thread.close() };
 }
 
-class DataServer {
-  readonly #options: SegmentServerOptions;
-  readonly #asked = new Map<number, Asked>();
-  readonly #thread: ServingThread<ToServing, FromServing>;
+async function drop({ open }: SegmentServerOptions, key: SegmentKey): Promise<void> {
+  const { signal } = new AbortController();
+  const segment = await open({ key, offset: 0 }, signal).catch(() => undefined);
+  segment?.damaged();
+  segment?.close();
+}
 
-  constructor(options: SegmentServerOptions) {
-    this.#options = options;
-    const { host, bounds, openFileMaxCount, hot = hotMemory(0), logger } = options;
-    const { writeStallMs = WRITE_STALL_MAX_MS, followStallMs = 5000 } = options;
-    const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js';
-    this.#thread = new ServingThread({
-      what: 'data endpoint',
-      file:
-        options.thread?.file ??
-        new URL(`./threads/peers/serving-worker.${extension}`, import.meta.url),
-      workerData: (port): ServingOptions => ({
-        ...options.thread?.data,
-        host,
-        port,
-        bounds,
-        openFileMaxCount,
-        hot,
-        writeStallMs,
-        followStallMs,
-        tls: options.tls,
-      }),
-      hear: (message) => {
-        this.#hear(message);
-      },
-      // Peers read from other owners until the thread runs again.
-      onLost: () => {
-        options.onThreadLost?.();
-        for (const id of [...this.#asked.keys()]) this.#release(id);
-      },
-      grace: options.grace,
-      logger,
-    });
+/** @throws the error that the peer is to get */
+async function respond(options: SegmentServerOptions, exchange: ThreadExchange): Promise<void> {
+  const { target, headers } = exchange.request;
+  if (!target.startsWith(`${SEGMENT_PATH}?`))
+    throw new RingloadError('not_found', 'no such resource');
+  authorize(options, headers[0]?.[1] ?? '');
+  const wanted = parseSegmentRequest(target);
+  const following = wanted.follows ? options.follow?.(wanted.key) : undefined;
+  if (following) return follow(exchange, following);
+  const gone = new AbortController();
+  exchange.onOver = () => gone.abort(new RingloadError('cancelled', 'the reader went away'));
+  const segment = await options.open(wanted, gone.signal).catch((thrown: unknown) => {
+    if (!gone.signal.aborted) throw thrown;
+  });
+  if (gone.signal.aborted) return segment?.close();
+  if (!segment)
+    throw new RingloadError('not_found', `segment ${String(wanted.key.index)} is not resident`);
+  // An abort makes an error, which costs as much as a request. An open segment needs no abort.
+  exchange.onOver = () => segment.close();
+  const { offset: from, length = segment.lengthBytes - from } = wanted;
+  if (length < 0 || from + length > segment.lengthBytes) {
+    const message = `the segment has ${String(segment.lengthBytes)} bytes`;
+    throw new RingloadError('range_not_satisfiable', message);
   }
+  exchange.begin({ status: 200, headers: [[CRC_HEADER, String(segment.crc32c)]] }, length);
+  const { failure } = await exchange.sendPlaced({ segment, from }, length);
+  if (failure) throw failure;
+}
 
-  start(): Promise<number> {
-    return this.#thread.start(this.#options.port);
-  }
+/** The thread sends the blocks as they arrive, and the checksum when the fill was judged good. */
+async function follow(exchange: ThreadExchange, following: Following): Promise<void> {
+  const { path, offset, lengthBytes, memory, judged } = following;
+  exchange.onOver = () => following.close();
+  const head = { status: 200, headers: [[TAIL_HEADER, String(TAIL_BYTES)] as const] };
+  void exchange.produce(head, { path, offset, lengthBytes, memory } satisfies FollowedFill);
+  exchange.finish(new TextEncoder().encode((await judged).toString(16).padStart(TAIL_BYTES, '0')));
+}
 
-  close(): Promise<void> {
-    return this.#thread.close();
-  }
+function refuse(exchange: ThreadExchange, error: RingloadError, logger: Logger): void {
+  if (error.code === 'internal') logger.error('data request failed', { reason: error.message });
+  const body = new TextEncoder().encode(JSON.stringify(toWireError(error)));
+  exchange.sendWhole({ status: error.httpStatus, headers: [], body });
+}
 
-  #hear(message: FromServing): void {
-    switch (message.kind) {
-      case 'turned-away':
-        this.#options.onRefused();
-        break;
-      case 'ask':
-        void this.#open(message);
-        break;
-      case 'spoilt':
-        void this.#drop(message.key);
-        break;
-      case 'damaged':
-        this.#failed(message.id, (segment) => segment.damaged());
-        break;
-      case 'unread':
-        this.#failed(message.id, (segment) => segment.unread(message.systemCode, message.message));
-        break;
-      case 'read':
-        this.#options.onReads?.(message.entries);
-        break;
-      case 'followed':
-        this.#options.onFollowed?.(message);
-        break;
-      case 'done':
-        this.#release(message.id);
-    }
-  }
-
-  async #drop(key: SegmentKey): Promise<void> {
-    const { signal } = new AbortController();
-    const segment = await this.#options.open({ key, offset: 0 }, signal).catch(() => undefined);
-    segment?.damaged();
-    segment?.close();
-  }
-
-  async #open(ask: Extract<FromServing, { kind: 'ask' }>): Promise<void> {
-    const { id, target, authorization } = ask;
-    const asked: Asked = { gone: new AbortController() };
-    this.#asked.set(id, asked);
-    try {
-      if (!target.startsWith(`${SEGMENT_PATH}?`)) {
-        throw new RingloadError('not_found', 'no such resource');
-      }
-      this.#authorize(authorization);
-      const wanted = parseSegmentRequest(target);
-      const following = wanted.follows ? this.#options.follow?.(wanted.key) : undefined;
-      if (following) {
-        this.#follow(id, asked, following);
-        return;
-      }
-      const segment = await this.#options.open(wanted, asked.gone.signal);
-      if (!segment) {
-        const message = `segment ${String(wanted.key.index)} is not resident`;
-        throw new RingloadError('not_found', message);
-      }
-      if (asked.gone.signal.aborted) {
-        segment.close();
-        return;
-      }
-      asked.segment = segment;
-      const range = rangeOf(segment, wanted);
-      this.#thread.post({ kind: 'serve', id, range });
-    } catch (thrown) {
-      if (!asked.gone.signal.aborted) this.#refuse(id, thrown);
-    }
-  }
-
-  /** @throws unauthenticated */
-  #authorize(authorization: string): void {
-    const wanted = this.#options.token()?.split(',');
-    if (!wanted || (authorization === '' && this.#options.isTokenOptional === true)) return;
-    const given = /^Bearer (.+)$/.exec(authorization)?.[1]?.split(',') ?? [];
-    if (wanted.some((token) => given.some((other) => isSameText(token, other)))) return;
-    throw new RingloadError('unauthenticated', 'the data endpoint is for peers of this cluster');
-  }
-
-  #follow(id: number, asked: Asked, following: Following): void {
-    asked.following = following;
-    const { path, offset, lengthBytes, memory, judged } = following;
-    this.#thread.post({ kind: 'follow', id, fill: { path, offset, lengthBytes, memory } });
-    judged.then(
-      (crc32c) => {
-        this.#thread.post({ kind: 'judged', id, crc32c });
-      },
-      (thrown: unknown) => {
-        this.#refuse(id, thrown);
-      },
-    );
-  }
-
-  #failed(id: number, judge: (segment: PlacedSegment) => RingloadError): void {
-    const segment = this.#asked.get(id)?.segment;
-    if (segment) this.#refuse(id, judge(segment));
-  }
-
-  #refuse(id: number, thrown: unknown): void {
-    const error = toRingloadError(thrown);
-    const { code, message } = error;
-    if (code === 'internal') this.#options.logger.error('data request failed', { reason: message });
-    const body = JSON.stringify(toWireError(error));
-    this.#thread.post({ kind: 'refuse', id, status: error.httpStatus, body });
-  }
-
-  #release(id: number): void {
-    const asked = this.#asked.get(id);
-    this.#asked.delete(id);
-    if (!asked) return;
-    const { gone, segment, following } = asked;
-    // An abort makes an error, which costs as much as a request. An open segment needs no abort.
-    if (!segment && !following) gone.abort(new RingloadError('cancelled', 'the reader went away'));
-    segment?.close();
-    following?.close();
-  }
+/** @throws unauthenticated */
+function authorize(options: SegmentServerOptions, authorization: string): void {
+  const wanted = options.token()?.split(',');
+  if (!wanted || (authorization === '' && options.isTokenOptional === true)) return;
+  const given = /^Bearer (.+)$/.exec(authorization)?.[1]?.split(',') ?? [];
+  if (wanted.some((token) => given.some((other) => isSameText(token, other)))) return;
+  throw new RingloadError('unauthenticated', 'the data endpoint is for peers of this cluster');
 }
 
 function isSameText(left: string, right: string): boolean {
   const [one, other] = [Buffer.from(left), Buffer.from(right)];
   return one.length === other.length && timingSafeEqual(one, other);
-}
-
-/** @throws range_not_satisfiable */
-function rangeOf(segment: PlacedSegment, wanted: SegmentRequest): ServedRange {
-  const { lengthBytes: segmentBytes } = segment;
-  const { offset: from } = wanted;
-  const length = wanted.length ?? segmentBytes - from;
-  if (length < 0 || from + length > segmentBytes) {
-    const message = `the segment has ${String(segmentBytes)} bytes`;
-    throw new RingloadError('range_not_satisfiable', message);
-  }
-  return servedRange(segment, from, length);
 }

@@ -1,33 +1,34 @@
 /**
- * A thread that listens on a port of its own, as the main thread sees it. Messages travel in
- * groups. A thread that breaks is started again on the same port.
+ * A thread that listens on a port of its own, as the main thread sees it: the requests that it forwards,
+ * and the reads from other peers that it does for them. A thread that breaks is started again on the same
+ * port.
  */
-import { Worker, type MessagePort } from 'node:worker_threads';
-import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import { Worker } from 'node:worker_threads';
+import { fromWireError, RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Grace } from '../../base/http/closing.ts';
+import { inGroups } from '../../base/io/in-groups.ts';
 import type { Logger } from '../../base/logger.ts';
+import type { BodyWatch } from '../../data/peer-segments.ts';
+import type { HeldReads, Piece } from '../../data/pieces.ts';
+import type { SegmentRequest } from '../../data/segment-request.ts';
+import type { GuestClient } from '../read-plan.ts';
+import { ThreadExchange } from './thread-exchange.ts';
+import { portOf, type FromThread, type ToThread } from './threads/thread-messages.ts';
 
-/** Messages that every serving thread sends about its port. */
-export type ThreadNews =
-  | { readonly kind: 'listening'; readonly port: number; readonly fd?: number }
-  | { readonly kind: 'deaf'; readonly systemCode: string; readonly message: string }
-  /** A response has sent or received bytes. Sent up to four times a second. */
-  | { readonly kind: 'progress' }
-  /** After {@link CloseOrder}: the last response has ended. */
-  | { readonly kind: 'closed' };
-
-/** The thread is to accept no further requests. */
-export interface CloseOrder {
-  readonly kind: 'close';
-}
-
-export interface ServingThreadOptions<From> {
+export interface ServingThreadOptions {
   /** For logs and errors: `data endpoint`. */
   readonly what: string;
   readonly file: URL;
   /** The data of a thread that is to listen on that port. */
   readonly workerData: (port: number) => unknown;
-  readonly hear: (message: From) => void;
+  /** Presented to the data endpoints of other peers. */
+  readonly token: () => string | undefined;
+  /** @param guest absent at the thread's own port. Inner requests do not come here. */
+  readonly onRequest: (exchange: ThreadExchange, guest: GuestClient | undefined) => void;
+  /** Called for each connection that the gate refused. */
+  readonly onRefused: () => void;
+  /** Gets the messages that only one kind of thread sends. */
+  readonly hear: (message: FromThread) => void;
   /** The thread has ended, and its requests with it. */
   readonly onLost: () => void;
   /** Absent: `close` cuts open responses at once. */
@@ -40,36 +41,48 @@ const RESTART_MS = 1000;
 /** Buffers do not count here. Without a limit the heap grows far before garbage is collected. */
 const YOUNG_GENERATION_MB = 16;
 
-export class ServingThread<To, From extends { readonly kind: string }> {
-  readonly #options: ServingThreadOptions<From>;
+export class ServingThread {
+  readonly post = inGroups<ToThread>(queueMicrotask, (messages) => {
+    this.#worker?.postMessage(
+      messages,
+      messages.flatMap((message) => portOf(message) ?? []),
+    );
+  });
+
+  readonly #options: ServingThreadOptions;
+  readonly #reads: ThreadReads;
+  readonly #exchanges = new Map<number, ThreadExchange>();
   #worker: Worker | undefined;
-  #messages: (To | CloseOrder)[] = [];
-  #ports: MessagePort[] = [];
   #listenerFd: number | undefined;
   #restart: NodeJS.Timeout | undefined;
   #hasListened = false;
   #isClosed = false;
   #onClosed: () => void = () => undefined;
 
-  constructor(options: ServingThreadOptions<From>) {
+  constructor(options: ServingThreadOptions) {
     this.#options = options;
+    this.#reads = new ThreadReads(options.token, this.post);
   }
 
   /** Resolves with the port when it listens. @throws address_in_use */
   start(port: number): Promise<number> {
-    const { what, file, workerData, hear, grace, logger } = this.#options;
+    const { what, file, workerData, logger } = this.#options;
     const resourceLimits = { maxYoungGenerationSizeMb: YOUNG_GENERATION_MB };
     const worker = new Worker(file, { workerData: workerData(port), resourceLimits, name: what });
     this.#worker = worker;
     let boundPort = port;
     return new Promise((resolve, reject) => {
-      worker.on('message', (messages: readonly (From | ThreadNews)[]) => {
+      worker.on('message', (messages: readonly FromThread[]) => {
         for (const message of messages) {
-          if (isListening(message)) resolve((boundPort = this.#heard(message)));
-          else if (isDeaf(message)) reject(asListenError(what, port, message));
-          else if (message.kind === 'progress') grace?.onProgress();
-          else if (message.kind === 'closed') this.#onClosed();
-          else hear(message as From);
+          if (message.kind === 'listening') {
+            this.#listenerFd = message.fd;
+            this.#hasListened = true;
+            resolve((boundPort = message.port));
+          } else if (message.kind === 'deaf') {
+            const code = message.systemCode === 'EADDRINUSE' ? 'address_in_use' : 'internal';
+            const text = `listen on port ${String(port)} for the ${what}: ${message.message}`;
+            reject(new RingloadError(code, text));
+          } else this.#receive(message);
         }
       });
       worker.once('error', (error) => {
@@ -92,19 +105,6 @@ export class ServingThread<To, From extends { readonly kind: string }> {
     return this.#hasListened && !this.#isClosed;
   }
 
-  /** @param port moves to the thread with the message */
-  post(message: To | CloseOrder, port?: MessagePort): void {
-    if (this.#messages.length === 0) {
-      queueMicrotask(() => {
-        this.#worker?.postMessage(this.#messages, this.#ports);
-        this.#ports = [];
-        this.#messages = [];
-      });
-    }
-    this.#messages.push(message);
-    if (port) this.#ports.push(port);
-  }
-
   /** Lets the thread accept nothing more, and waits for its responses as long as `grace` allows. */
   async drain(): Promise<void> {
     if (this.#isClosed) return;
@@ -118,13 +118,60 @@ export class ServingThread<To, From extends { readonly kind: string }> {
   async close(): Promise<void> {
     await this.drain();
     await this.#worker?.terminate();
-    this.#options.onLost();
+    this.#endRequests();
   }
 
-  #heard({ port, fd }: Extract<ThreadNews, { kind: 'listening' }>): number {
-    this.#listenerFd = fd;
-    this.#hasListened = true;
-    return port;
+  #receive(message: FromThread): void {
+    switch (message.kind) {
+      case 'request':
+        this.#take(message);
+        break;
+      case 'ended':
+        this.#exchanges.get(message.id)?.ended(message.end);
+        break;
+      case 'over':
+        this.#over(message.id);
+        break;
+      case 'asked':
+      case 'opened':
+      case 'refused':
+        this.#reads.hear(message);
+        break;
+      case 'turned-away':
+        this.#options.onRefused();
+        break;
+      case 'progress':
+        this.#options.grace?.onProgress();
+        break;
+      case 'closed':
+        this.#onClosed();
+        break;
+      default:
+        this.#options.hear(message);
+    }
+  }
+
+  #take(message: Extract<FromThread, { kind: 'request' }>): void {
+    const { id, guest, outerId } = message;
+    const { onRequest, logger } = this.#options;
+    const exchange = new ThreadExchange(message, { post: this.post, via: this.#reads, logger });
+    this.#exchanges.set(id, exchange);
+    const inner = outerId === undefined ? undefined : this.#exchanges.get(outerId)?.inner;
+    if (outerId === undefined) onRequest(exchange, guest);
+    else if (inner) void exchange.respondWith(inner);
+    else exchange.cut();
+  }
+
+  #over(id: number): void {
+    const exchange = this.#exchanges.get(id);
+    this.#exchanges.delete(id);
+    exchange?.over();
+  }
+
+  #endRequests(): void {
+    this.#options.onLost();
+    for (const id of [...this.#exchanges.keys()]) this.#over(id);
+    this.#reads.lost();
   }
 
   /** @param port where it listened; 0: it never did. */
@@ -135,7 +182,7 @@ export class ServingThread<To, From extends { readonly kind: string }> {
     this.#hasListened = false;
     this.#onClosed();
     if (this.#isClosed) return;
-    this.#options.onLost();
+    this.#endRequests();
     if (port === 0) return;
     this.#restart = setTimeout(() => {
       this.start(port).catch((error: unknown) => {
@@ -147,23 +194,74 @@ export class ServingThread<To, From extends { readonly kind: string }> {
   }
 }
 
-function isListening(message: {
-  readonly kind: string;
-}): message is Extract<ThreadNews, { kind: 'listening' }> {
-  return message.kind === 'listening';
+interface Pending {
+  readonly resolve: (lengthBytes: number) => void;
+  readonly reject: (error: unknown) => void;
+  readonly onAsked: (() => void) | undefined;
 }
 
-function isDeaf(message: {
-  readonly kind: string;
-}): message is Extract<ThreadNews, { kind: 'deaf' }> {
-  return message.kind === 'deaf';
+/** Reads from other peers whose bytes stay in a serving thread: orders to it, and what it says. */
+class ThreadReads implements HeldReads {
+  readonly #token: () => string | undefined;
+  readonly #post: (message: ToThread) => void;
+  readonly #pending = new Map<number, Pending>();
+  #lastId = 0;
+
+  constructor(token: () => string | undefined, post: (message: ToThread) => void) {
+    this.#token = token;
+    this.#post = post;
+  }
+
+  async open(
+    endpoint: string,
+    request: SegmentRequest,
+    signal: AbortSignal,
+    { onAsked, bodyPatienceMs }: BodyWatch = {},
+  ): Promise<Piece> {
+    signal.throwIfAborted();
+    const heldId = ++this.#lastId;
+    const token = this.#token();
+    const drop = (): void => {
+      this.#post({ kind: 'drop', heldId });
+    };
+    const onAbort = (): void => {
+      drop();
+      this.#pending.get(heldId)?.reject(signal.reason);
+    };
+    signal.addEventListener('abort', onAbort, { once: true });
+    try {
+      const length = await new Promise<number>((resolve, reject) => {
+        this.#pending.set(heldId, { resolve, reject, onAsked });
+        this.#post({
+          kind: 'open',
+          heldId,
+          endpoint,
+          request,
+          ...(token !== undefined && { token }),
+          ...(bodyPatienceMs !== undefined && { bodyPatienceMs }),
+        });
+      });
+      return { length, held: { id: heldId }, chunks: inThread, close: drop };
+    } finally {
+      signal.removeEventListener('abort', onAbort);
+      this.#pending.delete(heldId);
+    }
+  }
+
+  hear(message: Extract<FromThread, { kind: 'asked' | 'opened' | 'refused' }>): void {
+    const pending = this.#pending.get(message.heldId);
+    if (message.kind === 'asked') pending?.onAsked?.();
+    else if (message.kind === 'opened') pending?.resolve(message.lengthBytes);
+    else pending?.reject(fromWireError(message.error));
+  }
+
+  /** The thread is gone, with everything that it read. */
+  lost(): void {
+    for (const { reject } of this.#pending.values())
+      reject(new RingloadError('peer_unreachable', 'the thread that read from it broke'));
+  }
 }
 
-function asListenError(
-  what: string,
-  port: number,
-  { systemCode, message }: Extract<ThreadNews, { kind: 'deaf' }>,
-): RingloadError {
-  const code = systemCode === 'EADDRINUSE' ? 'address_in_use' : 'internal';
-  return new RingloadError(code, `listen on port ${String(port)} for the ${what}: ${message}`);
+function inThread(): never {
+  throw new RingloadError('internal', 'the bytes are in another thread');
 }

@@ -7,17 +7,18 @@ import type { MessagePort } from 'node:worker_threads';
 import { fromWireError, RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Field } from '../../base/http/header-map.ts';
 import type { Logger } from '../../base/logger.ts';
+import type { PlacedSegment } from '../../cache/segment-store.ts';
 import { GONE, RemoteChunks } from '../../data/io/store-thread/chunk-port.ts';
 import { exactly } from '../../data/pieces.ts';
 import type { HeldReads, Piece, PieceFlow, PieceReport } from '../../data/pieces.ts';
 import { pairsOf, servedRange, type ThreadResponse, type ThreadRead } from '../read-plan.ts';
 import {
   portOf,
-  type FromClientThread,
+  type FromThread,
   type PieceEnd,
   type WholeResponse,
   type SentPiece,
-  type ToClientThread,
+  type ToThread,
 } from './threads/thread-messages.ts';
 
 export interface ThreadRequest extends ThreadRead {
@@ -28,9 +29,8 @@ export interface ThreadRequest extends ThreadRead {
 }
 
 export interface ExchangeUses {
-  readonly post: (message: ToClientThread) => void;
+  readonly post: (message: ToThread) => void;
   readonly via: HeldReads;
-  readonly recycle?: ((chunk: Uint8Array) => void) | undefined;
   readonly logger: Logger;
 }
 
@@ -57,7 +57,7 @@ export class ThreadExchange {
   /** Waits for the end of the piece that was given out. */
   #onEnd: ((end: PieceEnd | 'gone') => void) | undefined;
 
-  constructor(message: Extract<FromClientThread, { kind: 'request' }>, uses: ExchangeUses) {
+  constructor(message: Extract<FromThread, { kind: 'request' }>, uses: ExchangeUses) {
     const { id, method, target, hasBody, resumed } = message;
     this.#id = id;
     this.#uses = uses;
@@ -155,24 +155,39 @@ export class ThreadExchange {
     this.#uses.post({ kind: 'advice', advice });
   }
 
-  async #sendPiece(piece: Piece): Promise<PieceReport> {
+  /** Sends a range of a resident segment as the next part of the body, after {@link begin}. */
+  sendPlaced(
+    { segment, from }: NonNullable<Piece['placed']>,
+    length: number,
+  ): Promise<PieceReport> {
+    return this.#sendInThread(
+      { kind: 'place', range: servedRange(segment, from, length) },
+      segment,
+    );
+  }
+
+  #sendPiece(piece: Piece): Promise<PieceReport> {
     const { placed, held, remote } = piece;
-    if (!placed && !held && !remote) return this.#sendChunks(piece);
+    if (placed) return this.sendPlaced(placed, piece.length);
+    if (held) return this.#sendInThread({ kind: 'held', heldId: held.id });
+    if (remote)
+      return this.#sendInThread({ kind: 'remote', port: remote.connect() as MessagePort });
+    return this.#sendChunks(piece);
+  }
+
+  async #sendInThread(piece: SentPiece, segment?: PlacedSegment): Promise<PieceReport> {
     const ended = this.#nextEnd();
-    if (placed)
-      this.#send({ kind: 'place', range: servedRange(placed.segment, placed.from, piece.length) });
-    else if (held) this.#send({ kind: 'held', heldId: held.id });
-    else if (remote) this.#send({ kind: 'remote', port: remote.connect() as MessagePort });
+    this.#send(piece);
     const end = await ended;
     if (end === 'gone') return { sentBytes: 0, failure: GONE };
     const { sentBytes, fault } = end;
     if (!fault) return { sentBytes };
     if (fault.kind === 'broken') return { sentBytes, failure: fromWireError(fault.error) };
-    if (!placed) return { sentBytes };
+    if (!segment) return { sentBytes };
     const failure =
       fault.kind === 'damaged'
-        ? placed.segment.damaged()
-        : placed.segment.unread(fault.systemCode, fault.message);
+        ? segment.damaged()
+        : segment.unread(fault.systemCode, fault.message);
     return { sentBytes, failure };
   }
 
@@ -182,7 +197,6 @@ export class ThreadExchange {
       for await (const chunk of exactly(piece.length, piece.chunks())) {
         if (!(await this.write(chunk))) return { sentBytes, failure: GONE };
         sentBytes += chunk.length;
-        this.#uses.recycle?.(chunk);
       }
     } catch (thrown) {
       return { sentBytes, failure: toRingloadError(thrown) };
@@ -204,7 +218,7 @@ export class ThreadExchange {
     this.#head = undefined;
   }
 
-  #post(message: ToClientThread): void {
+  #post(message: ToThread): void {
     if (this.#isOver) portOf(message)?.close();
     else this.#uses.post(message);
   }

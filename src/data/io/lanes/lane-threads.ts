@@ -9,6 +9,7 @@
 import type { StopSignal } from '../../../base/stop-signal.ts';
 import { Worker } from 'node:worker_threads';
 import { areFailpointsArmed } from '../../../base/failpoint.ts';
+import { inGroups } from '../../../base/io/in-groups.ts';
 import { partReceived } from '../../data-plane.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { FillTrail } from '../../fill-trail.ts';
@@ -51,7 +52,7 @@ export interface OrderWatchers {
 class LaneThread {
   readonly #worker: Worker;
   readonly #pending = new Map<number, Pending>();
-  #requests: LaneRequest[] = [];
+  readonly #post = inGroups<LaneRequest>(queueMicrotask, (all) => this.#worker.postMessage(all));
 
   constructor(
     options: LaneThreadOptions & { readonly crew: LaneCrew },
@@ -142,16 +143,6 @@ class LaneThread {
 
   async close(): Promise<void> {
     await this.#worker.terminate();
-  }
-
-  #post(request: LaneRequest): void {
-    if (this.#requests.length === 0) {
-      queueMicrotask(() => {
-        this.#worker.postMessage(this.#requests);
-        this.#requests = [];
-      });
-    }
-    this.#requests.push(request);
   }
 
   #settle(outcome: Outcome): void {

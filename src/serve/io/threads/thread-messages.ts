@@ -1,15 +1,17 @@
 /**
- * What the main thread and a thread that serves clients say to each other. Plain values: they are
- * cloned.
+ * What the main thread and a thread that serves clients or other peers say to each other. Plain values:
+ * they are cloned.
  *
  * The thread speaks HTTP, reads, checks and sends; the main thread decides what is sent. A body is
  * given in pieces, one after another, and the thread reports how each ended. Heads wait in the thread
  * for the first bytes, so that until then another response may take their place.
  */
-import type { MessagePort } from 'node:worker_threads';
+import { parentPort, type MessagePort } from 'node:worker_threads';
 import type { GateBounds } from '../../../base/descriptors.ts';
 import type { WireError } from '../../../base/errors.ts';
+import { inGroups } from '../../../base/io/in-groups.ts';
 import type { TlsPort } from '../../../base/tls-files.ts';
+import type { SegmentKey } from '../../../cache/segment-store.ts';
 import type { Resumed } from '../../../data/pieces.ts';
 import type { HotMemory } from '../../hot-memory.ts';
 import type { PeerConnectionsOptions } from '../../../data/io/peer-connections.ts';
@@ -17,27 +19,37 @@ import type { SegmentRequest } from '../../../data/segment-request.ts';
 import type { GuestClient, ThreadReport, PortRules, ServedRange } from '../../read-plan.ts';
 import type { ThreadPlace } from '../../thread-loads.ts';
 
-export interface ClientThreadOptions {
-  readonly place: ThreadPlace;
-  /** Of another thread that listens on the port; absent: there is none. */
-  readonly listenerFd?: number | undefined;
+/** What every thread that serves is started with. */
+export interface ThreadOptions {
   readonly host: string;
   /** Undefined: the thread listens nowhere. */
   readonly port: number | undefined;
-  readonly rules: PortRules;
   readonly bounds: GateBounds;
-  /** The raw response to connections beyond the bounds. */
-  readonly tooMany: string;
+  /** Most files that stay open while they are not read. */
   readonly openFileMaxCount: number;
   /** Memory for blocks that are read again and again; see `hot-blocks.ts`. */
   readonly hot: HotMemory;
-  readonly headersTimeoutMs: number;
-  readonly requestTimeoutMs: number;
   /** A client that takes no bytes for this time is cut off. */
   readonly writeStallMs: number;
-  readonly peers: PeerReadBounds;
   /** Absent: connections without TLS only. */
   readonly tls?: TlsPort | undefined;
+}
+
+export interface PeerThreadOptions extends ThreadOptions {
+  /** A fill that stands still for this time is not followed any longer. */
+  readonly followStallMs: number;
+}
+
+export interface ClientThreadOptions extends ThreadOptions {
+  readonly place: ThreadPlace;
+  /** Of another thread that listens on the port; absent: there is none. */
+  readonly listenerFd?: number | undefined;
+  readonly rules: PortRules;
+  /** The raw response to connections beyond the bounds. */
+  readonly tooMany: string;
+  readonly headersTimeoutMs: number;
+  readonly requestTimeoutMs: number;
+  readonly peers: PeerReadBounds;
   /** The last news; absent: there was none. */
   readonly news?: unknown;
 }
@@ -74,7 +86,9 @@ export type SentPiece =
   | { readonly kind: 'remote'; readonly port: MessagePort }
   | { readonly kind: 'chunk'; readonly bytes: Uint8Array };
 
-export type ToClientThread =
+export type ToThread =
+  /** The thread is to accept no further requests. */
+  | { readonly kind: 'close' }
   | { readonly kind: 'connection'; readonly connection: HandedConnection }
   | { readonly kind: 'answer'; readonly id: number; readonly answer: WholeResponse }
   /** The beginning of a response. Blanks follow it until `finish` brings the rest. */
@@ -115,7 +129,13 @@ export type ToClientThread =
   /** The response of the peer is not needed any more. */
   | { readonly kind: 'drop'; readonly heldId: number };
 
-export type FromClientThread =
+export type FromThread =
+  | { readonly kind: 'listening'; readonly port: number; readonly fd?: number }
+  | { readonly kind: 'deaf'; readonly systemCode: string; readonly message: string }
+  /** A response has sent or received bytes. Sent up to four times a second. */
+  | { readonly kind: 'progress' }
+  /** After `close`: the last response has ended. */
+  | { readonly kind: 'closed' }
   /** One more thread would help. */
   | { readonly kind: 'busy' }
   | { readonly kind: 'turned-away' }
@@ -142,7 +162,13 @@ export type FromClientThread =
   | { readonly kind: 'asked'; readonly heldId: number }
   | { readonly kind: 'opened'; readonly heldId: number; readonly lengthBytes: number }
   | { readonly kind: 'refused'; readonly heldId: number; readonly error: WireError }
-  /** What the thread has served by itself. */
+  /** Reads of other peers that the thread has served by itself: one entry of the index for each. */
+  | { readonly kind: 'read'; readonly entries: Uint32Array }
+  /** A block of a segment that the thread found by itself does not match its checksum. */
+  | { readonly kind: 'spoilt'; readonly key: SegmentKey }
+  /** A fill was followed to its end: bytes that came from the ring, and those from the disk. */
+  | { readonly kind: 'followed'; readonly ringBytes: number; readonly diskBytes: number }
+  /** What the thread has served to clients by itself. */
   | { readonly kind: 'report'; readonly report: ThreadReport };
 
 export interface PieceEnd {
@@ -155,9 +181,13 @@ export interface PieceEnd {
 }
 
 /** The port that a message takes along. Whoever drops the message has to close it. */
-export function portOf(message: ToClientThread): MessagePort | undefined {
+export function portOf(message: ToThread): MessagePort | undefined {
   if (message.kind === 'body') return message.port;
   return message.kind === 'piece' && message.piece.kind === 'remote'
     ? message.piece.port
     : undefined;
 }
+
+export const tellMainThread = inGroups<FromThread>(setImmediate, (messages) =>
+  parentPort?.postMessage(messages),
+);

@@ -15,12 +15,14 @@ import {
   type UnreadClient,
 } from '../../../../base/http/closing.ts';
 import { ConnectionForms } from '../../../../tls/connection-forms.ts';
-import type { GuestClient, RequestHead } from '../../../read-plan.ts';
-import type { PortRules } from '../../../read-plan.ts';
+import type { GuestClient, PortRules, RequestHead } from '../../../read-plan.ts';
 import { countGuest } from '../../../thread-loads.ts';
 import { httpReaderOf } from '../../handover.ts';
-import type { ThreadNews } from '../../serving-thread.ts';
-import type { ClientThreadOptions, FromClientThread, HandedConnection } from '../thread-messages.ts';
+import {
+  tellMainThread as tell,
+  type ClientThreadOptions,
+  type HandedConnection,
+} from '../thread-messages.ts';
 import { KEEP_ALIVE_S, type ClientResponse } from '../http/plain-response.ts';
 import { PlainConnection } from '../http/plain-connection.ts';
 import { SharedPort } from './shared-port.ts';
@@ -42,7 +44,6 @@ interface PortUses {
   readonly nowMs: () => number;
   readonly onConnection: () => void;
   readonly onRequest: (request: ClientRequest) => void;
-  readonly tell: (message: FromClientThread | ThreadNews) => void;
 }
 
 interface Port {
@@ -82,7 +83,6 @@ export class ClientPorts {
 
   /** The main thread is told the port. */
   listen(): void {
-    const { tell } = this.#uses;
     const port = this.#portOf('', this.#options.rules);
     const { server } = port;
     server.on('connection', (socket) => {
@@ -113,7 +113,7 @@ export class ClientPorts {
   check(): void {
     const nowMs = this.#uses.nowMs();
     for (const connection of this.#plain) connection.check(nowMs);
-    if (this.shared.look(this.#plain)) this.#uses.tell({ kind: 'busy' });
+    if (this.shared.look(this.#plain)) tell({ kind: 'busy' });
   }
 
   /** Whether a connection has sent or received bytes since the last call. */
@@ -173,7 +173,7 @@ export class ClientPorts {
       forms.enter(socket);
       return;
     }
-    this.#uses.tell({ kind: 'turned-away' });
+    tell({ kind: 'turned-away' });
     this.closeIdle();
     this.#silent.makeRoom();
     if (verdict === 'drop') socket.destroy();
@@ -224,6 +224,8 @@ export class ClientPorts {
       return;
     }
     if (this.#isClosing) response.shouldKeepAlive = false;
+    // An error closes the connection, and whoever writes the response listens for that.
+    response.on('error', () => undefined);
     const head = { method, target: url, headers: rawHeaders };
     const body = hasBody(request) ? request : undefined;
     this.#uses.onRequest({ head, body, response, isAsked, guest: this.#guestOf(socket), rules });

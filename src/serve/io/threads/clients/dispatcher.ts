@@ -17,7 +17,6 @@ import type {
   RequestHead,
   ThreadEngine,
 } from '../../../read-plan.ts';
-import type { CloseOrder, ThreadNews } from '../../serving-thread.ts';
 import { HotBlocks, HOT_AGE_MS } from '../sending/hot-blocks.ts';
 import { RelayPipe } from '../sending/relay-pipe.ts';
 import type { ClientResponse } from '../http/plain-response.ts';
@@ -27,8 +26,8 @@ import { SourceFiles } from '../sending/source-files.ts';
 import {
   portOf,
   type ClientThreadOptions,
-  type FromClientThread,
-  type ToClientThread,
+  tellMainThread as tell,
+  type ToThread,
 } from '../thread-messages.ts';
 import { ClientPorts, type ClientRequest } from './client-ports.ts';
 import {
@@ -60,7 +59,6 @@ export class Dispatcher {
   readonly #opening = new Map<number, AbortController>();
   readonly #peers: PeerConnections;
   readonly #parts: ExchangeParts;
-  #messages: (FromClientThread | ThreadNews)[] = [];
   /** Requests that arrived in this turn of the event loop. */
   #taken: ClientRequest[] = [];
   #lastId = 0;
@@ -76,12 +74,8 @@ export class Dispatcher {
   ) {
     this.#engine = given.engine;
     if (options.news !== undefined) given.engine?.onNews(options.news);
-    const tell = (message: FromClientThread | ThreadNews): void => {
-      this.#tell(message);
-    };
     this.#ports = new ClientPorts(options, {
       nowMs,
-      tell,
       onConnection: () => {
         this.#watch();
       },
@@ -101,7 +95,6 @@ export class Dispatcher {
       files: given.files ?? new SourceFiles(options.openFileMaxCount, nowMs),
       writeStallMs: options.writeStallMs,
       bodyStallMs: options.requestTimeoutMs,
-      tell,
       heldOf: (heldId: number) => this.#held.get(heldId),
       produce: (order, outerId) => this.#produce(order, outerId),
       onOver: ({ id }: ForwardedExchange) => {
@@ -124,7 +117,7 @@ export class Dispatcher {
     setInterval(() => {
       this.#parts.hot.age();
     }, HOT_AGE_MS).unref();
-    parentPort?.on('message', (received: readonly (ToClientThread | CloseOrder)[]) => {
+    parentPort?.on('message', (received: readonly ToThread[]) => {
       for (const message of received) this.#receive(message);
     });
   }
@@ -163,7 +156,7 @@ export class Dispatcher {
     const warmUpCount = await warmUp({ targets, respond, signal });
     running.abort();
     const none = { entries: new Uint32Array(), entryBytes: 0, distant: [], requests: [] };
-    this.#tell({ kind: 'report', report: { ...none, warmUpCount } });
+    tell({ kind: 'report', report: { ...none, warmUpCount } });
     return isRead;
   }
 
@@ -177,7 +170,7 @@ export class Dispatcher {
       const isDue = isIdle || ++checkCount % CHECKS_PER_REPORT === 0;
       if (isDue) this.#report();
       if ((isDue || this.#isClosing) && this.#ports.hasProgressed()) {
-        this.#tell({ kind: 'progress' });
+        tell({ kind: 'progress' });
       }
       if (!isIdle) return;
       clearInterval(this.#checking);
@@ -251,7 +244,7 @@ export class Dispatcher {
     return this.#engine.produce(order, request, recycleInner);
   }
 
-  #receive(message: ToClientThread | CloseOrder): void {
+  #receive(message: ToThread): void {
     switch (message.kind) {
       case 'connection':
         this.#ports.adopt(message.connection);
@@ -285,24 +278,24 @@ export class Dispatcher {
     }
   }
 
-  async #open(order: Extract<ToClientThread, { kind: 'open' }>): Promise<void> {
+  async #open(order: Extract<ToThread, { kind: 'open' }>): Promise<void> {
     const { heldId } = order;
     this.#watch();
     const gone = new AbortController();
     this.#opening.set(heldId, gone);
     try {
       const read = await this.#peers.open(order, gone.signal, () => {
-        this.#tell({ kind: 'asked', heldId });
+        tell({ kind: 'asked', heldId });
       });
       if (gone.signal.aborted) {
         read.drop();
         return;
       }
       this.#held.set(heldId, read);
-      this.#tell({ kind: 'opened', heldId, lengthBytes: read.lengthBytes });
+      tell({ kind: 'opened', heldId, lengthBytes: read.lengthBytes });
     } catch (thrown) {
       if (gone.signal.aborted) return;
-      this.#tell({ kind: 'refused', heldId, error: toWireError(toRingloadError(thrown)) });
+      tell({ kind: 'refused', heldId, error: toWireError(toRingloadError(thrown)) });
     } finally {
       this.#opening.delete(heldId);
     }
@@ -311,23 +304,12 @@ export class Dispatcher {
   #endIfDone(): void {
     if (!this.#isClosing || this.#underWay > 0) return;
     this.#report();
-    this.#tell({ kind: 'closed' });
+    tell({ kind: 'closed' });
   }
 
   #report(): void {
     if (this.#warmUp) return;
     const report = this.#engine?.takeReport();
-    if (report) this.#tell({ kind: 'report', report });
-  }
-
-  /** In groups: each message between threads has a price. */
-  #tell(message: FromClientThread | ThreadNews): void {
-    if (this.#messages.length === 0) {
-      setImmediate(() => {
-        parentPort?.postMessage(this.#messages);
-        this.#messages = [];
-      });
-    }
-    this.#messages.push(message);
+    if (report) tell({ kind: 'report', report });
   }
 }

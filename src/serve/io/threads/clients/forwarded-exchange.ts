@@ -15,11 +15,11 @@ import type { Resumed } from '../../../../data/pieces.ts';
 import type { GuestClient, ProducedBody, RequestHead } from '../../../read-plan.ts';
 import {
   portOf,
-  type FromClientThread,
+  tellMainThread as tell,
   type PieceEnd,
   type WholeResponse,
   type SentPiece,
-  type ToClientThread,
+  type ToThread,
 } from '../thread-messages.ts';
 import type { FileBytes } from '../sending/memory-file.ts';
 import type { SendOutlet } from '../sending/sender.ts';
@@ -31,7 +31,6 @@ export interface ExchangeParts extends SenderParts {
   readonly writeStallMs: number;
   /** A client is cut off when the body of its request stands still for this time while it is read. */
   readonly bodyStallMs: number;
-  readonly tell: (message: FromClientThread) => void;
   readonly heldOf: (heldId: number) => PeerRead | undefined;
   readonly produce: (order: unknown, outerId: number) => ProducedBody;
   readonly onOver: (exchange: ForwardedExchange) => void;
@@ -85,17 +84,16 @@ export class ForwardedExchange implements SendOutlet {
     this.#response = exchange.response;
     this.#parts = parts;
     this.#wantsBody = exchange.isAsked !== true;
-    this.#response.on('error', ignore);
     this.#response.once('close', () => {
       this.#over();
     });
     const { method, target, headers } = head;
     const hasBody = body !== undefined;
-    parts.tell({ kind: 'request', id, method, target, headers, hasBody, resumed, guest, outerId });
+    tell({ kind: 'request', id, method, target, headers, hasBody, resumed, guest, outerId });
     if (body) this.#takeBody(body);
   }
 
-  hear(message: Extract<ToClientThread, { readonly id: number }>): void {
+  hear(message: Extract<ToThread, { readonly id: number }>): void {
     if (this.#leftBody) {
       if (message.kind === 'body') this.#sender = new ChunkSender(message.port, ignore);
       else portOf(message)?.close();
@@ -308,7 +306,7 @@ export class ForwardedExchange implements SendOutlet {
     this.#stop = undefined;
     // The wait for the next piece does not count against the client.
     if (this.#sentBytes !== this.#head?.length) this.#response.socket?.setTimeout(0);
-    this.#parts.tell({ kind: 'ended', id: this.id, end });
+    tell({ kind: 'ended', id: this.id, end });
   }
 
   /** A client that takes nothing is cut off; Node sets the time of its own after the response. */
@@ -334,7 +332,7 @@ export class ForwardedExchange implements SendOutlet {
     this.#leftBody = undefined;
     this.#stop?.();
     this.#stop = undefined;
-    this.#parts.tell({ kind: 'over', id: this.id });
+    tell({ kind: 'over', id: this.id });
     this.#parts.onOver(this);
   }
 }

@@ -76,10 +76,6 @@ export class InnerWriter implements ClientResponse {
     this.#onClose.push(listener);
   }
 
-  on(): void {
-    // It has no socket that could fail.
-  }
-
   writeContinue(): void {
     // Its request has no body.
   }

@@ -185,7 +185,6 @@ class RemoteRead {
     this.#sending = scratch;
     const response = this.#response;
     response.socket?.setTimeout(writeStallMs);
-    response.on('error', ignore);
     response.writeHead(head.status, head.headers as string[]);
     // The head of the peer's response is not needed any more, so its place is free.
     if (!head.bytes) response.useRoom?.(scratch.subarray(0, rest.byteOffset - scratch.byteOffset));
@@ -227,8 +226,4 @@ class RemoteRead {
     taken?.connection.close(reason);
     taken?.lease.end();
   }
-}
-
-function ignore(): void {
-  // The error closes the connection, and the writer listens for that.
 }

@@ -48,7 +48,6 @@ export class StreamedRead implements SendOutlet {
   start(): void {
     const { status, headers, body, bytes } = this.#answer;
     const response = this.#response;
-    response.on('error', ignore);
     response.once('close', () => {
       if (this.#isOver) return;
       this.#isOver = true;
@@ -118,10 +117,6 @@ export class StreamedRead implements SendOutlet {
     const sentBytes = this.#sentBytes;
     this.#uses.onForward(sentBytes > 0 ? { sentBytes, version } : undefined);
   }
-}
-
-function ignore(): void {
-  // The error closes the connection, and the writer listens for that.
 }
 
 export interface RelayParts {

@@ -24,7 +24,6 @@ export interface ClientResponse {
   destroy(): unknown;
   /** The response was sent, or the client is gone. */
   once(event: 'close', listener: () => void): unknown;
-  on(event: 'error', listener: () => void): unknown;
 }
 
 /** What is needed of a connection. */
@@ -113,10 +112,6 @@ export class PlainResponse implements ClientResponse {
 
   once(_event: 'close', listener: () => void): void {
     this.#onClose.push(listener);
-  }
-
-  on(): void {
-    // An error closes the connection, and the writer listens for that.
   }
 
   /** It is complete, or the connection is gone. */

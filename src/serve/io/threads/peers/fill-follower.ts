@@ -6,6 +6,7 @@
  * Invariant: no checksum of the segment leaves before the main thread has confirmed it.
  */
 import { CHECKSUM_BLOCK_BYTES } from '../../../../cache/segment-store.ts';
+import type { Following } from '../../../../data/fill-trail.ts';
 import { PIECE_BLOCKS, TrailMemory } from '../../../../data/trail-memory.ts';
 import {
   type SendEnd,
@@ -15,7 +16,9 @@ import {
   soundBytes,
 } from '../sending/sender.ts';
 import type { Turns } from '../sending/serving-turns.ts';
-import type { FollowedFill } from './serving-messages.ts';
+
+/** A segment that this peer is receiving. Plain values. */
+export type FollowedFill = Omit<Following, 'judged' | 'close'>;
 
 export interface FollowerParts extends SenderParts {
   readonly nowMs: () => number;

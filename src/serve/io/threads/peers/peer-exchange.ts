@@ -1,6 +1,6 @@
 /**
  * One request at the data port and its response. What this thread does not find by itself, the main
- * thread decides; see `serving-messages.ts`.
+ * thread decides; see `thread-messages.ts`.
  */
 import type { Socket } from 'node:net';
 import { RingloadError, toWireError } from '../../../../base/errors.ts';
@@ -9,11 +9,9 @@ import { isBatchRequest } from '../../../../data/batch-request.ts';
 import { isFileRequest } from '../../../../data/file-request.ts';
 import {
   COPY_PURPOSE,
-  CRC_HEADER,
   PREVIOUS_TOKEN_HEADER,
   PURPOSE_HEADER,
   TAIL_BYTES,
-  TAIL_HEADER,
 } from '../../../../data/segment-request.ts';
 import type { RequestHead, ServedRange } from '../../../read-plan.ts';
 import { type PlainResponse, statusLine } from '../http/plain-response.ts';
@@ -22,16 +20,16 @@ import { RangeSender } from '../sending/range-sender.ts';
 import type { SendEnd, Sender, SendOutlet } from '../sending/sender.ts';
 import type { ServingTurns, Turns } from '../sending/serving-turns.ts';
 import { BatchSender, framesBytes } from './batch-sender.ts';
-import { FillFollower, type FollowerParts } from './fill-follower.ts';
+import { FillFollower, type FollowedFill, type FollowerParts } from './fill-follower.ts';
 import type { OwnRange, OwnSegments } from './own-segments.ts';
-import type { FollowedFill, FromServing, ToServing } from './serving-messages.ts';
+import type { FromThread, ToThread } from '../thread-messages.ts';
 
 export interface PeerExchangeParts extends FollowerParts {
   readonly turns: Pick<ServingTurns, 'readers' | 'copies'>;
   readonly writeStallMs: number;
   readonly own: OwnSegments;
   readonly newId: () => number;
-  readonly tell: (message: FromServing) => void;
+  readonly tell: (message: FromThread) => void;
   /** The exchanges that the main thread knows of, by their ids. */
   readonly asking: Map<number, PeerExchange>;
 }
@@ -46,7 +44,7 @@ export interface PeerRequest {
 
 /** Made once: an error takes as long as a response. */
 const UNKNOWN = new RingloadError('not_found', 'these bytes are not in one segment here');
-const UNKNOWN_BODY = JSON.stringify(toWireError(UNKNOWN));
+const UNKNOWN_BODY = Buffer.from(JSON.stringify(toWireError(UNKNOWN)));
 
 /** Undefined: the request has two authorizations. */
 export function peerRequestOf({ target, headers }: RequestHead): PeerRequest | undefined {
@@ -114,23 +112,15 @@ export class PeerExchange implements SendOutlet {
   }
 
   /** Takes a message of the main thread about this request. */
-  receive(message: ToServing): void {
-    switch (message.kind) {
-      case 'serve':
-        this.#parts.own.accept(this.#request.authorization);
-        this.#serve(message.id, message.range);
-        break;
-      case 'follow':
-        this.#follow(message.id, message.fill);
-        break;
-      case 'judged':
-        if (this.#sender instanceof FillFollower) {
-          this.#sender.judged(message.crc32c.toString(16).padStart(TAIL_BYTES, '0'));
-        }
-        break;
-      case 'refuse':
-        this.#refuse(message.status, message.body);
-    }
+  receive(message: Extract<ToThread, { readonly id: number }>): void {
+    if (message.kind === 'piece' && message.piece.kind === 'place') {
+      this.#parts.own.accept(this.#request.authorization);
+      this.#serve(message.id, message.piece.range, message.head?.headers ?? []);
+    } else if (message.kind === 'produce') {
+      this.#follow(message.order as FollowedFill, message.head.headers);
+    } else if (message.kind === 'finish' && this.#sender instanceof FillFollower) {
+      this.#sender.judged(Buffer.from(message.bytes).toString('latin1'));
+    } else if (message.kind === 'answer') this.#refuse(message.answer.status, message.answer.body);
   }
 
   write(bytes: Buffer | FileBytes, done: (error?: Error | null) => void, room?: Buffer): void {
@@ -151,7 +141,8 @@ export class PeerExchange implements SendOutlet {
     const { target, authorization } = this.#request;
     this.#id = newId();
     asking.set(this.#id, this);
-    tell({ kind: 'ask', id: this.#id, target, authorization });
+    const headers = ['authorization', authorization];
+    tell({ kind: 'request', id: this.#id, method: 'GET', target, headers, hasBody: false });
   }
 
   /** Leaves damage and errors to the main thread, which drops the copy. */
@@ -181,7 +172,7 @@ export class PeerExchange implements SendOutlet {
     const segments = this.#parts.own.findBatch(this.#request);
     if (!segments) {
       const error = new RingloadError('invalid_argument', 'the request names no segments');
-      this.#refuse(error.httpStatus, JSON.stringify(toWireError(error)));
+      this.#refuse(error.httpStatus, Buffer.from(JSON.stringify(toWireError(error))));
       return;
     }
     this.#release = () => {
@@ -194,21 +185,21 @@ export class PeerExchange implements SendOutlet {
     this.#send(sender, framesBytes(segments), []);
   }
 
-  #serve(id: number, range: ServedRange): void {
-    this.#sendRange(range, [CRC_HEADER, String(range.crc32c)], (end) => {
+  #serve(id: number, range: ServedRange, headers: readonly string[]): void {
+    this.#sendRange(range, headers, (end) => {
       if (end.kind === 'sent') return;
-      this.#parts.tell({ ...end, id });
+      this.#parts.tell({ kind: 'ended', id, end: { sentBytes: 0, fault: end } });
       if (this.#response.headersSent) this.#response.destroy();
     });
   }
 
-  #follow(id: number, fill: FollowedFill): void {
+  #follow(fill: FollowedFill, headers: readonly string[]): void {
     const turns = this.#parts.turns.copies;
     const follower = new FillFollower(this, { fill, turns }, this.#parts, ({ kind }) => {
-      if (kind === 'sent') this.#parts.tell({ kind: 'followed', id, ...follower.counts });
+      if (kind === 'sent') this.#parts.tell({ kind: 'followed', ...follower.counts });
       else this.#response.destroy();
     });
-    this.#send(follower, fill.lengthBytes + TAIL_BYTES, [TAIL_HEADER, String(TAIL_BYTES)]);
+    this.#send(follower, fill.lengthBytes + TAIL_BYTES, headers);
   }
 
   /** Readers go before copies. */
@@ -232,7 +223,7 @@ export class PeerExchange implements SendOutlet {
     this.#refuse(UNKNOWN.httpStatus, UNKNOWN_BODY, headers);
   }
 
-  #refuse(status: number, json: string, headers: readonly string[] = []): void {
+  #refuse(status: number, json: Uint8Array | undefined, headers: readonly string[] = []): void {
     const response = this.#response;
     // After the head, a failure can only be shown by cutting the connection.
     if (response.headersSent) {
@@ -242,7 +233,7 @@ export class PeerExchange implements SendOutlet {
     this.#sender?.stop();
     response.socket.setTimeout(this.#parts.writeStallMs);
     response.writeHead(status, ['content-type', 'application/json', ...headers]);
-    response.end(Buffer.from(json));
+    response.end(json);
   }
 
   /** The response was sent, or the peer is gone. */
@@ -251,6 +242,6 @@ export class PeerExchange implements SendOutlet {
     this.#release?.();
     if (this.#id === undefined) return;
     this.#parts.asking.delete(this.#id);
-    this.#parts.tell({ kind: 'done', id: this.#id });
+    this.#parts.tell({ kind: 'over', id: this.#id });
   }
 }

@@ -1,6 +1,6 @@
 /** A thread that serves peers and asks the main thread for every segment. */
 import { workerData } from 'node:worker_threads';
-import type { ServingOptions } from './serving-messages.ts';
+import type { PeerThreadOptions } from '../thread-messages.ts';
 import { servePeers } from './serving.ts';
 
-servePeers(workerData as ServingOptions);
+servePeers(workerData as PeerThreadOptions);

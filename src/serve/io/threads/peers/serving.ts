@@ -1,6 +1,6 @@
 /**
  * What the thread of the data endpoint does: it listens for peers, reads what they ask for and sends
- * it. What it does not find by itself the main thread decides; see `serving-messages.ts`.
+ * it. What it does not find by itself the main thread decides; see `thread-messages.ts`.
  */
 import { createServer, type AddressInfo, type Socket } from 'node:net';
 import { parentPort } from 'node:worker_threads';
@@ -8,7 +8,6 @@ import { DescriptorGate } from '../../../../base/descriptors.ts';
 import { RingloadError } from '../../../../base/errors.ts';
 import { SocketProgress } from '../../../../base/http/closing.ts';
 import { ReadBudget } from '../../../../cache/read-budget.ts';
-import type { CloseOrder, ThreadNews } from '../../serving-thread.ts';
 import { NICENESS, lowerPriority } from '../../../../data/io/thread-priority.ts';
 import { ConnectionForms } from '../../../../tls/connection-forms.ts';
 import { HOT_AGE_MS, HotBlocks } from '../sending/hot-blocks.ts';
@@ -16,7 +15,11 @@ import { OwnSegments } from './own-segments.ts';
 import { SendBuffers } from '../sending/send-buffers.ts';
 import { PlainConnection } from '../http/plain-connection.ts';
 import { PeerExchange, peerRequestOf, refuseConnection } from './peer-exchange.ts';
-import type { FromServing, ServingOptions, ToServing } from './serving-messages.ts';
+import {
+  tellMainThread as tell,
+  type PeerThreadOptions,
+  type ToThread,
+} from '../thread-messages.ts';
 import { ServingTurns } from '../sending/serving-turns.ts';
 import { SourceFiles } from '../sending/source-files.ts';
 
@@ -29,7 +32,7 @@ const REFUSED_MAX_MS = 1000;
 
 /** @param given.own absent: the main thread is asked for everything */
 export function servePeers(
-  options: ServingOptions,
+  options: PeerThreadOptions,
   given: { readonly own?: OwnSegments; readonly files?: SourceFiles } = {},
 ): void {
   lowerPriority(NICENESS.readers);
@@ -139,10 +142,10 @@ export function servePeers(
     endIfDone();
   };
 
-  parentPort?.on('message', (orders: readonly (ToServing | CloseOrder)[]) => {
+  parentPort?.on('message', (orders: readonly ToThread[]) => {
     for (const order of orders) {
       if (order.kind === 'close') close();
-      else asking.get(order.id)?.receive(order);
+      else if ('id' in order) asking.get(order.id)?.receive(order);
     }
   });
 
@@ -161,15 +164,3 @@ function errorOf(method = 'GET'): RingloadError {
 }
 
 const nowMs = (): number => performance.now();
-let messages: (FromServing | ThreadNews)[] = [];
-
-/** In groups: each message between threads has a price. */
-function tell(message: FromServing | ThreadNews): void {
-  if (messages.length === 0) {
-    setImmediate(() => {
-      parentPort?.postMessage(messages);
-      messages = [];
-    });
-  }
-  messages.push(message);
-}

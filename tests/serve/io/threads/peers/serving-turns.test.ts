@@ -171,8 +171,10 @@ async function stageOf(t: ExecutionContext) {
       nowMs: () => performance.now(),
       newId: () => ++askedCount,
       tell: (message) => {
-        if (message.kind === 'ask')
-          asking.get(message.id)?.receive({ kind: 'serve', id: message.id, range });
+        if (message.kind === 'request')
+          asking
+            .get(message.id)
+            ?.receive({ kind: 'piece', id: message.id, piece: { kind: 'place', range } });
       },
       asking,
     };
