@@ -15,6 +15,7 @@ export interface HttpState {
   /** The path of the URL, still percent-encoded. */
   path: string;
   query: Query;
+  pathOfBucket: NonNullable<HttpServices['pathOfBucket']>;
   /** Undefined if the request has no valid token. */
   caller: Principal | undefined;
   /** The services as the caller may use them. */

@@ -26,10 +26,12 @@ export function requestIdOf(given: string): string {
  * errors to answers.
  */
 export function answerErrors(deps: HttpDeps, port: PortRole): HttpMiddleware {
+  const { pathOfBucket = () => undefined } = deps.services;
   return async (ctx, next) => {
     ctx.state.requestId = requestIdOf(ctx.get('X-Request-Id'));
     ctx.state.path = ctx.req.url?.split('?', 1)[0] ?? '/';
     ctx.state.query = Query.EMPTY;
+    ctx.state.pathOfBucket = pathOfBucket;
     ctx.state.caller = undefined;
     ctx.state.tellsMessage = port === 'worker';
     ctx.set('X-Request-Id', ctx.state.requestId);

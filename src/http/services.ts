@@ -332,6 +332,8 @@ export interface HttpServices {
   readonly support: SupportService;
   readonly mounts: MountService;
   readonly resolveLinks: ResolveLinks;
+  /** The path in a store for `/bucket/key` of the S3 port; undefined without such a bucket. */
+  readonly pathOfBucket?: (name: string) => string | undefined;
   readonly health: HealthService;
   readonly metrics: MetricsService;
   /** Limits of requests, and the default segment size. */

@@ -84,3 +84,27 @@ export function bucketFor(principal: Principal, bucket: Bucket): Bucket {
 export function pathOf(bucket: Bucket, key: string): string {
   return `${bucket.mounts[0]?.base ?? ''}${key}`;
 }
+
+/** Converts between paths of under stores and `/bucket/key`, as Alluxio names them. */
+export function pathsOf(
+  stores: Mounts,
+): Record<'alluxioPathOf' | 'pathOf', (path: string) => string | undefined> {
+  const buckets = (): Bucket[] => [...bucketsOf(stores).values()];
+  return {
+    alluxioPathOf: (path) => {
+      for (const { name, mounts } of buckets()) {
+        for (const { base } of mounts) {
+          if (path === base.slice(0, -1)) return `/${name}`;
+          if (path.startsWith(base)) return `/${name}/${path.slice(base.length)}`;
+        }
+      }
+      return undefined;
+    },
+    pathOf: (alluxioPath) => {
+      const [, name = '', key = ''] = /^\/([^/]*)(?:\/([\s\S]*))?$/.exec(alluxioPath) ?? [];
+      const base = buckets().find((bucket) => bucket.name === name)?.mounts[0]?.base;
+      if (base === undefined) return undefined;
+      return key === '' ? base.slice(0, -1) : `${base}${key}`;
+    },
+  };
+}

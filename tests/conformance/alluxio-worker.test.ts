@@ -6,7 +6,7 @@ import test from 'ava';
 import { silentLogger } from '../../src/base/logger.ts';
 import { createHttpApp } from '../../src/http/app.ts';
 import type { WorkerServices } from '../../src/http/alluxio/worker/directory.ts';
-import { pathsOf } from '../../src/node/ports/worker-port.ts';
+import { pathsOf } from '../../src/s3/buckets.ts';
 import { NodeDirectoryService } from '../../src/services/directory-service.ts';
 import { MemoryUnderStore } from '../support/memory/memory-under-store.ts';
 import { fakeServices, type FakeServices } from '../http/fake-services.ts';

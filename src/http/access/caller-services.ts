@@ -23,7 +23,7 @@ import type { Use } from './use.ts';
 
 export type CallerServices = Omit<
   HttpServices,
-  'limits' | 'health' | 'metrics' | 'waits' | 'resolveLinks'
+  'limits' | 'health' | 'metrics' | 'waits' | 'resolveLinks' | 'pathOfBucket'
 >;
 
 export function servicesFor(services: CallerServices, use: Use): CallerServices {

@@ -34,8 +34,8 @@ import { replyNoJob, stopAnswer, submitMessage } from './load.ts';
 export const MASTER_ROUTES = [
   foreignRoute('POST /api/v1/master/submit_job/load', 'load', async (ctx, deps) => {
     const body = await readOptionalJsonObject(ctx, deps);
-    const spec = parseJobSpec(specInputOf(ctx.state.query, body), deps.services.limits, 'alluxio');
-    const path = loadName(loadRefOf(ctx.state.query, body));
+    const spec = parseJobSpec(specInputOf(ctx.state, body), deps.services.limits, 'alluxio');
+    const path = loadName(loadRefOf(ctx.state, body));
     const { jobId: id, outcome } = await ctx.state.services.jobs.submit(spec);
     return {
       success: true,
@@ -110,7 +110,7 @@ export const MASTER_ROUTES = [
 function jobRefOf(ctx: HttpContext, body: JsonObject | undefined): MasterRef {
   const given = ctx.state.query.get('job_id') ?? body?.['job_id'];
   if (given === undefined || given === null || given === '') {
-    return loadRefOf(ctx.state.query, body);
+    return loadRefOf(ctx.state, body);
   }
   return { id: idOf(given, 'job_id') };
 }
@@ -132,7 +132,7 @@ function stateOf(text: string | undefined): JobState | undefined {
 }
 
 async function pathOf(ctx: HttpContext, deps: HttpDeps): Promise<string> {
-  return canonicalLoadPath(rawPathOf(ctx.state.query, await readOptionalJsonObject(ctx, deps)));
+  return canonicalLoadPath(rawPathOf(ctx.state, await readOptionalJsonObject(ctx, deps)));
 }
 
 /** With `options.sync` the answer comes when the load has ended, or after this time. */
@@ -146,7 +146,7 @@ export const RESOURCE_ROUTES = [
   foreignRoute('POST /api/v1/load', 'load', async (ctx, deps) => {
     const body = await readOptionalJsonObject(ctx, deps);
     if (body === undefined) throw invalidArgument('request body must be a JSON object');
-    const spec = parseJobSpec(resourceSpecOf(body), deps.services.limits, 'alluxio');
+    const spec = parseJobSpec(resourceSpecOf(ctx, body), deps.services.limits, 'alluxio');
     const isSync = isTrue(optionsOf(body)['sync']);
     const { jobId: id, outcome } = await ctx.state.services.jobs.submit(spec);
     if (isSync) await deps.services.waits.untilEnded(id, SYNC_MAX_MS, clientGone(ctx.res));
@@ -175,7 +175,7 @@ export const RESOURCE_ROUTES = [
 
 const isTrue = (value: unknown): boolean => value === true || value === 'true';
 
-function resourceSpecOf(body: JsonObject): JsonObject {
+function resourceSpecOf(ctx: HttpContext, body: JsonObject): JsonObject {
   const options = optionsOf(body);
   const policy = options['loadPolicy'] ?? 'IF_CHANGED';
   if (policy !== 'IF_CHANGED') {
@@ -192,7 +192,7 @@ function resourceSpecOf(body: JsonObject): JsonObject {
     throw invalidArgument('paths or index is missing');
   if (given !== undefined && !Array.isArray(given))
     throw invalidArgument('paths must be an array of paths');
-  return { ...options, alias: body['alias'], index, paths: pathsWithoutPrefix(given) };
+  return { ...options, alias: body['alias'], index, paths: pathsWithoutPrefix(ctx.state, given) };
 }
 
 /** One page of the jobs, newest first. `lastKey` is the id of the last job of the previous page. */
@@ -227,14 +227,14 @@ function resourceRefOf(ctx: HttpContext, body: JsonObject | undefined): JobRef |
   const index = query.get('index') ?? body?.['index'] ?? body?.['indexFile'];
   if (index !== undefined) {
     if (typeof index !== 'string') throw invalidArgument('index must be a path');
-    return { index: jobPathOf(loadPathOf(index)) };
+    return { index: jobPathOf(loadPathOf(ctx.state, index)) };
   }
   const path = query.get('path') ?? body?.['path'];
-  if (path !== undefined) return pathsRefOf([path]);
+  if (path !== undefined) return pathsRefOf(ctx.state, [path]);
   const paths = body?.['paths'];
   if (paths === undefined) return undefined;
   if (!Array.isArray(paths)) throw invalidArgument('paths must be an array of paths');
-  return pathsRefOf(paths);
+  return pathsRefOf(ctx.state, paths);
 }
 
 function idOf(given: unknown, name = 'id'): JobId {

@@ -7,8 +7,11 @@ import { jobPathOf, quoted } from '../../job/spec/canonical-path.ts';
 import type { JobRef } from '../../cluster/job-record.ts';
 import { canonicalPaths } from '../../job/spec/path-list.ts';
 import { SPEC_SPELLINGS, specFieldOf } from '../../job/spec/spec.ts';
+import type { HttpState } from '../context.ts';
 import type { Query } from '../query.ts';
 import { type JsonObject, isJsonObject } from '../strict-json.ts';
+
+type State = Pick<HttpState, 'query' | 'pathOfBucket'>;
 
 export type LoadOperation = 'submit' | 'progress' | 'stop';
 export type ReportFormat = 'TEXT' | 'JSON';
@@ -46,29 +49,30 @@ export function asksForProgress(query: Query): boolean {
 }
 
 /** The path as given, but without the prefix of alluxiofs. @throws invalid_argument if missing */
-export function rawPathOf(query: Query, body: JsonObject | undefined): string {
-  const given = query.get('path') ?? textMember(body, 'path');
+export function rawPathOf(state: State, body: JsonObject | undefined): string {
+  const given = state.query.get('path') ?? textMember(body, 'path');
   if (given === undefined || given === '') {
     throw invalidArgument('parameter path is missing');
   }
-  return loadPathOf(given);
+  return loadPathOf(state, given);
 }
 
 /** Identifies a job by what it loads: index file, several paths, or one path. @throws invalid_argument */
-export function loadRefOf(query: Query, body: JsonObject | undefined): LoadRef {
+export function loadRefOf(state: State, body: JsonObject | undefined): LoadRef {
+  const { query } = state;
   for (const spelling of INDEX_SPELLINGS) {
     const index = query.get(spelling) ?? textMember(body, spelling);
-    if (index !== undefined && index !== '') return { index: jobPathOf(loadPathOf(index)) };
+    if (index !== undefined && index !== '') return { index: jobPathOf(loadPathOf(state, index)) };
   }
   const paths: unknown = body?.['paths'];
-  if (Array.isArray(paths) && query.get('path') === undefined) return pathsRefOf(paths);
-  return { path: jobPathOf(rawPathOf(query, body)) };
+  if (Array.isArray(paths) && query.get('path') === undefined) return pathsRefOf(state, paths);
+  return { path: jobPathOf(rawPathOf(state, body)) };
 }
 
 /** @throws invalid_argument */
-export function pathsRefOf(given: readonly unknown[]): LoadRef {
+export function pathsRefOf(state: State, given: readonly unknown[]): LoadRef {
   const texts = given.filter((path) => typeof path === 'string' && path !== '') as string[];
-  const paths = canonicalPaths(texts.map(loadPathOf));
+  const paths = canonicalPaths(texts.map((path) => loadPathOf(state, path)));
   const [path] = paths;
   if (path === undefined || texts.length < given.length) {
     throw invalidArgument('paths must be a list of paths');
@@ -85,7 +89,8 @@ export function loadName(ref: LoadRef): string {
 export type LoadRef = Exclude<JobRef, { readonly id: unknown } | { readonly alias: string }>;
 
 /** The input of `parseJobSpec`: options of the query, then options of the body that it lacks. */
-export function specInputOf(query: Query, body: JsonObject | undefined): JsonObject {
+export function specInputOf(state: State, body: JsonObject | undefined): JsonObject {
+  const { query } = state;
   const input: Record<string, unknown> = {};
   for (const spelling of SPEC_SPELLINGS) {
     const value = query.get(spelling);
@@ -102,27 +107,27 @@ export function specInputOf(query: Query, body: JsonObject | undefined): JsonObj
     const field = specFieldOf(spelling);
     if (value !== undefined && field !== undefined && !named.has(field)) input[spelling] = value;
   }
-  if (input['paths'] !== undefined) input['paths'] = pathsWithoutPrefix(input['paths']);
+  if (input['paths'] !== undefined) input['paths'] = pathsWithoutPrefix(state, input['paths']);
   const isNamed = Object.keys(input).some((name) =>
     ['index', 'paths'].includes(specFieldOf(name) ?? ''),
   );
   const path = query.get('path') ?? textMember(body, 'path');
-  if (!isNamed || path !== undefined) input['path'] = rawPathOf(query, body);
+  if (!isNamed || path !== undefined) input['path'] = rawPathOf(state, body);
   return input;
 }
 
-export function pathsWithoutPrefix(paths: unknown): unknown {
+export function pathsWithoutPrefix(state: State, paths: unknown): unknown {
   if (!Array.isArray(paths)) return paths;
-  return paths.map((path: unknown) => (typeof path === 'string' ? loadPathOf(path) : path));
+  return paths.map((path: unknown) => (typeof path === 'string' ? loadPathOf(state, path) : path));
 }
 
 /**
  * The path of a load as the client means it. `/bucket/dir` is a path of Alluxio's own name space, in
- * which buckets are directories.
+ * which the buckets of the S3 port are directories.
  */
-export function loadPathOf(given: string): string {
+export function loadPathOf(state: State, given: string): string {
   const path = withoutClientPrefix(given);
-  return /^\/[^/]/.test(path) ? `s3:/${path}` : path;
+  return /^\/[^/]/.test(path) ? (state.pathOfBucket(path) ?? `s3:/${path}`) : path;
 }
 
 export function withoutClientPrefix(path: string): string {

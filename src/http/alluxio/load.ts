@@ -93,12 +93,12 @@ async function serveReference(
   const { query, services } = ctx.state;
   if (operation === 'submit') {
     await services.jobs.submit(
-      parseJobSpec(specInputOf(query, body), deps.services.limits, 'alluxio'),
+      parseJobSpec(specInputOf(ctx.state, body), deps.services.limits, 'alluxio'),
     );
     replyJson(ctx, true);
     return;
   }
-  const ref = loadRefOf(query, body);
+  const ref = loadRefOf(ctx.state, body);
   if (operation === 'stop') {
     replyJson(ctx, await services.jobs.stop(ref));
     return;
@@ -122,11 +122,11 @@ async function workerResponse(
   body: JsonObject | undefined,
 ): Promise<object> {
   const { query } = ctx.state;
-  const ref = loadRefOf(query, body);
+  const ref = loadRefOf(ctx.state, body);
   const path = loadName(ref);
   switch (operation) {
     case 'submit':
-      return submit(ctx, deps, path, specInputOf(query, body));
+      return submit(ctx, deps, path, specInputOf(ctx.state, body));
     case 'stop':
       return stopAnswer(path, await ctx.state.services.jobs.stop(ref));
     case 'progress': {

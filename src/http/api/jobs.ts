@@ -59,7 +59,10 @@ export const JOB_ROUTES = [
   route('POST /v1/jobs/lookup', {
     role: 'read',
     summary: 'Show the newest job of a path, of several paths, or of an index file',
-    body: { schema: schemas.jobName, parse: (body) => loadRefOf(Query.EMPTY, body) },
+    body: {
+      schema: schemas.jobName,
+      parse: (body) => loadRefOf({ query: Query.EMPTY, pathOfBucket: () => undefined }, body),
+    },
     output: { 200: json(schemas.jobStatus, 'the job') },
     run: async ({ body: ref }, { services }) => {
       const status = await services.jobs.status(ref);

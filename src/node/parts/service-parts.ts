@@ -49,6 +49,7 @@ import { RulesInForce } from '../../cluster/rule-book.ts';
 import { LocalVerifier } from '../../verify/local-verifier.ts';
 import { VerifyService } from '../../services/verify-service.ts';
 import { openReadParts, type ReadParts } from './read-parts.ts';
+import { pathsOf } from '../../s3/buckets.ts';
 
 type Context = NodeOptions & {
   readonly local: OpenedLocalParts;
@@ -155,6 +156,7 @@ export function openServices(context: Context): Services {
     doctor: openDoctor({ ...context, services: { cluster: clusterService, health } }),
     support: new NodeSupportService({ ...parts, state, usage: () => store.usage() }),
     mounts: new NodeMountService(parts),
+    pathOfBucket: pathsOf(local.stores).pathOf,
     resolveLinks: linkResolver(local.stores, local.clock),
     health,
     metrics,

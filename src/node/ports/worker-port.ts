@@ -7,11 +7,10 @@ import { createHttpApp } from '../../http/app.ts';
 import { answerClientError, portRules, SERVER_OPTIONS } from '../../http/server.ts';
 import type { HttpServices } from '../../http/services.ts';
 import type { UfsInfo, WorkerServices } from '../../http/alluxio/worker/directory.ts';
-import { bucketsOf, type Bucket } from '../../s3/buckets.ts';
+import { pathsOf } from '../../s3/buckets.ts';
 import type { ClientServer } from '../../serve/io/client-server.ts';
 import { Handover, httpReaderOf } from '../../serve/io/handover.ts';
 import type { MountConfig } from '../../ufs/mounts.ts';
-import type { UnderStores } from '../../ufs/under-store.ts';
 import type { AccessWatch } from '../../access/io/access-watch.ts';
 import { ConnectionForms } from '../../tls/connection-forms.ts';
 import type { Closer } from '../closer.ts';
@@ -92,30 +91,6 @@ export async function openWorkerPort(context: Context): Promise<string | undefin
   closer.addPort('worker port', close);
   const shown = peer.host.includes(':') ? `[${peer.host}]` : peer.host;
   return `http://${shown}:${String(portOf(server))}`;
-}
-
-/** Converts between paths of under stores and paths of the S3 endpoint. */
-export function pathsOf(
-  stores: Pick<UnderStores, 'mounts' | 'named'>,
-): Pick<WorkerServices, 'alluxioPathOf' | 'pathOf'> {
-  const buckets = (): Bucket[] => [...bucketsOf(stores).values()];
-  return {
-    alluxioPathOf: (path) => {
-      for (const { name, mounts } of buckets()) {
-        for (const { base } of mounts) {
-          if (path === base.slice(0, -1)) return `/${name}`;
-          if (path.startsWith(base)) return `/${name}/${path.slice(base.length)}`;
-        }
-      }
-      return undefined;
-    },
-    pathOf: (alluxioPath) => {
-      const [, name = '', key = ''] = /^\/([^/]*)(?:\/([\s\S]*))?$/.exec(alluxioPath) ?? [];
-      const base = buckets().find((bucket) => bucket.name === name)?.mounts[0]?.base;
-      if (base === undefined) return undefined;
-      return key === '' ? base.slice(0, -1) : `${base}${key}`;
-    },
-  };
 }
 
 async function ufsInfoOf(
