@@ -278,7 +278,7 @@ const GROUPS = {
  * The files that describe the kinds of stores. Every group above `base` may import them, so they are
  * pure, and reach the rest of their folder by dynamic import only.
  */
-const STORE_KINDS = '^src/stores/(table|kind|settings|[^/]+/kind)\\.ts$';
+const STORE_KINDS = '^src/stores/(table|kind|settings|secret-text|[^/]+/kind)\\.ts$';
 
 /** Groups that may be reached by dynamic import only, and from where. */
 const DYNAMIC_ONLY = [

@@ -11,22 +11,25 @@ import { kindOf, respelled } from '../stores/table.ts';
 import { lowerFirst, printable } from './sources/layer.ts';
 import { nearest } from './nearest.ts';
 import { mount as mountSchema, mountPath } from './schema/mount.ts';
-import { parseMountSetting } from './schema/list-items.ts';
+import { parseMountSetting, SECRET_NAME } from './schema/list-items.ts';
 import type { MountOptions } from './schema/schema.ts';
+import { withoutCredentials } from '../stores/secret-text.ts';
 
 /** Settings by name; null: back to the default. */
 export type GivenSettings = Readonly<Record<string, unknown>>;
 
-const SECRET_NAME =
-  /^(?:aws[-_]?)?(?:(?:access|secret|private|api)[-_]?(?:access[-_]?)?keys?(?:[-_]?id)?|secret|session[-_]?token|token|pass(?:word|wd)?|user(?:name)?)$/i;
+const USER_NAME = /^user(?:name)?$/i;
 const VARIABLE = /^[A-Za-z_][A-Za-z0-9_]*$/;
 const OWN_VARIABLE = /^RINGLOAD_/i;
 const AWS_KEY_ID = /^A[A-Z]IA[A-Z0-9]{12,}$/;
 /** Random text of letters and digits, as stores make it. Names of variables have words and `_`. */
 const RANDOM_TEXT = /^(?=.*\d)(?=.*[A-Za-z])[A-Za-z0-9]{16,}$/;
 
+/** Base64 with padding, a JSON web token, or a query. */
+const ENCODED_TEXT = /[=&]|^eyJ/;
+
 const REMEDY =
-  'the state of the cluster keeps no keys; tell where each peer finds them: credentials=env:ID_VARIABLE:SECRET_VARIABLE or credentials=file:/ID_FILE:/SECRET_FILE';
+  'the state of the cluster keeps no keys; tell where each peer finds them: credentials=env:ID_VARIABLE:SECRET_VARIABLE or credentials=file:/ID_FILE:/SECRET_FILE, and for a single secret env:VARIABLE or file:/FILE';
 
 /**
  * Parses `key=value` texts as the command line takes them. Nothing behind the `=` gives the default
@@ -55,7 +58,7 @@ function parsed(name: string, value: string): unknown {
   } catch {
     throw refused(
       name,
-      'expected anonymous, env:ID_VARIABLE:SECRET_VARIABLE or file:/ID_FILE:/SECRET_FILE',
+      'expected anonymous, env:ID_VARIABLE:SECRET_VARIABLE, file:/ID_FILE:/SECRET_FILE, env:VARIABLE or file:/FILE',
     );
   }
 }
@@ -99,17 +102,21 @@ export function checkMountSettings(
     const name = issue?.path[0]?.toString();
     const rule = lowerFirst(issue?.message ?? 'it is malformed');
     if (name === undefined) throw invalidArgument(`mount ${printable(path)}: ${rule}`);
-    const isUrl = name === 'endpoint' && String(present['endpoint']).includes('@');
+    const isUrl = name === 'endpoint' && /[@?]/.test(String(present['endpoint']));
     throw refused(name, isUrl ? REMEDY : rule);
   }
   const { data } = result;
+  for (const [name, value] of given) {
+    if (typeof value === 'string' && withoutCredentials(value) !== value)
+      throw refused(name, REMEDY);
+  }
   if (settings['credentials'] && data.credentials) checkCredentials(data.credentials);
   return Object.fromEntries(given.map(([name]) => [name, data[name] ?? null]));
 }
 
 function checkName(name: string): void {
   if (SETTING_NAMES.includes(name)) return;
-  if (SECRET_NAME.test(name)) throw refused(name, REMEDY);
+  if (SECRET_NAME.test(name) || USER_NAME.test(name)) throw refused(name, REMEDY);
   const near = nearest(name, SETTING_NAMES);
   const hint = near === undefined ? `use ${SETTING_NAMES.join(', ')}` : `did you mean ${near}?`;
   throw invalidArgument(`setting ${printable(name)} of a mount is unknown: ${hint}`);
@@ -132,7 +139,9 @@ function checkCredentials(source: NonNullable<MountOptions['credentials']>): voi
 }
 
 function looksLikeKey(name: string): boolean {
-  return AWS_KEY_ID.test(name) || RANDOM_TEXT.test(name);
+  if (withoutCredentials(name) !== name) return true;
+  if (name.startsWith('/')) return false;
+  return AWS_KEY_ID.test(name) || RANDOM_TEXT.test(name) || ENCODED_TEXT.test(name);
 }
 
 function refused(name: string, rule: string): RingloadError {

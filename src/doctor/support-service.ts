@@ -12,7 +12,8 @@ import { withoutSecrets } from '../obs/redact.ts';
 import type { ClusterParts } from '../member/cluster-parts.ts';
 import type { MountConfig } from '../ufs/mounts.ts';
 
-const SECRET_VARIABLE = /secret|token|password|access_?key|credential/i;
+const SECRET_VARIABLE =
+  /secret|token|password|(?:access|account|storage)_?key|credential|connection_?string|_sas\b/i;
 
 export interface SupportOptions extends Pick<
   ClusterParts,

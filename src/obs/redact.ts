@@ -3,8 +3,7 @@
  * the cluster's own secrets wherever they appear. Also limits the length of text.
  */
 import type { LogFields } from '../base/logger.ts';
-
-export const REDACTED = '[redacted]';
+import { REDACTED, withoutCredentials } from '../stores/secret-text.ts';
 
 /** Shorter values would be found in ordinary words. */
 const SECRET_MIN_LENGTH = 8;
@@ -21,23 +20,6 @@ const SECRET_NAME =
 const PLACE_NAME = /(?:file|path|name|count|bytes|ms)$/i;
 
 /**
- * Patterns of credentials inside text. The first group of a match stays; the value after it is
- * removed.
- */
-const SECRET_TEXT: readonly (readonly [hint: string, pattern: RegExp])[] = [
-  [
-    'x-amz-',
-    /(x-amz-(?:signature|credential|security-token)(?:=|%3d|["']?:\s*["']?))[^&\s"',;]+/gi,
-  ],
-  ['signature=', /(signature=)[^&\s"',;]+/gi],
-  ['credential=', /(credential=)[^&\s"',;]+/gi],
-  ['bearer ', /(bearer\s+)[^\s"',;]+/gi],
-  ['basic ', /(basic\s+)[A-Za-z0-9+/=]{8,}/gi],
-  ['authorization', /(authorization["']?\s*[:=]\s*["']?)(?!bearer\b|basic\b|aws4)[^\s"',;]+/gi],
-  ['://', /(:\/\/)[^/@\s:]*:[^/@\s]*@/g],
-];
-
-/**
  * Text of any length without these secrets, as they are and as JSON and URLs contain them, and without
  * credentials inside text. Secrets under 8 characters are ignored.
  */
@@ -48,17 +30,6 @@ export function withoutSecrets(text: string, secrets: readonly string[]): string
     for (const form of new Set(forms)) clean = clean.replaceAll(form, REDACTED);
   }
   return withoutCredentials(clean);
-}
-
-function withoutCredentials(text: string): string {
-  // Why the hints: most text contains none of them, and a text search is cheaper than seven
-  // patterns.
-  const lower = text.toLowerCase();
-  let clean = text;
-  for (const [hint, pattern] of SECRET_TEXT) {
-    if (lower.includes(hint)) clean = clean.replace(pattern, `$1${REDACTED}`);
-  }
-  return clean;
 }
 
 export class Redactor {

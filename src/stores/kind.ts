@@ -48,6 +48,9 @@ export interface BucketPlace {
   readonly base: string;
 }
 
+/** A word in lower case that all matches have, and a global pattern whose first group is no secret. */
+export type SecretPattern = readonly [hint: string, pattern: RegExp];
+
 type Environment = UnderStoreDependencies['env'];
 
 export interface StoreKind<Own extends Settings = Settings> {
@@ -90,8 +93,8 @@ export interface StoreKind<Own extends Settings = Settings> {
   };
   /** The environment variables that the store reads. A name that ends with `_` is a prefix. */
   readonly variables?: readonly string[];
-  /** Secrets inside text: a word in lower case that all matches have, and a pattern whose first group stays. */
-  readonly secrets?: readonly (readonly [hint: string, pattern: RegExp])[];
+  /** They are removed from logs and messages, and refused in paths and settings. */
+  readonly secrets?: readonly SecretPattern[];
 
   /** True for a file system of the hosts: it has links, and only the configuration mounts it. */
   readonly isDirectory?: boolean;
@@ -99,6 +102,8 @@ export interface StoreKind<Own extends Settings = Settings> {
   readonly caveats?: readonly string[];
   /** True if a listing may leave out files that exist, so that it proves no deletion. */
   readonly listsPartly?: boolean;
+  /** Whether the path lies above what the store can list. Such a store has a `probe`. */
+  hasNoListing?(path: string): boolean;
   /** What `ringload doctor` advises for an error of the store. */
   readonly advice?: Readonly<Partial<Record<ErrorCode, string>>>;
   /** What it advises for an object without a checksum. Absent: it does not look for checksums. */

@@ -23,6 +23,11 @@ export function kindOf(path: string): StoreKind | undefined {
   return BY_SCHEME.get(path.slice(0, Math.max(0, path.indexOf('://'))));
 }
 
+/** The path for an absolute path of the hosts' file system. */
+export function directoryPath(absolute: string): string {
+  return `${FILE.schemes[0] ?? ''}://${absolute}`;
+}
+
 /** Why the text, a name that some service has, cannot be mounted. It follows the word "it". */
 export function refusalOf(text: string): string | undefined {
   return STORE_KINDS.map((kind) => kind.refusal?.(text)).find((why) => why !== undefined);

@@ -7,6 +7,7 @@ import { PRESETS } from '../../src/config/schema/presets.ts';
 import { readEnv, readMountEnv } from '../../src/config/sources/text-sources.ts';
 import { JOB_DEFAULTS, JOB_LIMITS } from '../../src/job/spec/spec.ts';
 import { load, refused, temporaryFolder } from './support.ts';
+import { STORE_KINDS } from '../../src/stores/table.ts';
 
 test('options: names are unique, well-formed and follow from section and key', (t) => {
   const flags = CONFIG_OPTIONS.flatMap(({ flagName }) => flagName ?? []);
@@ -71,7 +72,7 @@ test('options: readEnv copies what the program looks at, nothing else', (t) => {
   t.true(Object.keys(env).every((name) => /^(RINGLOAD_|HOME$|XDG_CONFIG_HOME$)/.test(name)));
 });
 
-test('options: readMountEnv copies settings of AWS and of the network, what credentials name, and nothing else', (t) => {
+test('options: readMountEnv copies settings of the stores and of the network, what credentials name, and nothing else', (t) => {
   const values = {
     AWS_REGION: 'r',
     DATA_ID: 'id',
@@ -90,8 +91,17 @@ test('options: readMountEnv copies settings of AWS and of the network, what cred
     { path: 's3://c', credentials: { kind: 'env', ...names } },
   ]);
   t.like(env, { AWS_REGION: 'r', DATA_ID: 'id', DATA_SECRET: 's', https_proxy: 'p' });
-  const known = /^(AWS_.*|DATA_ID|DATA_SECRET|SSL_CERT_FILE|(HTTPS?|NO)_PROXY)$/i;
-  t.true(Object.keys(env).every((name) => known.test(name)));
+  const ofStores = STORE_KINDS.flatMap(({ variables = [] }) => variables)
+    .join('|')
+    .replaceAll(/_(?=\||$)/g, '_.*');
+  const known = new RegExp(
+    `^(${ofStores}|DATA_ID|DATA_SECRET|SSL_CERT_FILE|(HTTPS?|NO)_PROXY)$`,
+    'i',
+  );
+  t.deepEqual(
+    Object.keys(env).filter((name) => !known.test(name)),
+    [],
+  );
 });
 
 test('nearest: finds the closest name and nothing when all are far', (t) => {

@@ -1,5 +1,6 @@
 import test from 'ava';
-import { REDACTED, Redactor, withoutSecrets } from '../../src/obs/redact.ts';
+import { Redactor, withoutSecrets } from '../../src/obs/redact.ts';
+import { REDACTED } from '../../src/stores/secret-text.ts';
 
 const redactor = new Redactor(['0123456789abcdef', 'short']);
 

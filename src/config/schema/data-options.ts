@@ -24,6 +24,9 @@ import {
   SECOND_MS,
   text,
 } from './option.ts';
+import { HUB } from '../../stores/hub/kind.ts';
+import { anyOf } from '../../stores/settings.ts';
+import { kindOf, STORE_KINDS } from '../../stores/table.ts';
 
 const TIB = 1024 * GIB;
 
@@ -286,16 +289,23 @@ export const load = z.strictObject({
   }),
 });
 
+const NOT_HUB = STORE_KINDS.filter((kind) => kind !== HUB);
+
 export const hf = z.strictObject({
   repositories: text({
     description:
-      'Directory whose subdirectories org/name and datasets/org/name are served as repositories at /hf, beside those of hf:// mounts. Only cached files are served.',
+      'Directory whose subdirectories org/name and datasets/org/name are served as repositories at /hf, beside those of the mounts of the hub. Only cached files are served.',
     default: '',
     defaultText: 'none',
     placeholder: 'uri',
     schema: z
       .string()
-      .regex(/^(?:(?:s3|file):\/\/.+[^/])?$/, 'expected s3://bucket[/prefix] or file:///directory'),
-    range: 's3://bucket[/prefix] or file:///directory',
+      .refine(
+        (path) =>
+          path === '' ||
+          (NOT_HUB.some((kind) => kind === kindOf(path)) && /:\/\/.+[^/]$/.test(path)),
+        'expected a directory of another store, such as s3://bucket/prefix, without a slash at its end',
+      ),
+    range: anyOf(NOT_HUB.map(({ form }) => form)),
   }),
 });

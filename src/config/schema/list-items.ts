@@ -10,6 +10,10 @@ import { SETTING_NAMES, settingsNamed } from '../../stores/settings.ts';
 import { nearest } from '../nearest.ts';
 import { configInvalid, printable } from '../sources/layer.ts';
 
+/** What people try as settings for the secrets themselves. */
+export const SECRET_NAME =
+  /^(?:aws[-_]?)?(?:(?:access|account|secret|private|api)[-_]?(?:access[-_]?)?keys?(?:[-_]?id)?|(?:client[-_]?)?secret|(?:session|sas|access)[-_]?token|token|sas|connection[-_]?string|pass(?:word|wd)?)$/i;
+
 const MOUNT_SPLIT = new RegExp(`,(?=(?:${SETTING_NAMES.join('|')})=)`);
 
 /**
@@ -18,6 +22,12 @@ const MOUNT_SPLIT = new RegExp(`,(?=(?:${SETTING_NAMES.join('|')})=)`);
  */
 export function splitMount(text: string): readonly [path: string, ...settings: string[]] {
   const [path = '', ...settings] = text.split(MOUNT_SPLIT);
+  // Behind a setting it would be repeated as a part of that one, and behind the path stored with it.
+  const secret = [...text.matchAll(/,([\w-]+)=/g)].find(([, name = '']) => SECRET_NAME.test(name));
+  if (secret) {
+    const rule = `has the setting ${secret[1] ?? ''}, but a mount holds no secret: name its variable or file in credentials=`;
+    throw malformed(text.slice(0, secret.index), rule);
+  }
   for (const [, name = ''] of path.matchAll(/,([A-Za-z]+)=/g)) {
     const meant = nearest(name, SETTING_NAMES);
     if (meant !== undefined) {
@@ -60,7 +70,10 @@ function parseCredentials(text: string): unknown {
     if (kind === 'file') return { kind: 'file-token', tokenPath: id };
   }
   if ((kind !== 'env' && kind !== 'file') || !id || !secret || rest.length > 0) {
-    throw malformed(text, 'is not anonymous, env:NAME[:NAME[:NAME]] or file:PATH[:PATH[:PATH]]');
+    // The text may be the secret itself.
+    throw configInvalid(
+      'credentials is not anonymous, env:NAME[:NAME[:NAME]] or file:PATH[:PATH[:PATH]]',
+    );
   }
   if (kind === 'env') {
     const names = { kind, accessKeyIdName: id, secretAccessKeyName: secret };

@@ -4,6 +4,7 @@ import { anyOf, SETTING_NAMES, settingFault } from '../../stores/settings.ts';
 import { kindOf, refusalOf, respelled, STORE_KINDS } from '../../stores/table.ts';
 import type { MountSettings } from '../../ufs/mounts.ts';
 import { PATH_MAX_BYTES, splitPath } from '../../ufs/path.ts';
+import { hasSecret, SECRET_IN_PATH } from '../../stores/secret-text.ts';
 
 export const MOUNT_PATHS = anyOf(STORE_KINDS.map(({ form }) => form));
 
@@ -39,6 +40,7 @@ export const mountPath = z
 function pathRule(path: string): string | undefined {
   const refusal = refusalOf(path);
   if (refusal !== undefined) return `it ${refusal}`;
+  if (hasSecret(path)) return `it ${SECRET_IN_PATH}`;
   const kind = kindOf(path);
   const parts = splitPath(path);
   if (!kind || !parts) return `expected ${MOUNT_PATHS}`;

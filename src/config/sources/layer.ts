@@ -4,6 +4,7 @@
  */
 import { RingloadError } from '../../base/errors.ts';
 import { nearest } from '../nearest.ts';
+import { withoutCredentials } from '../../stores/secret-text.ts';
 
 export interface SourcedValue {
   readonly value: unknown;
@@ -44,11 +45,13 @@ export function unknownName(
 const SHOWN_MAX_LENGTH = 80;
 
 /**
- * Makes text from outside the program safe for a message: removes control characters and passwords
- * in URIs, and cuts long text.
+ * Makes text from outside the program safe for a message: removes control characters and
+ * credentials, and cuts long text.
  */
 export function printable(text: string): string {
-  const plain = text.replace(/[^\P{C}]/gu, '?').replace(/(?<=:\/\/)[^/@\s]*@/g, '***@');
+  const plain = withoutCredentials(
+    text.replace(/[^\P{C}]/gu, '?').replace(/(?<=:\/\/)[^/@\s]*@/g, '***@'),
+  );
   return plain.length > SHOWN_MAX_LENGTH ? `${plain.slice(0, SHOWN_MAX_LENGTH)}...` : plain;
 }
 

@@ -27,7 +27,7 @@ const record = {
   mtimeMs: count,
   linkTarget: optional(
     text,
-    'file:// only: the path that symbolic links lead to; empty without a link',
+    'only in a directory of the hosts: the path that symbolic links lead to; empty without a link',
   ),
   segmentSizeBytes: count,
   segmented: flag,

@@ -7,8 +7,9 @@
  * `parsePath` it lets any scheme and a port pass.
  */
 import { invalidArgument, type RingloadError } from '../../base/errors.ts';
-import { respelled } from '../../stores/table.ts';
+import { kindOf, respelled } from '../../stores/table.ts';
 import { PATH_MAX_BYTES, splitPath, textFault } from '../../ufs/path.ts';
+import { hasSecret, SECRET_IN_PATH, withoutCredentials } from '../../stores/secret-text.ts';
 
 /** Alluxio's wording, which scripts search for. */
 const WILDCARD_REFUSAL = 'Load does not support wildcard path';
@@ -87,11 +88,12 @@ function checkText(path: string): void {
 }
 
 function checkShape(path: string): void {
+  if (hasSecret(path)) throw refused(path.slice(0, path.indexOf('?')), SECRET_IN_PATH);
   const { scheme, authority = '', key } = splitPath(path) ?? {};
   if (scheme === undefined || /[A-Z]/.test(scheme) || !AUTHORITY.test(authority)) {
     throw refused(path, 'must be a URI such as s3://bucket/key, its scheme in lower case');
   }
-  if (scheme !== 'file') {
+  if (!kindOf(path)?.isDirectory) {
     if (!authority) throw refused(path, `must name a bucket or host after ${scheme}://`);
     return;
   }
@@ -101,5 +103,5 @@ function checkShape(path: string): void {
 }
 
 function refused(path: string, rule: string): RingloadError {
-  return invalidArgument(`path ${quoted(path)} ${rule}`);
+  return invalidArgument(`path ${quoted(withoutCredentials(path))} ${rule}`);
 }

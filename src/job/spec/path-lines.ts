@@ -18,7 +18,7 @@
 import { invalidArgument, type RingloadError } from '../../base/errors.ts';
 import { encodingOf } from '../../base/text/saved-text.ts';
 import { JOB_LIMITS } from './spec.ts';
-import { respelled } from '../../stores/table.ts';
+import { directoryPath, respelled } from '../../stores/table.ts';
 
 /** What `aws s3 ls` and `s5cmd ls` print before the key: date, time and size, or a mark of directories. */
 const LISTED =
@@ -289,7 +289,7 @@ export class PathLines {
     if (key !== cell && !key.includes('://')) {
       throw this.#refused(row, `'${key}' has no bucket: write s3://bucket/${key}`);
     }
-    const path = key.startsWith('/') ? `file://${key}` : respelled(key);
+    const path = key.startsWith('/') ? directoryPath(key) : respelled(key);
     return shortened(path.length > 1 && path.endsWith('/') ? path.slice(0, -1) : path);
   }
 

@@ -52,6 +52,12 @@ export const S3: StoreKind<typeof settings> = {
   settings,
   credentials: { absent: 'the standard AWS chain', two: 'a key id and its secret' },
   variables: ['AWS_'],
+  secrets: [
+    [
+      'x-amz-',
+      /(x-amz-(?:signature|credential|security-token)(?:=|%3d|["']?:\s*["']?))[^&\s"',;]+/gi,
+    ],
+  ],
   advice: {
     ufs_forbidden: 'allow these keys to list the bucket and to read its objects',
   },

@@ -67,6 +67,20 @@ test('path lines: a comma belongs to the path unless a header has one', (t) => {
   }
 });
 
+test('path lines: a web address is the path of a row that has no other', (t) => {
+  const [a, b] = ['https://host:8443/a', 'https://host:8443/b'];
+  for (const text of [
+    `${a}\n${b}`,
+    `url,label\n${a},cat\n${b},dog`,
+    `label;url\ncat;${a}\ndog;${b}`,
+  ]) {
+    t.deepEqual(pathsIn(text), [a, b], text);
+  }
+  t.deepEqual(pathsIn(`${a},1\n${b}`), [`${a},1`, b]);
+  t.deepEqual(pathsIn(`${a},s3://b/a\n${b},s3://b/b`), ['s3://b/a', 's3://b/b']);
+  t.deepEqual(pathsIn(`Report,${a}\n\nn,path\n1,s3://b/a`), ['s3://b/a']);
+});
+
 test('path lines: only the path has to be UTF-8', (t) => {
   t.deepEqual(read(Buffer.from('Größe;path\ngroß;s3://b/a', 'latin1')), ['2:s3://b/a']);
 });
