@@ -81,15 +81,16 @@ async function tryStore(
   const startedMs = clock.nowMs();
   const kind = kindOf(path);
   await store.probe?.(signal);
-  const page = await store
-    .list({ root: path, limit: LISTED_MAX_COUNT }, signal)
-    .catch((thrown: unknown) => {
-      const { code } = toRingloadError(thrown);
-      const hasNoIndex = kind?.listsPartly === true && NO_INDEX.includes(code);
-      // The mount lies above what the store can list, such as an organisation on the hub.
-      if (hasNoIndex || (store.probe && code === 'invalid_argument')) return undefined;
-      throw thrown;
-    });
+  const page =
+    kind?.hasNoListing?.(path) === true
+      ? undefined
+      : await store
+          .list({ root: path, limit: LISTED_MAX_COUNT }, signal)
+          .catch((thrown: unknown) => {
+            if (kind?.listsPartly === true && NO_INDEX.includes(toRingloadError(thrown).code))
+              return undefined;
+            throw thrown;
+          });
   if (!page) {
     const ms = (clock.nowMs() - startedMs).toFixed();
     return [

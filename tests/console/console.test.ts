@@ -8,6 +8,7 @@ import { runInside } from '../cli/support/run-inside.ts';
 import { Stage } from '../fault/stage.ts';
 import { requires } from '../support/requires.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
+import { TestHub } from '../support/test-hub.ts';
 import { waitFor } from '../support/wait-for.ts';
 import { ConsoleBrowser, noBrowser } from './browser.ts';
 
@@ -96,6 +97,27 @@ declare('console: a load is started by hand and watched until it is done', async
   await page.getByText('all there').waitFor();
   const told = await page.locator('.loaded-row', { hasText: data.path }).textContent();
   t.regex(told ?? '', /all there/);
+});
+
+declare('console: a mount of the hub is named, opens, and its files have no date', async (t) => {
+  await using hub = await TestHub.start();
+  hub.commit('org/model', { 'config.json': '{}' });
+  const { api } = stage.cluster.peers[0]!;
+  const credentials = { kind: 'anonymous' };
+  await api.json('POST', '/v1/mounts', { path: 'hf://org', endpoint: hub.url, credentials });
+  const job = await stage.cluster.submit({ path: 'hf://org/model' });
+  await stage.cluster.waitForState(job, 'SUCCEEDED');
+  const page = await enter(api.url);
+  await page.getByRole('link', { name: 'Data' }).click();
+  const card = page.locator('.mount', { hasText: 'hf://org' });
+  t.regex((await card.textContent()) ?? '', /the Hugging Face hub, at http.*, bucket org/);
+  await card.click();
+  await page.getByText(/All .* are cached/).waitFor();
+  t.is(await page.locator('.banner').count(), 0);
+  await page.locator('.tree-row', { hasText: 'model' }).click();
+  await page.locator('.tree-row', { hasText: 'config.json' }).click();
+  t.regex((await page.getByText(/1 segment,/).textContent()) ?? '', /wanted$/);
+  await api.json('DELETE', '/v1/mounts?path=hf://org');
 });
 
 declare('console: the leader dies while a load is watched at another peer', async (t) => {

@@ -72,8 +72,8 @@ function Explained({ path }: { readonly path: string }): JSX.Element {
       {record && (
         <p class="soft">
           {formatSize(record.sizeBytes)}, {plural(segmentCount, 'segment')},{' '}
-          {plural(record.replicaCount, 'copy', 'copies')} wanted, changed{' '}
-          {new Date(record.mtimeMs).toLocaleString()}
+          {plural(record.replicaCount, 'copy', 'copies')} wanted
+          {record.mtimeMs > 0 && `, changed ${new Date(record.mtimeMs).toLocaleString()}`}
         </p>
       )}
       {placement.value && <Whereabouts placement={placement.value} cluster={cluster} />}

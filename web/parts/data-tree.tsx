@@ -4,6 +4,7 @@ import { useState } from 'preact/hooks';
 import { formatCount, formatPartOf, formatSize, plural } from '../../src/cli/format.ts';
 import type { CheckReport } from '../../src/cached/report.ts';
 import type { ChildrenPage } from '../../src/http/services.ts';
+import { kindOf } from '../../src/stores/table.ts';
 import { useCell } from '../state/cell.ts';
 import { useChildren } from '../state/children.ts';
 import { mounts } from '../state/polled.ts';
@@ -20,7 +21,8 @@ const ROWS_COUNT = 200;
 
 export function DataTree({ path }: { readonly path: string }): JSX.Element {
   const [turn, setTurn] = useState(0);
-  const check = useCheck({ path, list: 'children', store: true, turn });
+  const isListed = kindOf(path)?.hasNoListing?.(path) !== true;
+  const check = useCheck({ path, list: 'children', store: isListed, turn });
   const { report, error, directories, files } = check;
   const isMount = useCell(mounts).value?.mounts.some((mount) => mount.path === path) ?? false;
   const again = (): void => {
@@ -33,10 +35,13 @@ export function DataTree({ path }: { readonly path: string }): JSX.Element {
     <>
       <h1 class="path">{isMount ? path : path.slice(path.lastIndexOf('/') + 1)}</h1>
       {isPart && <p class="soft">You see the directories that lead to your own paths.</p>}
+      {!isListed && (
+        <p class="soft">The store has no listing here, so only what was loaded is shown.</p>
+      )}
       {error && !isPart && <Problem error={error} />}
       {!error && <Summary report={report} found={directories.length + files.length} />}
       {!isPart && <PathButtons path={path} onChange={again} />}
-      <Rows path={path} check={check} />
+      <Rows path={path} check={check} isListed={isListed} />
       <Rules path={path} turn={turn} onChange={again} />
     </>
   );
@@ -121,9 +126,17 @@ function rowsOf(children: ChildrenPage | undefined, { directories, files }: Chec
   return [...rows.values()].sort((a, b) => Number(b.isDirectory) - Number(a.isDirectory));
 }
 
-function Rows({ path, check }: { readonly path: string; readonly check: Check }): JSX.Element {
+function Rows({
+  path,
+  check,
+  isListed,
+}: {
+  readonly path: string;
+  readonly check: Check;
+  readonly isListed: boolean;
+}): JSX.Element {
   const [count, setCount] = useState(ROWS_COUNT);
-  const rows = rowsOf(useChildren(path), check);
+  const rows = rowsOf(useChildren(isListed ? path : undefined), check);
   const { moreFiles, report } = check;
   if (rows.length === 0) return <>{report && <p class="soft">There is nothing here.</p>}</>;
   const hidden = rows.length - count;
@@ -171,7 +184,7 @@ function TreeRow({
     <li>
       <a class="tree-row" href={to(isDirectory ? 'data' : 'data/file', { path })}>
         <Icon name={isDirectory ? 'folder' : 'file'} />
-        <span class="path">{path.slice(root.length + 1)}</span>
+        <span class="path">{path.slice(root.length).replace(/^\//, '')}</span>
         <span class="tree-size">
           {found && formatSize(found.sizeBytes)}
           {found && isDirectory && <span class="soft"> {plural(found.files, 'file')}</span>}

@@ -2,6 +2,7 @@
 import type { JSX } from 'preact';
 import { formatSize, plural } from '../../src/cli/format.ts';
 import type { MountView } from '../../src/http/services.ts';
+import { kindOf } from '../../src/stores/table.ts';
 import { useCell } from '../state/cell.ts';
 import { mounts } from '../state/polled.ts';
 import { to } from '../state/route.ts';
@@ -21,7 +22,7 @@ export function MountList(): JSX.Element {
         <div class="card empty">
           <Icon name="folder" />
           <p>
-            This cluster has no mount yet. A mount names a bucket or a directory that the peers may
+            This cluster has no mount yet. A mount names the part of a store that the peers may
             read:
           </p>
           <code class="command">ringload mount add s3://bucket</code>
@@ -41,13 +42,16 @@ function MountCard({ mount }: { readonly mount: MountView }): JSX.Element {
   const { report } = useCheck({ path, list: 'none', store: false });
   const away = peers.filter(({ reachable }) => reachable === false);
   const [endpoint] = new Set(peers.flatMap((peer) => peer.endpoint ?? []));
+  const bucket = peers[0]?.bucket;
   return (
     <li>
       <a class="card mount" href={to('data', { path })}>
         <Icon name="folder" />
         <strong class="path">{path}</strong>
         <span class="soft">
-          {endpoint ?? 'a directory of each peer'}
+          {kindOf(path)?.title}
+          {endpoint !== undefined && `, at ${endpoint}`}
+          {bucket !== undefined && `, bucket ${bucket} at the S3 port`}
           {writes === 'through' && ', takes writes'}
         </span>
         {report && (

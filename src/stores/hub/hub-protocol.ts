@@ -47,11 +47,11 @@ export class HubProtocol implements StoreProtocol {
   readonly origins: readonly [string];
   /** Says which token needs access. */
   readonly gatedHint: string;
+  readonly hasToken: boolean;
   readonly #base: string;
   readonly #places: Places;
   readonly #secrets: Secrets;
   readonly #usualToken: string | undefined;
-  readonly #hasToken: boolean;
   /** Targets that no longer work. */
   readonly #refused = new BoundedMap<string, true>(REFUSED_MAX_COUNT);
 
@@ -65,7 +65,7 @@ export class HubProtocol implements StoreProtocol {
     const usual = kind ? undefined : dependencies.env[DEFAULT_VARIABLE]?.trim();
     this.#usualToken = usual === '' ? undefined : usual;
     const [place = this.#usualToken && DEFAULT_VARIABLE] = Object.values<string>(named);
-    this.#hasToken = place !== undefined;
+    this.hasToken = place !== undefined;
     const token = `the token in ${place ?? ''}`;
     const none = `the mount has no token: give the peers one in ${kind ? '' : `${DEFAULT_VARIABLE} or `}credentials=env:NAME`;
     this.gatedHint = `${place ? `${token} has no access` : none}; its owner has to accept the repository's terms on the hub`;
@@ -114,7 +114,7 @@ export class HubProtocol implements StoreProtocol {
   refusalOf({ status, headers }: ResponseHead): Refusal {
     const code = headers['x-error-code'];
     // With 401 the hub hides from strangers whether a repository exists. A good token gets 404.
-    const isBadToken = status === 401 && this.#hasToken && code !== 'GatedRepo';
+    const isBadToken = status === 401 && this.hasToken && code !== 'GatedRepo';
     const seconds = /;\s*r=0\s*;\s*t=(\d+)/.exec(headers['ratelimit'] ?? '')?.[1];
     return {
       code: isBadToken ? 'Unauthorized' : (code ?? (status === 401 ? 'RepoNotFound' : undefined)),

@@ -41,6 +41,7 @@ import {
 } from './hub-path.ts';
 import { hashOf, HubProtocol, type Wanted } from './hub-protocol.ts';
 import type { HUB } from './kind.ts';
+import { hubProbe } from './probe.ts';
 import { BRANCH_KEPT_MS, Snapshots, type Head, type Snapshot } from './snapshots.ts';
 
 const ADDRESS_MAX_COUNT = 4_096;
@@ -56,6 +57,7 @@ interface View {
 type IndexRange = Pick<RangeRequest, 'path' | 'version' | 'sizeBytes' | 'offset' | 'length'>;
 
 export class HubUnderStore extends HttpStore {
+  readonly probe: (signal: AbortSignal) => Promise<void>;
   readonly #protocol: HubProtocol;
   readonly #snapshots: Snapshots;
   readonly #readIndex: StoreFunction<IndexRange, Uint8Array>;
@@ -82,6 +84,7 @@ export class HubUnderStore extends HttpStore {
     super(mount, dependencies, protocol);
     this.#protocol = protocol;
     this.#nowMs = () => dependencies.clock.nowMs();
+    this.probe = hubProbe(this, protocol, { path: mount.path, nowMs: this.#nowMs });
     this.#isHashed = mount.responseChecksums !== 'ignore';
     this.#snapshots = new Snapshots(this, dependencies.clock, ({ kind, id }, rest) =>
       protocol.at(`/api/${kind}/${id}${rest}`),

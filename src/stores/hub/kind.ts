@@ -14,6 +14,7 @@ export const HUB: StoreKind<typeof settings> = {
   credentials: { absent: 'the token in HF_TOKEN, if it is set', one: 'an access token' },
   ignores: ['region', 'forcePathStyle', 'requestPayer', 'writes'],
   variables: ['HF_TOKEN'],
+  hasNoListing: (path) => !/^hf:\/\/(?:datasets\/|(?!datasets\/))[^/]+\/[^/]/.test(path),
   isPrivate: ({ credentials }, env) =>
     credentials ? credentials.kind !== 'anonymous' : Boolean(env['HF_TOKEN']?.trim()),
   secrets: [['hf_', /(\bhf_)[A-Za-z0-9]{30,}/g]],
