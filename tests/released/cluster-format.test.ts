@@ -104,3 +104,59 @@ requires(missingFor(FIRST))(
     );
   },
 );
+
+const SECOND = RELEASES[1]!;
+
+requires(missingFor(SECOND))(
+  'cluster format: a mount that the release cannot store or use waits for its last peer',
+  async (t) => {
+    const released = await releasedParts(SECOND);
+    const world = new MixedCluster();
+    const old = await world.add('old', released);
+    const a = await world.add('a', CURRENT);
+    const b = await world.add('b', CURRENT);
+    const propose = (command: Command): Promise<unknown> =>
+      world.settle(a.cluster.proposer.commit(command, 10_000));
+    const stored = ({ state }: MixedPeer): string => JSON.stringify([...state.mounts]);
+    const credentials = { kind: 'env-token', tokenName: 'TOKEN' } as const;
+    for (const mount of [
+      { path: 's3://b', writes: 'through', region: 'eu-1', endpoint: 'http://store:9000' },
+      { path: 'hf://org', freshness: '30s', credentials },
+    ] as const) {
+      await propose({ kind: 'mount.add', mount });
+    }
+    await propose({ kind: 'mount.set', path: 's3://b', changes: { region: null, bucket: null } });
+    await world.until('the change', () =>
+      [old, a].every((peer) => !stored(peer).includes('eu-1') && peer.state.mounts.size === 2),
+    );
+    t.is(stored(a), stored(old));
+
+    const later: Command[] = [
+      { kind: 'mount.add', mount: { path: 'az://account/container' } },
+      { kind: 'mount.add', mount: { path: 's3://c', bucket: 'other' } },
+      { kind: 'mount.add', mount: { path: 'hf://two', endpoint: 'http://mirror/hf' } },
+      { kind: 'mount.set', path: 's3://b', changes: { bucket: 'another' } },
+    ];
+    for (const leader of [old, b]) {
+      const { consensus } = (await world.leader()).cluster;
+      const { raftId } = leader.cluster.membership;
+      if (!leader.isLeading) await world.settle(consensus.transferLeadership(raftId, 10_000));
+      for (const command of later) {
+        const { code, message } = await errorOf(propose(command));
+        t.deepEqual([code, message], ['conflict', 'this needs a newer version of Ringload on old']);
+      }
+    }
+    t.is(a.state.format, 2);
+
+    await old.restart(CURRENT);
+    await world.until('all to read format 3', () =>
+      [old, a, b].every(({ state }) => mayUseFormat(state, 3)),
+    );
+    for (const command of later) await propose(command);
+    await world.until('the mounts', () => old.state.mounts.get('s3://b')?.bucket === 'another');
+    t.deepEqual([old.state.format, old.state.mounts.size], [3, 5]);
+    const refused = await t.throwsAsync(world.add('d', released), { instanceOf: RingloadError });
+    t.regex(refused.message, /install the version that the other peers run/);
+    for (const peer of [old, a, b]) await peer.stop();
+  },
+);
