@@ -19,6 +19,7 @@ export async function run(args: readonly string[]): Promise<void> {
       tls: { type: 'boolean', default: false },
       profile: { type: 'string' },
       against: { type: 'string' },
+      store: { type: 'string', multiple: true },
     },
   });
   await runLoadBenchmark({
@@ -32,5 +33,6 @@ export async function run(args: readonly string[]): Promise<void> {
     tls: values.tls,
     profileFolder: values.profile,
     against: values.against,
+    stores: values.store,
   });
 }

@@ -17,6 +17,7 @@ export async function run(args: readonly string[]): Promise<void> {
       json: { type: 'boolean', default: false },
       profile: { type: 'string' },
       against: { type: 'string' },
+      store: { type: 'string', multiple: true },
       command: { type: 'boolean', default: false },
     },
   });
@@ -30,6 +31,7 @@ export async function run(args: readonly string[]): Promise<void> {
     json: values.json,
     profileFolder: values.profile,
     against: values.against,
+    stores: values.store,
     byCommand: values.command,
   });
 }

@@ -6,6 +6,7 @@ import { startOrigin } from './origin.ts';
 import { runPairs } from './pairs.ts';
 import { peerContender } from './peer-contender.ts';
 import { printReport } from './report.ts';
+import { runStoreLoads } from './store-loads.ts';
 import { diskContender, installedTools, missingTools, toolContender, versionOf } from './tools.ts';
 
 export interface LoadBenchmark {
@@ -25,9 +26,12 @@ export interface LoadBenchmark {
   readonly byCommand?: boolean;
   /** Folder of another build of the peer, to compare with in place of tools: before and after. */
   readonly against: string | undefined;
+  /** Kinds of stores to compare with each other: see `store-loads.ts`. */
+  readonly stores?: readonly string[] | undefined;
 }
 
 export async function runLoadBenchmark(benchmark: LoadBenchmark): Promise<void> {
+  if (benchmark.stores) return runStoreLoads(benchmark, benchmark.stores);
   const {
     name,
     count,

@@ -37,6 +37,8 @@ export interface Origin extends OriginOptions, AsyncDisposable {
   keyOf(number: number): string;
   /** As `--mount` takes it. */
   readonly mount: string;
+  /** Of all objects. */
+  readonly path: string;
 }
 
 export const ORIGIN_BUCKET = 'bench';
@@ -105,7 +107,7 @@ async function nginxOrigin(options: OriginOptions): Promise<Origin> {
 function originOf(options: OriginOptions, endpoint: string) {
   const { bucket = ORIGIN_BUCKET } = options;
   const mount = `s3://${bucket},endpoint=${endpoint},region=us-east-1,credentials=anonymous`;
-  return { ...options, endpoint, mount, keyOf };
+  return { ...options, endpoint, mount, path: `s3://${bucket}`, keyOf };
 }
 
 function keyOf(number: number): string {

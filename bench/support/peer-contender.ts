@@ -10,7 +10,7 @@ import { cleanEnvironment } from '../../tests/support/child.ts';
 import { freePort } from '../../tests/support/free-port.ts';
 import { Peer } from '../../tests/support/peer-process.ts';
 import { waitFor } from '../../tests/support/wait-for.ts';
-import { type Origin, ORIGIN_BUCKET } from './origin.ts';
+import type { Origin } from './origin.ts';
 import type { Contender } from './pairs.ts';
 
 const PROGRAM = join(process.cwd(), 'dist/cli/main.js');
@@ -22,12 +22,20 @@ const LOAD_DEADLINE_MS = 900_000;
  */
 const POLL_MS = 50;
 
+export interface LoadSource extends Pick<
+  Origin,
+  'count' | 'sizeBytes' | 'mount' | 'path' | 'caCert'
+> {
+  /** The variables that the mount needs. */
+  readonly env?: Readonly<Record<string, string>>;
+}
+
 export interface PeerContenderOptions {
   /** Default `ringload`. */
   readonly name?: string;
   /** Compiled command line; default that of `dist`. */
   readonly program?: string;
-  readonly origin: Origin;
+  readonly origin: LoadSource;
   readonly folder: string;
   readonly segmentSizeBytes: number;
   /** Folder for a CPU profile of the peer; each run writes one. */
@@ -67,6 +75,7 @@ export function peerContender(options: PeerContenderOptions): Contender {
         mounts: [origin.mount],
         args: ['--cache-dir', `${join(folder, 'cache')}=${capacity}`, '--log-level', 'warn'],
         env: {
+          ...origin.env,
           ...(profileFolder !== undefined && { BENCH_PROFILE_FOLDER: profileFolder }),
           ...(origin.caCert !== undefined && { NODE_EXTRA_CA_CERTS: trusted }),
         },
@@ -78,14 +87,14 @@ export function peerContender(options: PeerContenderOptions): Contender {
       if (peer === undefined) throw new Error('no peer was prepared');
       if (byCommand === true) {
         const peerFlag = `--peer=${peer.restUrl.replace('http://', '')}`;
-        const words = ['load', `s3://${ORIGIN_BUCKET}`, '--quiet', peerFlag];
+        const words = ['load', origin.path, '--quiet', peerFlag];
         await promisify(execFile)(process.execPath, [options.program ?? PROGRAM, ...words], {
           env: cleanEnvironment(),
         });
         return { bytes: origin.count * origin.sizeBytes, objects: origin.count };
       }
       const { api } = peer;
-      const request = { path: `s3://${ORIGIN_BUCKET}`, segmentSize: segmentSizeBytes };
+      const request = { path: origin.path, segmentSize: segmentSizeBytes };
       const { jobId } = await api.submit(request);
       const job = await waitFor(
         async () => {

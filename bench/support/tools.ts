@@ -116,15 +116,24 @@ export async function versionOf({ name, version: [program, ...args] }: Tool): Pr
 }
 
 export function toolContender(tool: Tool, origin: Origin, folder: string): Contender {
-  const target = join(folder, tool.name.replaceAll(' ', '-'));
+  return programContender(tool.name, (target) => tool.command(origin, target), folder);
+}
+
+/** @param command brings the objects into the folder `target` */
+export function programContender(
+  name: string,
+  command: (target: string) => readonly [string, ...string[]],
+  folder: string,
+): Contender {
+  const target = join(folder, name.replaceAll(' ', '-'));
   return {
-    name: tool.name,
+    name,
     prepare: async () => {
       await rm(target, { recursive: true, force: true });
       await mkdir(target, { recursive: true });
     },
     run: async () => {
-      const [program, ...args] = tool.command(origin, target);
+      const [program, ...args] = command(target);
       const { peakBytes: peak } = await runProgram(program, args);
       return { ...(await syncFiles(target)), peakBytes: peak };
     },
