@@ -365,6 +365,8 @@ export class FakeGcs implements StoreServer {
       size: String(bytes.length),
       generation: String(++this.#generation),
       timeCreated: new Date().toISOString(),
+      updated: new Date().toISOString(),
+      mediaLink: `${this.endpoint}/${BUCKET}/${encodeURIComponent(name)}`,
     };
     if (!this.objects.has(name)) this.#sorted = undefined;
     this.objects.set(name, { bytes, resource });
