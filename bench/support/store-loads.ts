@@ -28,12 +28,12 @@ export async function runStoreLoads(
     const peers: Contender[] = [];
     const rivals: Contender[] = [];
     for (const store of stores) {
-      const [server = ''] = store.split(',');
+      const [server = ''] = store.split(/,(?=\w+=)/);
       let source = sources.get(server);
       if (!source) {
         source = { ...(await startServer(server, benchmark, children)), count, sizeBytes };
         sources.set(server, source);
-        const args = rclone && (await rcloneSource(source, folder));
+        const args = rclone && !server.includes(' ') && (await rcloneSource(source, folder));
         if (args) {
           const command = (target: string) => ['rclone', ...RCLONE, ...args, target] as const;
           rivals.push(programContender(`rclone ${server}`, command, folder));

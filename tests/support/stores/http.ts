@@ -83,9 +83,10 @@ export async function startWebServer(habits: WebHabits = {}): Promise<FakeWebSer
       if (!path.endsWith('/')) return [301, { location: `http://127.0.0.1:1${request.url}/` }];
       if (habits.index === 'none') return [403];
       const page = Buffer.from(indexOf(path, names));
+      const type = { 'content-type': habits.index === 'json' ? 'application/json' : 'text/html' };
       return request.headers['accept-encoding'] === 'gzip'
-        ? [200, { 'content-encoding': 'gzip' }, gzipSync(page)]
-        : [200, {}, page];
+        ? [200, { ...type, 'content-encoding': 'gzip' }, gzipSync(page)]
+        : [200, type, page];
     }
     const { length } = file.bytes;
     const etags = {
