@@ -254,6 +254,24 @@ const GROUPS = {
     ],
     packages: [],
   },
+  // A client of the cluster, like the command line, whose calls it shares.
+  fuse: {
+    imports: [
+      'base',
+      'ring',
+      'wire',
+      'types:cache',
+      'types:http',
+      'cli/client/client.ts',
+      'cli/client/exchange.ts',
+      'cli/client/peer-list.ts',
+      'cluster/rule-book.ts',
+      'http/conditions.ts',
+      'http/doors/batch-formats.ts',
+      'ufs/path.ts',
+    ],
+    packages: [],
+  },
   cli: {
     imports: [
       'base',
@@ -284,6 +302,7 @@ const STORE_KINDS = '^src/stores/(table|kind|settings|secret-text|[^/]+/kind)\\.
 const DYNAMIC_ONLY = [
   { from: 'cli', to: 'node' },
   { from: 'cli', to: 'sample' },
+  { from: 'cli', to: 'fuse' },
 ];
 
 /** Packages that exactly one place may import. */

@@ -24,6 +24,13 @@ const INTERRUPT_LISTENERS_MAX = 64;
 /** Signals that end a command, with their exit codes. */
 const INTERRUPTS = { SIGINT: 130, SIGTERM: 143, SIGHUP: 129 } as const;
 
+export interface ClusterAccess {
+  readonly peers: readonly string[];
+  readonly timeoutMs: number | undefined;
+  readonly token: string | undefined;
+  readonly caFile: string | undefined;
+}
+
 export class CliContext {
   readonly terminal: Terminal;
   readonly env: NodeJS.ProcessEnv;
@@ -90,16 +97,25 @@ export class CliContext {
    *   of authorities.
    */
   async connect(): Promise<RingloadClient> {
-    const peers = this.#peers();
-    const timeoutMs = this.#timeoutMs() ?? CALL_TIMEOUT_DEFAULT_MS;
-    const token = await this.#token();
-    const ca = await this.#authorities();
+    const { peers, token, caFile, timeoutMs = CALL_TIMEOUT_DEFAULT_MS } = await this.access();
+    const ca = caFile === undefined ? undefined : await authoritiesIn(caFile);
     const signal = this.interrupt();
     const { RingloadClient } = await import('./client/client.ts');
     const onNotice = (text: string): void => this.terminal.message(`ringload: ${text}`);
     const client = new RingloadClient({ peers, timeoutMs, signal, onNotice, token, ca });
     this.#cleanups.push(() => client.close());
     return client;
+  }
+
+  /** How the options and the environment say to reach the cluster. @throws as {@link connect} */
+  async access(): Promise<ClusterAccess> {
+    const caFile = this.#input.text('caFile') ?? this.env['RINGLOAD_CA_FILE'];
+    return {
+      peers: this.#peers(),
+      timeoutMs: this.#timeoutMs(),
+      token: await this.#token(),
+      caFile: caFile === '' ? undefined : caFile,
+    };
   }
 
   /** Writes a result: the value with `--json`, otherwise the lines. */
@@ -131,15 +147,13 @@ export class CliContext {
     if (file === undefined) return checkedToken(this.env['RINGLOAD_TOKEN']);
     return checkedToken((await readGiven('token file', file)).trim());
   }
+}
 
-  async #authorities(): Promise<string | undefined> {
-    const file = this.#input.text('caFile') ?? this.env['RINGLOAD_CA_FILE'] ?? '';
-    if (file === '') return undefined;
-    const content = await readGiven('file of authorities', file);
-    if (content.includes('-----BEGIN CERTIFICATE-----')) return content;
-    const message = `the file of authorities ${file} has no certificate in PEM form`;
-    throw new RingloadError('config_invalid', message);
-  }
+async function authoritiesIn(file: string): Promise<string> {
+  const content = await readGiven('file of authorities', file);
+  if (content.includes('-----BEGIN CERTIFICATE-----')) return content;
+  const message = `the file of authorities ${file} has no certificate in PEM form`;
+  throw new RingloadError('config_invalid', message);
 }
 
 async function readGiven(what: string, file: string): Promise<string> {

@@ -7,6 +7,7 @@ import { RingloadError } from '../base/errors.ts';
 import { checkOpenFileLimit } from '../config/system-limits.ts';
 
 const { argv, env, stderr } = process;
+const fuse = () => import('./commands/fuse.ts');
 
 try {
   // Why before the import: with too few file descriptors, even the modules cannot be loaded.
@@ -15,13 +16,18 @@ try {
     process.on('SIGHUP', () => undefined);
     checkOpenFileLimit();
   }
-  const [{ runCli }, { openStandardOutput }] = await Promise.all([
-    import('./program.ts'),
-    import('./terminal.ts'),
-  ]);
-  const output = openStandardOutput();
-  process.exitCode = await runCli(argv.slice(2), { stdout: output.stream, stderr, env });
-  output.close();
+  if (argv[2] === 'fuse' && argv[3] === 'run') await (await fuse()).runRole(argv[4]);
+  else {
+    const [{ runCli }, { openStandardOutput }] = await Promise.all([
+      import('./program.ts'),
+      import('./terminal.ts'),
+    ]);
+    const isFstab = argv[2]?.includes('://') === true && argv[4] === '-o';
+    const words = isFstab ? (await fuse()).wordsOfFstab(argv.slice(2)) : argv.slice(2);
+    const output = openStandardOutput();
+    process.exitCode = await runCli(words, { stdout: output.stream, stderr, env });
+    output.close();
+  }
 } catch (error) {
   // `runCli` reports the errors of commands. This block reports earlier errors and faults of
   // `runCli`.

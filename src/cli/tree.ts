@@ -1,6 +1,7 @@
 /** All commands of the program. */
 import type { CommandSpec, OptionSpec } from './command.ts';
 import { access, doctor, events, support, mount } from './tree/operation.ts';
+import { fuse } from './tree/fuse.ts';
 import { cache, fs, job, load, priority } from './tree/loads.ts';
 
 const FILE_ARGUMENT = { name: '<path>', description: 'such as s3://bucket/key' } as const;
@@ -230,7 +231,7 @@ export const ROOT: CommandSpec = {
     { line: 'explain s3://bucket/data/part-0', does: 'why is it (not) cached?' },
   ],
   subcommands: [
-    ...[load, job, ...files, cache, mount, cluster, events, doctor, support, access],
+    ...[load, job, ...files, fuse, cache, mount, cluster, events, doctor, support, access],
     ...[serve, config, sampleStore, completion, version],
     ...[fs, priority],
   ],

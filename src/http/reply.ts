@@ -74,8 +74,9 @@ export function streamLines(
   ctx: HttpContext,
   deps: HttpDeps,
   begin: Lines<unknown>,
+  limit = deps.requestLimits.streams,
 ): Promise<void> {
-  return deps.requestLimits.streams.run(() => stream(ctx, deps, begin));
+  return limit.run(() => stream(ctx, deps, begin));
 }
 
 /**

@@ -220,6 +220,26 @@ export interface EventPage {
   readonly events: readonly ClusterEvent[];
 }
 
+export interface RingPeer {
+  readonly id: PeerId;
+  readonly address: string;
+  readonly weight: number;
+  readonly isSuspect: boolean;
+}
+
+/** The first line has `ring` and `freshness`; later ones have what has changed, or nothing. */
+export interface FileChanges {
+  readonly ring?: readonly RingPeer[];
+  readonly freshness?: readonly { readonly path: string; readonly value: string }[];
+  /** Files and directories whose names or versions may have changed. */
+  readonly changed?: readonly string[];
+}
+
+export interface ChangeService {
+  /** Changes at and below a directory, until the signal aborts or the peer closes. */
+  follow(root: string, signal: AbortSignal): AsyncIterable<FileChanges>;
+}
+
 export interface EventService {
   /** @param after absent: from what there is now on */
   since(after: LogIndex | undefined): EventPage;
@@ -327,6 +347,7 @@ export interface HttpServices {
   readonly cache: CacheService;
   readonly audit: AuditService;
   readonly events: EventService;
+  readonly changes: ChangeService;
   readonly history: HistoryService;
   readonly doctor: DoctorService;
   readonly support: SupportService;

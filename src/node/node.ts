@@ -128,7 +128,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
   const obstacle: { text: string | undefined } = {
     text: 'this peer has not opened all its ports yet',
   };
-  const { files, source, served, noteReads, services } = openServices({
+  const { files, source, served, noteReads, services, changes } = openServices({
     obstacle: () => obstacle.text,
     troubles,
     ...options,
@@ -155,6 +155,9 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     writtenNames,
     closer,
     logger,
+  });
+  news.onForget((path) => {
+    changes.changed(path);
   });
   const { threads, s3Endpoint } = await openClientThreads({
     ...options,

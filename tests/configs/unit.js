@@ -6,6 +6,7 @@ export default {
     'build/tests/**/*.test.js',
     '!build/tests/console/**',
     '!build/tests/fault/**',
+    '!build/tests/fuse/**',
     '!build/tests/extended/**',
     '!build/tests/long/**',
     '!build/tests/released/!(interface).test.js',

@@ -1,4 +1,5 @@
 /** In-memory doubles of the node behind the routes, and a server around an app. */
+import { Readable } from 'node:stream';
 import type { ByteRange } from '../../src/base/http/byte-range.ts';
 import type { FileRecord } from '../../src/cache/file-catalog.ts';
 import type { OpenRange } from '../../src/files/door.ts';
@@ -303,6 +304,7 @@ export function fakeServices(): FakeServices {
   const services: FakeServices = {
     replicated,
     events: new EventBook(replicated),
+    changes: { follow: (root) => Readable.from([{ changed: [root] }]) },
     jobs,
     plans: new FakePlans(),
     waits: new FakeWaits(() => jobs.jobs),

@@ -14,6 +14,7 @@ import * as jobs from '../../http/schemas/jobs.ts';
 import type { Schema, ValueOf } from '../../http/schemas/json-schema.ts';
 import type {
   AuditView,
+  ChildrenPage,
   ClusterChecks,
   ClusterView,
   FilePlacement,
@@ -311,6 +312,27 @@ export class RingloadClient implements AsyncDisposable {
     return this.#value(
       call('GET /v1/files/list', files.fileList, { root, after, limit: String(limit) }),
     );
+  }
+
+  /** A page of one level of a directory. */
+  async children(request: {
+    path: string;
+    after?: string | undefined;
+    limit: number;
+  }): Promise<ChildrenPage> {
+    // The peer takes one slash away, and the last part of a path may be empty.
+    const input = { path: `${request.path}/`, after: request.after, limit: String(request.limit) };
+    return this.#value(call('GET /v1/files/children', files.children, input));
+  }
+
+  /** Opens the stream of `FileChanges` of a directory at the best peer. */
+  async openChanges(path: string): Promise<PeerReply> {
+    return this.#caller.openBody(call('GET /v1/files/changes', {}, { path: `${path}/` }));
+  }
+
+  /** Adds members, by their `host:port`, to the peers that may be asked. */
+  learnAddresses(addresses: readonly string[]): void {
+    this.#caller.learn(addresses);
   }
 
   /**

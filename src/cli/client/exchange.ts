@@ -74,7 +74,8 @@ export class Exchanger {
   async send(origin: string, request: PeerRequest, limits: ExchangeLimits): Promise<PeerReply> {
     const reply = await this.#request(origin, request, limits);
     if (reply.status >= 200 && reply.status < 300) return reply;
-    throw await problemOf(reply);
+    // The status is enough if the body cannot be read.
+    throw problemOf(reply, await readText('', reply.body, PROBLEM_MAX_BYTES).catch(() => ''));
   }
 
   /** Like {@link send}, and parses the body as JSON. */
@@ -249,8 +250,8 @@ function messageOf(thrown: unknown): string {
 }
 
 /** Converts an error answer of a peer (RFC 9457) to the error that it describes. */
-async function problemOf(reply: PeerReply): Promise<RingloadError> {
-  const problem = await readProblem(reply);
+export function problemOf(reply: Omit<PeerReply, 'body'>, text: string): RingloadError {
+  const problem = parseProblem(text);
   const field = (name: string): string | undefined => {
     const value = problem.get(name);
     return typeof value === 'string' && value !== '' ? value : undefined;
@@ -276,9 +277,9 @@ function isFinal(details: unknown): boolean {
   return typeof details === 'object' && details !== null && Reflect.get(details, 'final') === true;
 }
 
-async function readProblem(reply: PeerReply): Promise<ReadonlyMap<string, unknown>> {
+function parseProblem(text: string): ReadonlyMap<string, unknown> {
   try {
-    const value = JSON.parse(await readText('', reply.body, PROBLEM_MAX_BYTES)) as unknown;
+    const value = JSON.parse(text) as unknown;
     return new Map(typeof value === 'object' && value !== null ? Object.entries(value) : []);
   } catch {
     // Why ignored: the status is enough, and the HTML page of a proxy does not help.

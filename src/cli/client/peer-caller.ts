@@ -180,7 +180,11 @@ export class PeerCaller {
     const members = view.members
       .filter((member) => member.state === 'up' || member.state === 'suspect')
       .sort((a, b) => rank[a.role] - rank[b.role]);
-    this.#peers.learn(members.map((member) => member.address));
+    this.learn(members.map((member) => member.address));
+  }
+
+  learn(addresses: readonly string[]): void {
+    this.#peers.learn(addresses);
   }
 
   /** Reports that a body ended too early, so that the next call asks another peer first. */

@@ -1,7 +1,7 @@
 /** Files as one caller may read them. Lists show what lies below the caller's paths. */
 import { partsOf } from '../../access/principal.ts';
 import { keptPage } from '../../ufs/browse.ts';
-import type { DirectoryService, FileService } from '../services.ts';
+import type { ChangeService, DirectoryService, FileChanges, FileService } from '../services.ts';
 import { requirePath, type Use } from './use.ts';
 
 /** Above its own paths a caller sees the directories that lead to them, one level at a time. */
@@ -15,6 +15,31 @@ export function directoriesFor(directories: DirectoryService, use: Use): Directo
         return directories.children({ ...request, ...(await use.links.limit([path])) });
       const names = parts.map((part) => part.slice(path.length + 1).split('/', 1)[0] ?? '');
       return { directories: [...new Set(names)].map((name) => `${path}/${name}`), files: [] };
+    },
+  };
+}
+
+/** Of a change or rule above its own paths, a caller is told as if it were at those paths. */
+export function changesFor(changes: ChangeService, use: Use): ChangeService {
+  const own = (path: string): readonly string[] => partsOf(use.caller, path);
+  async function* shown(lines: AsyncIterable<FileChanges>): AsyncGenerator<FileChanges> {
+    for await (const { changed, freshness, ...rest } of lines) {
+      // Of two rules for one path the later one counts, so the outer one comes first.
+      const rules = freshness
+        ?.toSorted((a, b) => a.path.length - b.path.length)
+        .flatMap(({ path, value }) => own(path).map((part) => ({ path: part, value })));
+      const paths = changed?.flatMap(own) ?? [];
+      yield {
+        ...rest,
+        ...(rules && { freshness: rules }),
+        ...(paths.length > 0 && { changed: paths }),
+      };
+    }
+  }
+  return {
+    follow: (root, signal) => {
+      if (own(root).length === 0) requirePath(use, root);
+      return shown(changes.follow(root, signal));
     },
   };
 }

@@ -17,7 +17,7 @@ import type {
   SupportService,
 } from '../services.ts';
 import { CallerCache } from './caller-cache.ts';
-import { CallerFiles, directoriesFor } from './caller-files.ts';
+import { CallerFiles, changesFor, directoriesFor } from './caller-files.ts';
 import { CallerJobs, plansFor } from './caller-jobs.ts';
 import type { Use } from './use.ts';
 
@@ -37,6 +37,7 @@ export function servicesFor(services: CallerServices, use: Use): CallerServices 
     mounts: mountsFor(services.mounts, use),
     audit: auditFor(services.audit, use),
     events: eventsFor(services.events, use),
+    changes: changesFor(services.changes, use),
     history: services.history,
     doctor: doctorFor(services.doctor, use),
     support: supportFor(services.support, use),

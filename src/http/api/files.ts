@@ -6,6 +6,7 @@ import { parseBatchRequest } from '../doors/batch-request.ts';
 import { FRAMES, TAR } from '../doors/batch-formats.ts';
 import { minimalStat, prefersMinimal } from '../doors/content.ts';
 import { serveBatch, serveContent } from '../doors/send.ts';
+import { LINES_TYPE, streamLines } from '../reply.ts';
 import { boolean, json, raw, route, whole, type Route } from '../route.ts';
 import * as schemas from '../schemas/files.ts';
 
@@ -96,6 +97,26 @@ export const FILE_ROUTES = [
     run: ({ path, after, limit, recursive }, { services, deps }) => {
       const request = { path, limit, isRecursive: recursive, ...(after !== '' && { after }) };
       return deps.requestLimits.directories.run(() => services.directories.children(request));
+    },
+  }),
+
+  route('GET /v1/files/changes', {
+    role: 'read',
+    summary:
+      'Follow the paths below a directory that loads, frees and writes change, with the ring and the rules of freshness. A new stream does not tell what was missed',
+    input: { path: directory.describe('directory') },
+    output: {
+      200: raw(
+        'a JSON object per line, at least one a second, with what has changed: `ring` (id, address, weight, isSuspect), `freshness` (path, value), `changed` (paths)',
+        LINES_TYPE,
+      ),
+    },
+    run: async ({ path }, { services, ctx, deps }) => {
+      if (ctx.method === 'HEAD') ctx.type = LINES_TYPE;
+      else {
+        const begin = (gone: AbortSignal) => services.changes.follow(path, gone);
+        await streamLines(ctx, deps, begin, deps.requestLimits.watches);
+      }
     },
   }),
 

@@ -101,7 +101,7 @@ function octal(value: number): string {
   return value.toString(8).padStart(11, '0');
 }
 
-const LENGTHS_BYTES = 12;
+export const FRAME_LENGTHS_BYTES = 12;
 
 /**
  * Entries as frames: the length of a head in 4 bytes, the length of the file's bytes in 8 bytes (both
@@ -111,16 +111,16 @@ export const FRAMES: EntryFormat = {
   type: 'application/vnd.ringload.frames',
   head: frameHead,
   padding: () => 0,
-  end: Buffer.alloc(LENGTHS_BYTES),
+  end: Buffer.alloc(FRAME_LENGTHS_BYTES),
 };
 
 function frameHead({ length, ...told }: BatchEntry): Uint8Array {
   const text = JSON.stringify(told);
   const textBytes = Buffer.byteLength(text);
-  const frame = Buffer.allocUnsafe(LENGTHS_BYTES + textBytes);
+  const frame = Buffer.allocUnsafe(FRAME_LENGTHS_BYTES + textBytes);
   frame.writeUInt32BE(textBytes, 0);
   frame.writeUInt32BE(Math.floor(length / 2 ** 32), 4);
   frame.writeUInt32BE(length % 2 ** 32, 8);
-  frame.write(text, LENGTHS_BYTES);
+  frame.write(text, FRAME_LENGTHS_BYTES);
   return frame;
 }

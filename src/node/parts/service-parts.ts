@@ -35,6 +35,7 @@ import {
 import { NodeJobService, JobWaits } from '../../services/job-service.ts';
 import { NodeDirectoryService } from '../../services/directory-service.ts';
 import { directoryHealth } from '../../doctor/io/disk-checks.ts';
+import { ChangeFeed } from '../../services/change-feed.ts';
 import { EventBook } from '../../services/event-book.ts';
 import { NodeHistoryService } from '../../services/history-service.ts';
 import { NodeMountService } from '../../mounts/mount-service.ts';
@@ -73,6 +74,7 @@ type Context = NodeOptions & {
 
 export interface Services extends ReadParts {
   readonly services: HttpServices;
+  readonly changes: ChangeFeed;
 }
 
 export function openServices(context: Context): Services {
@@ -107,6 +109,7 @@ export function openServices(context: Context): Services {
   };
   const waits = closer.own('waits for jobs', new JobWaits({ state, clock }));
   const events = closer.own('events', new EventBook(state));
+  const changes = closer.own('changes', new ChangeFeed({ state, book, clock }));
   const history = closer.own('history', new NodeHistoryService({ ...parts, state }));
   const members = () => presentIds(state.current.members);
   const audit = closer.own('audit', new AuditTrail({ calls, members, dataDir, logger }));
@@ -152,6 +155,7 @@ export function openServices(context: Context): Services {
     cache: closer.own('frees', cacheService),
     audit,
     events,
+    changes,
     history,
     doctor: openDoctor({ ...context, services: { cluster: clusterService, health } }),
     support: new NodeSupportService({ ...parts, state, usage: () => store.usage() }),
@@ -198,5 +202,5 @@ export function openServices(context: Context): Services {
     repair: () => ({ copiedSegmentCount: repair.copiedSegmentCount() }),
     isRestOpen: () => repair.report().isRestOpen === true,
   });
-  return { ...reads, services };
+  return { ...reads, services, changes };
 }

@@ -2,6 +2,7 @@
  * What a test cluster knows: jobs, members and files in memory, behind the interfaces that the
  * real HTTP routes call. Several test peers may share one world, as peers share a cluster.
  */
+import { Readable } from 'node:stream';
 import type { ByteRange } from '../../../src/base/http/byte-range.ts';
 import type { OpenRange } from '../../../src/files/door.ts';
 import { ReplicatedState } from '../../../src/member/replicated-state.ts';
@@ -173,6 +174,7 @@ export class World {
       directories: { children: async () => answer(() => ({ directories: [], files: [] })) },
       mounts: this.mounts,
       events: new EventBook(new ReplicatedState()),
+      changes: { follow: () => Readable.from([]) },
       history: fakeHistory(PEER_A),
       doctor: fakeDoctor(PEER_A),
       support: fakeSupport(PEER_A),

@@ -1,0 +1,149 @@
+/** `fuse mount`, `fuse status` and `fuse unmount`, and the other ways in which a mount starts the program. */
+import { once } from 'node:events';
+import { homedir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { invalidArgument, RingloadError, toRingloadError } from '../../base/errors.ts';
+import type { MountStatus } from '../../fuse/control.ts';
+import type { DaemonOrder, MountSettings } from '../../fuse/settings.ts';
+import { canonicalRoot } from '../../job/spec/canonical-path.ts';
+import { type CliContext, parseTimeoutMs } from '../context.ts';
+import { formatCount, formatSize, printable, tableLines } from '../format.ts';
+import type { CommandInput } from '../input.ts';
+import { packageVersion } from './version.ts';
+
+const TIMEOUT_DEFAULT_MS = 30_000;
+const READ_AHEAD_DEFAULT_BYTES = 128 * 1024 * 1024;
+const ID_BOUNDS = { min: 0, max: 2 ** 32 - 2 };
+/** Options of `mount` and systemd that mean nothing to the daemon. */
+const GENERIC_OPTION =
+  /^(?:defaults|r[ow]|_netdev|nofail|users?|(?:no)?(?:auto|dev|suid|exec|atime)|relatime|x-.*|comment=.*)$/;
+
+const control = () => import('../../fuse/control.ts');
+
+export async function runMount(context: CliContext, input: CommandInput): Promise<number> {
+  const { mountpointOf, prepareMountpoint, mountInBackground, keep } = await control();
+  const settings = await settingsOf(context, input, mountpointOf(input.argument(1)));
+  const { path, mountpoint } = settings;
+  await prepareMountpoint(mountpoint);
+  await checkDirectory(context, path);
+  // From here on, signals are the keeper's.
+  context.release();
+  const print = (pid: number): Promise<void> =>
+    context.print({ path, mountpoint, pid }, () => [printable(`${path} is at ${mountpoint}`)]);
+  if (input.flag('foreground')) await keep(settings, () => void print(process.pid).catch(() => 0));
+  else {
+    const state = context.env['XDG_STATE_HOME'] ?? join(homedir(), '.local/state');
+    const logFile = settings.logFile ?? join(state, 'ringload/fuse.log');
+    await print(await mountInBackground(settings, logFile));
+  }
+  return 0;
+}
+
+async function settingsOf(
+  context: CliContext,
+  input: CommandInput,
+  mountpoint: string,
+): Promise<MountSettings> {
+  const absolute = (file: string | undefined) => (file === undefined ? undefined : resolve(file));
+  const { peers, token, caFile, timeoutMs = TIMEOUT_DEFAULT_MS } = await context.access();
+  return {
+    path: canonicalRoot(input.argument(0)),
+    mountpoint,
+    peers,
+    token,
+    tokenFile: absolute(input.text('tokenFile')),
+    caFile: absolute(caFile),
+    timeoutMs,
+    refreshMs: parseTimeoutMs('--refresh', input.text('refresh') ?? '1m'),
+    readAheadBytes: input.bytes('readAhead') ?? READ_AHEAD_DEFAULT_BYTES,
+    allowOther: input.flag('allowOther'),
+    uid: input.integer('uid', ID_BOUNDS) ?? process.getuid?.() ?? 0,
+    gid: input.integer('gid', ID_BOUNDS) ?? process.getgid?.() ?? 0,
+    stateDir: resolve(input.text('stateDir') ?? '/var/tmp'),
+    logFile: absolute(input.text('logFile')),
+  };
+}
+
+/** A mistake in the path or the token is reported here, and not as an error of every later request. */
+async function checkDirectory(context: CliContext, path: string): Promise<void> {
+  const client = await context.connect();
+  try {
+    const { files, directories } = await client.children({ path, limit: 2 });
+    if (files.length + directories.length > 0) return;
+  } catch (thrown) {
+    // Loaded directories below it can be read while the store is away.
+    if (!toRingloadError(thrown).code.startsWith('ufs_')) throw thrown;
+    if ((await client.listFiles({ root: path, limit: 1 })).files.length > 0) return;
+    throw thrown;
+  }
+  if (await client.stat(path).catch(() => undefined)) {
+    throw invalidArgument(`${path} is a file: mount the directory above it`);
+  }
+  context.terminal.message(printable(`ringload: ${path} has no files`));
+}
+
+export async function runStatus(context: CliContext, input: CommandInput): Promise<number> {
+  const { mountpointOf, notMounted, statusOfMounts } = await control();
+  const [mountpoint] = input.args.map(mountpointOf);
+  const mounts = await statusOfMounts(mountpoint);
+  if (mountpoint !== undefined && mounts.length === 0) throw notMounted(mountpoint);
+  await context.print({ mounts }, () => (mounts.length > 0 ? linesOf(mounts) : ['no mounts']));
+  return mounts.every(({ state }) => state === 'connected' || state === 'forbidden') ? 0 : 1;
+}
+
+function linesOf(mounts: readonly MountStatus[]): string[] {
+  const columns = ['FOLDER', 'PATH', 'STATE', '>PEERS', '>READ', '>ERRORS', '>RESTARTS', '>PID'];
+  const rows = mounts.map((mount) => {
+    const head = [printable(mount.mountpoint), printable(mount.path), mount.state];
+    if (!('counters' in mount)) return head;
+    const { peers, counters, restarts, pid } = mount;
+    return [
+      ...head,
+      `${peers.filter(({ isReachable }) => isReachable).length}/${peers.length}`,
+      formatSize(counters.fetchedBytes),
+      formatCount(counters.failedRequests),
+      formatCount(restarts),
+      String(pid ?? '-'),
+    ];
+  });
+  const errors = mounts.flatMap((mount) =>
+    'lastError' in mount
+      ? [printable(`last error at ${mount.mountpoint}: ${mount.lastError.message}`)]
+      : [],
+  );
+  return [...tableLines(columns, rows), ...errors];
+}
+
+export async function runUnmount(context: CliContext, input: CommandInput): Promise<number> {
+  const { mountpointOf, unmount } = await control();
+  const mountpoint = mountpointOf(input.argument(0));
+  unmount(mountpoint, input.flag('lazy'));
+  await context.print({ mountpoint }, () => [printable(`unmounted ${mountpoint}`)]);
+  return 0;
+}
+
+/** `ringload fuse run keeper|daemon`: a process of a mount. Its parent sends the settings. */
+export async function runRole(role: string | undefined): Promise<void> {
+  if (!process.send) throw new RingloadError('invalid_argument', 'use ringload fuse mount');
+  const [order] = (await once(process, 'message')) as [unknown];
+  if (role === 'keeper') await (await control()).runKeeper(order as MountSettings);
+  else {
+    const { runDaemon } = await import('../../fuse/daemon.ts');
+    await runDaemon(order as DaemonOrder, await packageVersion());
+  }
+}
+
+/**
+ * For a line of the type `fuse.ringload` in `/etc/fstab`, `mount` runs `ringload PATH FOLDER -o OPTIONS`.
+ * Each option is a flag of `fuse mount`; `peer` may be repeated.
+ */
+export function wordsOfFstab([path = '', folder = '', , list = '']: readonly string[]): string[] {
+  const options = list.split(',').filter((option) => option && !GENERIC_OPTION.test(option));
+  const isPeer = (option: string): boolean => option.startsWith('peer=');
+  const peers = options.filter(isPeer).map((option) => option.slice('peer='.length));
+  const flags = options
+    .filter((option) => !isPeer(option))
+    .map((option) => `--${option.replace(/^[^=]+/, (name) => name.replaceAll('_', '-'))}`);
+  if (peers.length > 0) flags.push(`--peer=${peers.join(',')}`);
+  return ['fuse', 'mount', path, folder, ...flags];
+}

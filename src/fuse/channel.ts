@@ -1,0 +1,182 @@
+/**
+ * The daemon's end of `/dev/fuse`: reads requests in the event loop, runs their operations from a
+ * table, and responds from the same thread. Every request gets exactly one response, EIO at the latest
+ * when its deadline has passed.
+ *
+ * Most notifications take locks in the kernel that a waiting request may hold. This thread has to stay
+ * free to respond to that request, so other threads write them.
+ */
+import { writev, writevSync } from 'node:fs';
+import { constants } from 'node:os';
+import { Worker } from 'node:worker_threads';
+import { type ErrorCode, RingloadError } from '../base/errors.ts';
+import {
+  IN_HEAD_BYTES,
+  notifications,
+  readU64,
+  REQUEST_MAX_BYTES,
+  responseHead,
+  UNANSWERED,
+} from './protocol.ts';
+import type { Counters } from './settings.ts';
+import { stopBlocking, system } from './system.ts';
+
+export const { errno: ERRNO } = constants;
+
+export interface FuseRequest {
+  readonly opcode: number;
+  readonly nodeId: number;
+  /** The thread that caused it; 0 if that is in another namespace. */
+  readonly pid: number;
+  /** By `performance.now()`. An operation may move it. */
+  deadlineMs: number;
+  /** The bytes are free again when this returns. Only the first response or failure counts. */
+  respond(...parts: readonly Uint8Array[]): void;
+  fail(errno: number): void;
+}
+
+/**
+ * Responds to a request, or throws. `body` is valid until the first `await`. After a restart of the
+ * daemon, the same request may arrive a second time.
+ */
+export type Operation = (request: FuseRequest, body: Buffer) => Promise<void> | void;
+
+/** By opcode. Any other request gets ENOSYS, after which the kernel mostly does without it. */
+export type Operations = Record<number, Operation | undefined>;
+
+export interface ChannelOptions {
+  readonly fd: number;
+  readonly timeoutMs: number;
+  readonly counters: Counters;
+  readonly onFailure: (request: FuseRequest, thrown: unknown) => void;
+  /** The file system was unmounted. */
+  readonly onEnd: () => void;
+}
+
+const ERRNO_OF: Partial<Record<ErrorCode, number>> = {
+  unauthenticated: ERRNO.EACCES,
+  forbidden: ERRNO.EACCES,
+  ufs_forbidden: ERRNO.EACCES,
+  ufs_changed: ERRNO.ESTALE,
+};
+/** Requests in one turn of the event loop, so that sockets get their turn. */
+const TURN_MAX_COUNT = 64;
+const DEADLINE_CHECK_MS = 250;
+
+/** Writes each message of a batch. A message about a node that the kernel has dropped fails. */
+const NOTIFIER = `
+const { parentPort, workerData: fd } = require('node:worker_threads');
+const { writeSync } = require('node:fs');
+Error.stackTraceLimit = 0;
+parentPort.on('message', (batch) => {
+  const view = new DataView(batch.buffer, batch.byteOffset);
+  for (let at = 0, length; at < batch.length; at += length) {
+    length = view.getUint32(at, true);
+    try { writeSync(fd, batch, at, length); } catch {}
+  }
+  parentPort.postMessage(0);
+});`;
+
+export class Channel {
+  readonly #options: ChannelOptions;
+  readonly #pending = new Set<FuseRequest>();
+  readonly #notified: (() => void)[] = [];
+  #notifier: Worker | undefined;
+
+  constructor(options: ChannelOptions) {
+    this.#options = options;
+  }
+
+  get pendingCount(): number {
+    return this.#pending.size;
+  }
+
+  serve(operations: Operations): void {
+    const { fd, onEnd, onFailure, timeoutMs } = this.#options;
+    const { read, poll } = system();
+    const buffer = Buffer.allocUnsafeSlow(REQUEST_MAX_BYTES);
+    stopBlocking(fd);
+    const handle = poll(fd, () => {
+      for (let count = 0; count < TURN_MAX_COUNT; count++) {
+        const length = read(fd, buffer, buffer.length);
+        if (length > 0) this.#dispatch(operations, buffer, length);
+        else if (length === -ERRNO.ENODEV || length === -ERRNO.ECONNABORTED) {
+          handle.close();
+          onEnd();
+        }
+        if (length <= 0) return;
+      }
+    });
+    setInterval(() => {
+      const nowMs = performance.now();
+      for (const request of this.#pending) {
+        if (request.deadlineMs > nowMs) continue;
+        const message = `no peer has responded within ${timeoutMs} ms`;
+        onFailure(request, new RingloadError('deadline_exceeded', message));
+        request.fail(ERRNO.EIO);
+      }
+    }, DEADLINE_CHECK_MS).unref();
+  }
+
+  /** Only for messages that wait for no request. */
+  send(...parts: readonly Uint8Array[]): void {
+    try {
+      writevSync(this.#options.fd, parts);
+    } catch {
+      // The request was aborted, or the kernel has dropped the node.
+    }
+  }
+
+  /** Resolves when the kernel has taken the notifications, which it gets in their order. */
+  notify(messages: readonly Buffer[]): Promise<void> {
+    this.#notifier ??= new Worker(NOTIFIER, { eval: true, workerData: this.#options.fd }).on(
+      'message',
+      () => this.#notified.shift()?.(),
+    );
+    this.#notifier.postMessage(Buffer.concat(messages));
+    return new Promise((resolve) => this.#notified.push(resolve));
+  }
+
+  /** Puts bytes of a file into the page cache. False: the kernel does not have the node. */
+  store(nodeId: number, offset: number, bytes: Uint8Array): Promise<boolean> {
+    const head = notifications.store(nodeId, offset, bytes.length);
+    return new Promise((resolve) => {
+      writev(this.#options.fd, [head, bytes], (error) => {
+        resolve(error === null);
+      });
+    });
+  }
+
+  #dispatch(operations: Operations, buffer: Buffer, length: number): void {
+    const { counters, timeoutMs, onFailure } = this.#options;
+    const opcode = buffer.readUInt32LE(4);
+    const unique = buffer.readBigUInt64LE(8);
+    const request: FuseRequest = {
+      opcode,
+      nodeId: readU64(buffer, 16),
+      pid: buffer.readUInt32LE(32),
+      deadlineMs: performance.now() + timeoutMs,
+      respond: (...parts) => {
+        if (!this.#pending.delete(request)) return;
+        const bodyBytes = parts.reduce((sum, part) => sum + part.length, 0);
+        this.send(responseHead(unique, 0, bodyBytes), ...parts);
+      },
+      fail: (errno) => {
+        if (this.#pending.delete(request)) this.send(responseHead(unique, errno, 0));
+      },
+    };
+    const failed = (thrown: unknown): void => {
+      if (this.#pending.has(request)) onFailure(request, thrown);
+      request.fail((thrown instanceof RingloadError && ERRNO_OF[thrown.code]) || ERRNO.EIO);
+    };
+    counters.requests++;
+    if (!UNANSWERED.has(opcode)) this.#pending.add(request);
+    const operation = operations[opcode];
+    try {
+      if (operation) operation(request, buffer.subarray(IN_HEAD_BYTES, length))?.catch(failed);
+      else request.fail(ERRNO.ENOSYS);
+    } catch (thrown) {
+      failed(thrown);
+    }
+  }
+}

@@ -1,0 +1,127 @@
+/** What the command line does with mounts: start one in the background, ask for its status, end it. */
+import { execFile } from 'node:child_process';
+import { closeSync, realpathSync, statSync } from 'node:fs';
+import { basename, dirname, join, resolve } from 'node:path';
+import {
+  fromWireError,
+  invalidArgument,
+  RingloadError,
+  toWireError,
+  type WireError,
+} from '../base/errors.ts';
+import { keep, startRole } from './keeper.ts';
+import { openLogFile } from './log.ts';
+import { type DaemonStatus, type MountSettings, STATUS_NAME } from './settings.ts';
+import { listMounts, type MountEntry, system, unmountDevice } from './system.ts';
+
+export { keep };
+
+/**
+ * `unresponsive`: no status within 5 s. `dead`: both processes have ended, and the mount has to be
+ * unmounted or mounted again. `forbidden`: it is another user's.
+ */
+type Trouble = 'unresponsive' | 'dead' | 'forbidden';
+
+export type MountStatus = Omit<MountEntry, 'root'> & (DaemonStatus | { readonly state: Trouble });
+
+const STATUS_TIMEOUT_MS = 5000;
+
+/** As the kernel lists it. A mount that is dead or hangs is not touched for this. */
+export function mountpointOf(typed: string): string {
+  const absolute = resolve(typed);
+  const isMounted = (path: string) => listMounts().some(({ mountpoint }) => mountpoint === path);
+  try {
+    const inParent = join(realpathSync(dirname(absolute)), basename(absolute));
+    return isMounted(inParent) ? inParent : realpathSync(absolute);
+  } catch {
+    return absolute;
+  }
+}
+
+/** Takes a dead mount away. @throws if a mount cannot be made there */
+export async function prepareMountpoint(mountpoint: string): Promise<void> {
+  system();
+  const [there] = await statusOfMounts(mountpoint);
+  if (there?.state === 'dead') unmountDevice(mountpoint, true);
+  else if (there) throw new RingloadError('conflict', `${there.path} is mounted at ${mountpoint}`);
+  if (statSync(mountpoint, { throwIfNoEntry: false })?.isDirectory() !== true) {
+    throw invalidArgument(`${mountpoint} is not a directory: create it first`);
+  }
+}
+
+/** Starts a keeper that outlives this process. Resolves with its id when requests are served. */
+export function mountInBackground(settings: MountSettings, logFile: string): Promise<number> {
+  const logFd = openLogFile(logFile);
+  const keeper = startRole('keeper', logFd);
+  closeSync(logFd);
+  keeper.send({ ...settings, logFile });
+  return new Promise<number>((ready, fail) => {
+    keeper.once('error', fail).once('message', ({ error }: { error?: WireError }) => {
+      if (error) fail(fromWireError(error));
+      else ready(keeper.pid ?? 0);
+    });
+    keeper.once('close', () => {
+      fail(new RingloadError('internal', `the mount has ended at once: ${logFile} says why`));
+    });
+  }).finally(() => {
+    if (keeper.connected) keeper.disconnect();
+    keeper.unref();
+  });
+}
+
+/** The other side of {@link mountInBackground}. */
+export async function runKeeper(settings: MountSettings): Promise<void> {
+  const report = (message: object): void => {
+    if (process.connected) process.send?.(message, () => undefined);
+  };
+  try {
+    await keep(settings, () => {
+      report({});
+    });
+  } catch (thrown) {
+    report({ error: toWireError(thrown) });
+    throw thrown;
+  }
+}
+
+/** @param mountpoint undefined: all mounts that this process sees */
+export function statusOfMounts(mountpoint?: string): Promise<MountStatus[]> {
+  const entries = listMounts().filter(
+    (entry) => entry.root === '/' && entry.mountpoint === (mountpoint ?? entry.mountpoint),
+  );
+  return Promise.all(
+    entries.map(async ({ root: _root, ...entry }) => ({
+      ...entry,
+      ...(await daemonStatus(entry.mountpoint)),
+    })),
+  );
+}
+
+/** Another process reads the status: a thread that waits for a mount would keep this one from ending. */
+function daemonStatus(mountpoint: string): Promise<DaemonStatus | { state: Trouble }> {
+  return new Promise((done) => {
+    const options = { env: { ...process.env, LC_ALL: 'C' }, maxBuffer: Infinity };
+    const child = execFile('cat', [join(mountpoint, STATUS_NAME)], options, (error, text, why) => {
+      clearTimeout(timer);
+      if (!error && text.endsWith('\n')) done(JSON.parse(text) as DaemonStatus);
+      else if (/not connected|connection abort/i.test(why)) done({ state: 'dead' });
+      else done({ state: why.includes('denied') ? 'forbidden' : 'unresponsive' });
+    });
+    const timer = setTimeout(() => {
+      child.kill('SIGKILL');
+      for (const stream of child.stdio) stream?.destroy();
+      child.unref();
+      done({ state: 'unresponsive' });
+    }, STATUS_TIMEOUT_MS);
+  });
+}
+
+/** The processes of the mount end by themselves. @throws not_found, conflict */
+export function unmount(mountpoint: string, isLazy: boolean): void {
+  if (!listMounts().some((entry) => entry.mountpoint === mountpoint)) throw notMounted(mountpoint);
+  unmountDevice(mountpoint, isLazy);
+}
+
+export function notMounted(mountpoint: string): RingloadError {
+  return new RingloadError('not_found', `Ringload has no mount at ${mountpoint}`);
+}

@@ -1,0 +1,97 @@
+/** The process that serves a mount. It has no state that a successor would miss: see `keeper.ts`. */
+import { readFileSync } from 'node:fs';
+import { errorFields, errorText } from '../base/errors.ts';
+import { RingloadClient } from '../cli/client/client.ts';
+import { Changes } from './changes.ts';
+import { Channel, type FuseRequest } from './channel.ts';
+import { mountLogger } from './log.ts';
+import { NodeTable } from './node-table.ts';
+import { readingOperations } from './operations.ts';
+import { Peers } from './peers.ts';
+import { notifications, OP } from './protocol.ts';
+import { Reader } from './read-ahead.ts';
+import { Counters, type DaemonOrder, type DaemonStatus, DEVICE_FD, TABLE_FD } from './settings.ts';
+import { cloneDevice } from './system.ts';
+import { Tree } from './tree.ts';
+
+const HEARTBEAT_MS = 1000;
+/** Longest wait for the rules of the cluster before requests are served. */
+const RULES_WAIT_MS = 2000;
+
+/** Serves until the file system is unmounted, and then ends the process. */
+export async function runDaemon(order: DaemonOrder, version: string): Promise<void> {
+  const { settings, kernel, restarts, mountedAtMs } = order;
+  const { peers: origins, timeoutMs } = settings;
+  const logger = mountLogger(settings);
+  const counters = new Counters();
+  const token = textOf(settings.tokenFile)?.trim() ?? settings.token;
+  const access = { token: token === '' ? undefined : token, ca: textOf(settings.caFile) };
+  const client = new RingloadClient({ peers: origins, timeoutMs: timeoutMs * 0.9, ...access });
+  const table = new NodeTable(TABLE_FD, settings.path, mountedAtMs);
+  let lastError: DaemonStatus['lastError'];
+  const onFailure = ({ opcode, nodeId }: FuseRequest, thrown: unknown): void => {
+    const operation = Object.entries(OP).find(([, code]) => code === opcode)?.[0] ?? opcode;
+    counters.failedRequests++;
+    lastError = { atMs: Date.now(), message: errorText(thrown) };
+    const fields = { operation, path: pathOf(table, nodeId), ...errorFields(thrown) };
+    logger.error('a request has failed', fields);
+  };
+  // Without resending, the requests of a dead daemon would wait for ever. With a clone they fail.
+  const fd = kernel.resends ? DEVICE_FD : (cloneDevice(DEVICE_FD) ?? DEVICE_FD);
+  const channel = new Channel({ fd, timeoutMs, counters, onFailure, onEnd: () => process.exit(0) });
+  const shared = { settings, kernel, counters, logger, client, table, channel };
+  const peers = new Peers({ ...shared, ...access });
+  const tree = new Tree(shared);
+  const changes = new Changes({ ...shared, tree, peers });
+  const reader = new Reader({ ...shared, peers });
+  const status = (): DaemonStatus => {
+    const { token: _token, ...shown } = settings;
+    const { user, system } = process.cpuUsage();
+    return {
+      state: changes.isConnected ? 'connected' : 'disconnected',
+      version,
+      ...(process.connected && { pid: order.keeperPid }),
+      daemonPid: process.pid,
+      restarts,
+      mountedAtMs,
+      kernel,
+      settings: shown,
+      peers: peers.status(),
+      nodes: table.count,
+      tableBytes: table.sizeBytes,
+      memoryBytes: process.memoryUsage.rss(),
+      cpuMs: Math.round((user + system) / 1000),
+      // Without the request for this status.
+      pendingRequests: channel.pendingCount - 1,
+      counters,
+      ...(lastError && { lastError }),
+    };
+  };
+  const parts = { ...shared, peers, tree, changes, reader, status };
+  const operations = readingOperations(parts);
+
+  await Promise.race([changes.follow(), new Promise((go) => setTimeout(go, RULES_WAIT_MS))]);
+  if (restarts > 0 && kernel.resends) channel.send(notifications.resend());
+  channel.serve(operations);
+  const beat = (): void => {
+    if (process.connected) process.send?.('serving', () => undefined);
+  };
+  beat();
+  setInterval(beat, HEARTBEAT_MS);
+}
+
+function textOf(file: string | undefined): string | undefined {
+  try {
+    return file === undefined ? undefined : readFileSync(file, 'utf8');
+  } catch {
+    return undefined;
+  }
+}
+
+function pathOf(table: NodeTable, nodeId: number): string | undefined {
+  try {
+    return table.get(nodeId).path;
+  } catch {
+    return undefined;
+  }
+}

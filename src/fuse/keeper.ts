@@ -1,0 +1,254 @@
+/**
+ * The parent of a mount. A mount lives as long as some process has its descriptor, so this one holds the
+ * descriptor and the table of nodes and does little else: it starts the daemon, and starts it again when
+ * it has died or stands still, or on SIGHUP. Requests wait meanwhile. The daemon is started from the
+ * program's files, so after an upgrade it is the new one.
+ */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import { closeSync, openSync, readFileSync, unlinkSync, writeFileSync, writevSync } from 'node:fs';
+import { constants } from 'node:os';
+import { join, resolve } from 'node:path';
+import { backoff } from '../base/clock.ts';
+import { errorFields, RingloadError } from '../base/errors.ts';
+import type { Logger } from '../base/logger.ts';
+import { mountLogger, openLogFile } from './log.ts';
+import {
+  IN_HEAD_BYTES,
+  negotiate,
+  notifications,
+  REQUEST_MAX_BYTES,
+  responseHead,
+  TRANSFER_MAX_BYTES,
+  UNANSWERED,
+} from './protocol.ts';
+import type { DaemonOrder, KernelFacts, MountSettings } from './settings.ts';
+import { listMounts, mountDevice, stopBlocking, system, unmountDevice } from './system.ts';
+
+const CHECK_MS = 100;
+/** A daemon that sends no heartbeat for this time, and for the deadline of a request, is killed. */
+const SILENCE_MIN_MS = 10_000;
+/** A new daemon first reads the table of nodes, and the host may be busy. */
+const START_MAX_MS = 60_000;
+/** Linux 5.1, which opens directories by itself. */
+const MINOR_MIN = 29;
+const { EIO, ENODEV } = constants.errno;
+
+/** Runs the program again, in a role that has no command for people. */
+export function startRole(role: 'keeper' | 'daemon', stderr: number, ...fds: number[]) {
+  const program = resolve(process.argv[1] ?? '');
+  // Without a limit, the garbage of a long listing would grow to a multiple of what is in use.
+  const flags = role === 'daemon' ? ['--max-old-space-size=512'] : [];
+  return spawn(process.execPath, [...process.execArgv, ...flags, program, 'fuse', 'run', role], {
+    cwd: '/',
+    // The signals of a terminal are not meant for it.
+    detached: true,
+    stdio: ['ignore', 'ignore', stderr, 'ipc', ...fds],
+  });
+}
+
+/**
+ * Mounts, and resolves when the file system was unmounted, by SIGINT or SIGTERM too.
+ * @param onReady called once, when requests are served
+ * @throws config_invalid if this host does not allow the mount
+ */
+export async function keep(settings: MountSettings, onReady: () => void): Promise<void> {
+  const logger = mountLogger(settings);
+  const tableFd = openTable(settings.stateDir);
+  const deviceFd = mountDevice(settings);
+  const mounted = () => listMounts().findLast((entry) => entry.mountpoint === settings.mountpoint);
+  const device = mounted()?.device;
+  try {
+    const kernel = handshake(deviceFd, device);
+    logger.info('mounted', { path: settings.path, pid: process.pid });
+    await new Keeper({ settings, kernel, deviceFd, tableFd, logger }).run(onReady);
+  } finally {
+    if (device !== undefined && mounted()?.device === device) {
+      unmountDevice(settings.mountpoint, true);
+    }
+    closeSync(deviceFd);
+    logger.info('unmounted');
+  }
+}
+
+function openTable(folder: string): number {
+  const file = join(folder, `ringload-fuse-${randomUUID()}`);
+  try {
+    const fd = openSync(file, 'wx+', 0o600);
+    unlinkSync(file);
+    return fd;
+  } catch (cause) {
+    const message = `create the table of nodes: ${(cause as Error).message}; name another folder with --state-dir`;
+    throw new RingloadError('config_invalid', message, { cause });
+  }
+}
+
+/** Responds to INIT, which the kernel has queued with the mount. */
+function handshake(fd: number, device: string | undefined): KernelFacts {
+  const request = Buffer.alloc(REQUEST_MAX_BYTES);
+  system().read(fd, request, request.length);
+  const { response, kernel } = negotiate(request.subarray(IN_HEAD_BYTES));
+  if (kernel.minor < MINOR_MIN) {
+    const message = `a mount needs Linux 5.1 or newer: this kernel speaks FUSE 7.${kernel.minor}`;
+    throw new RingloadError('config_invalid', message);
+  }
+  writevSync(fd, [responseHead(request.readBigUInt64LE(8), 0, response.length), response]);
+  stopBlocking(fd);
+  try {
+    writeFileSync(`/sys/class/bdi/${device ?? ''}/read_ahead_kb`, `${TRANSFER_MAX_BYTES / 1024}`);
+  } catch {
+    // Only root may. The kernel then asks for 128 KiB at a time.
+  }
+  return { ...kernel, resends: kernel.resends && process.env['RINGLOAD_FUSE_RESEND'] !== 'off' };
+}
+
+interface KeeperParts {
+  readonly settings: MountSettings;
+  readonly kernel: KernelFacts;
+  readonly deviceFd: number;
+  readonly tableFd: number;
+  readonly logger: Logger;
+}
+
+class Keeper {
+  readonly #parts: KeeperParts;
+  readonly #mountedAtMs = Date.now();
+  readonly #stderr: number;
+  #daemon: ChildProcess | undefined;
+  #startCount = 0;
+  /** Daemons in a row that have ended before their second heartbeat. */
+  #failedCount = 0;
+  #startAtMs = 0;
+  #killAtMs = Infinity;
+  /** The last heartbeat. Undefined: no daemon has served yet. */
+  #servedAtMs: number | undefined;
+
+  constructor(parts: KeeperParts) {
+    const { logFile } = parts.settings;
+    this.#parts = parts;
+    this.#stderr = logFile === undefined ? process.stderr.fd : openLogFile(logFile);
+  }
+
+  async run(onReady: () => void): Promise<void> {
+    let timer: NodeJS.Timeout | undefined;
+    process.on('SIGHUP', () => this.#daemon?.kill('SIGKILL'));
+    try {
+      await new Promise<void>((end, fail) => {
+        const stop = (): void => {
+          end();
+        };
+        process.once('SIGINT', stop).once('SIGTERM', stop);
+        const check = (): void => {
+          if (!this.#check(onReady)) end();
+          else if (!this.#daemon && this.#servedAtMs === undefined) {
+            fail(new RingloadError('internal', 'the daemon does not start: its log says why'));
+          }
+        };
+        timer = setInterval(check, CHECK_MS);
+        check();
+      });
+    } finally {
+      clearInterval(timer);
+      this.#abandon();
+    }
+  }
+
+  /** @returns false when the file system is unmounted */
+  #check(onReady: () => void): boolean {
+    const { settings, logger } = this.#parts;
+    const nowMs = performance.now();
+    const daemon = this.#daemon;
+    if (daemon?.exitCode === 0) return false;
+    if (daemon && hasEnded(daemon)) {
+      const { pid, exitCode, signalCode } = daemon;
+      const how = signalCode ?? exitCode ?? 'killed';
+      logger.warn('the daemon has ended: another one starts', { pid, how });
+      this.#abandon();
+      this.#startAtMs = nowMs + (this.#failedCount > 1 ? backoff(this.#failedCount, 50, 2000) : 0);
+      if (this.#servedAtMs === undefined) return true;
+    } else if (daemon && nowMs > this.#killAtMs) {
+      logger.error('the daemon stands still, and is killed', { pid: daemon.pid });
+      daemon.kill('SIGKILL');
+    }
+    if (this.#daemon) return true;
+    const isLate = nowMs - (this.#servedAtMs ?? nowMs) > settings.timeoutMs;
+    if (isLate && this.#failedCount > 1 && !this.#failRequests()) return false;
+    if (nowMs >= this.#startAtMs) this.#start(onReady);
+    return true;
+  }
+
+  #start(onReady: () => void): void {
+    const { settings, kernel, deviceFd, tableFd, logger } = this.#parts;
+    const order: DaemonOrder = {
+      settings,
+      kernel,
+      keeperPid: process.pid,
+      mountedAtMs: this.#mountedAtMs,
+      restarts: this.#startCount++,
+    };
+    const daemon = (this.#daemon = startRole('daemon', this.#stderr, deviceFd, tableFd));
+    let beatCount = 0;
+    this.#failedCount++;
+    this.#killAtMs = performance.now() + START_MAX_MS;
+    daemon.on('error', (thrown) => {
+      logger.error('the daemon does not start', errorFields(thrown));
+    });
+    daemon.on('message', () => {
+      const isFirst = this.#servedAtMs === undefined;
+      // A daemon that a request crashes at once does not count as serving.
+      if (isFirst || ++beatCount > 1) {
+        this.#servedAtMs = performance.now();
+        this.#failedCount = 0;
+      }
+      this.#killAtMs = performance.now() + Math.max(SILENCE_MIN_MS, settings.timeoutMs);
+      if (isFirst) onReady();
+    });
+    if (daemon.connected) daemon.send(order);
+  }
+
+  /** A killed daemon may linger, so nothing waits for it. */
+  #abandon(): void {
+    const daemon = this.#daemon;
+    this.#daemon = undefined;
+    daemon?.removeAllListeners('message').kill('SIGKILL');
+    if (daemon?.connected === true) daemon.disconnect();
+    daemon?.unref();
+  }
+
+  /** Responds to all requests with EIO. @returns false when the file system is unmounted */
+  #failRequests(): boolean {
+    const { deviceFd, kernel, logger } = this.#parts;
+    const request = Buffer.allocUnsafe(REQUEST_MAX_BYTES);
+    const send = (message: Buffer): void => {
+      try {
+        writevSync(deviceFd, [message]);
+      } catch {
+        // The request was aborted.
+      }
+    };
+    if (kernel.resends) send(notifications.resend());
+    for (;;) {
+      const length = system().read(deviceFd, request, request.length);
+      if (length <= 0) return length !== -ENODEV;
+      if (UNANSWERED.has(request.readUInt32LE(4))) continue;
+      logger.error('a request has failed: no daemon runs');
+      send(responseHead(request.readBigUInt64LE(8), EIO, 0));
+    }
+  }
+}
+
+/**
+ * A thread of a killed daemon may wait in the kernel for a request that only the next daemon can respond
+ * to. Until then the system reports no exit, and shows the process as a zombie.
+ */
+function hasEnded({ pid, exitCode, signalCode }: ChildProcess): boolean {
+  if (pid === undefined || exitCode !== null || signalCode !== null) return true;
+  try {
+    const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
+    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+    // The last field is the status for `wait`. After an orderly exit, the event follows.
+    return fields[0] === 'Z' && Number(fields[49]) !== 0;
+  } catch {
+    return false;
+  }
+}

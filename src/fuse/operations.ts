@@ -1,0 +1,144 @@
+/**
+ * The operations of a mount that reads. OPEN and OPENDIR are not among them: after ENOSYS the kernel
+ * opens files by itself and keeps their pages and listings, so a second epoch sends no request. FORGET is
+ * not needed, because the table keeps every node.
+ */
+import { BoundedMap } from '../base/bounded-map.ts';
+import { toRingloadError } from '../base/errors.ts';
+import type { Changes } from './changes.ts';
+import { ERRNO, type FuseRequest, type Operations } from './channel.ts';
+import { isAlias, shownName } from './names.ts';
+import type { NodeTable } from './node-table.ts';
+import {
+  type Attributes,
+  attributesResponse,
+  DirectoryResponse,
+  entryResponse,
+  NAME_MAX_BYTES,
+  OP,
+  readName,
+  readU64,
+  ROOT_ID,
+  statfsResponse,
+} from './protocol.ts';
+import type { Reader } from './read-ahead.ts';
+import { type Counters, type DaemonStatus, type MountSettings, STATUS_NAME } from './settings.ts';
+import type { Tree } from './tree.ts';
+
+export interface ReadingParts {
+  readonly settings: MountSettings;
+  readonly table: NodeTable;
+  readonly tree: Tree;
+  readonly reader: Reader;
+  readonly changes: Changes;
+  readonly counters: Counters;
+  readonly status: () => DaemonStatus;
+}
+
+/** The offsets behind `.` and `..`. Behind any other entry it is the id of its node. */
+const [AFTER_DOT, AFTER_DOTS] = [1, 2];
+/** Ids from here on are of the status file; the table has those below 2^32. */
+const STATUS_FIRST_ID = 2 ** 52;
+
+export function readingOperations(parts: ReadingParts): Operations {
+  const { settings, table, tree, reader, changes, counters } = parts;
+  const statuses = new StatusFiles(parts.status);
+  return {
+    [OP.LOOKUP]: async (request, body) => {
+      const name = readName(body);
+      const nameBytes = body.indexOf(0);
+      if (nameBytes > NAME_MAX_BYTES) return request.fail(ERRNO.ENAMETOOLONG);
+      if (name === STATUS_NAME && request.nodeId === ROOT_ID) {
+        return request.respond(entryResponse(statuses.create(), settings, 0));
+      }
+      // A key is text, and a key that has an alias has no other name.
+      const isText = body.subarray(0, nameBytes).equals(Buffer.from(name));
+      if (!isText || (!isAlias(name) && shownName(name) !== name))
+        return request.fail(ERRNO.ENOENT);
+      const parent = table.get(request.nodeId);
+      const stamp = tree.stamp();
+      const entry = await tree.lookup(parent, name, request.deadlineMs);
+      const validMs = entry
+        ? tree.entryValidMs(entry, stamp)
+        : tree.missingValidMs(`${parent.path}/${name}`, stamp);
+      request.respond(entryResponse(entry?.node, settings, validMs));
+    },
+
+    [OP.GETATTR]: (request) => {
+      const { nodeId } = request;
+      const node = nodeId >= STATUS_FIRST_ID ? statuses.attributes(nodeId) : table.get(nodeId);
+      request.respond(attributesResponse(node, settings));
+    },
+
+    [OP.READDIRPLUS]: (request, body) =>
+      list(parts, request, readU64(body, 8), body.readUInt32LE(16)),
+
+    [OP.READ]: async (request, body) => {
+      const offset = readU64(body, 8);
+      const length = body.readUInt32LE(16);
+      if (request.nodeId >= STATUS_FIRST_ID) {
+        return request.respond(statuses.bytes(request.nodeId).subarray(offset, offset + length));
+      }
+      const node = table.get(request.nodeId);
+      counters.reads++;
+      try {
+        await reader.read(request, node, { offset, length, flags: body.readUInt32LE(32) });
+      } catch (thrown) {
+        // The next open gets the version that is there.
+        if (toRingloadError(thrown).code === 'ufs_changed') changes.report(node.path);
+        throw thrown;
+      }
+    },
+
+    [OP.STATFS]: (request) => request.respond(statfsResponse()),
+    // Python asks each file that it opens whether it is a terminal.
+    [OP.IOCTL]: (request) => request.fail(ERRNO.ENOTTY),
+    [OP.DESTROY]: (request) => request.respond(),
+  };
+}
+
+async function list(
+  { settings, table, tree, changes }: ReadingParts,
+  request: FuseRequest,
+  offset: number,
+  maxBytes: number,
+): Promise<void> {
+  const directory = table.get(request.nodeId);
+  const after = offset > AFTER_DOTS ? table.get(offset) : undefined;
+  const { page, index } = await tree.list(directory, after, request.deadlineMs);
+  const response = new DirectoryResponse(maxBytes, settings);
+  if (offset < AFTER_DOT) response.add('.', directory, AFTER_DOT, 0);
+  if (offset < AFTER_DOTS) response.add('..', table.get(directory.parentId), AFTER_DOTS, 0);
+  for (const entry of page.entries.slice(index)) {
+    const validMs = tree.entryValidMs(entry, page.stamp);
+    if (!response.add(entry.name, entry.node, entry.node.id, validMs)) break;
+  }
+  const { bytes } = response;
+  changes.limitListing(directory, tree.listingValidMs(directory, page), bytes.length === 0);
+  request.respond(bytes);
+}
+
+/** Each lookup of the status gets a node of its own, whose content does not change. */
+class StatusFiles {
+  readonly #status: () => DaemonStatus;
+  readonly #texts = new BoundedMap<number, Buffer>(64);
+  /** Above the ids that earlier daemons have given out. */
+  #lastId = STATUS_FIRST_ID + Date.now() * 100;
+
+  constructor(status: () => DaemonStatus) {
+    this.#status = status;
+  }
+
+  create(): Attributes {
+    this.#texts.set(++this.#lastId, Buffer.from(`${JSON.stringify(this.#status())}\n`));
+    return this.attributes(this.#lastId);
+  }
+
+  attributes(id: number): Attributes {
+    return { id, isDirectory: false, sizeBytes: this.bytes(id).length, mtimeMs: Date.now() };
+  }
+
+  bytes(id: number): Buffer {
+    return this.#texts.get(id) ?? Buffer.alloc(0);
+  }
+}

@@ -1,0 +1,369 @@
+/**
+ * Fetches bytes from the peers: a range of one version over the project's own HTTP client, many small
+ * files as batches.
+ *
+ * A request goes to an owner of its segment, first to one on this host. Any peer serves any range, so
+ * after the owners come the peers on this host, the named ones, and all others. A peer that fails is
+ * asked last until it responds to a probe.
+ */
+import { isIP } from 'node:net';
+import { hostname as hostName, networkInterfaces } from 'node:os';
+import { setTimeout as delay } from 'node:timers/promises';
+import { backoff } from '../base/clock.ts';
+import { errorFields, RingloadError, toRingloadError } from '../base/errors.ts';
+import type { Epoch } from '../base/ids.ts';
+import type { Logger } from '../base/logger.ts';
+import { discard, Exchanger, problemOf, transportError } from '../cli/client/exchange.ts';
+import { addressOf } from '../cli/client/peer-list.ts';
+import { entityTagOf } from '../http/conditions.ts';
+import { FRAME_LENGTHS_BYTES } from '../http/doors/batch-formats.ts';
+import type { RingPeer } from '../http/services.ts';
+import { placementKey } from '../ring/hash-points.ts';
+import { Ring } from '../ring/ring.ts';
+import type { Endpoint } from '../wire/endpoint.ts';
+import { ConnectionPool } from '../wire/io/connection-pool.ts';
+import type { HttpConnection, HttpResponse } from '../wire/io/http-connection.ts';
+import type { Node } from './node-table.ts';
+import type { Counters, MountSettings, PeerStatus } from './settings.ts';
+
+export interface PeersOptions {
+  readonly settings: MountSettings;
+  readonly token: string | undefined;
+  readonly ca: string | undefined;
+  readonly counters: Counters;
+  readonly logger: Logger;
+}
+
+/** A whole file, and the memory for it. */
+export interface WantedFile {
+  readonly node: Node;
+  readonly bytes: Buffer;
+  /** Called once. False: the bytes are not there; a range request tells why. */
+  readonly done: (isFilled: boolean) => void;
+}
+
+interface Peer {
+  readonly origin: string;
+  readonly endpoint: Endpoint;
+  /** The header lines of every request. */
+  readonly fields: string;
+  readonly isLocal: boolean;
+  isSuspect: boolean;
+  isReachable: boolean;
+  fetchedBytes: number;
+}
+
+/** How long a peer may send nothing before the next one is asked. It doubles with each round. */
+const SILENCE_MS = 3000;
+const CHECK_MS = 250;
+const PROBE_MS = 2000;
+/** A file of this size mostly arrives in one read with its head. */
+const FIRST_BYTES = 128 * 1024;
+
+/** Repeats `attempt` after failures that may pass, until the deadline. @throws the last failure */
+export async function retried<T>(
+  deadlineMs: number,
+  attempt: (round: number) => Promise<T>,
+): Promise<T> {
+  for (let round = 1; ; round++) {
+    try {
+      return await attempt(round);
+    } catch (thrown) {
+      const pauseMs = backoff(round, 100, 1000);
+      const isLate = performance.now() + pauseMs + CHECK_MS >= deadlineMs;
+      if (isLate || !toRingloadError(thrown).retryable) throw thrown;
+      await delay(pauseMs);
+    }
+  }
+}
+
+export class Peers {
+  readonly #options: PeersOptions;
+  readonly #exchanger: Exchanger;
+  readonly #pool = new ConnectionPool({
+    firstBytes: FIRST_BYTES,
+    collectedMaxBytes: FIRST_BYTES,
+    maxCount: 512,
+    idleMaxCount: 64,
+    idleMaxMs: 4000,
+    nowMs: () => performance.now(),
+  });
+  /** The connections in use, and when each has been silent for too long. */
+  readonly #silentAtMs = new Map<HttpConnection, number>();
+  /** By origin: the named peers, then the members. */
+  #peers = new Map<string, Peer>();
+  #members = new Map<string, Peer>();
+  #ring: Ring | undefined;
+
+  constructor(options: PeersOptions) {
+    this.#options = options;
+    this.#exchanger = new Exchanger(options);
+    this.setMembers([]);
+    setInterval(() => {
+      const nowMs = performance.now();
+      for (const [connection, atMs] of this.#silentAtMs) {
+        if (atMs < nowMs) connection.close('it is silent', 'HEADERS_TIMEOUT');
+      }
+      this.#pool.closeIdle();
+    }, CHECK_MS).unref();
+  }
+
+  setMembers(members: readonly RingPeer[]): void {
+    const { peers: named } = this.#options.settings;
+    const scheme = new URL(named[0] ?? '').protocol;
+    const known = this.#peers;
+    const peers = (this.#peers = new Map<string, Peer>());
+    const enter = (origin: string): Peer => {
+      const peer = peers.get(origin) ?? known.get(origin) ?? this.#newPeer(origin);
+      peers.set(origin, peer);
+      return peer;
+    };
+    for (const origin of named) enter(origin).isSuspect = false;
+    this.#members = new Map();
+    for (const { id, address, isSuspect } of members) {
+      this.#members.set(id, Object.assign(enter(`${scheme}//${address}`), { isSuspect }));
+    }
+    const spec = { epoch: 0 as Epoch, members: members.map((member) => ({ ...member, zone: '' })) };
+    this.#ring = members.length > 0 ? Ring.from(spec, this.#ring) : undefined;
+  }
+
+  status(): PeerStatus[] {
+    return [...this.#peers.values()].map((peer) => ({
+      address: addressOf(peer.origin),
+      isLocal: peer.isLocal,
+      isReachable: isUsable(peer),
+      fetchedBytes: peer.fetchedBytes,
+    }));
+  }
+
+  /**
+   * Fills `target` with bytes of the node's version.
+   * @throws ufs_changed if that version is gone, and what peers or connections report
+   */
+  read(node: Node, offset: number, target: Buffer, deadlineMs: number): Promise<void> {
+    return retried(deadlineMs, async (round) => {
+      let failure: RingloadError | undefined;
+      for (const peer of this.#choices(node, offset)) {
+        const leftMs = deadlineMs - performance.now();
+        if (failure && leftMs <= 0) break;
+        const silenceMs = Math.min(SILENCE_MS * 2 ** (round - 1), leftMs - 2 * CHECK_MS);
+        try {
+          await this.#range(peer, { node, offset, target, silenceMs });
+          return;
+        } catch (thrown) {
+          const error = this.#noted(peer, thrown);
+          if (!error.retryable) throw error;
+          failure ??= error;
+        }
+      }
+      if (failure) throw failure;
+    });
+  }
+
+  /** Asks each owner for its files, once. */
+  readFiles(files: readonly WantedFile[]): void {
+    const batches = new Map<Peer, WantedFile[]>();
+    for (const file of files) {
+      const [peer] = this.#choices(file.node, 0);
+      if (peer && !batches.get(peer)?.push(file)) batches.set(peer, [file]);
+    }
+    for (const [peer, batch] of batches) {
+      const left = batch.values();
+      void this.#batch(peer, batch, left)
+        .catch((thrown: unknown) => this.#noted(peer, thrown))
+        .then(() => {
+          for (const file of left) file.done(false);
+        });
+    }
+  }
+
+  /** All peers, the best first. Mostly only the first one is taken. */
+  *#choices({ path, segmentSizeBytes, replicaCount }: Node, offset: number): Generator<Peer> {
+    const index = segmentSizeBytes > 0 ? Math.floor(offset / segmentSizeBytes) : 0;
+    const key = placementKey({ path, index, segmented: true });
+    const ids = this.#ring?.ownersOf(key, Math.max(1, replicaCount)) ?? [];
+    const owners = ids.flatMap((id) => this.#members.get(id) ?? []).filter(isUsable);
+    const best = owners.find(isLocal) ?? owners[Math.floor(Math.random() * owners.length)];
+    if (best) yield best;
+    const all = [...this.#peers.values()];
+    const usable = all.filter(isUsable);
+    for (const peer of new Set([...owners, ...usable.filter(isLocal), ...usable, ...all])) {
+      if (peer !== best) yield peer;
+    }
+  }
+
+  async #range(peer: Peer, wanted: WantedRange): Promise<void> {
+    const { node, offset, target } = wanted;
+    const head =
+      `GET /v1/files/content?path=${encodeURIComponent(node.path)} HTTP/1.1\r\n${peer.fields}` +
+      `If-Match: ${entityTagOf(node)}\r\nRange: bytes=${offset}-${offset + target.length - 1}\r\n\r\n`;
+    this.#options.counters.rangeRequests++;
+    for (;;) {
+      const connection =
+        this.#pool.takeIdle(peer.origin) ?? this.#pool.open(peer.origin, peer.endpoint);
+      try {
+        await this.#exchange(connection, head, wanted);
+        this.#count(peer, target.length);
+        return;
+      } catch (thrown) {
+        // The peer may have closed an idle connection just now.
+        const isTimeout = (thrown as { code?: string }).code === 'HEADERS_TIMEOUT';
+        if (isTimeout || !connection.mayBeStale) throw thrown;
+      } finally {
+        this.#silentAtMs.delete(connection);
+        this.#pool.giveBack(connection);
+      }
+    }
+  }
+
+  #exchange(connection: HttpConnection, head: string, wanted: WantedRange): Promise<void> {
+    const { target, silenceMs } = wanted;
+    return new Promise((resolve, reject) => {
+      let filledBytes = 0;
+      const took = (bytes: Buffer): boolean => {
+        if (bytes.buffer !== target.buffer) bytes.copy(target, filledBytes);
+        filledBytes += bytes.length;
+        this.#silentAtMs.set(connection, performance.now() + silenceMs);
+        if (filledBytes > target.length) connection.close('the response is too long', 'EPROTO');
+        else if (filledBytes === target.length) resolve();
+        return true;
+      };
+      this.#silentAtMs.set(connection, performance.now() + silenceMs);
+      connection.begin(head, {
+        streams: ({ status }) => status === 206,
+        reject,
+        resolve: (response) => {
+          if (response.head.status === 206 && response.bodyBytes === target.length) {
+            connection.flow({
+              room: () => (filledBytes < target.length ? target.subarray(filledBytes) : undefined),
+              took,
+              broke: (reason, code) => {
+                reject(Object.assign(new Error(reason), { code }));
+              },
+            });
+            took(response.rest);
+            return;
+          }
+          reject(refusalOf(connection.endpoint, wanted.node, response));
+          if (response.head.status === 206) connection.close('the range has another length');
+        },
+      });
+    });
+  }
+
+  /** Reads the frames of `FRAMES`. Takes each file from `left` when it is done. */
+  async #batch(peer: Peer, files: readonly WantedFile[], left: Iterator<unknown>): Promise<void> {
+    this.#options.counters.batchRequests++;
+    const body = { format: 'frames', files: files.map(({ node }) => node.path) };
+    const limits = { headersTimeoutMs: SILENCE_MS, bodyTimeoutMs: SILENCE_MS, signal: undefined };
+    const request = { method: 'POST', target: '/v1/files/batch', body } as const;
+    const reply = await this.#exchanger.send(peer.origin, request, limits);
+    const chunks = (reply.body as AsyncIterable<Buffer, undefined>)[Symbol.asyncIterator]();
+    let chunk: Buffer = Buffer.alloc(0);
+    /** Without a target, the bytes are skipped. */
+    const take = async (length: number, target?: Buffer): Promise<void> => {
+      for (let at = 0; at < length;) {
+        if (chunk.length === 0) {
+          const { value } = await chunks.next();
+          if (!value) throw new Error('the batch has ended early');
+          chunk = value;
+        }
+        const count = Math.min(length - at, chunk.length);
+        if (target) chunk.copy(target, at, 0, count);
+        chunk = chunk.subarray(count);
+        at += count;
+      }
+    };
+    const lengths = Buffer.allocUnsafe(FRAME_LENGTHS_BYTES);
+    try {
+      for (const { node, bytes, done } of files) {
+        await take(lengths.length, lengths);
+        const length = Number(lengths.readBigUInt64BE(4));
+        const head = Buffer.allocUnsafe(Math.min(lengths.readUInt32BE(0), FIRST_BYTES));
+        await take(head.length, head);
+        const { version } = JSON.parse(head.toString()) as { version?: string };
+        const fits = version === node.version && length === bytes.length;
+        await take(length, fits ? bytes : undefined);
+        this.#count(peer, length);
+        left.next();
+        done(fits);
+      }
+      // The connection is used again only after the end of the body.
+      while ((await chunks.next()).done !== true);
+    } finally {
+      if (!reply.body.readableEnded) discard(reply.body);
+    }
+  }
+
+  #count(peer: Peer, bytes: number): void {
+    peer.fetchedBytes += bytes;
+    this.#options.counters.fetchedBytes += bytes;
+  }
+
+  #noted(peer: Peer, thrown: unknown): RingloadError {
+    const error = transportError(peer.origin, thrown);
+    if (peer.isReachable && 'systemCode' in error.details) {
+      peer.isReachable = false;
+      this.#options.logger.warn('a peer is unreachable: others are asked', errorFields(error));
+      void this.#probe(peer);
+    }
+    return error;
+  }
+
+  async #probe(peer: Peer): Promise<void> {
+    const limits = { headersTimeoutMs: PROBE_MS, bodyTimeoutMs: PROBE_MS, signal: undefined };
+    while (!peer.isReachable && this.#peers.get(peer.origin) === peer) {
+      await delay(PROBE_MS);
+      const probe = { method: 'GET', target: '/livez' } as const;
+      peer.isReachable = await this.#exchanger.sendForJson(peer.origin, probe, limits).then(
+        () => true,
+        () => false,
+      );
+    }
+  }
+
+  #newPeer(origin: string): Peer {
+    const { token, settings } = this.#options;
+    const { protocol, hostname, port } = new URL(origin);
+    const address = hostname.replace(/^\[|\]$/g, '');
+    const isTls = protocol === 'https:';
+    const tls = {
+      serverName: isIP(address) === 0 ? address : '',
+      authorityFiles: settings.caFile === undefined ? [] : [settings.caFile],
+    };
+    const authorization = token === undefined ? '' : `Authorization: Bearer ${token}\r\n`;
+    const own = Object.values(networkInterfaces()).flatMap((list = []) => list);
+    return {
+      origin,
+      endpoint: { address, port: Number(port || (isTls ? 443 : 80)), ...(isTls && { tls }) },
+      fields: `Host: ${addressOf(origin)}\r\n${authorization}`,
+      isLocal: ['localhost', hostName(), ...own.map((each) => each.address)].includes(address),
+      isSuspect: false,
+      isReachable: true,
+      fetchedBytes: 0,
+    };
+  }
+}
+
+interface WantedRange {
+  readonly node: Node;
+  readonly offset: number;
+  readonly target: Buffer;
+  readonly silenceMs: number;
+}
+
+function isUsable(peer: Peer): boolean {
+  return peer.isReachable && !peer.isSuspect;
+}
+
+function isLocal(peer: Peer): boolean {
+  return peer.isLocal;
+}
+
+function refusalOf(origin: string, node: Node, { head, rest }: HttpResponse): RingloadError {
+  if (![206, 404, 412, 416].includes(head.status)) {
+    return problemOf({ origin, ...head }, rest.toString());
+  }
+  const message = `${node.path} was replaced or deleted: version ${node.version} cannot be read`;
+  return new RingloadError('ufs_changed', message);
+}

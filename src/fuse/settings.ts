@@ -1,0 +1,107 @@
+/** What a mount is told and what it reports. Plain values: they pass between its processes. */
+
+export interface MountSettings {
+  /** The directory of the cluster, without a trailing slash. */
+  readonly path: string;
+  /** Absolute, without symbolic links. */
+  readonly mountpoint: string;
+  /** Origins of the peers that the user named. */
+  readonly peers: readonly string[];
+  /** Replaces `token` whenever the daemon starts, if it can be read. */
+  readonly tokenFile: string | undefined;
+  readonly token: string | undefined;
+  readonly caFile: string | undefined;
+  /** The deadline of a request of the kernel. */
+  readonly timeoutMs: number;
+  /** How long names and versions are trusted that no load vouches for. */
+  readonly refreshMs: number;
+  /** Limit for the bytes that the daemon holds ahead of readers. 0: it reads nothing ahead. */
+  readonly readAheadBytes: number;
+  readonly allowOther: boolean;
+  readonly uid: number;
+  readonly gid: number;
+  /** Where the table of nodes lies, as a file without a name. */
+  readonly stateDir: string;
+  /** Undefined: the log goes to stderr. */
+  readonly logFile: string | undefined;
+}
+
+/** What the kernel of this host offers. */
+export interface KernelFacts {
+  /** Minor version of the protocol. */
+  readonly minor: number;
+  /** It can send the requests again that a dead daemon had taken (Linux 6.9). */
+  readonly resends: boolean;
+}
+
+/**
+ * The first message of the keeper to a daemon. After an upgrade an old keeper sends it to a new daemon,
+ * so fields may only be added, as optional ones.
+ */
+export interface DaemonOrder {
+  readonly settings: MountSettings;
+  readonly kernel: KernelFacts;
+  readonly keeperPid: number;
+  readonly mountedAtMs: number;
+  /** Daemons that have run before this one. */
+  readonly restarts: number;
+}
+
+/** Descriptors that a daemon inherits. */
+export const DEVICE_FD = 4;
+export const TABLE_FD = 5;
+
+/** The file in the root of a mount that has its {@link DaemonStatus}. It is not listed. */
+export const STATUS_NAME = '~ringload-status';
+
+/** Counted since the daemon started. */
+export class Counters {
+  requests = 0;
+  failedRequests = 0;
+  lookups = 0;
+  listedPages = 0;
+  reads = 0;
+  readBytes = 0;
+  /** Requests to peers for one range, and for many files. */
+  rangeRequests = 0;
+  batchRequests = 0;
+  fetchedBytes = 0;
+  /** Bytes that were fetched ahead: in a file, around scattered reads, and among small files. */
+  aheadInOrderBytes = 0;
+  aheadScatteredBytes = 0;
+  aheadFilesBytes = 0;
+  /** Changed paths that peers have reported. */
+  changes = 0;
+  /** How often everything was dropped, because changes may have been missed. */
+  resets = 0;
+  /** Listed names that are shown under an alias. */
+  aliases = 0;
+}
+
+export interface PeerStatus {
+  readonly address: string;
+  readonly isLocal: boolean;
+  readonly isReachable: boolean;
+  readonly fetchedBytes: number;
+}
+
+export interface DaemonStatus {
+  /** `connected`: a peer reports changes to this mount. */
+  readonly state: 'connected' | 'disconnected';
+  readonly version: string;
+  /** The keeper. Absent: it has ended, and nothing would start the daemon again. */
+  readonly pid?: number;
+  readonly daemonPid: number;
+  readonly restarts: number;
+  readonly mountedAtMs: number;
+  readonly kernel: KernelFacts;
+  readonly settings: Omit<MountSettings, 'token'>;
+  readonly peers: readonly PeerStatus[];
+  readonly nodes: number;
+  readonly tableBytes: number;
+  readonly memoryBytes: number;
+  readonly cpuMs: number;
+  readonly pendingRequests: number;
+  readonly counters: Readonly<Counters>;
+  readonly lastError?: { readonly atMs: number; readonly message: string };
+}
