@@ -15,6 +15,7 @@ import type { StoreWriter, UploadTarget, UploadWriter } from '../../ufs/store-wr
 import type { WriteAnswer, WriteField } from '../../ufs/store-writer.ts';
 import type { HttpStore } from '../kit/http-store.ts';
 import { queryOf, type Headers, type StoreRequest } from '../kit/protocol.ts';
+import { checkJoinedSize, keepsAttributes, refusedWrite, writtenAs } from '../kit/writes.ts';
 import {
   etagOf,
   metadataName,
@@ -53,7 +54,7 @@ export class BlobWriter implements StoreWriter, UploadWriter {
   }
 
   async copy({ path, source, fields }: CopyRequest, signal: AbortSignal): Promise<WriteAnswer> {
-    const isKept = new Map(fields).get('x-amz-metadata-directive') !== 'REPLACE';
+    const isKept = keepsAttributes(fields);
     const kept = isKept ? (await this.#store.stat(source.path, signal)).attributes : undefined;
     const own = { ...BLOCK_BLOB, ...headersOf([...(kept ?? []), ...fields]) };
     const headers = { 'x-ms-copy-source-blob-properties': 'false', ...own };
@@ -104,14 +105,12 @@ export class BlobWriter implements StoreWriter, UploadWriter {
       const id = blockId(uploadId, partNumber, tag.replace(/-1$/, ''));
       if (!sizes.has(id)) {
         const cause = 'it has another ETag, or another write of the key has dropped it';
-        throw refusal('InvalidPart', `part ${partNumber} of ${path} is missing: ${cause}`);
+        throw refusedWrite('InvalidPart', `part ${partNumber} of ${path} is missing: ${cause}`);
       }
       xml += `<Latest>${id}</Latest>`;
       sizeBytes += sizes.get(id) ?? 0;
     }
-    if (Number(new Map(fields).get('x-amz-mp-object-size') ?? sizeBytes) !== sizeBytes) {
-      throw refusal('InvalidRequest', `the parts of ${path} have ${sizeBytes} bytes`);
-    }
+    await checkJoinedSize(request, () => sizeBytes);
     const list = bytes(Buffer.from(`${xml}</BlockList>`));
     const commit = this.#put(path, headersOf([...attributes, ...fields]), list, '?comp=blocklist');
     const headers = await this.#send(`complete the upload of ${path}`, commit, signal);
@@ -154,7 +153,7 @@ export class BlobWriter implements StoreWriter, UploadWriter {
       .document(action, request, signal, ({ text }) => JSON.parse(text) as { fields: WriteField[] })
       .catch(unlessMissing);
     if (note) return note.fields;
-    throw refusal('NoSuchUpload', `${target.path} has no such upload`);
+    throw refusedWrite('NoSuchUpload', `${target.path} has no such upload`);
   }
 
   async #newBlock(
@@ -268,13 +267,12 @@ function bytes(body: Uint8Array): Pick<PutRequest, 'body' | 'sizeBytes'> {
 
 function written(path: string, headers: Headers): WriteAnswer {
   const mtimeMs = Date.parse(headers['last-modified'] ?? '');
-  const etag = `"${versionOf(headers['etag'], path)}"`;
-  return { fields: [['etag', etag]], ...(mtimeMs > 0 && { mtimeMs }) };
+  return writtenAs({ version: versionOf(headers['etag'], path), mtimeMs });
 }
 
 function writable(path: string): string {
   if (!path.includes(UNFINISHED)) return path;
-  throw refusal('InvalidArgument', `${path}: names like this one belong to uploads in parts`);
+  throw refusedWrite('InvalidArgument', `${path}: names like this one belong to uploads in parts`);
 }
 
 /** A directory that has files is no object either. */
@@ -282,8 +280,4 @@ function unlessMissing(thrown: unknown): undefined {
   const { s3Code } = thrown instanceof RingloadError ? thrown.details : {};
   if (s3Code === 'BlobNotFound' || s3Code === 'DirectoryIsNotEmpty') return undefined;
   throw thrown;
-}
-
-function refusal(s3Code: string, message: string): RingloadError {
-  return new RingloadError('invalid_argument', message, { details: { status: 400, s3Code } });
 }
