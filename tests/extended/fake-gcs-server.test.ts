@@ -55,7 +55,9 @@ async function start(): Promise<StoreServer> {
         bytes,
       );
     },
-    delete: async (key) => void (await send('DELETE', `/storage/v1/b/bucket/o/${nameOf(key)}`)),
+    delete: async (key) => {
+      await send('DELETE', `/storage/v1/b/bucket/o/${nameOf(key)}`);
+    },
     stop: () => proxy.close(),
     start: async () => void (proxy = await open()),
     async [Symbol.asyncDispose]() {

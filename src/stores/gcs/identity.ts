@@ -23,6 +23,8 @@ const TIMEOUT_MS = 10_000;
 /** The lifetime of a token that does not tell it. */
 const UNKNOWN_LIFE_MS = 120_000;
 
+type Exports = Omit<typeof Library, 'default'>;
+
 interface CredentialsFile extends Library.JWTInput {
   readonly token_uri?: string;
   readonly service_account_impersonation_url?: string;
@@ -132,11 +134,7 @@ export function googleTokens(
  * @param agent has the mount's proxies and certificate authorities. Plain HTTP leads to a service of the
  * host, so it takes no proxy.
  */
-function clientOf(
-  library: Omit<typeof Library, 'default'>,
-  file: CredentialsFile,
-  agent: Agent,
-): Library.AuthClient {
+function clientOf(library: Exports, file: CredentialsFile, agent: Agent): Library.AuthClient {
   if (file.type === 'impersonated_service_account') {
     const { origin, pathname } = new URL(file.service_account_impersonation_url ?? '');
     return new library.Impersonated({
@@ -147,7 +145,7 @@ function clientOf(
       endpoint: origin,
     });
   }
-  const client = new library.GoogleAuth({ scopes: SCOPES }).fromJSON(file);
+  const client = sourceOf(library, file);
   // An external account has a second HTTP client for its exchange.
   const { stsCredential } = client as { stsCredential?: Pick<Library.AuthClient, 'transporter'> };
   for (const { transporter } of [client, stsCredential ?? client]) {
@@ -160,5 +158,19 @@ function clientOf(
       },
     });
   }
+  return client;
+}
+
+function sourceOf(library: Exports, file: CredentialsFile): Library.AuthClient {
+  if (file.type === 'authorized_user') return library.UserRefreshClient.fromJSON(file);
+  if (file.type === 'service_account') {
+    const client = new library.JWT({ scopes: SCOPES });
+    client.fromJSON(file);
+    return client;
+  }
+  const client = library.ExternalAccountClient.fromJSON(
+    file as Library.ExternalAccountClientOptions,
+  );
+  if (!client) throw new TypeError('unknown type');
   return client;
 }

@@ -3,8 +3,11 @@ import { randomBytes } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
 import test from 'ava';
 import type { ObjectAttributes } from '../../../src/base/object-attributes.ts';
+import { parseMount } from '../../../src/config/schema/list-items.ts';
+import { withoutSecrets } from '../../../src/obs/redact.ts';
 import { respelled } from '../../../src/stores/table.ts';
 import { LaneReader } from '../../support/lane-reader.ts';
+import { ManualClock } from '../../support/memory/manual-clock.ts';
 import { startGcs } from '../../support/stores/gcs.ts';
 import { never, openGcs } from './support.ts';
 
@@ -21,7 +24,26 @@ test('gcs: other spellings of a path', (t) => {
     t.is(respelled(text), 'gs://my.bucket/a b/c', text);
   }
   t.is(respelled('gs://bucket/a%20b'), 'gs://bucket/a%20b');
+  const endpoint = 'https://storage.googleapis.com';
+  t.like(parseMount(`s3://bucket,endpoint=${endpoint}`), { path: 's3://bucket', endpoint });
   t.notRegex(respelled('https://storage.googleapis.com.example/bucket/a'), /^gs:/);
+});
+
+test('gcs: tokens, signatures and keys are removed from text', (t) => {
+  const file = JSON.stringify({
+    private_key: 'canary\ncanary',
+    refresh_token: '1//canary',
+    type: 'kept',
+  });
+  for (const text of [
+    'token ya29.a0-canary_1 kept',
+    'GET /a?X-Goog-Signature=canary&kept',
+    'client_secret=canary&refresh_token=canary&kept',
+    file,
+    JSON.stringify(file),
+  ]) {
+    t.regex(withoutSecrets(text, []), /^(?!.*canary).*kept/s);
+  }
 });
 
 test('gcs: objects with gzip come as they are stored, with the attributes of their stat', async (t) => {
@@ -46,7 +68,9 @@ test('gcs: objects with gzip come as they are stored, with the attributes of the
         await lanes.read(store, range, never),
         bytes.subarray(offset, offset + range.length),
       );
-      t.deepEqual(told, object.attributes);
+      // The fake ignores this range, so it is read from a spool, which has only the bytes.
+      const isSpooled = offset > 0 && contentType === 'application/gzip';
+      t.deepEqual(told, isSpooled ? undefined : object.attributes);
     }
   }
 });
@@ -119,4 +143,25 @@ test('gcs: a failed write is sent again only if that is safe', async (t) => {
     });
   }
   t.deepEqual(failures, []);
+});
+
+test('gcs: a write waits for a slow client, but not for a store that does not respond', async (t) => {
+  const clock = new ManualClock();
+  await using gcs = await startGcs();
+  await using store = await openGcs(`${gcs.mount},writes=through`, gcs.env, clock);
+  async function* slow(): AsyncGenerator<Uint8Array> {
+    yield Buffer.from('x');
+    clock.advance(3_600_000);
+    yield Buffer.from('y');
+  }
+  const request = { path: `${gcs.root}/a`, sizeBytes: 2, fields: [] };
+  await store.writer!.put({ ...request, body: slow() }, never);
+  gcs.onRequest = (incoming) =>
+    void incoming.once('end', () => {
+      clock.advance(3_600_000);
+    });
+  await t.throwsAsync(store.writer!.put({ ...request, body: slow() }, never), {
+    code: 'ufs_unavailable',
+    message: /no answer within 60000 ms/,
+  });
 });

@@ -119,6 +119,7 @@ test('gcs identity: errors name the cause and the setting, and no secret', async
   await wrong(/the variable OWN is not set/, own);
   await wrong(/401.*wrong or has expired: check credentials/, own, { OWN: 'ya29.canary' });
   await wrong(/no valid credentials file/, own, { OWN: '{"private_key": canary' });
+  await wrong(/no valid credentials file/, own, { OWN: '{"type": "canary"}' });
   const damaged = JSON.stringify({ ...google.key, private_key: 'canary' });
   await wrong(/no valid credentials file/, own, { OWN: damaged });
   const revoked = JSON.stringify({ ...google.user, refresh_token: 'canary-revoked' });

@@ -1,3 +1,4 @@
+import type { Clock } from '../../../src/base/clock.ts';
 import { parseMount } from '../../../src/config/schema/list-items.ts';
 import { openUnderStore } from '../../../src/stores/open-stores.ts';
 import type { MountConfig } from '../../../src/ufs/mounts.ts';
@@ -10,11 +11,12 @@ export const never = new AbortController().signal;
 export async function openGcs(
   mount: string,
   env: Record<string, string> = {},
+  clock?: Clock,
 ): Promise<UnderStore & AsyncDisposable> {
   const limits = { retryDelayMs: 2, retryDelayMaxMs: 20 };
   const store = await openUnderStore(
     { ...(parseMount(mount) as MountConfig), limits },
-    ufsDependencies({ METADATA_SERVER_DETECTION: 'none', HOME: '/dev/null', ...env }),
+    ufsDependencies({ METADATA_SERVER_DETECTION: 'none', HOME: '/dev/null', ...env }, clock),
   );
   return Object.assign(store, { [Symbol.asyncDispose]: () => store.close() });
 }
