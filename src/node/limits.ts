@@ -39,6 +39,7 @@ export function runLimits(load: LoadJobConfig): RunLimits {
     windowUnits: 16_384,
     checkpointIntervalMs: load.checkpointIntervalMs,
     followMinBytes: FOLLOW_MIN_BYTES,
+    readSegmentBytes: load.segmentSizeBytes,
     taskRetryMaxCount: load.taskRetryMaxCount,
     throttlePatienceMs: load.throttlePatienceMs,
     restartMaxCount: 3,

@@ -126,7 +126,7 @@ export async function openDoorStage() {
   const workerPorts = [await freePort(), await freePort(), await freePort()];
   const stage = await Stage.open({
     token: 'admin',
-    mountsAt: () => [`hf://org,endpoint=${hub.url},credentials=anonymous`],
+    mountsAt: () => [`hf://org,endpoint=${hub.url},credentials=anonymous,bucket=models`],
     env: {
       ...STEADY,
       RINGLOAD_LIVENESS_DOWN_AFTER_MS: 600_000,
@@ -135,6 +135,7 @@ export async function openDoorStage() {
       RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: SEGMENT_BYTES,
       RINGLOAD_LOAD_CONCURRENCY: 4,
       RINGLOAD_UFS_RETRY_MAX_COUNT: 0,
+      RINGLOAD_LOAD_THROTTLE_PATIENCE_MS: 600_000,
       RINGLOAD_WORKER_ENABLED: true,
       RINGLOAD_WORKER_PAGE_SIZE_BYTES: 4 * SEGMENT_BYTES,
     },
@@ -149,6 +150,7 @@ export async function openDoorStage() {
   const stores: Record<Door['store'], Store> = { s3: s3Store(stage.origin), hub: hubStore(hub) };
   return {
     cluster,
+    hub,
     stores,
     /** Other principals than `reader` do not know the secret of the cluster. */
     clientAt: (peer: Peer, principal = 'reader'): Client => ({

@@ -229,7 +229,7 @@ export const load = z.strictObject({
   }),
   throttlePatienceMs: durationMs({
     description:
-      'How long a task waits for an under store that asks to slow down, before this counts as a failure.',
+      'How long a load waits for an under store that asks to slow down, before this counts as a failure. A load fails at once if the store announces a longer wait.',
     default: 10 * MINUTE_MS,
     min: 0,
     max: 24 * HOUR_MS,

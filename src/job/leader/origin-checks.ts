@@ -93,7 +93,7 @@ export class OriginChecks {
     }
     // Answers to the file's last tasks must arrive before the file is deleted or starts over.
     if (file.inflightCount > 0) return false;
-    this.#discard(file);
+    this.discard(file);
     if (file.isRefetched) {
       this.#options.corrupt.add(nameOf(file.object));
       this.#options.fail(file, corruptError(file));
@@ -118,7 +118,7 @@ export class OriginChecks {
   }
 
   /** Tells all peers to delete the file: readers may have left copies on any of them. */
-  #discard(file: PassFile): void {
+  discard(file: PassFile): void {
     const { spec, emit } = this.#options;
     const placement = this.#options.placement();
     const { path, version, sizeBytes } = file.object;

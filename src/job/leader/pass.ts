@@ -98,6 +98,9 @@ export class Pass {
       incidents: options.incidents,
       failJob: options.failJob,
       failFile: (file, error) => {
+        // A reader's fetch fails in the same way, unless it takes the file in several segments.
+        const isCut = file.object.sizeBytes > (limits.readSegmentBytes ?? spec.segmentSizeBytes);
+        if (error.code === 'ufs_corrupt' && isCut && !file.failure) this.#checks.discard(file);
         this.#failFile(file, error);
       },
       restat: (task, error) => {

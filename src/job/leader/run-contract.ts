@@ -17,6 +17,8 @@ export interface RunLimits extends AssignerLimits {
   readonly checkpointIntervalMs: number;
   /** Owners follow running fetches of at least this size. */
   readonly followMinBytes: number;
+  /** Segment size of files that are read through. Default: that of the job. */
+  readonly readSegmentBytes?: number;
   /** Failed attempts of one task before its file fails. */
   readonly taskRetryMaxCount: number;
   /** How long the under store may make one task wait before this counts as a failed attempt. */
