@@ -98,3 +98,16 @@ test('load on a terminal: --details, a failure, a pipe and the commands of Allux
   t.regex(await printed(['job', ...load, '--submit', '--wait']), /^state +SUCCEEDED$/m);
   t.like(JSON.parse(await printed([...load, '--json'])), { state: 'SUCCEEDED' });
 });
+
+test('load: the report tells which files were compared, and what the store cannot promise', async (t) => {
+  const counters = { ...COUNTERS, checkedFiles: 7, uncheckedFiles: 2, missedCheckFiles: 1 };
+  const end = { counters, caveats: ['the index may leave out files'] };
+  const report = await printed(['load', 's3://b/p', '--details'], { end });
+  t.regex(
+    report,
+    /checksums +7 files match .*, 2 files have no checksum .*, 1 file has one that could not/,
+  );
+  for (const text of [report, await printed(['load', 's3://b/p'], { end })]) {
+    t.regex(text, /note +the index may leave out files/);
+  }
+});

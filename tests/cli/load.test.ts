@@ -213,3 +213,22 @@ test.serial('load --plan: tells what would happen, and submits nothing', async (
   t.true(full.stderr.includes(reason));
   t.deepEqual(world.submitted, []);
 });
+
+test.serial(
+  'load: a submit is sent again after a wait that the store announces for its index',
+  async (t) => {
+    const world = new World();
+    await using peer = await TestPeer.start(world);
+    let refusalCount = 0;
+    // The client itself makes two rounds.
+    peer.fault = ({ method }, response) =>
+      method === 'POST' &&
+      ++refusalCount <= 2 &&
+      problem(response.setHeader('Retry-After', '1'), 503, 'ufs_throttled');
+    const words = ['load', '--index-file', 's3://b/list', '--no-wait', '--peer', peer.address];
+    const result = await runInside(words);
+    t.is(result.exitCode, 0, result.stderr);
+    t.regex(result.stderr, /waiting: told ufs_throttled/);
+    t.is(world.submitted.length, 1);
+  },
+);

@@ -87,7 +87,8 @@ async function firstLoad(story: Story): Promise<Map<string, Buffer>> {
     requestOf(story, 'data'),
   );
   t.is(server.sentBytes ?? 0, sentBefore, 'a plan reads no object');
-  const { counters, amplification } = await load(story, 'data');
+  const { counters, amplification, caveats } = await load(story, 'data');
+  for (const told of [caveats, plan.caveats]) t.deepEqual(told, kindOf(server.root)?.caveats);
   t.like(counters, plan.counters, 'the plan tells what the load does');
   t.like(counters, { loadedFiles: files.size, loadedBytes: bytes, ufsBytes: bytes });
   t.is(amplification, 1);

@@ -10,7 +10,9 @@ let stage: Awaited<ReturnType<typeof openDoorStage>>;
 test.before(async () => {
   stage = await openDoorStage();
 });
-test.after.always(() => stage.close());
+test.after.always(async () => {
+  await stage.close();
+});
 
 const SIZE_BYTES = 3 * SEGMENT_BYTES + 17;
 
@@ -45,9 +47,12 @@ test.serial(
           const result = await DOORS[name].read(client, file, { offset: 5, length: 10 });
           t.deepEqual(result, { status: 502 }, name);
         }
-        t.deepEqual(await DOORS.s3.read(client, { ...file, path: 's3://models/damaged/weights' }, undefined), {
-          status: 500,
-        });
+        t.deepEqual(
+          await DOORS.s3.read(client, { ...file, path: 's3://models/damaged/weights' }, undefined),
+          {
+            status: 500,
+          },
+        );
         const headers = { authorization: 'Bearer reader' };
         const pinned = await fetch(`${peer.restUrl}/hf/org/damaged/resolve/${commit}/weights`, {
           headers,

@@ -99,3 +99,16 @@ test('records: in whatever order they are offered, the same content comes out', 
     { seed, numRuns: 300 },
   );
 });
+
+test('records: the mark of a corrupt file yields to a later load, and to a comparison by its own', (t) => {
+  const mark = { ...old, comparison: 'corrupt', ...loadedBy('second') };
+  for (const [other, wins] of [
+    [{ ...old, comparison: 'sound' }, false],
+    [{ ...old, ...loadedBy('second') }, false],
+    [{ ...mark, comparison: 'sound' }, true],
+    [{ ...old, ...loadedBy('third') }, true],
+  ] as const) {
+    t.is(mergeRecords(mark, other, orderOf), wins ? other : mark);
+    t.is(mergeRecords(other, mark, orderOf), wins ? other : mark);
+  }
+});

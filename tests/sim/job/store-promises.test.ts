@@ -6,6 +6,7 @@ import { jobId } from '../../../src/base/ids.ts';
 import { isCorrupt } from '../../../src/cache/file-catalog.ts';
 import { nativeCrc32c } from '../../../src/cache/io/native-crc32c.ts';
 import { isActiveState, type JobRecord } from '../../../src/cluster/job-record.ts';
+import { JobPreflight } from '../../../src/job/listing/job-preflight.ts';
 import type { JobSpec } from '../../../src/job/spec/spec.ts';
 import { sampleOf } from '../../support/depth.ts';
 import { seeds } from '../../support/seed.ts';
@@ -274,4 +275,19 @@ test('checksums: a file whose checksum cannot be requested is not counted as one
   cluster.ufsFault = (_path, call) => (call === 'stat' ? failure : undefined);
   const { checkpoint } = await load(cluster);
   t.like(checkpoint?.counters, { checkedFiles: 0, uncheckedFiles: 0, missedCheckFiles: 1 });
+});
+
+test('waits: the submit of an index file says whether the wait is worth it', async (t) => {
+  for (const waitMs of [50_000, 61_000]) {
+    const cluster = waitingWorld();
+    const { clock, under, spec } = cluster;
+    throttle(cluster, waitMs, () => true);
+    const preflight = new JobPreflight({
+      ...{ clock, stores: { storeOf: () => under, mounts: ['s3://b'] } },
+      ...{ segmentMaxBytes: SEGMENT_BYTES, limits: { throttlePatienceMs: 60_000 } },
+    });
+    const error = await t.throwsAsync<RingloadError>(preflight.check(spec));
+    t.like(error, { code: 'ufs_throttled', details: { retryAfterMs: waitMs } });
+    t.is(error.retryable, waitMs < 60_000);
+  }
 });
