@@ -1,10 +1,9 @@
 /** A leader of this build removes deleted files from the caches of released peers as well. */
 import { PATIENT } from '../fault/members.ts';
 import { SEGMENT_BYTES, Stage } from '../fault/stage.ts';
-import { DEFAULT_PROGRAM } from '../support/cluster.ts';
-import type { Peer } from '../support/peer-process.ts';
 import { requires } from '../support/requires.ts';
 import { missingFor, nameOf, releasedProgram, RELEASES } from './releases.ts';
+import { leadByThisBuild } from './upgraded-leader.ts';
 
 const PATH = 's3://origin/ds';
 
@@ -22,17 +21,7 @@ for (const release of RELEASES) {
       for (const key of keys) origin.objects.put(key, 2 * SEGMENT_BYTES);
       await load();
 
-      const [upgraded] = cluster.peers as [Peer];
-      await upgraded.stop();
-      upgraded.program = DEFAULT_PROGRAM;
-      await upgraded.start();
-      await upgraded.waitReady();
-      const { id } = await upgraded.api.self();
-      await cluster.waitFor(async () => {
-        const leader = await cluster.waitForLeader();
-        if (leader !== upgraded) await leader.api.transferLeadership(id);
-        return leader === upgraded;
-      }, 'the upgraded peer to lead');
+      const upgraded = await leadByThisBuild(cluster);
       for (const key of deleted) origin.objects.delete(key);
       await load();
 

@@ -2,11 +2,10 @@
 import { randomBytes } from 'node:crypto';
 import { PATIENT } from '../fault/members.ts';
 import { SEGMENT_BYTES, Stage } from '../fault/stage.ts';
-import { DEFAULT_PROGRAM } from '../support/cluster.ts';
-import type { Peer } from '../support/peer-process.ts';
 import { requires } from '../support/requires.ts';
 import { TestHub } from '../support/test-hub.ts';
 import { missingFor, nameOf, releasedProgram, RELEASES } from './releases.ts';
+import { leadByThisBuild } from './upgraded-leader.ts';
 
 // The first release has no hub.
 for (const release of RELEASES.slice(1)) {
@@ -21,17 +20,7 @@ for (const release of RELEASES.slice(1)) {
         mountsAt: () => [`hf://org,endpoint=${hub.url},credentials=anonymous`],
       });
       const { cluster } = stage;
-      const [upgraded] = cluster.peers as [Peer];
-      await upgraded.stop();
-      upgraded.program = DEFAULT_PROGRAM;
-      await upgraded.start();
-      await upgraded.waitReady();
-      const { id } = await upgraded.api.self();
-      await cluster.waitFor(async () => {
-        const leader = await cluster.waitForLeader();
-        if (leader !== upgraded) await leader.api.transferLeadership(id);
-        return leader === upgraded;
-      }, 'the upgraded peer to lead');
+      await leadByThisBuild(cluster);
 
       const contents = Array.from({ length: 4 }, () => randomBytes(3 * SEGMENT_BYTES));
       hub.commit('org/model', { ...Object.fromEntries(contents.entries()), 'config.json': '{}' });

@@ -6,6 +6,7 @@
  */
 import type { ErrorCode } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
+import { DigestSum } from '../../cache/digest.ts';
 import type { ExpectedInventory } from '../../cluster/job-record.ts';
 import type { UfsObject } from '../../ufs/under-store.ts';
 import {
@@ -17,7 +18,6 @@ import {
 } from './counters.ts';
 import { Fifo } from '../fifo.ts';
 import type { JobCounters } from '../report/job-status.ts';
-import type { HashCheck } from './hash-checks.ts';
 import type { OriginCheck } from './origin-check.ts';
 
 export interface FileFailure {
@@ -28,6 +28,22 @@ export interface FileFailure {
 export interface AcknowledgedSum {
   readonly owner: PeerId;
   readonly sum: InventorySum;
+}
+
+/** One attempt to compare a file with its hash: see `hash-checks.ts`. */
+export class HashCheck {
+  readonly digests: string[] = [];
+  /** Of the settled segments. */
+  readonly holders: (readonly PeerId[] | undefined)[] = [];
+  readonly sum = new DigestSum();
+  haveCopiesDiffered = false;
+  /** Undefined until the file is hashed. */
+  session: { readonly id: string; readonly hasher: PeerId } | undefined;
+  /** Segments that the hasher was asked for. */
+  askedCount = 0;
+  /** A request waits or is outstanding, or has failed. */
+  isBusy = false;
+  value: string | undefined;
 }
 
 export interface PassFile {

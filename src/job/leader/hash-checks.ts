@@ -17,11 +17,10 @@
 import { backoff } from '../../base/clock.ts';
 import type { WireError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
-import { DigestSum } from '../../cache/digest.ts';
 import { Fifo } from '../fifo.ts';
 import type { Placement } from '../placement.ts';
 import type { HashedSegment, HashReply } from '../protocol.ts';
-import type { PassFile } from './file-window.ts';
+import { HashCheck, type PassFile } from './file-window.ts';
 import type { RunLimits } from './run-contract.ts';
 import { isWireError, type RunEffect } from './run-events.ts';
 import type { Unit } from './tasks/unit.ts';
@@ -30,22 +29,6 @@ import type { Unit } from './tasks/unit.ts';
 const OUT_MAX_COUNT = 4;
 const REQUEST_MAX_BYTES = 128 * 1024 * 1024;
 const REQUEST_MAX_COUNT = 256;
-
-/** The comparison of one file in one attempt. */
-export class HashCheck {
-  readonly digests: string[] = [];
-  /** Of the settled segments. */
-  readonly holders: (readonly PeerId[] | undefined)[] = [];
-  readonly sum = new DigestSum();
-  haveCopiesDiffered = false;
-  /** Undefined until the file is hashed. */
-  session: { readonly id: string; readonly hasher: PeerId } | undefined;
-  /** Segments that the hasher was asked for. */
-  askedCount = 0;
-  /** A request waits or is outstanding, or has failed. */
-  isBusy = false;
-  value: string | undefined;
-}
 
 export interface HashChecksOptions {
   /** No other pass, of any leader, has this name. */
