@@ -33,6 +33,11 @@ export interface Endpoint {
   readonly tunnel?: { readonly proxy: HttpProxy; readonly target: string };
 }
 
+/** Endpoints with the same name can share connections. */
+export function nameOf({ address, port, tls, tunnel }: Endpoint): string {
+  return `${address} ${port} ${tls?.serverName ?? ''} ${tunnel?.target ?? ''}`;
+}
+
 /** Headers that a proxy needs from its client. */
 export function proxyHeaders({
   authorization,

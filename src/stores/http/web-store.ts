@@ -93,7 +93,7 @@ export class WebStore extends HttpStore {
       let sizeBytes = sizeIn(response);
       if (sizeBytes === undefined) {
         sizeBytes = 0;
-        for await (const chunk of body as AsyncIterable<Buffer>) sizeBytes += chunk.length;
+        for await (const chunk of body) sizeBytes += chunk.length;
       } else if (body.complete || response.status === 206) body.resume();
       else body.destroy();
       const version = versionOf(headers, sizeBytes);

@@ -3,7 +3,6 @@
  * It gets lanes, kept connections, proxies, TLS, redirects, timeouts, retries, resumed ranges, the
  * comparison of checksums, and the waits that the store announces.
  */
-import type { Readable } from 'node:stream';
 import { RingloadError } from '../../base/errors.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import { Scope, throwIfCancelled } from '../../ufs/cancel.ts';
@@ -56,9 +55,9 @@ export abstract class HttpStore implements UnderStore {
     this.limits = limits;
     this.#dependencies = dependencies;
     this.#isCompared = mount.responseChecksums !== 'ignore';
-    this.client = new StoreClient(protocol, limits, dependencies);
+    this.client = new StoreClient(protocol, limits, dependencies, this.#isCompared);
     this.calls = new StoreCalls(this.client, { clock, limits, closing: this.closing });
-    this.#lanes = new LaneReads(this.client, limits, clock, this.#isCompared);
+    this.#lanes = new LaneReads(this.client, clock, this.#isCompared);
     // A whole file may take any time, as long as it keeps the least throughput.
     const patient = { ...limits, readTimeoutMs: Infinity };
     const calls = new StoreCalls(this.client, { clock, limits: patient, closing: this.closing });
@@ -209,7 +208,7 @@ export abstract class HttpStore implements UnderStore {
       const request =
         client.protocol.request(range, from) ?? (await client.locate(range, from, scope.signal));
       const response = await client.send(request, scope, { quota: 'ranges' });
-      const body: Readable = response.body;
+      const { body } = response;
       try {
         const { sum, attributes, isUnranged } = client.protocol.judge(response, range, from);
         if (isUnranged === true && !isWhole(range, range.offset)) throw UNRANGED;

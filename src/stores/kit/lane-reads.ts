@@ -3,34 +3,26 @@
  * while a lane thread receives the bytes. A body that breaks off is requested again from the first
  * missing block. What a lane cannot read, such as a chunked body, is left to the stream.
  */
-import { BoundedMap } from '../../base/bounded-map.ts';
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import { Scope } from '../../ufs/cancel.ts';
-import type { UfsLimits } from '../../ufs/mounts.ts';
 import type { DirectReads, ObjectFacts, RangeMover, RangeRequest } from '../../ufs/under-store.ts';
-import { checkSum, LaneWays, linesOf, moveInAttempts, responseIn } from './lanes.ts';
+import { checkSum, moveInAttempts, responseIn } from './lanes.ts';
 import type { LaneResponse, LaneWay } from './lanes.ts';
 import { isWhole, type Signer, type StoreRequest } from './protocol.ts';
-import { isRedirectHead, USUAL_HEADERS, type StoreClient } from './store-client.ts';
-
-const URL_MAX_COUNT = 64;
+import { isRedirectHead, type StoreClient } from './store-client.ts';
 
 export class LaneReads {
   readonly #client: StoreClient;
-  readonly #ways: LaneWays;
   readonly #clock: Clock;
   readonly #isCompared: boolean;
-  readonly #urls = new BoundedMap<string, URL>(URL_MAX_COUNT);
 
   /** @param isCompared whether the sums of the store count */
-  constructor(client: StoreClient, limits: UfsLimits, clock: Clock, isCompared: boolean) {
+  constructor(client: StoreClient, clock: Clock, isCompared: boolean) {
     this.#client = client;
     this.#clock = clock;
     this.#isCompared = isCompared;
-    const sumHeaders = isCompared ? client.protocol.sumHeaders : undefined;
-    this.#ways = new LaneWays(client.sockets.network, limits, clock, sumHeaders);
   }
 
   /**
@@ -51,9 +43,14 @@ export class LaneReads {
       for (let count = 0; ; count++) {
         const [sign, way] = await this.#prepare(request.origin, action, signal);
         const sum = progress.keptBytes === 0 ? this.#sumFor(range) : undefined;
-        const head = this.#headOf(request, sign, way);
+        const head = this.#client.headFor(request, sign, way);
         const direct = { endpoint: way.endpoint, head, ...(sum && { sum }) };
-        const outcome = await mover.move(direct, progress.keptBytes, this.#ways.watch, signal);
+        const outcome = await mover.move(
+          direct,
+          progress.keptBytes,
+          this.#client.ways.watch,
+          signal,
+        );
         const response = responseIn(outcome, progress);
         if (!response) return undefined;
         if (response.kind === 'moved') return this.#judge(response, range, from, mover.crc32c());
@@ -76,12 +73,12 @@ export class LaneReads {
     const byPath = new Map<string, StoreRequest>();
     return {
       endpoint: way.endpoint,
-      watch: this.#ways.watch,
+      watch: this.#client.ways.watch,
       headOf: (range) => {
         const request = protocol.request(range, range.offset);
         if (request?.origin !== origin) return undefined;
         byPath.set(`${range.offset} ${range.path}`, request);
-        return this.#headOf(request, sign, way);
+        return this.#client.headFor(request, sign, way);
       },
       sumFor: (range) => this.#sumFor(range),
       accept: (range, outcome, crc32c) => {
@@ -111,23 +108,17 @@ export class LaneReads {
 
   /** A source of tokens, or of addresses, may not respond. */
   async #prepare(origin: string, action: string, signal: StopSignal): Promise<[Signer, LaneWay]> {
-    const way = this.#ways.to(this.#urlOf(origin));
+    const way = this.#client.wayTo(origin);
     way.catch(() => undefined);
     const sign = this.#client.protocol.signer();
     if (typeof sign === 'function') return [sign, await way];
     const scope = new Scope(action, [signal]);
     try {
-      scope.limit(this.#clock, this.#ways.watch.headTimeoutMs);
+      scope.limit(this.#clock, this.#client.ways.watch.headTimeoutMs);
       return await scope.race(Promise.all([sign, way]));
     } finally {
       scope.release();
     }
-  }
-
-  #headOf(request: StoreRequest, sign: Signer, way: LaneWay): string {
-    const { target, headers } = this.#client.signed(request, sign);
-    const fields = { host: this.#urlOf(request.origin).host, ...USUAL_HEADERS, ...headers };
-    return `GET ${way.origin}${target} HTTP/1.1\r\n${linesOf(fields)}${way.lines}\r\n`;
   }
 
   /** Undefined: only a stream can take the range out of this response. */
@@ -151,11 +142,5 @@ export class LaneReads {
   #sumFor(range: RangeRequest): ReturnType<NonNullable<DirectReads['sumFor']>> {
     const isCompared = this.#isCompared && isWhole(range, range.offset);
     return isCompared ? this.#client.protocol.sumFor?.(range) : undefined;
-  }
-
-  #urlOf(origin: string): URL {
-    const url = this.#urls.get(origin) ?? new URL(origin);
-    this.#urls.set(origin, url);
-    return url;
   }
 }

@@ -7,7 +7,6 @@
  * needs. The last chunk is held back until the body has ended with the right length and checksum.
  */
 import { setMaxListeners } from 'node:events';
-import type { Readable } from 'node:stream';
 
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
@@ -26,6 +25,11 @@ export interface Attempts<Client> {
   succeeded(): void;
   /** @param client the one that made the attempt */
   failureOf(thrown: unknown, action: string, client: Client): Failure | Promise<Failure>;
+}
+
+export interface ResponseBody extends AsyncIterable<Buffer> {
+  /** Closes the connection, unless the body has ended. */
+  destroy(reason?: Error): void;
 }
 
 /** Compares a whole object with the checksum that its response names. */
@@ -54,7 +58,7 @@ type OpenRange<Client> = (
   start: number,
   scope: Scope,
 ) => Promise<{
-  readonly body: Readable;
+  readonly body: ResponseBody;
   readonly verifier?: BodyVerifier | undefined;
   /** The body begins anew, although the read of a whole object was to be resumed. */
   readonly isUnranged?: boolean | undefined;
@@ -207,13 +211,13 @@ const TICKS_PER_WINDOW = 4;
  * @throws ufs_unavailable if the body is too slow; cancelled; or the error of the stream
  */
 async function* watchBody(
-  body: Readable,
+  body: ResponseBody,
   progress: RangeProgress,
   { signal, action }: Scope,
   { clock, limits }: CallParts,
 ): AsyncGenerator<Uint8Array> {
   const { throughputWindowMs: windowMs, throughputMinBytes, readTimeoutMs } = limits;
-  const chunks = body[Symbol.asyncIterator]() as AsyncIterator<Uint8Array>;
+  const chunks = body[Symbol.asyncIterator]();
   let waitStartMs: number | undefined;
   let windowWaitedMs = 0;
   let windowBytes = 0;

@@ -10,6 +10,7 @@ import { request as requestPlain, type IncomingMessage } from 'node:http';
 import { request as requestSecure } from 'node:https';
 import { isIP } from 'node:net';
 import { pipeline } from 'node:stream/promises';
+import { BoundedMap } from '../../base/bounded-map.ts';
 import { sleep } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { invariant } from '../../base/invariant.ts';
@@ -22,17 +23,35 @@ import { proxyHeaders } from '../../wire/endpoint.ts';
 import type { ResponseHead } from '../../wire/http-head.ts';
 import type { UnderStoreDependencies } from './dependencies.ts';
 import { badResponse, classifyFailure, type ServiceError } from './failures.ts';
+import { HeadRequests } from './head-requests.ts';
+import { LaneWays, linesOf, type LaneWay } from './lanes.ts';
+import type { ResponseBody } from './store-calls.ts';
 import type { Signer, StoreProtocol, StoreRequest } from './protocol.ts';
 import { createSockets, hostOf, isLinkLocal, type StoreSockets } from './sockets.ts';
 
 const REDIRECT_MAX_COUNT = 5;
 const REDIRECTS = new Set([301, 302, 303, 307, 308]);
 const UNFIT_CHARACTER = /[^\t -~\x80-\xff]/;
+const URL_MAX_COUNT = 64;
 const REFUSAL_MAX_BYTES = 16 * 1024;
 const BYTES_PER_EXTRA_RETRY = 16 * 1024 * 1024;
 
+interface Body extends ResponseBody {
+  /** All of it has arrived. */
+  readonly complete: boolean;
+  /** Drops it, and keeps the connection. */
+  resume(): void;
+}
+
+const NO_BODY: Body = {
+  complete: true,
+  resume: () => undefined,
+  destroy: () => undefined,
+  [Symbol.asyncIterator]: () => ({ next: () => Promise.resolve({ done: true, value: undefined }) }),
+};
+
 export interface StoreResponse extends ResponseHead {
-  readonly body: IncomingMessage;
+  readonly body: Body;
   /** The request that got this response: the last one, if there were redirects. */
   readonly request: StoreRequest;
 }
@@ -70,14 +89,26 @@ export class StoreClient {
   readonly client = this;
   readonly protocol: StoreProtocol;
   readonly sockets: StoreSockets;
+  readonly ways: LaneWays;
+  readonly #heads: HeadRequests;
+  readonly #urls = new BoundedMap<string, URL>(URL_MAX_COUNT);
   readonly #limits: UfsLimits;
   readonly #dependencies: UnderStoreDependencies;
   readonly #budget = new RetryBudget();
   readonly #quietUntilMs: Record<Quota, number> = { documents: -Infinity, ranges: -Infinity };
 
-  constructor(protocol: StoreProtocol, limits: UfsLimits, dependencies: UnderStoreDependencies) {
+  /** @param isCompared whether the sums of the store count */
+  constructor(
+    protocol: StoreProtocol,
+    limits: UfsLimits,
+    dependencies: UnderStoreDependencies,
+    isCompared: boolean,
+  ) {
     this.protocol = protocol;
     this.sockets = createSockets(limits, dependencies);
+    const sumHeaders = isCompared ? protocol.sumHeaders : undefined;
+    this.ways = new LaneWays(this.sockets.network, limits, dependencies.clock, sumHeaders);
+    this.#heads = new HeadRequests(limits.connectionMaxCount, dependencies.clock);
     this.#limits = limits;
     this.#dependencies = dependencies;
   }
@@ -89,11 +120,13 @@ export class StoreClient {
   async send(first: StoreRequest, scope: Scope, options: SendOptions = {}): Promise<StoreResponse> {
     const { keepsRedirect = false, quota = 'documents' } = options;
     await this.obeyWait(quota, scope.action, scope.signal);
-    const sign = await scope.race(Promise.resolve(this.protocol.signer()));
+    const signer = this.protocol.signer();
+    const sign = typeof signer === 'function' ? signer : await scope.race(signer);
     let request = first;
     for (let count = 0; ; count++) {
-      const body = await this.#exchange(this.signed(request, sign), scope);
-      const head = headOf(body);
+      const [head, body] =
+        (request.method === 'HEAD' ? await this.#sendHead(request, sign, scope) : undefined) ??
+        (await this.#exchange(this.#signed(request, sign), scope));
       const isRedirect = isRedirectHead(head);
       if (head.status < 300 || (isRedirect && keepsRedirect)) return { ...head, body, request };
       // The connection is kept if the body is short.
@@ -115,8 +148,19 @@ export class StoreClient {
     }
   }
 
+  wayTo(origin: string): Promise<LaneWay> {
+    return this.ways.to(this.#urlOf(origin));
+  }
+
+  /** The request with its credentials, as Ringload's own client sends it. */
+  headFor(request: StoreRequest, sign: Signer, way: LaneWay): string {
+    const { method = 'GET', target, headers } = this.#signed(request, sign);
+    const fields = { host: this.#urlOf(request.origin).host, ...USUAL_HEADERS, ...headers };
+    return `${method} ${way.origin}${target} HTTP/1.1\r\n${linesOf(fields)}${way.lines}\r\n`;
+  }
+
   /** @throws ufs_credentials if they would add lines to the head */
-  signed(request: StoreRequest, sign: Signer): StoreRequest {
+  #signed(request: StoreRequest, sign: Signer): StoreRequest {
     const signed = this.protocol.origins.includes(request.origin) ? sign(request) : request;
     if (!UNFIT_CHARACTER.test(signed.target + Object.values(signed.headers ?? {}).join('')))
       return signed;
@@ -201,13 +245,30 @@ export class StoreClient {
   }
 
   close(): void {
+    this.#heads.close();
     this.sockets.http.destroy();
     this.sockets.https.destroy();
   }
 
-  #exchange(request: StoreRequest, scope: Scope): Promise<IncomingMessage> {
+  #urlOf(origin: string): URL {
+    let url = this.#urls.get(origin);
+    if (!url) this.#urls.set(origin, (url = new URL(origin)));
+    return url;
+  }
+
+  async #sendHead(
+    request: StoreRequest,
+    sign: Signer,
+    scope: Scope,
+  ): Promise<[ResponseHead, Body] | undefined> {
+    const way = await this.wayTo(request.origin);
+    const head = await this.#heads.send(way, this.headFor(request, sign, way), scope.signal);
+    return head && [head, NO_BODY];
+  }
+
+  async #exchange(request: StoreRequest, scope: Scope): Promise<[ResponseHead, Body]> {
     const { method = 'GET', origin, target, body } = request;
-    const url = new URL(origin);
+    const url = this.#urlOf(origin);
     const isPlain = url.protocol === 'http:';
     const proxy = isPlain ? this.sockets.network.proxies.of(url) : undefined;
     const sent = new Promise<IncomingMessage>((resolve, reject) => {
@@ -223,11 +284,12 @@ export class StoreClient {
       if (body === undefined || body instanceof Uint8Array) outgoing.end(body);
       else pipeline(orReject(body, reject), outgoing).catch(reject);
     });
-    return scope.race(sent, (late) => late.destroy());
+    const response = await scope.race(sent, (late) => late.destroy());
+    return [headOf(response), response];
   }
 }
 
-export const USUAL_HEADERS = { 'accept-encoding': 'identity', 'user-agent': 'ringload' };
+const USUAL_HEADERS = { 'accept-encoding': 'identity', 'user-agent': 'ringload' };
 
 export function isRedirectHead({ status, headers }: ResponseHead): boolean {
   return REDIRECTS.has(status) && 'location' in headers;
@@ -245,12 +307,12 @@ export async function bodyOf(
 }
 
 async function firstBytes(
-  body: IncomingMessage,
+  body: Body,
   maxBytes: number,
 ): Promise<{ readonly bytes: Buffer; readonly isCut: boolean }> {
   const chunks: Buffer[] = [];
   let byteCount = 0;
-  for await (const chunk of body as AsyncIterable<Buffer>) {
+  for await (const chunk of body) {
     chunks.push(chunk);
     byteCount += chunk.length;
     if (byteCount > maxBytes) break;

@@ -41,6 +41,8 @@ export interface ResponseHandler {
   reject(error: ConnectionError): void;
   /** Every body is collected, and must be short. */
   readonly isWhole?: boolean;
+  /** The request is a HEAD: no body follows, whatever length the response names. */
+  readonly isOfHead?: boolean;
   /** Whether this body is streamed. Absent: that of status 200 is, unless `isWhole` is set. */
   streams?(head: ResponseHead, bodyBytes: number): boolean;
   /** The connection is open and the request was written. */
@@ -240,7 +242,8 @@ export class HttpConnection {
     this.#bodyAt = ROOM_BYTES + length;
     const parsed = parseHead(filled.toString('latin1', 0, length - 4));
     if (parsed.kind === 'unfit') return this.#fail(parsed.why, UNFIT);
-    const { head, bodyBytes } = parsed;
+    const { head } = parsed;
+    const bodyBytes = handler.isOfHead === true ? 0 : parsed.bodyBytes;
     const response = { head, bodyBytes, rest: filled.subarray(length) };
     this.#keepAlive = parsed.keepAlive && response.rest.length <= bodyBytes;
     const streams = handler.streams?.(head, bodyBytes) ?? (head.status === 200 && !handler.isWhole);

@@ -8,7 +8,7 @@ export async function startHub(): Promise<StoreServer> {
   const hub = await TestHub.start();
   const files = new Map<string, Buffer>();
   let isChanged = true;
-  hub.pageEntries = 50;
+  hub.pageEntries = 1000;
   hub.token = 'hf_secret';
   // One commit for all changes since the last request.
   hub.onRequest = () => {

@@ -5,6 +5,7 @@
  */
 import { parentPort, workerData } from 'node:worker_threads';
 import type { DirectEndpoint } from '../../../ufs/under-store.ts';
+import { nameOf } from '../../../wire/endpoint.ts';
 import { ConnectionPool } from '../../../wire/io/connection-pool.ts';
 import { BandwidthBuckets } from '../../bandwidth-buckets.ts';
 import { NICENESS, lowerPriority } from '../thread-priority.ts';
@@ -130,8 +131,7 @@ function runGroup({ id, endpoint, watch, heads, sums, targets, tellsMiddle }: Gr
 }
 
 function setOf(endpoint: DirectEndpoint): LaneSet {
-  const { address, port, tls, tunnel } = endpoint;
-  const name = `${address} ${port} ${tls?.serverName ?? ''} ${tunnel?.target ?? ''}`;
+  const name = nameOf(endpoint);
   let set = sets.get(name);
   if (!set) {
     const maxCount = Math.min(options.laneMaxCount, endpoint.laneMaxCount ?? Infinity);
