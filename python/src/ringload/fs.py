@@ -1,6 +1,6 @@
 """``fsspec.filesystem("ringload", peer=…)``: the mounts as a file system to read from.
 
-Paths are ``bucket/key``, ``s3://bucket/key``, ``file:///…`` or ``hf://…``. A file is asked for at
+Paths are ``bucket/key`` for S3, or ``scheme://…`` of any store. A file is asked for at
 its owner, the peer that has it on its disk. A file that is not cached is read through.
 
 fsspec's own ``walk``, ``find``, ``exists``, ``isdir``, ``isfile`` and ``expand_path`` take every
