@@ -2,6 +2,7 @@
 
 ``RINGLOAD_PEER`` names its peers, ``TEST_STORE`` is the URL of the bucket behind them.
 ``TEST_CONTROL`` changes the bucket ``scratch``, and ``TEST_FOLDER`` is a mounted directory.
+``TEST_WEB`` is a directory in the mount of a web server.
 """
 
 from __future__ import annotations

@@ -200,8 +200,21 @@ def test_a_mounted_directory(fs: RingloadFileSystem, tmp_path: Path) -> None:
     assert (tmp_path / "copy/empty.txt").read_text() == "text"
 
 
+def test_a_store_whose_paths_have_a_host_and_port(fs: RingloadFileSystem) -> None:
+    root = os.environ["TEST_WEB"]
+    assert fs.ls(root, detail=False) == [f"{root}/a.txt", f"{root}/deep"]
+    assert fs.glob(f"{root}/*/*.txt") == [f"{root}/deep/b c.txt"]
+    assert list(fs.cat(root, recursive=True, on_error="omit").values()) == [
+        b"a.txt",
+        b"deep/b c.txt",
+    ]
+    with fsspec.open(f"ringload://{root}/a.txt") as file:
+        assert file.read() == b"a.txt"
+
+
 def test_the_root_leads_to_the_mounts(fs: RingloadFileSystem) -> None:
-    tops = [f"file://{os.environ['TEST_FOLDER']}", "hf://org", "origin", "scratch"]
+    folder, web = os.environ["TEST_FOLDER"], os.environ["TEST_WEB"].rpartition("/")[0]
+    tops = [f"file://{folder}", "hf://org", web, "origin", "scratch"]
     for root in ("", "/", "ringload://"):
         assert fs.ls(root, detail=False) == tops and fs.isdir(root)
     assert all(fs.isdir(top) for top in tops)

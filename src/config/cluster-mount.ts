@@ -94,8 +94,8 @@ export function checkMountSettings(
 ): GivenSettings {
   const given = Object.entries(settings).filter(([, value]) => value !== undefined);
   for (const [name] of given) checkName(name);
-  const all = Object.entries({ ...known, ...Object.fromEntries(given), path });
-  const present = Object.fromEntries(all.filter(([, value]) => value !== null));
+  const all: GivenSettings = { ...known, ...Object.fromEntries(given), path };
+  const present = Object.fromEntries(Object.entries(all).filter(([, value]) => value !== null));
   const result = mountSchema.safeParse(present);
   if (!result.success) {
     const [issue] = result.error.issues;

@@ -13,8 +13,8 @@ import type { MountRecord } from '../cluster/mount-record.ts';
 import type { UfsConfig } from '../config/schema/schema.ts';
 import { MountTable, type MountConfig } from '../ufs/mounts.ts';
 import { canonicalRoot } from '../ufs/path.ts';
-import type { UnderStore, UnderStores } from '../ufs/under-store.ts';
-import { nameMounts, type NamedMount } from '../ufs/bucket-names.ts';
+import type { NamedMount, UnderStore, UnderStores } from '../ufs/under-store.ts';
+import { nameMounts } from '../ufs/bucket-names.ts';
 
 /** Fewest sockets of a mount, even when there are many mounts. */
 const SOCKET_MIN_COUNT = 4;

@@ -6,8 +6,8 @@
  */
 import { partsOf, type Principal } from '../access/principal.ts';
 import { comparePaths } from '../ufs/path.ts';
-import { nameMounts, type NamedMount } from '../ufs/bucket-names.ts';
-import type { UnderStores } from '../ufs/under-store.ts';
+import { nameMounts } from '../ufs/bucket-names.ts';
+import type { NamedMount, UnderStores } from '../ufs/under-store.ts';
 
 export interface BucketMount {
   /** The canonical path of the mount. */

@@ -9,14 +9,9 @@ import { BUCKET_NAME, type BucketPlace } from '../stores/kind.ts';
 import { kindOf, STORE_KINDS } from '../stores/table.ts';
 import type { MountConfig } from './mounts.ts';
 import { isAtOrBelow, splitPath } from './path.ts';
+import type { NamedMount } from './under-store.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
-
-/** The path of a key is `base` and the key. */
-export type NamedMount = { readonly path: string; readonly base: string } & (
-  | { readonly bucket: string; readonly whyNoBucket?: never }
-  | { readonly bucket?: never; readonly whyNoBucket: string }
-);
 
 /** @param mounts with canonical paths; the result has their order */
 export function nameMounts(mounts: readonly MountConfig[], env: Environment): NamedMount[] {

@@ -12,7 +12,6 @@ import type { StopSignal } from '../base/stop-signal.ts';
 import type { Endpoint } from '../wire/endpoint.ts';
 import type { ResponseHead } from '../wire/http-head.ts';
 import type { StoreWriter } from './store-writer.ts';
-import type { NamedMount } from './bucket-names.ts';
 
 /** One version of one object in an under store. */
 export interface UfsObject {
@@ -340,6 +339,12 @@ export interface RangeMover {
   /** CRC32C of the whole range. Call it only after all of the range was moved. */
   crc32c(): number;
 }
+
+/** A mount at the S3 port. The path of a key is `base` and the key. */
+export type NamedMount = { readonly path: string; readonly base: string } & (
+  | { readonly bucket: string; readonly whyNoBucket?: never }
+  | { readonly bucket?: never; readonly whyNoBucket: string }
+);
 
 /** Finds the store of the mount that contains a path. */
 export interface UnderStores {

@@ -5,6 +5,7 @@ import { loadConfig } from '../../src/config/load.ts';
 import { LiveMounts } from '../../src/mounts/live-mounts.ts';
 import { MountHealth } from '../../src/mounts/mount-health.ts';
 import type { MountConfig } from '../../src/ufs/mounts.ts';
+import { pass } from '../node/support/fakes.ts';
 import { ManualClock } from '../support/memory/manual-clock.ts';
 import { MemoryUnderStore } from '../support/memory/memory-under-store.ts';
 
@@ -22,7 +23,7 @@ async function world(...configured: readonly string[]) {
         return Promise.reject(new RingloadError('config_invalid', 'no such region'));
       opened.push(mount);
       const close = (): Promise<void> => {
-        closed.push(`${path} ${region}`);
+        closed.push(`${path} ${String(region)}`);
         return Promise.resolve();
       };
       return Promise.resolve(Object.assign(new MemoryUnderStore(), { close }));
@@ -72,6 +73,36 @@ test('live mounts: one that cannot be used here says why, the others serve', asy
   });
   const request = { root: 's3://c', limit: 1 };
   t.true((await mounted.storeOf('s3://c').list(request, signal)).done);
+});
+
+test('live mounts: one of a kind that only a newer version has is left out', async (t) => {
+  const { mounted } = await world();
+  await mounted.use([{ path: 'later://b' }, { path: 's3://c' }]);
+  t.deepEqual(mounted.mounts, ['s3://c']);
+});
+
+test('live mounts: another bucket name keeps the store open', async (t) => {
+  const { mounted, opened } = await world();
+  await mounted.use([{ path: 's3://b' }]);
+  await mounted.use([{ path: 's3://b', bucket: 'other' }]);
+  t.deepEqual([mounted.named[0]?.bucket, opened.length], ['other', 1]);
+});
+
+test('mount health: every idle store but a directory is probed', async (t) => {
+  const { mounted, clock } = await world('file:///d', 's3://b', 'gs://b', 'hf://org');
+  const probed: string[] = [];
+  for (const path of mounted.mounts) {
+    mounted.storeOf(path).probe = () => {
+      probed.push(path);
+      return Promise.reject(new RingloadError('ufs_unavailable', 'refused'));
+    };
+  }
+  const health = new MountHealth(clock);
+  health.watch(mounted);
+  await pass(clock, 60_000);
+  health.close();
+  t.deepEqual(probed, ['s3://b', 'gs://b', 'hf://org']);
+  t.false(health.stateOf('hf://org')?.isReachable);
 });
 
 test('mount health: only errors that concern the whole store count', (t) => {

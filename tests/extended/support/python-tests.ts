@@ -17,6 +17,7 @@ import { startSampleStore } from '../../../src/sample/sample-store.ts';
 import { CertificateFiles } from '../../support/certificate-files.ts';
 import { cleanEnvironment } from '../../support/child.ts';
 import { Cluster } from '../../support/cluster.ts';
+import { startWebServer } from '../../support/stores/http.ts';
 import { tempFolder } from '../../support/temp-folder.ts';
 import { TestHub } from '../../support/test-hub.ts';
 
@@ -93,6 +94,8 @@ export async function runPythonTests(t: ExecutionContext, ...paths: string[]): P
   ];
   await writeFile(accessFile, principals.join('\n'), { mode: 0o600 });
   await using changing = await startChangingStores();
+  await using web = await startWebServer();
+  for (const key of ['a.txt', 'deep/b c.txt']) await web.put(key, Buffer.from(key));
   const mounted = join(folder.path, 'mounted');
   await mkdir(mounted);
   const certificates = await CertificateFiles.write(folder.path);
@@ -110,6 +113,7 @@ export async function runPythonTests(t: ExecutionContext, ...paths: string[]): P
     mounts: [
       `s3://${BUCKET},endpoint=${store.endpoint},credentials=anonymous`,
       `file://${mounted}`,
+      web.mount,
       ...changing.mounts,
     ],
   });
@@ -126,6 +130,7 @@ export async function runPythonTests(t: ExecutionContext, ...paths: string[]): P
         TEST_STORE: `${store.endpoint}/${BUCKET}`,
         TEST_CONTROL: changing.control,
         TEST_FOLDER: mounted,
+        TEST_WEB: web.root,
         TEST_GUEST_TOKEN: GUEST_TOKEN,
       }),
       timeout: 500_000,
