@@ -14,7 +14,7 @@ const FOLDERS = readdirSync('src/stores').filter((name) => !name.endsWith('.ts')
 /** What a file or folder may name besides, and why. */
 const ALLOWED: readonly (readonly [path: string, text: RegExp, reason: string])[] = [
   ['', /s3:\/\/bucket\b/g, 'the example of a path in messages'],
-  ['src/cli/tree', /s3:\/\/(?:b|data)\//g, 'examples in the help'],
+  ['src/cli/tree', /s3:\/\/(?:b|data)\/|hf:\/\/org\/model /g, 'examples in the help'],
   ['src/stores/table.ts', /'\.\/\w+\/kind\.ts'/g, 'the table'],
   ['src/cluster/cluster-format.ts', /\(\?:s3\|hf\):/g, 'what released peers know'],
   ['src/cli/commands/sample-store.ts', /s3:\/\//g, 'the sample store speaks S3'],
