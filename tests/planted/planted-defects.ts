@@ -365,8 +365,8 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: 'reads: threads go on to serve records that were deleted',
     breaks: 'S1',
-    file: 'cache/io/catalogue/recent-records.ts',
-    find: 'for (const path of paths) this.#shared?.forget(path);',
+    file: 'cache/io/catalogue/level-file-catalog.ts',
+    find: 'for (const path of paths) this.#listeners?.shared.forget(path);',
     replace: 'void paths;',
     tests: ['s3/known-objects.test.js'],
   },

@@ -38,7 +38,6 @@ import {
   sealEntry,
 } from './catalogue-format.ts';
 import { isCorruption, lockLevel, writeBatch, type Level, type Operation } from './open-level.ts';
-import { RecentRecords } from './recent-records.ts';
 
 /** Number of entries that an inventory reads at once. */
 const INVENTORY_PAGE_COUNT = 1000;
@@ -57,8 +56,8 @@ interface PlannedChange {
 }
 
 interface ReadEntries {
-  /** See {@link RecentRecords.moment}. */
-  readonly moment: number;
+  /** When they were read. */
+  readonly changeCount: number;
   readonly paths: readonly string[];
   readonly sealed: readonly (string | undefined)[];
 }
@@ -83,9 +82,10 @@ export class LevelFileCatalog implements FileCatalog {
   #mustMend = false;
   /** When the database was last reopened, and after which error. */
   #mended = { atMs: Number.NEGATIVE_INFINITY, reason: '' };
-  readonly #recent: RecentRecords;
+  /** Grows before and after each change of the database, so it is odd during one. */
+  #changeCount = 0;
   readonly #listeners: CatalogListeners | undefined;
-  /** The last entries that were read, as stored: often they are changed next. */
+  /** The last entries that were read, as stored: often they are read again or changed next. */
   #lastRead: ReadEntries | undefined;
   #isClosed = false;
 
@@ -103,7 +103,6 @@ export class LevelFileCatalog implements FileCatalog {
     this.#level = parts.level;
     this.#count = parts.count;
     this.#listeners = parts.listeners;
-    this.#recent = new RecentRecords(parts.listeners?.shared);
   }
 
   /**
@@ -127,12 +126,7 @@ export class LevelFileCatalog implements FileCatalog {
   }
 
   async get(path: string): Promise<FileRecord | undefined> {
-    const known = this.#recent.get(path);
-    if (known && !this.#isClosed) return known;
-    const { moment } = this.#recent;
-    const [record] = await this.getAll([path]);
-    if (record) this.#recent.remember(moment, path, record);
-    return record;
+    return (await this.getAll([path]))[0];
   }
 
   async getAll(paths: readonly string[]): Promise<readonly (FileRecord | undefined)[]> {
@@ -182,7 +176,7 @@ export class LevelFileCatalog implements FileCatalog {
       }
       // Also for paths that are not in this catalogue: readers get the records of such files from
       // draining peers.
-      await this.#recent.changing(paths, () => Promise.resolve());
+      this.#forget(paths);
       if (operations.length === 0) return undefined;
       return { operations, paths, addedCount: -operations.length, isDurable: true };
     });
@@ -250,15 +244,16 @@ export class LevelFileCatalog implements FileCatalog {
   }
 
   async #readSealed(paths: readonly string[]): Promise<readonly (string | undefined)[]> {
-    const { moment } = this.#recent;
+    const changeCount = this.#changeCount;
     const last = this.#lastRead;
     const isKnown =
-      last?.moment === moment &&
+      !this.#isClosed &&
+      last?.changeCount === changeCount &&
       last.paths.length === paths.length &&
       last.paths.every((path, position) => path === paths[position]);
     if (isKnown) return last.sealed;
     const sealed = await this.#level.getMany(paths.map((path) => FILE + path));
-    if (moment >= 0) this.#lastRead = { moment, paths, sealed };
+    if (changeCount % 2 === 0) this.#lastRead = { changeCount, paths, sealed };
     return sealed;
   }
 
@@ -318,16 +313,20 @@ export class LevelFileCatalog implements FileCatalog {
         const count = this.#count + planned.addedCount;
         const countOperation: Operation = { type: 'put', key: COUNT_KEY, value: String(count) };
         failpoint('catalog.batch.begin');
+        this.#changeCount++;
+        this.#forget(planned.paths);
         try {
           const sync = planned.isDurable;
           const operations = [...planned.operations, countOperation];
-          await this.#recent.changing(planned.paths, () =>
-            writeBatch(this.#level, operations, { sync }),
-          );
+          await writeBatch(this.#level, operations, { sync });
         } catch (error) {
           this.#mustMend = true;
           this.#mended.reason = String(error);
           throw error;
+        } finally {
+          this.#changeCount++;
+          // Again, because a read during the change may have found the old records.
+          this.#forget(planned.paths);
         }
         if (planned.records) this.#listeners?.onStored(planned.records);
         failpoint('catalog.batch.written');
@@ -336,6 +335,10 @@ export class LevelFileCatalog implements FileCatalog {
     });
     this.#lastChange = change.catch(() => undefined);
     return change;
+  }
+
+  #forget(paths: readonly string[]): void {
+    for (const path of paths) this.#listeners?.shared.forget(path);
   }
 
   /** Runs `work`. If it meets damage, repairs the database and runs `work` once more. */
@@ -379,7 +382,8 @@ export class LevelFileCatalog implements FileCatalog {
       const { reason } = this.#mended;
       this.#logger.warn('reopening the file catalogue after an error', { reason });
       this.#mended.atMs = performance.now();
-      this.#recent.clear();
+      this.#changeCount += 2;
+      this.#listeners?.shared.forgetAll();
       await this.#level.close();
       const { level, count } = await openDatabase(this.#directoryPath, this.#logger);
       this.#level = level;
