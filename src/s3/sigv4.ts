@@ -10,6 +10,7 @@ import { BoundedMap } from '../base/bounded-map.ts';
 import type { Field, HeaderMap } from '../base/http/header-map.ts';
 import {
   basicTime,
+  canonicalRequestFor,
   signatureOf,
   signingKey,
   stringToSign,
@@ -239,8 +240,8 @@ function canonicalRequest(request: Signable, names: readonly string[], payload: 
     .sort((a, b) => order(a[0], b[0]) || order(a[1], b[1]))
     .map((pair) => pair.join('='))
     .join('&');
-  const lines = names.map((name) => `${name}:${headers.all(name).map(fold).join(',')}\n`).join('');
-  return `${method}\n${path}\n${query}\n${lines}\n${names.join(';')}\n${payload}`;
+  const fields = names.map((name) => [name, headers.all(name).map(fold).join(',')] as const);
+  return canonicalRequestFor({ method, query, fields, payload })(path);
 }
 
 /** Removes outer blanks of a header value, and replaces several blanks by one. */

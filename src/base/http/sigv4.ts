@@ -21,6 +21,29 @@ export function signingKey(secret: string, scope: string): Buffer {
   return key;
 }
 
+/** The parts of a request that a signature covers, besides its path. */
+interface SignedRequest {
+  readonly method: string;
+  /** Encoded and sorted. */
+  readonly query: string;
+  /** Sorted by their lower-case names. */
+  readonly fields: readonly (readonly [name: string, value: string])[];
+  /** The hash of the body, or the word that stands for it. */
+  readonly payload: string;
+}
+
+/** @returns the canonical request for an encoded path: many requests differ only in that */
+export function canonicalRequestFor({
+  method,
+  query,
+  fields,
+  payload,
+}: SignedRequest): (path: string) => string {
+  const lines = fields.map(([name, value]) => `${name}:${value}\n`).join('');
+  const rest = `${query}\n${lines}\n${fields.map(([name]) => name).join(';')}\n${payload}`;
+  return (path) => `${method}\n${path}\n${rest}`;
+}
+
 /** @param canonical the canonical request, one byte per character */
 export function stringToSign({ time, scope }: Signing, canonical: string): string {
   const digest = hash('sha256', Buffer.from(canonical, 'latin1'));

@@ -1,4 +1,4 @@
-/** Text in XML documents. */
+/** Reads XML: the requests of S3 clients, and the listings of stores. */
 
 const REFERENCE = /&(?:(lt|gt|amp|quot|apos)|#(\d{1,7})|#x([0-9A-Fa-f]{1,6}));/g;
 const NAMED: Readonly<Record<string, string>> = {
@@ -25,4 +25,58 @@ function characterOf([, named, decimal, hex]: readonly (string | undefined)[]): 
   const point = Number.parseInt(decimal ?? hex ?? '', decimal === undefined ? 16 : 10);
   const isCharacter = point > 0 && point <= 0x10ffff && (point < 0xd800 || point > 0xdfff);
   return isCharacter ? String.fromCodePoint(point) : undefined;
+}
+
+export interface XmlElement {
+  /** Without its namespace prefix. */
+  readonly name: string;
+  /** Only meaningful if the element has no children. */
+  text: string;
+  readonly children: XmlElement[];
+}
+
+const DEPTH_MAX = 8;
+/** An element that has only text, a tag with its attributes, or text. */
+const TOKEN =
+  /<([A-Za-z_]\w*)>([^<]*)<\/\1>|<(\/?)([A-Za-z_][\w.:-]*)((?:\s+[\w.:-]+\s*=\s*(?:"[^"<]*"|'[^'<]*'))*)\s*(\/?)>|([^<]+)/y;
+const DECLARATION = /^(?:\uFEFF)?<\?xml\s[^?<>]*\?>/;
+
+/**
+ * The root element; undefined if the document is malformed. Comments, document types, processing
+ * instructions and entities (except the five of XML) are refused, and the depth and the number of elements
+ * are limited, so that a small document cannot need much memory or time.
+ * @param limits.isPlain attributes and prefixes are refused. Default: they are ignored.
+ */
+export function parseXml(
+  document: string,
+  limits: { readonly elementMaxCount: number; readonly isPlain?: boolean },
+): XmlElement | undefined {
+  const source = document.replace(DECLARATION, '').trim();
+  const outside: XmlElement = { name: '', text: '', children: [] };
+  const open = [outside];
+  let count = 0;
+  for (TOKEN.lastIndex = 0; TOKEN.lastIndex < source.length;) {
+    const token = TOKEN.exec(source);
+    const within = open.at(-1);
+    if (!token || !within || (within === outside && count > 0)) return undefined;
+    const [, leaf, leafText, slash, tag = leaf, attributes, selfClosing, content] = token;
+    const text = decodeXmlText(leafText ?? content ?? '');
+    if (text === undefined) return undefined;
+    if (tag === undefined) {
+      within.text += text;
+      continue;
+    }
+    const name = leaf ?? tag.slice(tag.indexOf(':') + 1);
+    if (limits.isPlain === true && (attributes || name !== tag)) return undefined;
+    if (slash === '/') {
+      if (within === outside || within.name !== name || selfClosing === '/') return undefined;
+      open.pop();
+    } else {
+      if (++count > limits.elementMaxCount || open.length > DEPTH_MAX) return undefined;
+      const element = { name, text, children: [] };
+      within.children.push(element);
+      if (selfClosing === '') open.push(element);
+    }
+  }
+  return open.length === 1 && outside.text === '' ? outside.children[0] : undefined;
 }

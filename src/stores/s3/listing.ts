@@ -9,7 +9,7 @@ import {
   type S3Client,
 } from '@aws-sdk/client-s3';
 import { COMBINABLE_SUMS } from '../../base/checksums/crc-combine.ts';
-import { decodeXmlText } from '../../base/text/xml-text.ts';
+import { parseXml, type XmlElement } from '../../base/text/xml-text.ts';
 import type { UfsObject } from '../../ufs/under-store.ts';
 import { BOUND_DOCUMENTS } from './client.ts';
 import { badListing, type StorePage } from '../kit/listing-order.ts';
@@ -123,10 +123,8 @@ const END = '</Contents>';
 /** The part before the first object: the root element and elements without child elements. */
 const HEAD =
   /^\uFEFF?\s*(?:<\?xml[^<>]*\?>\s*)?<ListBucketResult(?:\s[^<>]*)?>\s*(?:<(\w+)>[^<]*<\/\1>\s*|<\w+\s*\/>\s*)*$/;
-const FIELD = /\s*<(\w+)(?:>([^<]*)<\/\1>|\s*\/>)/y;
-/** Elements with child elements that are not needed. */
-const IGNORED = /\s*<(Owner|RestoreStatus)>(?:\s*<(\w+)>[^<]*<\/\2>|\s*<\w+\s*\/>)*\s*<\/\1>/y;
-const SPACE = /\s*/y;
+/** Fields with child elements that are not needed. */
+const IGNORED = ['Owner', 'RestoreStatus'];
 const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d{1,9})?Z$/;
 const SIZE = /^\d{1,15}$/;
 
@@ -144,16 +142,16 @@ export function takeContents(document: string): TakenContents | undefined {
   if (first < 0 || document.includes('<!')) return undefined;
   const head = document.slice(0, first);
   if (!HEAD.test(head)) return undefined;
-  const contents: _Object[] = [];
-  let at = first;
-  while (document.startsWith(START, at)) {
-    const read = readContent(document, at + START.length);
-    if (!read) return undefined;
-    contents.push(read.content);
-    at = skip(SPACE, document, read.end);
-  }
-  const tail = document.slice(at);
-  return tail.includes('<Contents') ? undefined : { contents, rest: head + tail };
+  const end = document.lastIndexOf(END) + END.length;
+  const tail = document.slice(end);
+  const limits = { elementMaxCount: Infinity, isPlain: true };
+  const contents = parseXml(`<_>${document.slice(first, end)}</_>`, limits)?.children.map(
+    contentOf,
+  );
+  if (end < first || tail.includes('<Contents')) return undefined;
+  return contents?.every((each) => each !== undefined)
+    ? { contents, rest: head + tail }
+    : undefined;
 }
 
 /**
@@ -191,29 +189,12 @@ function isStream(body: unknown): body is AsyncIterable<Uint8Array> {
   return typeof body === 'object' && body !== null && Symbol.asyncIterator in body;
 }
 
-function readContent(
-  document: string,
-  start: number,
-): { readonly content: _Object; readonly end: number } | undefined {
+/** Undefined if the element is not an object in the usual form. */
+function contentOf(element: XmlElement): _Object | undefined {
   const content: Mutable<_Object> = {};
-  let at = start;
-  for (;;) {
-    FIELD.lastIndex = at;
-    const field = FIELD.exec(document);
-    if (field) {
-      at = FIELD.lastIndex;
-      const text = decodeXmlText(field[2] ?? '');
-      if (text === undefined || !setField(content, field[1] ?? '', text)) return undefined;
-      continue;
-    }
-    const ignored = skip(IGNORED, document, at);
-    if (ignored > at) {
-      at = ignored;
-      continue;
-    }
-    at = skip(SPACE, document, at);
-    return document.startsWith(END, at) ? { content, end: at + END.length } : undefined;
-  }
+  const isUsual = ({ name, text, children }: XmlElement): boolean =>
+    children.length === 0 ? setField(content, name, text) : IGNORED.includes(name);
+  return element.name === 'Contents' && element.children.every(isUsual) ? content : undefined;
 }
 
 /** Returns false if the field does not have the usual form. */
@@ -245,9 +226,4 @@ function setField(content: Mutable<_Object>, name: string, text: string): boolea
     default:
       return name !== 'Contents';
   }
-}
-
-function skip(pattern: RegExp, document: string, at: number): number {
-  pattern.lastIndex = at;
-  return pattern.test(document) ? pattern.lastIndex : at;
 }

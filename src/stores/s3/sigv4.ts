@@ -1,7 +1,13 @@
 /** Signatures and endpoints for the requests that the SDK does not send. */
 import { hash } from 'node:crypto';
 import { GetObjectCommand, type S3Client } from '@aws-sdk/client-s3';
-import { basicTime, signatureOf, signingKey, stringToSign } from '../../base/http/sigv4.ts';
+import {
+  basicTime,
+  canonicalRequestFor,
+  signatureOf,
+  signingKey,
+  stringToSign,
+} from '../../base/http/sigv4.ts';
 
 export interface Credentials {
   readonly accessKeyId: string;
@@ -45,15 +51,19 @@ export class Sigv4Signer {
         'x-amz-security-token': credentials.sessionToken,
       }),
     }).sort(([left], [right]) => (left < right ? -1 : 1));
-    const canonical = headers.map(([name, value]) => `${name}:${value}\n`).join('');
+    const canonical = canonicalRequestFor({
+      method: 'GET',
+      query: '',
+      fields: headers,
+      payload: EMPTY_SHA256,
+    });
     const lines = headers.map(([name, value]) => `${name}: ${value}\r\n`).join('');
     const signed = headers.map(([name]) => name).join(';');
     const scope = `${time.slice(0, 8)}/${region}/s3/aws4_request`;
     const signing = { key: this.#signingKey(credentials.secretAccessKey, scope), time, scope };
     const authorization = `AWS4-HMAC-SHA256 Credential=${credentials.accessKeyId}/${scope},SignedHeaders=${signed}`;
     return (path) => {
-      const canonicalRequest = `GET\n${path}\n\n${canonical}\n${signed}\n${EMPTY_SHA256}`;
-      const signature = signatureOf(signing, stringToSign(signing, canonicalRequest));
+      const signature = signatureOf(signing, stringToSign(signing, canonical(path)));
       return `${lines}authorization: ${authorization},Signature=${signature}\r\n`;
     };
   }
