@@ -1,3 +1,5 @@
+import { RingloadError } from './errors.ts';
+
 /**
  * A signal that stops work, for work that runs thousands of times a second. An `AbortSignal` with
  * one listener costs about 11 us of CPU time; this signal costs a hundredth of that.
@@ -78,4 +80,13 @@ export function asAbortSignal(signal: StopSignal): AbortSignal {
   if (signal.aborted) abort();
   else signal.addEventListener('abort', abort, { once: true });
   return controller.signal;
+}
+
+/** The reason of the signal if it is a RingloadError (for example a deadline), else `cancelled`. */
+export function cancellation(
+  signal: StopSignal | undefined,
+  message = 'stopped waiting: the caller gave up',
+): RingloadError {
+  const reason = signal?.reason;
+  return reason instanceof RingloadError ? reason : new RingloadError('cancelled', message);
 }

@@ -11,9 +11,9 @@ import type { Principal } from '../access/principal.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { ByteRange, RangeSpec } from '../base/http/byte-range.ts';
 import type { Field } from '../base/http/header-map.ts';
+import type { PeerId } from '../base/ids.ts';
 import type { DescribedFile, FileRecord } from '../cache/file-catalog.ts';
-import type { HeldReads, PieceFlow } from '../data/pieces.ts';
-import type { Resumed } from '../data/pieces.ts';
+import type { HeldReads, PieceFlow, Resumed } from '../data/pieces.ts';
 import type { MarkedFile } from './file-finder.ts';
 
 /** Each of them has a row in the test of all doors. */
@@ -61,6 +61,34 @@ export interface FileSource {
    * @throws ufs_changed if that version cannot be read any more
    */
   open(found: MarkedFile, range: ByteRange, via?: HeldReads): Promise<OpenRange>;
+}
+
+export interface SegmentPlacement {
+  readonly index: number;
+  readonly lengthBytes: number;
+  readonly owners: readonly PeerId[];
+  /** Peers that have the segment now. Contains only peers that answered. */
+  readonly residentOn: readonly PeerId[];
+}
+
+export interface FilePlacement {
+  readonly record: FileRecord;
+  /** Segments of the whole file. Absent in answers of peers that do not count them. */
+  readonly segmentCount?: number;
+  /** At most 10,000, in order. */
+  readonly segments: readonly SegmentPlacement[];
+  /** Index of the first segment of the next page; absent on the last page. */
+  readonly next?: number;
+  /** Members that did not answer. They may have segments too. */
+  readonly unanswered: readonly PeerId[];
+}
+
+export interface FilePage {
+  readonly files: readonly FileRecord[];
+  /** The path after which the next page begins; absent on the last page. */
+  readonly next?: string;
+  /** Members that did not answer. Files that only they know are missing in the page. */
+  readonly unanswered?: readonly PeerId[];
 }
 
 export interface ReadCall {

@@ -8,6 +8,7 @@ import { toRingloadError } from '../base/errors.ts';
 import type { ByteRange } from '../base/http/byte-range.ts';
 import type { PeerId } from '../base/ids.ts';
 import { isCorrupt, type FileCatalog, type FileRecord } from '../cache/file-catalog.ts';
+import { segmentKeyOf, segmentLengthOf } from '../cache/segment-store.ts';
 import {
   storePiece,
   type HeldReads,
@@ -16,12 +17,11 @@ import {
   type StoreRanges,
 } from '../data/pieces.ts';
 import { comparePaths } from '../ufs/path.ts';
-import type { FileSource, OpenRange } from './door.ts';
+import type { FilePage, FilePlacement, FileSource, OpenRange } from './door.ts';
 import { FileFinder, type FileFinderOptions, type MarkedFile } from './file-finder.ts';
 import { RangeBody, RangePieces, stitch, type StitchOptions } from './range-pieces.ts';
 import { AheadBudget } from './read-ahead.ts';
 import type { ReadNetwork, ReadPlacement } from './read-network.ts';
-import { keyOf, wholeSegment } from './segment-slice.ts';
 import type { SegmentSources } from './segment-sources.ts';
 
 export interface FileReaderOptions extends FileFinderOptions, StoreRanges {
@@ -130,32 +130,6 @@ export interface ListParts {
   readonly isFreed?: (record: FileRecord) => boolean;
 }
 
-export interface FilePage {
-  readonly files: readonly FileRecord[];
-  /** The path after which the next page begins; absent on the last page. */
-  readonly next?: string;
-  /** Members that did not answer. Files that only they know are missing in the page. */
-  readonly unanswered?: readonly PeerId[];
-}
-
-interface SegmentLocation {
-  readonly index: number;
-  readonly lengthBytes: number;
-  readonly owners: readonly PeerId[];
-  readonly residentOn: readonly PeerId[];
-}
-
-export interface FilePlacement {
-  readonly record: FileRecord;
-  /** Segments of the whole file. */
-  readonly segmentCount: number;
-  readonly segments: readonly SegmentLocation[];
-  /** Index of the first segment of the next page; absent on the last page. */
-  readonly next?: number;
-  /** Members that did not answer. What they hold is unknown. */
-  readonly unanswered: readonly PeerId[];
-}
-
 /** Most files of one page. A peer answers no more than these, so a larger page would have gaps. */
 const LIST_MAX_COUNT = 1000;
 /** Most segments of one page of `placement`. */
@@ -207,10 +181,9 @@ async function placementOf(
   const placement = placementNow();
   const segmentCount = Math.ceil(record.sizeBytes / record.segmentSizeBytes);
   const next = Math.min(from + PLACEMENT_MAX_COUNT, segmentCount);
-  const slices = Array.from({ length: Math.max(0, next - from) }, (_unused, position) =>
-    wholeSegment(record, from + position),
+  const keys = Array.from({ length: Math.max(0, next - from) }, (_unused, position) =>
+    segmentKeyOf(record, from + position),
   );
-  const keys = slices.map(keyOf);
   const { members } = placement;
   const held = new Map<PeerId, readonly boolean[]>();
   await Promise.all(
@@ -220,13 +193,10 @@ async function placementOf(
       if (answer) held.set(peer, answer);
     }),
   );
-  const segments = slices.map((slice, position) => ({
-    index: slice.index,
-    lengthBytes: slice.length,
-    owners: placement.ownersOf(
-      { path, index: slice.index, segmented: record.segmented },
-      record.replicaCount,
-    ),
+  const segments = keys.map(({ index }, position) => ({
+    index,
+    lengthBytes: segmentLengthOf(record, index),
+    owners: placement.ownersOf({ path, index, segmented: record.segmented }, record.replicaCount),
     residentOn: members.filter((peer) => held.get(peer)?.[position] === true),
   }));
   return {

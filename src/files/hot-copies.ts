@@ -10,8 +10,13 @@ import { BoundedMap } from '../base/bounded-map.ts';
 import type { Clock, Timer } from '../base/clock.ts';
 import { toRingloadError } from '../base/errors.ts';
 import type { Logger } from '../base/logger.ts';
-import { segmentName, type SegmentKey, type SegmentStore } from '../cache/segment-store.ts';
-import { keyOf, segmentLengthOf, type SegmentSlice } from './segment-slice.ts';
+import {
+  segmentLengthOf,
+  segmentName,
+  type SegmentKey,
+  type SegmentStore,
+} from '../cache/segment-store.ts';
+import { keyOf, type SegmentSlice } from './segment-slice.ts';
 
 export interface HotCopiesOptions {
   readonly store: Pick<SegmentStore, 'free' | 'lookup'>;
@@ -97,12 +102,15 @@ export class HotCopies {
     reads.count += 1;
     reads.bytes += bytes;
     this.#reads.set(name, reads);
-    return reads.count >= HOT_READ_COUNT && reads.bytes >= HOT_FACTOR * segmentLengthOf(slice);
+    return (
+      reads.count >= HOT_READ_COUNT &&
+      reads.bytes >= HOT_FACTOR * segmentLengthOf(slice.record, slice.index)
+    );
   }
 
   async #copy(name: string, slice: SegmentSlice): Promise<void> {
     const { copy, isOwner, clock, logger } = this.#options;
-    const bytes = segmentLengthOf(slice);
+    const bytes = segmentLengthOf(slice.record, slice.index);
     if (this.#copyingCount >= PARALLEL_COPIES || isOwner(slice)) return;
     if (!this.#makeRoom(bytes)) return;
     this.#reads.delete(name);

@@ -94,28 +94,21 @@ export class Opening<Opened extends Closable> {
     return new Promise<Opened>((resolve, reject) => {
       this.#resolve = resolve;
       this.#reject = reject;
-      if (signal.aborted) {
-        this.#end(() => {
-          reject(signal.reason as Error);
-        });
-        return;
-      }
+      signal.throwIfAborted();
       signal.addEventListener('abort', this.#onAbort, { once: true });
       this.#tryNext();
     });
   }
 
   readonly #onAbort = (): void => {
-    this.#end(() => {
-      this.#reject(this.#options.signal.reason as Error);
-    });
+    this.#giveUp(this.#options.signal.reason as Error);
   };
 
   #tryNext(): void {
     const { signal, ways } = this.#options;
     const way = this.#isHopeless ? undefined : ways.take();
     if (!way) {
-      if (this.#tries.size === 0) this.#giveUp();
+      if (this.#tries.size === 0) this.#giveUp(this.#failure ?? this.#options.failure());
       return;
     }
     const attempt: Try = { controller: new AbortController(), timers: [], isSilent: false };
@@ -166,9 +159,8 @@ export class Opening<Opened extends Closable> {
       return;
     }
     this.#leave(attempt);
-    this.#end(() => {
-      this.#resolve(opened);
-    });
+    this.#end();
+    this.#resolve(opened);
   }
 
   #failed(attempt: Try, error: RingloadError): void {
@@ -184,10 +176,9 @@ export class Opening<Opened extends Closable> {
     if ([...this.#tries].every(({ isSilent }) => isSilent)) this.#tryNext();
   }
 
-  #giveUp(): void {
-    this.#end(() => {
-      this.#reject(this.#failure ?? this.#options.failure());
-    });
+  #giveUp(error: Error): void {
+    this.#end();
+    this.#reject(error);
   }
 
   #leave(attempt: Try): void {
@@ -195,14 +186,12 @@ export class Opening<Opened extends Closable> {
     for (const timer of attempt.timers) timer.cancel();
   }
 
-  #end(conclude: () => void): void {
-    if (this.#isOver) return;
+  #end(): void {
     this.#isOver = true;
     this.#options.signal.removeEventListener('abort', this.#onAbort);
     for (const attempt of [...this.#tries]) {
       this.#leave(attempt);
       attempt.controller.abort(new RingloadError('cancelled', 'another source answered first'));
     }
-    conclude();
   }
 }

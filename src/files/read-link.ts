@@ -4,7 +4,7 @@ import type { PeerId } from '../base/ids.ts';
 import type { FileCatalog, FileRecord, ScanRequest } from '../cache/file-catalog.ts';
 import type { SegmentKey, SegmentStore } from '../cache/segment-store.ts';
 import type { SilentPeers } from '../data/silent-peers.ts';
-import type { BodyWatch, PeerSegments } from '../data/peer-segments.ts';
+import type { PeerSegments } from '../data/peer-segments.ts';
 import { beginPiece, type Piece, type PieceWatch } from '../data/pieces.ts';
 import type { SegmentLoader } from '../data/segment-loader.ts';
 import type { SegmentRequest } from '../data/segment-request.ts';
@@ -14,13 +14,6 @@ import type { Call, LinkEvents } from '../base/peer-call.ts';
 
 const SCAN_MAX_COUNT = 1000;
 const HOLDS_MAX_COUNT = 1000;
-
-interface PeerRead {
-  readonly endpoint: string;
-  readonly request: SegmentRequest;
-  readonly signal: AbortSignal;
-  readonly watch: BodyWatch;
-}
 
 export interface ReadLinkOptions {
   readonly network: LinkEvents;
@@ -95,7 +88,7 @@ export class ReadLink implements ReadNetwork {
 
   async openSegment(
     peer: PeerId,
-    request: Parameters<ReadNetwork['openSegment']>[1],
+    request: SegmentRequest,
     signal: AbortSignal,
     { via, ...watch }: PieceWatch = {},
   ): Promise<Piece> {
@@ -104,16 +97,9 @@ export class ReadLink implements ReadNetwork {
       throw new RingloadError('peer_unreachable', `peer ${peer} has no data endpoint`);
     // Why an endpoint is used even if it did not answer lately: a segment that only this peer holds
     // would otherwise be read from the under store.
-    const piece = await (via
-      ? via.open(endpoint, request, signal, watch)
-      : this.#openHere({ endpoint, request, signal, watch }));
+    const opened = await (via ?? this.#options.client).open(endpoint, request, signal, watch);
+    const piece = 'body' in opened ? await beginPiece(opened.lengthBytes, opened.body) : opened;
     this.#options.mutes.responded(endpoint);
     return piece;
-  }
-
-  async #openHere({ endpoint, request, signal, watch }: PeerRead): Promise<Piece> {
-    const { client } = this.#options;
-    const { lengthBytes, body } = await client.open(endpoint, request, signal, watch);
-    return beginPiece(lengthBytes, body);
   }
 }

@@ -1,17 +1,15 @@
 /** How readers reach the other peers. The node implements it over links and data endpoints. */
 import type { PeerId } from '../base/ids.ts';
 import type { Owners } from '../base/placement.ts';
-import type { FileRecord } from '../cache/file-catalog.ts';
+import type { FileRecord, ScanRequest } from '../cache/file-catalog.ts';
 import type { SegmentKey } from '../cache/segment-store.ts';
 import type { Piece, PieceWatch } from '../data/pieces.ts';
+import type { SegmentRequest } from '../data/segment-request.ts';
 
 export interface ReadNetwork {
   /** The record of a file at one of its homes. @throws peer_unreachable, deadline_exceeded */
   recordAt(peer: PeerId, path: string): Promise<FileRecord | undefined>;
-  listAt(
-    peer: PeerId,
-    request: { root: string; after?: string; limit: number },
-  ): Promise<readonly FileRecord[]>;
+  listAt(peer: PeerId, request: ScanRequest): Promise<readonly FileRecord[]>;
   /** Whether the peer is filling that segment. @throws peer_unreachable, deadline_exceeded */
   isLoading(peer: PeerId, key: SegmentKey): Promise<boolean>;
   /** For each of the segments, whether the peer holds it. */
@@ -24,12 +22,7 @@ export interface ReadNetwork {
    */
   openSegment(
     peer: PeerId,
-    request: {
-      readonly key: SegmentKey;
-      readonly offset: number;
-      readonly length: number;
-      readonly fill?: { readonly lengthBytes: number; readonly fileSizeBytes: number };
-    },
+    request: SegmentRequest & { readonly length: number },
     signal: AbortSignal,
     watch?: PieceWatch,
   ): Promise<Piece>;

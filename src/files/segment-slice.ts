@@ -1,6 +1,6 @@
 /** A part of one segment of a file. Ranges are put together from slices. */
 import type { FileRecord } from '../cache/file-catalog.ts';
-import { segmentKeyOf, type SegmentKey } from '../cache/segment-store.ts';
+import { segmentKeyOf, segmentLengthOf, type SegmentKey } from '../cache/segment-store.ts';
 
 export interface SegmentSlice {
   readonly record: FileRecord;
@@ -14,19 +14,10 @@ export function keyOf({ record, index }: Pick<SegmentSlice, 'record' | 'index'>)
   return segmentKeyOf(record, index);
 }
 
-/** Length of the whole segment. */
-export function segmentLengthOf({ record, index }: SegmentSlice): number {
-  return Math.min(record.segmentSizeBytes, record.sizeBytes - index * record.segmentSizeBytes);
-}
-
-/** The whole of a segment. */
-export function wholeSegment(record: FileRecord, index: number): SegmentSlice {
-  return {
-    record,
-    index,
-    offset: 0,
-    length: segmentLengthOf({ record, index, offset: 0, length: 0 }),
-  };
+/** What a load of the whole segment is asked with. */
+export function fillOf({ record, index }: Pick<SegmentSlice, 'record' | 'index'>) {
+  const lengthBytes = segmentLengthOf(record, index);
+  return { key: segmentKeyOf(record, index), lengthBytes, fileSizeBytes: record.sizeBytes };
 }
 
 export function* slicesOf(

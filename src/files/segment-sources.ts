@@ -90,10 +90,10 @@ export class SegmentSources {
     slice: SegmentSlice,
   ): AsyncGenerator<Piece, PieceReport, PieceReport> {
     try {
-      const report = yield source.piece;
-      const isWhole = report.sentBytes === source.piece.length && !report.failure;
+      const report = yield source;
+      const isWhole = report.sentBytes === source.length && !report.failure;
       if (source.from !== 'ufs') this.#ways.noteHit(slice.record.path);
-      if (isWhole) this.#options.onServed?.(source.from, source.piece.length, slice, 1);
+      if (isWhole) this.#options.onServed?.(source.from, source.length, slice, 1);
       return report;
     } finally {
       source.close();

@@ -16,7 +16,7 @@ import type { SegmentLoader } from '../data/segment-loader.ts';
 import type { Way } from './opening.ts';
 import { PeerReads, type SourceChoice } from './source-choice.ts';
 import type { ReadNetwork, ReadPlacement } from './read-network.ts';
-import { keyOf, segmentLengthOf, type SegmentSlice } from './segment-slice.ts';
+import { fillOf, keyOf, type SegmentSlice } from './segment-slice.ts';
 import { SharedFills } from './shared-fills.ts';
 
 /** Peers that are asked one after another to fill a segment, before this peer fills it. */
@@ -67,11 +67,10 @@ export interface ReadProgress {
   readonly stalled: Set<PeerId>;
 }
 
-export interface OpenSource {
-  readonly piece: Piece;
+/** A piece, and where it comes from. */
+export interface OpenSource extends Piece {
   readonly from: ServedFrom;
   readonly peer?: PeerId;
-  close(): void;
 }
 
 export type SourceWay = Way<OpenSource>;
@@ -159,14 +158,15 @@ export class SourceWays {
     if (!reader) return undefined;
     const offset = slice.offset + done;
     const length = slice.length - done;
-    return asSource(from, {
+    return {
+      from,
       length,
       chunks: () => reader.read(offset, length),
       ...(reader.placed && { placed: { segment: reader.placed, from: offset } }),
       close: () => {
         reader.close();
       },
-    });
+    };
   }
 
   /** A segment of the file was found in a cache. */
@@ -183,12 +183,10 @@ export class SourceWays {
     return {
       isAlike: !isPatient,
       ...(!isPatient && this.#patienceWith(peer)),
-      open: async (signal, onAsked) =>
-        asSource(
-          'peer',
-          await this.#peers.open(peer, { ...rest(progress), signal, onAsked, isPatient }),
-          peer,
-        ),
+      open: async (signal, onAsked) => {
+        const read = { ...rest(progress), signal, onAsked, isPatient };
+        return { ...(await this.#peers.open(peer, read)), from: 'peer', peer };
+      },
     };
   }
 
@@ -231,7 +229,7 @@ export class SourceWays {
         onAsked();
         const holder = await (asked ?? this.#askHolders(peers, progress.slice));
         const read = { ...rest(progress), signal, onAsked: () => undefined };
-        return asSource('peer', await this.#peers.open(holder, read), holder);
+        return { ...(await this.#peers.open(holder, read)), from: 'peer', peer: holder };
       },
     };
   }
@@ -258,7 +256,7 @@ export class SourceWays {
           throw thrown;
         }
         const read = { ...rest(progress), signal, onAsked };
-        return asSource('ufs', filled ?? (await this.#peers.open(peer, read)), peer);
+        return { ...(filled ?? (await this.#peers.open(peer, read))), from: 'ufs', peer };
       },
     };
   }
@@ -284,7 +282,7 @@ export class SourceWays {
         const start = slice.index * segmentSizeBytes + slice.offset + done;
         const length = slice.length - done;
         const range = { path, version, sizeBytes, offset: start, length };
-        return asSource('ufs', await storePiece(this.#options, range, signal));
+        return { ...(await storePiece(this.#options, range, signal)), from: 'ufs' };
       },
     };
   }
@@ -293,18 +291,6 @@ export class SourceWays {
 /** The part of the slice that was not given out yet. */
 function rest({ slice, done, hints: { via } }: ReadProgress) {
   return { slice, offset: slice.offset + done, length: slice.length - done, via };
-}
-
-function fillOf(slice: SegmentSlice) {
-  const lengthBytes = segmentLengthOf(slice);
-  return { key: keyOf(slice), lengthBytes, fileSizeBytes: slice.record.sizeBytes };
-}
-
-function asSource(from: ServedFrom, piece: Piece, peer?: PeerId): OpenSource {
-  const close = (): void => {
-    piece.close();
-  };
-  return { piece, from, close, ...(peer !== undefined && { peer }) };
 }
 
 /** The owners of the segment, and the next peers on the ring. */

@@ -7,7 +7,7 @@ import type { FileRecord } from '../cache/file-catalog.ts';
 import type { ClusterEvent } from '../cluster/cluster-events.ts';
 import type { JobRef } from '../cluster/job-record.ts';
 import type { MountRecord } from '../cluster/mount-record.ts';
-import type { FileSource } from '../files/door.ts';
+import type { FilePage, FilePlacement, FileSource } from '../files/door.ts';
 import type { JobState, JobStatus } from '../job/report/job-status.ts';
 import type { LoadPlan } from '../job/report/load-plan.ts';
 import type { JobSpec } from '../job/spec/spec.ts';
@@ -103,25 +103,7 @@ export interface FileStat extends FileRecord {
   readonly source: 'catalog' | 'ufs';
 }
 
-export interface SegmentPlacement {
-  readonly index: number;
-  readonly lengthBytes: number;
-  readonly owners: readonly PeerId[];
-  /** Peers that have the segment now. Contains only peers that answered. */
-  readonly residentOn: readonly PeerId[];
-}
-
-export interface FilePlacement {
-  readonly record: FileRecord;
-  /** Segments of the whole file. Absent in answers of peers that do not count them. */
-  readonly segmentCount?: number;
-  /** At most 10,000, in order. */
-  readonly segments: readonly SegmentPlacement[];
-  /** Index of the first segment of the next page; absent on the last page. */
-  readonly next?: number;
-  /** Members that did not answer. They may have segments too. */
-  readonly unanswered: readonly PeerId[];
-}
+export type { FilePlacement, SegmentPlacement } from '../files/door.ts';
 
 export interface FileService extends FileSource {
   /** @throws path_not_mounted, ufs_not_found, … */
@@ -132,12 +114,7 @@ export interface FileService extends FileSource {
    */
   placement(path: string, from?: number): Promise<FilePlacement>;
   /** Cached files of the whole cluster below `root`, in order of UTF-8 bytes. */
-  list(request: { root: string; after?: string; limit: number }): Promise<{
-    readonly files: readonly FileRecord[];
-    readonly next?: string;
-    /** Members that did not answer. Files that only they know are missing in the list. */
-    readonly unanswered?: readonly PeerId[];
-  }>;
+  list(request: { root: string; after?: string; limit: number }): Promise<FilePage>;
   /** Call it when a chunk of a body is no longer needed, so that its memory can be used again. */
   recycle?(chunk: Uint8Array): void;
 }

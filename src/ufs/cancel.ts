@@ -1,14 +1,9 @@
 /** Cancelling of calls to an under store: errors of aborted signals, combined signals, deadlines. */
-import type { StopSignal } from '../base/stop-signal.ts';
+import { cancellation, type StopSignal } from '../base/stop-signal.ts';
 import type { Clock } from '../base/clock.ts';
 import { RingloadError } from '../base/errors.ts';
 
-/** The reason of the signal if it is a RingloadError (for example a deadline), else `cancelled`. */
-export function cancellation(signal: StopSignal): RingloadError {
-  const reason: unknown = signal.reason;
-  if (reason instanceof RingloadError) return reason;
-  return new RingloadError('cancelled', 'stopped waiting: the caller gave up');
-}
+export { cancellation };
 
 /** @throws the {@link cancellation} of an aborted signal. */
 export function throwIfCancelled(signal: StopSignal): void {

@@ -4,7 +4,8 @@ import { RingloadError } from '../../src/base/errors.ts';
 import { silentLogger } from '../../src/base/logger.ts';
 import { randomInt, SeededRandom } from '../../src/base/random.ts';
 import { HotCopies } from '../../src/files/hot-copies.ts';
-import { segmentLengthOf, type SegmentSlice } from '../../src/files/segment-slice.ts';
+import { segmentLengthOf } from '../../src/cache/segment-store.ts';
+import type { SegmentSlice } from '../../src/files/segment-slice.ts';
 import { settle } from '../data/support.ts';
 import { seeds } from '../support/seed.ts';
 
@@ -49,13 +50,16 @@ class World {
     for (let n = 0; n < times; n += 1) {
       const read = slice(name, index);
       const isHere = this.here.has(`${read.record.path}#${index}`);
-      this.hot.served(isHere ? 'local' : 'peer', read, segmentLengthOf(read));
+      this.hot.served(isHere ? 'local' : 'peer', read, segmentLengthOf(read.record, read.index));
       await settle();
     }
   }
 
   bytesHere(): number {
-    return [...this.here.values()].reduce((sum, each) => sum + segmentLengthOf(each), 0);
+    return [...this.here.values()].reduce(
+      (sum, each) => sum + segmentLengthOf(each.record, each.index),
+      0,
+    );
   }
 }
 

@@ -3,6 +3,7 @@
  * shared out among readers.
  */
 import { RingloadError } from '../../base/errors.ts';
+import { cancellation } from '../../base/stop-signal.ts';
 import { peerEndpoint } from '../../wire/endpoint.ts';
 import { ConnectionPool } from '../../wire/io/connection-pool.ts';
 import { formatSegmentRequest, type SegmentRequest } from '../segment-request.ts';
@@ -95,7 +96,7 @@ export class PeerConnections {
       },
     });
     const cancel = (): void => {
-      read.fail(asCancelled(signal));
+      read.fail(cancellation(signal, 'the read was cancelled'));
     };
     signal.addEventListener('abort', cancel, { once: true });
     this.#reads.add(read);
@@ -157,7 +158,9 @@ export class PeerConnections {
       return { connection, lease, lengthBytes, crc32c, first: rest.subarray(0, lengthBytes) };
     } catch (thrown) {
       lease.end();
-      throw signal.aborted ? asCancelled(signal) : asUnreachable(thrown, endpoint);
+      throw signal.aborted
+        ? cancellation(signal, 'the read was cancelled')
+        : asUnreachable(thrown, endpoint);
     }
   }
 
@@ -241,11 +244,4 @@ export class PeerConnections {
  */
 function afterArrivals(judge: () => void): void {
   setImmediate(judge);
-}
-
-/** Callers look at the code of an error, so a foreign reason becomes a RingloadError. */
-function asCancelled(signal: AbortSignal): RingloadError {
-  return signal.reason instanceof RingloadError
-    ? signal.reason
-    : new RingloadError('cancelled', 'the read was cancelled', { cause: signal.reason });
 }

@@ -5,7 +5,7 @@
  * Each running fill has at most two write buffers of 1 MiB. One is written while the other is
  * filled, and nothing is received faster than it is written.
  */
-import { asAbortSignal, type StopSignal } from '../../base/stop-signal.ts';
+import { asAbortSignal, cancellation, type StopSignal } from '../../base/stop-signal.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { ObjectAttributes } from '../../base/object-attributes.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
@@ -101,7 +101,9 @@ export class StreamDataPlane implements DataPlane {
         ...(attributes && { attributes }),
       };
     } catch (thrown) {
-      const error = signal.aborted ? cancelled(signal, thrown) : toRingloadError(thrown);
+      const error = signal.aborted
+        ? cancellation(signal, 'the fill was cancelled')
+        : toRingloadError(thrown);
       const details = { ...error.details, receivedBytes: trafficOf(progress) };
       throw new RingloadError(error.code, error.message, { details, cause: thrown });
     }
@@ -215,10 +217,4 @@ export class StreamDataPlane implements DataPlane {
 
 function trafficOf({ receivedBytes, otherBytes }: Progress): number {
   return Math.max(0, receivedBytes + otherBytes);
-}
-
-function cancelled(signal: AbortSignal, cause: unknown): RingloadError {
-  return signal.reason instanceof RingloadError
-    ? signal.reason
-    : new RingloadError('cancelled', 'the fill was cancelled', { cause });
 }

@@ -1,5 +1,6 @@
 /** Files as one caller may read them. Lists show what lies below the caller's paths. */
 import { partsOf } from '../../access/principal.ts';
+import type { FilePage } from '../../files/door.ts';
 import { keptPage } from '../../ufs/browse.ts';
 import type { ChangeService, DirectoryService, FileChanges, FileService } from '../services.ts';
 import { requirePath, type Use } from './use.ts';
@@ -43,8 +44,6 @@ export function changesFor(changes: ChangeService, use: Use): ChangeService {
     },
   };
 }
-
-type FilePage = Awaited<ReturnType<FileService['list']>>;
 
 export class CallerFiles implements FileService {
   readonly #files: FileService;

@@ -6,7 +6,7 @@ import type { KnownNames } from '../../cached/known-names.ts';
 import type { FileSource } from '../../files/door.ts';
 import { FileReader } from '../../files/file-reader.ts';
 import { HotCopies } from '../../files/hot-copies.ts';
-import { keyOf, segmentLengthOf, type SegmentSlice } from '../../files/segment-slice.ts';
+import { fillOf, type SegmentSlice } from '../../files/segment-slice.ts';
 import { SegmentSources, type SourceOptions } from '../../files/segment-sources.ts';
 import { ServedRecords } from '../../files/served-records.ts';
 import { SourceChoice } from '../../files/source-choice.ts';
@@ -60,9 +60,7 @@ function openHotCopies({
     store: local.store,
     copy: async (slice) => {
       const request = {
-        key: keyOf(slice),
-        lengthBytes: segmentLengthOf(slice),
-        fileSizeBytes: slice.record.sizeBytes,
+        ...fillOf(slice),
         peerEndpoints: ownersOf(slice).flatMap((peer) => endpointOf(peer) ?? []),
         allowUfs: false,
       };

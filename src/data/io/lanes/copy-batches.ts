@@ -6,8 +6,7 @@
  * does not send is left to the caller, which asks for it alone. So are all copies from peers that do
  * not know this request, copies that a reader waits for, and those with a bandwidth limit.
  */
-import { RingloadError } from '../../../base/errors.ts';
-import { StopController, type StopSignal } from '../../../base/stop-signal.ts';
+import { StopController, cancellation, type StopSignal } from '../../../base/stop-signal.ts';
 import { CHECKSUM_BLOCK_BYTES } from '../../../cache/segment-store.ts';
 import {
   BATCH_MAX_BYTES,
@@ -159,7 +158,7 @@ export class CopyBatches {
       const endBlock = firstBlock + Math.ceil(length / CHECKSUM_BLOCK_BYTES);
       const state = states?.[index];
       if (signal.aborted || report.kind === 'cancelled') {
-        reject(asCancelled(signal));
+        reject(cancellation(signal, 'the copy was cancelled'));
       } else if (state === PART.stored && blocks) {
         const { crc32c, blockCrc32c } = checksumsOf(
           new Uint32Array(blocks.crc32c.slice(firstBlock, endBlock)),
@@ -185,14 +184,8 @@ function next({ waiting }: Queue): readonly Copy[] {
     bytes += copy.target.place.length;
     if (copies.length === BATCH_MAX_COUNT || bytes > BATCH_MAX_BYTES) break;
     waiting.delete(copy);
-    if (copy.signal.aborted) copy.reject(asCancelled(copy.signal));
+    if (copy.signal.aborted) copy.reject(cancellation(copy.signal, 'the copy was cancelled'));
     else copies.push(copy);
   }
   return copies;
-}
-
-function asCancelled({ reason }: StopSignal): Error {
-  return reason instanceof RingloadError
-    ? reason
-    : new RingloadError('cancelled', 'the copy was cancelled');
 }

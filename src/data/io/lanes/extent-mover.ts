@@ -1,7 +1,7 @@
 /** Receives one range into one reserved extent, with as many requests as it takes. */
-import type { StopSignal } from '../../../base/stop-signal.ts';
+import { cancellation, type StopSignal } from '../../../base/stop-signal.ts';
 import type { CombinableSum } from '../../../base/checksums/crc-combine.ts';
-import { RingloadError } from '../../../base/errors.ts';
+import type { RingloadError } from '../../../base/errors.ts';
 import { CHECKSUM_BLOCK_BYTES, type SegmentChecksums } from '../../../cache/segment-store.ts';
 import type {
   AnswerWatch,
@@ -58,9 +58,7 @@ export class ExtentMover implements RangeMover {
     this.#receivedBytes += report.receivedBytes;
     switch (report.kind) {
       case 'cancelled':
-        throw signal.reason instanceof RingloadError
-          ? signal.reason
-          : new RingloadError('cancelled', 'the fill was cancelled');
+        throw cancellation(signal, 'the fill was cancelled');
       case 'unwritten':
         throw this.#parts.writeFailed(report.systemCode, report.message);
       case 'moved':

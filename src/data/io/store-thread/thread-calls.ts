@@ -7,7 +7,7 @@
  */
 import type { MessagePort } from 'node:worker_threads';
 import { fromWireError, RingloadError, toWireError, type WireError } from '../../../base/errors.ts';
-import type { StopSignal } from '../../../base/stop-signal.ts';
+import { cancellation, type StopSignal } from '../../../base/stop-signal.ts';
 
 /** The name of a call, which carries its types. */
 export type CallName<Input, Result = void, Event = never, Reply = never> = string & {
@@ -213,11 +213,4 @@ export class PortCalls extends ThreadCalls {
   protected post(message: CallMessage, transfer: readonly MessagePort[] = []): void {
     this.#port.postMessage(message, transfer);
   }
-}
-
-function cancellation(signal: StopSignal | undefined): RingloadError {
-  const reason = signal?.reason;
-  return reason instanceof RingloadError
-    ? reason
-    : new RingloadError('cancelled', 'stopped waiting: the caller gave up');
 }
