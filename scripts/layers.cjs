@@ -62,7 +62,7 @@ const GROUPS = {
       'tls',
       'wire',
     ],
-    ioOf: ['base', 'data', 'wire'],
+    ioOf: ['data', 'wire'],
   },
   cluster: { core: true, imports: ['base', 'ring', 'types:ufs', 'ufs/path.ts'] },
   job: {

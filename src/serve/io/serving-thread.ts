@@ -6,7 +6,7 @@
 import { Worker } from 'node:worker_threads';
 import { fromWireError, RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Grace } from '../../base/http/closing.ts';
-import { inGroups } from '../../base/io/in-groups.ts';
+import { inGroups } from '../../base/in-groups.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { BodyWatch } from '../../data/peer-segments.ts';
 import type { HeldReads, Piece } from '../../data/pieces.ts';

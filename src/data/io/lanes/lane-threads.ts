@@ -9,7 +9,7 @@
 import type { StopSignal } from '../../../base/stop-signal.ts';
 import { Worker } from 'node:worker_threads';
 import { areFailpointsArmed } from '../../../base/failpoint.ts';
-import { inGroups } from '../../../base/io/in-groups.ts';
+import { inGroups } from '../../../base/in-groups.ts';
 import { partReceived } from '../../data-plane.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { FillTrail } from '../../fill-trail.ts';

@@ -9,7 +9,7 @@
 import { parentPort, type MessagePort } from 'node:worker_threads';
 import type { GateBounds } from '../../../base/descriptors.ts';
 import type { WireError } from '../../../base/errors.ts';
-import { inGroups } from '../../../base/io/in-groups.ts';
+import { inGroups } from '../../../base/in-groups.ts';
 import type { TlsPort } from '../../../base/tls-files.ts';
 import type { SegmentKey } from '../../../cache/segment-store.ts';
 import type { Resumed } from '../../../data/pieces.ts';
