@@ -32,7 +32,7 @@ export class RuleBook {
    */
   groupOf(path: string): string {
     if (this.#byPath.size === 0) return '';
-    for (const candidate of pathsUpwards(path)) if (this.#byPath.has(candidate)) return candidate;
+    for (const candidate of ruledUpwards(path)) if (this.#byPath.has(candidate)) return candidate;
     return '';
   }
 
@@ -64,7 +64,7 @@ export class RuleBook {
 
   /** Rules at and above `path`, innermost first. */
   *#above(path: string): Generator<PathRule> {
-    for (const candidate of pathsUpwards(path)) {
+    for (const candidate of ruledUpwards(path)) {
       const rule = this.#byPath.get(candidate);
       if (rule) yield rule;
     }
@@ -84,6 +84,11 @@ export function pathsUpwards(path: string): string[] {
     paths.push(path.slice(0, end));
   }
   return paths;
+}
+
+/** A mount, and so a rule, may be of a whole scheme. */
+function ruledUpwards(path: string): string[] {
+  return [...pathsUpwards(path), path.slice(0, path.indexOf('://') + 3)];
 }
 
 /** The part of the cluster state that has the rules. */

@@ -38,6 +38,8 @@ export interface LoadRequest {
   readonly isRepair?: boolean;
   /** Fetch again although resident, unless this job put it there. */
   readonly reload?: boolean;
+  /** The file did not match its store's checksum, so a twin may be damaged too. */
+  readonly isRefetched?: boolean | undefined;
   /** Read and check a resident copy before trusting it. */
   readonly deepVerify?: boolean;
   /** A second checksum to compute during the fill. */
@@ -46,6 +48,18 @@ export interface LoadRequest {
   readonly bandwidthGroup?: string | undefined;
   /** Called with the bytes received for this request, also when the fill failed. */
   readonly meter?: (from: FillSource['kind'], receivedBytes: number) => void;
+}
+
+/** A segment of another path that has the same bytes, and the data endpoint of a peer that holds it. */
+export interface Twin {
+  readonly key: SegmentKey;
+  readonly endpoint: string;
+}
+
+/** Both return undefined for a store without revisions, and never reject. */
+export interface Twins {
+  mayExist(path: string): Promise<boolean> | undefined;
+  find(key: SegmentKey): Promise<Twin | undefined> | undefined;
 }
 
 export interface LoadOutcome {

@@ -1,6 +1,7 @@
 /**
  * Brings segments into this peer's cache. Jobs, copies and readers that need the same segment share
- * one fill. Sources are tried in order: peers first, then the under store.
+ * one fill. Sources are tried in order: peers first, then the same file in another revision, then the
+ * under store.
  *
  * Invariant: a segment counts as loaded only after its commit: complete, checked and durable.
  */
@@ -28,6 +29,7 @@ import {
   type Loaded,
   type LoadOutcome,
   type LoadRequest,
+  type Twins,
 } from './load-request.ts';
 import { Urgency } from './urgency.ts';
 
@@ -47,6 +49,7 @@ interface Fill {
 const TOLD_MAX_COUNT = 1024;
 
 export class SegmentLoader {
+  twins: Twins | undefined;
   readonly #store: SegmentStore;
   readonly #plane: DataPlane;
   readonly #mutes: SilentPeers;
@@ -105,8 +108,16 @@ export class SegmentLoader {
           onLoaded([{ request, outcome }]);
         });
     };
-    if (this.mayGroup()) void this.#groups.load(requests, { signal, onLoaded, loadAlone });
-    else for (const request of requests) loadAlone(request);
+    const begin = (hasTwins: boolean): void => {
+      if (hasTwins || !this.mayGroup()) for (const request of requests) loadAlone(request);
+      else void this.#groups.load(requests, { signal, onLoaded, loadAlone });
+    };
+    const searches = requests.flatMap(({ key }) => this.twins?.mayExist(key.path) ?? []);
+    if (searches.length === 0) begin(false);
+    else
+      void Promise.all(searches).then((found) => {
+        begin(found.includes(true));
+      });
   }
 
   /** False: every request has to pass {@link load}. */
@@ -207,6 +218,19 @@ export class SegmentLoader {
       const copied = request.peerEndpoints.length > 0 && (await this.#copy(fill));
       if (copied) return copied;
       if (!request.allowUfs) throw noHolder(request.key);
+      const isAnew = request.reload === true || request.isRefetched === true;
+      const search = isAnew ? undefined : this.twins?.find(request.key);
+      const twin = search && (await search);
+      if (twin) {
+        try {
+          return await this.#fillFrom(
+            { kind: 'peer', ...twin, lengthBytes: request.lengthBytes },
+            fill,
+          );
+        } catch (thrown) {
+          if (fill.signal.aborted || isOwnFault(toRingloadError(thrown))) throw thrown;
+        }
+      }
       return await this.#fillFrom(storeSourceOf(request), fill);
     } finally {
       calm();

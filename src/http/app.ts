@@ -19,6 +19,7 @@ import { HEALTH_ROUTES } from './api/health.ts';
 import { API_ROUTES } from './api/openapi.ts';
 import type { HttpDeps, HttpExchange, HttpState, PortRole } from './context.ts';
 import { refuseForeignPages, answerErrors, checkRequest, refuseUnrouted } from './middleware.ts';
+import type { HubRepositories } from './hub/repositories.ts';
 import { hubRoutes } from './hub/routes.ts';
 import { RequestLimits } from './request-limits.ts';
 import { methodAndPath, serve, type Route } from './route.ts';
@@ -38,8 +39,8 @@ export interface HttpAppOptions {
   readonly callers?: Callers;
   /** Names of this peer, for {@link refuseForeignPages}. Default: only localhost. */
   readonly hosts?: readonly string[];
-  /** Directory with repositories for the hub's protocol, see {@link HubRepositories}. */
-  readonly hubPrefix?: string;
+  /** What the hub's protocol serves. Absent: the port has no such routes. */
+  readonly repositories?: HubRepositories;
 }
 
 /** Mount with `http.createServer(SERVER_OPTIONS, createHttpApp(…).callback())`. */
@@ -88,7 +89,7 @@ export function createHttpApp(services: HttpServices, options: HttpAppOptions): 
 export function routeTable(
   deps: HttpDeps,
   services: HttpServices,
-  { port = 'rest', worker, hubPrefix }: Pick<HttpAppOptions, 'port' | 'worker' | 'hubPrefix'>,
+  { port = 'rest', worker, repositories }: Pick<HttpAppOptions, 'port' | 'worker' | 'repositories'>,
 ): readonly Route[] {
   return [
     workerHealthRoute(port),
@@ -98,7 +99,7 @@ export function routeTable(
     // On the worker port some paths of Ringload's API have the meaning that Alluxio gives them.
     ...(worker
       ? [...workerRoutes(deps, worker, services.files), ...HEALTH_ROUTES]
-      : [...API_ROUTES, ...hubRoutes(deps, hubPrefix)]),
+      : [...API_ROUTES, ...(repositories ? hubRoutes(repositories) : [])]),
   ];
 }
 

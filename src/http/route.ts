@@ -31,7 +31,7 @@ export type RouteRole = Role | 'open' | 'metrics';
 
 /** A route for GET also serves HEAD. */
 type Method = 'GET' | 'POST' | 'PATCH' | 'DELETE';
-type RouteName = `${Method} /${string}`;
+export type RouteName = `${Method} /${string}`;
 export type RouteContext = HttpContext & { readonly params: Readonly<Record<string, string>> };
 
 export interface Route<Name extends string = string, Types = unknown> {

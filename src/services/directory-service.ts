@@ -2,7 +2,7 @@
 import type { ChildrenPage, ChildrenRequest, DirectoryService } from '../http/services.ts';
 import { compareUtf8 } from '../base/text/utf8-order.ts';
 import { browseMount, type NamesOfCaches } from '../ufs/browse.ts';
-import { isHubIndex } from '../stores/hub/hub-path.ts';
+import { isOwnFile } from '../stores/table.ts';
 import { isAtOrBelow } from '../ufs/path.ts';
 import type { UnderStores } from '../ufs/under-store.ts';
 
@@ -43,7 +43,7 @@ export class NodeDirectoryService implements DirectoryService {
       directories: page.groups.map((group) => group.slice(0, -1)),
       // An object with the name of the directory marks that it is there.
       files: page.objects
-        .filter((object) => (withMarker || object.path !== prefix) && !isHubIndex(object.path))
+        .filter((object) => (withMarker || object.path !== prefix) && !isOwnFile(object.path))
         .map(({ path: file, sizeBytes, mtimeMs, version }) => ({
           path: file,
           sizeBytes,

@@ -65,6 +65,13 @@ export interface StoreKind<Own extends Settings = Settings> {
   respell?(text: string): string | undefined;
   /** Why this text, a name of the kind's service, cannot be mounted, and what to mount in its place. */
   refusal?(text: string): string | undefined;
+  /**
+   * For a store whose directories have revisions, and whose versions are hashes. `root` is the directory
+   * that contains the path: `plain` itself, or `plain@revision`.
+   */
+  revisionOf?(path: string): { readonly plain: string; readonly root: string } | undefined;
+  /** Whether Ringload makes this file. No filter drops it, and no directory shows it. */
+  isOwnFile?(path: string): boolean;
   /** The usual mount for a path, such as its bucket. Absent: `scheme://authority`. */
   mountOf?(path: PathParts): string;
   /** Absent: named after the last segment of the mount's path, with keys relative to that path. */

@@ -41,3 +41,8 @@ export function respelled(text: string): string {
   }
   return text;
 }
+
+/** See {@link StoreKind.isOwnFile}. */
+export function isOwnFile(path: string): boolean {
+  return kindOf(path)?.isOwnFile?.(path) === true;
+}

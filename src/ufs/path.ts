@@ -94,7 +94,9 @@ export function canonicalRoot(text: string): string {
  */
 export function isAtOrBelow(root: string, path: string): boolean {
   if (!path.startsWith(root)) return false;
-  return path.length === root.length || path.charCodeAt(root.length) === SLASH;
+  return (
+    path.length === root.length || path.charCodeAt(root.length) === SLASH || root.endsWith('://')
+  );
 }
 
 const SLASH = 0x2f;

@@ -1,6 +1,6 @@
 /** The servers that CI runs the conformance suites on: `store.ts` alone, and `loads.ts` with real peers. */
-import { isHubIndex } from '../../src/stores/hub/hub-path.ts';
 import { BRANCH_KEPT_MS } from '../../src/stores/hub/snapshots.ts';
+import { isOwnFile } from '../../src/stores/table.ts';
 import { ODD_KEYS, S3_ONLY_ODD_KEYS } from '../support/odd-keys.ts';
 import { startAzure } from '../support/stores/azure.ts';
 import { startDirectory } from '../support/stores/file.ts';
@@ -29,7 +29,7 @@ export const SERVERS: readonly ServerSuite[] = [
     oddKeys: ODD_KEYS,
     isNesting: false,
     hasChecksums: true,
-    isMadeUp: isHubIndex,
+    isMadeUp: isOwnFile,
     remembersMs: BRANCH_KEPT_MS,
   },
   { name: 's3', start: () => startS3(''), oddKeys: ANY_KEYS, isNesting: true, hasChecksums: true },

@@ -13,6 +13,7 @@ import { clusterId, epoch, jobId, peerId, term, type JobId } from '../../src/bas
 import { silentLogger } from '../../src/base/logger.ts';
 import { isMeant, isSameLoad } from '../../src/cluster/job-record.ts';
 import { createHttpApp, type HttpAppOptions } from '../../src/http/app.ts';
+import { fakeRepositories } from './fake-repositories.ts';
 import { answerClientError, SERVER_OPTIONS } from '../../src/http/server.ts';
 import type {
   ChildrenPage,
@@ -400,6 +401,7 @@ export class TestServer implements AsyncDisposable {
   ): Promise<TestServer> {
     const app = createHttpApp(services, {
       ...{ logger: silentLogger, clock: systemClock, hosts: ['h'] },
+      repositories: fakeRepositories(),
       ...options,
     });
     const callback = app.callback();

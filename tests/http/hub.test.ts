@@ -1,9 +1,11 @@
 /** The hub's protocol over directories of a mount; `extended/hub-clients` has real clients. */
 import test from 'ava';
+import { callersWith } from './access/callers.ts';
+import { fakeRepositories } from './fake-repositories.ts';
 import { TestServer } from './fake-services.ts';
 
 test('hub: cached directories are repositories', async (t) => {
-  await using server = await TestServer.start({ hubPrefix: 's3://b/models' });
+  await using server = await TestServer.start({ repositories: fakeRepositories('s3://b/models') });
   const { files } = server.services.files;
   const put = (name: string, text: string) =>
     files.set(`s3://b/models/${name}`, { bytes: Buffer.from(text), version: text });
@@ -36,7 +38,7 @@ test('hub: cached directories are repositories', async (t) => {
 
   for (const [target, code] of [
     ['org/name/resolve/main/none', 'EntryNotFound'],
-    ['org/name/resolve/other/config.json', 'RepoNotFound'],
+    ['org/name/resolve/other/config.json', 'RevisionNotFound'],
     ['org/none/resolve/main/config.json', 'RepoNotFound'],
     ['api/spaces/org/name', 'RepoNotFound'],
   ]) {
@@ -45,4 +47,39 @@ test('hub: cached directories are repositories', async (t) => {
   }
   const old = await get('org/name/resolve/main/none');
   t.is(old.headers.get('x-repo-commit'), info.sha);
+});
+
+test('hub: a token that is limited to a directory reads its own models, and no others', async (t) => {
+  await using server = await TestServer.start({
+    repositories: fakeRepositories('s3://b/models'),
+    callers: callersWith({ name: 'own', role: 'read', paths: ['s3://b/models/org'] }),
+  });
+  const statuses: number[] = [];
+  for (const id of ['org/name', 'other/name']) {
+    const file = { bytes: Buffer.from('{}'), version: '1' };
+    server.services.files.files.set(`s3://b/models/${id}/config.json`, file);
+    const url = `${server.url}/hf/${id}/resolve/main/config.json`;
+    statuses.push((await fetch(url, { headers: { authorization: 'Bearer own' } })).status);
+  }
+  t.deepEqual(statuses, [200, 403]);
+});
+
+test('hub: a long tree has pages, with each file and folder once', async (t) => {
+  await using server = await TestServer.start({ repositories: fakeRepositories('s3://b/models') });
+  for (let at = 0; at < 10_003; at++) {
+    const file = { bytes: Buffer.alloc(0), version: '1' };
+    server.services.files.files.set(`s3://b/models/org/name/d/${at % 2}/${at} %`, file);
+  }
+  const pages: string[][] = [];
+  let url: string | undefined = `${server.url}/hf/api/models/org/name/tree/main?recursive=true`;
+  while (url !== undefined) {
+    const response = await fetch(url);
+    pages.push(((await response.json()) as { path: string }[]).map(({ path }) => path));
+    url = /<(.+)>; rel="next"/.exec(response.headers.get('link') ?? '')?.[1];
+  }
+  t.deepEqual(
+    pages.map(({ length }) => length),
+    [10_003, 3],
+  );
+  t.is(new Set(pages.flat()).size, 10_006);
 });

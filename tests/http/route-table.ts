@@ -2,10 +2,14 @@
 import { routeTable, type HttpAppOptions } from '../../src/http/app.ts';
 import type { HttpDeps } from '../../src/http/context.ts';
 import type { Route } from '../../src/http/route.ts';
+import { fakeRepositories } from './fake-repositories.ts';
 import { fakeServices } from './fake-services.ts';
 
 export function tableOf(options: Partial<HttpAppOptions> = {}): readonly Route[] {
-  return routeTable({} as HttpDeps, fakeServices(), options);
+  return routeTable({} as HttpDeps, fakeServices(), {
+    repositories: fakeRepositories(),
+    ...options,
+  });
 }
 
 /** `METHOD /path` of every route, with a HEAD for each GET. */

@@ -7,7 +7,7 @@ import { errorFor, NOBODY } from '../../access/principal.ts';
 import type { Clock } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import { WRITE_STALL_MAX_MS } from '../../base/http/closing.ts';
-import { exactly, openResponse, readRange } from '../../files/door.ts';
+import { exactly, openResponse, readRange, type FileSource } from '../../files/door.ts';
 import type { WantedRange } from '../../files/gatherer.ts';
 import type { ThreadSender } from '../../serve/read-plan.ts';
 import type { HttpContext, HttpDeps } from '../context.ts';
@@ -20,17 +20,20 @@ export function threadOf({ res }: HttpContext): ThreadSender | undefined {
   return (res as { readonly thread?: ThreadSender }).thread;
 }
 
+/** @param file its path; with `find` if the door knows better where it is */
 export async function serveContent(
   ctx: HttpContext,
   deps: HttpDeps,
-  path: string,
+  file: string | (Pick<FileSource, 'find'> & { readonly path: string }),
   window?: ContentRequest['window'],
 ): Promise<void> {
   const { files } = ctx.state.services;
   const thread = threadOf(ctx);
   const request = { isHead: ctx.method === 'HEAD', headers: ctx, window };
+  const path = typeof file === 'string' ? file : file.path;
+  const source = typeof file === 'string' ? files : { ...file, open: files.open.bind(files) };
   const call = { path, via: thread?.via, resumed: thread?.resumed };
-  const { status, headers, opened } = await openResponse(files, call, (record) => {
+  const { status, headers, opened } = await openResponse(source, call, (record) => {
     try {
       return contentResponse(record, request);
     } catch (thrown) {

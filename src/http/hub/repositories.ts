@@ -1,123 +1,408 @@
 /**
  * The repositories that the caches can serve: those of `hf://` mounts, and directories of another mount
  * that have the layout `PREFIX/org/name/file` (datasets: `PREFIX/datasets/org/name/file`).
+ *
+ * A repository at a revision is its index. The hub is asked only for what no load has brought, and where
+ * it is slow or unreachable, the note of the last read tells which index the caches have. A commit is
+ * found at any revision that is cached, because clients ask for a name once and then for its commit.
  */
 import { createHash } from 'node:crypto';
+import { ANYONE, mayUse, type Principal } from '../../access/principal.ts';
 import { BoundedMap } from '../../base/bounded-map.ts';
-import { RingloadError, toRingloadError } from '../../base/errors.ts';
-import { readRange } from '../../files/door.ts';
+import type { Clock } from '../../base/clock.ts';
+import { RingloadError, toRingloadError, type ErrorCode } from '../../base/errors.ts';
+import type { FileRecord } from '../../cache/file-catalog.ts';
+import type { FileSource } from '../../files/door.ts';
+import type { MarkedFile } from '../../files/file-finder.ts';
+import type { Revisions } from '../../files/revisions.ts';
 import {
-  HUB_INDEX_FILE,
+  infoAttributes,
+  infoIn,
+  isCommit,
+  isRepositoryId,
+  parseHubPath,
+  versionOf,
   type HubFile,
   type HubIndex,
+  type HubInfo,
   type HubKind,
 } from '../../stores/hub/hub-path.ts';
+import { HUB_INDEX_FILE, HUB_NOTE_FILE } from '../../stores/hub/kind.ts';
+import { kindOf } from '../../stores/table.ts';
+import { isAmong } from '../../ufs/path.ts';
+import type { ApiResponse, UnderStores } from '../../ufs/under-store.ts';
 import type { FileService } from '../services.ts';
+import { HubPatience, isUnreachable } from './patience.ts';
 
-const INDEX_KEPT_MAX_COUNT = 32;
+/** Of all parsed indexes together. A larger one is kept alone. */
+const INDEX_KEPT_MAX_BYTES = 128 * 1024 * 1024;
+const MEMORY_MAX_COUNT = 4_096;
 const PAGE_MAX_COUNT = 1_000;
-const DEFAULT_REVISION = 'main';
-
-export interface OpenRepository extends HubIndex {
-  readonly byPath: ReadonlyMap<string, HubFile>;
-  /** Where the caches have its files, as long as these have the `versions` of this commit, by name. */
-  readonly root: string;
-  readonly versions: ReadonlyMap<string, string>;
-  /** Absent for a commit and for a directory: the file that says where the revision is. */
-  readonly index?: IndexFile | undefined;
-  /** The path in the caches of a file of exactly this commit. */
-  pathOf(file: HubFile): Promise<string>;
-}
-
-interface IndexFile {
-  readonly path: string;
-  readonly version: string;
-}
-
-type ParsedIndex = Omit<OpenRepository, 'root' | 'pathOf'>;
+const NAME_KEPT_MS = 30_000;
+/** So many mounts are asked for a name that is outside all of them. */
+const ASKED_MOUNT_MAX_COUNT = 4;
+export const DEFAULT_REVISION = 'main';
+/** The caller gets nothing at this path, but may get the repository at another one. */
+const ELSEWHERE: readonly ErrorCode[] = ['path_not_mounted', 'ufs_not_found', 'forbidden'];
 
 export interface RepositoryName {
   readonly kind: HubKind;
-  /** `org/name`. */
+  /** `org/name`, or a name of the time before organisations. */
   readonly id: string;
   readonly revision: string;
 }
 
+/** Who asks, with the files as that caller may use them. */
+export interface Reader {
+  readonly caller: Principal;
+  readonly files: FileSource & Pick<FileService, 'list'>;
+}
+
+export interface OpenRepository extends HubIndex {
+  /** Where the caches have the files of this commit. */
+  readonly root: string;
+  /** Absent for a directory. */
+  readonly hub?: {
+    /** `hf://org/name`. */
+    readonly plain: string;
+    /** The file that says where the revision is. */
+    readonly index: MarkedFile;
+    readonly info: HubInfo | undefined;
+  };
+}
+
+type HubRepository = Required<OpenRepository>;
+
+export interface HubParts {
+  readonly revisions: Pick<
+    Revisions,
+    'rootsOf' | 'recordOf' | 'keep' | 'unloaded' | 'isWhole' | 'lastFree'
+  >;
+  readonly stores: UnderStores;
+  readonly clock: Clock;
+}
+
 export class HubRepositories {
   readonly #prefix: string;
-  /** Parsed indexes by path and version. */
-  readonly #indexes = new BoundedMap<string, ParsedIndex>(INDEX_KEPT_MAX_COUNT);
+  readonly #parts: HubParts;
+  readonly #patience: HubPatience;
+  /** By path, version, and the last free before they were read. */
+  readonly #indexes = new BoundedMap<string, { sizeBytes: number; index: Promise<HubIndex> }>(
+    INDEX_KEPT_MAX_BYTES,
+    { weightOf: ({ sizeBytes }) => Math.min(INDEX_KEPT_MAX_BYTES, sizeBytes + 100_000) },
+  );
+  /** By path, what this peer has noted. */
+  readonly #noted = new BoundedMap<string, string>(MEMORY_MAX_COUNT);
+  /** By `hf://org/name@commit`, the root where the commit was found last. */
+  readonly #roots = new BoundedMap<string, string>(MEMORY_MAX_COUNT);
+  readonly #names = new BoundedMap<string, { atMs: number; id: Promise<unknown> }>(
+    MEMORY_MAX_COUNT,
+  );
 
   /** @param prefix of repositories outside `hf://`; empty: there are none */
-  constructor(prefix: string) {
+  constructor(prefix: string, parts: HubParts) {
     this.#prefix = prefix;
+    this.#parts = parts;
+    this.#patience = new HubPatience(parts.clock);
   }
 
-  /** @throws ufs_not_found if there is no such repository or revision; ufs_* */
-  async open(files: FileService, name: RepositoryName): Promise<OpenRepository> {
+  /** @throws ufs_not_found if there is no such repository or revision; path_not_mounted, ufs_* */
+  async open(reader: Reader, name: RepositoryName): Promise<OpenRepository> {
+    const hasOrg = name.id.includes('/');
+    if (!isRepositoryId(name.id))
+      throw new RingloadError('ufs_not_found', 'no repository has such a name');
+    let failure = new RingloadError(
+      'ufs_not_found',
+      `no mounted repository is known as '${name.id}': write org/name`,
+    );
     try {
-      return await this.#openHub(files, name);
+      if (hasOrg) return await this.#openHub(reader, name);
     } catch (thrown) {
-      const error = toRingloadError(thrown);
-      const isUnknown = error.code === 'path_not_mounted' || error.code === 'ufs_not_found';
-      if (!isUnknown || this.#prefix === '') throw error;
-      return openFolder(files, name, `${this.#prefix}/${folderOf(name)}`);
+      failure = elsewhere(thrown);
+    }
+    const folder = `${this.#prefix}/${folderOf(name)}`;
+    if (hasOrg && this.#prefix !== '' && mayUse(reader.caller, folder)) {
+      const repository = await openFolder(reader, name, folder);
+      if (repository) return repository;
+      if (failure.code !== 'ufs_not_found') {
+        const message = `repository ${name.id}: no file of ${folder} is cached: load it first`;
+        if (failure.code === 'forbidden') throw new RingloadError('ufs_not_found', message);
+        failure = new RingloadError('path_not_mounted', message);
+      }
+    }
+    if (hasOrg && failure.code !== 'path_not_mounted') throw failure;
+    const id = await this.#presentId(name);
+    if (typeof id !== 'string' || !id.includes('/') || id === name.id) throw failure;
+    return this.#openHub(reader, { ...name, id }).catch((thrown: unknown) => {
+      // The present name is not for a caller without the right to it.
+      throw toRingloadError(thrown).code === 'forbidden' ? failure : thrown;
+    });
+  }
+
+  /** The file of exactly this commit. @throws ufs_* */
+  async find(reader: Reader, repository: OpenRepository, file: HubFile): Promise<MarkedFile> {
+    const { root, commit, hub } = repository;
+    const path = `${root}/${file.path}`;
+    if (!hub) return reader.files.find(path);
+    const pinned = `${hub.plain}@${commit}/${file.path}`;
+    const ask = async (): Promise<MarkedFile> => {
+      const found = await reader.files.find(path).catch(elsewhere);
+      const isRight = !(found instanceof Error) && found.version === versionOf(file);
+      // A branch may have moved on since its index was cached.
+      return isRight ? found : reader.files.find(pinned);
+    };
+    return this.#patience.orCached(
+      hub.plain,
+      ask(),
+      () => this.#cached(reader, hub.plain, root, file),
+      'same',
+    );
+  }
+
+  /** The hub's own response. Undefined while it is unreachable, and from a mirror that lacks the route. */
+  async ask({ hub }: OpenRepository, question: string): Promise<ApiResponse | undefined> {
+    if (!hub) return undefined;
+    const asked = this.#ask(hub.index.path, hub.plain, question);
+    try {
+      return (
+        (await this.#patience.orCached(hub.plain, asked, () => Promise.resolve(null), 'older')) ??
+        undefined
+      );
+    } catch (thrown) {
+      if (toRingloadError(thrown).message.includes('GatedRepo')) throw thrown;
+      return undefined;
     }
   }
 
-  async #openHub(files: FileService, name: RepositoryName): Promise<OpenRepository> {
-    const { revision } = name;
-    const main = `hf://${folderOf(name)}`;
-    const pinnedTo = (wanted: string): string => `${main}@${encodeURIComponent(wanted)}`;
-    const newest = revision === DEFAULT_REVISION || isCommit(revision);
-    let index = newest ? await this.#indexAt(files, main) : undefined;
-    const isMain = revision === DEFAULT_REVISION || index?.commit === revision;
-    if (!index || !isMain) index = await this.#indexAt(files, pinnedTo(revision));
-    const { commit } = index;
-    const root = isMain ? main : pinnedTo(revision);
-    return {
-      ...index,
-      root,
-      index: isCommit(revision) ? undefined : index.index,
-      pathOf: async (file) => {
-        const path = `${root}/${file.path}`;
-        const { version } = await files.stat(path);
-        // A branch may have moved on since its index was cached.
-        return version === versionOf(file) ? path : `${pinnedTo(commit)}/${file.path}`;
-      },
-    };
+  /** The cached branches and tags that the caller may read: their commits, and whether a load fixes them. */
+  async cachedRefs({ caller }: Reader, { hub }: OpenRepository): Promise<Map<string, MarkedFile>> {
+    const refs = new Map<string, MarkedFile>();
+    for (const root of hub ? await this.#rootsFor(caller, hub.plain) : []) {
+      const { revision } = parseHubPath(root).repository;
+      const index = isCommit(revision) ? undefined : await this.#cachedIndex(root);
+      if (index) refs.set(revision, index);
+    }
+    return refs;
   }
 
-  async #indexAt(files: FileService, root: string): Promise<ParsedIndex> {
-    const path = `${root}/${HUB_INDEX_FILE}`;
-    const { version } = await files.stat(path);
-    const key = `${path}\n${version}`;
-    const known = this.#indexes.use(key);
-    if (known) return known;
-    const chunks: Uint8Array[] = [];
-    const { body } = await readRange(files, path);
-    for await (const chunk of body) chunks.push(Uint8Array.from(chunk));
-    const index = JSON.parse(Buffer.concat(chunks).toString()) as HubIndex;
-    const parsed = {
-      ...index,
-      index: { path, version },
-      byPath: new Map(index.files.map((file) => [file.path, file])),
-      versions: new Map(index.files.map((file) => [file.path, versionOf(file)])),
+  /** Caches the index beside a load of a part of its repository. Never rejects. */
+  async keepIndexes(files: Reader['files'], paths: readonly string[]): Promise<void> {
+    const roots = new Map<string, string>();
+    for (const path of paths) {
+      const { plain, root } = kindOf(path)?.revisionOf?.(path) ?? {};
+      if (plain !== undefined && root !== undefined && root !== path) roots.set(root, plain);
+    }
+    for (const [root, plain] of roots) {
+      await this.#at({ caller: ANYONE, files }, plain, root).catch(() => undefined);
+    }
+  }
+
+  async #openHub(reader: Reader, name: RepositoryName, mayMove = true): Promise<HubRepository> {
+    const { revision } = name;
+    const plain = `hf://${folderOf(name)}`;
+    const root = revision === DEFAULT_REVISION ? plain : `${plain}@${encodeURIComponent(revision)}`;
+    const opened = isCommit(revision)
+      ? await this.#atCommit(reader, plain, revision, mayMove)
+      : await this.#at(reader, plain, root);
+    const id = mayMove ? movedTo(opened) : undefined;
+    if (id === undefined) return opened;
+    return this.#openHub(reader, { ...name, id }, false).catch((thrown: unknown) => {
+      if (!isUnreachable(thrown)) elsewhere(thrown);
+      return this.#openHub(reader, name, false);
+    });
+  }
+
+  /** @param mayMove true: `main` of a renamed repository is returned at any commit */
+  async #atCommit(
+    reader: Reader,
+    plain: string,
+    commit: string,
+    mayMove: boolean,
+  ): Promise<HubRepository> {
+    const pinned = `${plain}@${commit}`;
+    const cachedAt = async (roots: readonly string[]): Promise<HubRepository | undefined> => {
+      for (const root of roots.filter((each) => this.#mayRead(reader.caller, each))) {
+        const index = await this.#cachedIndex(root);
+        if (index?.version !== commit) continue;
+        this.#roots.set(pinned, root);
+        const opened = await this.#opened(reader, plain, index).catch(() => undefined);
+        if (opened) return opened;
+      }
+      return undefined;
     };
-    this.#indexes.set(key, parsed);
-    return parsed;
+    const cached =
+      (await cachedAt([this.#roots.get(pinned) ?? pinned])) ??
+      (await cachedAt(await this.#rootsFor(reader.caller, plain)));
+    if (cached) return cached;
+    const main = await this.#at(reader, plain, plain).catch(elsewhere);
+    const isMain =
+      !(main instanceof Error) &&
+      (main.commit === commit || (mayMove && movedTo(main) !== undefined));
+    return isMain ? main : this.#at(reader, plain, pinned);
+  }
+
+  async #at(reader: Reader, plain: string, root: string): Promise<HubRepository> {
+    const asked = reader.files.find(`${root}/${HUB_INDEX_FILE}`);
+    const index = await this.#patience.orCached(
+      plain,
+      asked,
+      () => this.#cachedIndex(root),
+      'older',
+    );
+    const opened = await this.#opened(reader, plain, index);
+    const { version, sizeBytes, attributes, source } = index;
+    if (source === 'ufs') await this.#note(root, `${version} ${sizeBytes}`, attributes);
+    return opened;
+  }
+
+  async #opened({ files }: Reader, plain: string, index: MarkedFile): Promise<HubRepository> {
+    const { path, version, sizeBytes, loadedBy } = index;
+    // After a free an index is read through again, so that its note leads to something.
+    const key = `${path}\n${version}\n${loadedBy === undefined ? this.#parts.revisions.lastFree : ''}`;
+    const kept = this.#indexes.use(key) ?? { sizeBytes, index: readIndex(files, index) };
+    this.#indexes.set(key, kept);
+    const parsed = await kept.index.catch((thrown: unknown) => {
+      this.#indexes.delete(key);
+      throw thrown;
+    });
+    const root = path.slice(0, path.lastIndexOf('/'));
+    return { ...parsed, root, hub: { plain, index, info: infoIn(index.attributes) } };
+  }
+
+  /** The index that a load has brought, or else the one that was read last. */
+  async #cachedIndex(root: string): Promise<MarkedFile | undefined> {
+    const { revisions } = this.#parts;
+    const path = `${root}/${HUB_INDEX_FILE}`;
+    const loaded = await revisions.recordOf(path);
+    if (loaded) return { ...loaded, source: 'catalog' };
+    const note = await revisions.recordOf(`${root}/${HUB_NOTE_FILE}`);
+    const [version = '', size] = note?.version.split(' ') ?? [];
+    if (size === undefined) return undefined;
+    const record = revisions.unloaded({ path, version, sizeBytes: Number(size) });
+    return { ...record, attributes: note?.attributes ?? [], source: 'catalog' };
+  }
+
+  /** The file at any cached revision that has all of its bytes. */
+  async #cached(
+    { caller }: Reader,
+    plain: string,
+    own: string,
+    file: HubFile,
+  ): Promise<MarkedFile | undefined> {
+    const { revisions } = this.#parts;
+    const version = versionOf(file);
+    const at = async (root: string): Promise<MarkedFile | undefined> => {
+      const path = `${root}/${file.path}`;
+      const loaded = await revisions.recordOf(path);
+      if (loaded?.version === version) return { ...loaded, source: 'catalog' };
+      const record = revisions.unloaded({ path, version, sizeBytes: file.size });
+      return (await revisions.isWhole(record)) ? { ...record, source: 'ufs' } : undefined;
+    };
+    let found = await at(own);
+    for (const root of found ? [] : await this.#rootsFor(caller, plain)) {
+      if (root !== own) found ??= await at(root);
+    }
+    return found;
+  }
+
+  async #note(
+    root: string,
+    version: string,
+    attributes: FileRecord['attributes'] = [],
+  ): Promise<void> {
+    const { revisions } = this.#parts;
+    const path = `${root}/${HUB_NOTE_FILE}`;
+    const text = `${version} ${revisions.lastFree}`;
+    if (this.#noted.get(path) === text) return;
+    if (await revisions.keep({ path, version, attributes })) this.#noted.set(path, text);
+  }
+
+  async #rootsFor(caller: Principal, plain: string): Promise<string[]> {
+    const roots = await this.#parts.revisions.rootsOf(plain).catch(() => [plain]);
+    return roots.filter((root) => this.#mayRead(caller, root));
+  }
+
+  #mayRead(caller: Principal, root: string): boolean {
+    return mayUse(caller, root) && isAmong(this.#parts.stores.mounts, root);
+  }
+
+  /** The id to which the hub redirects a name that no mount has. */
+  #presentId(name: RepositoryName): Promise<unknown> {
+    const { stores, revisions, clock } = this.#parts;
+    const plain = `hf://${folderOf(name)}`;
+    const atMs = clock.nowMs();
+    const known = this.#names.get(plain);
+    if (known && atMs - known.atMs < NAME_KEPT_MS) return known.id;
+    const mounts = stores.mounts.filter((mount) => stores.storeOf(mount).askApi !== undefined);
+    const ask = async (): Promise<unknown> => {
+      for (const mount of mounts.slice(0, ASKED_MOUNT_MAX_COUNT)) {
+        const response = await this.#ask(mount, plain, `/revision/${DEFAULT_REVISION}`).catch(
+          elsewhere,
+        );
+        if (response instanceof Error) continue;
+        const { id } = JSON.parse(response.text) as HubInfo;
+        if (typeof id !== 'string' || !isRepositoryId(id) || id === name.id) return undefined;
+        if (!isAmong(stores.mounts, `hf://${folderOf({ ...name, id })}`)) return undefined;
+        await this.#note(plain, id, infoAttributes({ id }));
+        return id;
+      }
+      return undefined;
+    };
+    const noted = async (): Promise<unknown> =>
+      infoIn((await revisions.recordOf(`${plain}/${HUB_NOTE_FILE}`))?.attributes)?.['id'];
+    const id = this.#patience.orCached(plain, ask(), noted, 'older').catch(() => {
+      this.#names.delete(plain);
+    });
+    this.#names.set(plain, { atMs, id });
+    return id;
+  }
+
+  async #ask(mounted: string, plain: string, question: string): Promise<ApiResponse> {
+    // The store has its own deadlines.
+    const response = await this.#parts.stores
+      .storeOf(mounted)
+      .askApi?.(plain, question, new AbortController().signal);
+    if (!response) throw new RingloadError('ufs_not_found', `${mounted} is no mount of a hub`);
+    return response;
   }
 }
 
-/** A directory has one revision: its commit is made from the names and versions of its cached files. */
+/** The error, if another path may have the repository. @throws any other */
+function elsewhere(thrown: unknown): RingloadError {
+  const error = toRingloadError(thrown);
+  if (ELSEWHERE.includes(error.code)) return error;
+  throw error;
+}
+
+/** The present id of a renamed repository, unless a load has brought it under its former one. */
+function movedTo({ id, hub: { index, info } }: HubRepository): string | undefined {
+  const present = info?.['id'];
+  const isOther = typeof present === 'string' && present !== id && present.includes('/');
+  return isOther && isRepositoryId(present) && index.loadedBy === undefined ? present : undefined;
+}
+
+async function readIndex(files: FileSource, index: MarkedFile): Promise<HubIndex> {
+  const bytes = Buffer.allocUnsafe(index.sizeBytes);
+  const { body } = await files.open(index, { offset: 0, length: index.sizeBytes });
+  let at = 0;
+  for await (const chunk of body) {
+    bytes.set(chunk, at);
+    at += chunk.length;
+  }
+  return JSON.parse(bytes.toString('utf8', 0, at)) as HubIndex;
+}
+
+/**
+ * A directory has one revision: its commit is made from the names and versions of its cached files.
+ * Undefined if it has none.
+ */
 async function openFolder(
-  files: FileService,
+  { files }: Reader,
   { id, revision }: RepositoryName,
   root: string,
-): Promise<OpenRepository> {
+): Promise<OpenRepository | undefined> {
   const found: HubFile[] = [];
-  const versions = new Map<string, string>();
-  const commit = createHash('sha1');
+  const hash = createHash('sha1');
   for (let after: string | undefined; ;) {
     const page = await files.list({
       root,
@@ -128,37 +413,19 @@ async function openFolder(
       const name = path.slice(root.length + 1);
       if (name === '' || name.endsWith('/')) continue;
       const oid = createHash('sha1').update(version).digest('hex');
-      found.push({ path: name, size: sizeBytes, oid });
-      versions.set(name, version);
-      commit.update(`${name}\0${version}\0`);
+      found.push({ path: name, size: sizeBytes, oid, isUnhashed: true, version });
+      hash.update(`${name}\0${version}\0`);
     }
     if (page.next === undefined) break;
     after = page.next;
   }
-  const index: HubIndex = { id, commit: commit.digest('hex'), files: found };
-  const isKnown = revision === DEFAULT_REVISION || revision === index.commit;
-  if (found.length === 0 || !isKnown) {
-    const what =
-      found.length === 0 ? `no file of ${root} is cached: load it first` : 'no such revision';
-    throw new RingloadError('ufs_not_found', `repository ${id} at ${revision}: ${what}`);
-  }
-  return {
-    ...index,
-    byPath: new Map(found.map((file) => [file.path, file])),
-    root,
-    versions,
-    pathOf: (file) => Promise.resolve(`${root}/${file.path}`),
-  };
+  if (found.length === 0) return undefined;
+  const commit = hash.digest('hex');
+  if (revision === DEFAULT_REVISION || revision === commit)
+    return { id, commit, files: found, root };
+  throw new RingloadError('ufs_not_found', `repository ${id} has no revision ${revision}`);
 }
 
 function folderOf({ kind, id }: RepositoryName): string {
   return kind === 'datasets' ? `datasets/${id}` : id;
-}
-
-function versionOf({ sha256, oid }: HubFile): string {
-  return sha256 ?? oid;
-}
-
-function isCommit(revision: string): boolean {
-  return /^[0-9a-f]{40}$/.test(revision);
 }

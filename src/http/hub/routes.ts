@@ -1,159 +1,290 @@
 /**
  * The protocol of the Hugging Face hub, as far as clients need it to read: with
- * `HF_ENDPOINT=http://peer:19999/hf` they read models and data sets from the caches. The answers follow
+ * `HF_ENDPOINT=http://peer:19999/hf` they read models and data sets from the caches. The responses follow
  * the hub's API as `huggingface_hub` reads it.
  */
+import { errorFor, NOBODY } from '../../access/principal.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
-import type { HubFile, HubKind } from '../../stores/hub/hub-path.ts';
+import {
+  essentialsOf,
+  fileIn,
+  firstAfter,
+  isCommit,
+  versionOf,
+  type HubFile,
+  type HubInfo,
+} from '../../stores/hub/hub-path.ts';
+import { comparePaths } from '../../ufs/path.ts';
 import { readBody } from '../body.ts';
 import type { HttpContext, HttpDeps } from '../context.ts';
 import { serveContent, threadOf } from '../doors/send.ts';
 import { RESOLVE, type RepositoryAdvice } from '../doors/thread-doors.ts';
 import { routeOf } from '../middleware.ts';
-import { replyJson } from '../reply.ts';
-import { foreignRoute, type Route, type RouteContext } from '../route.ts';
+import { foreignRoute, type Route, type RouteContext, type RouteName } from '../route.ts';
 import { parseJsonObject } from '../strict-json.ts';
-import { HubRepositories, type OpenRepository } from './repositories.ts';
-
-const API = '/hf/api/:kind/:org/:name';
+import { isUnreachable } from './patience.ts';
+import {
+  DEFAULT_REVISION,
+  type HubRepositories,
+  type OpenRepository,
+  type Reader,
+} from './repositories.ts';
 
 const FOLDER_ID = '0'.repeat(40);
+const POINTER_BYTES = 134;
+const TREE_PAGE_FILES = 10_000;
+/** The advice for a serving thread has the version of every file. */
+const ADVISED_MAX_FILES = 20_000;
+const REF_LISTS = ['branches', 'tags', 'converts', 'pullRequests'] as const;
 
 /** The hub's names of errors, by which its clients tell what is missing. */
-type MissingCode = 'RepoNotFound' | 'EntryNotFound';
+type HubCode = 'RepoNotFound' | 'RevisionNotFound' | 'EntryNotFound';
 
-/** @param prefix of repositories outside `hf://`; empty: there are none */
-export function hubRoutes(deps: HttpDeps, prefix = ''): readonly Route[] {
-  const repositories = new HubRepositories(prefix);
+interface Asked {
+  readonly ctx: RouteContext;
+  readonly deps: HttpDeps;
+  readonly reader: Reader;
+  readonly repositories: HubRepositories;
+  readonly repository: OpenRepository;
+}
 
-  const open = async (ctx: RouteContext, kind = ctx.params['kind']): Promise<OpenRepository> => {
-    const { org = '', name = '', revision = 'main' } = ctx.params;
-    try {
-      if (!isKind(kind)) throw new RingloadError('not_found', `the hub has no ${kind ?? ''} here`);
-      const repository = { kind, id: `${org}/${name}`, revision };
-      return await repositories.open(ctx.state.services.files, repository);
-    } catch (thrown) {
-      const error = toRingloadError(thrown);
-      // A repository that is outside all mounts does not exist for clients.
-      const isMissing = ['not_found', 'ufs_not_found', 'path_not_mounted'].includes(error.code);
-      throw isMissing ? missing(ctx, 'RepoNotFound', error.message) : error;
-    }
-  };
+type Respond = (asked: Asked) => object | Promise<object | undefined>;
 
-  const describe = async (ctx: RouteContext): Promise<void> => {
-    replyJson(ctx, descriptionOf(await open(ctx)));
-  };
-
-  const list = async (ctx: RouteContext): Promise<void> => {
-    const { files } = await open(ctx);
-    const folder = restOf(ctx, 'tree');
-    const entries = entriesBelow(files, folder, isTrue(ctx.state.query.get('recursive')));
-    if (entries.length === 0 && folder !== '') {
-      throw missing(ctx, 'EntryNotFound', `there is no folder '${folder}'`);
-    }
-    replyJson(ctx, entries);
-  };
-
-  const describePaths = async (ctx: RouteContext): Promise<void> => {
-    const { files } = await open(ctx);
-    const wanted = new Set(await pathsIn(ctx, deps));
-    const all = entriesBelow(files, '', true);
-    replyJson(
-      ctx,
-      all.filter(({ path }) => wanted.has(path)),
-    );
-  };
-
-  const send =
-    (kind: HubKind) =>
-    async (ctx: RouteContext): Promise<void> => {
-      const repository = await open(ctx, kind);
-      ctx.set('X-Repo-Commit', repository.commit);
-      const name = restOf(ctx, 'resolve');
-      const file = repository.byPath.get(name);
-      if (!file) throw missing(ctx, 'EntryNotFound', `the repository has no file '${name}'`);
-      advise(ctx, repository, name);
-      await serveContent(ctx, deps, await repository.pathOf(file));
-    };
-
+export function hubRoutes(repositories: HubRepositories): readonly Route[] {
+  const route = (name: RouteName, respond: Respond, kind?: string): Route =>
+    foreignRoute(name, 'read', async (ctx, deps) => {
+      const reader = { caller: ctx.state.caller ?? NOBODY, files: ctx.state.services.files };
+      try {
+        const repository = await open(ctx, repositories, reader, kind);
+        return await respond({ ctx, deps, reader, repositories, repository });
+      } catch (thrown) {
+        const error = toRingloadError(errorFor(reader.caller, thrown));
+        if (ctx.respond === false) throw thrown;
+        if (error.message.includes('GatedRepo')) ctx.set('X-Error-Code', 'GatedRepo');
+        // A response to HEAD has no other place for it.
+        if (error.code !== 'internal')
+          ctx.set('X-Error-Message', error.message.replace(/[^ -~]/g, '?').slice(0, 1000));
+        throw thrown;
+      }
+    });
+  // Old repositories, such as gpt2, are also known by a name without an organisation.
+  const [full, short] = ['/hf/api/:kind/:org/:name', '/hf/api/:kind/:name'] as const;
   return [
-    foreignRoute(`GET ${API}`, 'read', describe),
-    foreignRoute(`GET ${API}/revision/:revision`, 'read', describe),
-    foreignRoute(`GET ${API}/tree/:revision`, 'read', list),
-    foreignRoute(`GET ${API}/tree/:revision/*folder`, 'read', list),
-    foreignRoute(`POST ${API}/paths-info/:revision`, 'read', describePaths),
-    foreignRoute('GET /hf/:org/:name/resolve/:revision/*file', 'read', send('models')),
-    foreignRoute('GET /hf/datasets/:org/:name/resolve/:revision/*file', 'read', send('datasets')),
+    ...[full, short].flatMap((api) => [
+      route(`GET ${api}/revision/:revision`, describe),
+      route(`GET ${api}/tree/:revision`, listTree),
+      route(`GET ${api}/tree/:revision/*folder`, listTree),
+      route(`POST ${api}/paths-info/:revision`, describePaths),
+      route(`GET ${api}/commits/:revision`, listCommits),
+      route(`GET ${api}/refs`, listRefs),
+      route(`GET ${api}/auth-check`, checkAccess),
+    ]),
+    route(`GET ${full}`, describe),
+    route(`GET ${short}`, describe),
+    route('GET /hf/datasets/:org/:name/resolve/:revision/*file', send, 'datasets'),
+    route('GET /hf/datasets/:name/resolve/:revision/*file', send, 'datasets'),
+    route('GET /hf/:org/:name/resolve/:revision/*file', send, 'models'),
+    route('GET /hf/:name/resolve/:revision/*file', send, 'models'),
   ];
 }
 
+async function open(
+  ctx: RouteContext,
+  repositories: HubRepositories,
+  reader: Reader,
+  kind = ctx.params['kind'],
+): Promise<OpenRepository> {
+  const { org, name = '', revision = DEFAULT_REVISION } = ctx.params;
+  if (kind !== 'models' && kind !== 'datasets') {
+    throw missing(ctx, 'RepoNotFound', `the hub has no ${kind ?? ''} here`);
+  }
+  const wanted = { kind, id: org === undefined ? name : `${org}/${name}`, revision } as const;
+  try {
+    return await repositories.open(reader, wanted);
+  } catch (thrown) {
+    const { code, message } = toRingloadError(thrown);
+    // A repository that is outside all mounts does not exist for clients.
+    if (code !== 'ufs_not_found' && code !== 'path_not_mounted') throw thrown;
+    const exists =
+      message.includes('RevisionNotFound') ||
+      (revision !== DEFAULT_REVISION &&
+        !message.includes('RepoNotFound') &&
+        (await repositories
+          .open(reader, { ...wanted, revision: DEFAULT_REVISION })
+          .then(Boolean, () => false)));
+    throw missing(ctx, exists ? 'RevisionNotFound' : 'RepoNotFound', message);
+  }
+}
+
+async function describe({ ctx, repositories, repository }: Asked): Promise<object> {
+  const { id, commit, files, hub } = repository;
+  const told = hub?.info ? undefined : await repositories.ask(repository, `/revision/${commit}`);
+  const info = hub?.info ?? (told && essentialsOf(JSON.parse(told.text) as HubInfo));
+  const hasSizes = isTrue(ctx.state.query.get('blobs'));
+  const siblings = files.map(({ path: rfilename, size, oid: blobId, sha256 }) => {
+    const lfs = sha256 === undefined ? undefined : { sha256, size, pointerSize: POINTER_BYTES };
+    return hasSizes ? { rfilename, size, blobId, lfs } : { rfilename };
+  });
+  return {
+    ...{ _id: commit.slice(0, 24), id, modelId: id, author: id.split('/')[0] },
+    ...{ private: false, gated: false, disabled: false, downloads: 0, likes: 0, tags: [] },
+    ...info,
+    sha: commit,
+    siblings,
+  };
+}
+
+/** Files and folders below a folder, in the order of their paths. A page ends with a file. */
+function listTree({ ctx, repository: { files } }: Asked): object {
+  const folder = restOf(ctx, 'folder');
+  const start = folder === '' ? '' : `${folder}/`;
+  const isRecursive = isTrue(ctx.state.query.get('recursive'));
+  const cursor = ctx.state.query.get('cursor') ?? '';
+  let last = cursor.startsWith(start) ? cursor : start;
+  const entries: object[] = [];
+  for (let at = firstAfter(files, last), count = 0; ; count++) {
+    const file = files[at++];
+    if (!file?.path.startsWith(start)) break;
+    const { path } = file;
+    if (count === TREE_PAGE_FILES) {
+      linkNext(ctx, `?recursive=${isRecursive}&cursor=${encodeURIComponent(last)}`);
+      break;
+    }
+    let end = path.indexOf('/', start.length);
+    if (end >= 0 && !isRecursive) {
+      entries.push(folderEntry(path.slice(0, end)));
+      last = `${path.slice(0, end)}/\u{10ffff}`;
+      at = firstAfter(files, last);
+      continue;
+    }
+    for (; end >= 0; end = path.indexOf('/', end + 1)) {
+      if (!last.startsWith(path.slice(0, end + 1))) entries.push(folderEntry(path.slice(0, end)));
+    }
+    entries.push(fileEntry(file));
+    last = path;
+  }
+  if (entries.length > 0 || folder === '') return entries;
+  throw missing(ctx, 'EntryNotFound', `there is no folder '${folder}'`);
+}
+
+async function describePaths({ ctx, deps, repository: { files } }: Asked): Promise<object> {
+  return [...new Set(await pathsIn(ctx, deps))].sort(comparePaths).flatMap((path) => {
+    const file = fileIn(files, path);
+    const isFolder = files[firstAfter(files, `${path}/`)]?.path.startsWith(`${path}/`) === true;
+    return [...(file ? [fileEntry(file)] : []), ...(isFolder ? [folderEntry(path)] : [])];
+  });
+}
+
+/** Without the hub, the history is the commit itself. */
+async function listCommits({ ctx, repositories, repository }: Asked): Promise<object> {
+  const { commit, hub } = repository;
+  const query = new URLSearchParams(ctx.querystring).toString();
+  const told = await repositories.ask(repository, `/commits/${commit}?${query}`);
+  if (!told) {
+    const date = hub?.info?.['lastModified'] ?? new Date(0).toISOString();
+    return [{ id: commit, title: '', message: '', authors: [], date }];
+  }
+  const next = /<[^>?]*(\?[^>]*)>;\s*rel="?next/.exec(told.headers['link'] ?? '')?.[1];
+  if (next !== undefined) linkNext(ctx, next);
+  return JSON.parse(told.text) as object;
+}
+
+/** The hub's branches and tags, each at the commit that this cluster serves for it. */
+async function listRefs({ ctx, reader, repositories, repository }: Asked): Promise<object> {
+  const query = ctx.state.query.get('include_prs') === undefined ? '' : '?include_prs=1';
+  const [told, cached] = await Promise.all([
+    repositories.ask(repository, `/refs${query}`),
+    repositories.cachedRefs(reader, repository),
+  ]);
+  const served = new Map([[DEFAULT_REVISION, repository.commit]]);
+  for (const [name, { version, loadedBy }] of cached) {
+    if (isCommit(version) && (loadedBy !== undefined || !told)) served.set(name, version);
+  }
+  type Ref = Readonly<Record<'name' | 'ref' | 'targetCommit', string>>;
+  const ofHub = JSON.parse(told?.text ?? '{}') as Partial<Record<string, readonly Ref[]>>;
+  const lists = REF_LISTS.map((list) =>
+    (ofHub[list] ?? []).map((ref) => {
+      const name = served.has(ref.ref) ? ref.ref : ref.name;
+      const targetCommit = served.get(name) ?? ref.targetCommit;
+      served.delete(name);
+      return { ...ref, targetCommit };
+    }),
+  );
+  // A path does not say whether its revision is a branch or a tag.
+  for (const [name, targetCommit] of served) {
+    const [ref = `refs/heads/${name}`, list, short = name] =
+      /^refs\/(pr|convert)\/(.+)/.exec(name) ?? [];
+    lists[list === 'pr' ? 3 : list === 'convert' ? 2 : 0]?.push({ name: short, ref, targetCommit });
+  }
+  return Object.fromEntries(REF_LISTS.map((list, at) => [list, lists[at]]));
+}
+
+/** What a load has brought can be read, whatever the hub says by now. */
+async function checkAccess({ repositories, repository }: Asked): Promise<object> {
+  const { hub } = repository;
+  const isGated = hub && (Boolean(hub.info?.['gated']) || !isCommit(hub.index.version));
+  if (isGated && hub.index.loadedBy === undefined)
+    await repositories.ask(repository, '/auth-check');
+  return {};
+}
+
+async function send({ ctx, deps, reader, repositories, repository }: Asked): Promise<undefined> {
+  ctx.set('X-Repo-Commit', repository.commit);
+  const name = restOf(ctx, 'file');
+  const file = fileIn(repository.files, name);
+  if (!file) throw missing(ctx, 'EntryNotFound', `the repository has no file '${name}'`);
+  advise(ctx, repository, name);
+  const path = `${repository.root}/${name}`;
+  try {
+    await serveContent(ctx, deps, {
+      path,
+      find: () => repositories.find(reader, repository, file),
+    });
+  } catch (thrown) {
+    const { code, message } = toRingloadError(thrown);
+    if (!repository.hub || !isUnreachable(thrown) || code === 'ufs_throttled') throw thrown;
+    // Clients repeat a request for half a minute after 5xx, and take 404 for a file that is optional.
+    const reason = `${path} is not cached (left out by its load, never read, or evicted), and the hub is unreachable: ${message}`;
+    throw new RingloadError('conflict', reason, { cause: thrown });
+  }
+  return undefined;
+}
+
 /** Lets the serving thread find the further files of the repository by itself. */
-function advise(ctx: HttpContext, repository: OpenRepository, name: string): void {
-  const { root, commit, versions, index } = repository;
+function advise(
+  ctx: RouteContext,
+  { root, commit, files, hub }: OpenRepository,
+  name: string,
+): void {
   const [, prefix = '', encoded = ''] = RESOLVE.exec(ctx.state.path) ?? [];
   if (ctx.method === 'HEAD' || decodeURIComponent(encoded) !== name) return;
+  if (files.length > ADVISED_MAX_FILES) return;
+  const versions = new Map(files.map((file) => [file.path, versionOf(file)]));
+  const isPinned = !hub || isCommit(ctx.params['revision'] ?? '');
+  const index = isPinned ? undefined : { path: hub.index.path, version: hub.index.version };
   const advice: RepositoryAdvice = { prefix, route: routeOf(ctx), root, commit, versions, index };
   threadOf(ctx)?.advise(advice);
 }
 
-function descriptionOf({ id, commit, files }: OpenRepository): object {
-  return {
-    _id: commit.slice(0, 24),
-    id,
-    modelId: id,
-    author: id.split('/')[0],
-    sha: commit,
-    private: false,
-    gated: false,
-    disabled: false,
-    downloads: 0,
-    likes: 0,
-    tags: [],
-    siblings: files.map(({ path }) => ({ rfilename: path })),
-  };
+function folderEntry(path: string): object {
+  return { type: 'directory', path, size: 0, oid: FOLDER_ID };
 }
 
-interface TreeEntry {
-  readonly type: 'file' | 'directory';
-  readonly path: string;
-  readonly size: number;
-  readonly oid: string;
-  readonly lfs?: { readonly oid: string; readonly size: number; readonly pointerSize: number };
+/** `isUnhashed` is for a Ringload that has this one as its mirror. */
+function fileEntry({ path, size, oid, sha256, isUnhashed }: HubFile): object {
+  const lfs = sha256 === undefined ? undefined : { oid: sha256, size, pointerSize: POINTER_BYTES };
+  return { type: 'file', path, size, oid, lfs, isUnhashed };
 }
 
-/** Files and folders below a folder, in the order of their paths. */
-function entriesBelow(
-  files: readonly HubFile[],
-  folder: string,
-  isRecursive: boolean,
-): readonly TreeEntry[] {
-  const start = folder === '' ? '' : `${folder}/`;
-  const folders = new Set<string>();
-  const entries: TreeEntry[] = [];
-  for (const file of files) {
-    if (!file.path.startsWith(start)) continue;
-    const parts = file.path.slice(start.length).split('/');
-    const depth = isRecursive ? parts.length : 2;
-    for (let count = 1; count < Math.min(parts.length, depth); count++) {
-      const path = start + parts.slice(0, count).join('/');
-      if (folders.has(path)) continue;
-      folders.add(path);
-      entries.push({ type: 'directory', path, size: 0, oid: FOLDER_ID });
-    }
-    if (isRecursive || parts.length === 1) entries.push(entryOf(file));
-  }
-  return entries;
-}
-
-function entryOf({ path, size, oid, sha256 }: HubFile): TreeEntry {
-  const lfs = sha256 === undefined ? {} : { lfs: { oid: sha256, size, pointerSize: 134 } };
-  return { type: 'file', path, size, oid, ...lfs };
+/** Clients need the whole URL. */
+function linkNext(ctx: HttpContext, query: string): void {
+  const scheme = ctx.get('X-Forwarded-Proto') === 'https' ? 'https' : ctx.protocol;
+  ctx.set('Link', `<${scheme}://${ctx.host}${ctx.state.path}${query}>; rel="next"`);
 }
 
 /** What follows the revision in the path of the URL. */
-function restOf({ state }: HttpContext, verb: 'tree' | 'resolve'): string {
-  const [, rest = ''] = new RegExp(`/${verb}/[^/]+/(.*)$`).exec(state.path) ?? [];
-  return rest.split('/').map(decodeURIComponent).join('/').replace(/\/$/, '');
+function restOf({ params }: RouteContext, name: 'folder' | 'file'): string {
+  return (params[name] ?? '').replace(/\/$/, '');
 }
 
 /** `huggingface_hub` sends a form, other clients JSON. */
@@ -166,14 +297,9 @@ async function pathsIn(ctx: RouteContext, deps: HttpDeps): Promise<readonly stri
   return [paths].flat().filter((path) => typeof path === 'string');
 }
 
-function missing(ctx: RouteContext, code: MissingCode, message: string): RingloadError {
+function missing(ctx: RouteContext, code: HubCode, message: string): RingloadError {
   ctx.set('X-Error-Code', code);
-  ctx.set('X-Error-Message', message.replace(/[^\x20-\x7e]/g, '?'));
   return new RingloadError('not_found', message);
-}
-
-function isKind(kind: string | undefined): kind is HubKind {
-  return kind === 'models' || kind === 'datasets';
 }
 
 function isTrue(text: string | undefined): boolean {

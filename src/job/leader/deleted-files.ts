@@ -20,6 +20,7 @@ import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { KeptFiles } from '../../cluster/job-record.ts';
 import type { RuleBook } from '../../cluster/rule-book.ts';
 import { kindOf } from '../../stores/table.ts';
+import { isOwnFile } from '../../stores/table.ts';
 import { comparePaths } from '../../ufs/path.ts';
 import type { ListPage, ListRequest, UnderStore, UnderStores } from '../../ufs/under-store.ts';
 import { Fifo } from '../fifo.ts';
@@ -170,7 +171,7 @@ export class DeletedFiles {
     signals.throwIfAborted();
     if (deleted.length === 0) return;
     if (holder !== undefined) await caches.remove(deleted.flatMap(versionsOf), this.#unreached);
-    onRemoved(deleted.length);
+    onRemoved(deleted.filter(({ path }) => !isOwnFile(path)).length);
   }
 
   #reasonToKeep({ path, records }: CachedFile): 'filtered' | 'pinned' | undefined {

@@ -7,6 +7,7 @@
  */
 import { invariant } from '../../base/invariant.ts';
 import { withAttributes } from '../../base/object-attributes.ts';
+import { isOwnFile } from '../../stores/table.ts';
 import type { WireError } from '../../base/errors.ts';
 import { CORRUPT } from '../../cache/file-catalog.ts';
 import type { UfsObject } from '../../ufs/under-store.ts';
@@ -137,7 +138,7 @@ export class PassAccount {
     if (file.failure || !(file.loaded || file.hashCheck)) return;
     if (file.isChecked) counted.checkedFiles = 1;
     else if (file.check || file.checksumState === 'failed') counted.missedCheckFiles = 1;
-    else counted.uncheckedFiles = 1;
+    else if (!isOwnFile(file.object.path)) counted.uncheckedFiles = 1;
   }
 
   /** Settles failed files that have no outstanding tasks any more. */

@@ -280,6 +280,7 @@ export class TaskPerformer {
       waitForPeers: isPatient,
       job: jobId,
       reload: options.reload,
+      isRefetched: batch.files[task.file]?.isRefetched,
       deepVerify: options.deepVerify,
       meter,
       // No checksum is computed for a copy: its source has reported the checksum already, and copies

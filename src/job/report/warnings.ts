@@ -10,8 +10,10 @@ import type { JobCounters } from './job-status.ts';
 
 type Counters = Pick<JobCounters, 'listedFiles' | 'filteredFiles'>;
 
-function isAllFiltered({ listedFiles, filteredFiles }: Counters): boolean {
-  return listedFiles > 0 && filteredFiles === listedFiles;
+function isAllFiltered({ path }: JobSpec, { listedFiles, filteredFiles }: Counters): boolean {
+  // A whole revision has an index, which passes all filters.
+  const ownFiles = kindOf(path)?.revisionOf?.(path)?.root === path ? 1 : 0;
+  return filteredFiles > 0 && filteredFiles + ownFiles >= listedFiles;
 }
 
 /**
@@ -19,7 +21,7 @@ function isAllFiltered({ listedFiles, filteredFiles }: Counters): boolean {
  * @returns undefined when some file passes the filters
  */
 export function noMatchWarning(spec: JobSpec, counters: Counters): string | undefined {
-  if (!isAllFiltered(counters)) return undefined;
+  if (!isAllFiltered(spec, counters)) return undefined;
   const [mistake] = (spec.include ?? []).flatMap((glob) => mistakeIn(glob, spec.path) ?? []);
   const cause = mistake ?? `check ${conditionsOf(spec).join(' and ')}`;
   return `no file matches the filters (${counters.listedFiles} listed): ${cause}`;

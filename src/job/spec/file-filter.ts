@@ -9,6 +9,7 @@
  */
 import { RE2JS, RE2JSException } from 're2js';
 import { invalidArgument, type RingloadError } from '../../base/errors.ts';
+import { isOwnFile } from '../../stores/table.ts';
 import { globSource } from './glob.ts';
 import { JOB_LIMITS, type JobSpec } from './spec.ts';
 
@@ -63,7 +64,7 @@ export function namedFilters(spec: FilterSpec): NamedFilter[] {
   const { minSizeBytes, maxSizeBytes, modifiedAfterMs, modifiedBeforeMs } = spec;
   const filters: NamedFilter[] = [];
   const add = (field: string, accepts: FileFilter): void => {
-    filters.push({ field, accepts });
+    filters.push({ field, accepts: (file) => accepts(file) || isOwnFile(file.path) });
   };
   if (minSizeBytes !== undefined) add('minSize', ({ sizeBytes }) => sizeBytes >= minSizeBytes);
   if (maxSizeBytes !== undefined) add('maxSize', ({ sizeBytes }) => sizeBytes <= maxSizeBytes);

@@ -13,6 +13,9 @@ import type { Coordinator } from '../../job/leader/coordinator.ts';
 import type { Caches } from '../../job/leader/deleted-files.ts';
 import type { RunTimes } from '../../job/leader/run-times.ts';
 import { failureListPath } from '../../job/leader/io/failure-file.ts';
+import { Revisions } from '../../files/revisions.ts';
+import { HubRepositories } from '../../http/hub/repositories.ts';
+import { overriding } from '../../ufs/wrap-stores.ts';
 import type { WrittenPaths } from '../../files/written-paths.ts';
 import { PlannedTasks } from '../../job/owner/planned-tasks.ts';
 import type { ClusterParts } from '../../member/cluster-parts.ts';
@@ -137,8 +140,28 @@ export function openServices(context: Context): Services {
     generation: local.identity.generation,
     segmentSizeBytes: load.segmentSizeBytes,
   });
+  const revisions = new Revisions({
+    ...parts,
+    files,
+    network: context.readLink,
+    offer: calls.verifyRecord.ask,
+    placement: () => ring.readPlacement(),
+    lastFree: () => state.current.lastFree,
+    segmentSizeBytes: load.segmentSizeBytes,
+  });
+  local.loader.twins = revisions;
+  const repositories = new HubRepositories(context.loaded.config.hf.repositories, {
+    ...local,
+    revisions,
+  });
   const services: HttpServices = {
-    jobs,
+    jobs: overriding<HttpServices['jobs']>(jobs, (inner) => ({
+      submit: async (spec, mayLoad) => {
+        const submitted = await inner.submit(spec, mayLoad);
+        void repositories.keepIndexes(services.files, spec.paths ?? [spec.path]);
+        return submitted;
+      },
+    })),
     plans,
     waits,
     cluster: clusterService,
@@ -175,7 +198,7 @@ export function openServices(context: Context): Services {
     clock,
     version: context.version,
     hosts: ownNames(context.loaded.config),
-    hubPrefix: context.loaded.config.hf.repositories,
+    repositories,
     callers: restCallers(context.loaded.config, context.access),
     onExchange: (exchange) => {
       metrics.httpRequest(exchange);

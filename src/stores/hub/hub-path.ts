@@ -25,18 +25,6 @@ export interface HubPath {
   readonly file: string;
 }
 
-/**
- * The file of a repository that has its commit and the names of all its files, see {@link HubIndex}.
- * The hub has no such file: it is made from the hub's answers, and cached like the others.
- */
-export const HUB_INDEX_FILE = '.ringload-hub.json';
-
-/** Whether a listed path is the {@link HUB_INDEX_FILE} of a repository. */
-export function isHubIndex(path: string): boolean {
-  const isLikely = path.endsWith(HUB_INDEX_FILE) && path.startsWith('hf://');
-  return isLikely && parseHubPath(path).file === HUB_INDEX_FILE;
-}
-
 /** What a client of the hub has to know about a commit, without asking the hub. */
 export interface HubIndex {
   readonly id: string;
@@ -54,10 +42,17 @@ export interface HubFile {
   readonly sha256?: string;
   /** `oid` identifies the content, but cannot be computed from it. */
   readonly isUnhashed?: true;
+  /** Of a file in a directory that is served as a repository. */
+  readonly version?: string;
 }
 
-export function versionOf({ sha256, oid, isUnhashed }: HubFile): string {
-  return isUnhashed ? `id-${oid}` : (sha256 ?? oid);
+export function versionOf({ sha256, oid, isUnhashed, version }: HubFile): string {
+  return version ?? (isUnhashed ? `id-${oid}` : (sha256 ?? oid));
+}
+
+export function fileIn(files: readonly HubFile[], name: string): HubFile | undefined {
+  const file = files[firstAfter(files, name) - 1];
+  return file?.path === name ? file : undefined;
 }
 
 /** The position of the first of the sorted files whose path is greater than `path`. */
@@ -118,8 +113,18 @@ function encodeInfo(value: unknown): string {
 }
 
 const DEFAULT_REVISION = 'main';
-const NAME = /^[A-Za-z0-9._-]{1,96}$/;
+const NAME = /^(?!\.{1,2}$)[A-Za-z0-9._-]{1,96}$/;
 const REVISION = /^(?!\.{1,2}$)(?:[A-Za-z0-9._+-]|%2F){1,250}$/i;
+
+export function isCommit(revision: string): boolean {
+  return /^[0-9a-f]{40}$/.test(revision);
+}
+
+/** Whether it is `org/name` or `name`. */
+export function isRepositoryId(id: string): boolean {
+  const parts = id.split('/');
+  return parts.length <= 2 && parts.every((part) => NAME.test(part));
+}
 
 /** @throws invalid_argument for a path that does not name a repository */
 export function parseHubPath(path: string): HubPath {

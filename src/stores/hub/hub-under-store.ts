@@ -30,18 +30,18 @@ import { HttpStore } from '../kit/http-store.ts';
 import { encodeKey, type StoreRequest } from '../kit/protocol.ts';
 import { isRedirectHead } from '../kit/store-client.ts';
 import {
+  fileIn,
   firstAfter,
-  HUB_INDEX_FILE,
   infoAttributes,
-  isHubIndex,
   parseHubPath,
   versionOf,
   type HubFile,
   type HubRepository,
 } from './hub-path.ts';
+import { isOwnFile } from '../table.ts';
 import { hashOf, HubProtocol, type Wanted } from './hub-protocol.ts';
-import type { HUB } from './kind.ts';
 import { hubProbe } from './probe.ts';
+import { type HUB, HUB_INDEX_FILE } from './kind.ts';
 import { BRANCH_KEPT_MS, Snapshots, type Head, type Snapshot } from './snapshots.ts';
 
 const ADDRESS_MAX_COUNT = 4_096;
@@ -146,7 +146,7 @@ export class HubUnderStore extends HttpStore {
   }
 
   override async *readRange(range: RangeRequest, signal: AbortSignal): AsyncGenerator<Uint8Array> {
-    if (!isHubIndex(range.path)) {
+    if (!isOwnFile(range.path)) {
       yield* super.readRange(range, signal);
       return;
     }
@@ -160,7 +160,7 @@ export class HubUnderStore extends HttpStore {
     mover: RangeMover,
     signal: StopSignal,
   ): Promise<boolean> {
-    return !isHubIndex(range.path) && super.moveRange(range, mover, signal);
+    return !isOwnFile(range.path) && super.moveRange(range, mover, signal);
   }
 
   async #viewFor({ root, after, listing, provesAbsence }: ListRequest): Promise<View> {
@@ -190,7 +190,7 @@ export class HubUnderStore extends HttpStore {
 
   #objectAt(view: View, name: string): UfsObject | undefined {
     if (name === HUB_INDEX_FILE) return this.#indexOf(view);
-    const file = fileIn(view.snapshot, name);
+    const file = fileIn(view.snapshot.files, name);
     return file && this.#objectOf(view, file);
   }
 
@@ -240,7 +240,7 @@ export class HubUnderStore extends HttpStore {
           if (isLast || toRingloadError(thrown).code !== 'ufs_not_found') throw thrown;
         }
       } else if (isLast)
-        throw fileIn(snapshot, file) ? changed(path, version) : missing(`read ${path}`);
+        throw fileIn(snapshot.files, file) ? changed(path, version) : missing(`read ${path}`);
     }
   }
 
@@ -292,17 +292,12 @@ export class HubUnderStore extends HttpStore {
   }
 }
 
-function fileIn({ files }: Snapshot, name: string): HubFile | undefined {
-  const file = files[firstAfter(files, name) - 1];
-  return file?.path === name ? file : undefined;
-}
-
 function has(
   snapshot: Snapshot,
   name: string,
   wanted: Pick<Wanted, 'version' | 'sizeBytes'>,
 ): boolean {
-  const file = fileIn(snapshot, name);
+  const file = fileIn(snapshot.files, name);
   return file?.size === wanted.sizeBytes && versionOf(file) === wanted.version;
 }
 

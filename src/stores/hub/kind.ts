@@ -3,11 +3,30 @@ import { bucketFault, ENDPOINT_WITH_PATH, RESPONSE_CHECKSUMS, type StoreKind } f
 
 const settings = { endpoint: ENDPOINT_WITH_PATH, responseChecksums: RESPONSE_CHECKSUMS } as const;
 
+/**
+ * The file of a repository that has its commit and the names of all its files. The hub has no such file:
+ * it is made from the hub's responses, and cached like the others.
+ */
+export const HUB_INDEX_FILE = '.ringload-hub.json';
+/** A record without bytes: which index was read last, where no load has brought one. */
+export const HUB_NOTE_FILE = '.ringload-hub.seen';
+
+/** A repository, its revision, and a file. */
+const PLACE = /^((hf:\/\/(?:datasets\/|(?!datasets\/))[^/@]+\/[^/@]+)(?:@[^/]+)?)(?:\/(.*))?$/s;
+
 export const HUB: StoreKind<typeof settings> = {
   title: 'the Hugging Face hub',
   schemes: ['hf'],
-  form: 'hf://org[/name]',
-  pathFault: bucketFault,
+  form: 'hf://[org[/name]]',
+  pathFault: (path) => (path.authority + path.key === '' ? undefined : bucketFault(path)),
+  revisionOf(path) {
+    const [, root, plain] = PLACE.exec(path) ?? [];
+    return root === undefined || plain === undefined ? undefined : { plain, root };
+  },
+  isOwnFile(path) {
+    const name = path.includes('/.ringload-hub.') ? PLACE.exec(path)?.[3] : undefined;
+    return name === HUB_INDEX_FILE || name === HUB_NOTE_FILE;
+  },
   mountOf: ({ authority, key }) =>
     authority === 'datasets' ? `hf://datasets/${key.split('/')[0] ?? ''}` : `hf://${authority}`,
   settings,

@@ -12,13 +12,8 @@ import { comparePaths } from '../../ufs/path.ts';
 import { badResponse } from '../kit/failures.ts';
 import type { HttpStore } from '../kit/http-store.ts';
 import type { StoreRequest } from '../kit/protocol.ts';
-import {
-  essentialsOf,
-  HUB_INDEX_FILE,
-  type HubFile,
-  type HubInfo,
-  type HubRepository,
-} from './hub-path.ts';
+import { essentialsOf, type HubFile, type HubInfo, type HubRepository } from './hub-path.ts';
+import { HUB_INDEX_FILE, HUB_NOTE_FILE } from './kind.ts';
 
 /** So long the hub is not asked again where a branch is, except by a load. */
 export const BRANCH_KEPT_MS = 30_000;
@@ -212,7 +207,7 @@ function keyOf({ kind, id }: HubRepository, commit: string): string {
 
 function addFiles(listing: Listing, entries: z.infer<typeof Entries>): void {
   for (const { type, path, size, oid, lfs, isUnhashed } of entries) {
-    if (type !== 'file' || path === HUB_INDEX_FILE) continue;
+    if (type !== 'file' || path === HUB_INDEX_FILE || path === HUB_NOTE_FILE) continue;
     const isMasked = lfs?.oid.includes('*') === true;
     listing.isMasked ||= isMasked;
     const file = { path, size: lfs?.size ?? size, oid };

@@ -81,6 +81,7 @@ test('roles: only probes are open, and readers may send nothing that changes som
       'POST /v1/jobs/lookup',
       'POST /v1/files/batch',
       'POST /hf/api/:kind/:org/:name/paths-info/:revision',
+      'POST /hf/api/:kind/:name/paths-info/:revision',
     ],
   );
 });

@@ -1,6 +1,7 @@
 import test from 'ava';
 import type { MountConfig } from '../../../src/ufs/mounts.ts';
-import { HUB_INDEX_FILE, type HubIndex, parseHubPath } from '../../../src/stores/hub/hub-path.ts';
+import { HUB_INDEX_FILE } from '../../../src/stores/hub/kind.ts';
+import { type HubIndex, parseHubPath } from '../../../src/stores/hub/hub-path.ts';
 import { HubUnderStore } from '../../../src/stores/hub/hub-under-store.ts';
 import type { UfsObject } from '../../../src/ufs/under-store.ts';
 import { LaneReader } from '../../support/lane-reader.ts';
