@@ -41,6 +41,11 @@ const OTHER_PROGRAMS = {
     programs: ['fake-gcs'],
     files: ['fake-gcs-server'],
   },
+  'models and data sets in their libraries': {
+    seconds: 300,
+    programs: ['hub-libraries'],
+    files: ['hub-libraries'],
+  },
   PyTorch: {
     seconds: 300,
     programs: ['python-readers', 'torch', 'seaweedfs'],

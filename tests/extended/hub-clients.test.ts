@@ -53,6 +53,7 @@ async function read(t: ExecutionContext, peer: Peer | undefined, ...args: string
   t.is(seen['missing file'], 'RemoteEntryNotFoundError');
   t.deepEqual(seen.tree, Object.keys(seen.files).sort());
   t.deepEqual(seen.info, [seen.size]);
+  t.like(seen, { main: [seen.commit], history: seen.commit });
   t.regex(seen.weights.join(), /^[^,]+\/model\.safetensors$/);
   return seen;
 }
@@ -72,18 +73,25 @@ requires(noClient)('hub clients: a model and a data set, with the hub and withou
     ]),
   );
   hub.token = 'hf_of_the_peers';
+  hub.info = { pipeline_tag: 'fill-mask' };
+  const tagged = [hub.commit('org/model', { ...files, 'config.json': '{}' }, 'v1'), '{}'];
   const commit = hub.commit('org/model', files);
+  hub.commit('org/gated', files);
+  hub.gated.set('org/gated', 'hf_of_another');
   hub.commit('datasets/org/set', files);
   await using cluster = await Cluster.start({
     mounts: [`hf://org,endpoint=${hub.url}`, `hf://datasets,endpoint=${hub.url}`],
     env: { HF_TOKEN: hub.token },
   });
-  for (const path of ['hf://org/model', 'hf://datasets/org/set']) {
+  for (const path of ['hf://org/model', 'hf://org/model@v1', 'hf://datasets/org/set']) {
     const id = await cluster.submit({ path, replicas: 2 });
     await cluster.waitForState(id, 'SUCCEEDED');
   }
   const [one, two, three] = cluster.peers;
-  t.like(await read(t, one, 'org/model', 'model'), {
+  t.like(await read(t, one, 'org/model', 'model', 'tag', 'refusals'), {
+    tagged,
+    'missing revision': 'RevisionNotFoundError',
+    'missing access': 'GatedRepoError',
     commit,
     files: hashes,
     'missing repository': 'RepositoryNotFoundError',
@@ -91,7 +99,10 @@ requires(noClient)('hub clients: a model and a data set, with the hub and withou
   t.true(hub.requests.every(({ authorization }) => authorization === 'Bearer hf_of_the_peers'));
   hub.failure = 500;
   // Only the hub knows that a repository does not exist.
-  t.like(await read(t, two, 'org/model', 'model'), {
+  t.like(await read(t, two, 'org/model', 'model', 'tag'), {
+    tagged,
+    task: 'fill-mask',
+    sizes: 20_300_023,
     commit,
     files: hashes,
     'missing repository': 'HfHubHTTPError',
@@ -111,7 +122,7 @@ requires(hasTransformers ? undefined : `transformers: ${INSTALL}`)(
     await cluster.waitForState(id, 'SUCCEEDED');
     const [one, two, three] = cluster.peers;
     const first = await read(t, one, MODEL, 'model', 'transformers');
-    t.like(first, { layers: 6, tensors: 104 });
+    t.like(first, { layers: 6, tensors: 104, task: 'sentence-similarity' });
     const { files, commit } = first;
     for (const [name, hash] of Object.entries(files)) {
       const answer = await fetch(`${relay.url}/${MODEL}/resolve/${commit}/${name}`);

@@ -62,8 +62,8 @@ function s3Store(origin: FaultyOrigin): Store {
 
 function hubStore(hub: TestHub): Store {
   const fetchCount = ({ path }: WantedFile): number => {
-    const target = new RegExp(path.replace(/^hf:\/(.+)\/(\d+)$/, '^$1/resolve/[^/]+/$2$'));
-    return hub.requests.filter(({ method, url }) => method === 'GET' && target.test(url)).length;
+    const target = new RegExp(path.replace(/^hf:\/(.+)\/(\d+)$/, '$1/resolve/[^/]+/$2$'));
+    return [...hub.requests, ...hub.fileStoreRequests].filter(({ method, url }) => method === 'GET' && target.test(url)).length;
   };
   return {
     add: (name, sizes) => {

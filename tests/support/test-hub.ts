@@ -220,7 +220,7 @@ export class TestHub implements AsyncDisposable {
       return;
     }
     response.writeHead(302, {
-      Location: `http://127.0.0.1:${this.#ports[1]}/${sha256}?Signature=${this.signature}`,
+      Location: `http://127.0.0.1:${this.#ports[1]}/${sha256}?Signature=${this.signature}&for=${request.url}`,
       'X-Linked-Etag': `"${sha256}"`,
       'X-Linked-Size': content.length,
       'Content-Length': 0,
@@ -230,7 +230,8 @@ export class TestHub implements AsyncDisposable {
 
   #answerAtFileStore(request: IncomingMessage, response: ServerResponse): void {
     this.fileStoreRequests.push(seen(request));
-    const [, hash = '', signature] = /^\/(\w+)\?Signature=(\d+)$/.exec(request.url ?? '') ?? [];
+    this.onRequest?.();
+    const [, hash = '', signature] = /^\/(\w+)\?Signature=(\d+)&/.exec(request.url ?? '') ?? [];
     const content = this.#large.get(hash);
     const failure = this.failure ?? (Number(signature) === this.signature ? undefined : 403);
     if (content && failure === undefined) this.#send(request, response, content);

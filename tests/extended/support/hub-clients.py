@@ -1,6 +1,7 @@
 """Reads a repository as its users do, and prints what it got as JSON.
 
-Arguments: the repository, its type (model or dataset), and `transformers` to open the model too.
+Arguments: the repository, its type (model or dataset), and what to do besides: `transformers` opens
+the model, `tag` reads the tag v1, `refusals` asks for an unknown revision and a gated repository.
 HF_ENDPOINT and HF_HOME come from the test.
 """
 
@@ -40,6 +41,28 @@ for name, call in {
         call()
     except HfHubHTTPError as error:
         seen[f"missing {name}"] = type(error).__name__
+
+info = api.repo_info(repository, repo_type=kind, files_metadata=True)
+seen["sizes"] = sum(sibling.size for sibling in info.siblings)
+seen["task"] = getattr(info, "pipeline_tag", None)
+branches = api.list_repo_refs(repository, repo_type=kind).branches
+seen["main"] = [ref.target_commit for ref in branches if ref.name == "main"]
+seen["history"] = api.list_repo_commits(repository, repo_type=kind)[0].commit_id
+api.auth_check(repository, repo_type=kind)
+
+if "tag" in more:
+    tagged = Path(snapshot_download(repository, repo_type=kind, revision="v1"))
+    seen["tagged"] = [tagged.name, (tagged / "config.json").read_text()]
+
+if "refusals" in more:
+    for name, call in {
+        "revision": lambda: hf_hub_download(repository, some, revision="none"),
+        "access": lambda: hf_hub_download("org/gated", "config.json"),
+    }.items():
+        try:
+            call()
+        except HfHubHTTPError as error:
+            seen[f"missing {name}"] = type(error).__name__
 
 if "transformers" in more:
     from safetensors import safe_open

@@ -1,0 +1,23 @@
+#!/usr/bin/env bash
+# Installs the libraries that run the hub's models and read its data sets into .cache/hub-libraries, with
+# conda-forge's PyTorch for processors. Prints SKIPPED with the reason, and still exits 0, where that is
+# impossible: their tests are then declared skipped.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+
+home=$PWD/.cache/hub-libraries
+packages=(huggingface_hub==2.8.0 transformers==5.27.1 sentence-transformers==6.3.0 datasets==5.2.0)
+
+skip() {
+  printf 'SKIPPED %s: %s\n' "${packages[*]}" "$1"
+  exit 0
+}
+
+if [ ! -x "$home/bin/pip" ]; then
+  command -v micromamba >/dev/null || skip 'micromamba is not installed'
+  log=$(micromamba create --yes --quiet --prefix "$home" --channel conda-forge python=3.11 pip pytorch-cpu 2>&1) ||
+    skip "micromamba failed: $(tail -n 1 <<<"$log")"
+fi
+log=$("$home/bin/pip" install --quiet --no-compile --disable-pip-version-check --no-input "${packages[@]}" 2>&1) ||
+  skip "pip install failed: $(tail -n 1 <<<"$log")"
+printf 'installed %s\n' "${packages[*]}"
