@@ -47,7 +47,11 @@ requires(existsSync(PYTHON) ? undefined : 'run tests/extended/install-hub-librar
       env: STEADY,
     });
     for (const path of ['distilbert/distilgpt2', 'datasets/org/rows', 'datasets/org/rows@v1']) {
-      const { counters } = await cluster.waitForState(await cluster.submit({ path: `hf://${path}` }), 'SUCCEEDED', 300_000);
+      const { counters } = await cluster.waitForState(
+        await cluster.submit({ path: `hf://${path}` }),
+        'SUCCEEDED',
+        300_000,
+      );
       t.like(counters, { uncheckedFiles: 0, missedCheckFiles: 0 }, path);
     }
     const first = await compute(cluster.peers[0]);

@@ -10,7 +10,7 @@ import type { FaultyOrigin } from '../support/faulty-origin.ts';
 import { freePort } from '../support/free-port.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { tempFolder } from '../support/temp-folder.ts';
-import { TestHub } from '../support/test-hub.ts';
+import { LARGE_BYTES, TestHub } from '../support/test-hub.ts';
 import { type Client, type Door, keyOf, SEGMENT_BYTES, type WantedFile } from './doors.ts';
 import { waitUntilInOrder } from './members.ts';
 import { Stage } from './stage.ts';
@@ -61,9 +61,10 @@ function s3Store(origin: FaultyOrigin): Store {
 }
 
 function hubStore(hub: TestHub): Store {
-  const fetchCount = ({ path }: WantedFile): number => {
+  const fetchCount = ({ path, sizeBytes }: WantedFile): number => {
+    const requests = sizeBytes < LARGE_BYTES ? hub.requests : hub.fileStoreRequests;
     const target = new RegExp(path.replace(/^hf:\/(.+)\/(\d+)$/, '$1/resolve/[^/]+/$2$'));
-    return [...hub.requests, ...hub.fileStoreRequests].filter(({ method, url }) => method === 'GET' && target.test(url)).length;
+    return requests.filter(({ method, url }) => method === 'GET' && target.test(url)).length;
   };
   return {
     add: (name, sizes) => {
