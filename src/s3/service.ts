@@ -250,10 +250,11 @@ export class S3Service {
 
   #log(error: S3Error, thrown: unknown, requestId: string): void {
     const { logger } = this.#options;
+    const { code, message, stack } = toRingloadError(thrown);
     // A crowd of refused clients would fill the log.
-    if (toRingloadError(thrown).code === 'overloaded') return;
-    if (error.code === 'InternalError') {
-      const { message, stack } = toRingloadError(thrown);
+    if (code === 'overloaded') return;
+    // S3 has no code for some faults of a store, such as a damaged file.
+    if (error.code === 'InternalError' && !code.startsWith('ufs_')) {
       logger.error('request failed: internal error', { requestId, error: message, stack });
     } else if (error.status >= 500) {
       logger.warn('request failed', { requestId, code: error.code, error: error.message });
