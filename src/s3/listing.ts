@@ -14,6 +14,7 @@ import type { Bucket, BucketMount } from './buckets.ts';
 import { S3Error } from './s3-error.ts';
 import { queryValue, type Target } from './target.ts';
 import { listingXml, type ListedObject, type Owner } from './xml.ts';
+import { isOwnFile } from '../stores/table.ts';
 
 /** The part of the keys that a page should contain. */
 interface Ask {
@@ -68,7 +69,9 @@ export async function listObjects(browse: Browse, bucket: Bucket, target: Target
     limit,
     isUrlEncoded,
     echoed: start.echoed,
-    contents: page.objects.map((object) => listed(object, base, withOwner)),
+    contents: page.objects
+      .filter(({ path }) => !isOwnFile(path))
+      .map((object) => listed(object, base, withOwner)),
     commonPrefixes: page.groups,
     isTruncated: page.isTruncated,
     ...(page.isTruncated &&

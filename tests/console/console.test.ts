@@ -115,6 +115,9 @@ declare('console: a mount of the hub is named, opens, and its files have no date
   await page.getByText(/All .* are cached/).waitFor();
   t.is(await page.locator('.banner').count(), 0);
   await page.locator('.tree-row', { hasText: 'model' }).click();
+  await page.getByText(/All .* are cached/).waitFor();
+  await page.locator('.tree-row', { hasText: 'config.json' }).waitFor();
+  t.is(await page.locator('.tree-row').count(), 1, 'the index of the repository is not shown');
   await page.locator('.tree-row', { hasText: 'config.json' }).click();
   t.regex((await page.getByText(/1 segment,/).textContent()) ?? '', /wanted$/);
   await api.json('DELETE', '/v1/mounts?path=hf://org');

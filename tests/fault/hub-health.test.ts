@@ -18,7 +18,7 @@ test('hub health: sound mounts are ok, and a wrong token, a wrong name and a dea
     ),
     env: { ...STEADY, OLD_TOKEN: 'the-old-token', RINGLOAD_UFS_RETRY_MAX_COUNT: 0 },
   });
-  const { api, restUrl } = cluster.peers[0]!;
+  const { api, restUrl, s3Url } = cluster.peers[0]!;
   const ringload = (...words: string[]) => runInside(words, { env: { RINGLOAD_PEER: restUrl } });
   const added = await ringload(
     'mount',
@@ -44,6 +44,10 @@ test('hub health: sound mounts are ok, and a wrong token, a wrong name and a dea
     'hf://one/typo',
     'hf://team',
   ]);
+
+  const listing = await (await fetch(`${s3Url}/model?list-type=2`)).text();
+  t.deepEqual(listing.match(/(?<=<Key>)[^<]+/g), ['config.json']);
+  t.is(await (await fetch(`${s3Url}/model/config.json`)).text(), '{}');
 
   const asked = hub.count('/api/models/one/model');
   hub.failure = 500;

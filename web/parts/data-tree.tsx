@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks';
 import { formatCount, formatPartOf, formatSize, plural } from '../../src/cli/format.ts';
 import type { CheckReport } from '../../src/cached/report.ts';
 import type { ChildrenPage } from '../../src/http/services.ts';
-import { kindOf } from '../../src/stores/table.ts';
+import { isOwnFile, kindOf } from '../../src/stores/table.ts';
 import { useCell } from '../state/cell.ts';
 import { useChildren } from '../state/children.ts';
 import { mounts } from '../state/polled.ts';
@@ -123,7 +123,9 @@ function rowsOf(children: ChildrenPage | undefined, { directories, files }: Chec
     const found = { sizeBytes, residentBytes, files: 1, isOld: state === 'outdated' };
     rows.set(path, { path, isDirectory: false, found });
   }
-  return [...rows.values()].sort((a, b) => Number(b.isDirectory) - Number(a.isDirectory));
+  return [...rows.values()]
+    .filter(({ path }) => !isOwnFile(path))
+    .sort((a, b) => Number(b.isDirectory) - Number(a.isDirectory));
 }
 
 function Rows({
