@@ -153,6 +153,7 @@ const GROUPS = {
       'files/file-finder.ts',
       'files/revisions.ts',
       'stores/hub/hub-path.ts',
+      'ufs/path.ts',
       'ufs/under-store.ts',
       'ufs/browse.ts',
     ],

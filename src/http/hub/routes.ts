@@ -126,8 +126,16 @@ async function describe({ ctx, repositories, repository }: Asked): Promise<objec
     return hasSizes ? { rfilename, size, blobId, lfs } : { rfilename };
   });
   return {
-    ...{ _id: commit.slice(0, 24), id, modelId: id, author: id.split('/')[0] },
-    ...{ private: false, gated: false, disabled: false, downloads: 0, likes: 0, tags: [] },
+    _id: commit.slice(0, 24),
+    id,
+    modelId: id,
+    author: id.split('/')[0],
+    private: false,
+    gated: false,
+    disabled: false,
+    downloads: 0,
+    likes: 0,
+    tags: [],
     ...info,
     sha: commit,
     siblings,

@@ -17,7 +17,7 @@ const PLACE = /^((hf:\/\/(?:datasets\/|(?!datasets\/))[^/@]+\/[^/@]+)(?:@[^/]+)?
 export const HUB: StoreKind<typeof settings> = {
   title: 'the Hugging Face hub',
   schemes: ['hf'],
-  form: 'hf://[org[/name]]',
+  form: 'hf://org[/name]',
   pathFault: (path) => (path.authority + path.key === '' ? undefined : bucketFault(path)),
   revisionOf(path) {
     const [, root, plain] = PLACE.exec(path) ?? [];
