@@ -6,10 +6,13 @@ import type { UnderStoreDependencies } from './dependencies.ts';
 
 /** So long a file is not read again, because each request asks for it. */
 const KEPT_MS = 1_000;
+/** So long after a change, a refused request may be one that was sent with the values before. */
+const IN_FLIGHT_MS = 5_000;
 
 export class Secrets {
   readonly #mount: MountConfig;
   readonly #dependencies: Pick<UnderStoreDependencies, 'env' | 'clock'>;
+  #changedAtMs = -Infinity;
   #kept: { readonly values: readonly string[]; readonly atMs: number } | undefined;
 
   readonly #textOf: (file: Buffer) => string;
@@ -37,16 +40,18 @@ export class Secrets {
     const read = Object.values(places).map((place) => this.#read(kind.startsWith('env'), place));
     const last = this.#kept?.values;
     const values = last?.every((value, at) => value === read[at]) === true ? last : read;
+    if (last && values !== last) this.#changedAtMs = atMs;
     this.#kept = { values, atMs };
     return values;
   }
 
-  /** Reads them again at once, after the store has refused them. @returns whether they have changed */
+  /** Reads them again at once, after the store has refused them. @returns whether they are new */
   renew(): boolean {
     const last = this.#kept?.values;
     if (last) this.#kept = { values: last, atMs: -Infinity };
     try {
-      return this.values() !== last;
+      this.values();
+      return this.#dependencies.clock.nowMs() - this.#changedAtMs < IN_FLIGHT_MS;
     } catch {
       return false;
     }
