@@ -178,7 +178,7 @@ export abstract class HttpStore implements UnderStore {
   async directReads(path: string): Promise<DirectReads | undefined> {
     throwIfCancelled(this.closing);
     const reads = await this.#lanes.group(path, this.closing);
-    if (!reads || this.client.protocol.readsByVersion !== true) return reads;
+    if (!reads) return undefined;
     const resume: DirectReads['resume'] = (range, mover, signal) =>
       reads.resume(range, mover, signal).catch((thrown: unknown) => this.#rethrow(thrown, range));
     return { ...reads, resume };
@@ -191,10 +191,13 @@ export abstract class HttpStore implements UnderStore {
     return Promise.resolve();
   }
 
-  /** See {@link StoreProtocol.readsByVersion}. */
+  /** Tells a replaced object from a deleted one, where the store's refusal does not. */
   async #rethrow(thrown: unknown, { path, version }: RangeRequest): Promise<never> {
-    const isMissing = thrown instanceof RingloadError && thrown.code === 'ufs_not_found';
-    if (!isMissing || this.client.protocol.readsByVersion !== true) throw thrown;
+    const { readsByVersion, isDeletedAsChanged } = this.client.protocol;
+    const code = thrown instanceof RingloadError ? thrown.code : undefined;
+    const isUnclear =
+      code === 'ufs_not_found' ? readsByVersion : code === 'ufs_changed' && isDeletedAsChanged;
+    if (isUnclear !== true) throw thrown;
     if ((await this.stat(path, this.closing)).version === version) throw thrown;
     throw new RingloadError('ufs_changed', `${path} has another version than ${version} now`);
   }

@@ -70,6 +70,8 @@ export interface StoreProtocol {
    * A `stat` then tells `ufs_changed` from `ufs_not_found`.
    */
   readonly readsByVersion?: boolean;
+  /** True if a deleted object may fail the condition of {@link request} too. A `stat` then tells. */
+  readonly isDeletedAsChanged?: boolean;
 
   /** For the range from the object's byte `from` on. Undefined: {@link locate} makes it. */
   request(range: RangeRequest, from: number): StoreRequest | undefined;
