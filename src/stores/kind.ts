@@ -111,6 +111,8 @@ export interface StoreKind<Own extends Settings = Settings> {
   readonly listsPartly?: boolean;
   /** Whether the path lies above what the store can list. Such a store has a `probe`. */
   hasNoListing?(path: string): boolean;
+  /** Why a checksum of the store may be wrong itself. It follows the message about a mismatch. */
+  readonly sumCaveat?: string;
   /** What `ringload doctor` advises for an error of the store. */
   readonly advice?: Readonly<Partial<Record<ErrorCode, string>>>;
   /** What it advises for an object without a checksum. Absent: it does not look for checksums. */

@@ -33,6 +33,12 @@ export function refusalOf(text: string): string | undefined {
   return STORE_KINDS.map((kind) => kind.refusal?.(text)).find((why) => why !== undefined);
 }
 
+/** The message for a file whose bytes differ from the store's checksum. */
+export function mismatchOf(path: string, sum: string): string {
+  const caveat = kindOf(path)?.sumCaveat;
+  return `${path} does not match its ${sum}${caveat === undefined ? '' : `; ${caveat}`}`;
+}
+
 /** The canonical path if the text is another spelling of one; otherwise the text. */
 export function respelled(text: string): string {
   for (const kind of STORE_KINDS) {

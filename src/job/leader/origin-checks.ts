@@ -7,6 +7,7 @@
  * that marks this version as corrupt, so that no reader fetches the same bytes again. Only a load that
  * finds the file sound replaces the mark.
  */
+import { mismatchOf } from '../../stores/table.ts';
 import type { WireError } from '../../base/errors.ts';
 import type { JobId, PeerId } from '../../base/ids.ts';
 import { CORRUPT, type FileRecord } from '../../cache/file-catalog.ts';
@@ -172,5 +173,5 @@ function nameOf({ path, version }: UfsObject): string {
 
 function corruptError({ object, check }: PassFile): WireError {
   const sum = object.hash?.algorithm ?? check?.algorithm ?? 'checksum';
-  return { code: 'ufs_corrupt', message: `${object.path} does not match its ${sum}` };
+  return { code: 'ufs_corrupt', message: mismatchOf(object.path, sum) };
 }

@@ -15,6 +15,7 @@ import type {
 } from '../../ufs/under-store.ts';
 import { proxyHeaders } from '../../wire/endpoint.ts';
 import { PROXY_REFUSAL } from '../../wire/io/tunnel.ts';
+import { mismatchOf } from '../table.ts';
 import { AddressBook, hostOf, type StoreNetwork } from './sockets.ts';
 
 /** A lane tells only the code of an error. For these, Node's client tells more. */
@@ -148,7 +149,7 @@ export function checkSum(
   if (algorithm !== 'crc32c' && sum?.algorithm !== algorithm) return false;
   const own = algorithm === 'crc32c' ? crc32c.toString(16).padStart(8, '0') : sum?.value;
   if (own === value) return true;
-  throw new RingloadError('ufs_corrupt', `${path} does not match its ${algorithm}`);
+  throw new RingloadError('ufs_corrupt', mismatchOf(path, algorithm));
 }
 
 export function linesOf(fields: Readonly<Record<string, string>>): string {

@@ -15,6 +15,7 @@ import type { UfsLimits } from '../../ufs/mounts.ts';
 import type { Failure, RetryLoop } from '../../ufs/retry.ts';
 import type { ObjectSum, RangeRequest } from '../../ufs/under-store.ts';
 import { ExtraSum } from '../../base/io/running-sum.ts';
+import { mismatchOf } from '../table.ts';
 
 /** What a kind of store knows about its attempts. */
 export interface Attempts<Client> {
@@ -191,7 +192,7 @@ async function* counted(
   }
   if (!last) throw cutBody(progress);
   if (verifier?.matches() === false) {
-    throw new RingloadError('ufs_corrupt', `${path} does not match its ${verifier.algorithm}`);
+    throw new RingloadError('ufs_corrupt', mismatchOf(path, verifier.algorithm));
   }
   if (verifier) request.onChecked?.();
   yield last;
