@@ -37,6 +37,7 @@ const PARTS = [
     command: clients(['s3-clients', 'fuse', 'alluxio-clients'], ['s3-clients', 'alluxio-clients']),
     seconds: 190,
   },
+  { name: 'Azurite', command: clients(['azurite'], ['azurite']), seconds: 70 },
   { name: 'reading without sendfile', command: suite('copying'), seconds: 150 },
   { name: 'installed as people install', command: npm('test:package'), seconds: 50 },
   {

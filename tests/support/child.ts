@@ -135,7 +135,7 @@ function killAll(): void {
 
 /** Reading the certificate authorities of a host would cost each process a tenth of a second. */
 const FOREIGN_SETTINGS =
-  /^(?:AWS_|GOOGLE_|GCE_|STORAGE_EMULATOR_|RINGLOAD_|(?:(?:https?|no|all)_proxy|NODE_V8_COVERAGE|NODE_EXTRA_CA_CERTS|SSL_CERT_FILE)$)/i;
+  /^(?:AWS_|AZURE_|IDENTITY_|IMDS_|MSI_|GOOGLE_|GCE_|STORAGE_EMULATOR_|RINGLOAD_|(?:(?:https?|no|all)_proxy|NODE_V8_COVERAGE|NODE_EXTRA_CA_CERTS|SSL_CERT_FILE)$)/i;
 
 /**
  * This process's environment without what changes how clients and peers behave (AWS settings such

@@ -24,7 +24,7 @@ const MANAGED_VARIABLES = [
   'AZURE_POD_IDENTITY_AUTHORITY_HOST',
 ];
 const TRANSIENT =
-  /[Nn]etwork|endpoints_resolution|temporarily_unavailable|server_error|\bE[A-Z_]{5,}\b/;
+  /temporarily_unavailable|server_error|network_error|Network un|endpoints_resolution|\bE(?!NOENT|ACCES)[A-Z_]{5,}\b/;
 const CAUSES: Readonly<Record<string, string>> = {
   AADSTS7000215: 'the secret is wrong',
   AADSTS7000222: 'the secret has expired',
@@ -131,7 +131,7 @@ function choose(
 /** Only a code of the library's message is repeated: the rest is text of a server. */
 function failure(action: string, text: string): RingloadError {
   const [code] = /AADSTS\d+/.exec(text) ?? /\b(?:E[A-Z]{5,}|[a-z]+(?:_[a-z]+)+)\b/.exec(text) ?? [];
-  const isTransient = !/AADSTS|ENOENT|EACCES/.test(text) && TRANSIENT.test(text);
+  const isTransient = TRANSIENT.test(text);
   const why = CAUSES[code ?? ''] ?? (isTransient ? 'its source is unreachable' : 'it is refused');
   const message = `cannot ${action}: ${why}${code === undefined ? '' : ` (${code})`}`;
   return new RingloadError(isTransient ? 'ufs_unavailable' : 'ufs_credentials', message);

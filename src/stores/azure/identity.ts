@@ -14,13 +14,21 @@ import { Secrets } from '../kit/secrets.ts';
 import { entraSource } from './entra.ts';
 import type { AzureMount } from './kind.ts';
 
-/** The first version that has `startFrom`. */
-export const API_VERSION = '2023-05-03';
+/** It has `startFrom`, and Azurite knows it. */
+export const API_VERSION = '2023-11-03';
 const SIGNED_HEADERS = (
   'content-encoding content-language content-length content-md5 content-type date ' +
   'if-modified-since if-match if-none-match if-unmodified-since range'
 ).split(' ');
 const SOURCE_SAS_MS = 3_600_000;
+
+interface ReadSecret {
+  readonly secret: string;
+  readonly sign: Signer;
+  readonly key?: Buffer;
+  /** The end of a SAS. */
+  readonly untilMs?: number;
+}
 
 export class Identity {
   /** The address of the account, without a slash at its end. */
@@ -32,7 +40,7 @@ export class Identity {
   readonly #dependencies: UnderStoreDependencies;
   readonly #secrets: Secrets | undefined;
   readonly #tokens: BearerTokens | undefined;
-  #last: { readonly secret: string; readonly key?: Buffer; readonly sign: Signer } | undefined;
+  #last: ReadSecret | undefined;
   #date = { second: 0, text: '' };
 
   constructor(mount: AzureMount, dependencies: UnderStoreDependencies) {
@@ -82,8 +90,12 @@ export class Identity {
     }
     const [secret] = this.#secrets?.values() ?? [];
     if (secret === undefined) return (request) => request;
-    if (this.#last?.secret !== secret) this.#last = { secret, ...this.#read(secret) };
-    return this.#last.sign;
+    if (this.#last?.secret !== secret) this.#last = this.#read(secret);
+    const { sign, untilMs = Infinity } = this.#last;
+    if (untilMs < this.#dependencies.clock.wallMs()) {
+      throw this.#unusable(`has expired at ${new Date(untilMs).toISOString()}`);
+    }
+    return sign;
   }
 
   /** After Azure has refused the request's credentials. @returns whether there are other ones */
@@ -108,7 +120,7 @@ export class Identity {
     return { 'x-ms-copy-source': source.origin + source.target + sas };
   }
 
-  #read(secret: string): { readonly key?: Buffer; readonly sign: Signer } {
+  #read(secret: string): ReadSecret {
     const named = fieldsOf(secret);
     if ((named['accountname'] ?? this.#account) !== this.#account) {
       throw this.#unusable('is a connection string of another account');
@@ -116,22 +128,18 @@ export class Identity {
     const text = named['sharedaccesssignature'] ?? named['accountkey'] ?? secret;
     if (/^[A-Za-z0-9+/]+={0,2}$/.test(text)) {
       const key = Buffer.from(text, 'base64');
-      return { key, sign: (request) => this.#withKey(request, key) };
+      return { secret, key, sign: (request) => this.#withKey(request, key) };
     }
     const query = new URLSearchParams(text.slice(text.indexOf('?') + 1));
     if (!query.has('sig')) throw this.#unusable('is no account key, SAS or connection string');
-    const untilMs = Date.parse(query.get('se') ?? '');
     // Without `api-version` a request runs in the version that the SAS was made for.
     query.set('api-version', API_VERSION);
     const sas = query.toString();
     const sign: Signer = (request) => {
-      if (untilMs < this.#dependencies.clock.wallMs()) {
-        throw this.#unusable(`has expired at ${new Date(untilMs).toISOString()}`);
-      }
       const { target } = request;
       return { ...request, target: `${target}${target.includes('?') ? '&' : '?'}${sas}` };
     };
-    return { sign };
+    return { secret, sign, untilMs: Date.parse(query.get('se') ?? '') };
   }
 
   /** "Authorize with Shared Key" of Azure's REST reference. */

@@ -44,6 +44,8 @@ export const AZURE: StoreKind<typeof settings> = {
     ['sharedkey ', /(sharedkey \w+:)[^\s"',;]+/gi],
     ['client_', /(client_(?:secret|assertion)=)[^&\s"',;]+/gi],
   ],
+  sumCaveat:
+    'a client may have set a false Content-MD5, which Azure does not check: correct it, or set responseChecksums=ignore',
   advice: {
     ufs_credentials:
       'give every peer a valid key, SAS or identity: credentials=env:NAME, credentials=file:/PATH, identity=managed, or the variables AZURE_…',
@@ -74,13 +76,13 @@ function pathFault({ authority, key }: PathParts): string | undefined {
 
 const HOST = String.raw`([a-z0-9]+)\.(?:blob|dfs)\.core\.windows\.net(?::443)?`;
 /** Hadoop's `abfss://container@account.dfs.core.windows.net/key`. Its key is not encoded. */
-const HADOOP = new RegExp(`^(?:abfs|wasb)s?://([^@/]+)@${HOST}(/.*)?$`, 'is');
-const ADDRESS = new RegExp(`^https?://${HOST}(/[^?#]*)(.*)$`, 'is');
+const HADOOP = new RegExp(`^(?:abfs|wasb)s?://([^@/]+)@${HOST}([/?].*)?$`, 'is');
+const ADDRESS = new RegExp(`^https?://${HOST}(/[^?#]*|(?=\\?))(.*)$`, 'is');
 
 /** A SAS loses its text here. The mark that is left of it makes `pathFault` refuse the path. */
 function respell(text: string): string | undefined {
   const path = text.startsWith('az://') ? text : (fromHadoop(text) ?? fromAddress(text));
-  return path !== undefined && SIGNATURE.test(path) ? path.replace(/[?&].*/s, '?sig=') : path;
+  return path !== undefined && SIGNATURE.test(path) ? path.replace(/\/?[?&].*/s, '/?sig=') : path;
 }
 
 function fromHadoop(text: string): string | undefined {

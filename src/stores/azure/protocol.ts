@@ -31,6 +31,7 @@ export class BlobProtocol implements StoreProtocol {
   readonly dialect: StoreDialect;
   readonly origins: readonly [string];
   readonly sumHeaders = { 'content-md5': 'md5' } as const;
+  readonly isDeletedAsChanged = true;
   readonly #basePath: string;
 
   constructor(identity: Identity) {

@@ -227,13 +227,11 @@ export class BlobWriter implements StoreWriter, UploadWriter {
     return { body, ...this.#protocol.to(path, 'PUT', all, query) };
   }
 
-  /** A write is sent again only if its body is in memory and it has no condition. */
+  /** A write with a condition is not repeated: it would fail because of its own first attempt. */
   #send(action: string, request: StoreRequest, signal: AbortSignal): Promise<Headers> {
-    const { body, headers = {} } = request;
-    const isOnce =
-      !(body instanceof Uint8Array) || 'if-match' in headers || 'if-none-match' in headers;
-    const way = isOnce ? 'upload' : 'document';
-    return this.#store[way](action, request, signal, (head) => head.headers);
+    const { headers = {} } = request;
+    const isRepeatable = !('if-match' in headers || 'if-none-match' in headers);
+    return this.#store.upload(action, { isRepeatable, ...request }, signal, (head) => head.headers);
   }
 }
 
