@@ -28,8 +28,8 @@ if (missing === undefined) {
   testStore({
     name: 'azurite',
     start: () => azurite.use(),
-    // It does not encode the names that XML cannot hold, and fails to list them.
-    oddKeys: ODD_KEYS.filter((key) => !key.includes('\x01')),
+    // It takes a backslash for a slash, and fails to list names that XML cannot hold.
+    oddKeys: ODD_KEYS.filter((key) => !key.includes('\x01') && !key.includes('\\')),
     isNesting: true,
     // It sorts by UTF-16, and ignores `startFrom`.
     hasOwnOrder: true,
