@@ -17,7 +17,9 @@ for (const name of Object.keys(process.env)) {
   if (/^(?:AZURE|IDENTITY|IMDS|MSI)_/.test(name)) Reflect.deleteProperty(process.env, name);
 }
 Object.assign(process.env, entra.managedEnv);
-test.after.always(() => entra[Symbol.asyncDispose]());
+test.after.always(async () => {
+  await entra[Symbol.asyncDispose]();
+});
 
 async function start() {
   const fake = await startAzure();

@@ -43,7 +43,6 @@ const SIGNED = ['content-encoding', 'content-language', 'content-length', 'conte
   ['content-type', 'date', 'if-modified-since', 'if-match', 'if-none-match'],
   ['if-unmodified-since', 'range'],
 );
-// eslint-disable-next-line no-control-regex
 const NOT_IN_XML = /[\x00-\x08\x0b-\x1f\ufffe\uffff]/;
 const refuse = (status: number, code: string, headers?: Fields): Reply => ({
   status,
