@@ -64,7 +64,7 @@ export class CommandInput {
 }
 
 export function withoutSlash(path: string): string {
-  return path.length > 1 && path.endsWith('/') ? path.slice(0, -1) : path;
+  return path.length > 1 && path.endsWith('/') && !path.endsWith('://') ? path.slice(0, -1) : path;
 }
 
 /** `fileFilterRegx` → `--file-filter-regx` */
