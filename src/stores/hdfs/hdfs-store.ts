@@ -31,7 +31,8 @@ import { badResponse, classifyFailure, type ServiceError } from '../kit/failures
 import { HttpStore } from '../kit/http-store.ts';
 import { encodeKey, queryOf, type StoreRequest } from '../kit/protocol.ts';
 import { bodyOf, isRedirectHead } from '../kit/store-client.ts';
-import { TreeLister, type TreeBatch, type TreeEntry } from '../kit/tree-lister.ts';
+import { TreeLister } from '../kit/tree-lister.ts';
+import type { TreeBatch, TreeEntry } from '../kit/tree-walk.ts';
 import { hdfsProtocol } from './hdfs-protocol.ts';
 import type { HdfsSettings } from './kind.ts';
 

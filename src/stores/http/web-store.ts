@@ -3,27 +3,38 @@
  *
  * An index in HTML has no exact sizes, so each of its files costs a HEAD. The JSON of nginx has size
  * and time, of which nginx makes its ETag: if one HEAD shows that, the directory needs no further one.
+ *
+ * A server that ignores `Range` would begin to send the whole file for each of the segments that a peer
+ * requests at once. So one request first finds out whether ranges work, and a yes holds for the directory.
  */
 import { promisify } from 'node:util';
 import { gunzip } from 'node:zlib';
+import { BoundedMap } from '../../base/bounded-map.ts';
+import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
+import type { StopSignal } from '../../base/stop-signal.ts';
 import { MIB } from '../../base/units.ts';
-import type { Scope } from '../../ufs/cancel.ts';
-import type {
-  BrowsePage,
-  BrowseRequest,
-  ListPage,
-  ListRequest,
-  UfsObject,
+import { Scope } from '../../ufs/cancel.ts';
+import {
+  checkRange,
+  type BrowsePage,
+  type BrowseRequest,
+  type DirectReads,
+  type ListPage,
+  type ListRequest,
+  type RangeMover,
+  type RangeRequest,
+  type UfsObject,
 } from '../../ufs/under-store.ts';
 import type { MountOf } from '../kind.ts';
 import type { UnderStoreDependencies } from '../kit/dependencies.ts';
 import { badResponse, type ServiceError } from '../kit/failures.ts';
 import { HttpStore } from '../kit/http-store.ts';
-import type { StoreRequest } from '../kit/protocol.ts';
+import { isWhole, type StoreRequest } from '../kit/protocol.ts';
 import { Secrets } from '../kit/secrets.ts';
 import { bodyOf, isRedirectHead, type StoreResponse } from '../kit/store-client.ts';
-import { TreeLister, type TreeBatch } from '../kit/tree-lister.ts';
+import { TreeLister } from '../kit/tree-lister.ts';
+import type { TreeBatch } from '../kit/tree-walk.ts';
 import { entriesOf, type IndexEntry } from './index-page.ts';
 import { plainKey, type HttpSettings } from './kind.ts';
 import {
@@ -39,6 +50,8 @@ import {
 const INDEX_MAX_BYTES = 128 * MIB;
 /** With which servers refuse HEAD. An address that is signed for GET gives 403. */
 const HEAD_REFUSALS = new Set([400, 403, 405, 501]);
+const FIRST_BYTE = { range: 'bytes=0-0' };
+const KNOWN_MAX_COUNT = 10_000;
 
 type Facts = NonNullable<IndexEntry['facts']>;
 
@@ -53,11 +66,16 @@ export class WebStore extends HttpStore {
   readonly hasAttributes = true;
   readonly #mount: string;
   readonly #lister: TreeLister;
+  readonly #clock: Clock;
+  readonly #rangedDirectories = new BoundedMap<string, true>(KNOWN_MAX_COUNT);
+  /** Those that are running or have found no ranges, by version and path. */
+  readonly #probes = new BoundedMap<string, Promise<boolean>>(KNOWN_MAX_COUNT);
   #refusesHead = false;
 
   constructor(mount: MountOf<HttpSettings>, dependencies: UnderStoreDependencies) {
     super(mount, dependencies, webProtocol(mount, new Secrets(mount, dependencies)));
     this.#mount = mount.path;
+    this.#clock = dependencies.clock;
     this.#lister = new TreeLister(
       {
         stat: (path, signal) => this.stat(path, signal),
@@ -67,17 +85,8 @@ export class WebStore extends HttpStore {
     );
   }
 
-  async list(request: ListRequest, signal: AbortSignal): Promise<ListPage> {
-    try {
-      return await this.#lister.list(request, signal);
-    } catch (thrown) {
-      // A check of health lists the mount, which needs no index to be sound.
-      const isCheck = request.root === this.#mount && request.namesUnlisted !== true;
-      const lacksIndex =
-        thrown instanceof RingloadError && thrown.details['unindexed'] === `${this.#mount}/`;
-      if (isCheck && lacksIndex) return { objects: [], done: true };
-      throw thrown;
-    }
+  list(request: ListRequest, signal: AbortSignal): Promise<ListPage> {
+    return this.#lister.list(request, signal);
   }
 
   browse(request: BrowseRequest, signal: AbortSignal): Promise<BrowsePage> {
@@ -94,8 +103,7 @@ export class WebStore extends HttpStore {
       if (sizeBytes === undefined) {
         sizeBytes = 0;
         for await (const chunk of body) sizeBytes += chunk.length;
-      } else if (body.complete || response.status === 206) body.resume();
-      else body.destroy();
+      } else dropBody(response);
       const version = versionOf(headers, sizeBytes);
       return {
         path,
@@ -107,10 +115,77 @@ export class WebStore extends HttpStore {
     });
   }
 
+  override async *readRange(range: RangeRequest, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    checkRange(range);
+    const isServed = this.#isServed(range) || (await this.#probe(range, signal));
+    yield* isServed ? super.readRange(range, signal) : this.spools.read(range, signal);
+  }
+
+  override async moveRange(
+    range: RangeRequest,
+    mover: RangeMover,
+    signal: StopSignal,
+  ): Promise<boolean> {
+    if (this.#isServed(range) || (await this.#probe(range, signal)))
+      return super.moveRange(range, mover, signal);
+    return false;
+  }
+
+  override async directReads(path: string): Promise<DirectReads | undefined> {
+    const reads = await super.directReads(path);
+    return (
+      reads && {
+        ...reads,
+        headOf: (range) => (this.#isServed(range) ? reads.headOf(range) : undefined),
+      }
+    );
+  }
+
+  /** Whether the server is known to send just this range. */
+  #isServed(range: RangeRequest): boolean {
+    return isWhole(range, range.offset) || this.#rangedDirectories.has(directoryOf(range.path));
+  }
+
+  async #probe(range: RangeRequest, signal: StopSignal): Promise<boolean> {
+    const { path } = range;
+    if (this.spools.has(range)) return false;
+    const key = `${range.version} ${path}`;
+    const probe = this.#probes.get(key) ?? this.#hasRanges(path);
+    this.#probes.set(key, probe);
+    void probe.then((hasRanges) => hasRanges && this.#probes.delete(key));
+    const scope = new Scope(`read ${path}`, [signal]);
+    return scope.race(probe).finally(() => {
+      scope.release();
+    });
+  }
+
+  /** True also after a failure: the read meets it again, and knows what follows from it. */
+  async #hasRanges(path: string): Promise<boolean> {
+    const scope = new Scope(`read ${path}`, [this.closing]);
+    scope.limit(this.#clock, this.limits.requestTimeoutMs);
+    const ask = async (request: Partial<StoreRequest>): Promise<StoreResponse> =>
+      dropBody(
+        await this.client.send({ ...requestFor(path), ...request }, scope, { quota: 'ranges' }),
+      );
+    try {
+      const head = this.#refusesHead
+        ? undefined
+        : await ask({ method: 'HEAD' }).catch(() => undefined);
+      const isOffered = head?.headers['accept-ranges'] === 'bytes';
+      if (!isOffered && (await ask({ headers: FIRST_BYTE })).status !== 206) return false;
+      this.#rangedDirectories.set(directoryOf(path), true);
+      return true;
+    } catch {
+      return true;
+    } finally {
+      scope.release();
+    }
+  }
+
   /** The cheapest response that tells the size: of HEAD, of the first byte, or of the whole file. */
   async #describe(path: string, request: StoreRequest, scope: Scope): Promise<StoreResponse> {
     const head = { ...request, method: 'HEAD' };
-    const firstByte = { ...request, headers: { range: 'bytes=0-0' } };
+    const firstByte = { ...request, headers: FIRST_BYTE };
     for (const asked of this.#refusesHead ? [firstByte] : [head, firstByte]) {
       try {
         const response = await this.#file(path, asked, scope);
@@ -191,6 +266,17 @@ export class WebStore extends HttpStore {
   }
 }
 
+/** The connection is kept unless a whole file would follow. */
+function dropBody(response: StoreResponse): StoreResponse {
+  if (response.request.method === 'HEAD' || response.status === 206) response.body.resume();
+  else response.body.destroy();
+  return response;
+}
+
+function directoryOf(path: string): string {
+  return path.slice(0, path.lastIndexOf('/'));
+}
+
 function statusOf(thrown: unknown): number {
   return Number((thrown as ServiceError).$metadata?.httpStatusCode);
 }
@@ -201,5 +287,5 @@ function noFile(path: string): RingloadError {
 
 function noIndex(directory: string, finding: string): RingloadError {
   const message = `cannot list ${directory}: the server ${finding}; load single files or a list of URLs by --index-file, or check credentials= of the mount`;
-  return new RingloadError('ufs_forbidden', message, { details: { unindexed: directory } });
+  return new RingloadError('ufs_forbidden', message);
 }

@@ -43,9 +43,9 @@ export abstract class HttpStore implements UnderStore {
   readonly client: StoreClient;
   readonly calls: StoreCalls<StoreClient>;
   readonly limits: UfsLimits;
+  readonly spools: Spools;
   readonly #closing = new AbortController();
   readonly #lanes: LaneReads;
-  readonly #spools: Spools;
   readonly #dependencies: UnderStoreDependencies;
   readonly #isCompared: boolean;
 
@@ -61,7 +61,7 @@ export abstract class HttpStore implements UnderStore {
     // A whole file may take any time, as long as it keeps the least throughput.
     const patient = { ...limits, readTimeoutMs: Infinity };
     const calls = new StoreCalls(this.client, { clock, limits: patient, closing: this.closing });
-    this.#spools = new Spools((whole, signal) => this.#stream(calls, whole, signal), clock);
+    this.spools = new Spools((whole, signal) => this.#stream(calls, whole, signal), clock);
   }
 
   /** Aborted when the store is closed. */
@@ -150,7 +150,7 @@ export abstract class HttpStore implements UnderStore {
   async *readRange(range: RangeRequest, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     checkRange(range);
     let doneBytes = 0;
-    if (!this.#spools.has(range)) {
+    if (!this.spools.has(range)) {
       try {
         for await (const chunk of this.#stream(this.calls, range, signal)) {
           doneBytes += chunk.length;
@@ -162,14 +162,14 @@ export abstract class HttpStore implements UnderStore {
       }
     }
     const rest = { offset: range.offset + doneBytes, length: range.length - doneBytes };
-    yield* this.#spools.read({ ...range, ...rest }, signal);
+    yield* this.spools.read({ ...range, ...rest }, signal);
   }
 
   /** Closing the store does not stop a move that has begun: the `mover` has to stop it. */
   async moveRange(range: RangeRequest, mover: RangeMover, signal: StopSignal): Promise<boolean> {
     checkRange(range);
     throwIfCancelled(this.closing);
-    if (this.#spools.has(range)) return false;
+    if (this.spools.has(range)) return false;
     return this.#lanes
       .move(range, mover, signal)
       .catch((thrown: unknown) => this.#rethrow(thrown, range));
@@ -186,7 +186,7 @@ export abstract class HttpStore implements UnderStore {
 
   close(): Promise<void> {
     this.#closing.abort(new RingloadError('cancelled', 'the under store is closed'));
-    this.#spools.close();
+    this.spools.close();
     this.client.close();
     return Promise.resolve();
   }

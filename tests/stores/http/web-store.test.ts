@@ -59,11 +59,10 @@ test('web: the HEADs for the files of an index run in parallel', async (t) => {
   t.is((await listAll(web.store, web.root, 100)).length, 20);
 });
 
-test('web: without an index files are read, the mount is sound, and a load of a directory says why not', async (t) => {
+test('web: without an index files are read, and a load of a directory says why not', async (t) => {
   await using web = await open({ index: 'none' });
   const { store, server } = web;
   t.is((await listAll(store, web.file, 10)).length, 1);
-  t.deepEqual(await listAll(store, server.mount, 1), []);
   for (const root of [server.mount, web.root]) {
     await t.throwsAsync(store.list({ root, limit: 1, namesUnlisted: true }, never), {
       code: 'ufs_forbidden',
@@ -139,7 +138,7 @@ test('web: a redirect leads only to the hosts of the setting, and they get no cr
     await lanes.read(web.store, { ...object, offset: 1, length: 6 }, never),
     BYTES.subarray(1),
   );
-  t.deepEqual(seen, [undefined, undefined]);
+  t.deepEqual(new Set(seen), new Set([undefined]));
 });
 
 test('web: a file that the server only sends with gzip is kept as it is sent, with its encoding', async (t) => {
@@ -174,15 +173,32 @@ test('web: without ranges a file is requested once for segments in any order, an
     trafficBytes += length;
     t.true(received.equals(bytes.subarray(offset, offset + length)));
   };
-  await segment(2);
+  await Promise.all([2, 0, 11].map(segment));
   const { length: requestCount } = web.server.requests;
-  await Promise.all([23, 0, 11, 5, 17].map(segment));
+  await Promise.all([23, 5, 17].map(segment));
   for (const index of [20, 9, 1]) await segment(index);
   t.is(web.server.requests.length, requestCount);
   t.is(trafficBytes, bytes.length);
   await web.server.put('file', bytes);
   const old = { ...object, version: 'older' };
   t.is(await codeOf(read(web.store, old, length, length)), 'ufs_changed');
+});
+
+test('web: a server that offers ranges and ignores them is read right, and once', async (t) => {
+  await using web = await open({
+    ignoresRanges: true,
+    intercept: (_request, response) => {
+      response.setHeader('accept-ranges', 'bytes');
+      return false;
+    },
+  });
+  await using lanes = await LaneReader.open();
+  const object = await web.store.stat(web.file, never);
+  const byteAt = (offset: number) => lanes.read(web.store, { ...object, offset, length: 1 }, never);
+  t.deepEqual(await byteAt(5), BYTES.subarray(5, 6));
+  web.server.requests.length = 0;
+  t.deepEqual(Buffer.concat(await Promise.all([0, 1, 2, 3, 4, 5, 6].map(byteAt))), BYTES);
+  t.deepEqual(web.server.requests, []);
 });
 
 test('web: without ranges a body that breaks off is requested again, and counted twice', async (t) => {

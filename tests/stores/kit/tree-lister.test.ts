@@ -11,17 +11,23 @@ const never = new AbortController().signal;
 const objectAt = (path: string): UfsObject => ({ path, sizeBytes: 1, version: 'v', mtimeMs: 0 });
 
 /** Sends each directory backwards, in batches of three, and knows no floor. */
-function treeOf(keys: readonly string[], options: Partial<TreeOptions> = {}) {
+function treeOf(
+  keys: readonly string[],
+  options: Partial<TreeOptions> = {},
+  onRequest = (): void => undefined,
+) {
   const paths = keys.map((key) => `${ROOT}/${key}`);
   const fetched: string[] = [];
   const lister = new TreeLister(
     {
       stat: async (path) => {
+        onRequest();
         if (path.endsWith('denied')) throw new RingloadError('ufs_forbidden', 'denied');
         if (paths.includes(path) && !path.endsWith('gone')) return objectAt(path);
         throw new RingloadError('ufs_not_found', 'missing');
       },
       batch: async (directory, token = '0') => {
+        onRequest();
         if (directory.endsWith('denied/')) throw new RingloadError('ufs_forbidden', 'denied');
         if (token === '0') fetched.push(directory);
         const names = namesBelow(directory, paths).sort(comparePaths).reverse();
@@ -97,7 +103,7 @@ test('tree lister: a page whose time is over ends with a cursor, also among empt
   const pages = await pagesOf(() => treeOf(keys, { pageTimeoutMs: 0 }).lister, 100);
   t.deepEqual(
     pages.map(({ cursor }) => cursor?.slice(ROOT.length + 1)),
-    ['a/', 'b/', 'c/', 'c/d/', 'e'],
+    ['a/', 'b/', 'c/', 'c/d/', 'e', 'e'],
   );
   t.deepEqual(pathsIn(pages), [`${ROOT}/e`]);
 });
@@ -113,4 +119,21 @@ test('tree lister: what is denied is named once, and what is gone is left out', 
   await t.throwsAsync(treeOf(keys).lister.list({ root: ROOT, limit: 9 }, never), {
     code: 'ufs_forbidden',
   });
+});
+
+test('tree lister: a quota that is smaller than a page lets the listing end', async (t) => {
+  let quota = 0;
+  const { lister, sorted } = treeOf(KEYS, {}, () => {
+    if (quota-- <= 0) throw new RingloadError('ufs_throttled', 'wait');
+  });
+  const pages: ListPage[] = [];
+  for (let window = 0; window < 40 && pages.at(-1)?.done !== true; window++) {
+    quota = 25;
+    const after = pages.at(-1)?.cursor;
+    await lister.list({ root: ROOT, limit: 1000, ...(after && { after }) }, never).then(
+      (page) => pages.push(page),
+      (thrown: unknown) => t.like(thrown, { code: 'ufs_throttled' }),
+    );
+  }
+  t.deepEqual(pathsIn(pages), sorted);
 });

@@ -99,6 +99,7 @@ export async function startWebServer(habits: WebHabits = {}): Promise<FakeWebSer
     const headers = {
       'last-modified': new Date(file.seconds * 1000).toUTCString(),
       ...(etag && { etag }),
+      ...(!habits.ignoresRanges && { 'accept-ranges': 'bytes' }),
     };
     const range = habits.ignoresRanges
       ? null
