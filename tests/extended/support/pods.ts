@@ -18,6 +18,7 @@ export interface PodSpec {
   readonly initContainers?: readonly PodContainer[];
   readonly volumes?: readonly {
     readonly name: string;
+    readonly emptyDir?: object;
     readonly configMap?: { readonly name: string };
     readonly secret?: { readonly secretName: string; readonly defaultMode: number };
   }[];
@@ -90,7 +91,7 @@ export function volumeLines(
   for (const { name, mountPath, subPath } of volumeMounts) {
     const volume = volumes.find((each) => each.name === name);
     // A claim: an empty disk that belongs to the group of the pod.
-    if (!volume) {
+    if (!volume || volume.emptyDir) {
       lines.push(`install -d -m 2770 -o root -g ${group} ${mountPath}`);
       continue;
     }

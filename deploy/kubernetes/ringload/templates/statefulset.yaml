@@ -52,6 +52,7 @@ spec:
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args: [serve, --config, /etc/ringload/ringload.yaml]
           env:
+            - { name: TMPDIR, value: /var/spool/ringload }
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: RINGLOAD_PEER_ADVERTISE_HOST
@@ -79,6 +80,7 @@ spec:
             capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: data, mountPath: /var/lib/ringload }
+            - { name: spool, mountPath: /var/spool/ringload }
             - { name: config, mountPath: /etc/ringload/ringload.yaml, subPath: ringload.yaml }
             - { name: cluster, mountPath: /etc/ringload/cluster }
             {{- if .Values.secrets.access }}
@@ -88,6 +90,9 @@ spec:
             - { name: tls, mountPath: /etc/ringload/tls }
             {{- end }}
       volumes:
+        # For the files of web servers that ignore Range.
+        - name: spool
+          emptyDir: {}
         - name: config
           configMap: { name: {{ .Release.Name }} }
         - name: cluster
