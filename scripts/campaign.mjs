@@ -46,6 +46,7 @@ const OTHER_PROGRAMS = {
     programs: ['hub-libraries'],
     files: ['hub-libraries'],
   },
+  Hadoop: { seconds: 90, programs: ['hadoop'], files: ['hadoop'] },
   PyTorch: {
     seconds: 300,
     programs: ['python-readers', 'torch', 'seaweedfs'],
@@ -62,7 +63,14 @@ const OTHER_PROGRAMS = {
     files: ['disk-failures', 'disk-power-cut', 'scarce', 'time'],
   },
 };
-const IN_CI = ['alluxio-clients', 'hub-clients', 'python-package', 'python-page', 's3-clients'];
+const IN_CI = [
+  'alluxio-clients',
+  'hub-clients',
+  'python-package',
+  'python-page',
+  's3-clients',
+  'web-servers',
+];
 const named = new Set([...IN_CI, ...Object.values(OTHER_PROGRAMS).flatMap(({ files }) => files)]);
 const others = readdirSync('tests/extended')
   .filter((name) => name.endsWith('.test.ts') && !name.startsWith('netns-'))

@@ -38,6 +38,7 @@ const PARTS = [
     seconds: 190,
   },
   { name: 'Azurite', command: clients(['azurite'], ['azurite']), seconds: 70 },
+  { name: 'web servers as stores', command: clients(['nginx'], ['web-servers']), seconds: 30 },
   { name: 'reading without sendfile', command: suite('copying'), seconds: 150 },
   { name: 'installed as people install', command: npm('test:package'), seconds: 50 },
   {
