@@ -64,14 +64,14 @@ export async function startHdfs(listLimit = 100): Promise<FakeHdfs> {
     const path = decodeURIComponent(target.slice('/webhdfs/v1'.length)).replace(/\/$/, '');
     return { path, query: new URLSearchParams(search) };
   };
-  const refuse = (response: ServerResponse, [status, exception, message]: Thrown): void => {
+  const refuse = (response: ServerResponse, [status, exception, message]: Thrown): unknown => {
     const RemoteException = { exception, javaClassName: `org.apache.hadoop.${exception}`, message };
     response.statusCode = status;
-    response.end(exception && JSON.stringify({ RemoteException }));
+    return response.end(exception && JSON.stringify({ RemoteException }));
   };
   const missing: Thrown = [404, 'FileNotFoundException', 'File does not exist'];
 
-  const dataNode = (request: IncomingMessage, response: ServerResponse): void => {
+  const dataNode = (request: IncomingMessage, response: ServerResponse): unknown => {
     const { path, query } = parse(request);
     const thrown = server.intercept(query, path);
     const file = fileAt(path);
@@ -79,7 +79,9 @@ export async function startHdfs(listLimit = 100): Promise<FakeHdfs> {
     const offset = Number(query.get('offset'));
     const body = file.bytes.subarray(offset, offset + Number(query.get('length')));
     sentBytes += body.length;
-    response.writeHead(200, { connection: 'close', 'content-length': body.length }).end(body);
+    return response
+      .writeHead(200, { connection: 'close', 'content-length': body.length })
+      .end(body);
   };
   const dataNodes = [await FakePort.open(dataNode), await FakePort.open(dataNode)];
   const locations = dataNodes.map(({ port }, at) => ({
@@ -92,7 +94,7 @@ export async function startHdfs(listLimit = 100): Promise<FakeHdfs> {
 
   const nameNode =
     (node: number) =>
-    (request: IncomingMessage, response: ServerResponse): void => {
+    (request: IncomingMessage, response: ServerResponse): unknown => {
       const { path, query } = parse(request);
       server.requests.push({ node, path, query });
       if (node !== server.active)
@@ -106,7 +108,7 @@ export async function startHdfs(listLimit = 100): Promise<FakeHdfs> {
       const file = fileAt(path);
       const names = file ? [''] : namesBelow(`${path}/`, ['/data/root/', ...files.keys()]);
       if (names.length === 0 && path !== '/data/root') return refuse(response, missing);
-      const send = (document: object): void => void response.end(JSON.stringify(document));
+      const send = (document: object): unknown => response.end(JSON.stringify(document));
       const op = query.get('op');
       if (op === 'GETFILESTATUS') return send({ FileStatus: statusOf('', file) });
       if (op === 'GET_BLOCK_LOCATIONS')
@@ -118,7 +120,7 @@ export async function startHdfs(listLimit = 100): Promise<FakeHdfs> {
         );
         if (!chosen)
           return refuse(response, [403, 'IOException', 'No active nodes contain this block']);
-        return void response
+        return response
           .writeHead(307, {
             location: `http://127.0.0.1:${chosen.infoPort}${request.url}`,
             'content-length': 0,
@@ -133,7 +135,7 @@ export async function startHdfs(listLimit = 100): Promise<FakeHdfs> {
       const FileStatus = left
         .splice(0, listLimit)
         .map(({ name }) => statusOf(name, file ?? files.get(`${path}/${name}`)));
-      send({
+      return send({
         DirectoryListing: {
           partialListing: { FileStatuses: { FileStatus } },
           remainingEntries: left.length,
@@ -143,8 +145,9 @@ export async function startHdfs(listLimit = 100): Promise<FakeHdfs> {
   const nameNodes = [await FakePort.open(nameNode(0)), await FakePort.open(nameNode(1))];
 
   const ports = [...nameNodes, ...dataNodes];
-  const stop = async (): Promise<void> =>
-    void (await Promise.all(ports.map((port) => port.stop())));
+  const stop = async (): Promise<void> => {
+    await Promise.all(ports.map((port) => port.stop()));
+  };
   const server: FakeHdfs = {
     nameNodes,
     dataNodes,
@@ -163,7 +166,9 @@ export async function startHdfs(listLimit = 100): Promise<FakeHdfs> {
       }),
     delete: async (key) => void files.delete(`/data/root/${key}`),
     stop,
-    start: async () => void (await Promise.all(ports.map((port) => port.start()))),
+    start: async () => {
+      await Promise.all(ports.map((port) => port.start()));
+    },
     get sentBytes() {
       return sentBytes;
     },
