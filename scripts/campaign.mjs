@@ -65,6 +65,7 @@ const OTHER_PROGRAMS = {
 };
 const IN_CI = [
   'alluxio-clients',
+  'azurite',
   'hub-clients',
   'python-package',
   'python-page',
