@@ -39,8 +39,13 @@ export const NO_FUSE = ((): string | undefined => {
   const rights = /CapEff:\s*(\w+)/.exec(readFileSync('/proc/self/status', 'utf8'))?.[1] ?? '0';
   if (((BigInt(`0x${rights}`) >> 21n) & 1n) === 1n) return undefined;
   if (process.getuid?.() === 0) return 'CAP_SYS_ADMIN';
-  return spawnSync('fusermount3', ['-V']).status === 0 ? undefined : 'fusermount3';
+  return lacks('fusermount3');
 })();
+
+/** The first of these programs that is not installed. */
+export function lacks(...programs: readonly string[]): string | undefined {
+  return programs.find((name) => spawnSync('sh', ['-c', `command -v ${name}`]).status !== 0);
+}
 
 export function run(words: readonly string[], options: RunOptions = {}): Promise<Result> {
   const { env, prefix = [], deadlineS = 90 } = options;

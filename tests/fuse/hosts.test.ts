@@ -1,0 +1,140 @@
+/** The ways to make a mount, who may read it, and what a host that cannot mount is told. */
+import { chmod, cp, mkdir, symlink, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { hashOf } from '../../src/access/access-list.ts';
+import { wordsOfFstab } from '../../src/cli/commands/fuse.ts';
+import { CertificateFiles } from '../support/certificate-files.ts';
+import { Child, cleanEnvironment } from '../support/child.ts';
+import { Cluster, DEFAULT_PROGRAM, STEADY } from '../support/cluster.ts';
+import { requires } from '../support/requires.ts';
+import { startS3 } from '../support/stores/s3.ts';
+import { Folder, lacks, load, NO_FUSE, ringload, run } from './folder.ts';
+
+const NOT_ROOT = process.getuid?.() === 0 ? undefined : 'root';
+const asRoot = requires(NO_FUSE ?? NOT_ROOT ?? lacks('fusermount3', 'setpriv', 'unshare'));
+const NOBODY = ['setpriv', '--reuid=65534', '--regid=65534', '--clear-groups'];
+
+asRoot('a mount is made by root, by a user and by a line of fstab', async (t) => {
+  await using store = await startS3('a,b c/');
+  await using cluster = await Cluster.start({ peers: 1, mounts: [store.mount], env: STEADY });
+  await using folder = await Folder.create();
+  const { scratch, path } = folder;
+  const peer = cluster.peers[0]!.restUrl;
+  const read = 'cat "$M/file"; stat -c " %u %g" "$M/file"';
+  await store.put('file', Buffer.from('bytes'));
+
+  // Root, in the foreground.
+  const flags = ['--peer', peer, '--uid', '7', '--gid', '8'];
+  const args = [DEFAULT_PROGRAM, 'fuse', 'mount', store.root, path, ...flags, '--foreground'];
+  const child = await Child.start({ command: process.execPath, args, env: cleanEnvironment() });
+  folder.pid = child.pid;
+  await cluster.waitFor(() => child.logs().includes(' is at '), 'the mount');
+  t.is(await folder.sh(read), 'bytes 7 8\n');
+  t.regex((await folder.try(read, { prefix: NOBODY })).stderr, /Permission denied/);
+  t.regex((await folder.tryMount(peer, store.root)).stderr, /is mounted at/);
+  const unmount = `"${process.execPath}" "${DEFAULT_PROGRAM}" fuse unmount "$M"`;
+  t.regex((await folder.try(`exec 3<"$M/file"; ${unmount}`)).stderr, /is in use.*--lazy/);
+  t.is((await child.stop()).code, 0);
+  t.false(folder.isMounted);
+  t.is((await ringload(['fuse', 'unmount', path])).code, 3);
+
+  // A user, with a copy of the program: the user may not be able to read this checkout or its Node.
+  const program = join(scratch, 'program/cli/main.js');
+  const node = join(scratch, 'bin/node');
+  await cp(dirname(dirname(DEFAULT_PROGRAM)), join(scratch, 'program'), {
+    recursive: true,
+    filter: (file) => !file.endsWith('.map'),
+  });
+  await cp('package.json', join(scratch, 'package.json'));
+  for (const name of ['koffi', '@koromix']) {
+    await cp(`node_modules/${name}`, join(scratch, 'node_modules', name), { recursive: true });
+  }
+  await cp(process.execPath, node);
+  await folder.sh('chmod -R a+rX "$T"; chown 65534 "$M"; mknod -m 666 "$T/fuse" c 10 229');
+  // The mode of the device is changed for this script alone.
+  const asUser = (script: string, env = {}) =>
+    folder.try(
+      `mount -t tmpfs none "$T/dev"; cp -a "$T/fuse" "$T/dev"; mount --bind "$T/dev/fuse" /dev/fuse; cd /
+      ringload() { ${NOBODY.join(' ')} env PATH="\${SEARCH:-$PATH}" "${node}" "${program}" "$@"; }
+      trap 'umount -l "$M" 2>/dev/null || true' EXIT
+      ringload fuse mount "$ROOT" "$M" --peer ${peer} --log-file "$T/user.log" -q; ${script}`,
+      { prefix: ['unshare', '-m'], env: { ROOT: store.root, ...env } },
+    );
+  await mkdir(join(scratch, 'dev'));
+  const user = await asUser(`
+    ${NOBODY.join(' ')} bash -c '${read}'; cat "$M/file" || echo not for root
+    ringload fuse status "$M"; ringload fuse unmount "$M"; ls "$M"`);
+  t.is(user.code, 0, user.stderr);
+  t.regex(user.stdout, /bytes 65534 65534\nnot for root\n.*\n.*a,b c +connected .*\nunmounted .*\n$/);
+  t.regex((await asUser('', { SEARCH: '/none' })).stderr, /install the package fuse3/);
+
+  // `mount` runs the program that the type names.
+  const escaped = (text: string): string => text.replaceAll(' ', '\\040');
+  const options = `peer=${peer},allow_other,uid=5,log_file=${folder.logFile},_netdev,nofail`;
+  const line = `${escaped(store.root)} ${escaped(path)} fuse.ringload ${options} 0 0\n`;
+  await writeFile(join(scratch, 'fstab'), line);
+  await symlink(program, join(scratch, 'bin/ringload'));
+  const mounted = await folder.sh(
+    `mount --bind "$T/bin" /usr/local/sbin; trap 'umount "$M"' EXIT
+    mount --fstab "$T/fstab" "$M" >/dev/null; ${NOBODY.join(' ')} bash -c '${read}'`,
+    { prefix: ['unshare', '-m'] },
+  );
+  t.is(mounted, 'bytes 5 0\n');
+  t.deepEqual(wordsOfFstab(['s3://b', '/m', '-o', 'rw,peer=a:1,peer=b:2,token_file=/a_b,dev']), [
+    ...['fuse', 'mount', 's3://b', '/m'],
+    ...['--token-file=/a_b', '--peer=a:1,b:2'],
+  ]);
+
+  // A host without the device, and wrong arguments.
+  const words = [process.execPath, DEFAULT_PROGRAM, 'fuse', 'mount', store.root, path, ...flags];
+  const hidden = ['unshare', '-m', 'sh', '-c', 'mount -t tmpfs none /dev; touch /dev/null; exec "$@"', '-'];
+  const without = await run([...words, '--log-file', folder.logFile], { prefix: hidden });
+  t.regex(without.stderr, /\/dev\/fuse is missing.*modprobe fuse.*--device \/dev\/fuse/);
+  t.is(without.code, 78);
+  t.regex((await folder.tryMount(peer, `${store.root}/file`)).stderr, /is a file/);
+  t.regex((await folder.tryMount(peer, 's3://other')).stderr, /path_not_mounted/);
+  t.regex((await ringload(['fuse', 'mount', store.root, `${path}/none`])).stderr, /create it first/);
+  t.false(folder.isMounted);
+});
+
+requires(NO_FUSE)('a mount shows what its token may read, over TLS', async (t) => {
+  await using store = await startS3('d/');
+  await using folder = await Folder.create();
+  const access = join(folder.scratch, 'access.yaml');
+  const principal = (name: string, rest: string): string =>
+    `- {name: ${name}, ${rest}, tokens: ["sha256:${hashOf(`token-of-${name}`)}"]}\n`;
+  const principals = [
+    principal('admin', 'role: admin'),
+    principal('trainer', `role: read, paths: ["${store.root}/sets/own"]`),
+  ];
+  await writeFile(access, principals.join(''));
+  await chmod(access, 0o600);
+  const certificates = await CertificateFiles.write(folder.scratch);
+  await using cluster = await Cluster.start({
+    peers: 1,
+    mounts: [store.mount],
+    token: 'token-of-admin',
+    env: { ...STEADY, ...certificates.env, RINGLOAD_ACCESS_FILE: access },
+  });
+  const keys = ['top', 'sets/other/secret', ...[1, 2, 3, 4, 5, 6].map((n) => `sets/own/${n}`)];
+  for (const key of keys) await store.put(key, Buffer.from(key.slice(-1)));
+  const peer = `https://127.0.0.1:${cluster.peers[0]!.restPort}`;
+  const flags = ['--ca-file', certificates.caFile, '--refresh', '1h'];
+  const env = { RINGLOAD_TOKEN: 'token-of-trainer' };
+  t.is((await folder.tryMount(peer, store.root, flags, { env: { RINGLOAD_TOKEN: 'no' } })).code, 5);
+  t.is((await folder.tryMount(peer, `${store.root}/sets/other`, flags, { env })).code, 5);
+  t.is((await folder.tryMount(peer, store.root, flags, { env })).stderr, '');
+  const seen = await folder.sh('cd "$M"; cat sets/own/1; ls . sets; cat sets/own/*');
+  t.is(seen, '1.:\nsets\n\nsets:\nown\n123456');
+  for (const key of keys.slice(0, 2)) {
+    t.regex((await folder.try(`cat "$M/${key}"`)).stderr, /Permission denied/);
+  }
+  t.notRegex(JSON.stringify(await folder.status()) + folder.log(), /token-of/);
+
+  // Of a load above its paths it learns, and of one beside them it does not.
+  await load(cluster, `${store.root}/sets/other`);
+  await store.put('sets/own/1', Buffer.from('new'));
+  await load(cluster, store.root);
+  await folder.until('grep new "$M/sets/own/1"');
+  t.is((await folder.status()).counters.changes, 1);
+});

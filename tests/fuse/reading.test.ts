@@ -1,0 +1,314 @@
+/** What programs see in a mount of a healthy cluster. The tests share two peers, each in a directory of its own. */
+import test from 'ava';
+import { randomBytes } from 'node:crypto';
+import { mkdir, rm, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { randomInt, SeededRandom } from '../../src/base/random.ts';
+import { shownName } from '../../src/fuse/names.ts';
+import { Cluster, STEADY } from '../support/cluster.ts';
+import { ODD_KEYS, S3_ONLY_ODD_KEYS } from '../support/odd-keys.ts';
+import { requires } from '../support/requires.ts';
+import { seedOf } from '../support/seed.ts';
+import { startS3 } from '../support/stores/s3.ts';
+import type { StoreServer } from '../support/stores/store-server.ts';
+import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
+import { TestHub } from '../support/test-hub.ts';
+import { Folder, lacks, load, NO_FUSE, ringload } from './folder.ts';
+
+const MiB = 1024 * 1024;
+const SIZES = String.raw`find . -type f -printf '%p %s\n' -o -printf '%p/\n' | sort`;
+const withFuse = requires(NO_FUSE);
+let store: StoreServer;
+let hub: TestHub;
+let disk: TempFolder;
+let cluster: Cluster;
+
+if (NO_FUSE === undefined) {
+  test.before(async () => {
+    [store, hub, disk] = await Promise.all([startS3('d/'), TestHub.start(), tempFolder()]);
+    const mounts = [
+      store.mount,
+      `hf://org,endpoint=${hub.url},credentials=anonymous`,
+      `file://${disk.path},writes=through,bucket=disk`,
+    ];
+    const env = { ...STEADY, RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: '2MiB' };
+    cluster = await Cluster.start({ peers: 2, mounts, env });
+  });
+  test.after.always(async () => {
+    for (const part of [cluster, store, hub, disk]) await part[Symbol.asyncDispose]();
+  });
+}
+
+const peer = (): string => cluster.peers[0]!.restUrl;
+const command = (...words: string[]) => ringload([...words, '--peer', peer()]);
+
+/** A directory of the store, a local copy of it at `$T/copy`, and a folder for its mount. */
+async function stage(name: string) {
+  const folder = await Folder.create();
+  const root = `${store.root}/${name}`;
+  const copyOf = (key: string): string => join(folder.scratch, 'copy', key);
+  return {
+    folder,
+    root,
+    put: async (key: string, bytes: Buffer): Promise<void> => {
+      await store.put(`${name}/${key}`, bytes);
+      await mkdir(dirname(copyOf(key)), { recursive: true });
+      await writeFile(copyOf(key), bytes);
+    },
+    remove: async (key: string): Promise<void> => {
+      await store.delete(`${name}/${key}`);
+      await rm(copyOf(key));
+    },
+    mount: async (...flags: string[]): Promise<void> => {
+      const { code, stderr } = await folder.tryMount(peer(), root, flags);
+      if (code !== 0) throw new Error(stderr);
+    },
+    [Symbol.asyncDispose]: () => folder[Symbol.asyncDispose](),
+  };
+}
+
+requires(NO_FUSE ?? lacks('rsync'))('tar, rsync and find see a local copy', async (t) => {
+  await using set = await stage('tools');
+  for (let count = 0; count < 1100; count++) {
+    await set.put(`${count % 50 === 0 ? `class ${count}` : 'flat'}/${count}`, randomBytes(count));
+  }
+  await set.put('large', randomBytes(5 * MiB + 3));
+  await load(cluster, set.root);
+  await set.mount();
+  await set.folder.sh(`
+    mkdir "$T/tar"; tar -C "$M" -c . | tar -C "$T/tar" -x; diff -r "$T/tar" "$T/copy"
+    rsync -a "$M/" "$T/rsync"; diff -r "$T/rsync" "$T/copy"
+    diff <(cd "$M"; ${SIZES}) <(cd "$T/copy"; ${SIZES}); df "$M"`);
+  const before = await set.folder.status();
+  t.true(before.peers.every(({ fetchedBytes }) => fetchedBytes > 0), 'both owners are asked');
+  await set.folder.sh('diff -r "$M" "$T/copy"');
+  const { counters } = await set.folder.status();
+  t.is(counters.reads, before.counters.reads, 'a second pass reads the page cache');
+  t.is(counters.failedRequests, 0);
+});
+
+withFuse('every odd key has exactly one name, which a new mount can open', async (t) => {
+  const keys = [
+    ...ODD_KEYS,
+    ...S3_ONLY_ODD_KEYS.filter((key) => !key.endsWith('/')),
+    'ü'.repeat(200),
+    '~ringload-status',
+    shownName('..'),
+  ];
+  for (const key of keys) await store.put(`odd/${key}`, Buffer.from(key));
+  await store.put('odd/trailing/', Buffer.alloc(0));
+  await using folder = await Folder.mount(peer(), `${store.root}/odd`);
+  const found = JSON.parse(
+    await folder.js(`
+      const walk = (at) => fs.readdirSync(M + at, { withFileTypes: true }).flatMap((entry) =>
+        entry.isDirectory() ? walk(at + '/' + entry.name) : [at + '/' + entry.name]);
+      console.log(JSON.stringify(walk('').map((at) => [fs.readFileSync(M + at, 'utf8'), at])));`),
+  ) as [string, string][];
+  t.deepEqual(found.map(([key]) => key).sort(), keys.toSorted());
+  const names = new Map(found);
+  for (const key of [...ODD_KEYS, 'prefix']) t.is(names.get(key), `/${key}`);
+  t.regex(names.get('prefix/of another')!, /^\/prefix~ringload-[\da-f]{16}\/of another$/);
+  t.regex(names.get('double//slash')!, /^\/double\/~ringload-[\da-f]{16}\/slash$/);
+  t.true((await folder.status()).counters.aliases > 0);
+  t.regex(folder.log(), /has an alias/);
+
+  await using unlisted = await Folder.mount(peer(), `${store.root}/odd`);
+  const read = await unlisted.js(
+    `console.log(JSON.stringify(JSON.parse(process.env.NAMES).map((at) => fs.readFileSync(M + at, 'utf8'))))`,
+    { env: { NAMES: JSON.stringify([...names.values()]) } },
+  );
+  t.deepEqual(JSON.parse(read), [...names.keys()]);
+  t.is(await unlisted.sh('ls -A "$M/trailing"'), '');
+  t.regex((await unlisted.try(`cat "$M/${'k'.repeat(256)}"`)).stderr, /name too long/);
+});
+
+withFuse('a directory beside a file of its name has an alias across two pages', async (t) => {
+  for (const key of ['a', 'a/inner']) await store.put(`pages/${key}`, Buffer.from(key));
+  for (let count = 0; count < 1200; count++) await store.put(`pages/a-${count}`, Buffer.alloc(0));
+  await using folder = await Folder.mount(peer(), `${store.root}/pages`);
+  t.is(await folder.sh('ls "$M" | uniq | wc -l; cat "$M/a" "$M"/a~*/inner'), '1202\naa/inner');
+});
+
+withFuse('drawn operations give the same results as in a local directory', async (t) => {
+  const random = new SeededRandom(seedOf(t));
+  const pick = <T>(values: readonly T[]): T => values[randomInt(random, values.length)]!;
+  const sizes = [0, 1, 4096, 70_000, MiB - 1, MiB, MiB + 1, 2 * MiB + 4097, 5 * MiB];
+  const drawnKey = (): string => `${pick(['', 'a/', 'a/b/', 'c/'])}f${randomInt(random, 8)}`;
+  await using set = await stage('drawn');
+  const keys = new Set<string>();
+  await set.put('stays', randomBytes(1));
+  await set.mount();
+  for (let round = 0; round < 3; round++) {
+    // A new version has another size, so the sizes show when the mount has it.
+    for (const key of new Set(Array.from({ length: 14 }, drawnKey))) {
+      if (random.next() < 0.5 && keys.delete(key)) await set.remove(key);
+      else await set.put(key, randomBytes(pick(sizes) + 3 * round)).then(() => keys.add(key));
+    }
+    await set.folder.sh('find "$T/copy" -type d -empty -delete');
+    await load(cluster, set.root);
+    await set.folder.until(`diff <(cd "$M"; ${SIZES}) <(cd "$T/copy"; ${SIZES})`);
+    const operations = Array.from({ length: 300 }, () => ({
+      kind: pick(['stat', 'list', 'whole', 'range', 'range', 'run', 'direct']),
+      key: pick([drawnKey(), drawnKey(), pick([...keys]), pick(['', 'a', 'a/b', 'c', 'stays/x'])]),
+      offset: Math.max(0, pick(sizes) - randomInt(random, 9000)),
+      length: pick([1, 4096, 200_000, MiB + 5]),
+    }));
+    const results = await set.folder.js(
+      `import { hash } from 'node:crypto';
+      const read = (path, flags, offset, length, count) => {
+        const [fd, bytes] = [fs.openSync(path, flags), Buffer.alloc(length)];
+        try {
+          return Array.from({ length: count }, (_, at) =>
+            hash('md5', bytes.subarray(0, fs.readSync(fd, bytes, 0, length, offset + at * length))));
+        } finally { fs.closeSync(fd); }
+      };
+      const kinds = {
+        stat: (path) => (fs.statSync(path).isDirectory() ? 'directory' : fs.statSync(path).size),
+        list: (path) => fs.readdirSync(path).sort(),
+        whole: (path) => hash('md5', fs.readFileSync(path)),
+        range: (path, { offset, length }) => read(path, 'r', offset, length, 1),
+        run: (path, { offset, length }) => read(path, 'r', offset, length, 5),
+        direct: (path, { offset, length }) => read(path,
+          path.startsWith(M) && fs.statSync(path).isFile() ? fs.constants.O_DIRECT : 'r', offset, length, 3),
+      };
+      const attempt = (root, each) => {
+        try { return [each, kinds[each.kind](root + '/' + each.key, each)]; } catch ({ code }) { return [each, code]; }
+      };
+      console.log(JSON.stringify([M, T + '/copy'].map((root) =>
+        JSON.parse(process.env.OPERATIONS).map((each) => attempt(root, each)))));`,
+      { env: { OPERATIONS: JSON.stringify(operations) } },
+    );
+    const [mounted, local] = JSON.parse(results) as unknown[];
+    t.deepEqual(mounted, local);
+  }
+  t.is((await set.folder.status()).counters.failedRequests, 0);
+});
+
+withFuse('an open file has the bytes of its version, or an error', async (t) => {
+  await using set = await stage('replaced');
+  await set.put('model', Buffer.alloc(8 * MiB, 'a'));
+  await load(cluster, set.root);
+  await set.mount();
+  const reading = set.folder.js(`
+    const [fd, bytes] = [fs.openSync(M + '/model'), Buffer.alloc(1)];
+    const at = (offset) => { try { fs.readSync(fd, bytes, 0, 1, offset); return String(bytes); } catch ({ errno }) { return errno; } };
+    const first = at(0);
+    fs.writeFileSync(T + '/open', '');
+    while (fs.statSync(M + '/model').size === ${8 * MiB}) await new Promise((go) => setTimeout(go, 20));
+    console.log(first, at(1), at(${7 * MiB}), fs.fstatSync(fd).size, fs.readFileSync(M + '/model', 'latin1').at(-1));`);
+  await set.folder.until('test -e "$T/open"');
+  await set.put('model', Buffer.alloc(9 * MiB, 'b'));
+  await load(cluster, set.root);
+  // ESTALE; older kernels turn it into EIO.
+  t.regex(await reading, new RegExp(`^a a -(116|5) ${8 * MiB} b\n$`));
+  t.regex(set.folder.log(), /model was replaced or deleted/);
+});
+
+withFuse('a loaded file is listed as it was loaded, until it is freed', async (t) => {
+  await using set = await stage('freed');
+  await set.put('file', Buffer.from('as loaded'));
+  await load(cluster, set.root);
+  await set.put('file', Buffer.from('as the store has it'));
+  await set.mount('--refresh', '1h');
+  t.is(await set.folder.sh('ls "$M"; cat "$M/file"'), 'file\nas loaded');
+  t.is((await command('cache', 'free', set.root)).code, 0);
+  await set.folder.until('cmp "$M/file" "$T/copy/file"');
+});
+
+withFuse('a write and a delete through another peer show by their events', async (t) => {
+  await mkdir(join(disk.path, 'written/empty'), { recursive: true });
+  await writeFile(join(disk.path, 'written/file'), 'old');
+  const root = `file://${disk.path}/written`;
+  await load(cluster, root);
+  await using folder = await Folder.mount(peer(), root, ['--refresh', '1h']);
+  const send = async (method: string, key: string, body?: string): Promise<void> => {
+    const url = `${cluster.peers[1]!.s3Url}/disk/written/${key}`;
+    t.true((await fetch(url, { method, ...(body && { body }) })).ok);
+  };
+  t.is(await folder.sh('ls "$M" >/dev/null; cat "$M/file"'), 'old');
+  await send('PUT', 'file', 'newer');
+  await folder.until('test "$(cat "$M/file")" = newer');
+  await send('PUT', 'step/1/weights', 'w');
+  await folder.until('ls "$M" | grep -x step; test "$(cat "$M"/step/*/*)" = w');
+  await send('DELETE', 'file');
+  await folder.until('! test -e "$M/file" && ! ls "$M" | grep -x file');
+});
+
+withFuse('freshness holds for files and listings, and --refresh for the rest', async (t) => {
+  await using set = await stage('fresh');
+  await set.put('ruled/file', Buffer.from('1'));
+  await load(cluster, set.root);
+  await set.put('unloaded/file', Buffer.from('1'));
+  await set.mount('--refresh', '1s');
+  await set.folder.sh('diff -r "$M" "$T/copy"');
+  const { changes } = (await set.folder.status()).counters;
+  const rule = { path: `${set.root}/ruled`, freshness: 'always' };
+  await cluster.peers[0]!.api.json('POST', '/v1/cache/rules', rule);
+  await cluster.waitFor(async () => (await set.folder.status()).counters.changes > changes, 'it');
+  for (const text of ['22', '333']) {
+    await set.put('ruled/file', Buffer.from(text));
+    await set.put(`ruled/${text}`, Buffer.from(text));
+    t.is(await set.folder.sh('cat "$M/ruled/file"; diff -r "$M/ruled" "$T/copy/ruled"'), text);
+  }
+  await set.put('unloaded/file', Buffer.from('22'));
+  await set.put('unloaded/other', Buffer.from('22'));
+  await set.folder.until('diff -r "$M" "$T/copy"');
+});
+
+withFuse('a model of the hub is a folder', async (t) => {
+  const weights = randomBytes(3 * MiB);
+  hub.commit('org/model', { 'config.json': '{}', 'onnx/model.onnx': weights });
+  await load(cluster, 'hf://org/model');
+  await using folder = await Folder.mount(peer(), 'hf://org/model');
+  await writeFile(join(folder.scratch, 'weights'), weights);
+  const script = 'cd "$M"; cmp onnx/model.onnx "$T/weights"; ! test -e none; ls -A; cat config.json';
+  t.is(await folder.sh(script), 'config.json\nonnx\n{}');
+});
+
+withFuse('a file that is read in order, or touched all over, is read ahead', async (t) => {
+  await using set = await stage('large');
+  for (const key of ['in order', 'scattered', 'once']) await set.put(key, randomBytes(24 * MiB));
+  await load(cluster, set.root);
+  await set.mount();
+  const counters = async () => (await set.folder.status()).counters;
+  await set.folder.sh('dd if="$M/once" of=/dev/null bs=4k skip=3000 count=1');
+  const once = await counters();
+  t.true(once.fetchedBytes < MiB, 'one short read fetches little');
+
+  await set.folder.sh('cmp "$M/in order" "$T/copy/in order"');
+  const inOrder = await counters();
+  t.true(inOrder.aheadInOrderBytes >= 18 * MiB);
+  t.true(inOrder.fetchedBytes - once.fetchedBytes <= 28 * MiB, 'little is fetched twice');
+
+  await set.folder.js(`
+    const [fd, own] = [fs.openSync(M + '/scattered'), fs.readFileSync(T + '/copy/scattered')];
+    const page = Buffer.alloc(4096);
+    for (let count = 0; count < 6144; count++) {
+      const at = ((count * 2591) % 6144) * 4096;
+      fs.readSync(fd, page, 0, 4096, at);
+      if (!page.equals(own.subarray(at, at + 4096))) throw new Error('other bytes at ' + at);
+    }`);
+  const scattered = await counters();
+  t.true(scattered.aheadScatteredBytes >= 18 * MiB);
+  t.true(scattered.rangeRequests - inOrder.rangeRequests < 300, 'not a request for each page');
+});
+
+withFuse('small files come in batches, for a walk and for an epoch', async (t) => {
+  await using set = await stage('small');
+  for (let count = 0; count < 1000; count++) await set.put(`${count}`, randomBytes(5000));
+  await load(cluster, set.root);
+  for (const step of [1, 389]) {
+    await set.mount();
+    await set.folder.js(`
+      const names = fs.readdirSync(M).sort();
+      for (let count = 0; count < 1000; count++) {
+        const name = '/' + names[(count * ${step}) % 1000];
+        if (!fs.readFileSync(M + name).equals(fs.readFileSync(T + '/copy' + name))) throw new Error(name);
+      }`);
+    const { rangeRequests, batchRequests, fetchedBytes } = (await set.folder.status()).counters;
+    t.log({ step, rangeRequests, batchRequests, fetchedBytes });
+    t.true(rangeRequests + batchRequests < 300);
+    t.true(fetchedBytes < 1.1 * 5_000_000);
+    t.is((await ringload(['fuse', 'unmount', set.folder.path])).code, 0);
+  }
+});
