@@ -1,0 +1,99 @@
+/**
+ * `--files N` (1,000,000): one directory of a store is listed through a mount, and the daemon is killed.
+ * `--table N` (10,000,000): the table of nodes alone, because a store lists too slowly for so many.
+ */
+import { closeSync, openSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { directoryFacts, NodeTable } from '../src/fuse/node-table.ts';
+import { EPOCH_MS, type VirtualObject } from '../src/sample/object-set.ts';
+import { startSampleStore } from '../src/sample/sample-store.ts';
+import { Folder } from '../tests/fuse/folder.ts';
+import { Cluster, STEADY } from '../tests/support/cluster.ts';
+import { tempFolder } from '../tests/support/temp-folder.ts';
+import { hostLine, printTable } from './support/report.ts';
+
+export const question = 'How much memory does a mount need for millions of names?';
+
+const keyOf = (index: number): string => `data/image-${String(index).padStart(9, '0')}.jpg`;
+const megabytes = (bytes: number): string => `${(bytes / 1e6).toFixed(0)} MB`;
+
+export async function run(args: readonly string[]): Promise<void> {
+  const options = {
+    files: { type: 'string', default: '1000000' },
+    table: { type: 'string', default: '10000000' },
+  } as const;
+  const { values } = parseArgs({ args: [...args], options });
+  if (Number(values.table) > 0) printTable(await tableAlone(Number(values.table)));
+  if (Number(values.files) > 0) printTable(await throughMount(Number(values.files)));
+  console.log(hostLine());
+}
+
+function peakBytes(pid: number): number {
+  return 1024 * Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]);
+}
+
+async function throughMount(count: number): Promise<string[][]> {
+  const indexOf = (key: string): number => Number(/(\d{9})\.jpg$/.exec(key)?.[1] ?? Number.NaN);
+  const objectOf = (key: string): VirtualObject => ({
+    key,
+    sizeBytes: 100,
+    version: 1,
+    mtimeMs: EPOCH_MS,
+  });
+  await using store = await startSampleStore({
+    bucket: 'bench',
+    port: 0,
+    objects: {
+      find: (key) => (indexOf(key) < count ? objectOf(key) : undefined),
+      *following(after) {
+        const first = after < keyOf(0) ? 0 : indexOf(after) + 1;
+        for (let index = first; index < count; index++) yield objectOf(keyOf(index));
+      },
+    },
+  });
+  const mount = `s3://bench,endpoint=${store.endpoint},region=us-east-1,credentials=anonymous`;
+  await using cluster = await Cluster.start({ peers: 1, mounts: [mount], env: STEADY });
+  await using folder = await Folder.mount(cluster.peers[0]?.restUrl ?? '', 's3://bench/data');
+  const idle = await folder.status();
+  const idleBytes = peakBytes(idle.daemonPid);
+  const listed = await folder.sh('ls -f "$M" | wc -l', { deadlineS: 3600 });
+  if (Number(listed) !== count + 2) throw new Error(`the mount lists ${listed.trim()} names`);
+  const full = await folder.status();
+  const rows = [
+    [`${count} names in one directory`, ''],
+    ['keeper, peak', megabytes(peakBytes(folder.pid ?? 0))],
+    ['daemon, idle', megabytes(idleBytes)],
+    ['daemon, peak', megabytes(peakBytes(full.daemonPid))],
+    ['file of the table', megabytes(full.tableBytes)],
+    ['daemon, CPU a name', `${((1000 * (full.cpuMs - idle.cpuMs)) / count).toFixed(1)} µs`],
+  ];
+  const killedMs = performance.now();
+  await folder.sh(`exec 3<"$M/${keyOf(0).slice(5)}"; kill -9 ${full.daemonPid}; wc -c <&3; cat <&3`);
+  return [...rows, ['a read after kill -9', `${(performance.now() - killedMs).toFixed(0)} ms`]];
+}
+
+async function tableAlone(count: number): Promise<string[][]> {
+  await using folder = await tempFolder('nodes');
+  const fd = openSync(join(folder.path, 'table'), 'w+');
+  const cpuMs = (): number => (process.cpuUsage().user + process.cpuUsage().system) / 1000;
+  const beforeBytes = process.memoryUsage.rss();
+  const table = new NodeTable(fd, 's3://bench', 0);
+  const file = { ...directoryFacts(1, '', false, 0), isDirectory: false, version: 'e'.repeat(34) };
+  const startMs = cpuMs();
+  for (let index = 0; index < count; index++) {
+    table.intern({ ...file, path: `s3://bench/${keyOf(index)}` });
+  }
+  table.flush();
+  const filledMs = cpuMs();
+  const grownBytes = process.memoryUsage.rss() - beforeBytes;
+  if (new NodeTable(fd, 's3://bench', 0).count !== count) throw new Error('nodes are missing');
+  closeSync(fd);
+  return [
+    [`${count} nodes, the table alone`, ''],
+    ['growth of memory', megabytes(grownBytes)],
+    ['file of the table', megabytes(table.sizeBytes)],
+    ['CPU a node', `${((1000 * (filledMs - startMs)) / count).toFixed(1)} µs`],
+    ['CPU to read it back', `${(cpuMs() - filledMs).toFixed(0)} ms`],
+  ];
+}
