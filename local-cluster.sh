@@ -264,6 +264,7 @@ next_steps() {
   if [ -n "$mount" ]; then
     printf '  ringload load %s --replicas 2%s\n' "$mount" "$peer_option"
     printf '  ringload ls %s%s\n' "$mount" "$peer_option"
+    [ ! -e /dev/fuse ] || printf '  mkdir -p /tmp/data && ringload fuse mount %s /tmp/data%s\n' "$mount" "$peer_option"
   else
     printf '  ./local-cluster.sh stop && ./local-cluster.sh start --mount s3://your-bucket\n'
   fi

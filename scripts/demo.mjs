@@ -3,15 +3,17 @@
  *
  * A sample store and three peers on loopback; a load with two copies of everything; the leader is
  * killed half way; the job ends under the next one; then the store is stopped too, and files are
- * read back through the two peers that are left and compared with the store's own bytes.
+ * read back through the two peers that are left and compared with the store's own bytes,
+ * also through a mounted folder where FUSE is there.
  * Everything that is started here is ended here, whatever happens.
  */
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { createWriteStream } from 'node:fs';
-import { mkdir, readFile, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, readFile, rm, rmdir } from 'node:fs/promises';
 import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 
@@ -31,6 +33,7 @@ const KILL_AT = 0.5;
 /** Few at a time: with a slow store and all of them at once, all would be done in the same moment. */
 const CONCURRENCY = 2;
 const FILES_READ_BACK = 10;
+const EXIT_UNFIT_HOST = 78;
 
 const basePort = Number(process.argv[2] ?? 19_998);
 const children = new Set();
@@ -104,8 +107,37 @@ async function demo() {
     );
   }
 
-  heading('4. The report of the load');
+  heading('4. The same files as a folder');
+  await readAsFolder(files, survivors);
+
+  heading('5. The report of the load');
   process.stdout.write(report);
+}
+
+/** A host without FUSE is told what it lacks. */
+async function readAsFolder(files, peers) {
+  const folder = await mkdtemp(join(tmpdir(), 'ringload-demo-'));
+  const addresses = peers.map(({ address }) => address).join(',');
+  const child = start(['fuse', 'mount', MOUNT, folder, '--foreground', '--peer', addresses], 'fuse.log');
+  let [text, errors, hasEnded] = ['', '', false];
+  child.stdout.on('data', (chunk) => (text += chunk));
+  child.stderr.on('data', (chunk) => (errors += chunk));
+  child.once('close', () => (hasEnded = true));
+  try {
+    await until(`the mount (${HOME}/fuse.log)`, () => text !== '' || hasEnded);
+    if (child.exitCode === EXIT_UNFIT_HOST) return say(`not on this host: ${errors.trim()}`);
+    if (hasEnded) throw new Error(`the mount has failed: ${errors}`);
+    say(`$ ringload fuse mount ${MOUNT} ${folder}`);
+    say(`$ ls ${folder}\n${(await readdir(folder)).join('  ')}`);
+    for (const { key, sha256: expected } of files) {
+      if (sha256(await readFile(join(folder, key))) === expected) continue;
+      throw new Error(`${key} in the folder has other bytes than in the store`);
+    }
+    say(`✔ the ${files.length} files, with open() and read()`);
+  } finally {
+    await end(child);
+    await rmdir(folder);
+  }
 }
 
 /** Waits until half of the bytes are loaded, then ends the leader's process with SIGKILL. */

@@ -91,6 +91,15 @@ requires(missing(SYSTEMD))('deploy: systemd takes the unit, and finds it confine
   t.is(verified.stdout + verified.stderr, '');
 });
 
+requires(missing(SYSTEMD))('deploy: systemd takes the unit of a folder', async (t) => {
+  await using folder = await tempFolder('unit');
+  const unit = join(folder.path, 'ringload-fuse@mnt-data.service');
+  const text = await readFile('deploy/systemd/ringload-fuse@.service', 'utf8');
+  await writeFile(unit, text.replace('/usr/local/bin/ringload', process.execPath));
+  const verified = await run(SYSTEMD, ['verify', unit]);
+  t.is(verified.stdout + verified.stderr, '');
+});
+
 requires(missing('/usr/bin/python3'))(
   'deploy: a service that may not list its network cards finds its host in peer.join',
   async (t) => {
