@@ -69,7 +69,9 @@ async function throughMount(count: number): Promise<string[][]> {
     ['daemon, CPU a name', `${((1000 * (full.cpuMs - idle.cpuMs)) / count).toFixed(1)} µs`],
   ];
   const killedMs = performance.now();
-  await folder.sh(`exec 3<"$M/${keyOf(0).slice(5)}"; kill -9 ${full.daemonPid}; wc -c <&3; cat <&3`);
+  await folder.sh(
+    `exec 3<"$M/${keyOf(0).slice(5)}"; kill -9 ${full.daemonPid}; wc -c <&3; cat <&3`,
+  );
   return [...rows, ['a read after kill -9', `${(performance.now() - killedMs).toFixed(0)} ms`]];
 }
 

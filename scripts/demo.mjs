@@ -118,7 +118,10 @@ async function demo() {
 async function readAsFolder(files, peers) {
   const folder = await mkdtemp(join(tmpdir(), 'ringload-demo-'));
   const addresses = peers.map(({ address }) => address).join(',');
-  const child = start(['fuse', 'mount', MOUNT, folder, '--foreground', '--peer', addresses], 'fuse.log');
+  const child = start(
+    ['fuse', 'mount', MOUNT, folder, '--foreground', '--peer', addresses],
+    'fuse.log',
+  );
   let [text, errors, hasEnded] = ['', '', false];
   child.stdout.on('data', (chunk) => (text += chunk));
   child.stderr.on('data', (chunk) => (errors += chunk));

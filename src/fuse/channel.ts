@@ -62,6 +62,11 @@ const ERRNO_OF: Partial<Record<ErrorCode, number>> = {
 /** Requests in one turn of the event loop, so that sockets get their turn. */
 const TURN_MAX_COUNT = 64;
 const DEADLINE_CHECK_MS = 250;
+/**
+ * A store may wait for a READ, and that for the address of a peer. So one of the four threads of Node's
+ * pool stays free.
+ */
+const STORE_MAX_COUNT = 3;
 
 /** Writes each message of a batch. A message about a node that the kernel has dropped fails. */
 const NOTIFIER = `
@@ -81,6 +86,8 @@ export class Channel {
   readonly #options: ChannelOptions;
   readonly #pending = new Set<FuseRequest>();
   readonly #notified: (() => void)[] = [];
+  readonly #waitingStores: (() => void)[] = [];
+  #storeCount = 0;
   #notifier: Worker | undefined;
 
   constructor(options: ChannelOptions) {
@@ -141,9 +148,15 @@ export class Channel {
   store(nodeId: number, offset: number, bytes: Uint8Array): Promise<boolean> {
     const head = notifications.store(nodeId, offset, bytes.length);
     return new Promise((resolve) => {
-      writev(this.#options.fd, [head, bytes], (error) => {
-        resolve(error === null);
-      });
+      const write = (): void => {
+        writev(this.#options.fd, [head, bytes], (error) => {
+          this.#storeCount--;
+          this.#waitingStores.shift()?.();
+          resolve(error === null);
+        });
+      };
+      if (this.#storeCount++ < STORE_MAX_COUNT) write();
+      else this.#waitingStores.push(write);
     });
   }
 

@@ -12,7 +12,7 @@
  * |-------------------------------------------|------------------------------------------|
  * | of a loaded file, or of a directory       | until a peer reports a change            |
  * | of a file that was never loaded           | the same, and for `refreshMs` at most    |
- * | below a rule that bounds its freshness    | not at all: each use asks a peer         |
+ * | of a file with a bound on its freshness   | not at all: each use asks a peer         |
  */
 import { BoundedMap } from '../base/bounded-map.ts';
 import { type ErrorCode, RingloadError, toRingloadError } from '../base/errors.ts';
@@ -106,7 +106,7 @@ export class Tree {
 
   /** How much longer the kernel may use an entry. */
   entryValidMs({ node, isLoaded }: Entry, stamp: Stamp): number {
-    return this.#validMs(node.path, isLoaded || node.isDirectory, stamp);
+    return this.#validMs(node.path, node.isDirectory ? 'directory' : isLoaded, stamp);
   }
 
   missingValidMs(path: string, stamp: Stamp): number {
@@ -155,15 +155,17 @@ export class Tree {
     return { page, index };
   }
 
-  #validMs(path: string, isLasting: boolean, { atMs, changeCount }: Stamp): number {
+  #validMs(path: string, isLoaded: boolean | 'directory', { atMs, changeCount }: Stamp): number {
     const newCount = this.#changeCount - changeCount;
     if (newCount > this.#changes.length) return 0;
     const touches = (other: string) => isAtOrBelow(other, path) || isAtOrBelow(path, other);
     if (newCount > 0 && this.#changes.slice(-newCount).some(touches)) return 0;
     const { freshness } = this.rules.effective(path);
-    // The peer's answer may be as old as the rule allows, so nothing is left for the kernel.
-    if (freshness !== undefined && freshness !== 'immutable') return 0;
-    if (isLasting && this.areChangesReported) return Infinity;
+    const isBounded = freshness !== undefined && freshness !== 'immutable';
+    // The peer's answer may be as old as the rule allows, so nothing is left for the kernel. The name of
+    // a directory has no version, and its lookup would cost each open two requests to the store.
+    if (isBounded && isLoaded !== 'directory') return 0;
+    if (!isBounded && isLoaded !== false && this.areChangesReported) return Infinity;
     return atMs + this.#options.settings.refreshMs - performance.now();
   }
 

@@ -8,7 +8,10 @@ import { FRUGAL_V8 } from '../../scripts/steps.mjs';
 export const EVERY_CHANGE = ['leader', 'submit-stop', 'start'];
 
 export default {
-  files: [...EVERY_CHANGE.map((name) => `build/tests/fault/${name}.test.js`), 'build/tests/fuse/first-mount.test.js'],
+  files: [
+    ...EVERY_CHANGE.map((name) => `build/tests/fault/${name}.test.js`),
+    'build/tests/fuse/first-mount.test.js',
+  ],
   timeout: '3m',
   concurrency: 3,
   sortTestFiles: longestFirst(EVERY_CHANGE),

@@ -71,7 +71,11 @@ async function onePeer() {
     const cluster = await Cluster.start({ ...options, advertiseHostOf: () => '127.0.1.1' });
     parts.push(cluster);
     const { restPort: port, restUrl } = cluster.peers[0]!;
-    const proxy = await TcpProxy.start({ host: '127.0.1.1', port, target: { host: '127.0.0.1', port } });
+    const proxy = await TcpProxy.start({
+      host: '127.0.1.1',
+      port,
+      target: { host: '127.0.0.1', port },
+    });
     parts.push(proxy);
     await fill(store, folder);
     await load(cluster, `${store.root}/data`);
@@ -120,7 +124,15 @@ withFuse('an upgrade keeps open files, and a program that does not start is EIO'
   const program = join(folder.scratch, 'ringload.mjs');
   await symlink(DEFAULT_PROGRAM, program);
   const flags = ['--peer', peer, '--log-file', folder.logFile, '--timeout', '4s', '--json'];
-  const { stdout } = await run([process.execPath, program, 'fuse', 'mount', store.root, folder.path, ...flags]);
+  const { stdout } = await run([
+    process.execPath,
+    program,
+    'fuse',
+    'mount',
+    store.root,
+    folder.path,
+    ...flags,
+  ]);
   folder.pid = (JSON.parse(stdout) as { pid: number }).pid;
   const install = async (source: string): Promise<void> => {
     await rm(program);
@@ -136,7 +148,9 @@ withFuse('an upgrade keeps open files, and a program that does not start is EIO'
   t.regex(folder.log(), /the new build/);
 
   await install('process.exit(1)');
-  await folder.until(`cat "$M/data/none" 2>&1 | grep 'Input/output error' || test "\${PIPESTATUS[1]}" = 0`);
+  await folder.until(
+    `cat "$M/data/none" 2>&1 | grep 'Input/output error' || test "\${PIPESTATUS[1]}" = 0`,
+  );
   t.regex(folder.log(), /no daemon runs/);
   await install(working);
   await folder.until('diff -r "$M/data" "$T/copy"');
@@ -154,31 +168,38 @@ withFuse('an upgrade keeps open files, and a program that does not start is EIO'
   await folder.sh('diff -r "$M/data" "$T/copy"');
 });
 
-withFuse('a cut network is EIO after the deadline, and missed changes show afterwards', async (t) => {
-  await using world = await onePeer();
-  const { folder, store, proxy, peer, cluster } = world;
-  await folder.tryMount(peer, store.root, ['--timeout', '4s', '--refresh', '1h']);
-  await folder.sh('ls "$M/data"; cmp "$M/data/1" "$T/copy/1"; cmp "$M/data/2" "$T/copy/2"');
-  proxy.set('both', { silent: true });
-  const failures = await Promise.all(
-    ['cat "$M/data/3"', 'ls "$M"', 'stat "$M/data/none"'].map((script) => folder.try(script)),
-  );
-  for (const { stderr } of failures) t.regex(stderr, /Input\/output error/);
-  t.regex(folder.log(), /a request has failed.*(no answer in time|no peer)/);
-  await folder.sh('cmp "$M/data/1" "$T/copy/1"');
-  await folder.until(`grep '"state":"disconnected"' "$M/~ringload-status"`);
+withFuse(
+  'a cut network is EIO after the deadline, and missed changes show afterwards',
+  async (t) => {
+    await using world = await onePeer();
+    const { folder, store, proxy, peer, cluster } = world;
+    await folder.tryMount(peer, store.root, ['--timeout', '4s', '--refresh', '1h']);
+    await folder.sh('ls "$M/data"; cmp "$M/data/1" "$T/copy/1"; cmp "$M/data/2" "$T/copy/2"');
+    proxy.set('both', { silent: true });
+    const failures = await Promise.all(
+      ['cat "$M/data/3"', 'ls "$M"', 'stat "$M/data/none"'].map((script) => folder.try(script)),
+    );
+    for (const { stderr } of failures) t.regex(stderr, /Input\/output error/);
+    t.regex(folder.log(), /a request has failed.*(no answer in time|no peer)/);
+    await folder.sh('cmp "$M/data/1" "$T/copy/1"');
+    await folder.until(`grep '"state":"disconnected"' "$M/~ringload-status"`);
 
-  await copyFile(join(folder.scratch, 'copy/3'), join(folder.scratch, 'copy/1'));
-  await store.put('data/1', await cluster.readFile(`${store.root}/data/3`));
-  await load(cluster, `${store.root}/data`);
-  proxy.resetAll();
-  proxy.heal();
-  await folder.until('cmp "$M/data/1" "$T/copy/1"');
-  const { counters } = await folder.status();
-  t.true(counters.resets > 0);
-  await folder.sh('cmp "$M/data/2" "$T/copy/2"');
-  t.is((await folder.status()).counters.reads, counters.reads, 'unchanged files keep their pages');
-});
+    await copyFile(join(folder.scratch, 'copy/3'), join(folder.scratch, 'copy/1'));
+    await store.put('data/1', await cluster.readFile(`${store.root}/data/3`));
+    await load(cluster, `${store.root}/data`);
+    proxy.resetAll();
+    proxy.heal();
+    await folder.until('cmp "$M/data/1" "$T/copy/1"');
+    const { counters } = await folder.status();
+    t.true(counters.resets > 0);
+    await folder.sh('cmp "$M/data/2" "$T/copy/2"');
+    t.is(
+      (await folder.status()).counters.reads,
+      counters.reads,
+      'unchanged files keep their pages',
+    );
+  },
+);
 
 withFuse('readers go on while peers stand still or die, without store and leader', async (t) => {
   await using store = await startS3('d/');

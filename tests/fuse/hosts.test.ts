@@ -65,7 +65,10 @@ asRoot('a mount is made by root, by a user and by a line of fstab', async (t) =>
     ${NOBODY.join(' ')} bash -c '${read}'; cat "$M/file" || echo not for root
     ringload fuse status "$M"; ringload fuse unmount "$M"; ls "$M"`);
   t.is(user.code, 0, user.stderr);
-  t.regex(user.stdout, /bytes 65534 65534\nnot for root\n.*\n.*a,b c +connected .*\nunmounted .*\n$/);
+  t.regex(
+    user.stdout,
+    /bytes 65534 65534\nnot for root\n.*\n.*a,b c +connected .*\nunmounted .*\n$/,
+  );
   t.regex((await asUser('', { SEARCH: '/none' })).stderr, /install the package fuse3/);
 
   // `mount` runs the program that the type names.
@@ -87,13 +90,23 @@ asRoot('a mount is made by root, by a user and by a line of fstab', async (t) =>
 
   // A host without the device, and wrong arguments.
   const words = [process.execPath, DEFAULT_PROGRAM, 'fuse', 'mount', store.root, path, ...flags];
-  const hidden = ['unshare', '-m', 'sh', '-c', 'mount -t tmpfs none /dev; touch /dev/null; exec "$@"', '-'];
+  const hidden = [
+    'unshare',
+    '-m',
+    'sh',
+    '-c',
+    'mount -t tmpfs none /dev; touch /dev/null; exec "$@"',
+    '-',
+  ];
   const without = await run([...words, '--log-file', folder.logFile], { prefix: hidden });
   t.regex(without.stderr, /\/dev\/fuse is missing.*modprobe fuse.*--device \/dev\/fuse/);
   t.is(without.code, 78);
   t.regex((await folder.tryMount(peer, `${store.root}/file`)).stderr, /is a file/);
   t.regex((await folder.tryMount(peer, 's3://other')).stderr, /path_not_mounted/);
-  t.regex((await ringload(['fuse', 'mount', store.root, `${path}/none`])).stderr, /create it first/);
+  t.regex(
+    (await ringload(['fuse', 'mount', store.root, `${path}/none`])).stderr,
+    /create it first/,
+  );
   t.false(folder.isMounted);
 });
 

@@ -1,7 +1,10 @@
 /** What programs see in a mount of a healthy cluster. The tests share two peers, each in a directory of its own. */
 import test from 'ava';
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
+import { createServer, request } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
 import { randomInt, SeededRandom } from '../../src/base/random.ts';
 import { shownName } from '../../src/fuse/names.ts';
@@ -80,7 +83,10 @@ requires(NO_FUSE ?? lacks('rsync'))('tar, rsync and find see a local copy', asyn
     rsync -a "$M/" "$T/rsync"; diff -r "$T/rsync" "$T/copy"
     diff <(cd "$M"; ${SIZES}) <(cd "$T/copy"; ${SIZES}); df "$M"`);
   const before = await set.folder.status();
-  t.true(before.peers.every(({ fetchedBytes }) => fetchedBytes > 0), 'both owners are asked');
+  t.true(
+    before.peers.every(({ fetchedBytes }) => fetchedBytes > 0),
+    'both owners are asked',
+  );
   await set.folder.sh('diff -r "$M" "$T/copy"');
   const { counters } = await set.folder.status();
   t.is(counters.reads, before.counters.reads, 'a second pass reads the page cache');
@@ -261,7 +267,8 @@ withFuse('a model of the hub is a folder', async (t) => {
   await load(cluster, 'hf://org/model');
   await using folder = await Folder.mount(peer(), 'hf://org/model');
   await writeFile(join(folder.scratch, 'weights'), weights);
-  const script = 'cd "$M"; cmp onnx/model.onnx "$T/weights"; ! test -e none; ls -A; cat config.json';
+  const script =
+    'cd "$M"; cmp onnx/model.onnx "$T/weights"; ! test -e none; ls -A; cat config.json';
   t.is(await folder.sh(script), 'config.json\nonnx\n{}');
 });
 
@@ -272,13 +279,13 @@ withFuse('a file that is read in order, or touched all over, is read ahead', asy
   await set.mount();
   const counters = async () => (await set.folder.status()).counters;
   await set.folder.sh('dd if="$M/once" of=/dev/null bs=4k skip=3000 count=1');
-  const once = await counters();
-  t.true(once.fetchedBytes < MiB, 'one short read fetches little');
+  const short = await counters();
+  t.true(short.fetchedBytes < MiB, 'one short read fetches little');
 
   await set.folder.sh('cmp "$M/in order" "$T/copy/in order"');
   const inOrder = await counters();
   t.true(inOrder.aheadInOrderBytes >= 18 * MiB);
-  t.true(inOrder.fetchedBytes - once.fetchedBytes <= 28 * MiB, 'little is fetched twice');
+  t.true(inOrder.fetchedBytes - short.fetchedBytes <= 28 * MiB, 'little is fetched twice');
 
   await set.folder.js(`
     const [fd, own] = [fs.openSync(M + '/scattered'), fs.readFileSync(T + '/copy/scattered')];
@@ -311,4 +318,51 @@ withFuse('small files come in batches, for a walk and for an epoch', async (t) =
     t.true(fetchedBytes < 1.1 * 5_000_000);
     t.is((await ringload(['fuse', 'unmount', set.folder.path])).code, 0);
   }
+});
+
+requires(NO_FUSE ?? lacks('python3'))('a mapped file never shows another version', async (t) => {
+  await using set = await stage('mapped');
+  await set.put('model', Buffer.alloc(8 * MiB, 'a'));
+  await load(cluster, set.root);
+  await set.mount();
+  const SOURCE = `
+import mmap, os, time
+path = os.environ['M'] + '/model'
+def mapped(): return mmap.mmap(os.open(path, os.O_RDONLY), 0, prot=mmap.PROT_READ)
+old = mapped()
+print(old[:1])
+open(os.environ['T'] + '/open', 'w')
+while os.stat(path).st_size == len(old): time.sleep(0.02)
+print(set(mapped()[:]), old[:1], flush=True)
+print(old[-1:])`;
+  const mapping = set.folder.sh('ulimit -c 0; python3 -c "$SOURCE" || kill -l $?', {
+    env: { SOURCE },
+  });
+  await set.folder.until('test -e "$T/open"');
+  await set.put('model', Buffer.alloc(3 * MiB, 'b'));
+  await load(cluster, set.root);
+  t.is(await mapping, "b'a'\n{98} b'a'\nBUS\n");
+});
+
+withFuse('with peers that report no changes, names are trusted for --refresh', async (t) => {
+  const older = createServer((incoming, response) => {
+    if (incoming.url?.startsWith('/v1/files/changes')) return void response.writeHead(404).end();
+    const { method, headers } = incoming;
+    const outgoing = request(peer() + incoming.url!, { method, headers }, (answer) => {
+      answer.pipe(response.writeHead(answer.statusCode!, answer.headers));
+    });
+    incoming.pipe(outgoing.on('error', () => response.destroy()));
+  });
+  await once(older.listen(0, '127.0.0.1'), 'listening');
+  t.teardown(() => older.close().closeAllConnections());
+  await using set = await stage('older');
+  await set.put('file', Buffer.from('1'));
+  await load(cluster, set.root);
+  const address = `127.0.0.1:${(older.address() as AddressInfo).port}`;
+  await set.folder.tryMount(address, set.root, ['--refresh', '1s']);
+  await set.folder.sh('diff -r "$M" "$T/copy"');
+  await set.put('file', Buffer.from('22'));
+  await load(cluster, set.root);
+  await set.folder.until('diff -r "$M" "$T/copy"');
+  t.regex(set.folder.log(), /too old to report changes/);
 });
