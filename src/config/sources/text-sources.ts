@@ -90,6 +90,7 @@ export const OTHER_ENV_NAMES: Readonly<Record<string, string>> = {
   RINGLOAD_TOKEN: 'Bearer token that the client commands send with each request.',
   RINGLOAD_CA_FILE:
     'File with the authorities that the client commands trust for `https://` peers, like `--ca-file`.',
+  RINGLOAD_FUSE_RESEND: '`off`: a mounted folder treats the kernel as one before Linux 6.9.',
 };
 
 /** Variables without the prefix that help to find the configuration file. */
