@@ -47,14 +47,20 @@ export function readingOperations(parts: ReadingParts): Operations {
     [OP.LOOKUP]: async (request, body) => {
       const name = readName(body);
       const nameBytes = body.indexOf(0);
-      if (nameBytes > NAME_MAX_BYTES) return request.fail(ERRNO.ENAMETOOLONG);
+      if (nameBytes > NAME_MAX_BYTES) {
+        request.fail(ERRNO.ENAMETOOLONG);
+        return;
+      }
       if (name === STATUS_NAME && request.nodeId === ROOT_ID) {
-        return request.respond(entryResponse(statuses.create(), settings, 0));
+        request.respond(entryResponse(statuses.create(), settings, 0));
+        return;
       }
       // A key is text, and a key that has an alias has no other name.
       const isText = body.subarray(0, nameBytes).equals(Buffer.from(name));
-      if (!isText || (!isAlias(name) && shownName(name) !== name))
-        return request.fail(ERRNO.ENOENT);
+      if (!isText || (!isAlias(name) && shownName(name) !== name)) {
+        request.fail(ERRNO.ENOENT);
+        return;
+      }
       const parent = table.get(request.nodeId);
       const stamp = tree.stamp();
       const entry = await tree.lookup(parent, name, request.deadlineMs);
@@ -77,7 +83,8 @@ export function readingOperations(parts: ReadingParts): Operations {
       const offset = readU64(body, 8);
       const length = body.readUInt32LE(16);
       if (request.nodeId >= STATUS_FIRST_ID) {
-        return request.respond(statuses.bytes(request.nodeId).subarray(offset, offset + length));
+        request.respond(statuses.bytes(request.nodeId).subarray(offset, offset + length));
+        return;
       }
       const node = table.get(request.nodeId);
       counters.reads++;
