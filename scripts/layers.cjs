@@ -256,7 +256,7 @@ const GROUPS = {
     ],
     packages: [],
   },
-  // A client of the cluster, like the command line, whose calls it shares.
+  // A client of the cluster, like the command line, whose calls it shares. All of it is io.
   fuse: {
     imports: [
       'base',
