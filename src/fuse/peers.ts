@@ -99,13 +99,14 @@ export class Peers {
     this.#options = options;
     this.#exchanger = new Exchanger(options);
     this.setMembers([]);
-    setInterval(() => {
-      const nowMs = performance.now();
+    const check = (nowMs: number): void => {
       for (const [connection, atMs] of this.#silentAtMs) {
         if (atMs < nowMs) connection.close('it is silent', 'HEADERS_TIMEOUT');
       }
       this.#pool.closeIdle();
-    }, CHECK_MS).unref();
+    };
+    // The sockets are read first: a stall of this process is not the silence of a peer.
+    setInterval(() => setImmediate(check, performance.now()), CHECK_MS).unref();
   }
 
   setMembers(members: readonly RingPeer[]): void {

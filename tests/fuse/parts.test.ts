@@ -21,7 +21,7 @@ const fileFacts = (parentId: number, path: string, version = '"1"'): NodeFacts =
   sizeBytes: 100,
 });
 
-test('nodes: the next daemon finds each node under its id, also behind a torn record', async (t) => {
+test.serial('nodes: the next daemon finds each node under its id, also behind a torn record', async (t) => {
   await using folder = await tempFolder();
   const fd = openSync(join(folder.path, 'table'), 'w+');
   t.teardown(() => closeSync(fd));
@@ -54,7 +54,7 @@ test('nodes: the next daemon finds each node under its id, also behind a torn re
   t.is([...second.below(a!)].filter((node) => node !== undefined).length, 10_001);
 });
 
-test('peers: a range goes to an owner of its segment, and first to one on this host', async (t) => {
+test.serial('peers: a range goes to an owner of its segment, and first to one on this host', async (t) => {
   // No interface has the last two addresses, so they count as other hosts.
   const members = await Promise.all(
     ['127.0.0.1', '127.0.1.2', '127.0.1.3'].map(async (host, index) => {
