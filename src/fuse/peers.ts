@@ -63,6 +63,7 @@ const FIRST_BYTES = 128 * 1024;
 /** Repeats `attempt` after failures that may pass, until the deadline. @throws the last failure */
 export async function retried<T>(
   deadlineMs: number,
+  logger: Logger,
   attempt: (round: number) => Promise<T>,
 ): Promise<T> {
   for (let round = 1; ; round++) {
@@ -72,6 +73,8 @@ export async function retried<T>(
       const pauseMs = backoff(round, 100, 1000);
       const isLate = performance.now() + pauseMs + CHECK_MS >= deadlineMs;
       if (isLate || !toRingloadError(thrown).retryable) throw thrown;
+      // The deadline may end the next attempt, and would then be the only reason in the log.
+      logger.warn('an attempt has failed, and is repeated', errorFields(thrown));
       await delay(pauseMs);
     }
   }
@@ -142,7 +145,7 @@ export class Peers {
    * @throws ufs_changed if that version is gone, and what peers or connections report
    */
   read(node: Node, offset: number, target: Buffer, deadlineMs: number): Promise<void> {
-    return retried(deadlineMs, async (round) => {
+    return retried(deadlineMs, this.#options.logger, async (round) => {
       let failure: RingloadError | undefined;
       for (const peer of this.#choices(node, offset)) {
         const leftMs = deadlineMs - performance.now();

@@ -125,7 +125,7 @@ export class Tree {
     this.#options.counters.lookups++;
     if (isAlias(name)) return this.#search(parent, name, deadlineMs);
     const path = `${parent.path}/${name}`;
-    return retried(deadlineMs, async () => {
+    return retried(deadlineMs, this.#options.logger, async () => {
       const entry = await this.#find(parent, path);
       this.#options.table.flush();
       return entry;
@@ -235,7 +235,7 @@ export class Tree {
 
   #fetchPage(directory: Node, after: string | undefined, deadlineMs: number): Promise<KeptPage> {
     const { client, table, counters } = this.#options;
-    return retried(deadlineMs, async () => {
+    return retried(deadlineMs, this.#options.logger, async () => {
       const stamp = this.stamp();
       const listed = await client.children({ path: directory.path, after, limit: PAGE_COUNT });
       const files = await this.#asServed(directory, listed.files);

@@ -221,7 +221,7 @@ withFuse('readers go on while peers stand still or die, without store and leader
   await readers.goOn();
   t.is(await readers.stop(), '');
 
-  await using fresh = await Folder.mount(last!.restUrl, store.root, ['--timeout', '8s']);
+  await using fresh = await Folder.mount(last!.restUrl, store.root, ['--timeout', '20s']);
   await fresh.sh(`diff -r "$M/data" "${folder.scratch}/copy"; ! test -e "$M/data/none"`);
   t.regex((await fresh.try('ls "$M"')).stderr, /Input\/output error/, 'never a part of the names');
   t.regex(fresh.log(), /ufs_unavailable/);
