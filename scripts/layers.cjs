@@ -171,6 +171,7 @@ const GROUPS = {
       'types:data',
       'serve/read-plan.ts',
       'types:files',
+      'types:http',
       'http/conditions.ts',
       'ufs/browse.ts',
       'ufs/bucket-names.ts',

@@ -30,7 +30,7 @@ import type { JsonObject } from './strict-json.ts';
 export type RouteRole = Role | 'open' | 'metrics';
 
 /** A route for GET also serves HEAD. */
-type Method = 'GET' | 'POST' | 'PATCH' | 'DELETE';
+type Method = 'GET' | 'PUT' | 'POST' | 'PATCH' | 'DELETE';
 export type RouteName = `${Method} /${string}`;
 export type RouteContext = HttpContext & { readonly params: Readonly<Record<string, string>> };
 

@@ -1,5 +1,6 @@
 /** Interfaces of the services that the routes call. `src/services` implements them. */
 import type { AuditEntry } from '../access/audit.ts';
+import type { Principal } from '../access/principal.ts';
 import type { ResolveLinks } from '../access/link-rights.ts';
 import type { JobId, LogIndex, PeerId } from '../base/ids.ts';
 import type { CacheUsage } from '../cache/segment-store.ts';
@@ -314,7 +315,45 @@ export interface MetricsService {
   render(): Promise<string>;
 }
 
+/** Both present: the bytes are a part of that upload. */
+interface OfPart {
+  readonly upload: string | undefined;
+  readonly part: number | undefined;
+}
+
+export type WriteStep = { readonly path: string } & (
+  | { readonly kind: 'check' | 'begin' }
+  | (OfPart & {
+      readonly kind: 'put';
+      /** The header Content-Length. */
+      readonly length: string;
+      readonly crc32c: string | undefined;
+      /** Undefined if the request has none, or no serving thread has its connection. */
+      readonly body: AsyncIterable<Uint8Array> | undefined;
+    })
+  | (OfPart & {
+      readonly kind: 'copy';
+      readonly source: string;
+      readonly match: string | undefined;
+      readonly range: string | undefined;
+    })
+  | { readonly kind: 'complete'; readonly upload: string; readonly etags: readonly string[] }
+  | { readonly kind: 'delete'; readonly upload: string | undefined }
+);
+
+export interface WriteOutcome {
+  readonly etag?: string;
+  readonly upload?: string;
+}
+
+/** It checks the caller's rights itself, as for the S3 port. `from` is the client's address. */
+export type WriteService = (
+  step: WriteStep,
+  client: { readonly caller: Principal; readonly from: string },
+) => Promise<WriteOutcome>;
+
 export interface HttpServices {
+  readonly write: WriteService;
   readonly jobs: JobService;
   readonly plans: PlanService;
   readonly waits: JobWaitService;

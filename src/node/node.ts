@@ -7,6 +7,7 @@
  * peers need not wait for a timeout.
  */
 import { sleep } from '../base/clock.ts';
+import { RingloadError } from '../base/errors.ts';
 import type { ClusterId, PeerId } from '../base/ids.ts';
 import { knowsBatches } from '../cluster/cluster-format.ts';
 import { isRestOpen } from '../config/trust.ts';
@@ -30,7 +31,7 @@ import { openRepairParts } from './parts/repair-parts.ts';
 import { openNames } from './parts/name-parts.ts';
 import type { ReplicatedState } from '../member/replicated-state.ts';
 import { openServices } from './parts/service-parts.ts';
-import { openClientThreads } from './ports/client-threads.ts';
+import { type ClientThreads, openClientThreads } from './ports/client-threads.ts';
 import { openTls } from './ports/tls.ts';
 import { openWorkerPort } from './ports/worker-port.ts';
 import { openWriteNotifier } from './parts/write-parts.ts';
@@ -128,7 +129,11 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
   const obstacle: { text: string | undefined } = {
     text: 'this peer has not opened all its ports yet',
   };
+  const late: { write?: ClientThreads['write'] } = {};
   const { files, source, served, noteReads, services, changes } = openServices({
+    write: (step, client) =>
+      late.write?.(step, client) ??
+      Promise.reject(new RingloadError('overloaded', 'this peer has not opened all its ports yet')),
     obstacle: () => obstacle.text,
     troubles,
     ...options,
@@ -159,7 +164,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
   news.onForget((path) => {
     changes.changed(path);
   });
-  const { threads, s3Endpoint } = await openClientThreads({
+  const { threads, s3Endpoint, write } = await openClientThreads({
     ...options,
     local,
     cluster,
@@ -174,6 +179,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     logger,
   });
   s3.endpoint = s3Endpoint;
+  late.write = write;
   const workerAddress = await openWorkerPort({
     ...options,
     local,

@@ -16,6 +16,8 @@ export type Caller =
   | { readonly kind: 'anonymous'; readonly mayWrite: boolean }
   /** Signed with a key pair of the client's, while no key pairs are configured to compare it with. */
   | { readonly kind: 'unverified' }
+  /** A writer at the REST port. */
+  | { readonly kind: 'token'; readonly principal: Principal }
   | {
       readonly kind: 'signed';
       readonly accessKeyId: string;
@@ -52,6 +54,8 @@ export interface ParsedRequest {
 export interface Call extends ParsedRequest {
   readonly caller: Caller;
   readonly body: AsyncIterable<Uint8Array> | undefined;
+  /** In place of `body`: a document that the main thread has made. */
+  readonly document?: Uint8Array | undefined;
   /** Set if another thread sends the bytes to the client. */
   readonly via: HeldReads | undefined;
   readonly resumed: Resumed | undefined;
@@ -78,6 +82,11 @@ export class Authenticator {
     this.#ownHost = undefined;
     // The old verifier keeps signing keys of secrets that may have changed.
     this.#verifier = new SignatureVerifier({ ...clients, wallMs: this.#wallMs });
+  }
+
+  /** Whether a client without a key pair may write. */
+  get allowsUnsignedWrites(): boolean {
+    return this.#clients.allowsAnonymous && this.#clients.accessKeys.size === 0;
   }
 
   /** @throws S3Error */
@@ -122,7 +131,7 @@ export class Authenticator {
 
 /** What the caller may do. {@link Caller} tells whether an anonymous one may write. */
 export function principalOf(caller: Caller): Principal {
-  return caller.kind === 'signed' ? caller.principal : ANYONE;
+  return 'principal' in caller ? caller.principal : ANYONE;
 }
 
 /** Whether the request has a signature of any kind. */

@@ -219,6 +219,8 @@ export interface ThreadResponse {
 
 /** What a handler of `node:http` gets besides, if a serving thread has the connection. */
 export interface ThreadSender extends ThreadRead {
+  /** Of a PUT, for another thread to read. The request of the main thread has none of it. */
+  readonly body?: AsyncIterable<Uint8Array>;
   /**
    * Lets the thread send the head and these pieces as the body.
    * @throws the error of a source that fails before any byte has left: another response may follow

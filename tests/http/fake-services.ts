@@ -364,6 +364,7 @@ export function fakeServices(): FakeServices {
       },
     },
     resolveLinks: (path) => Promise.resolve(path),
+    write: () => Promise.resolve({}),
     health: {
       notReadyReasons: (purpose) => (purpose === 'reads' ? [] : services.notReady),
       warnings: () => [],

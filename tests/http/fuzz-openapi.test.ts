@@ -10,7 +10,7 @@ import { TestServer } from './fake-services.ts';
 import { faultOf, type OpenApi, requestsOf, send } from './request-arbitrary.ts';
 import { SEED } from '../support/seed.ts';
 
-const numRuns = Number(process.env['ROUNDS'] ?? 1_200);
+const numRuns = Number(process.env['ROUNDS'] ?? 2_000);
 
 test(`fuzz: ${numRuns} requests over all of the API's routes get answers, seed ${SEED}`, async (t) => {
   t.timeout(60_000);

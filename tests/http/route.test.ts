@@ -32,7 +32,10 @@ test('routes: each refuses unknown, missing and repeated parameters by name', as
     const verdict = await send(...valid, 'odd=1');
     if (verdict === '200') lenient.push(path);
     else t.regex(verdict, /^400 parameter 'odd' is unknown: /, entry.name);
-    for (const name of required) t.is(await send(), `400 parameter ${name} is missing`);
+    for (const name of required) {
+      const others = valid.filter((pair) => !pair.startsWith(`${name}=`));
+      t.is(await send(...others), `400 parameter ${name} is missing`);
+    }
     for (const { name } of inQuery) {
       t.is(
         await send(...valid, `${name}=1`, `${name}=1`),

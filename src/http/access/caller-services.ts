@@ -23,7 +23,7 @@ import type { Use } from './use.ts';
 
 export type CallerServices = Omit<
   HttpServices,
-  'limits' | 'health' | 'metrics' | 'waits' | 'resolveLinks' | 'pathOfBucket'
+  'limits' | 'health' | 'metrics' | 'waits' | 'resolveLinks' | 'pathOfBucket' | 'write'
 >;
 
 export function servicesFor(services: CallerServices, use: Use): CallerServices {

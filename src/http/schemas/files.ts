@@ -59,6 +59,11 @@ export const children = named('Children', {
   next: optional(text),
 });
 
+export const written = named('Written', {
+  etag: optional(text, 'of the object or part'),
+  upload: optional(text, 'the id of a new upload'),
+});
+
 export const placement = named('Placement', {
   record: fileRecord,
   segmentCount: optional(count),

@@ -70,6 +70,7 @@ type Context = NodeOptions & {
   /** As in `HealthOptions`. */
   readonly troubles: () => readonly string[];
   readonly written: WrittenPaths;
+  readonly write: HttpServices['write'];
   readonly access: AccessWatch;
   readonly closer: Closer;
   readonly logger: Logger;
@@ -183,6 +184,7 @@ export function openServices(context: Context): Services {
     doctor: openDoctor({ ...context, services: { cluster: clusterService, health } }),
     support: new NodeSupportService({ ...parts, state, usage: () => store.usage() }),
     mounts: new NodeMountService(parts),
+    write: context.write,
     pathOfBucket: pathsOf(local.stores).pathOf,
     resolveLinks: linkResolver(local.stores, local.clock),
     health,

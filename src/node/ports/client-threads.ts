@@ -4,7 +4,7 @@ import { RingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { KnownNames } from '../../cached/known-names.ts';
 import { isActiveState } from '../../cluster/job-record.ts';
-import { mayOpenS3, tlsOf } from '../../config/trust.ts';
+import { isLoopback, mayOpenS3, tlsOf } from '../../config/trust.ts';
 import type { FileSource } from '../../files/door.ts';
 import { HEAD_MAX_BYTES, type ShortResponse } from '../../serve/io/client-options.ts';
 import { startClientServer, type ClientServer } from '../../serve/io/client-server.ts';
@@ -16,6 +16,9 @@ import { newRequestId } from '../../s3/message.ts';
 import { S3Error, toS3Error } from '../../s3/s3-error.ts';
 import { ThreadWrites } from '../../s3/io/thread-writes.ts';
 import { errorAnswer, S3Service } from '../../s3/service.ts';
+import type { Writes } from '../../s3/writes/object-writes.ts';
+import { RestWrites } from '../../s3/writes/rest-writes.ts';
+import type { WriteService } from '../../http/services.ts';
 import type { AccessWatch } from '../../access/io/access-watch.ts';
 import { s3Clients } from '../parts/access-parts.ts';
 import type { Closer } from '../closer.ts';
@@ -49,6 +52,7 @@ type Context = NodeOptions & {
 
 export interface ClientThreads {
   readonly threads: ClientServer;
+  readonly write: WriteService;
   /** `http://host:port`; undefined when the S3 endpoint stays closed. */
   readonly s3Endpoint: string | undefined;
 }
@@ -66,7 +70,8 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
     ...s3Clients(loaded, context.access.list),
     wallMs: () => local.clock.wallMs(),
   });
-  const service = createService(context, authenticator);
+  const writes = new ThreadWrites(local.storeThread, context.news);
+  const service = createService(context, authenticator, writes);
   const { descriptors, peerReads } = local;
   const threadMaxCount = s3ThreadCount(config.s3, descriptors);
   const server = await startClientServer({
@@ -121,7 +126,34 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
   closer.addPort('S3 port', () => server.drain());
   const shown = host.includes(':') ? `[${host}]` : host;
   const s3Endpoint = port === undefined ? undefined : `http://${shown}:${String(server.port)}`;
-  return { threads: server, s3Endpoint };
+  const isPublic = port !== undefined && !isLoopback(host);
+  return {
+    threads: server,
+    s3Endpoint,
+    write: restWrites(context, authenticator, writes, isPublic),
+  };
+}
+
+/**
+ * Without tokens, a client may write at the REST port only if it could at the S3 port without signing.
+ * @param isPublic other hosts reach the S3 port
+ */
+function restWrites(
+  { local, access }: Context,
+  authenticator: Authenticator,
+  writes: Writes,
+  isPublic: boolean,
+): WriteService {
+  const rest = new RestWrites(writes, local.stores);
+  return async (step, { caller: principal, from }) => {
+    const reachesS3 = isPublic || isLoopback(from.replace(/^::ffff:/, ''));
+    if (!access.list && !(reachesS3 && authenticator.allowsUnsignedWrites)) {
+      const message =
+        'this client may not write at the S3 port without a key pair, so it needs a token here: give the peers an access.file';
+      throw new RingloadError('forbidden', message);
+    }
+    return rest.write(step, { kind: 'token', principal });
+  };
 }
 
 /** By default one for each core but one, which the main thread and the clients of this machine need. */
@@ -251,15 +283,15 @@ function openObjects({ local, source, served, news }: Context): ObjectSource {
   };
 }
 
-function createService(context: Context, authenticator: Authenticator): S3Service {
-  const { loaded, local, names, news, logger } = context;
+function createService(context: Context, authenticator: Authenticator, writes: Writes): S3Service {
+  const { loaded, local, names, logger } = context;
   const { stores } = local;
   const { region, domain } = loaded.config.s3;
   return new S3Service({
     stores,
     objects: openObjects(context),
     names,
-    writes: new ThreadWrites(local.storeThread, news),
+    writes,
     authenticator,
     region: region === '' ? DEFAULT_REGION : region,
     domain,

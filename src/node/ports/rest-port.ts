@@ -75,7 +75,13 @@ export class RestPort {
     this.server.on('clientError', answerClientError);
     const { clientGate } = descriptors;
     const gate = new DescriptorGate(clientGate, () => this.#threads?.guestCount ?? 0);
-    const rules = portRules(['/v1/files?', '/v1/files/content', '/v1/files/batch', '/hf/']);
+    const rules = portRules([
+      '/v1/files?',
+      '/v1/files/content',
+      '/v1/files/batch',
+      '/v1/writes',
+      '/hf/',
+    ]);
     const handover = (this.#handover = new Handover(this.server, {
       name: 'rest',
       rules,

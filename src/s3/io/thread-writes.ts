@@ -15,7 +15,7 @@ import { S3Error, toWriteError } from '../s3-error.ts';
 import type { Writes } from '../writes/object-writes.ts';
 import type { WriteNotices } from '../writes/write-steps.ts';
 
-interface WriteOrder extends Pick<Call, 'method' | 'target' | 'caller'> {
+interface WriteOrder extends Pick<Call, 'method' | 'target' | 'caller' | 'document'> {
   readonly headers: readonly Field[];
   readonly body: MessagePort | undefined;
   readonly bucket: Bucket;
@@ -44,7 +44,7 @@ export class ThreadWrites implements Writes {
   }
 
   answer(call: Call, bucket: Bucket): Promise<S3Answer | LongAnswer> {
-    const { method, target, caller } = call;
+    const { method, target, caller, document } = call;
     const headers = [...call.headers.names()].flatMap((name) =>
       call.headers.all(name).map((value): Field => [name, value]),
     );
@@ -56,7 +56,7 @@ export class ThreadWrites implements Writes {
         early = known;
         resolve({ pending, earlyHeaders: () => early });
       };
-      const order = { method, target, caller, headers, body, bucket };
+      const order = { method, target, caller, headers, body, document, bucket };
       const pending = this.#thread
         .call(WRITE, order, { onEvent, transfer: body ? [body] : [] })
         .result.then(

@@ -33,7 +33,11 @@ import {
 } from './write-steps.ts';
 
 export interface Writes {
-  /** Responds to a PUT, POST or DELETE, or to the GET that lists the parts of an upload. @throws S3Error */
+  /**
+   * Responds to a PUT, POST or DELETE, or to the GET that lists the parts of an upload. HEAD only checks
+   * the right to write.
+   * @throws S3Error
+   */
   answer(call: Call, bucket: Bucket): Promise<S3Answer | LongWrite>;
 }
 
@@ -57,6 +61,7 @@ export class ObjectWrites implements Writes {
     const options = this.#options;
     const { method, target } = call;
     const uploadId = queryValue(target, 'uploadId');
+    if (method === 'HEAD') return Promise.resolve({ status: 200, headers: [] });
     if (method === 'GET') return listParts(call, subject, uploadId ?? '');
     const isCopy = isCopyCall(call);
     if (uploadId !== undefined) {

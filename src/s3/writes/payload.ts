@@ -24,6 +24,8 @@ export interface PayloadParts {
   readonly headers: HeaderMap;
   readonly caller: Caller;
   readonly body: AsyncIterable<Uint8Array> | undefined;
+  /** In place of `body`. */
+  readonly document?: Uint8Array | undefined;
   readonly newSum: (name: ChecksumName) => RunningSum;
   /** True if a checksum in the headers is that of an object, and not of this body. */
   readonly isCompletion?: boolean;
@@ -59,7 +61,7 @@ export class Payload {
     this.#sha256 = HEX_SHA256.test(form)
       ? { hash: createHash('sha256'), expected: form }
       : undefined;
-    const body = parts.body ?? nothing();
+    const body = parts.body ?? only(parts.document);
     this.#source = isChunked ? this.#decoded(body, form, trailerNames, parts.caller) : body;
   }
 
@@ -183,6 +185,6 @@ function wrongLength(): S3Error {
   return new S3Error('IncompleteBody');
 }
 
-async function* nothing(): AsyncGenerator<never> {
-  // A request without a body.
+async function* only(bytes: Uint8Array | undefined): AsyncGenerator<Uint8Array> {
+  if (bytes) yield await Promise.resolve(bytes);
 }

@@ -120,11 +120,11 @@ export async function noticed<T>(
 
 export function payloadOf(
   options: WriteOptions,
-  { headers, caller, body }: Call,
+  { headers, caller, body, document }: Call,
   isCompletion = false,
 ): Payload {
   const { newSum } = options;
-  const payload = new Payload({ headers, caller, body, newSum, isCompletion });
+  const payload = new Payload({ headers, caller, body, document, newSum, isCompletion });
   if (payload.sizeBytes > OBJECT_MAX_BYTES) throw new S3Error('EntityTooLarge');
   return payload;
 }

@@ -78,6 +78,11 @@ export function readComplete(document: Uint8Array): ListedPart[] {
   });
 }
 
+/** The text of an element in one of the results below. */
+export function resultText(result: Uint8Array, name: string): string | undefined {
+  return childText(readXml(result, COMPLETE_ELEMENT_MAX_COUNT), name);
+}
+
 export function uploadXml(name: ObjectName, uploadId: string): string {
   return document('InitiateMultipartUploadResult', [
     ...nameOf(name),

@@ -24,7 +24,7 @@ import type { ThreadExchange } from './thread-exchange.ts';
 
 /** Node keeps the first of repeated fields with these names, and joins all others. */
 const SINGLE = /^(?:authorization|host|content-(?:type|length)|if-(?:un)?modified-since)$/;
-const REQUEST_START = /^(?:GET|HEAD|POST) (\S+)/;
+const REQUEST_START = /^(?:GET|HEAD|POST|PUT) (\S+)/;
 const ADDRESS_MAX_COUNT = 10_000;
 
 /**
@@ -115,7 +115,9 @@ function requestOf({ request }: ThreadExchange, client: GuestClient): IncomingMe
     if (earlier === undefined) headers[name] = value;
     else if (!SINGLE.test(name)) headers[name] = `${earlier}, ${value}`;
   }
-  const stream = Readable.from(request.body ?? [], { objectMode: false });
+  // A stream would claim the body at once, and that of a PUT is for the store thread.
+  const body = request.method === 'PUT' ? undefined : request.body;
+  const stream = Readable.from(body ?? [], { objectMode: false });
   const message = Object.assign(stream, {
     method: request.method,
     url: request.target,

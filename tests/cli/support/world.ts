@@ -156,6 +156,7 @@ export class World {
       },
       plans: this.plans,
       resolveLinks: (path) => Promise.resolve(path),
+      write: () => Promise.resolve({}),
       waits: new FakeWaits(() => this.jobs),
       cluster: {
         view: async () => answer(() => this.#view()),

@@ -25,7 +25,7 @@ interface ApiDocument {
 }
 
 interface Operation {
-  readonly parameters?: readonly { readonly name: string }[];
+  readonly parameters?: readonly { readonly name: string; readonly required?: boolean }[];
   readonly requestBody?: {
     readonly content: Readonly<Record<string, { readonly schema: Schema }>>;
   };
@@ -128,12 +128,15 @@ test('paths: every documented request that names a path refuses one of others', 
       const named = names.find((name) => name === 'path' || name === 'root');
       const fields = fieldsOf(operation);
       if (named === undefined && !('path' in fields)) continue;
-      const target = named === undefined ? route : `${route}?${named}=${other.path}`;
+      const query = (operation.parameters ?? [])
+        .filter(({ name, required }) => name === named || required === true)
+        .map(({ name }) => `${name}=${other.path}`);
+      const target = named === undefined ? route : `${route}?${query.join('&')}`;
       const body = { ...other, ...('pinned' in fields && { pinned: true }) };
       const { status, text } = await owner.call(
         method.toUpperCase(),
         target,
-        named === undefined ? body : undefined,
+        named === undefined ? body : 'etags' in fields ? { etags: [] } : undefined,
       );
       answers.push(`${method} ${route} ${status === 403 ? 'refused' : text}`);
     }
