@@ -49,8 +49,8 @@ const OTHER_PROGRAMS = {
   Hadoop: { seconds: 90, programs: ['hadoop'], files: ['hadoop'] },
   PyTorch: {
     seconds: 300,
-    programs: ['python-readers', 'torch', 'seaweedfs'],
-    files: ['python-torch'],
+    programs: ['python-readers', 'torch', 'seaweedfs', 'fuse'],
+    files: ['fuse-checkpoints', 'python-torch'],
   },
   'what operators install': {
     seconds: 300,

@@ -41,6 +41,16 @@ export interface FuseRequest {
  */
 export type Operation = (request: FuseRequest, body: Buffer) => Promise<void> | void;
 
+/** A result that a program has to expect, such as ENOTEMPTY. It is no failure of the mount. */
+export class Refusal extends Error {
+  readonly errno: number;
+
+  constructor(errno: number) {
+    super(`errno ${errno}`);
+    this.errno = errno;
+  }
+}
+
 /** By opcode. Any other request gets ENOSYS, after which the kernel mostly does without it. */
 export type Operations = Record<number, Operation | undefined>;
 
@@ -58,6 +68,8 @@ const ERRNO_OF: Partial<Record<ErrorCode, number>> = {
   forbidden: ERRNO.EACCES,
   ufs_forbidden: ERRNO.EACCES,
   ufs_changed: ERRNO.ESTALE,
+  cache_full: ERRNO.ENOSPC,
+  method_not_allowed: ERRNO.EROFS,
 };
 /** Requests in one turn of the event loop, so that sockets get their turn. */
 const TURN_MAX_COUNT = 64;
@@ -179,6 +191,7 @@ export class Channel {
       },
     };
     const failed = (thrown: unknown): void => {
+      if (thrown instanceof Refusal) request.fail(thrown.errno);
       if (this.#pending.has(request)) onFailure(request, thrown);
       request.fail((thrown instanceof RingloadError && ERRNO_OF[thrown.code]) || ERRNO.EIO);
     };

@@ -1,4 +1,4 @@
-/** The process that serves a mount. It has no state that a successor would miss: see `keeper.ts`. */
+/** The process that serves a mount. A successor misses only the files that are being written: see `keeper.ts`. */
 import { readFileSync } from 'node:fs';
 import { errorFields, errorText } from '../base/errors.ts';
 import { RingloadClient } from '../cli/client/client.ts';
@@ -11,8 +11,10 @@ import { Peers } from './peers.ts';
 import { notifications, OP } from './protocol.ts';
 import { Reader } from './read-ahead.ts';
 import { Counters, type DaemonOrder, type DaemonStatus, DEVICE_FD, TABLE_FD } from './settings.ts';
+import { Spool } from './spool.ts';
 import { cloneDevice } from './system.ts';
 import { Tree } from './tree.ts';
+import type { Uploads } from './uploads.ts';
 
 const HEARTBEAT_MS = 1000;
 /** Longest wait for the rules of the cluster before requests are served. */
@@ -38,7 +40,9 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   };
   // Without resending, the requests of a dead daemon would wait for ever. With a clone they fail.
   const fd = kernel.resends ? DEVICE_FD : (cloneDevice(DEVICE_FD) ?? DEVICE_FD);
-  const channel = new Channel({ fd, timeoutMs, counters, onFailure, onEnd: () => process.exit(0) });
+  let uploads: Uploads | undefined;
+  const onEnd = (): void => void Promise.resolve(uploads?.settle()).then(() => process.exit(0));
+  const channel = new Channel({ fd, timeoutMs, counters, onFailure, onEnd });
   const shared = { settings, kernel, counters, logger, client, table, channel };
   const peers = new Peers({ ...shared, ...access });
   const tree = new Tree(shared);
@@ -68,7 +72,17 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     };
   };
   const parts = { ...shared, peers, tree, changes, reader, status };
-  const operations = readingOperations(parts);
+  let operations = readingOperations(parts);
+  if (settings.write) {
+    // Checksums need a native module, which a mount that reads does without.
+    const [{ Uploads }, { writingOperations }] = await Promise.all([
+      import('./uploads.ts'),
+      import('./writing.ts'),
+    ]);
+    const spool = new Spool(settings.write.spoolDir, settings.write.spoolBytes);
+    uploads = new Uploads({ ...parts, ...access });
+    operations = writingOperations({ ...parts, spool, uploads });
+  }
 
   await Promise.race([changes.follow(), new Promise((go) => setTimeout(go, RULES_WAIT_MS))]);
   if (restarts > 0 && kernel.resends) channel.send(notifications.resend());

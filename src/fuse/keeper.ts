@@ -60,6 +60,10 @@ export async function keep(settings: MountSettings, onReady: () => void): Promis
   const device = mounted()?.device;
   try {
     const kernel = handshake(deviceFd, device);
+    if (settings.write && !/^ino:/m.test(readFileSync(`/proc/self/fdinfo/${tableFd}`, 'latin1'))) {
+      const message = '--write needs Linux 5.14 or newer, which tells whose descriptor is closed';
+      throw new RingloadError('config_invalid', message);
+    }
     logger.info('mounted', { path: settings.path, pid: process.pid });
     await new Keeper({ settings, kernel, deviceFd, tableFd, logger }).run(onReady);
   } finally {

@@ -8,7 +8,7 @@ import { toRingloadError } from '../base/errors.ts';
 import type { Changes } from './changes.ts';
 import { ERRNO, type FuseRequest, type Operations } from './channel.ts';
 import { isAlias, shownName } from './names.ts';
-import type { NodeTable } from './node-table.ts';
+import { nameOf, type Node, type NodeTable } from './node-table.ts';
 import {
   type Attributes,
   attributesResponse,
@@ -23,7 +23,7 @@ import {
 } from './protocol.ts';
 import type { Reader } from './read-ahead.ts';
 import { type Counters, type DaemonStatus, type MountSettings, STATUS_NAME } from './settings.ts';
-import type { Tree } from './tree.ts';
+import type { Entry, Tree } from './tree.ts';
 
 export interface ReadingParts {
   readonly settings: MountSettings;
@@ -33,15 +33,30 @@ export interface ReadingParts {
   readonly changes: Changes;
   readonly counters: Counters;
   readonly status: () => DaemonStatus;
+  readonly overlay?: Overlay;
+}
+
+/** The names that a mount with `--write` has besides those of the store. */
+export interface Overlay {
+  /** The file that the caller is writing at this path. */
+  own(request: FuseRequest, path: string): Attributes | undefined;
+  /** What the caller gets for a path, given what the store has. */
+  shown(request: FuseRequest, path: string, entry: Entry | undefined): Attributes | undefined;
+  /** Whether any process is writing it, so that the name differs by caller. */
+  isWritten(path: string): boolean;
+  /** In the order of their ids. The store may have them too. */
+  directoriesIn(directory: Node): readonly Node[];
 }
 
 /** The offsets behind `.` and `..`. Behind any other entry it is the id of its node. */
 const [AFTER_DOT, AFTER_DOTS] = [1, 2];
+/** The offset behind a directory of the overlay is this plus its id. */
+const AFTER_OVERLAID = 2 ** 32;
 /** Ids from here on are of the status file; the table has those below 2^32. */
 const STATUS_FIRST_ID = 2 ** 52;
 
 export function readingOperations(parts: ReadingParts): Operations {
-  const { settings, table, tree, reader, changes, counters } = parts;
+  const { settings, table, tree, reader, changes, counters, overlay } = parts;
   const statuses = new StatusFiles(parts.status);
   return {
     [OP.LOOKUP]: async (request, body) => {
@@ -62,12 +77,18 @@ export function readingOperations(parts: ReadingParts): Operations {
         return;
       }
       const parent = table.get(request.nodeId);
+      const path = `${parent.path}/${name}`;
+      const own = overlay?.own(request, path);
+      if (own) {
+        request.respond(entryResponse(own, settings, 0));
+        return;
+      }
       const stamp = tree.stamp();
       const entry = await tree.lookup(parent, name, request.deadlineMs);
-      const validMs = entry
-        ? tree.entryValidMs(entry, stamp)
-        : tree.missingValidMs(`${parent.path}/${name}`, stamp);
-      request.respond(entryResponse(entry?.node, settings, validMs));
+      const validMs = entry ? tree.entryValidMs(entry, stamp) : tree.missingValidMs(path, stamp);
+      const node = overlay ? overlay.shown(request, path, entry) : entry?.node;
+      const isForAll = node === entry?.node && overlay?.isWritten(path) !== true;
+      request.respond(entryResponse(node, settings, isForAll ? validMs : 0));
     },
 
     [OP.GETATTR]: (request) => {
@@ -105,19 +126,31 @@ export function readingOperations(parts: ReadingParts): Operations {
 }
 
 async function list(
-  { settings, table, tree, changes }: ReadingParts,
+  { settings, table, tree, changes, overlay }: ReadingParts,
   request: FuseRequest,
   offset: number,
   maxBytes: number,
 ): Promise<void> {
   const directory = table.get(request.nodeId);
-  const after = offset > AFTER_DOTS ? table.get(offset) : undefined;
-  const { page, index } = await tree.list(directory, after, request.deadlineMs);
+  const after = offset > AFTER_DOTS && offset < AFTER_OVERLAID ? table.get(offset) : undefined;
+  const overlaid = overlay?.directoriesIn(directory) ?? [];
+  const overlaidIds = new Set(overlaid.map(({ id }) => id));
+  const isOverlaid = ({ node }: Entry): boolean => overlaidIds.has(node.id);
+  let { page, index } = await tree.list(directory, after, request.deadlineMs);
+  // An empty response would end the listing.
+  while (page.next !== undefined && page.entries.slice(index).every(isOverlaid)) {
+    ({ page, index } = await tree.list(directory, page.entries.at(-1)?.node, request.deadlineMs));
+  }
   const response = new DirectoryResponse(maxBytes, settings);
   if (offset < AFTER_DOT) response.add('.', directory, AFTER_DOT, 0);
   if (offset < AFTER_DOTS) response.add('..', table.get(directory.parentId), AFTER_DOTS, 0);
-  for (const entry of page.entries.slice(index)) {
-    const validMs = tree.entryValidMs(entry, page.stamp);
+  const hasRoom = (after ? [] : overlaid)
+    .filter(({ id }) => AFTER_OVERLAID + id > offset)
+    .every((node) => response.add(nameOf(node), node, AFTER_OVERLAID + node.id, 0));
+  for (const entry of hasRoom ? page.entries.slice(index) : []) {
+    if (isOverlaid(entry)) continue;
+    const isWritten = overlay?.isWritten(entry.node.path) === true;
+    const validMs = isWritten ? 0 : tree.entryValidMs(entry, page.stamp);
     if (!response.add(entry.name, entry.node, entry.node.id, validMs)) break;
   }
   const { bytes } = response;

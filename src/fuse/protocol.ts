@@ -5,9 +5,23 @@ export const OP = {
   LOOKUP: 1,
   FORGET: 2,
   GETATTR: 3,
+  SETATTR: 4,
+  SYMLINK: 6,
+  MKNOD: 8,
+  MKDIR: 9,
+  UNLINK: 10,
+  RMDIR: 11,
+  RENAME: 12,
+  LINK: 13,
+  OPEN: 14,
   READ: 15,
+  WRITE: 16,
   STATFS: 17,
+  RELEASE: 18,
+  FSYNC: 20,
+  FLUSH: 25,
   INIT: 26,
+  CREATE: 35,
   INTERRUPT: 36,
   DESTROY: 38,
   IOCTL: 39,
@@ -17,6 +31,8 @@ export const OP = {
 
 /** Requests that get no response. A request ends by its deadline, so an interrupt changes nothing. */
 export const UNANSWERED: ReadonlySet<number> = new Set([OP.FORGET, OP.BATCH_FORGET, OP.INTERRUPT]);
+
+export const OPEN_FLAG = { DIRECT_IO: 1 << 0, KEEP_CACHE: 1 << 1, NOFLUSH: 1 << 5 } as const;
 
 const NOTIFY = { INVAL_INODE: 2, INVAL_ENTRY: 3, STORE: 4, RESEND: 7, INC_EPOCH: 8 } as const;
 
@@ -133,7 +149,7 @@ function writeTimeout(bytes: Buffer, secondsAt: number, nanosAt: number, validMs
 function writeEntry(bytes: Buffer, at: number, node: Attributes, owner: Owner, validMs: number) {
   writeU64(bytes, at, node.id);
   writeTimeout(bytes, at + 16, at + 32, validMs);
-  // A node is one version, so its attributes never change.
+  // A node is one version, so its attributes never change. Those of a draft change through the kernel.
   writeTimeout(bytes, at + 24, at + 36, Infinity);
   writeAttributes(bytes, at + 40, node, owner);
 }
@@ -153,9 +169,24 @@ export function attributesResponse(node: Attributes, owner: Owner, validMs = Inf
   return bytes;
 }
 
-/** A store has no size to report. */
-export function statfsResponse(): Buffer {
+export function openResponse(handle: number, flags: number): Buffer {
+  const bytes = Buffer.alloc(16);
+  writeU64(bytes, 0, handle);
+  bytes.writeUInt32LE(flags, 8);
+  return bytes;
+}
+
+export function writeResponse(length: number): Buffer {
+  const bytes = Buffer.alloc(8);
+  bytes.writeUInt32LE(length, 0);
+  return bytes;
+}
+
+/** A store has no size to report. A mount that writes reports its spool. */
+export function statfsResponse(totalBytes = 0, freeBytes = 0): Buffer {
   const bytes = Buffer.alloc(80);
+  writeU64(bytes, 0, Math.floor(totalBytes / 4096));
+  for (const at of [8, 16]) writeU64(bytes, at, Math.floor(freeBytes / 4096));
   bytes.writeUInt32LE(4096, 40);
   bytes.writeUInt32LE(NAME_MAX_BYTES, 44);
   bytes.writeUInt32LE(4096, 48);

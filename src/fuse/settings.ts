@@ -24,6 +24,16 @@ export interface MountSettings {
   readonly stateDir: string;
   /** Undefined: the log goes to stderr. */
   readonly logFile: string | undefined;
+  /** Absent: the mount is read-only. */
+  readonly write?: WriteSettings | undefined;
+}
+
+export interface WriteSettings {
+  /** Where files lie while they are written, and how large they may be together. */
+  readonly spoolDir: string;
+  readonly spoolBytes: number;
+  /** Stored files are loaded into the caches. */
+  readonly keepsWritten: boolean;
 }
 
 /** What the kernel of this host offers. */
@@ -76,6 +86,9 @@ export class Counters {
   resets = 0;
   /** Listed names that are shown under an alias. */
   aliases = 0;
+  /** Uploads of written files that the store has confirmed. */
+  storedFiles = 0;
+  storedBytes = 0;
 }
 
 export interface PeerStatus {

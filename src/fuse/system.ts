@@ -69,19 +69,25 @@ function declare(koffi: Koffi) {
  * Mounts by the system call where that is allowed, else through `fusermount3`.
  * @returns the descriptor of the connection. Reads of it block until {@link stopBlocking}.
  */
-export function mountDevice({ path, mountpoint, allowOther }: MountSettings): number {
+export function mountDevice({ path, mountpoint, allowOther, write }: MountSettings): number {
   const { mount } = system();
   const options = ['default_permissions', ...(allowOther ? ['allow_other'] : [])];
   const fd = openDevice();
   const owner = `user_id=${process.getuid?.() ?? 0},group_id=${process.getgid?.() ?? 0}`;
-  const flags = MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOATIME;
+  const flags = (write ? 0 : MS_RDONLY) | MS_NOSUID | MS_NODEV | MS_NOATIME;
   const data = [`fd=${fd},rootmode=40000`, owner, ...options].join(',');
   const result = mount(path, mountpoint, TYPE, flags, data);
   if (result === 0) return fd;
   closeSync(fd);
   if (result !== -EPERM) throw unfit(`mount at ${mountpoint}: ${getSystemErrorName(result)}`);
   const name = `fsname=${path.replace(/[\\,]/g, '\\$&')}`;
-  return mountByHelper(mountpoint, ['ro', 'noatime', 'subtype=ringload', name, ...options]);
+  return mountByHelper(mountpoint, [
+    write ? 'rw' : 'ro',
+    'noatime',
+    'subtype=ringload',
+    name,
+    ...options,
+  ]);
 }
 
 function openDevice(): number {

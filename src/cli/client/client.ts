@@ -106,6 +106,14 @@ export class RingloadClient implements AsyncDisposable {
     this.#caller = new PeerCaller(options);
   }
 
+  /** @throws the refusal that a write of this path would get */
+  async checkWrite(path: string): Promise<void> {
+    await this.#value(call('GET /v1/writes', files.written, { path })).catch((thrown: unknown) => {
+      if (toRingloadError(thrown).code !== 'not_found') throw thrown;
+      throw new RingloadError('peer_refused', 'the peer is too old to take writes: upgrade it');
+    });
+  }
+
   async submit(request: SubmitRequest): Promise<SubmitAnswer> {
     const schema = { ...jobs.jobAccepted, required: ['jobId', 'outcome'] };
     return this.#value(call('POST /v1/jobs', schema, {}, request));
@@ -319,10 +327,12 @@ export class RingloadClient implements AsyncDisposable {
     path: string;
     after?: string | undefined;
     limit: number;
+    recursive?: true;
   }): Promise<ChildrenPage> {
     // The peer takes one slash away, and the last part of a path may be empty.
     const input = { path: `${request.path}/`, after: request.after, limit: String(request.limit) };
-    return this.#value(call('GET /v1/files/children', files.children, input));
+    const depth = request.recursive && { recursive: 'true' };
+    return this.#value(call('GET /v1/files/children', files.children, { ...input, ...depth }));
   }
 
   /** Opens the stream of `FileChanges` of a directory at the best peer. */

@@ -28,10 +28,12 @@ const HEADERS_MAX_BYTES = 64 * 1024;
 const AGENT_OPTIONS = { keepAlive: true, timeout: 10_000, maxSockets: 8 };
 
 export interface PeerRequest {
-  readonly method: 'GET' | 'HEAD' | 'POST' | 'PATCH' | 'DELETE';
+  readonly method: 'GET' | 'HEAD' | 'PUT' | 'POST' | 'PATCH' | 'DELETE';
   /** Path and query, percent-encoded. */
   readonly target: string;
   readonly body?: unknown;
+  /** In place of `body`, which is sent as JSON. */
+  readonly bytes?: Uint8Array;
   readonly headers?: Readonly<Record<string, string>>;
 }
 
@@ -120,7 +122,7 @@ export class Exchanger {
     };
     try {
       const outgoing = (https?.request ?? requestHttp)(options);
-      outgoing.end(request.body === undefined ? undefined : JSON.stringify(request.body));
+      outgoing.end(request.body === undefined ? request.bytes : JSON.stringify(request.body));
       const body = await answerTo(outgoing, limits);
       return { origin, status: body.statusCode ?? 0, headers: body.headers, body };
     } catch (error) {

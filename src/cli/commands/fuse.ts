@@ -1,10 +1,11 @@
 /** `fuse mount`, `fuse status` and `fuse unmount`, and the other ways in which a mount starts the program. */
 import { once } from 'node:events';
+import { accessSync, constants, statfsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { invalidArgument, RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { MountStatus } from '../../fuse/control.ts';
-import type { DaemonOrder, MountSettings } from '../../fuse/settings.ts';
+import type { DaemonOrder, MountSettings, WriteSettings } from '../../fuse/settings.ts';
 import { canonicalRoot } from '../../job/spec/canonical-path.ts';
 import { type CliContext, parseTimeoutMs } from '../context.ts';
 import { formatCount, formatSize, printable, tableLines } from '../format.ts';
@@ -26,6 +27,7 @@ export async function runMount(context: CliContext, input: CommandInput): Promis
   const { path, mountpoint } = settings;
   await prepareMountpoint(mountpoint);
   await checkDirectory(context, path);
+  if (settings.write) await (await context.connect()).checkWrite(`${path}/~ringload-check`);
   // From here on, signals are the keeper's.
   context.release();
   const print = (pid: number): Promise<void> =>
@@ -61,7 +63,26 @@ async function settingsOf(
     gid: input.integer('gid', ID_BOUNDS) ?? process.getgid?.() ?? 0,
     stateDir: resolve(input.text('stateDir') ?? '/var/tmp'),
     logFile: absolute(input.text('logFile')),
+    write: writeSettingsOf(input, input.text('stateDir') ?? '/var/tmp'),
   };
+}
+
+function writeSettingsOf(input: CommandInput, stateDir: string): WriteSettings | undefined {
+  const [folder, bytes] = [input.text('spoolDir'), input.bytes('spoolSize')];
+  const keepsWritten = input.flag('keepWritten');
+  if (!input.flag('write')) {
+    if (folder === undefined && bytes === undefined && !keepsWritten) return undefined;
+    throw invalidArgument('--keep-written, --spool-dir and --spool-size need --write');
+  }
+  const spoolDir = resolve(folder ?? stateDir);
+  try {
+    accessSync(`${spoolDir}/`, constants.W_OK);
+    const { bavail, bsize } = statfsSync(spoolDir);
+    return { spoolDir, spoolBytes: bytes ?? Math.floor((bavail * bsize) / 2), keepsWritten };
+  } catch (cause) {
+    const message = `the spool: ${(cause as Error).message}; name another folder with --spool-dir`;
+    throw invalidArgument(message, { cause });
+  }
 }
 
 /** A mistake in the path or the token is reported here, and not as an error of every later request. */

@@ -19,6 +19,16 @@ const MOUNT_OPTIONS: readonly OptionSpec[] = [
     flags: '--read-ahead <size>',
     description: 'memory for bytes ahead of readers (default 128MiB; 0 reads nothing ahead)',
   },
+  { flags: '--write', description: 'let programs write files; the store needs writes=through' },
+  { flags: '--keep-written', description: 'with --write: load what was written into the caches' },
+  {
+    flags: '--spool-dir <folder>',
+    description: 'with --write: for files while they are written (default: --state-dir)',
+  },
+  {
+    flags: '--spool-size <size>',
+    description: 'with --write: limit for these files together (default: half of the free space)',
+  },
   { flags: '--state-dir <folder>', description: 'for the table of nodes (default /var/tmp)' },
   {
     flags: '--log-file <file>',

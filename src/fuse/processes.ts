@@ -1,0 +1,52 @@
+/**
+ * What `/proc` says about the thread behind a request.
+ *
+ * The kernel sends the same FLUSH for every descriptor that goes away: for a `close`, for a copy that a
+ * shell has made, and for a process that is killed. The thread waits for the response, so its entry in
+ * `/proc` is still there and tells them apart.
+ */
+import { constants, readdirSync, readFileSync, readlinkSync } from 'node:fs';
+
+/** `failed`: it exits with a status other than 0. */
+export type Fate = 'running' | 'exited' | 'failed' | 'killed';
+
+const PF_EXITING = 4;
+/** Fields of `stat`, counted from the one behind the name. */
+const [FLAGS_AT, EXIT_CODE_AT] = [6, 49];
+
+/** The id of a thread's process. Undefined: the daemon may not inspect it. */
+export function processOf(threadId: number): number | undefined {
+  try {
+    // This needs the same right as the exit code, which reads as 0 without it.
+    readlinkSync(`/proc/${threadId}/ns/pid`);
+    const [, id] = /^Tgid:\s*(\d+)/m.exec(readFileSync(`/proc/${threadId}/status`, 'latin1')) ?? [];
+    return id === undefined ? undefined : Number(id);
+  } catch {
+    return undefined;
+  }
+}
+
+/** @throws if the thread is gone */
+export function fateOf(threadId: number): Fate {
+  const stat = readFileSync(`/proc/${threadId}/stat`, 'latin1');
+  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  if ((Number(fields[FLAGS_AT]) & PF_EXITING) === 0) return 'running';
+  const code = Number(fields[EXIT_CODE_AT]);
+  if (code === 0) return 'exited';
+  return (code & 0x7f) === 0 ? 'failed' : 'killed';
+}
+
+/** Whether a thread still has a descriptor that can write the file (Linux 5.14). @throws if the thread is gone */
+export function holdsForWriting(threadId: number, inode: number): boolean {
+  return readdirSync(`/proc/${threadId}/fd`).some((fd) => {
+    try {
+      const info = readFileSync(`/proc/${threadId}/fdinfo/${fd}`, 'latin1');
+      const flags = parseInt(/^flags:\s*(\d+)/m.exec(info)?.[1] ?? '0', 8);
+      if ((flags & (constants.O_WRONLY | constants.O_RDWR)) === 0) return false;
+      return Number(/^ino:\s*(\d+)/m.exec(info)?.[1]) === inode;
+    } catch {
+      // Another thread has closed it.
+      return false;
+    }
+  });
+}

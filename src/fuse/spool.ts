@@ -1,0 +1,92 @@
+/** The bytes of files that are being written, on a local disk, within one limit for all of them. */
+import { randomUUID } from 'node:crypto';
+import { type FileHandle, open, unlink } from 'node:fs/promises';
+import { join } from 'node:path';
+import { RingloadError } from '../base/errors.ts';
+
+export class Spool {
+  readonly maxBytes: number;
+  usedBytes = 0;
+  readonly #folder: string;
+
+  constructor(folder: string, maxBytes: number) {
+    this.#folder = folder;
+    this.maxBytes = maxBytes;
+  }
+
+  /** The file has no name, so it goes away with the daemon. @throws cache_full, data_dir_io */
+  async create(): Promise<SpoolFile> {
+    const name = join(this.#folder, `ringload-spool-${randomUUID()}`);
+    const file = await onDisk(open(name, 'wx+', 0o600));
+    await onDisk(unlink(name));
+    return new SpoolFile(this, file);
+  }
+}
+
+/** Calls that change it must not overlap with any other. All throw cache_full or data_dir_io. */
+export class SpoolFile {
+  sizeBytes = 0;
+  readonly #spool: Spool;
+  readonly #file: FileHandle;
+
+  constructor(spool: Spool, file: FileHandle) {
+    this.#spool = spool;
+    this.#file = file;
+  }
+
+  async write(bytes: Buffer, offset: number): Promise<void> {
+    this.#count(Math.max(this.sizeBytes, offset + bytes.length));
+    for (let at = 0; at < bytes.length;) {
+      at += (await onDisk(this.#file.write(bytes, at, bytes.length - at, offset + at)))
+        .bytesWritten;
+    }
+  }
+
+  async resize(sizeBytes: number): Promise<void> {
+    this.#count(sizeBytes);
+    await onDisk(this.#file.truncate(sizeBytes));
+  }
+
+  /** Fewer bytes only at the end of the file. */
+  async read(offset: number, length: number): Promise<Buffer> {
+    const bytes = Buffer.allocUnsafe(Math.max(0, Math.min(length, this.sizeBytes - offset)));
+    for (let at = 0; at < bytes.length;) {
+      const { bytesRead } = await onDisk(
+        this.#file.read(bytes, at, bytes.length - at, offset + at),
+      );
+      if (bytesRead === 0) throw new RingloadError('data_dir_io', 'a file of the spool ends early');
+      at += bytesRead;
+    }
+    return bytes;
+  }
+
+  /** Throws if the disk has lost a write, after which reads may have returned other bytes. */
+  confirm(): Promise<void> {
+    return onDisk(this.#file.datasync());
+  }
+
+  async close(): Promise<void> {
+    this.#count(0);
+    await this.#file.close().catch(() => undefined);
+  }
+
+  /** Holes count too: the store gets them as zeros. */
+  #count(sizeBytes: number): void {
+    const { usedBytes, maxBytes } = this.#spool;
+    if (usedBytes + sizeBytes - this.sizeBytes > maxBytes) {
+      const message = `the files that are being written need more than --spool-size (${maxBytes} bytes)`;
+      throw new RingloadError('cache_full', message);
+    }
+    this.#spool.usedBytes += sizeBytes - this.sizeBytes;
+    this.sizeBytes = sizeBytes;
+  }
+}
+
+function onDisk<T>(call: Promise<T>): Promise<T> {
+  return call.catch((cause: unknown) => {
+    const { code, message } = cause as NodeJS.ErrnoException;
+    const isFull = code === 'ENOSPC' || code === 'EDQUOT';
+    const text = `the spool in --spool-dir: ${message}`;
+    throw new RingloadError(isFull ? 'cache_full' : 'data_dir_io', text, { cause });
+  });
+}
