@@ -1,6 +1,12 @@
 /** The schema of a mount. Its paths, settings and rules come from the table of the kinds of stores. */
 import * as z from 'zod';
-import { anyOf, SETTING_NAMES, settingFault } from '../../stores/settings.ts';
+import {
+  anyOf,
+  expectedOf,
+  SETTING_NAMES,
+  settingFault,
+  settingsNamed,
+} from '../../stores/settings.ts';
 import { kindOf, refusalOf, respelled, STORE_KINDS } from '../../stores/table.ts';
 import type { MountSettings } from '../../ufs/mounts.ts';
 import { PATH_MAX_BYTES, splitPath } from '../../ufs/path.ts';
@@ -48,10 +54,19 @@ function pathRule(path: string): string | undefined {
   return fault === undefined ? undefined : `it ${fault}; expected ${kind.form}`;
 }
 
+/** What all kinds with this setting take together. The kind of the mount checks the rest. */
+function typeOf(name: string): z.ZodType {
+  const forms = settingsNamed(name);
+  const error = `expected ${anyOf([...new Set(forms.map(expectedOf))])}`;
+  if (forms.some((form) => 'pattern' in form)) return z.string({ error });
+  const values = [...new Set(forms.flatMap((form) => ('values' in form ? form.values : [])))];
+  return values.length === 0 ? z.boolean({ error }) : z.literal(values, { error });
+}
+
 const settings = Object.fromEntries(
   SETTING_NAMES.map((name) => [
     name,
-    (name === 'credentials' ? CREDENTIALS : z.unknown()).exactOptional(),
+    (name === 'credentials' ? CREDENTIALS : typeOf(name)).exactOptional(),
   ]),
 );
 
