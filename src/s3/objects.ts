@@ -260,10 +260,12 @@ async function partOf(
 }
 
 function identityOf(record: FileRecord): Field[] {
-  const fields: Field[] = [['etag', entityTagOf(record)]];
-  const modified = lastModifiedOf(record);
-  if (modified !== undefined) fields.push(['last-modified', modified]);
-  return fields;
+  // The AWS CLI fails without a date. A store that has none gets 1970, as in listings.
+  const modified = lastModifiedOf(record) ?? 'Thu, 01 Jan 1970 00:00:00 GMT';
+  return [
+    ['etag', entityTagOf(record)],
+    ['last-modified', modified],
+  ];
 }
 
 export interface AttributeBookOptions {

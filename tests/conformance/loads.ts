@@ -123,8 +123,10 @@ async function keysAtS3Port({ server, cluster }: Story, files?: ReadonlyMap<stri
   );
   const wrong: string[] = [];
   for (const [key, bytes] of files ?? []) {
-    const { Body } = await client.send(new GetObjectCommand({ Bucket: BUCKET, Key: prefix + key }));
-    if (!bytes.equals(await Body!.transformToByteArray())) wrong.push(key);
+    const { Body, LastModified } = await client.send(
+      new GetObjectCommand({ Bucket: BUCKET, Key: prefix + key }),
+    );
+    if (!bytes.equals(await Body!.transformToByteArray()) || !LastModified) wrong.push(key);
   }
   return { keys: keys.sort(), wrong };
 }
