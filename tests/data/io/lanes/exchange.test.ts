@@ -89,7 +89,14 @@ class Stage implements AsyncDisposable {
     const ownsPages = length >= BLOCK_BYTES;
     const order: LaneOrder = {
       id: 1,
-      request: { endpoint: { address: '127.0.0.1', port: 1 }, head: '' },
+      request: {
+        endpoint: {
+          address: '127.0.0.1',
+          port: 1,
+          sumHeaders: { 'x-amz-checksum-crc32': 'crc32' },
+        },
+        head: '',
+      },
       watch: {
         connectTimeoutMs: 100,
         headTimeoutMs: 100,
