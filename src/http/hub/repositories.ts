@@ -6,7 +6,6 @@
  * it is slow or unreachable, the note of the last read tells which index the caches have. A commit is
  * found at any revision that is cached, because clients ask for a name once and then for its commit.
  */
-import { createHash } from 'node:crypto';
 import { ANYONE, mayUse, type Principal } from '../../access/principal.ts';
 import { BoundedMap } from '../../base/bounded-map.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -25,51 +24,23 @@ import {
   type HubFile,
   type HubIndex,
   type HubInfo,
-  type HubKind,
 } from '../../stores/hub/hub-path.ts';
 import { HUB_INDEX_FILE, HUB_NOTE_FILE } from '../../stores/hub/kind.ts';
 import { kindOf } from '../../stores/table.ts';
 import { isAmong } from '../../ufs/path.ts';
 import type { ApiResponse, UnderStores } from '../../ufs/under-store.ts';
-import type { FileService } from '../services.ts';
 import { HubPatience, isUnreachable } from './patience.ts';
+import { DEFAULT_REVISION, folderOf, openFolder } from './repository.ts';
+import type { OpenRepository, Reader, RepositoryName } from './repository.ts';
 
 /** Of all parsed indexes together. A larger one is kept alone. */
 const INDEX_KEPT_MAX_BYTES = 128 * 1024 * 1024;
 const MEMORY_MAX_COUNT = 4_096;
-const PAGE_MAX_COUNT = 1_000;
 const NAME_KEPT_MS = 30_000;
 /** So many mounts are asked for a name that is outside all of them. */
 const ASKED_MOUNT_MAX_COUNT = 4;
-export const DEFAULT_REVISION = 'main';
 /** The caller gets nothing at this path, but may get the repository at another one. */
 const ELSEWHERE: readonly ErrorCode[] = ['path_not_mounted', 'ufs_not_found', 'forbidden'];
-
-export interface RepositoryName {
-  readonly kind: HubKind;
-  /** `org/name`, or a name of the time before organisations. */
-  readonly id: string;
-  readonly revision: string;
-}
-
-/** Who asks, with the files as that caller may use them. */
-export interface Reader {
-  readonly caller: Principal;
-  readonly files: FileSource & Pick<FileService, 'list'>;
-}
-
-export interface OpenRepository extends HubIndex {
-  /** Where the caches have the files of this commit. */
-  readonly root: string;
-  /** Absent for a directory. */
-  readonly hub?: {
-    /** `hf://org/name`. */
-    readonly plain: string;
-    /** The file that says where the revision is. */
-    readonly index: MarkedFile;
-    readonly info: HubInfo | undefined;
-  };
-}
 
 type HubRepository = Required<OpenRepository>;
 
@@ -390,42 +361,4 @@ async function readIndex(files: FileSource, index: MarkedFile): Promise<HubIndex
     at += chunk.length;
   }
   return JSON.parse(bytes.toString('utf8', 0, at)) as HubIndex;
-}
-
-/**
- * A directory has one revision: its commit is made from the names and versions of its cached files.
- * Undefined if it has none.
- */
-async function openFolder(
-  { files }: Reader,
-  { id, revision }: RepositoryName,
-  root: string,
-): Promise<OpenRepository | undefined> {
-  const found: HubFile[] = [];
-  const hash = createHash('sha1');
-  for (let after: string | undefined; ;) {
-    const page = await files.list({
-      root,
-      limit: PAGE_MAX_COUNT,
-      ...(after !== undefined && { after }),
-    });
-    for (const { path, version, sizeBytes } of page.files) {
-      const name = path.slice(root.length + 1);
-      if (name === '' || name.endsWith('/')) continue;
-      const oid = createHash('sha1').update(version).digest('hex');
-      found.push({ path: name, size: sizeBytes, oid, isUnhashed: true, version });
-      hash.update(`${name}\0${version}\0`);
-    }
-    if (page.next === undefined) break;
-    after = page.next;
-  }
-  if (found.length === 0) return undefined;
-  const commit = hash.digest('hex');
-  if (revision === DEFAULT_REVISION || revision === commit)
-    return { id, commit, files: found, root };
-  throw new RingloadError('ufs_not_found', `repository ${id} has no revision ${revision}`);
-}
-
-function folderOf({ kind, id }: RepositoryName): string {
-  return kind === 'datasets' ? `datasets/${id}` : id;
 }

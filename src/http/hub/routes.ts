@@ -23,12 +23,8 @@ import { routeOf } from '../middleware.ts';
 import { foreignRoute, type Route, type RouteContext, type RouteName } from '../route.ts';
 import { parseJsonObject } from '../strict-json.ts';
 import { isUnreachable } from './patience.ts';
-import {
-  DEFAULT_REVISION,
-  type HubRepositories,
-  type OpenRepository,
-  type Reader,
-} from './repositories.ts';
+import { DEFAULT_REVISION, type OpenRepository, type Reader } from './repository.ts';
+import type { HubRepositories } from './repositories.ts';
 
 const FOLDER_ID = '0'.repeat(40);
 const POINTER_BYTES = 134;

@@ -1,0 +1,75 @@
+/** A repository as the routes of the hub see it, and a cached directory as such a repository. */
+import { createHash } from 'node:crypto';
+import type { Principal } from '../../access/principal.ts';
+import { RingloadError } from '../../base/errors.ts';
+import type { FileSource } from '../../files/door.ts';
+import type { MarkedFile } from '../../files/file-finder.ts';
+import type { HubFile, HubIndex, HubInfo, HubKind } from '../../stores/hub/hub-path.ts';
+import type { FileService } from '../services.ts';
+
+const PAGE_MAX_COUNT = 1_000;
+export const DEFAULT_REVISION = 'main';
+
+export interface RepositoryName {
+  readonly kind: HubKind;
+  /** `org/name`, or a name of the time before organisations. */
+  readonly id: string;
+  readonly revision: string;
+}
+
+/** Who asks, with the files as that caller may use them. */
+export interface Reader {
+  readonly caller: Principal;
+  readonly files: FileSource & Pick<FileService, 'list'>;
+}
+
+export interface OpenRepository extends HubIndex {
+  /** Where the caches have the files of this commit. */
+  readonly root: string;
+  /** Absent for a directory. */
+  readonly hub?: {
+    /** `hf://org/name`. */
+    readonly plain: string;
+    /** The file that says where the revision is. */
+    readonly index: MarkedFile;
+    readonly info: HubInfo | undefined;
+  };
+}
+
+/**
+ * A directory has one revision: its commit is made from the names and versions of its cached files.
+ * Undefined if it has none.
+ */
+export async function openFolder(
+  { files }: Reader,
+  { id, revision }: RepositoryName,
+  root: string,
+): Promise<OpenRepository | undefined> {
+  const found: HubFile[] = [];
+  const hash = createHash('sha1');
+  for (let after: string | undefined; ;) {
+    const page = await files.list({
+      root,
+      limit: PAGE_MAX_COUNT,
+      ...(after !== undefined && { after }),
+    });
+    for (const { path, version, sizeBytes } of page.files) {
+      const name = path.slice(root.length + 1);
+      if (name === '' || name.endsWith('/')) continue;
+      const oid = createHash('sha1').update(version).digest('hex');
+      found.push({ path: name, size: sizeBytes, oid, isUnhashed: true, version });
+      hash.update(`${name}\0${version}\0`);
+    }
+    if (page.next === undefined) break;
+    after = page.next;
+  }
+  if (found.length === 0) return undefined;
+  const commit = hash.digest('hex');
+  if (revision === DEFAULT_REVISION || revision === commit)
+    return { id, commit, files: found, root };
+  throw new RingloadError('ufs_not_found', `repository ${id} has no revision ${revision}`);
+}
+
+export function folderOf({ kind, id }: RepositoryName): string {
+  return kind === 'datasets' ? `datasets/${id}` : id;
+}
