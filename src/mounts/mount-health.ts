@@ -16,6 +16,8 @@ export interface StoreState {
 
 interface Heard extends StoreState {
   readonly atMs: number;
+  /** The store has refused the probe. Further refusals are no sign of health. */
+  readonly isRefused?: true;
 }
 
 const LOOK_INTERVAL_MS = 60_000;
@@ -54,6 +56,7 @@ export class MountHealth {
     if (error?.code === 'cancelled' || error?.code === 'invalid_argument') return;
     const isAway = error !== undefined && isAwayBy(error);
     const atMs = this.#clock.nowMs();
+    if (error?.code === 'ufs_forbidden' && this.#heard.get(mount)?.isRefused) return;
     this.#heard.set(
       mount,
       isAway ? { isReachable: false, reason: error.message, atMs } : { isReachable: true, atMs },
@@ -116,11 +119,20 @@ export class MountHealth {
       await (store?.probe?.(signal) ?? store?.list({ root: mount, limit: 1 }, signal));
     })
       .catch((thrown: unknown) => {
-        this.note(mount, toRingloadError(thrown));
+        this.#noteProbe(mount, toRingloadError(thrown));
       })
       .finally(() => this.#probes.delete(mount));
     this.#probes.set(mount, probe);
     return probe;
+  }
+
+  #noteProbe(mount: string, error: RingloadError): void {
+    if (error.code !== 'ufs_forbidden' || kindOf(mount)?.mayRefuseListing === true) {
+      this.note(mount, error);
+      return;
+    }
+    const atMs = this.#clock.nowMs();
+    this.#heard.set(mount, { isReachable: false, reason: error.message, isRefused: true, atMs });
   }
 }
 

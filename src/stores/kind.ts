@@ -109,6 +109,8 @@ export interface StoreKind<Own extends Settings = Settings> {
   readonly caveats?: readonly string[];
   /** True if a listing may leave out files that exist, so that it proves no deletion. */
   readonly listsPartly?: boolean;
+  /** True if a mount is sound although its listing is refused, as by a policy that allows only reads. */
+  readonly mayRefuseListing?: boolean;
   /** Whether the path lies above what the store can list. Such a store has a `probe`. */
   hasNoListing?(path: string): boolean;
   /** Why a checksum of the store may be wrong itself. It follows the message about a mismatch. */

@@ -120,3 +120,18 @@ test('mount health: only errors that concern the whole store count', (t) => {
   health.note('s3://b', new RingloadError('ufs_not_found', 'gone', { details: { bucket: true } }));
   t.false(reachable());
 });
+
+test('mount health: a refused probe is a fault, unless the kind is sound without a listing', async (t) => {
+  const { mounted, clock } = await world('az://account/data', 'gs://b', 's3://b', 'https://host');
+  const refusal = new RingloadError('ufs_forbidden', 'refused');
+  for (const path of mounted.mounts) mounted.storeOf(path).list = () => Promise.reject(refusal);
+  const health = new MountHealth(clock);
+  health.watch(mounted);
+  await health.refresh(0, 1000);
+  health.note('gs://b', refusal);
+  const reachable = (): boolean[] => health.states().map(({ isReachable }) => isReachable);
+  t.deepEqual(reachable(), [false, false, true, true]);
+  health.note('gs://b');
+  t.deepEqual(reachable(), [false, true, true, true]);
+  health.close();
+});

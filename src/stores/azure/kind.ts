@@ -48,7 +48,7 @@ export const AZURE: StoreKind<typeof settings> = {
     'a client may have set a false Content-MD5, which Azure does not check: correct it, or set responseChecksums=ignore',
   advice: {
     ufs_credentials:
-      'give every peer a valid key, SAS or identity: credentials=env:NAME, credentials=file:/PATH, identity=managed, or the variables AZURE_…',
+      'give every peer a valid key, SAS or identity: credentials=env:NAME, credentials=file:/PATH, identity=managed, or the variables AZURE_…; if it is valid, let the firewall of the account admit the peers',
     ufs_forbidden:
       "give the identity the role Storage Blob Data Reader (Contributor for writes), or the SAS the permissions rl (rlcwd), and let the account's firewall admit the peers",
     ufs_not_found: 'check the account and the container in az://account/container',

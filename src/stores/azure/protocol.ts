@@ -164,7 +164,10 @@ function dialectOf(identity: string): StoreDialect {
       },
       AuthorizationPermissionMismatch: noRole,
       AuthorizationResourceTypeMismatch: noRole,
-      AuthorizationFailure: firewall,
+      AuthorizationFailure: {
+        ...CREDENTIALS,
+        hint: `${identity} is refused: the key or SAS is wrong or missing, or the account's firewall keeps this peer out`,
+      },
       AuthorizationSourceIPMismatch: firewall,
       ContainerNotFound: {
         ...NOT_FOUND,

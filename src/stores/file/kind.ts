@@ -16,6 +16,7 @@ export const FILE: StoreKind<typeof settings> = {
   title: 'a directory',
   schemes: ['file'],
   form: 'file:///directory',
+  mayRefuseListing: true,
   pathFault({ authority, key }) {
     if (authority !== '') return 'names a host: write file:///directory';
     if (key === '') return 'names the root of the file system';

@@ -24,6 +24,7 @@ export const HTTP: StoreKind<HttpSettings> = {
   title: 'a web server',
   schemes: ['https', 'http'],
   form: 'https://host[:port][/prefix]',
+  mayRefuseListing: true,
   pathFault,
   respell,
   settings,

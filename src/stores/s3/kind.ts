@@ -34,6 +34,7 @@ export const S3: StoreKind<typeof settings> = {
   title: 'Amazon S3, or a store that speaks S3',
   schemes: ['s3'],
   form: 's3://bucket[/prefix]',
+  mayRefuseListing: true,
   pathFault: bucketFault,
   respell,
   refusal,

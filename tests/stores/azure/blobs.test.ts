@@ -244,3 +244,13 @@ test('azure: the store copies, with a key and with a SAS, and only the named ver
   }
   t.is(fake.sentBytes, 0);
 });
+
+test('azure: AuthorizationFailure names a wrong key besides the firewall', async (t) => {
+  await using fake = await startAzure();
+  await using store = await open(`${fake.mount},credentials=env:MINE`, { MINE: KEY });
+  fake.intercept = () => ({ status: 403, headers: { 'x-ms-error-code': 'AuthorizationFailure' } });
+  t.regex(
+    await outcomeOf(store.list({ root: MOUNT, limit: 1 }, never)),
+    /^ufs_credentials: .*key or SAS is wrong.*firewall/,
+  );
+});
