@@ -5,7 +5,7 @@
 import { sleep, withTimeout, type Clock, type Timer, repeat } from '../base/clock.ts';
 import { toRingloadError, type ErrorCode, type RingloadError } from '../base/errors.ts';
 import { forEachAtOnce } from '../base/work-limit.ts';
-import type { UnderStores } from '../ufs/under-store.ts';
+import type { UnderStore, UnderStores } from '../ufs/under-store.ts';
 import { kindOf } from '../stores/table.ts';
 
 export interface StoreState {
@@ -36,7 +36,9 @@ const AWAY: readonly ErrorCode[] = [
 export class MountHealth {
   readonly #clock: Clock;
   readonly #heard = new Map<string, Heard>();
-  readonly #probes = new Map<string, Promise<void>>();
+  readonly #probes = new Map<UnderStore, Promise<void>>();
+  /** By mount: what its newest store reports to. */
+  readonly #reporters = new Map<string, unknown>();
   #stores: UnderStores | undefined;
   #timer: Timer | undefined;
 
@@ -48,6 +50,19 @@ export class MountHealth {
   watch(stores: UnderStores): void {
     this.#stores = stores;
     this.#timer = repeat(this.#clock, LOOK_INTERVAL_MS, () => this.#probeIdle());
+  }
+
+  /**
+   * Forgets the state of a mount whose store is opened anew. Returns the {@link note} for that store,
+   * which has no effect after the next one is opened.
+   */
+  restart(mount: string): (error?: RingloadError) => void {
+    const report = (error?: RingloadError): void => {
+      if (this.#reporters.get(mount) === report) this.note(mount, error);
+    };
+    this.#reporters.set(mount, report);
+    this.#heard.delete(mount);
+    return report;
   }
 
   /** A call to the store of the mount has ended. */
@@ -112,18 +127,23 @@ export class MountHealth {
 
   /** The call tells {@link note} its end, as all calls do. */
   #probe(mount: string): Promise<void> {
-    const known = this.#probes.get(mount);
+    const store = this.#storeOf(mount);
+    if (!store) return Promise.resolve();
+    const known = this.#probes.get(store);
     if (known) return known;
     const probe = withTimeout(this.#clock, PROBE_TIMEOUT_MS, async (signal) => {
-      const store = this.#stores?.storeOf(mount);
-      await (store?.probe?.(signal) ?? store?.list({ root: mount, limit: 1 }, signal));
+      await (store.probe?.(signal) ?? store.list({ root: mount, limit: 1 }, signal));
     })
       .catch((thrown: unknown) => {
-        this.#noteProbe(mount, toRingloadError(thrown));
+        if (store === this.#storeOf(mount)) this.#noteProbe(mount, toRingloadError(thrown));
       })
-      .finally(() => this.#probes.delete(mount));
-    this.#probes.set(mount, probe);
+      .finally(() => this.#probes.delete(store));
+    this.#probes.set(store, probe);
     return probe;
+  }
+
+  #storeOf(mount: string): UnderStore | undefined {
+    return this.#stores?.mounts.includes(mount) ? this.#stores.storeOf(mount) : undefined;
   }
 
   #noteProbe(mount: string, error: RingloadError): void {

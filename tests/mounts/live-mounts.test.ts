@@ -135,3 +135,29 @@ test('mount health: a refused probe is a fault, unless the kind is sound without
   t.deepEqual(reachable(), [false, true, true, true]);
   health.close();
 });
+
+test('mount health: it starts anew with a new store, whatever the old one still reports', async (t) => {
+  const { mounted, clock } = await world();
+  const path = 's3://b';
+  const wrong = new RingloadError('ufs_credentials', 'wrong');
+  const health = new MountHealth(clock);
+  health.watch(mounted);
+  const noteOld = health.restart(path);
+  await mounted.use([{ path }]);
+  let refuseProbe: ((error: Error) => void) | undefined;
+  mounted.storeOf(path).probe = () => new Promise((_resolve, reject) => (refuseProbe = reject));
+  const probed = health.refresh(0, 1000);
+  await pass(clock, 1);
+  noteOld(wrong);
+  t.false(health.stateOf(path)?.isReachable);
+
+  const noteNew = health.restart(path);
+  await mounted.use([{ path, region: 'other' }]);
+  noteOld(wrong);
+  refuseProbe!(wrong);
+  await probed;
+  t.is(health.stateOf(path), undefined);
+  noteNew();
+  t.true(health.stateOf(path)?.isReachable);
+  health.close();
+});

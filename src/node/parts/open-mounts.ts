@@ -81,6 +81,7 @@ export async function openMounts(
     socketMaxCount,
     env: env([]),
     open: async (mount) => {
+      const note = health.restart(mount.path);
       const dependencies: UnderStoreDependencies = {
         clock: systemClock,
         onThrottled: options.onThrottled,
@@ -103,9 +104,7 @@ export async function openMounts(
       return meterStore(await openUnderStore(mount, dependencies), {
         metrics,
         clock: systemClock,
-        note: (error) => {
-          health.note(mount.path, error);
-        },
+        note,
       });
     },
     clock: systemClock,
