@@ -35,6 +35,11 @@ test.serial('azure: peers load and write with tokens, and keep no secret', async
   const copy = await fetch(`${cluster.peers[0]!.s3Url}/container/copy`, { method: 'PUT', headers });
   t.regex(await copy.text(), /<CopyObjectResult/);
   t.is(fake.blobs.get('copy')?.bytes.toString(), '0123456789', 'the peer copies if Azure cannot');
+  fake.intercept = (request) =>
+    'x-ms-copy-source' in request.headers ? { status: 500, headers: {} } : undefined;
+  await fetch(`${cluster.peers[0]!.s3Url}/container/copy2`, { method: 'PUT', headers });
+  t.is(fake.blobs.get('copy2')?.bytes.toString(), '0123456789', 'and if its copy fails with 500');
+  fake.intercept = undefined;
 
   const managed = [`${MOUNT}/data`, 'identity=managed', `endpoint=${fake.endpoint}`];
   t.regex(await ringload(cluster, 'mount', 'add', ...managed), /^0 /);

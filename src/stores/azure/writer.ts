@@ -207,7 +207,8 @@ export class BlobWriter implements StoreWriter, UploadWriter {
       return await this.#store.upload(`copy ${path}`, request, signal, (head) => head.headers);
     } catch (thrown) {
       const { code, message, details } = thrown as RingloadError;
-      if (details['s3Code'] !== 'CannotVerifyCopySource') throw thrown;
+      // Azurite responds with 500 to a source that has an account SAS.
+      if (details['s3Code'] !== 'CannotVerifyCopySource' && details['status'] !== 500) throw thrown;
       throw new RingloadError(code, message, { details: { status: 501 } });
     }
   }
