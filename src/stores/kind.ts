@@ -65,6 +65,8 @@ export interface StoreKind<Own extends Settings = Settings> {
   respell?(text: string): string | undefined;
   /** Why this text, a name of the kind's service, cannot be mounted, and what to mount in its place. */
   refusal?(text: string): string | undefined;
+  /** The path of this kind that is probably meant by an address of its service outside every mount. */
+  meantBy?(address: string): string | undefined;
   /**
    * For a store whose directories have revisions, and whose versions are hashes. `root` is the directory
    * that contains the path: `plain` itself, or `plain@revision`.

@@ -8,7 +8,7 @@
  */
 import { RingloadError } from '../base/errors.ts';
 import { settingFault } from '../stores/settings.ts';
-import { kindOf, refusalOf } from '../stores/table.ts';
+import { kindOf, refusalOf, STORE_KINDS } from '../stores/table.ts';
 import { canonicalRoot, isAtOrBelow, parsePath } from './path.ts';
 import type { UnderStore, UnderStores } from './under-store.ts';
 
@@ -166,6 +166,8 @@ export class MountTable implements UnderStores {
 
 /** Names the usual mount that would contain the path. */
 function mountAdvice(path: string): string {
+  const meant = STORE_KINDS.map((each) => each.meantBy?.(path)).find(Boolean);
+  if (meant !== undefined) return `write ${meant}, and if that has no mount, ${mountAdvice(meant)}`;
   const kind = kindOf(path);
   const parts = parsePath(path);
   if (kind?.isDirectory) {

@@ -9,7 +9,7 @@
 import { compareUtf8 } from '../base/text/utf8-order.ts';
 import { RingloadError } from '../base/errors.ts';
 import type { PathParts } from '../stores/kind.ts';
-import { kindOf, STORE_KINDS } from '../stores/table.ts';
+import { kindOf, refusalOf, STORE_KINDS } from '../stores/table.ts';
 
 /** Paths are ordered by their UTF-8 bytes, as in S3 listings. */
 export { compareUtf8 as comparePaths };
@@ -34,7 +34,8 @@ export function parsePath(text: string): PathParts {
   const kind = kindOf(text);
   if (!kind) {
     const known = STORE_KINDS.flatMap(({ schemes }) => schemes).join(', ');
-    throw refused(text, `has the unknown scheme '${parts.scheme}': known are ${known}`);
+    const unknown = `has the unknown scheme '${parts.scheme}': known are ${known}`;
+    throw refused(text, refusalOf(text) ?? unknown);
   }
   const fault = textFault(text);
   if (fault === 'nul') throw refused(text, 'contains a NUL character');

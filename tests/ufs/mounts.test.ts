@@ -1,6 +1,7 @@
 import test from 'ava';
 
 import { RingloadError } from '../../src/base/errors.ts';
+import { refused } from '../../src/s3/writes/write-steps.ts';
 import { MemoryUnderStore } from '../support/memory/memory-under-store.ts';
 import { checkMount, MountTable } from '../../src/ufs/mounts.ts';
 
@@ -92,4 +93,24 @@ test('mounts: for an ARN the message says what to mount in its place', (t) => {
     }
   }
   t.is(checkMount({ path: 's3://mine-x1y2-s3alias/a' }).path, 's3://mine-x1y2-s3alias/a');
+});
+
+test('mounts: an address of the hub or of Hadoop leads to the path that works', (t) => {
+  for (const [path, message] of [
+    ['https://huggingface.co/org/name', /write hf:\/\/org\/name, .*mount add hf:\/\/org'$/],
+    ['https://huggingface.co/datasets/org/name/tree/main', /write hf:\/\/datasets\/org\/name, /],
+    ['https://huggingface.co.test/org', /mount add https:\/\/huggingface.co.test'$/],
+    ['hdfs://node:8020/data', /write webhdfs:\/\/ .* 9870/],
+  ] as const) {
+    t.throws(() => new MountTable([]).storeOf(path), { message });
+  }
+});
+
+test('mounts: writes=through is advised only for a kind that has it', (t) => {
+  for (const path of ['hf://org', 'https://host', 'webhdfs://node']) {
+    t.regex(refused(path).message, /is read only\.$/);
+  }
+  for (const path of ['s3://b', 'file:///d', 'gs://b', 'az://account/data']) {
+    t.regex(refused(path).message, /writes=through\.$/);
+  }
 });

@@ -3,6 +3,7 @@ import { includesRole, mayUse } from '../../access/principal.ts';
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { Field } from '../../base/http/header-map.ts';
+import { kindOf } from '../../stores/table.ts';
 import { isAtOrBelow } from '../../ufs/path.ts';
 import type { StoreWriter, WriteAnswer } from '../../ufs/store-writer.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
@@ -87,11 +88,14 @@ export function requireWriter({ caller }: Call): void {
 }
 
 export function refused(mount: string): S3Error {
-  return new S3Error(
-    'MethodNotAllowed',
-    `The mount ${mount} refuses writes. To pass writes on to the under store, set its option writes=through: --mount ${mount},writes=through.`,
-    { headers: [['allow', 'GET, HEAD']] },
-  );
+  const kind = kindOf(mount);
+  const advice =
+    kind && !('writes' in kind.settings)
+      ? `This kind of store (${kind.title}) is read only.`
+      : `To pass writes on to the under store, set its option writes=through: --mount ${mount},writes=through.`;
+  return new S3Error('MethodNotAllowed', `The mount ${mount} refuses writes. ${advice}`, {
+    headers: [['allow', 'GET, HEAD']],
+  });
 }
 
 /**

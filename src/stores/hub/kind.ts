@@ -14,11 +14,18 @@ export const HUB_NOTE_FILE = '.ringload-hub.seen';
 /** A repository, its revision, and a file. */
 const PLACE = /^((hf:\/\/(?:datasets\/|(?!datasets\/))[^/@]+\/[^/@]+)(?:@[^/]+)?)(?:\/(.*))?$/s;
 
+/** The web page of an owner or a repository, or one below it. */
+const PAGE = /^https?:\/\/(?:huggingface|hf)\.co\/((?:datasets\/)?[\w.-]+(?:\/[\w.-]+)?)/;
+
 export const HUB: StoreKind<typeof settings> = {
   title: 'the Hugging Face hub',
   schemes: ['hf'],
   form: 'hf://org[/name]',
   pathFault: (path) => (path.authority + path.key === '' ? undefined : bucketFault(path)),
+  meantBy(address) {
+    const name = PAGE.exec(address)?.[1];
+    return name === undefined ? undefined : `hf://${name}`;
+  },
   revisionOf(path) {
     const [, root, plain] = PLACE.exec(path) ?? [];
     return root === undefined || plain === undefined ? undefined : { plain, root };
