@@ -27,6 +27,7 @@ import { HeadRequests } from './head-requests.ts';
 import { LaneWays, linesOf, type LaneWay } from './lanes.ts';
 import type { ResponseBody } from './store-calls.ts';
 import type { Signer, StoreProtocol, StoreRequest } from './protocol.ts';
+import { SchemeCheck } from './scheme-check.ts';
 import { createSockets, hostOf, isLinkLocal, type StoreSockets } from './sockets.ts';
 
 const REDIRECT_MAX_COUNT = 5;
@@ -91,6 +92,7 @@ export class StoreClient {
   readonly sockets: StoreSockets;
   readonly ways: LaneWays;
   readonly #heads: HeadRequests;
+  readonly #schemes: SchemeCheck;
   readonly #urls = new BoundedMap<string, URL>(URL_MAX_COUNT);
   readonly #limits: UfsLimits;
   readonly #dependencies: UnderStoreDependencies;
@@ -109,6 +111,7 @@ export class StoreClient {
     const sumHeaders = isCompared ? protocol.sumHeaders : undefined;
     this.ways = new LaneWays(this.sockets.network, limits, dependencies.clock, sumHeaders);
     this.#heads = new HeadRequests(limits.connectionMaxCount, dependencies.clock);
+    this.#schemes = new SchemeCheck(this.sockets.network, limits.connectTimeoutMs);
     this.#limits = limits;
     this.#dependencies = dependencies;
   }
@@ -124,9 +127,11 @@ export class StoreClient {
     const sign = typeof signer === 'function' ? signer : await scope.race(signer);
     let request = first;
     for (let count = 0; ; count++) {
-      const [head, body] =
-        (request.method === 'HEAD' ? await this.#sendHead(request, sign, scope) : undefined) ??
-        (await this.#exchange(this.#signed(request, sign), scope));
+      const [head, body] = await this.#schemes.around(
+        this.#urlOf(request.origin),
+        this.#sendOne(request, sign, scope),
+        ([{ status, headers }, sent]) => ({ status, headers, body: sent }),
+      );
       const isRedirect = isRedirectHead(head);
       if (head.status < 300 || (isRedirect && keepsRedirect)) return { ...head, body, request };
       // The connection is kept if the body is short.
@@ -254,6 +259,13 @@ export class StoreClient {
     let url = this.#urls.get(origin);
     if (!url) this.#urls.set(origin, (url = new URL(origin)));
     return url;
+  }
+
+  async #sendOne(request: StoreRequest, sign: Signer, scope: Scope): Promise<[ResponseHead, Body]> {
+    return (
+      (request.method === 'HEAD' ? await this.#sendHead(request, sign, scope) : undefined) ??
+      (await this.#exchange(this.#signed(request, sign), scope))
+    );
   }
 
   async #sendHead(

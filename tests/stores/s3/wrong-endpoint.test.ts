@@ -9,6 +9,7 @@ import type { RingloadError } from '../../../src/base/errors.ts';
 import type { Clock } from '../../../src/base/clock.ts';
 import { CertificateAuthority } from '../../support/certificates.ts';
 import { failureOf, S3Fixture } from '../../support/s3-fixture.ts';
+import { openMount } from '../../support/stores/open-mount.ts';
 import { systemClock } from '../../support/ufs-dependencies.ts';
 
 const KEY = 'k';
@@ -66,6 +67,18 @@ async function secureAddress(t: ExecutionContext, answer: string): Promise<strin
   return `127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
+/** The same for a web server, which has the client of all other kinds. */
+async function triedAtWeb(t: ExecutionContext, root: string): Promise<readonly RingloadError[]> {
+  await using store = await openMount(root);
+  const { signal } = new AbortController();
+  const errors = [
+    await failureOf(store.list({ root, limit: 10 }, signal)),
+    await failureOf(store.stat(`${root}/${KEY}`, signal)),
+  ];
+  for (const error of errors) t.false(error.retryable);
+  return errors;
+}
+
 const PLAIN_ANSWERS: Readonly<Record<string, string>> = {
   'hangs up': '',
   'answers 400':
@@ -76,7 +89,8 @@ const PLAIN_ANSWERS: Readonly<Record<string, string>> = {
 for (const [how, answer] of Object.entries(PLAIN_ANSWERS)) {
   test(`s3 endpoint: http:// for a port with TLS that ${how} is told at once`, async (t) => {
     const address = await secureAddress(t, answer);
-    for (const { code, message } of await triedAt(t, `http://${address}`)) {
+    const url = `http://${address}`;
+    for (const { code, message } of [...(await triedAt(t, url)), ...(await triedAtWeb(t, url))]) {
       t.is(code, 'ufs_unavailable');
       t.true(message.endsWith(`; the port speaks TLS: the endpoint has to be https://${address}`));
     }
@@ -86,7 +100,8 @@ for (const [how, answer] of Object.entries(PLAIN_ANSWERS)) {
 test('s3 endpoint: https:// for a port without TLS is told at once', async (t) => {
   await using plain = await S3Fixture.open({ [KEY]: 10 });
   const { host } = new URL(plain.origin.endpoint);
-  for (const { code, message } of await triedAt(t, `https://${host}`)) {
+  const url = `https://${host}`;
+  for (const { code, message } of [...(await triedAt(t, url)), ...(await triedAtWeb(t, url))]) {
     t.is(code, 'ufs_unavailable');
     t.true(message.endsWith(`; https://${host} does not speak TLS: is it http://${host}?`));
   }
