@@ -37,7 +37,7 @@ export class BlobProtocol implements StoreProtocol {
   constructor(identity: Identity) {
     const { origin, pathname } = new URL(identity.endpoint);
     this.identity = identity;
-    this.dialect = dialectOf(identity.name);
+    this.dialect = dialectOf(identity.name, pathname === '/' && !origin.includes('.blob.'));
     this.origins = [origin];
     this.#basePath = pathname.replace(/\/$/, '');
   }
@@ -134,15 +134,19 @@ export function attributesOf(headers: Headers): ObjectAttributes {
   return attributes;
 }
 
-function dialectOf(identity: string): StoreDialect {
+/** @param mayLackAccount neither the host nor the path of the endpoint seems to name the account */
+function dialectOf(identity: string, mayLackAccount: boolean): StoreDialect {
   const forbidden = (hint: string): Verdict => ({ ...FORBIDDEN, hint });
   const refused = {
     ...CREDENTIALS,
     hint: `Azure refuses ${identity}: it is wrong or has expired, or the clock is wrong`,
   };
+  const orEndpoint = mayLackAccount
+    ? ', or end endpoint= with /ACCOUNT, as an emulator needs it'
+    : '';
   const isPrivate = {
     ...CREDENTIALS,
-    hint: `${identity} does not open this container, or it does not exist: set credentials`,
+    hint: `${identity} does not open this container, or it does not exist: set credentials${orEndpoint}`,
   };
   const noRole = forbidden(
     `${identity} lacks a right: it needs the role Storage Blob Data Reader (Contributor for writes), or as a SAS the permissions rl (rlcwd)`,

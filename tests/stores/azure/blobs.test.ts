@@ -254,3 +254,14 @@ test('azure: AuthorizationFailure names a wrong key besides the firewall', async
     /^ufs_credentials: .*key or SAS is wrong.*firewall/,
   );
 });
+
+test('azure: an endpoint without the account is named as a cause', async (t) => {
+  await using fake = await startAzure();
+  const mount = `${MOUNT},endpoint=${new URL(fake.endpoint).origin},credentials=env:MINE`;
+  await using store = await open(mount, { MINE: KEY });
+  fake.intercept = () => ({ status: 404, headers: { 'x-ms-error-code': 'ResourceNotFound' } });
+  t.regex(
+    await outcomeOf(store.list({ root: MOUNT, limit: 1 }, never)),
+    /endpoint= with \/ACCOUNT/,
+  );
+});
