@@ -35,7 +35,7 @@ export const HTTP: StoreKind<HttpSettings> = {
   },
   listsPartly: true,
   caveats: [
-    "the web server's index is all that the load knows: it may leave out files, such as those whose names begin with a dot, and it proves no deletion",
+    "the web server's index is all that the load knows: it may leave out files, such as those whose names begin with a dot, so a cached file counts as deleted only after a 404 for the file itself",
     'a web server has no checksums, and its ETag may not show a rewrite of equal length within one second',
   ],
   advice: {

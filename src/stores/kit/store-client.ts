@@ -78,7 +78,7 @@ class StoreRefusal extends Error implements ServiceError {
   constructor(head: ResponseHead, body: string, request: StoreRequest, protocol: StoreProtocol) {
     super(`HTTP ${head.status}`);
     const { code, requestId, waitMs } = protocol.refusalOf?.(head, body, request) ?? {};
-    this.Code = code ?? 'Refused';
+    this.Code = code ?? (head.status === 404 ? 'NotFound' : 'Refused');
     this.$metadata = { httpStatusCode: head.status, requestId };
     this.$response = head;
     this.waitMs = waitMs;

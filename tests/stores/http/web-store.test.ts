@@ -232,3 +232,10 @@ test('web: without ranges a body that breaks off is requested again, and counted
   t.is(getCount, 3);
   t.true(otherBytes > 10 && otherBytes <= 300_010, String(otherBytes));
 });
+
+test('web: a missing file reads as not found', async (t) => {
+  await using web = await open({});
+  await t.throwsAsync(web.store.stat(`${web.root}/missing`, never), {
+    message: /: NotFound \(HTTP 404\)/,
+  });
+});
