@@ -151,11 +151,12 @@ function unansweredOf({ unanswered }: ClusterChecks, { members }: ClusterView): 
   });
 }
 
-function mergedChecks(checks: readonly FoundCheck[]): readonly FoundCheck[] {
+/** The id of a request to a store differs from peer to peer: one of them is shown. */
+export function mergedChecks(checks: readonly FoundCheck[]): readonly FoundCheck[] {
   const merged = new Map<string, FoundCheck>();
   for (const check of checks) {
     const { at: places, ...result } = check;
-    const name = JSON.stringify(result);
+    const name = JSON.stringify(result).replace(/(\(HTTP \d+), request [^\s)]+/g, '$1');
     const known = merged.get(name)?.at ?? [];
     merged.set(name, { ...check, at: [...known, ...places] });
   }
