@@ -44,7 +44,8 @@ class ForwardingAgent extends HttpAgent {
     if (!proxy) return super.createConnection(options, callback);
     const { host, port, isTls } = proxy;
     if (!isTls) return super.createConnection({ ...options, host, port }, callback);
-    return connectTls({ host, port, servername: host, lookup, ...trustIn(authorityFiles) });
+    const servername = isIP(host) === 0 ? host : '';
+    return connectTls({ host, port, servername, lookup, ...trustIn(authorityFiles) });
   }
 }
 

@@ -4,7 +4,7 @@
  * them itself; no Node stream is in between.
  */
 import type { ClientRequest } from 'node:http';
-import { connect as connectPlain, type Socket } from 'node:net';
+import { connect as connectPlain, isIP, type Socket } from 'node:net';
 import type { Readable } from 'node:stream';
 import { connect as connectTls, type ConnectionOptions } from 'node:tls';
 import { peerOptions } from '../../tls/certificates.ts';
@@ -97,7 +97,9 @@ export function connectSocket(endpoint: Endpoint, reader: SocketReader): ClientS
 function secureOptions(tls: Endpoint['tls']): ConnectionOptions {
   const { serverName = '', authorityFiles = [], peer } = tls ?? {};
   if (peer) return peerOptions(peer, serverName);
-  return { servername: serverName, ALPNProtocols: ['http/1.1'], ...trustIn(authorityFiles) };
+  // An IP address is no server name (RFC 6066, section 3). The certificate is checked against `host`.
+  const name = isIP(serverName) === 0 ? { servername: serverName } : { host: serverName };
+  return { ...name, ALPNProtocols: ['http/1.1'], ...trustIn(authorityFiles) };
 }
 
 const ENDED = 'the connection ended';

@@ -1,7 +1,7 @@
 /** Opens a connection through an HTTP proxy with the method CONNECT (RFC 9110, section 9.3.6). */
 import { request as requestPlain, type ClientRequest } from 'node:http';
 import { request as requestSecure, type RequestOptions } from 'node:https';
-import type { LookupFunction, Socket } from 'node:net';
+import { isIP, type LookupFunction, type Socket } from 'node:net';
 import type { SecureContext } from 'node:tls';
 import { type HttpProxy, proxyHeaders } from '../endpoint.ts';
 
@@ -44,7 +44,7 @@ export function openTunnel(
     agent: false,
     headers: { host: target, ...proxyHeaders(proxy) },
     ...(lookup && { lookup }),
-    ...(isTls && { servername: host, secureContext }),
+    ...(isTls && { servername: isIP(host) === 0 ? host : '', secureContext }),
   };
   const request = isTls ? requestSecure(options) : requestPlain(options);
   request

@@ -6,6 +6,7 @@ import { createServer, type IncomingMessage, type RequestListener } from 'node:h
 import { createServer as createSecureServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
+import type { TLSSocket } from 'node:tls';
 import test from 'ava';
 import type { RingloadError } from '../../../src/base/errors.ts';
 import { HttpStore } from '../../../src/stores/kit/http-store.ts';
@@ -162,6 +163,21 @@ for (const way of ['stream', 'lanes'] as const) {
       `GET ${plain.origin}/file`,
     ]);
     t.is(reader.lanes.fallbackCount + forwarded.lanes.fallbackCount, 0);
+  });
+
+  test(`kit, ${way}: an IP address is no server name, and the certificate has to name it`, async (t) => {
+    await using folder = await tempFolder('kit');
+    const authority = new CertificateAuthority();
+    const env = { SSL_CERT_FILE: join(folder.path, 'ca.pem') };
+    await writeFile(env.SSL_CERT_FILE, authority.cert);
+    await using right = await serve([sendFile], authority.issue({ names: ['127.0.0.1'] }));
+    await using reader = await open(right.origin.replace('store.test', '127.0.0.1'), {}, env);
+    t.true((await reader.read()).equals(BYTES));
+    t.is(reader.lanes.fallbackCount, 0);
+    t.false((right.requests[0]!.socket as TLSSocket).servername);
+    await using wrong = await serve([sendFile], authority.issue({ names: ['localhost'] }));
+    await using refused = await open(wrong.origin.replace('store.test', '127.0.0.1'), {}, env);
+    await t.throwsAsync(refused.read(), { message: /certificate is not accepted/ });
   });
 
   test(`kit, ${way}: a body that breaks off is resumed`, async (t) => {
