@@ -226,6 +226,7 @@ export class ClientPorts {
     if (this.#isClosing) response.shouldKeepAlive = false;
     // An error closes the connection, and whoever writes the response listens for that.
     response.on('error', () => undefined);
+    if (!response.socket) closeWithSocket(response, socket);
     const head = { method, target: url, headers: rawHeaders };
     const body = hasBody(request) ? request : undefined;
     this.#uses.onRequest({ head, body, response, isAsked, guest: this.#guestOf(socket), rules });
@@ -247,6 +248,21 @@ function refuseUnread(
   else if (code === 'ERR_HTTP_REQUEST_TIMEOUT') sendLastAnswer(socket, rules.timedOut);
   else if (code === 'HPE_INVALID_URL') sendLastAnswer(socket, rules.badTarget);
   else sendLastAnswer(socket, code === 'HPE_HEADER_OVERFLOW' ? rules.headTooLarge : rules.notHttp);
+}
+
+const queuedResponses = new WeakMap<Socket, Set<ServerResponse>>();
+
+/** Node does not close a response that still waits behind another one when its connection ends. */
+function closeWithSocket(response: ServerResponse, socket: Socket): void {
+  const queued = queuedResponses.get(socket) ?? new Set();
+  if (!queuedResponses.has(socket)) {
+    queuedResponses.set(socket, queued);
+    socket.once('close', () => {
+      for (const each of queued) each.emit('close');
+    });
+  }
+  queued.add(response);
+  response.once('socket', () => queued.delete(response));
 }
 
 function hasBody({ headers }: IncomingMessage): boolean {

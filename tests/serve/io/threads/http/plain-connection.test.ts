@@ -162,29 +162,35 @@ test('plain connections: any requests in any pieces are answered as Node alone a
   }
 });
 
-test('plain connections: a whole request is carried out after its client has left', async (t) => {
-  const seen: string[] = [];
-  let leave = (): void => undefined;
-  const left = new Promise<void>((resolve) => (leave = resolve));
-  let hasArrived = false;
-  const port = await start(t, {
-    answer: async (request) => {
-      if (request.method === 'GET') return answerAll()(request);
-      hasArrived = true;
-      await left;
-      return answerAll(seen)(request);
-    },
+for (const [place, before] of [
+  ['alone', ''],
+  ['behind another', REQUESTS[7] ?? ''],
+] as const) {
+  test(`plain connections: a whole request ${place} is carried out after its client has left`, async (t) => {
+    const seen: string[] = [];
+    let leave = (): void => undefined;
+    const left = new Promise<void>((resolve) => (leave = resolve));
+    let hasArrived = false;
+    const port = await start(t, {
+      answer: async (request) => {
+        if (request.method === 'GET') return answerAll()(request);
+        const isPut = request.method === 'PUT';
+        hasArrived ||= isPut;
+        await left;
+        return answerAll(isPut ? seen : [])(request);
+      },
+    });
+    const socket = connect(port, '127.0.0.1');
+    socket.write(before + (REQUESTS[3] ?? ''));
+    await waitFor(() => hasArrived, { what: 'the request to arrive' });
+    await once(socket.resetAndDestroy(), 'close');
+    // When the thread has served a later connection, it has seen the reset.
+    await converse(port, [Buffer.from(REQUESTS[0] ?? '')], (received) => received !== '');
+    leave();
+    await waitFor(() => seen.length > 0, { what: 'the body to be read' });
+    t.deepEqual(seen, [answerTo('PUT', '/d', 5).text]);
   });
-  const socket = connect(port, '127.0.0.1');
-  socket.write(REQUESTS[3] ?? '');
-  await waitFor(() => hasArrived, { what: 'the request to arrive' });
-  await once(socket.resetAndDestroy(), 'close');
-  // When the thread has served a later connection, it has seen the reset.
-  await converse(port, [Buffer.from(REQUESTS[0] ?? '')], (received) => received !== '');
-  leave();
-  await waitFor(() => seen.length > 0, { what: 'the body to be read' });
-  t.deepEqual(seen, [answerTo('PUT', '/d', 5).text]);
-});
+}
 
 test('plain connections: a request at every split is answered once', async (t) => {
   const port = await start(t);
