@@ -21,63 +21,74 @@ const fileFacts = (parentId: number, path: string, version = '"1"'): NodeFacts =
   sizeBytes: 100,
 });
 
-test.serial('nodes: the next daemon finds each node under its id, also behind a torn record', async (t) => {
-  await using folder = await tempFolder();
-  const fd = openSync(join(folder.path, 'table'), 'w+');
-  t.teardown(() => closeSync(fd));
-  const first = new NodeTable(fd, 's3://b', 0);
-  const [a, ab] = ['a', 'ab'].map((name) =>
-    first.intern(directoryFacts(1, `s3://b/${name}`, false, 0)),
-  );
-  // More than the table keeps in memory, and some with long records.
-  const facts = Array.from({ length: 40_000 }, (_, index) => {
-    const parent = index % 4 === 0 ? a! : ab!;
-    return fileFacts(
-      parent.id,
-      `${parent.path}/${'ü'.repeat(index % 1000 === 0 ? 900 : 1)}${index}`,
+test.serial(
+  'nodes: the next daemon finds each node under its id, also behind a torn record',
+  async (t) => {
+    await using folder = await tempFolder();
+    const fd = openSync(join(folder.path, 'table'), 'w+');
+    t.teardown(() => closeSync(fd));
+    const first = new NodeTable(fd, 's3://b', 0);
+    const [a, ab] = ['a', 'ab'].map((name) =>
+      first.intern(directoryFacts(1, `s3://b/${name}`, false, 0)),
     );
-  });
-  const ids = facts.map((each) => first.intern(each).id);
-  const newer = first.intern({ ...facts[0]!, version: '"2"' });
-  first.intern({ ...facts[1]!, replicaCount: 3 });
-  const torn = first.intern(fileFacts(1, 's3://b/torn'));
-  first.flush();
-  ftruncateSync(fd, first.sizeBytes - 8);
+    // More than the table keeps in memory, and some with long records.
+    const facts = Array.from({ length: 40_000 }, (_, index) => {
+      const parent = index % 4 === 0 ? a! : ab!;
+      return fileFacts(
+        parent.id,
+        `${parent.path}/${'ü'.repeat(index % 1000 === 0 ? 900 : 1)}${index}`,
+      );
+    });
+    const ids = facts.map((each) => first.intern(each).id);
+    const newer = first.intern({ ...facts[0]!, version: '"2"' });
+    first.intern({ ...facts[1]!, replicaCount: 3 });
+    const torn = first.intern(fileFacts(1, 's3://b/torn'));
+    first.flush();
+    ftruncateSync(fd, first.sizeBytes - 8);
 
-  const second = new NodeTable(fd, 's3://b', 0);
-  t.is(second.get(ids[1]!).replicaCount, 3);
-  t.true(facts.every((each, index) => second.find(each)?.id === ids[index]));
-  t.true(ids.every((id, index) => second.get(id).path === facts[index]!.path));
-  t.not(newer.id, ids[0]!);
-  t.deepEqual(second.get(newer.id), newer);
-  t.throws(() => second.get(torn.id), { code: 'ufs_changed' });
-  t.is([...second.below(a!)].filter((node) => node !== undefined).length, 10_001);
-});
+    const second = new NodeTable(fd, 's3://b', 0);
+    t.is(second.get(ids[1]!).replicaCount, 3);
+    t.true(facts.every((each, index) => second.find(each)?.id === ids[index]));
+    t.true(ids.every((id, index) => second.get(id).path === facts[index]!.path));
+    t.not(newer.id, ids[0]!);
+    t.deepEqual(second.get(newer.id), newer);
+    t.throws(() => second.get(torn.id), { code: 'ufs_changed' });
+    t.is([...second.below(a!)].filter((node) => node !== undefined).length, 10_001);
+  },
+);
 
-test.serial('peers: a range goes to an owner of its segment, and first to one on this host', async (t) => {
-  // No interface has the last two addresses, so they count as other hosts.
-  const members = await Promise.all(
-    ['127.0.0.1', '127.0.1.2', '127.0.1.3'].map(async (host, index) => {
-      const server = createServer((_request, response) => {
-        response.writeHead(206, { 'content-length': 1 }).end(String(index));
-      });
-      await once(server.listen(0, host), 'listening');
-      t.teardown(() => server.close().closeAllConnections());
-      const address = `${host}:${(server.address() as AddressInfo).port}`;
-      return { id: String(index) as PeerId, address, weight: 1, zone: '', isSuspect: false };
-    }),
-  );
-  const settings = { peers: [`http://${members[2]!.address}`] } as unknown as MountSettings;
-  const access = { token: undefined, ca: undefined };
-  const peers = new Peers({ settings, counters: new Counters(), logger: silentLogger, ...access });
-  peers.setMembers(members);
-  const ring = Ring.from({ epoch: 0 as Ring['epoch'], members });
-  for (let index = 0; index < 30; index++) {
-    const replicaCount = 1 + (index % 2);
-    const node = { ...fileFacts(1, 's3://b/f'), id: 8, segmentSizeBytes: 3, replicaCount };
-    const byte = Buffer.alloc(1);
-    await peers.read(node, 3 * index + 1, byte, performance.now() + 30_000);
-    const owners: string[] = ring.ownersOf(segmentKey(node.path, index), replicaCount);
-    t.true((owners.includes('0') ? ['0'] : owners).includes(String(byte)));
-  }
-});
+test.serial(
+  'peers: a range goes to an owner of its segment, and first to one on this host',
+  async (t) => {
+    // No interface has the last two addresses, so they count as other hosts.
+    const members = await Promise.all(
+      ['127.0.0.1', '127.0.1.2', '127.0.1.3'].map(async (host, index) => {
+        const server = createServer((_request, response) => {
+          response.writeHead(206, { 'content-length': 1 }).end(String(index));
+        });
+        await once(server.listen(0, host), 'listening');
+        t.teardown(() => server.close().closeAllConnections());
+        const address = `${host}:${(server.address() as AddressInfo).port}`;
+        return { id: String(index) as PeerId, address, weight: 1, zone: '', isSuspect: false };
+      }),
+    );
+    const settings = { peers: [`http://${members[2]!.address}`] } as unknown as MountSettings;
+    const access = { token: undefined, ca: undefined };
+    const peers = new Peers({
+      settings,
+      counters: new Counters(),
+      logger: silentLogger,
+      ...access,
+    });
+    peers.setMembers(members);
+    const ring = Ring.from({ epoch: 0 as Ring['epoch'], members });
+    for (let index = 0; index < 30; index++) {
+      const replicaCount = 1 + (index % 2);
+      const node = { ...fileFacts(1, 's3://b/f'), id: 8, segmentSizeBytes: 3, replicaCount };
+      const byte = Buffer.alloc(1);
+      await peers.read(node, 3 * index + 1, byte, performance.now() + 30_000);
+      const owners: string[] = ring.ownersOf(segmentKey(node.path, index), replicaCount);
+      t.true((owners.includes('0') ? ['0'] : owners).includes(String(byte)));
+    }
+  },
+);

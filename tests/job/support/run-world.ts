@@ -324,6 +324,9 @@ export class RunWorld {
           this.give({ kind: 'discarded', path: effect.file.path });
         });
         return;
+      case 'hash':
+      case 'record':
+        throw new Error('the objects of this world have no hashes');
       case 'remove-deleted':
         throw new Error('the runs of this world keep deleted files');
       case 'send':
