@@ -250,9 +250,11 @@ test.serial('bad input: 250 drawn requests leave real peers up and without a fau
     agent.destroy();
   });
   const document = await stage.cluster.peers[0]?.api.json<OpenApi>('GET', '/openapi.json');
-  // What changes the cluster is drawn elsewhere, against doubles.
+  // What changes the cluster is drawn elsewhere, against doubles. A drawn mount leads to no store.
   const isHarmless = (method: string, target: string): boolean =>
-    method !== 'delete' && !target.endsWith('/transfer');
+    method !== 'delete' &&
+    !target.endsWith('/transfer') &&
+    (method === 'get' || target !== '/v1/mounts');
   const requests = fc.sample(requestsOf(document ?? { paths: {} }, isHarmless), {
     seed,
     numRuns: 250,
