@@ -53,7 +53,7 @@ export interface ClusterBackend {
 }
 
 export interface FormOptions extends EnterOptions {
-  readonly config: Pick<RingloadConfig, 'raft' | 'liveness'>;
+  readonly config: Pick<RingloadConfig, 'raft' | 'liveness' | 'tls'>;
   readonly local: Pick<LocalParts, 'clock' | 'random' | 'identity' | 'cluster'>;
   readonly ground: ClusterBackend;
   /** Must be new. */
@@ -171,7 +171,9 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
     leader,
     endpointOf: (peer) => {
       const endpoint = state.current.members.get(peer)?.dataEndpoint;
-      const usesTls = network.linkTo(peer)?.usesTls === true;
+      // A peer has no link to itself, but reads from its own data endpoint to hash a file.
+      const usesTls =
+        peer === self ? config.tls.certFile !== '' : network.linkTo(peer)?.usesTls === true;
       return usesTls ? endpoint?.replace(/^http:/, 'https:') : endpoint;
     },
     duplicateId,
