@@ -1,5 +1,7 @@
 import test from 'ava';
 import { STORE_KINDS, kindOf } from '../../src/stores/table.ts';
+// Each test has servers of its own, and a process has 99 ports.
+import '../support/few-at-once.ts';
 import { MemoryUnderStore } from '../support/memory/memory-under-store.ts';
 import { ODD_KEYS, S3_ONLY_ODD_KEYS } from '../support/odd-keys.ts';
 import { bytesOf } from '../support/sample-objects.ts';
