@@ -3,11 +3,9 @@
  * (`peer-caller.ts`). Every call may be sent twice. When a repeated call gets a different answer
  * (such as "already stopped"), the client finds out the result of the first one.
  */
-import { RingloadError, toRingloadError, type ErrorCode } from '../../base/errors.ts';
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { JobId, PeerId } from '../../base/ids.ts';
 import type { CheckedFile, CheckReport, FreeReport, FreeStatus } from '../../cached/report.ts';
-import type { MASTER_ROUTES } from '../../http/alluxio/enterprise.ts';
-import type { API_ROUTES } from '../../http/api/openapi.ts';
 import * as cluster from '../../http/schemas/cluster.ts';
 import * as files from '../../http/schemas/files.ts';
 import * as jobs from '../../http/schemas/jobs.ts';
@@ -28,8 +26,8 @@ import { isActive, type JobStatus } from '../../job/report/job-status.ts';
 import type { LoadPlan } from '../../job/report/load-plan.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { VerifyProgress, VerifyReport } from '../../verify/report.ts';
-import { checked, type RuleAnswer, type RuleRequest, type SubmitAnswer } from './answers.ts';
-import { discard, linesOf, type PeerReply, type PeerRequest } from './exchange.ts';
+import type { RuleAnswer, RuleRequest, SubmitAnswer } from './answers.ts';
+import type { PeerReply } from './exchange.ts';
 import {
   type Answered,
   type ClientOptions,
@@ -37,20 +35,7 @@ import {
   PeerCaller,
   wasRepeated,
 } from './peer-caller.ts';
-import { addressOf } from './peer-list.ts';
-
-/** The types of each route of the table, by its name. */
-type Routes = {
-  [Entry in (typeof API_ROUTES | typeof MASTER_ROUTES)[number] as Entry['name']]: NonNullable<
-    Entry['$types']
-  >;
-};
-
-/** A request to a route, and the schema against which its response is checked. */
-interface Call<Name extends keyof Routes> extends PeerRequest {
-  readonly name: Name;
-  readonly schema: Routes[Name]['schema'];
-}
+import { call, readReport, type Call, type Routes } from './route-calls.ts';
 
 /** Time for the peers to tell what would be evicted, after the listing has ended. */
 const PLAN_EXTRA_MS = 60_000;
@@ -185,7 +170,7 @@ export class RingloadClient implements AsyncDisposable {
   ): Promise<VerifyReport> {
     const repair = options.repair ? 'true' : undefined;
     const request = call('POST /v1/jobs/:id/verify', jobs.verifyEvent, { id, repair });
-    return this.#report(request, (line) => {
+    return readReport(this.#caller, request, (line) => {
       if ('progress' in line) options.onProgress(line.progress);
     });
   }
@@ -239,7 +224,7 @@ export class RingloadClient implements AsyncDisposable {
   /** Frees a path and resolves with the report. */
   async freePath(path: string, options: { readonly evenPinned: boolean }): Promise<FreeReport> {
     const body = { path, evenPinned: options.evenPinned };
-    return this.#report(call('POST /v1/cache/free', files.freeEvent, {}, body));
+    return readReport(this.#caller, call('POST /v1/cache/free', files.freeEvent, {}, body));
   }
 
   async submitFree(path: string): Promise<FreeAnswer> {
@@ -266,7 +251,8 @@ export class RingloadClient implements AsyncDisposable {
   ): Promise<CheckReport> {
     const store = options.asksStore ? undefined : 'false';
     let last: string | undefined;
-    return this.#report(
+    return readReport(
+      this.#caller,
       call('GET /v1/cache/check', files.checkEvent, { path, store }),
       async (line) => {
         // Why: the peer repeats the last line while there is no new one. Files arrive in order, each
@@ -387,34 +373,6 @@ export class RingloadClient implements AsyncDisposable {
     await this.close();
   }
 
-  /** Reads lines until one contains a report. */
-  async #report<Name extends keyof Routes>(
-    request: Call<Name>,
-    onLine?: (line: Routes[Name]['response']) => void | Promise<void>,
-  ): Promise<ReportOf<Routes[Name]['response']>> {
-    const { properties } = request.schema;
-    // Why: a newer peer may send an error code that this version does not know.
-    const schema: Schema<LastLine<ReportOf<Routes[Name]['response']>>> = {
-      type: 'object',
-      properties: { ...properties, error: files.lineError },
-    };
-    const { body, origin } = await this.#caller.openBody(request);
-    try {
-      for await (const text of linesOf(body)) {
-        const line = checked(schema, JSON.parse(text));
-        await onLine?.(line);
-        if (line.error) throw new RingloadError(line.error.code, line.error.detail);
-        if (line.report) return line.report;
-      }
-    } catch (thrown) {
-      throw this.brokenBody(origin, thrown);
-    } finally {
-      discard(body);
-    }
-    const message = `${addressOf(origin)} ended its answer without a report`;
-    throw new RingloadError('peer_unreachable', message);
-  }
-
   #send<Name extends keyof Routes>(
     request: Call<Name>,
     options?: CallOptions,
@@ -436,36 +394,4 @@ export class RingloadClient implements AsyncDisposable {
     const newest = await this.jobOf(index ? { index: path } : paths ? { paths } : { path });
     return isActive(newest.state) ? newest.id : undefined;
   }
-}
-
-/** The last line of a stream has the report or an error; the first one may be empty. */
-interface LastLine<Report> {
-  readonly report?: Report;
-  readonly error?: { readonly code: ErrorCode; readonly detail: string };
-}
-type ReportOf<Line> = Line extends { readonly report: infer Report } ? Report : never;
-
-/**
- * Makes the request for a route. The schema is an argument because the command line imports only the
- * types of the table.
- * @param input parameters of the path and of the query
- */
-function call<Name extends keyof Routes>(
-  name: Name,
-  schema: Routes[Name]['schema'],
-  input: Routes[Name]['input'],
-  body?: Routes[Name]['body'],
-): Call<Name> {
-  const [method, path] = name.split(' ') as [PeerRequest['method'], string];
-  let target = path;
-  const query: string[] = [];
-  for (const [key, value] of Object.entries<string | undefined>(input)) {
-    if (value === undefined) continue;
-    const encoded = encodeURIComponent(value);
-    if (path.includes(`:${key}`)) target = target.replace(`:${key}`, encoded);
-    else query.push(`${key}=${encoded}`);
-  }
-  if (query.length > 0) target += `?${query.join('&')}`;
-  const hasBody = method === 'POST' || method === 'PATCH';
-  return { name, method, target, schema, ...(hasBody && { body: body ?? {} }) };
 }
