@@ -1,0 +1,178 @@
+/** The contenders of `bench/fuse.ts`. Each has all files in a cache on the disk before it is measured. */
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { mkdir, rm } from 'node:fs/promises';
+import { setPriority } from 'node:os';
+import { join, resolve } from 'node:path';
+import { Folder } from '../../../tests/fuse/folder.ts';
+import { Child, cleanEnvironment } from '../../../tests/support/child.ts';
+import { Cluster } from '../../../tests/support/cluster.ts';
+import { freePort } from '../../../tests/support/free-port.ts';
+import { waitFor } from '../../../tests/support/wait-for.ts';
+import { DEFAULT_TIMERS } from '../default-timers.ts';
+import { bytesOf, type DataSet, makeOnce, runToEnd, sourceOf } from './data-set.ts';
+
+export interface Mount extends AsyncDisposable {
+  readonly path: string;
+  /** The processes of the mount, and those that serve it. */
+  readonly pids: readonly number[];
+  readonly peerPids: readonly number[];
+  /** Requests of the kernel so far, where the mount counts them. */
+  readonly requestCount?: () => Promise<number>;
+}
+
+export interface System extends Partial<AsyncDisposable> {
+  /** The folders on the disk from which it reads. */
+  readonly cacheDirs: readonly string[];
+  /** A new mount, of which the kernel has no name and no page. */
+  mount(): Promise<Mount>;
+}
+
+export interface SystemKind {
+  readonly title: string;
+  /** Has to be installed. */
+  readonly program?: string;
+  start(set: DataSet): Promise<System>;
+}
+
+const JUICEFS = resolve('.cache/bench-tools/bin/juicefs');
+const RCLONE = resolve('.cache/bench-tools/bin/rclone');
+const LOAD_DEADLINE_MS = 3_600_000;
+
+export const SYSTEMS = {
+  ringload: { title: 'Ringload, 1 peer', start: (set) => startRingload(set, 1) },
+  cluster: { title: 'Ringload, 3 peers', start: (set) => startRingload(set, 3) },
+  juicefs: { title: 'JuiceFS', program: JUICEFS, start: startJuicefs },
+  rclone: { title: 'rclone', program: RCLONE, start: startRclone },
+  local: { title: 'local directory', start: (set) => Promise.resolve(localDirectory(set)) },
+} satisfies Record<string, SystemKind>;
+
+/** The data has one copy. The mount is told the first peer, and finds the others by the ring. */
+async function startRingload(set: DataSet, peers: number): Promise<System> {
+  const path = `file://${sourceOf(set)}`;
+  const home = join(set.home, `ringload-${peers}`);
+  await rm(home, { recursive: true, force: true });
+  await mkdir(home);
+  const cluster = await Cluster.start({
+    peers,
+    mounts: [path],
+    env: { ...DEFAULT_TIMERS, RINGLOAD_CACHE_REGION_SIZE_BYTES: '' },
+    cacheCapacity: String(Math.ceil(1.5 * bytesOf(set)) + 2 ** 30),
+    folderOf: () => home,
+  });
+  const stop = async (): Promise<void> => {
+    await cluster.stop();
+    await rm(home, { recursive: true, force: true });
+  };
+  try {
+    const jobId = await cluster.submit({ path, replicas: 1 });
+    await cluster.waitForState(jobId, 'SUCCEEDED', LOAD_DEADLINE_MS);
+  } catch (thrown) {
+    await stop();
+    throw thrown;
+  }
+  return {
+    cacheDirs: cluster.peers.map(({ dataDir }) => join(dataDir, 'cache')),
+    async mount() {
+      const folder = await Folder.mount(cluster.peers[0]?.restUrl ?? '', path);
+      return {
+        path: folder.path,
+        pids: familyOf(folder.pid ?? 0),
+        peerPids: cluster.peers.map(({ pid }) => pid),
+        requestCount: async () => (await folder.status()).counters.requests,
+        [Symbol.asyncDispose]: () => folder[Symbol.asyncDispose](),
+      };
+    },
+    [Symbol.asyncDispose]: stop,
+  };
+}
+
+/** It reads only blocks that it has written itself, so the files are copied into it first. */
+async function startJuicefs(set: DataSet): Promise<System> {
+  const home = join(set.home, 'juicefs');
+  const [meta, cacheDir] = [`sqlite3://${join(home, 'meta.db')}`, join(home, 'cache')];
+  const juicefs = (...words: string[]): Promise<string> =>
+    runToEnd([JUICEFS, '--no-agent', '--log-level', 'error', ...words], { VOLUME: meta });
+  const mount = async (): Promise<Mount> =>
+    mountBy(JUICEFS, join(home, 'mount'), [
+      ...['mount', '--no-usage-report', '--no-agent', '--no-syslog', '--read-only'],
+      ...['--metrics', `127.0.0.1:${await freePort()}`, '--backup-meta', '0'],
+      ...['--cache-dir', cacheDir, '--free-space-ratio', '0.01', '--readdir-cache'],
+      ...['attr', 'entry', 'dir-entry', 'open'].map((name) => `--${name}-cache=86400`),
+      ...['--open-cache-limit', String(2 * set.count + 100_000), meta],
+    ]);
+  await makeOnce(home, async () => {
+    await juicefs('format', '--storage', 'file', '--bucket', `${home}/store/`, meta, 'bench');
+    await juicefs('sync', `${sourceOf(set)}/`, 'jfs://VOLUME/');
+    await using first = await mount();
+    await juicefs('warmup', first.path);
+  });
+  return { cacheDirs: [cacheDir], mount };
+}
+
+async function startRclone(set: DataSet): Promise<System> {
+  const home = join(set.home, 'rclone');
+  const cacheDir = join(home, 'cache');
+  const mount = (): Promise<Mount> =>
+    mountBy(RCLONE, join(home, 'mount'), [
+      ...['mount', '--config', '/dev/null', '--read-only', '--cache-dir', cacheDir],
+      ...['--vfs-cache-mode', 'full', '--vfs-cache-max-age', '1y', '--vfs-fast-fingerprint'],
+      ...['--dir-cache-time', '24h', '--attr-timeout', '24h', sourceOf(set)],
+    ]);
+  await makeOnce(home, async () => {
+    await using first = await mount();
+    const readAll = 'find "$M" -type f -print0 | xargs -0 -P 4 -n 500 cat >/dev/null';
+    await runToEnd(['sh', '-c', readAll], { M: first.path });
+  });
+  return { cacheDirs: [cacheDir], mount };
+}
+
+function localDirectory(set: DataSet): System {
+  const path = sourceOf(set);
+  const mount = { path, pids: [], peerPids: [], [Symbol.asyncDispose]: () => Promise.resolve() };
+  return { cacheDirs: [path], mount: () => Promise.resolve(mount) };
+}
+
+/** Starts a program that mounts in the foreground. */
+async function mountBy(command: string, path: string, args: readonly string[]): Promise<Mount> {
+  await mkdir(path, { recursive: true });
+  const { dev } = statSync(path);
+  const child = await Child.start({ command, args: [...args, path], env: cleanEnvironment() });
+  await waitFor(() => statSync(path).dev !== dev, {
+    what: `${command} to mount`,
+    deadlineMs: 120_000,
+    context: () => child.logs(),
+  });
+  const pids = familyOf(child.pid);
+  // As root, JuiceFS gives itself the highest priority.
+  for (const thread of pids.flatMap(threadsOf)) setPriority(thread, 0);
+  return {
+    path,
+    pids,
+    peerPids: [],
+    async [Symbol.asyncDispose]() {
+      await runToEnd(['fusermount3', '-uz', path]);
+      await child.stop();
+    },
+  };
+}
+
+function threadsOf(pid: number): number[] {
+  return readdirSync(`/proc/${pid}/task`).map(Number);
+}
+
+/** The process and all below it. */
+function familyOf(pid: number): number[] {
+  const children = readdirSync('/proc').filter((name) => {
+    try {
+      const stat = readFileSync(`/proc/${Number(name)}/stat`, 'latin1');
+      return Number(stat.slice(stat.lastIndexOf(')')).split(' ')[2]) === pid;
+    } catch {
+      return false;
+    }
+  });
+  return [pid, ...children.map(Number).flatMap(familyOf)];
+}
+
+export function isInstalled({ program }: SystemKind): boolean {
+  return program === undefined || existsSync(program);
+}
