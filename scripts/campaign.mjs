@@ -42,15 +42,15 @@ const OTHER_PROGRAMS = {
     files: ['fake-gcs-server'],
   },
   'models and data sets in their libraries': {
-    seconds: 300,
-    programs: ['hub-libraries'],
-    files: ['hub-libraries'],
+    seconds: 420,
+    programs: ['hub-libraries', 'seaweedfs', 'fuse'],
+    files: ['fuse-torch', 'hub-libraries'],
   },
   Hadoop: { seconds: 90, programs: ['hadoop'], files: ['hadoop'] },
   PyTorch: {
     seconds: 300,
-    programs: ['python-readers', 'torch', 'seaweedfs', 'fuse'],
-    files: ['fuse-checkpoints', 'python-torch'],
+    programs: ['python-readers', 'torch', 'seaweedfs'],
+    files: ['python-torch'],
   },
   'what operators install': {
     seconds: 300,

@@ -6,16 +6,16 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 home=$PWD/.cache/hub-libraries
-packages=(huggingface_hub==2.8.0 transformers==5.27.1 sentence-transformers==6.3.0 datasets==5.2.0)
+packages=(huggingface_hub==2.8.0 transformers==5.27.1 sentence-transformers==6.3.0 datasets==5.2.0 accelerate==1.16.0)
 
 skip() {
   printf 'SKIPPED %s: %s\n' "${packages[*]}" "$1"
   exit 0
 }
 
-if [ ! -x "$home/bin/pip" ]; then
+if ! "$home/bin/pip" show --quiet torchvision 2>/dev/null; then
   command -v micromamba >/dev/null || skip 'micromamba is not installed'
-  log=$(micromamba create --yes --quiet --prefix "$home" --channel conda-forge python=3.11 pip pytorch-cpu 2>&1) ||
+  log=$(micromamba create --yes --quiet --prefix "$home" --channel conda-forge python=3.11 pip pytorch-cpu torchvision 2>&1) ||
     skip "micromamba failed: $(tail -n 1 <<<"$log")"
 fi
 log=$("$home/bin/pip" install --quiet --no-compile --disable-pip-version-check --no-input "${packages[@]}" 2>&1) ||

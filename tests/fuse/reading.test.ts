@@ -93,6 +93,29 @@ requires(NO_FUSE ?? lacks('rsync'))('tar, rsync and find see a local copy', asyn
   t.is(counters.failedRequests, 0);
 });
 
+requires(NO_FUSE ?? lacks('fio'))(
+  'fio verifies what it has written, and notices damage',
+  async (t) => {
+    const root = `file://${disk.path}/fio`;
+    await mkdir(join(disk.path, 'fio'));
+    await using writer = await Folder.mount(peer(), root, ['--write']);
+    const fio = 'fio --name=blocks --directory="$M" --size=6m --bs=32k --rw=randwrite';
+    const job = `cd "$T"; ${fio} --verify=crc32c --fallocate=none --create_on_open=1`;
+    await writer.sh(job);
+    await load(cluster, root);
+    await using reader = await Folder.mount(cluster.peers[1]!.restUrl, root);
+    const check = `${job.replace('randwrite', 'randread')} --create_on_open=0 --readonly`;
+    for (const way of ['--ioengine=psync', '--ioengine=mmap', '--direct=1']) {
+      await reader.sh(`${check} ${way}`);
+    }
+    const damage = `printf damage | dd of="${disk.path}/fio/blocks.0.0" bs=1 seek=5000000 conv=notrunc`;
+    await reader.sh(damage);
+    await load(cluster, root);
+    await reader.until(`grep -q damage "$M/blocks.0.0"`);
+    t.regex((await reader.try(check)).stderr, /verify failed/);
+  },
+);
+
 withFuse('every odd key has exactly one name, which a new mount can open', async (t) => {
   const keys = [
     ...ODD_KEYS,

@@ -5,6 +5,8 @@ import ava from 'ava';
 import { hashOf } from '../../src/access/access-list.ts';
 import { Cluster, STEADY } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
+import { startAzure } from '../support/stores/azure.ts';
+import { startGcs } from '../support/stores/gcs.ts';
 import { startS3 } from '../support/stores/s3.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
 import { Folder, lacks, NO_FUSE, type Result } from './folder.ts';
@@ -245,7 +247,9 @@ story(
   'what an object store cannot do has the stated result',
   `
 write('a', b'bytes'); os.mkdir('d'); write('d/a', b'a')
-for mode in 'ab', 'r+b': fails(errno.ENOTSUP, open, 'a', mode)
+for mode in 'ab', 'a+b': fails(errno.ENOTSUP, open, 'a', mode)
+fd = os.open('a', os.O_RDWR); same(os.read(fd, 9), b'bytes'); fails(errno.ENOTSUP, os.pwrite, fd, b'x', 0)
+fails(errno.ENODEV, mmap.mmap, fd, 5); fails(errno.ENOTSUP, os.ftruncate, fd, 0); os.close(fd); same(read('a'), b'bytes')
 fails(errno.ENOTSUP, os.truncate, 'a', 2); fails(errno.EEXIST, open, 'a', 'xb')
 fails(errno.EPERM, os.link, 'a', 'b'); fails(errno.EPERM, os.symlink, 'a', 'b'); fails(errno.EPERM, os.mkfifo, 'b')
 fails(errno.EXDEV, os.rename, 'd', 'e')
@@ -313,6 +317,25 @@ test('writes need the role, the path and writes=through, and right bytes', async
   t.deepEqual(statuses, [200, 403, 403, 403, 409, 400, 400, 404]);
   t.is(await (await rest('GET', `/v1/files/content?${other}`)).text(), 'bytes');
 });
+
+for (const [name, start] of Object.entries({ Azure: startAzure, Google: startGcs })) {
+  test(`${name} takes small files and parts, renames and deletes`, async (t) => {
+    await using server = await start();
+    await using peers = await Cluster.start({
+      peers: 1,
+      mounts: [`${server.mount},writes=through`],
+      env: { ...STEADY, ...server.env },
+    });
+    const peer = peers.peers[0]!.restUrl;
+    await using writer = await Folder.mount(peer, server.root, ['--write']);
+    await writer.sh(`cd "$M"; head -c 17M /dev/urandom > "$T/large"; mkdir step
+      cp "$T/large" step/partial; mv step/partial step/large
+      echo old > small; echo new > small; echo gone > gone; rm gone`);
+    await using reader = await Folder.mount(peer, server.root);
+    const script = `cd "$M"; cmp step/large "${writer.scratch}/large"; find . -type f; cat small`;
+    t.is(await reader.sh(script), './small\n./step/large\nnew\n');
+  });
+}
 
 test('without tokens, key pairs of the S3 port keep unsigned writers out', async (t) => {
   await using bucket = await startS3('');

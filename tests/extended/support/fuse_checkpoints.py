@@ -59,6 +59,8 @@ same(GPT2LMHeadModel.from_pretrained(f"{there}/model").state_dict(), model.state
 print("resumed save_pretrained")
 
 whole = train(f"{here}/run")
-assert sorted(os.listdir(f"{there}/run")) == ["checkpoint-4", "checkpoint-6"]
+# SeaweedFS goes on listing a directory for a while after its last file is deleted.
+kept = sorted(os.path.basename(folder) for folder, _, files in os.walk(f"{there}/run") if files)
+assert kept == ["checkpoint-4", "checkpoint-6"], kept
 same(train(f"{there}/run", resumes=True), whole)
 print("resumed Trainer")
