@@ -18,14 +18,13 @@ export class WriteTurns {
   }
 
   /** @throws what `write` throws */
-  async run(write: () => Promise<void>, isAhead: () => boolean): Promise<void> {
+  async run<T>(write: () => Promise<T>, isAhead: () => boolean): Promise<T> {
     if (!isAhead()) {
-      await write();
-      return;
+      return write();
     }
     await this.#turn(isAhead);
     try {
-      await write();
+      return await write();
     } finally {
       this.#underWayCount--;
       this.#beginWaiting();

@@ -193,7 +193,7 @@ function openExecutor(
       return cluster.calls.attributes.ask(peer, key);
     },
     sumOf,
-    hashSegment: local.hashSegment,
+    hashSegment: (order) => local.hashSegment(order, order.endpoint === endpointOf(cluster.self)),
     runOf: (jobId) => {
       const record = state.current.jobs.get(jobId);
       return record && { run: record.run, active: isActiveState(record.state) };

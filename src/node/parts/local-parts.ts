@@ -28,7 +28,7 @@ import type { OpenStoreRange } from '../../data/pieces.ts';
 import { startSegmentServer, type SegmentServer } from '../../serve/io/segment-server.ts';
 import { limitStores } from '../../data/limited-stores.ts';
 import { SilentPeers } from '../../data/silent-peers.ts';
-import type { HashSegment, PeerSegments } from '../../data/peer-segments.ts';
+import type { HashedBytes, HashOrder, PeerSegments } from '../../data/peer-segments.ts';
 import { SlowDown } from '../../data/slow-down.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
 import type { Closer } from '../closer.ts';
@@ -59,7 +59,8 @@ export interface LocalParts {
   readonly stores: UnderStores;
   /** Absent: the main thread reads the ranges that go past the caches. */
   readonly openStoreRange?: OpenStoreRange;
-  readonly hashSegment: HashSegment;
+  /** A `HashSegment`. @param isOwn whether the order's endpoint is that of this peer */
+  readonly hashSegment: (order: HashOrder, isOwn: boolean) => Promise<HashedBytes>;
   readonly client: PeerSegments;
   readonly mutes: SilentPeers;
   readonly loader: DrainAwareLoader;
@@ -176,7 +177,7 @@ export async function openLocalParts(
     socketMaxCount: Math.ceil(descriptors.readers / 4),
   });
   const limits = { descriptors, bandwidth, slowDown };
-  const { plane, expectLoad } = openDataPlane(options, {
+  const { plane, expectLoad, isDirect } = openDataPlane(options, {
     store,
     stores,
     storeThread,
@@ -246,7 +247,8 @@ export async function openLocalParts(
     store,
     stores: limitStores(stores, bandwidth),
     openStoreRange: (range, signal) => openThreadRange(storeThread, range, signal),
-    hashSegment: hashInThread(storeThread, token),
+    hashSegment: (order, isOwn) =>
+      hashInThread({ thread: storeThread, store, token, isDirect }, order, isOwn),
     mounted: stores,
     storeThread,
     health,

@@ -36,6 +36,8 @@ export interface OpenedDataPlane {
   readonly plane: DataPlane;
   /** A job was submitted: gets ready for its first fill, while the leader lists. */
   readonly expectLoad: () => void;
+  /** Whether a region file is written with direct I/O. */
+  readonly isDirect: (filePath: string) => boolean;
 }
 
 /** Share of the lane connections that is reserved for readers; they seldom need many at once. */
@@ -50,8 +52,10 @@ export function openDataPlane(options: NodeOptions, parts: DataPlaneParts): Open
   const streams = new ThreadDataPlane({ thread: storeThread, placer: store, peers, direct });
   const { loaded, logger, metrics } = options;
   const { lanes, ufs } = loaded.config;
+  const isDirect = (path: string): boolean => lanes.directIo === 'auto' && direct.allows(path);
   if (lanes.threadCount === 0) {
     return {
+      isDirect,
       plane: new LimitedDataPlane(streams, bandwidth, slowDown),
       expectLoad: () => {
         storeThread.prepare();
@@ -88,6 +92,7 @@ export function openDataPlane(options: NodeOptions, parts: DataPlaneParts): Open
     },
   });
   return {
+    isDirect,
     plane: new LimitedDataPlane(plane, bandwidth, slowDown),
     expectLoad: () => {
       threads.expectLoad();

@@ -56,7 +56,7 @@ handleFills(main, {
   turns: new WriteTurns(() => demands.value > 0, AHEAD_WRITE_MAX_COUNT),
   admissionOf,
 });
-handleHashes(main, data.peers);
+handleHashes(main, data.peers, () => demands.value > 0);
 handleRanges(
   main,
   () => whenOpen(limited),

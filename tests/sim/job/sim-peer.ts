@@ -131,17 +131,18 @@ export class SimPeer {
 
   #hasher(): HashSegment {
     const { clock, network } = this.#options;
-    const hashes = new RunningHashes({
-      open: async (endpoint, { key }, signal) => {
+    const hashes = new RunningHashes();
+    return (order) =>
+      hashes.add(order, async (take) => {
+        const { endpoint, key } = order;
         await sleep(clock, 1);
         const segment = await network.peerAt(this.id, endpoint)?.store.lookup(key);
         if (!segment) throw new RingloadError('not_found', `${endpoint} sends no such segment`);
         this.hashedCount += 1;
         const source = { kind: 'peer', endpoint, key, lengthBytes: segment.lengthBytes } as const;
-        return { ...segment, body: this.#open({ source }, signal) };
-      },
-    });
-    return (order) => hashes.add(order, new AbortController().signal);
+        for await (const chunk of this.#open({ source }, new AbortController().signal))
+          take(Buffer.from(chunk));
+      });
   }
 
   #plane(): DataPlane {

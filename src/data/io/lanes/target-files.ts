@@ -130,7 +130,8 @@ function behind(buffers: readonly Uint8Array[], byteCount: number): readonly Uin
   return rest;
 }
 
-function isRefusal(error: unknown): boolean {
+/** Whether the file system does not take direct I/O. */
+export function isRefusal(error: unknown): boolean {
   const { code } = error as NodeJS.ErrnoException;
   return code === 'EINVAL' || code === 'ENOTSUP' || code === 'EOPNOTSUPP';
 }
