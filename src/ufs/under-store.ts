@@ -257,12 +257,16 @@ export interface ObjectFacts {
   readonly attributes: ObjectAttributes | undefined;
 }
 
-/** The steps of {@link UnderStore.moveRange} one by one, for requests that are sent at once. */
-export interface DirectReads {
+/** The requests of a group at one endpoint. */
+export interface DirectHop {
   readonly endpoint: DirectEndpoint;
-  readonly watch: AnswerWatch;
-  /** The head of the first request for the range. Undefined: the range needs `moveRange`. */
+  /** The head of the next request for the range. Undefined: the range needs `moveRange`. */
   headOf(range: RangeRequest): string | undefined;
+}
+
+/** The steps of {@link UnderStore.moveRange} one by one, for requests that are sent at once. */
+export interface DirectReads extends DirectHop {
+  readonly watch: AnswerWatch;
   /** See {@link DirectRequest.sum}. */
   sumFor?(range: RangeRequest): SumAlgorithm | undefined;
   /**
@@ -270,6 +274,11 @@ export interface DirectReads {
    * @param crc32c of the body
    */
   accept(range: RangeRequest, outcome: MoveOutcome, crc32c: number): ObjectFacts | undefined;
+  /**
+   * Where the range goes on, if that result is a redirect that may be followed. Ranges that go to the
+   * same origin get the same promise.
+   */
+  follow?(range: RangeRequest, outcome: MoveOutcome): Promise<DirectHop> | undefined;
   /** As `moveRange`, with a `mover` whose first call returns the result that was not accepted. */
   resume(range: RangeRequest, mover: RangeMover, signal: StopSignal): Promise<boolean>;
 }

@@ -175,7 +175,8 @@ export class TestHub implements AsyncDisposable {
     } else if (this.token !== undefined && authorization !== `Bearer ${this.token}`) {
       refuse(401, 'RepoNotFound');
     } else if (renamed !== undefined) {
-      response.writeHead(307, { Location: request.url?.replace(`/${id}`, `/${renamed}`) }).end();
+      const location = request.url?.replace(`/${id}`, `/${renamed}`);
+      response.writeHead(307, { Location: location, 'Content-Length': 0 }).end();
     } else if (!repository) refuse(authorization === undefined ? 401 : 404, 'RepoNotFound');
     else if (!commit) refuse(404, 'RevisionNotFound');
     else if (isBarred && (file !== undefined || question === 'auth-check')) {

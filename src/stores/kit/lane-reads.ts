@@ -7,11 +7,23 @@ import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import { Scope } from '../../ufs/cancel.ts';
-import type { DirectReads, ObjectFacts, RangeMover, RangeRequest } from '../../ufs/under-store.ts';
+import type {
+  DirectHop,
+  DirectReads,
+  ObjectFacts,
+  RangeMover,
+  RangeRequest,
+} from '../../ufs/under-store.ts';
 import { checkSum, moveInAttempts, responseIn } from './lanes.ts';
 import type { LaneResponse, LaneWay } from './lanes.ts';
 import { isWhole, type Signer, type StoreRequest } from './protocol.ts';
 import { isRedirectHead, type StoreClient } from './store-client.ts';
+
+/** The latest request for a range of a group. */
+interface Sent {
+  readonly request: StoreRequest;
+  readonly redirectCount: number;
+}
 
 export class LaneReads {
   readonly #client: StoreClient;
@@ -29,18 +41,13 @@ export class LaneReads {
    * False if the range has to be read as a stream.
    * @param sent the first request, if `mover` has its result already
    */
-  move(
-    range: RangeRequest,
-    mover: RangeMover,
-    signal: StopSignal,
-    sent?: StoreRequest,
-  ): Promise<boolean> {
+  move(range: RangeRequest, mover: RangeMover, signal: StopSignal, sent?: Sent): Promise<boolean> {
     const action = `read ${range.path}`;
     return moveInAttempts(range, this.#client, signal, async (client, progress) => {
       const known = progress.isFirst ? sent : undefined;
       const from = range.offset + progress.keptBytes;
-      let request = known ?? (await this.#firstRequest(range, from, signal));
-      for (let count = 0; ; count++) {
+      let request = known?.request ?? (await this.#firstRequest(range, from, signal));
+      for (let count = known?.redirectCount ?? 0; ; count++) {
         const [sign, way] = await this.#prepare(request.origin, action, signal);
         const sum = progress.keptBytes === 0 ? this.#sumFor(range) : undefined;
         const head = this.#client.headFor(request, sign, way);
@@ -64,35 +71,47 @@ export class LaneReads {
     });
   }
 
-  /** For many small objects at the store's first origin. */
+  /** For many small objects at the store's first origin, and at those to which it redirects them. */
   async group(path: string, signal: StopSignal): Promise<DirectReads | undefined> {
-    const { protocol } = this.#client;
-    const [origin] = protocol.origins;
-    if (origin === undefined || this.#client.waitMsOf('ranges') > 0) return undefined;
-    const [sign, way] = await this.#prepare(origin, `read ${path}`, signal);
-    const byPath = new Map<string, StoreRequest>();
+    const client = this.#client;
+    const [origin] = client.protocol.origins;
+    if (origin === undefined || client.waitMsOf('ranges') > 0) return undefined;
+    const latest = new Map<string, Sent>();
+    const hopTo = async (to: string): Promise<DirectHop> => {
+      const [sign, way] = await this.#prepare(to, `read ${path}`, signal);
+      const headOf = (range: RangeRequest): string | undefined => {
+        const sent = latest.get(nameOf(range));
+        const request = sent?.request ?? client.protocol.request(range, range.offset);
+        if (request?.origin !== to) return undefined;
+        if (!sent) latest.set(nameOf(range), { request, redirectCount: 0 });
+        return client.headFor(request, sign, way);
+      };
+      return { endpoint: way.endpoint, headOf };
+    };
+    const hops = new Map<string, Promise<DirectHop>>();
     return {
-      endpoint: way.endpoint,
-      watch: this.#client.ways.watch,
-      headOf: (range) => {
-        const request = protocol.request(range, range.offset);
-        if (request?.origin !== origin) return undefined;
-        byPath.set(`${range.offset} ${range.path}`, request);
-        return this.#client.headFor(request, sign, way);
-      },
+      ...(await hopTo(origin)),
+      watch: client.ways.watch,
       sumFor: (range) => this.#sumFor(range),
-      accept: (range, outcome, crc32c) => {
-        try {
-          return outcome.kind === 'moved'
-            ? this.#judge(outcome, range, range.offset, crc32c)
-            : undefined;
-        } catch {
-          // `move` meets the same error, and knows what follows from it.
-          return undefined;
-        }
+      accept: (range, outcome, crc32c) =>
+        outcome.kind === 'moved'
+          ? unlessFailed(() => this.#judge(outcome, range, range.offset, crc32c))
+          : undefined,
+      follow: (range, outcome) => {
+        const sent = latest.get(nameOf(range));
+        if (!sent || outcome.kind !== 'answered' || !isRedirectHead(outcome.head)) return undefined;
+        const { location = '' } = outcome.head.headers;
+        const { redirectCount } = sent;
+        const request = unlessFailed(() =>
+          client.follow(sent.request, location, '', redirectCount),
+        );
+        if (!request) return undefined;
+        latest.set(nameOf(range), { request, redirectCount: redirectCount + 1 });
+        const hop = hops.get(request.origin) ?? hopTo(request.origin);
+        hops.set(request.origin, hop);
+        return hop;
       },
-      resume: (range, mover, until) =>
-        this.move(range, mover, until, byPath.get(`${range.offset} ${range.path}`)),
+      resume: (range, mover, until) => this.move(range, mover, until, latest.get(nameOf(range))),
     };
   }
 
@@ -142,5 +161,18 @@ export class LaneReads {
   #sumFor(range: RangeRequest): ReturnType<NonNullable<DirectReads['sumFor']>> {
     const isCompared = this.#isCompared && isWhole(range, range.offset);
     return isCompared ? this.#client.protocol.sumFor?.(range) : undefined;
+  }
+}
+
+function nameOf({ offset, path }: RangeRequest): string {
+  return `${offset} ${path}`;
+}
+
+/** Undefined if `step` throws: `move` then meets the same error, and knows what follows from it. */
+function unlessFailed<T>(step: () => T): T | undefined {
+  try {
+    return step();
+  } catch {
+    return undefined;
   }
 }

@@ -2,13 +2,15 @@
  * The data plane over lane threads: bulk bytes never pass the main thread. Sources that lanes
  * cannot read (not S3, chunked answers) are read through streams.
  *
- * A group of small objects is one message to a lane thread. An object whose first response is not a
- * success goes on alone from that response, with the retries and errors of any other fill.
+ * A group of small objects is one message to a lane thread. Objects that are redirected to one origin go
+ * on as a group there. Any other whose response is not a success goes on alone from that response, with
+ * the retries and errors of any other fill.
  */
 import type { StopSignal } from '../../../base/stop-signal.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { ObjectAttributes } from '../../../base/object-attributes.ts';
 import type {
+  DirectHop,
   DirectReads,
   RangeRequest,
   UnderStore,
@@ -48,7 +50,17 @@ export interface LaneDataPlaneOptions {
 /** Called by the under store with more than bytes. */
 type Hearing = Required<Pick<RangeRequest, 'onChecked' | 'onAttributes'>>;
 
-/** The first request for an object of a group, and its result. */
+interface StoreReads {
+  readonly store: UnderStore;
+  readonly reads: DirectReads;
+}
+
+interface Group<Command extends FillCommand> extends StoreReads {
+  readonly signal: StopSignal;
+  readonly onFilled: OnFilled<Command>;
+}
+
+/** The latest request for an object of a group, and its result. */
 interface FirstAttempt {
   readonly reads: DirectReads;
   readonly report: LaneReport;
@@ -74,33 +86,29 @@ export class LaneDataPlane implements DataPlane {
     signal: StopSignal,
     onFilled: OnFilled<Command>,
   ): void {
-    const fillAlone = (alone: readonly Command[]): void => {
-      fillEach(alone, (command) => this.fill(command, signal), onFilled);
-    };
     // A failure of the store is met again, and reported, by each fill.
     void this.#readsOf(commands[0]?.source)
       .catch(() => undefined)
       .then((found) => {
-        fillAlone(
-          found && !signal.aborted ? this.#fetchAll(commands, found, signal, onFilled) : commands,
-        );
+        if (found) this.#fetchAll(commands, found.reads, { ...found, signal, onFilled });
+        else fillEach(commands, (command) => this.fill(command, signal), onFilled);
       });
   }
 
-  async #readsOf(source: FillSource | undefined): Promise<[UnderStore, DirectReads] | undefined> {
+  async #readsOf(source: FillSource | undefined): Promise<StoreReads | undefined> {
     if (source?.kind !== 'ufs') return undefined;
     const store = this.#options.stores.storeOf(source.range.path);
     const reads = await store.directReads?.(source.range.path);
-    return reads && [store, reads];
+    return reads && { store, reads };
   }
 
-  /** @returns the commands that cannot be part of the group */
+  /** Commands that cannot be part of the group are filled alone. @param hop undefined: none can */
   #fetchAll<Command extends FillCommand>(
     commands: readonly Command[],
-    [store, reads]: [UnderStore, DirectReads],
-    signal: StopSignal,
-    onFilled: OnFilled<Command>,
-  ): Command[] {
+    hop: DirectHop | undefined,
+    group: Group<Command>,
+  ): void {
+    const { store, reads, signal, onFilled } = group;
     const { stores, placer, threads } = this.#options;
     const sent: Command[] = [];
     const others: Command[] = [];
@@ -111,9 +119,10 @@ export class LaneDataPlane implements DataPlane {
       try {
         const isFit =
           source.kind === 'ufs' &&
+          !signal.aborted &&
           urgency?.isUrgent === false &&
           stores.storeOf(source.range.path) === store;
-        const head = isFit ? reads.headOf(source.range) : undefined;
+        const head = isFit ? hop?.headOf(source.range) : undefined;
         if (head !== undefined) {
           targets.push(this.#targetOf(placer.place(extent)));
           heads.push(head);
@@ -125,40 +134,59 @@ export class LaneDataPlane implements DataPlane {
       }
       others.push(command);
     }
-    if (sent.length === 0) return others;
+    fillEach(others, (command) => this.fill(command, signal), onFilled);
+    if (!hop || sent.length === 0) return;
     const sums =
       reads.sumFor &&
       sent.map(({ source }) => (source.kind === 'ufs' ? reads.sumFor?.(source.range) : undefined));
-    const group = {
-      endpoint: reads.endpoint,
+    const order = {
+      endpoint: hop.endpoint,
       watch: reads.watch,
       heads,
       targets,
       ...(sums && { sums }),
     };
-    const hurry = threads.runAll(group, signal, (outcomes, firstId) => {
-      const filled: Filled<Command>[] = [];
-      for (const outcome of outcomes) {
-        const command = sent[outcome.id - firstId];
-        if (!command) continue;
-        const result = this.#accept(command, reads, outcome);
-        if (result) filled.push({ command, result });
-        else {
-          const first = outcome.kind === 'recalled' ? undefined : { reads, report: outcome };
-          fillEach([command], () => this.#fillAlone(command, signal, first), onFilled);
-        }
-      }
-      if (filled.length > 0) onFilled(filled);
+    const hurry = threads.runAll(order, signal, (outcomes, firstId) => {
+      this.#takeOutcomes(outcomes, (id) => sent[id - firstId], group);
     });
     sent.forEach(({ urgency }, position) => {
       urgency?.onRaised(() => {
         hurry(position);
       });
     });
-    return others;
   }
 
-  /** Undefined: the first request was not a success. */
+  #takeOutcomes<Command extends FillCommand>(
+    outcomes: readonly Outcome[],
+    commandOf: (id: number) => Command | undefined,
+    group: Group<Command>,
+  ): void {
+    const { reads, signal, onFilled } = group;
+    const filled: Filled<Command>[] = [];
+    const redirected = new Map<Promise<DirectHop>, Command[]>();
+    for (const outcome of outcomes) {
+      const command = commandOf(outcome.id);
+      if (command?.source.kind !== 'ufs') continue;
+      const result = this.#accept(command, reads, outcome);
+      const mayFollow = outcome.kind === 'answered' && command.urgency?.isUrgent === false;
+      const hop = mayFollow ? reads.follow?.(command.source.range, outcome) : undefined;
+      if (result) filled.push({ command, result });
+      else if (hop) {
+        const commands = redirected.get(hop) ?? [];
+        commands.push(command);
+        redirected.set(hop, commands);
+      } else {
+        const first = outcome.kind === 'recalled' ? undefined : { reads, report: outcome };
+        fillEach([command], () => this.#fillAlone(command, signal, first), onFilled);
+      }
+    }
+    for (const [next, commands] of redirected) {
+      void next.catch(() => undefined).then((hop) => this.#fetchAll(commands, hop, group));
+    }
+    if (filled.length > 0) onFilled(filled);
+  }
+
+  /** Undefined: the request was not a success. */
   #accept(
     { source, extent }: FillCommand,
     reads: DirectReads,

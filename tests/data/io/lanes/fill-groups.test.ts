@@ -1,4 +1,5 @@
 /** Groups of small objects from a store that errs: real lanes, a real cache, real requests. */
+import { randomBytes } from 'node:crypto';
 import test, { type ExecutionContext } from 'ava';
 import { RingloadError } from '../../../../src/base/errors.ts';
 import { jobId } from '../../../../src/base/ids.ts';
@@ -12,8 +13,11 @@ import { SegmentClient } from '../../../../src/data/io/segment-client.ts';
 import { StreamDataPlane } from '../../../../src/data/io/stream-data-plane.ts';
 import type { LoadOutcome, LoadRequest } from '../../../../src/data/load-request.ts';
 import { SegmentLoader } from '../../../../src/data/segment-loader.ts';
+import type { UfsObject, UnderStore } from '../../../../src/ufs/under-store.ts';
 import { loadBytes, openSmallStore, temporaryFolder } from '../../../cache/support/fixtures.ts';
 import { S3Fixture } from '../../../support/s3-fixture.ts';
+import { openMount } from '../../../support/stores/open-mount.ts';
+import { TestHub } from '../../../support/test-hub.ts';
 import { waitFor } from '../../../support/wait-for.ts';
 import { Gate, newMutes } from '../../support.ts';
 
@@ -23,6 +27,43 @@ const NAMES = SIZES.map((_, number) => `k${number}`);
 
 async function start(t: ExecutionContext, regionSizeBytes = KIB * KIB) {
   const fixture = await S3Fixture.open(Object.fromEntries(SIZES.map((size, n) => [`k${n}`, size])));
+  t.teardown(() => fixture[Symbol.asyncDispose]());
+  const objects = await Promise.all(NAMES.map((name) => fixture.stat(name)));
+  const contents = await Promise.all(objects.map((object) => fixture.read(object)));
+  const { origin } = fixture;
+  origin.requests.length = 0;
+  const gets = (): number[] => NAMES.map((name) => origin.countOf('get', name));
+  const source = { underStore: fixture.store, objects, contents };
+  return { origin, gets, ...(await startLoader(t, source, regionSizeBytes)) };
+}
+
+/** Of its files, k1, k2, k4 and k6 are at the file store. */
+async function startAtHub(t: ExecutionContext) {
+  const hub = await TestHub.start();
+  const contents = SIZES.map((size) => randomBytes(size));
+  hub.commit('org/name', Object.fromEntries(NAMES.map((name, at) => [name, contents[at]!])));
+  const underStore = await openMount(`hf://org,endpoint=${hub.url}`, { HF_TOKEN: 'secret' });
+  t.teardown(() =>
+    Promise.all([underStore.close(), hub[Symbol.asyncDispose]()]).then(() => undefined),
+  );
+  const { signal } = new AbortController();
+  const objects = await Promise.all(
+    NAMES.map((name) => underStore.stat(`hf://org/name/${name}`, signal)),
+  );
+  return { hub, contents, ...(await startLoader(t, { underStore, objects, contents }, KIB * KIB)) };
+}
+
+interface Source {
+  readonly underStore: UnderStore;
+  readonly objects: readonly UfsObject[];
+  readonly contents: readonly Buffer[];
+}
+
+async function startLoader(
+  t: ExecutionContext,
+  { underStore, objects, contents }: Source,
+  regionSizeBytes: number,
+) {
   const folder = await temporaryFolder();
   const store = await openSmallStore(folder.path, { regionSizeBytes, regionCount: 32 });
   const threads = new LaneThreads({
@@ -44,7 +85,7 @@ async function start(t: ExecutionContext, regionSizeBytes = KIB * KIB) {
     return runAll(...given);
   };
   const peers = { token: () => undefined, headTimeoutMs: 60_000, stallTimeoutMs: 60_000 };
-  const stores = { storeOf: () => fixture.store, mounts: [fixture.root] };
+  const stores = { storeOf: () => underStore, mounts: [] };
   const client = new SegmentClient({ ...peers, socketMaxCount: 4 });
   const plane = new LaneDataPlane({
     ...{ threads, stores, placer: store, peers },
@@ -55,13 +96,9 @@ async function start(t: ExecutionContext, regionSizeBytes = KIB * KIB) {
   t.teardown(async () => {
     await plane.close();
     await store.close();
-    await fixture[Symbol.asyncDispose]();
     await folder[Symbol.asyncDispose]();
   });
   const loader = new SegmentLoader({ store, plane, mutes: newMutes(), logger: silentLogger });
-  const objects = await Promise.all(NAMES.map((name) => fixture.stat(name)));
-  const contents = await Promise.all(objects.map((object) => fixture.read(object)));
-  fixture.origin.requests.length = 0;
   const metered = { bytes: 0 };
   const reads = objects.map(({ path, version, sizeBytes }): LoadRequest => ({
     key: { path, version, segmentSizeBytes: 256 * KIB, index: 0 },
@@ -94,9 +131,7 @@ async function start(t: ExecutionContext, regionSizeBytes = KIB * KIB) {
       else t.is(bytes, undefined, key.path);
     }
   };
-  const { origin } = fixture;
-  const gets = (): number[] => NAMES.map((name) => origin.countOf('get', name));
-  return { origin, loader, reads, sent, metered, stop, ends, ended, load, checkStored, gets };
+  return { loader, reads, sent, metered, stop, ends, ended, load, checkStored };
 }
 
 test('fill groups: each object is one request, and none the second time', async (t) => {
@@ -187,4 +222,44 @@ test('fill groups: after a stop nothing is requested, and a reader gets its obje
   t.like(await read, { filled: true, own: true });
   t.deepEqual(gets(), [2, 1, 0, 0, 0, 0, 0, 0]);
   gate.open();
+});
+
+test('fill groups: redirected objects go on in groups, and without credentials', async (t) => {
+  const { hub, sent, ends, ended, load, checkStored } = await startAtHub(t);
+  load();
+  await ended(8);
+  t.deepEqual(ends, Array(8).fill('filled'));
+  await checkStored();
+  t.is(sent.aloneCount, 0);
+  t.is(
+    sent.groups.reduce((sum, count) => sum + count),
+    8 + 4,
+  );
+  t.is(hub.count('/resolve/'), 8);
+  t.true(hub.requests.every(({ authorization }) => authorization === 'Bearer secret'));
+  t.deepEqual(
+    hub.fileStoreRequests.map(({ authorization }) => authorization),
+    Array(4).fill(undefined),
+  );
+});
+
+test('fill groups: behind a redirect, an address is renewed and a hash is compared', async (t) => {
+  const { hub, contents, ends, ended, load, checkStored } = await startAtHub(t);
+  hub.damaged.add(contents[2]!);
+  hub.onRequest = () => {
+    if (hub.fileStoreRequests.length > 0) hub.signature = 2;
+  };
+  load();
+  await ended(8);
+  t.deepEqual(ends, Array(8).fill('filled').with(2, 'ufs_corrupt'));
+  await checkStored();
+});
+
+test('fill groups: redirects in a circle end after five', async (t) => {
+  const { hub, ends, ended, load } = await startAtHub(t);
+  hub.renamed.set('org/name', 'org/name');
+  load();
+  await ended(8);
+  t.deepEqual(ends, Array(8).fill('ufs_bad_response'));
+  t.is(hub.count('/resolve/'), 8 * 6);
 });
