@@ -111,7 +111,8 @@ export function peerContender(options: PeerContenderOptions): Contender {
       const { counters, state, failure, amplification } = job;
       if (state !== 'SUCCEEDED') throw new Error(`the load ${state}: ${failure?.message ?? ''}`);
       if (amplification !== 1) throw new Error(`the amplification is ${amplification}, not 1`);
-      return { bytes: counters.loadedBytes, objects: counters.loadedFiles };
+      const { loadedBytes, loadedFiles, checkedFiles } = counters;
+      return { bytes: loadedBytes, objects: loadedFiles, checkedObjects: checkedFiles };
     },
   };
 }

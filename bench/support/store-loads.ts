@@ -9,12 +9,22 @@ import { join } from 'node:path';
 import { Child, cleanEnvironment } from '../../tests/support/child.ts';
 import { waitFor } from '../../tests/support/wait-for.ts';
 import type { LoadBenchmark } from './load.ts';
-import { cpuPerUnit, median, runPairs, type Contender } from './pairs.ts';
+import { cpuPerUnit, median, runPairs, type Contender, type Sample } from './pairs.ts';
 import { peerContender, type LoadSource } from './peer-contender.ts';
 import { printReport } from './report.ts';
 import { installedTools, programContender, versionOf } from './tools.ts';
 
-/** @param stores names of servers, each with further settings of its mount behind a comma */
+/** Of a row that loads each object as one segment. Only then is the MD5 of an S3 object compared. */
+const WHOLE = ',segments=1';
+
+/** The rows of `--store all`. */
+function allRows({ sizeBytes, segmentSizeBytes }: LoadBenchmark): readonly string[] {
+  const rows = ['s3', 'gcs', 'azure', 'http', 'hub,responseChecksums=ignore', 'hub'];
+  if (sizeBytes <= segmentSizeBytes) return rows;
+  return [...rows, `s3 with MD5,responseChecksums=thorough${WHOLE}`, 'azure with MD5'];
+}
+
+/** @param stores names of servers, each with further settings of its mount behind a comma; or `all` */
 export async function runStoreLoads(
   benchmark: LoadBenchmark,
   stores: readonly string[],
@@ -27,7 +37,7 @@ export async function runStoreLoads(
     const sources = new Map<string, LoadSource>();
     const peers: Contender[] = [];
     const rivals: Contender[] = [];
-    for (const store of stores) {
+    for (const store of stores.flatMap((each) => (each === 'all' ? allRows(benchmark) : each))) {
       const [server = ''] = store.split(/,(?=\w+=)/);
       let source = sources.get(server);
       if (!source) {
@@ -39,22 +49,34 @@ export async function runStoreLoads(
           rivals.push(programContender(`rclone ${server}`, command, folder));
         }
       }
-      const origin = { ...source, mount: source.mount + store.slice(server.length) };
-      peers.push(peerContender({ name: store, origin, folder, segmentSizeBytes, profileFolder }));
+      const origin = {
+        ...source,
+        mount: source.mount + store.slice(server.length).replace(WHOLE, ''),
+      };
+      const cut = { segmentSizeBytes: store.includes(WHOLE) ? sizeBytes : segmentSizeBytes };
+      peers.push(peerContender({ name: store, origin, folder, ...cut, profileFolder }));
     }
     const [subject, yardstick, ...others] = [...peers, ...rivals];
     if (!subject || !yardstick) throw new Error('name two stores, or install rclone');
     const comparison = await runPairs({ subject, yardstick, others, pairs });
-    const first = comparison.samples.get(subject) ?? [];
-    const ratios = [...comparison.samples].slice(1).map(([contender, samples]) => {
-      const ratio = median(
-        samples.map((each, at) => cpuPerUnit(each) / cpuPerUnit(first[at] ?? each)),
+    const samplesOf = (contender: Contender): readonly Sample[] =>
+      comparison.samples.get(contender) ?? [];
+    const ratioLine = (own: Contender, base: Contender): string => {
+      const ratios = samplesOf(own).map(
+        (each, at) => cpuPerUnit(each) / cpuPerUnit(samplesOf(base)[at] ?? each),
       );
-      return `CPU of ${contender.name} / ${subject.name}: ${ratio.toFixed(2)}`;
-    });
+      return `CPU of ${own.name} / ${base.name}: ${median(ratios).toFixed(2)}`;
+    };
+    const [md5Base, ...withMd5] = peers.filter((peer) => peer.name.includes(' with MD5'));
+    const ratios = [
+      ...[yardstick, ...others].map((each) => ratioLine(each, subject)),
+      ...(md5Base ? withMd5.map((each) => ratioLine(each, md5Base)) : []),
+    ];
+    const checked = peers.map((peer) => `${peer.name}: ${samplesOf(peer)[0]?.checkedObjects ?? 0}`);
     const notes = [
       `${count} objects of ${sizeBytes} bytes, segments of ${segmentSizeBytes} bytes, medians of ${pairs} rounds`,
       ...ratios,
+      `files compared with a checksum of the store: ${checked.join('; ')}`,
       ...(rclone ? [await versionOf(rclone)] : []),
     ];
     printReport(name, comparison, notes, { json });

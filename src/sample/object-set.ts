@@ -15,6 +15,8 @@ export interface VirtualObject {
   readonly version: number;
   /** Milliseconds since 1970, whole seconds. */
   readonly mtimeMs: number;
+  /** Default: see {@link etagOf}. */
+  readonly etag?: string | undefined;
 }
 
 /** The objects of a sample store. They can be computed, so a store can have 100 million keys. */
@@ -36,10 +38,16 @@ export class ObjectSet implements ObjectSource {
   }
 
   /** Adds an object, or replaces it with its next version, whose mtime is one second later. */
-  put(key: string, sizeBytes: number): VirtualObject {
+  put(key: string, sizeBytes: number, etag?: string): VirtualObject {
     invariant(key !== '', 'an object has a key');
     const version = (this.#objects.get(key)?.version ?? 0) + 1;
-    const object = { key, sizeBytes, version, mtimeMs: EPOCH_MS + version * 1000 };
+    const object = {
+      key,
+      sizeBytes,
+      version,
+      mtimeMs: EPOCH_MS + version * 1000,
+      ...(etag !== undefined && { etag }),
+    };
     if (version === 1) this.#sortedKeys = undefined;
     this.#objects.set(key, object);
     return object;
@@ -75,8 +83,8 @@ export class ObjectSet implements ObjectSource {
  * A hash of key, size and version, in the form that ETags have after an upload in parts: some clients
  * compare any other with the MD5 of the bytes.
  */
-export function etagOf({ key, version, sizeBytes }: VirtualObject): string {
-  return `${createHash('md5').update(`${version}/${sizeBytes}/${key}`).digest('hex')}-1`;
+export function etagOf({ key, version, sizeBytes, etag }: VirtualObject): string {
+  return etag ?? `${createHash('md5').update(`${version}/${sizeBytes}/${key}`).digest('hex')}-1`;
 }
 
 /** The objects of the demo: about 300 MB, large and small, some with unusual names, one empty. */

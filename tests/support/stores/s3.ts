@@ -1,4 +1,5 @@
 /** The sample store as a {@link StoreServer}, with a CRC32C of each object. */
+import { createHash } from 'node:crypto';
 import { crc32c } from '@node-rs/crc32';
 import { ObjectSet } from '../../../src/sample/object-set.ts';
 import { errorReply } from '../../../src/sample/s3-answer.ts';
@@ -6,8 +7,14 @@ import { startSampleStore, type SampleStoreOptions } from '../../../src/sample/s
 import { freePort } from '../free-port.ts';
 import type { StoreServer } from './store-server.ts';
 
-/** @param prefix of all keys: empty, or with a slash at its end */
-export async function startS3(prefix: string): Promise<StoreServer> {
+/**
+ * @param prefix of all keys: empty, or with a slash at its end
+ * @param sumKind `md5`: an object has no checksum, and its MD5 as its ETag
+ */
+export async function startS3(
+  prefix: string,
+  sumKind: 'crc32c' | 'md5' = 'crc32c',
+): Promise<StoreServer> {
   const objects = new ObjectSet();
   const contents = new Map<string, { readonly bytes: Buffer; readonly sum: string }>();
   let sentBytes = 0;
@@ -21,10 +28,12 @@ export async function startS3(prefix: string): Promise<StoreServer> {
       sentBytes += length;
       return [contents.get(key)!.bytes.subarray(offset, offset + length)];
     },
-    checksums: ({ key }) => ({
-      algorithm: 'crc32c',
-      type: 'FULL_OBJECT',
-      value: contents.get(key)!.sum,
+    ...(sumKind === 'crc32c' && {
+      checksums: ({ key }) => ({
+        algorithm: 'crc32c',
+        type: 'FULL_OBJECT',
+        value: contents.get(key)!.sum,
+      }),
     }),
     intercept: (request, proceed) => {
       const waitMs = throttledUntilMs - performance.now();
@@ -47,7 +56,8 @@ export async function startS3(prefix: string): Promise<StoreServer> {
       const sum = Buffer.alloc(4);
       sum.writeUInt32BE(crc32c(bytes));
       contents.set(prefix + key, { bytes, sum: sum.toString('base64') });
-      objects.put(prefix + key, bytes.length);
+      const etag = sumKind === 'md5' ? createHash('md5').update(bytes).digest('hex') : undefined;
+      objects.put(prefix + key, bytes.length, etag);
     },
     delete: async (key) => void objects.delete(prefix + key),
     stop: () => server.close(),
