@@ -71,8 +71,11 @@ const STATUS_LINE = /^HTTP\/1\.1 ([1-9]\d\d)(?: [\t -~\x80-\xff]*)?$/;
 const LENGTH = /^\d{1,15}$/;
 const fields = new FieldLines();
 
-/** @param text the head without its empty line, one character per byte. */
-export function parseHead(text: string): ParsedHead {
+/**
+ * @param text the head without its empty line, one character per byte.
+ * @param takesChunks a body in chunks is accepted, and has the length Infinity
+ */
+export function parseHead(text: string, takesChunks = false): ParsedHead {
   const lines = text.split('\r\n');
   const status = Number(STATUS_LINE.exec(lines[0] ?? '')?.[1]);
   if (!(status >= 200)) return unfit('the status line is not HTTP/1.1');
@@ -87,18 +90,20 @@ export function parseHead(text: string): ParsedHead {
     const earlier = name.startsWith('x-') ? headers[name] : undefined;
     headers[name] = earlier === undefined || earlier === value ? value : `${earlier}, ${value}`;
   }
-  return judge(status, headers);
+  return judge(status, headers, takesChunks);
 }
 
-function judge(status: number, headers: ResponseHead['headers']): ParsedHead {
-  if ('transfer-encoding' in headers) return unfit('the body has a transfer encoding');
+function judge(status: number, headers: ResponseHead['headers'], takesChunks: boolean): ParsedHead {
+  const isChunked = takesChunks && headers['transfer-encoding'] === 'chunked';
+  if ('transfer-encoding' in headers && !isChunked)
+    return unfit('the body has a transfer encoding');
   const hasNoBody = status === 204 || status === 304;
   const length = hasNoBody ? '0' : headers['content-length'];
-  if (length === undefined || !LENGTH.test(length)) return unfit('the body has no length');
+  if (!isChunked && !LENGTH.test(length ?? '')) return unfit('the body has no length');
   return {
     kind: 'head',
     head: { status, headers },
-    bodyBytes: Number(length),
+    bodyBytes: isChunked && !hasNoBody ? Infinity : Number(length),
     keepAlive: !/(?:^|,)\s*close\s*(?:,|$)/i.test(headers['connection'] ?? ''),
   };
 }

@@ -43,6 +43,8 @@ export interface ResponseHandler {
   readonly isWhole?: boolean;
   /** The request is a HEAD: no body follows, whatever length the response names. */
   readonly isOfHead?: boolean;
+  /** A streamed body may have chunks. Its length is then Infinity, and the taker decodes them. */
+  readonly takesChunks?: boolean;
   /** Whether this body is streamed. Absent: that of status 200 is, unless `isWhole` is set. */
   streams?(head: ResponseHead, bodyBytes: number): boolean;
   /** The connection is open and the request was written. */
@@ -240,7 +242,7 @@ export class HttpConnection {
     if (length < 0 && filled.length < HEAD_MAX_BYTES) return true;
     if (length < 0 || length > HEAD_MAX_BYTES) return this.#fail('the head is too large', UNFIT);
     this.#bodyAt = ROOM_BYTES + length;
-    const parsed = parseHead(filled.toString('latin1', 0, length - 4));
+    const parsed = parseHead(filled.toString('latin1', 0, length - 4), handler.takesChunks);
     if (parsed.kind === 'unfit') return this.#fail(parsed.why, UNFIT);
     const { head } = parsed;
     const bodyBytes = handler.isOfHead === true ? 0 : parsed.bodyBytes;
