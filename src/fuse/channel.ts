@@ -6,13 +6,15 @@
  * Most notifications take locks in the kernel that a waiting request may hold. This thread has to stay
  * free to respond to that request, so other threads write them.
  */
-import { writev, writevSync } from 'node:fs';
+import { writevSync } from 'node:fs';
 import { constants } from 'node:os';
 import { Worker } from 'node:worker_threads';
 import { type ErrorCode, RingloadError } from '../base/errors.ts';
+import { inGroups } from '../base/in-groups.ts';
 import {
   IN_HEAD_BYTES,
   notifications,
+  OP,
   readU64,
   REQUEST_MAX_BYTES,
   responseHead,
@@ -74,36 +76,71 @@ const ERRNO_OF: Partial<Record<ErrorCode, number>> = {
 /** Requests in one turn of the event loop, so that sockets get their turn. */
 const TURN_MAX_COUNT = 64;
 const DEADLINE_CHECK_MS = 250;
-/**
- * A store may wait for a READ, and that for the address of a peer. So one of the four threads of Node's
- * pool stays free.
- */
-const STORE_MAX_COUNT = 3;
 
-/** Writes each message of a batch. A message about a node that the kernel has dropped fails. */
-const NOTIFIER = `
+/**
+ * Writes groups of messages, and tells for each whether the kernel has taken it. A message about a node
+ * that the kernel has dropped fails.
+ */
+const WRITER = `
 const { parentPort, workerData: fd } = require('node:worker_threads');
-const { writeSync } = require('node:fs');
+const { writevSync } = require('node:fs');
 Error.stackTraceLimit = 0;
-parentPort.on('message', (batch) => {
-  const view = new DataView(batch.buffer, batch.byteOffset);
-  for (let at = 0, length; at < batch.length; at += length) {
-    length = view.getUint32(at, true);
-    try { writeSync(fd, batch, at, length); } catch {}
+parentPort.on('message', ({ heads, bodies }) => {
+  const view = new DataView(heads.buffer, heads.byteOffset);
+  const taken = [];
+  for (let at = 0, end; at < heads.length; at = end) {
+    const body = bodies[taken.length];
+    end = at + view.getUint32(at, true) - (body?.length ?? 0);
+    const head = heads.subarray(at, end);
+    try { taken.push(writevSync(fd, body ? [head, body] : [head]) > 0); } catch { taken.push(false); }
   }
-  parentPort.postMessage(0);
+  parentPort.postMessage(taken);
 });`;
+
+/** A thread that writes messages in their order. It starts with the first ones. */
+class Writer {
+  readonly #fd: number;
+  readonly #waiting: ((taken: readonly boolean[]) => void)[] = [];
+  #worker: Worker | undefined;
+
+  constructor(fd: number) {
+    this.#fd = fd;
+  }
+
+  /** @param bodies what follows each head, in shared memory */
+  write(heads: readonly Buffer[], bodies: readonly Uint8Array[] = []): Promise<readonly boolean[]> {
+    this.#worker ??= new Worker(WRITER, { eval: true, workerData: this.#fd }).on(
+      'message',
+      (taken: readonly boolean[]) => this.#waiting.shift()?.(taken),
+    );
+    this.#worker.postMessage({ heads: Buffer.concat(heads), bodies });
+    return new Promise((resolve) => this.#waiting.push(resolve));
+  }
+}
+
+interface Store {
+  readonly head: Buffer;
+  readonly bytes: Uint8Array;
+  readonly resolve: (isStored: boolean) => void;
+}
 
 export class Channel {
   readonly #options: ChannelOptions;
   readonly #pending = new Set<FuseRequest>();
-  readonly #notified: (() => void)[] = [];
-  readonly #waitingStores: (() => void)[] = [];
-  #storeCount = 0;
-  #notifier: Worker | undefined;
+  readonly #notifier: Writer;
+  readonly #store: (store: Store) => void;
 
   constructor(options: ChannelOptions) {
     this.#options = options;
+    this.#notifier = new Writer(options.fd);
+    // A store may wait for a READ, and that for a peer. Changes must not wait behind it.
+    const storer = new Writer(options.fd);
+    this.#store = inGroups(setImmediate, (stores) => {
+      const [heads, bodies] = [stores.map(({ head }) => head), stores.map(({ bytes }) => bytes)];
+      void storer.write(heads, bodies).then((taken) => {
+        for (const [index, { resolve }] of stores.entries()) resolve(taken[index] === true);
+      });
+    });
   }
 
   get pendingCount(): number {
@@ -147,28 +184,18 @@ export class Channel {
   }
 
   /** Resolves when the kernel has taken the notifications, which it gets in their order. */
-  notify(messages: readonly Buffer[]): Promise<void> {
-    this.#notifier ??= new Worker(NOTIFIER, { eval: true, workerData: this.#options.fd }).on(
-      'message',
-      () => this.#notified.shift()?.(),
-    );
-    this.#notifier.postMessage(Buffer.concat(messages));
-    return new Promise((resolve) => this.#notified.push(resolve));
+  async notify(messages: readonly Buffer[]): Promise<void> {
+    await this.#notifier.write(messages);
   }
 
-  /** Puts bytes of a file into the page cache. False: the kernel does not have the node. */
+  /**
+   * Puts bytes of a file into the page cache. False: the kernel does not have the node.
+   * @param bytes in shared memory
+   */
   store(nodeId: number, offset: number, bytes: Uint8Array): Promise<boolean> {
     const head = notifications.store(nodeId, offset, bytes.length);
     return new Promise((resolve) => {
-      const write = (): void => {
-        writev(this.#options.fd, [head, bytes], (error) => {
-          this.#storeCount--;
-          this.#waitingStores.shift()?.();
-          resolve(error === null);
-        });
-      };
-      if (this.#storeCount++ < STORE_MAX_COUNT) write();
-      else this.#waitingStores.push(write);
+      this.#store({ head, bytes, resolve });
     });
   }
 
@@ -176,6 +203,12 @@ export class Channel {
     const { counters, timeoutMs, onFailure } = this.#options;
     const opcode = buffer.readUInt32LE(4);
     const unique = buffer.readBigUInt64LE(8);
+    counters.requests++;
+    if (opcode === OP.IOCTL) {
+      // Python asks each file that it opens whether it is a terminal, in every epoch.
+      this.send(responseHead(unique, ERRNO.ENOTTY, 0));
+      return;
+    }
     const request: FuseRequest = {
       opcode,
       nodeId: readU64(buffer, 16),
@@ -195,7 +228,6 @@ export class Channel {
       if (this.#pending.has(request)) onFailure(request, thrown);
       request.fail((thrown instanceof RingloadError && ERRNO_OF[thrown.code]) || ERRNO.EIO);
     };
-    counters.requests++;
     if (!UNANSWERED.has(opcode)) this.#pending.add(request);
     const operation = operations[opcode];
     try {

@@ -9,7 +9,7 @@ import { NodeTable } from './node-table.ts';
 import { readingOperations } from './operations.ts';
 import { Peers } from './peers.ts';
 import { notifications, OP } from './protocol.ts';
-import { Reader } from './read-ahead.ts';
+import { Reader } from './reader.ts';
 import { Counters, type DaemonOrder, type DaemonStatus, DEVICE_FD, TABLE_FD } from './settings.ts';
 import { Spool } from './spool.ts';
 import { cloneDevice } from './system.ts';

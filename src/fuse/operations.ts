@@ -21,7 +21,7 @@ import {
   ROOT_ID,
   statfsResponse,
 } from './protocol.ts';
-import type { Reader } from './read-ahead.ts';
+import type { Reader } from './reader.ts';
 import { type Counters, type DaemonStatus, type MountSettings, STATUS_NAME } from './settings.ts';
 import type { Entry, Tree } from './tree.ts';
 
@@ -119,8 +119,6 @@ export function readingOperations(parts: ReadingParts): Operations {
     },
 
     [OP.STATFS]: (request) => request.respond(statfsResponse()),
-    // Python asks each file that it opens whether it is a terminal.
-    [OP.IOCTL]: (request) => request.fail(ERRNO.ENOTTY),
     [OP.DESTROY]: (request) => request.respond(),
   };
 }

@@ -1,5 +1,5 @@
 /**
- * Fetches bytes from the peers: a range of one version over the project's own HTTP client, many small
+ * Fetches bytes from the peers over the project's own HTTP client: a range of one version, or many small
  * files as batches.
  *
  * A request goes to an owner of its segment, first to one on this host. Any peer serves any range, so
@@ -10,19 +10,19 @@ import { isIP } from 'node:net';
 import { hostname as hostName, networkInterfaces } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { backoff } from '../base/clock.ts';
-import { errorFields, RingloadError, toRingloadError } from '../base/errors.ts';
+import { errorFields, errorText, RingloadError, toRingloadError } from '../base/errors.ts';
 import type { Epoch } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
-import { discard, Exchanger, problemOf, transportError } from '../cli/client/exchange.ts';
+import { Exchanger, problemOf, transportError } from '../cli/client/exchange.ts';
 import { addressOf } from '../cli/client/peer-list.ts';
 import { entityTagOf } from '../http/conditions.ts';
-import { FRAME_LENGTHS_BYTES } from '../http/doors/batch-formats.ts';
 import type { RingPeer } from '../http/services.ts';
 import { placementKey } from '../ring/hash-points.ts';
 import { Ring } from '../ring/ring.ts';
 import type { Endpoint } from '../wire/endpoint.ts';
 import { ConnectionPool } from '../wire/io/connection-pool.ts';
-import type { HttpConnection, HttpResponse } from '../wire/io/http-connection.ts';
+import type { BodyTaker, HttpConnection, HttpResponse } from '../wire/io/http-connection.ts';
+import { BatchBody, copyInto, type WantedFile } from './batch-body.ts';
 import type { Node } from './node-table.ts';
 import type { Counters, MountSettings, PeerStatus } from './settings.ts';
 
@@ -34,12 +34,8 @@ export interface PeersOptions {
   readonly logger: Logger;
 }
 
-/** A whole file, and the memory for it. */
-export interface WantedFile {
+interface WantedNode extends WantedFile {
   readonly node: Node;
-  readonly bytes: Buffer;
-  /** Called once. False: the bytes are not there; a range request tells why. */
-  readonly done: (isFilled: boolean) => void;
 }
 
 interface Peer {
@@ -59,6 +55,7 @@ const CHECK_MS = 250;
 const PROBE_MS = 2000;
 /** A file of this size mostly arrives in one read with its head. */
 const FIRST_BYTES = 128 * 1024;
+const RECEIVED_BYTES = 512 * 1024;
 
 /** Repeats `attempt` after failures that may pass, until the deadline. @throws the last failure */
 export async function retried<T>(
@@ -93,6 +90,8 @@ export class Peers {
   });
   /** The connections in use, and when each has been silent for too long. */
   readonly #silentAtMs = new Map<HttpConnection, number>();
+  /** One for all batches: their bytes are copied out as they arrive. */
+  readonly #received = Buffer.allocUnsafeSlow(RECEIVED_BYTES);
   /** By origin: the named peers, then the members. */
   #peers = new Map<string, Peer>();
   #members = new Map<string, Peer>();
@@ -165,20 +164,13 @@ export class Peers {
   }
 
   /** Asks each owner for its files, once. */
-  readFiles(files: readonly WantedFile[]): void {
-    const batches = new Map<Peer, WantedFile[]>();
+  readFiles(files: readonly WantedNode[]): void {
+    const batches = new Map<Peer, WantedNode[]>();
     for (const file of files) {
       const [peer] = this.#choices(file.node, 0);
       if (peer && !batches.get(peer)?.push(file)) batches.set(peer, [file]);
     }
-    for (const [peer, batch] of batches) {
-      const left = batch.values();
-      void this.#batch(peer, batch, left)
-        .catch((thrown: unknown) => this.#noted(peer, thrown))
-        .then(() => {
-          for (const file of left) file.done(false);
-        });
-    }
+    for (const [peer, batch] of batches) void this.#batch(peer, batch);
   }
 
   /** All peers, the best first. Mostly only the first one is taken. */
@@ -202,12 +194,22 @@ export class Peers {
       `GET /v1/files/content?path=${encodeURIComponent(node.path)} HTTP/1.1\r\n${peer.fields}` +
       `If-Match: ${entityTagOf(node)}\r\nRange: bytes=${offset}-${offset + target.length - 1}\r\n\r\n`;
     this.#options.counters.rangeRequests++;
+    await this.#send(peer, peer.origin, (connection) =>
+      this.#receiveRange(connection, head, wanted),
+    );
+    this.#count(peer, target.length);
+  }
+
+  /** Runs an exchange on a connection of the pool with that name. */
+  async #send(
+    { endpoint }: Peer,
+    name: string,
+    exchange: (connection: HttpConnection) => Promise<void>,
+  ): Promise<void> {
     for (;;) {
-      const connection =
-        this.#pool.takeIdle(peer.origin) ?? this.#pool.open(peer.origin, peer.endpoint);
+      const connection = this.#pool.takeIdle(name) ?? this.#pool.open(name, endpoint);
       try {
-        await this.#exchange(connection, head, wanted);
-        this.#count(peer, target.length);
+        await exchange(connection);
         return;
       } catch (thrown) {
         // The peer may have closed an idle connection just now.
@@ -220,16 +222,19 @@ export class Peers {
     }
   }
 
-  #exchange(connection: HttpConnection, head: string, wanted: WantedRange): Promise<void> {
+  #receiveRange(connection: HttpConnection, head: string, wanted: WantedRange): Promise<void> {
     const { target, silenceMs } = wanted;
     return new Promise((resolve, reject) => {
       let filledBytes = 0;
       const took = (bytes: Buffer): boolean => {
-        if (bytes.buffer !== target.buffer) bytes.copy(target, filledBytes);
+        if (filledBytes + bytes.length > target.length) {
+          connection.close('the response is too long', 'EPROTO');
+          return false;
+        }
+        if (bytes.buffer !== target.buffer) copyInto(target, filledBytes, bytes);
         filledBytes += bytes.length;
         this.#silentAtMs.set(connection, performance.now() + silenceMs);
-        if (filledBytes > target.length) connection.close('the response is too long', 'EPROTO');
-        else if (filledBytes === target.length) resolve();
+        if (filledBytes === target.length) resolve();
         return true;
       };
       this.#silentAtMs.set(connection, performance.now() + silenceMs);
@@ -241,9 +246,7 @@ export class Peers {
             connection.flow({
               room: () => (filledBytes < target.length ? target.subarray(filledBytes) : undefined),
               took,
-              broke: (reason, code) => {
-                reject(Object.assign(new Error(reason), { code }));
-              },
+              broke: rejecting(reject),
             });
             took(response.rest);
             return;
@@ -255,48 +258,57 @@ export class Peers {
     });
   }
 
-  /** Reads the frames of `FRAMES`. Takes each file from `left` when it is done. */
-  async #batch(peer: Peer, files: readonly WantedFile[], left: Iterator<unknown>): Promise<void> {
+  /** Never rejects. */
+  async #batch(peer: Peer, files: readonly WantedNode[]): Promise<void> {
     this.#options.counters.batchRequests++;
-    const body = { format: 'frames', files: files.map(({ node }) => node.path) };
-    const limits = { headersTimeoutMs: SILENCE_MS, bodyTimeoutMs: SILENCE_MS, signal: undefined };
-    const request = { method: 'POST', target: '/v1/files/batch', body } as const;
-    const reply = await this.#exchanger.send(peer.origin, request, limits);
-    const chunks = (reply.body as AsyncIterable<Buffer, undefined>)[Symbol.asyncIterator]();
-    let chunk: Buffer = Buffer.alloc(0);
-    /** Without a target, the bytes are skipped. */
-    const take = async (length: number, target?: Buffer): Promise<void> => {
-      for (let at = 0; at < length;) {
-        if (chunk.length === 0) {
-          const { value } = await chunks.next();
-          if (!value) throw new Error('the batch has ended early');
-          chunk = value;
-        }
-        const count = Math.min(length - at, chunk.length);
-        if (target) chunk.copy(target, at, 0, count);
-        chunk = chunk.subarray(count);
-        at += count;
-      }
-    };
-    const lengths = Buffer.allocUnsafe(FRAME_LENGTHS_BYTES);
+    const paths = files.map(({ node }) => node.path);
+    const json = Buffer.from(JSON.stringify({ format: 'frames', files: paths }));
+    const request =
+      `POST /v1/files/batch HTTP/1.1\r\n${peer.fields}Content-Type: application/json\r\n` +
+      `Content-Length: ${json.length}\r\n\r\n${json.toString('latin1')}`;
+    let body = new BatchBody(files, 0);
+    const begin = (bodyBytes: number): BatchBody => (body = new BatchBody(files, bodyBytes));
     try {
-      for (const { node, bytes, done } of files) {
-        await take(lengths.length, lengths);
-        const length = Number(lengths.readBigUInt64BE(4));
-        const head = Buffer.allocUnsafe(Math.min(lengths.readUInt32BE(0), FIRST_BYTES));
-        await take(head.length, head);
-        const { version } = JSON.parse(head.toString()) as { version?: string };
-        const fits = version === node.version && length === bytes.length;
-        await take(length, fits ? bytes : undefined);
-        this.#count(peer, length);
-        left.next();
-        done(fits);
-      }
-      // The connection is used again only after the end of the body.
-      while ((await chunks.next()).done !== true);
-    } finally {
-      if (!reply.body.readableEnded) discard(reply.body);
+      // After a POST, a peer reads a connection with its slower parser. So ranges have other ones.
+      const name = `${peer.origin} batches`;
+      await this.#send(peer, name, (connection) => this.#receiveBatch(connection, request, begin));
+    } catch (thrown) {
+      this.#noted(peer, thrown);
     }
+    this.#count(peer, body.fileBytes);
+    for (const file of body.left) file.done(false);
+  }
+
+  #receiveBatch(
+    connection: HttpConnection,
+    request: string,
+    begin: (bodyBytes: number) => BatchBody,
+  ): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const flow = ({ head, bodyBytes, rest }: HttpResponse): void => {
+        if (head.status !== 200) {
+          resolve();
+          connection.close('the batch is refused');
+          return;
+        }
+        const body = begin(bodyBytes);
+        const took = (bytes: Buffer): boolean => {
+          this.#silentAtMs.set(connection, performance.now() + SILENCE_MS);
+          try {
+            body.take(bytes);
+          } catch (thrown) {
+            connection.close(errorText(thrown), 'EUNFIT');
+          }
+          if (body.isComplete) resolve();
+          return !connection.isClosed;
+        };
+        const room = (): Buffer | undefined => (body.isComplete ? undefined : this.#received);
+        connection.flow({ room, took, broke: rejecting(reject) });
+        took(rest);
+      };
+      this.#silentAtMs.set(connection, performance.now() + SILENCE_MS);
+      connection.begin(request, { takesChunks: true, streams: () => true, reject, resolve: flow });
+    });
   }
 
   #count(peer: Peer, bytes: number): void {
@@ -354,6 +366,12 @@ interface WantedRange {
   readonly offset: number;
   readonly target: Buffer;
   readonly silenceMs: number;
+}
+
+function rejecting(reject: (error: Error) => void): BodyTaker['broke'] {
+  return (reason, code) => {
+    reject(Object.assign(new Error(reason), { code }));
+  };
 }
 
 function isUsable(peer: Peer): boolean {

@@ -1,6 +1,5 @@
 /**
- * The bytes of files, and what is fetched before it is asked for. The kernel keeps what was read in its
- * page cache, so the daemon holds a block only until it has been read once.
+ * Decides what is fetched before it is asked for.
  *
  * | a program                            | is recognised by                      | and gets                        |
  * |--------------------------------------|---------------------------------------|---------------------------------|
@@ -9,51 +8,30 @@
  * | walks through small files            | reads in the order of the listing     | the next files, up to 128       |
  * | reads small files in a drawn order   | reads of a 100th of the listed files  | 16 others for each further read |
  *
- * Where the order is known, blocks wait here for their READ, which shows how far the reader is. Where it
+ * Where the order is known, blocks wait in the daemon for their READ, which shows how far the reader is. Where it
  * is not, they go straight into the page cache, and only if all of them would fit into a quarter of the
  * free memory. A failure ahead of a reader is dropped: its own read reports the error.
  */
-import { constants } from 'node:fs';
 import { freemem } from 'node:os';
-import { setTimeout as delay } from 'node:timers/promises';
 import { BoundedMap } from '../base/bounded-map.ts';
-import { toRingloadError } from '../base/errors.ts';
-import type { Channel, FuseRequest } from './channel.ts';
+import {
+  type Block,
+  BLOCK_BYTES,
+  blockIndexOf,
+  type Blocks,
+  PAGE_BYTES,
+  RUN_MAX_COUNT,
+} from './blocks.ts';
 import { isSmallFile, type Node, type NodeTable } from './node-table.ts';
-import type { Peers } from './peers.ts';
-import { TRANSFER_MAX_BYTES } from './protocol.ts';
-import type { Counters, MountSettings } from './settings.ts';
-
-export interface ReaderOptions {
-  readonly settings: Pick<MountSettings, 'readAheadBytes' | 'timeoutMs'>;
-  readonly table: NodeTable;
-  readonly peers: Pick<Peers, 'read' | 'readFiles'>;
-  readonly channel: Pick<Channel, 'store'>;
-  readonly counters: Counters;
-}
-
-/** `flags` are those with which the file was opened. */
-export interface WantedBytes {
-  readonly offset: number;
-  readonly length: number;
-  readonly flags: number;
-}
-
-/** A small file, or an aligned part of a large one. */
-interface Block {
-  readonly bytes: Buffer;
-  readonly isFilled: Promise<boolean>;
-  unreadBytes: number;
-  /** The map of blocks, the fetch and each reader count one. At 0 the memory is used again. */
-  holders: number;
-}
+import type { Counters } from './settings.ts';
 
 /** How a large file has been read. */
 interface Pattern {
   /** Runs of reads in order: by the offset at which each ends, its length. */
   readonly runs: BoundedMap<number, number>;
-  /** Indexes of the blocks that were fetched whole. */
-  readonly fetched: Set<number>;
+  /** For each block, the pages that the kernel has got. */
+  readonly pageCounts: Uint16Array;
+  givenBytes: number;
   scatteredCount: number;
   scatteredBytes: number;
 }
@@ -66,152 +44,112 @@ interface Walk {
   aheadCount: number;
 }
 
-const BLOCK_BYTES = TRANSFER_MAX_BYTES;
+const BLOCK_PAGES = BLOCK_BYTES / PAGE_BYTES;
 const IN_ORDER_MIN_BYTES = 256 * 1024;
 const IN_ORDER_MAX_BLOCKS = 16;
 const SCATTERED = { minCount: 8, share: 1 / 64, blockCount: 4 };
 const WALK = { minCount: 3, maxCount: 128, maxBytes: 16 * BLOCK_BYTES, gapMaxCount: 64 };
 const EPOCH = { minCount: 64, share: 1 / 100, credit: 16, batchCount: 128, runningMaxCount: 2 };
-/** A peer trusts what the store said about a file that was never loaded for a second. */
-const PEER_MEMORY_MS = 1100;
-const FREE_MAX_BYTES = 32 * BLOCK_BYTES;
 
-export class Reader {
-  readonly #options: ReaderOptions;
-  readonly #blocks: BoundedMap<string, Block>;
+export class LargeFiles {
+  readonly #blocks: Blocks;
+  readonly #counters: Counters;
   readonly #patterns = new BoundedMap<number, Pattern>(256);
-  /** By the file that each is expected to read next. */
-  readonly #walks = new BoundedMap<number, Walk>(256);
-  readonly #memory = new BufferPool();
-  #fetchingBytes = 0;
-  #epoch: Epoch;
 
-  constructor(options: ReaderOptions) {
-    this.#options = options;
-    this.#epoch = new Epoch(options.table.root);
-    this.#blocks = new BoundedMap(options.settings.readAheadBytes, {
-      weightOf: ({ bytes }) => bytes.buffer.byteLength,
-      onDrop: (_key, block) => {
-        this.#release(block);
-      },
-    });
+  constructor(blocks: Blocks, counters: Counters) {
+    this.#blocks = blocks;
+    this.#counters = counters;
   }
 
-  /** Responds to a READ. @throws as {@link Peers.read} */
-  async read(request: FuseRequest, node: Node, wanted: WantedBytes): Promise<void> {
-    const { offset, flags } = wanted;
-    const length = Math.min(wanted.length, node.sizeBytes - offset);
-    if (length <= 0) {
-      request.respond();
-      return;
-    }
-    this.#options.counters.readBytes += length;
-    if (this.#options.settings.readAheadBytes > 0) {
-      const usesPageCache = (flags & constants.O_DIRECT) === 0;
-      if (isSmallFile(node)) this.#planSmall(node, offset, length, usesPageCache);
-      else this.#planLarge(node, offset, length, usesPageCache);
-    }
-    const held = this.#hold(node, offset, length);
-    if (held && (await this.#respondFrom(held, request, node, offset, length))) return;
-    const bytes = this.#memory.take(length);
-    try {
-      await this.#fetch(node, offset, bytes, request.deadlineMs);
-      request.respond(bytes);
-    } finally {
-      this.#memory.giveBack(bytes);
-    }
-  }
-
-  async #fetch(node: Node, offset: number, bytes: Buffer, deadlineMs: number): Promise<void> {
-    const { peers } = this.#options;
-    try {
-      await peers.read(node, offset, bytes, deadlineMs);
-    } catch (thrown) {
-      if (node.replicaCount > 0 || toRingloadError(thrown).code !== 'ufs_changed') throw thrown;
-      // The listing may have been newer than what the peer remembers.
-      await delay(PEER_MEMORY_MS);
-      await peers.read(node, offset, bytes, deadlineMs);
-    }
-  }
-
-  /** The blocks of a range, if all are there or under way. */
-  #hold({ id }: Node, offset: number, length: number): Block[] | undefined {
-    const blocks: Block[] = [];
-    for (let index = indexOf(offset); index <= indexOf(offset + length - 1); index++) {
-      const block = this.#blocks.get(keyOf(id, index));
-      if (!block) return undefined;
-      blocks.push(block);
-    }
-    for (const block of blocks) block.holders++;
-    return blocks;
-  }
-
-  async #respondFrom(
-    blocks: readonly Block[],
-    request: FuseRequest,
-    { id }: Node,
-    offset: number,
-    length: number,
-  ): Promise<boolean> {
-    try {
-      for (const block of blocks) if (!(await block.isFilled)) return false;
-      const parts = blocks.map((block, count) => {
-        const index = indexOf(offset) + count;
-        const from = offset - index * BLOCK_BYTES;
-        const part = block.bytes.subarray(Math.max(0, from), from + length);
-        block.unreadBytes -= part.length;
-        if (block.unreadBytes <= 0) this.#drop(keyOf(id, index), block);
-        return part;
-      });
-      request.respond(...parts);
-      return true;
-    } finally {
-      for (const block of blocks) this.#release(block);
-    }
-  }
-
-  #planLarge(node: Node, offset: number, length: number, usesPageCache: boolean): void {
-    const { counters } = this.#options;
-    const pattern = this.#patterns.use(node.id) ?? newPattern();
+  /** To be called for each READ, before its blocks are looked up. */
+  readAhead(node: Node, offset: number, length: number, usesPageCache: boolean): void {
+    const pattern = this.#patterns.use(node.id) ?? newPattern(node);
     this.#patterns.set(node.id, pattern);
-    const { runs, fetched } = pattern;
+    const { runs, pageCounts } = pattern;
+    const first = blockIndexOf(offset);
+    const isHeld = this.#blocks.has(node, first);
+    if (!isHeld && pageCounts[first] === BLOCK_PAGES) {
+      // The page cache has lost this block, and so perhaps all others.
+      pageCounts.fill(0);
+      pattern.givenBytes = 0;
+    }
     const runBytes = (runs.get(offset) ?? 0) + length;
     const continues = runs.delete(offset);
     runs.set(offset + length, runBytes);
-    const first = indexOf(offset);
-    const last = indexOf(node.sizeBytes - 1);
     if (continues && runBytes >= IN_ORDER_MIN_BYTES) {
-      const count = Math.min(IN_ORDER_MAX_BLOCKS, Math.ceil((2 * runBytes) / BLOCK_BYTES));
-      const next = indexOf(offset + length);
-      for (let index = next; index <= Math.min(last, next + count - 1); index++) {
-        if (this.#blocks.has(keyOf(node.id, index)) || !this.#hasRoom()) continue;
-        const block = this.#fetchBlock(node, index, fetched);
-        // What lies before this read is in the page cache.
-        block.unreadBytes -= Math.max(0, offset - index * BLOCK_BYTES);
-        counters.aheadInOrderBytes += block.bytes.length;
-      }
-      return;
-    }
-    if (!usesPageCache || this.#blocks.has(keyOf(node.id, first))) return;
-    pattern.scatteredBytes += length;
-    const isDense = pattern.scatteredBytes >= node.sizeBytes * SCATTERED.share;
-    if (++pattern.scatteredCount < SCATTERED.minCount || !isDense) return;
-    if (!fitsInMemory(node.sizeBytes - fetched.size * BLOCK_BYTES)) return;
-    for (let index = first, count = 0; index <= last && count < SCATTERED.blockCount; index++) {
-      if (fetched.has(index)) continue;
-      if (!this.#hasRoom()) return;
-      const block = this.#fetchBlock(node, index, fetched);
-      counters.aheadScatteredBytes += block.bytes.length;
-      void this.#store(node, index, block);
-      count++;
+      this.#inOrder(node, pattern, offset + length, runBytes);
+    } else if (usesPageCache && !isHeld) this.#scattered(node, pattern, first, length);
+    if (usesPageCache) give(pattern, offset, length);
+  }
+
+  #inOrder(node: Node, pattern: Pattern, offset: number, runBytes: number): void {
+    const count = Math.min(IN_ORDER_MAX_BLOCKS, Math.ceil((2 * runBytes) / BLOCK_BYTES));
+    const next = blockIndexOf(offset);
+    // A wide window moves by whole runs.
+    const end = next + count - (count > 2 * RUN_MAX_COUNT ? (next + count) % RUN_MAX_COUNT : 0);
+    for (const block of this.#fetch(node, pattern, next, end, count)) {
+      this.#counters.aheadInOrderBytes += block.bytes.length;
+      block.unreadBytes -= (pattern.pageCounts[block.index] ?? 0) * PAGE_BYTES;
     }
   }
 
-  #planSmall(node: Node, offset: number, length: number, usesPageCache: boolean): void {
-    const isHeld = this.#blocks.has(keyOf(node.id, 0));
+  #scattered(node: Node, pattern: Pattern, first: number, length: number): void {
+    pattern.scatteredBytes += length;
+    const isDense = pattern.scatteredBytes >= node.sizeBytes * SCATTERED.share;
+    if (++pattern.scatteredCount < SCATTERED.minCount || !isDense) return;
+    if (!fitsInMemory(node.sizeBytes - pattern.givenBytes)) return;
+    for (const block of this.#fetch(node, pattern, first, Infinity, SCATTERED.blockCount)) {
+      this.#counters.aheadScatteredBytes += block.bytes.length;
+      give(pattern, block.index * BLOCK_BYTES, BLOCK_BYTES);
+      void this.#blocks.store(block);
+    }
+  }
+
+  /** Fetches the first blocks of a range that neither the daemon nor the kernel has. */
+  #fetch(node: Node, pattern: Pattern, from: number, to: number, maxCount: number): Block[] {
+    const { pageCounts } = pattern;
+    const end = Math.min(to, pageCounts.length);
+    const isWanted = (index: number): boolean =>
+      index < end && pageCounts[index] !== BLOCK_PAGES && !this.#blocks.has(node, index);
+    // Another segment has another owner.
+    const beginsRun = (index: number): boolean =>
+      index % RUN_MAX_COUNT === 0 || (index * BLOCK_BYTES) % node.segmentSizeBytes < BLOCK_BYTES;
+    const fetched: Block[] = [];
+    for (let index = from; index < end && fetched.length < maxCount; index++) {
+      if (!isWanted(index)) continue;
+      const leftCount = Math.min(maxCount - fetched.length, this.#blocks.roomBytes / BLOCK_BYTES);
+      let count = 1;
+      while (count < leftCount && !beginsRun(index + count) && isWanted(index + count)) count++;
+      const run = leftCount > 0 ? this.#blocks.fetchRun(node, index, count) : [];
+      if (run.length === 0) break;
+      fetched.push(...run);
+    }
+    return fetched;
+  }
+}
+
+export class SmallFiles {
+  readonly #blocks: Blocks;
+  readonly #table: NodeTable;
+  readonly #counters: Counters;
+  /** By the file that each is expected to read next. */
+  readonly #walks = new BoundedMap<number, Walk>(256);
+  #epoch: Epoch;
+
+  constructor(blocks: Blocks, table: NodeTable, counters: Counters) {
+    this.#blocks = blocks;
+    this.#table = table;
+    this.#counters = counters;
+    this.#epoch = new Epoch(table.root);
+  }
+
+  /** To be called for each READ, before its block is looked up. */
+  readAhead(node: Node, offset: number, length: number, usesPageCache: boolean): void {
     if (offset > 0) return;
+    const blocks = this.#blocks;
+    const isHeld = blocks.has(node, 0);
     // The kernel asks for the rest next.
-    if (!isHeld && length < node.sizeBytes && this.#hasRoom()) this.#fetchBlock(node, 0);
+    if (!isHeld && length < node.sizeBytes && blocks.roomBytes > 0) blocks.fetchRun(node, 0, 1);
     const walk = this.#walks.get(node.id) ?? { count: 0, last: node, aheadCount: 0 };
     this.#walks.delete(node.id);
     const next = this.#sibling(node);
@@ -229,29 +167,29 @@ export class Reader {
     );
     if (walk.aheadCount > windowCount / 2) return;
     const nodes: Node[] = [];
-    for (let bytes = 0; walk.aheadCount < windowCount && this.#hasRoom(bytes);) {
+    for (let bytes = 0; walk.aheadCount < windowCount && bytes < this.#blocks.roomBytes;) {
       const next = this.#sibling(walk.last);
       if (!next) break;
       walk.last = next;
       walk.aheadCount++;
       bytes += next.sizeBytes;
-      if (!this.#blocks.has(keyOf(next.id, 0))) nodes.push(next);
+      if (!this.#blocks.has(next, 0)) nodes.push(next);
     }
-    this.#fetchFiles(nodes);
+    this.#fetch(nodes);
   }
 
   /** The small file that its directory lists next. */
   #sibling(node: Node): Node | undefined {
     let next: Node | undefined = node;
     for (let count = 0; count < WALK.gapMaxCount; count++) {
-      next = this.#options.table.after(next);
+      next = this.#table.after(next);
       if (!next || (next.parentId === node.parentId && isSmallFile(next))) return next;
     }
     return undefined;
   }
 
   #planEpoch(node: Node): void {
-    const { small, root } = this.#options.table;
+    const { small, root } = this.#table;
     const minCount = Math.max(EPOCH.minCount, small.count * EPOCH.share);
     const epoch = this.#epoch;
     if (epoch.mark(node)) epoch.readCount++;
@@ -270,12 +208,16 @@ export class Reader {
 
   /** Brings loaded files into the page cache, in the order of the table, as far as the credit goes. */
   async #sweep(epoch: Epoch): Promise<void> {
-    const { table } = this.#options;
-    while (epoch.credit >= EPOCH.batchCount && this.#hasRoom()) {
+    const table = this.#table;
+    while (epoch.credit >= EPOCH.batchCount && this.#blocks.roomBytes > 0) {
       epoch.credit -= EPOCH.batchCount;
       if (!fitsInMemory(table.small.bytes - epoch.markedBytes)) break;
       const nodes: Node[] = [];
-      for (let count = 0, bytes = 0; count < EPOCH.batchCount && this.#hasRoom(bytes); count++) {
+      for (
+        let count = 0, bytes = 0;
+        count < EPOCH.batchCount && bytes < this.#blocks.roomBytes;
+        count++
+      ) {
         const next = table.after(epoch.last);
         if (!next) break;
         epoch.last = next;
@@ -283,73 +225,16 @@ export class Reader {
         nodes.push(next);
         bytes += next.sizeBytes;
       }
-      const stored = this.#fetchFiles(nodes).map(([node, block]) => this.#store(node, 0, block));
+      const stored = this.#fetch(nodes).map((block) => this.#blocks.store(block));
       // The kernel has dropped these nodes, or the peers fail.
       if (nodes.length > 0 && !(await Promise.all(stored)).includes(true)) epoch.credit = 0;
     }
   }
 
-  async #store({ id }: Node, index: number, block: Block): Promise<boolean> {
-    block.holders++;
-    const isStored =
-      (await block.isFilled) &&
-      (await this.#options.channel.store(id, index * BLOCK_BYTES, block.bytes));
-    this.#drop(keyOf(id, index), block);
-    this.#release(block);
-    return isStored;
-  }
-
-  #fetchBlock(node: Node, index: number, fetched?: Set<number>): Block {
-    const { peers, settings } = this.#options;
-    const { block, done } = this.#newBlock(node, index);
-    fetched?.add(index);
-    void peers
-      .read(node, index * BLOCK_BYTES, block.bytes, performance.now() + settings.timeoutMs / 2)
-      .then(
-        () => true,
-        () => false,
-      )
-      .then(done);
-    return block;
-  }
-
-  #fetchFiles(nodes: readonly Node[]): (readonly [Node, Block])[] {
-    const files = nodes.map((node) => {
-      const { block, done } = this.#newBlock(node, 0);
-      this.#options.counters.aheadFilesBytes += node.sizeBytes;
-      return { node, block, done, bytes: block.bytes };
-    });
-    this.#options.peers.readFiles(files);
-    return files.map(({ node, block }) => [node, block]);
-  }
-
-  #newBlock(node: Node, index: number): { block: Block; done: (isFilled: boolean) => void } {
-    const key = keyOf(node.id, index);
-    const bytes = this.#memory.take(Math.min(BLOCK_BYTES, node.sizeBytes - index * BLOCK_BYTES));
-    let settle: (isFilled: boolean) => void;
-    const isFilled = new Promise<boolean>((resolve) => (settle = resolve));
-    const block: Block = { bytes, isFilled, unreadBytes: bytes.length, holders: 2 };
-    this.#fetchingBytes += bytes.length;
-    this.#blocks.set(key, block);
-    const done = (isDone: boolean): void => {
-      this.#fetchingBytes -= bytes.length;
-      if (!isDone) this.#drop(key, block);
-      this.#release(block);
-      settle(isDone);
-    };
-    return { block, done };
-  }
-
-  #hasRoom(plannedBytes = 0): boolean {
-    return this.#fetchingBytes + plannedBytes < this.#options.settings.readAheadBytes / 2;
-  }
-
-  #drop(key: string, block: Block): void {
-    if (this.#blocks.get(key) === block && this.#blocks.delete(key)) this.#release(block);
-  }
-
-  #release(block: Block): void {
-    if (--block.holders === 0) this.#memory.giveBack(block.bytes);
+  #fetch(nodes: readonly Node[]): Block[] {
+    const blocks = this.#blocks.fetchFiles(nodes);
+    for (const { bytes } of blocks) this.#counters.aheadFilesBytes += bytes.length;
+    return blocks;
   }
 }
 
@@ -387,38 +272,29 @@ class Epoch {
   }
 }
 
-/** Fresh memory costs a page fault for each page, so buffers are used again, by powers of two. */
-class BufferPool {
-  readonly #free: ArrayBufferLike[][] = [];
-  #freeBytes = 0;
-
-  take(length: number): Buffer {
-    const power = Math.max(12, 32 - Math.clz32(length - 1));
-    const free = this.#free[power]?.pop();
-    this.#freeBytes -= free?.byteLength ?? 0;
-    return Buffer.from(free ?? Buffer.allocUnsafeSlow(2 ** power).buffer, 0, length);
-  }
-
-  giveBack({ buffer }: Buffer): void {
-    if (this.#freeBytes >= FREE_MAX_BYTES) return;
-    this.#freeBytes += buffer.byteLength;
-    (this.#free[31 - Math.clz32(buffer.byteLength)] ??= []).push(buffer);
-  }
+function newPattern({ sizeBytes }: Node): Pattern {
+  return {
+    runs: new BoundedMap(32),
+    pageCounts: new Uint16Array(Math.ceil(sizeBytes / BLOCK_BYTES)),
+    givenBytes: 0,
+    scatteredCount: 0,
+    scatteredBytes: 0,
+  };
 }
 
-function newPattern(): Pattern {
-  return { runs: new BoundedMap(32), fetched: new Set(), scatteredCount: 0, scatteredBytes: 0 };
+/** Notes that the kernel gets these bytes. */
+function give(pattern: Pattern, offset: number, length: number): void {
+  for (let at = offset, end; at < offset + length; at = end) {
+    const index = blockIndexOf(at);
+    end = Math.min(offset + length, (index + 1) * BLOCK_BYTES);
+    const before = pattern.pageCounts[index] ?? 0;
+    const count = Math.min(BLOCK_PAGES - before, Math.ceil((end - at) / PAGE_BYTES));
+    pattern.pageCounts[index] = before + count;
+    pattern.givenBytes += count * PAGE_BYTES;
+  }
 }
 
 /** The page cache counts toward the limit of the daemon's container, if it has one. */
 function fitsInMemory(bytes: number): boolean {
   return bytes <= Math.min(freemem(), process.constrainedMemory() || Infinity) / 4;
-}
-
-function indexOf(offset: number): number {
-  return Math.floor(offset / BLOCK_BYTES);
-}
-
-function keyOf(id: number, index: number): string {
-  return `${id} ${index}`;
 }

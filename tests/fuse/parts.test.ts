@@ -7,9 +7,11 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import type { PeerId } from '../../src/base/ids.ts';
 import { silentLogger } from '../../src/base/logger.ts';
+import { BatchBody } from '../../src/fuse/batch-body.ts';
 import { directoryFacts, type NodeFacts, NodeTable } from '../../src/fuse/node-table.ts';
 import { Peers } from '../../src/fuse/peers.ts';
 import { Counters, type MountSettings } from '../../src/fuse/settings.ts';
+import { FRAMES } from '../../src/http/doors/batch-formats.ts';
 import { segmentKey } from '../../src/ring/hash-points.ts';
 import { Ring } from '../../src/ring/ring.ts';
 import { tempFolder } from '../support/temp-folder.ts';
@@ -92,3 +94,44 @@ test.serial(
     }
   },
 );
+
+test('a batch fills only files of the wanted version, however its bytes are cut', (t) => {
+  const sent = [
+    ['1', 'first\r\n0\r\n\r\n'],
+    ['2', 'other version'],
+    ['1', 'other length'],
+    ['1', ''],
+    ['1', 'last'],
+  ] as const;
+  const frames = Buffer.concat([
+    ...sent.flatMap(([version, text]) => [
+      FRAMES.head({ name: 'ü', length: text.length, version, mtimeMs: 0 }),
+      Buffer.from(text),
+    ]),
+    FRAMES.end,
+  ]);
+  const inChunks = (size: number): Buffer => {
+    const chunks = frames.toString('latin1').match(new RegExp(`[^]{1,${size}}`, 'g'))!;
+    const text = chunks.map((chunk) => `${chunk.length.toString(16)};a=b\r\n${chunk}\r\n`).join('');
+    return Buffer.from(`${text}0\r\nA: trailer\r\n\r\n`, 'latin1');
+  };
+  const read = (bytes: Buffer, bodyBytes: number, step: number) => {
+    const got: (string | false)[] = [];
+    const files = [12, 13, 3, 1, 4].map((length) => {
+      const target = Buffer.alloc(length);
+      const done = (isFilled: boolean): void => void got.push(isFilled && String(target));
+      return { node: { version: '1' }, bytes: target, done };
+    });
+    const body = new BatchBody(files, bodyBytes);
+    for (let at = 0; at < bytes.length; at += step) body.take(bytes.subarray(at, at + step));
+    return { got, isComplete: body.isComplete, leftCount: body.left.length };
+  };
+  const whole = { got: [sent[0][1], false, false, false, 'last'], isComplete: true, leftCount: 0 };
+  for (const step of [1, 2, 7, 50, 10_000]) {
+    t.deepEqual(read(frames, frames.length, step), whole);
+    for (const size of [1, 11, 1000]) t.deepEqual(read(inChunks(size), Infinity, step), whole);
+  }
+  t.like(read(frames.subarray(0, -13), frames.length, 9), { isComplete: false, leftCount: 1 });
+  t.throws(() => read(frames, Infinity, 9), { message: 'a chunk has no size' });
+  t.throws(() => read(frames, frames.length - 1, 9), { message: /follow the end/ });
+});

@@ -297,7 +297,8 @@ withFuse('a model of the hub is a folder', async (t) => {
 
 withFuse('a file that is read in order, or touched all over, is read ahead', async (t) => {
   await using set = await stage('large');
-  for (const key of ['in order', 'scattered', 'once']) await set.put(key, randomBytes(24 * MiB));
+  for (const key of ['in order', 'scattered', 'parts', 'once'])
+    await set.put(key, randomBytes(24 * MiB));
   await load(cluster, set.root);
   await set.mount();
   const counters = async () => (await set.folder.status()).counters;
@@ -321,6 +322,26 @@ withFuse('a file that is read in order, or touched all over, is read ahead', asy
   const scattered = await counters();
   t.true(scattered.aheadScatteredBytes >= 18 * MiB);
   t.true(scattered.rangeRequests - inOrder.rangeRequests < 300, 'not a request for each page');
+
+  // As the tensors of a model are read: parts in any order, each from its beginning to its end.
+  await set.folder.sh(`for part in 3 0 7 10 5 1 8 2 11 6 4 9; do
+    cmp -i $((part * 2000000)) -n 2000000 "$M/parts" "$T/copy/parts"; done`);
+  const parts = await counters();
+  t.true(parts.fetchedBytes - scattered.fetchedBytes <= 30 * MiB, 'little is fetched twice');
+});
+
+withFuse('many readers get their own bytes, also with little memory for read-ahead', async (t) => {
+  await using set = await stage('crowded');
+  for (let count = 0; count < 6; count++) await set.put(`large${count}`, randomBytes(9 * MiB + 5));
+  for (let count = 0; count < 200; count++) await set.put(`${count}`, randomBytes(1 + 997 * count));
+  await load(cluster, set.root);
+  for (const size of ['0', '3MiB']) {
+    t.is((await set.folder.tryMount(peer(), set.root, ['--read-ahead', size])).code, 0);
+    // Each of these leaves blocks behind that nobody reads.
+    await set.folder.sh('for file in "$M"/large*; do head -c 3M "$file" >/dev/null; done');
+    await set.folder.sh('ls "$M" | xargs -P 16 -I {} cmp "$M/{}" "$T/copy/{}"');
+    t.is((await ringload(['fuse', 'unmount', set.folder.path])).code, 0);
+  }
 });
 
 withFuse('small files come in batches, for a walk and for an epoch', async (t) => {
