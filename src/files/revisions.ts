@@ -7,9 +7,9 @@
  * A file that is only read through has no record. A note is a record without bytes, in which a door keeps
  * what it needs to find such files while their store is unreachable. A free removes it like any file.
  */
-import { BoundedMap } from '../base/bounded-map.ts';
 import type { Clock } from '../base/clock.ts';
 import type { PeerId } from '../base/ids.ts';
+import { SharedResults } from '../base/shared-results.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import { segmentKeyOf, type SegmentKey } from '../cache/segment-store.ts';
 import type { Twin, Twins } from '../data/load-request.ts';
@@ -40,12 +40,11 @@ const SEARCH_MAX_COUNT = 1_000;
 
 export class Revisions implements Twins {
   readonly #options: RevisionsOptions;
-  readonly #searches = new BoundedMap<string, { atMs: number; others: Promise<string[]> }>(
-    SEARCH_MAX_COUNT,
-  );
+  readonly #searches: SharedResults<string[]>;
 
   constructor(options: RevisionsOptions) {
     this.#options = options;
+    this.#searches = new SharedResults(options.clock, SEARCH_MAX_COUNT);
   }
 
   /** Grows when something was freed, perhaps a note. */
@@ -129,16 +128,11 @@ export class Revisions implements Twins {
   #othersOf(path: string): Promise<string[]> | undefined {
     const { plain, root } = kindOf(path)?.revisionOf?.(path) ?? {};
     if (plain === undefined || root === undefined) return undefined;
-    const atMs = this.#options.clock.nowMs();
-    let search = this.#searches.get(root);
-    if (!search || atMs - search.atMs > SEARCH_KEPT_MS) {
-      const others = this.rootsOf(plain).then(
-        (roots) => roots.filter((each) => each !== root),
-        () => [],
+    return this.#searches
+      .get(root, SEARCH_KEPT_MS, () => this.rootsOf(plain).catch(() => []))
+      .then((roots) =>
+        roots.flatMap((each) => (each === root ? [] : each + path.slice(root.length))),
       );
-      this.#searches.set(root, (search = { atMs, others }));
-    }
-    return search.others.then((others) => others.map((other) => other + path.slice(root.length)));
   }
 
   /** Where the owners of these segments have them. */

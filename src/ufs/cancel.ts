@@ -84,6 +84,13 @@ export class Scope {
     }
   }
 
+  /** As {@link race}, for a scope that ends with this wait. */
+  last<T>(promise: Promise<T>): Promise<T> {
+    return this.race(promise).finally(() => {
+      this.release();
+    });
+  }
+
   release(): void {
     for (const undo of this.#undo) undo();
     this.#undo.clear();

@@ -24,7 +24,6 @@ const ALLOWED: readonly (readonly [path: string, text: RegExp, reason: string])[
   ['src/http/hub/', /hf:\/\/|stores\/hub\//g, "the hub's door"],
   ['src/cli/reader-addresses.ts', /stores\/hub\/kind/g, "the address of the hub's door"],
   ['src/config/schema/data-options.ts', /stores\/hub\/kind/g, "the option of the hub's door"],
-  ['src/services/', /stores\/hub\/hub-path/g, "the index of the hub's door is no file of users"],
 ];
 
 /** In a path, a pattern or a comparison; or the import of a store's folder. */

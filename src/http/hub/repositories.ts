@@ -10,27 +10,24 @@ import { ANYONE, mayUse, type Principal } from '../../access/principal.ts';
 import { BoundedMap } from '../../base/bounded-map.ts';
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError, toRingloadError, type ErrorCode } from '../../base/errors.ts';
+import { SharedResults } from '../../base/shared-results.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { FileSource } from '../../files/door.ts';
 import type { MarkedFile } from '../../files/file-finder.ts';
 import type { Revisions } from '../../files/revisions.ts';
 import {
-  infoAttributes,
-  infoIn,
-  isCommit,
+  DEFAULT_REVISION,
+  HUB_INDEX_FILE,
+  HUB_NOTE_FILE,
   isRepositoryId,
-  parseHubPath,
-  versionOf,
-  type HubFile,
-  type HubIndex,
-  type HubInfo,
-} from '../../stores/hub/hub-path.ts';
-import { HUB_INDEX_FILE, HUB_NOTE_FILE } from '../../stores/hub/kind.ts';
-import { kindOf } from '../../stores/table.ts';
+  placeOf,
+} from '../../stores/hub/kind.ts';
 import { isAmong } from '../../ufs/path.ts';
+import { infoAttributes, infoIn, versionOf } from '../../ufs/repository-index.ts';
+import type { HubFile, HubIndex, HubInfo } from '../../ufs/repository-index.ts';
 import type { ApiResponse, UnderStores } from '../../ufs/under-store.ts';
 import { HubPatience, isUnreachable } from './patience.ts';
-import { DEFAULT_REVISION, folderOf, openFolder } from './repository.ts';
+import { folderOf, isCommit, openFolder } from './repository.ts';
 import type { OpenRepository, Reader, RepositoryName } from './repository.ts';
 
 /** Of all parsed indexes together. A larger one is kept alone. */
@@ -58,23 +55,24 @@ export class HubRepositories {
   readonly #parts: HubParts;
   readonly #patience: HubPatience;
   /** By path, version, and the last free before they were read. */
-  readonly #indexes = new BoundedMap<string, { sizeBytes: number; index: Promise<HubIndex> }>(
-    INDEX_KEPT_MAX_BYTES,
-    { weightOf: ({ sizeBytes }) => Math.min(INDEX_KEPT_MAX_BYTES, sizeBytes + 100_000) },
-  );
+  readonly #indexes: SharedResults<{ readonly sizeBytes: number; readonly parsed: HubIndex }>;
   /** By path, what this peer has noted. */
   readonly #noted = new BoundedMap<string, string>(MEMORY_MAX_COUNT);
   /** By `hf://org/name@commit`, the root where the commit was found last. */
   readonly #roots = new BoundedMap<string, string>(MEMORY_MAX_COUNT);
-  readonly #names = new BoundedMap<string, { atMs: number; id: Promise<unknown> }>(
-    MEMORY_MAX_COUNT,
-  );
+  readonly #names: SharedResults<unknown>;
 
   /** @param prefix of repositories outside `hf://`; empty: there are none */
   constructor(prefix: string, parts: HubParts) {
     this.#prefix = prefix;
     this.#parts = parts;
     this.#patience = new HubPatience(parts.clock);
+    this.#indexes = new SharedResults(
+      parts.clock,
+      INDEX_KEPT_MAX_BYTES,
+      (kept) => kept.sizeBytes + 100_000,
+    );
+    this.#names = new SharedResults(parts.clock, MEMORY_MAX_COUNT);
   }
 
   /** @throws ufs_not_found if there is no such repository or revision; path_not_mounted, ufs_* */
@@ -149,7 +147,7 @@ export class HubRepositories {
   async cachedRefs({ caller }: Reader, { hub }: OpenRepository): Promise<Map<string, MarkedFile>> {
     const refs = new Map<string, MarkedFile>();
     for (const root of hub ? await this.#rootsFor(caller, hub.plain) : []) {
-      const { revision } = parseHubPath(root).repository;
+      const revision = placeOf(root)?.revision ?? DEFAULT_REVISION;
       const index = isCommit(revision) ? undefined : await this.#cachedIndex(root);
       if (index) refs.set(revision, index);
     }
@@ -160,8 +158,8 @@ export class HubRepositories {
   async keepIndexes(files: Reader['files'], paths: readonly string[]): Promise<void> {
     const roots = new Map<string, string>();
     for (const path of paths) {
-      const { plain, root } = kindOf(path)?.revisionOf?.(path) ?? {};
-      if (plain !== undefined && root !== undefined && root !== path) roots.set(root, plain);
+      const place = placeOf(path);
+      if (place && place.root !== path) roots.set(place.root, `hf://${place.name}`);
     }
     for (const [root, plain] of roots) {
       await this.#at({ caller: ANYONE, files }, plain, root).catch(() => undefined);
@@ -230,11 +228,8 @@ export class HubRepositories {
     const { path, version, sizeBytes, loadedBy } = index;
     // After a free an index is read through again, so that its note leads to something.
     const key = `${path}\n${version}\n${loadedBy === undefined ? this.#parts.revisions.lastFree : ''}`;
-    const kept = this.#indexes.use(key) ?? { sizeBytes, index: readIndex(files, index) };
-    this.#indexes.set(key, kept);
-    const parsed = await kept.index.catch((thrown: unknown) => {
-      this.#indexes.delete(key);
-      throw thrown;
+    const { parsed } = await this.#indexes.get(key, Infinity, async () => {
+      return { sizeBytes, parsed: await readIndex(files, index) };
     });
     const root = path.slice(0, path.lastIndexOf('/'));
     return { ...parsed, root, hub: { plain, index, info: infoIn(index.attributes) } };
@@ -299,11 +294,8 @@ export class HubRepositories {
 
   /** The id to which the hub redirects a name that no mount has. */
   #presentId(name: RepositoryName): Promise<unknown> {
-    const { stores, revisions, clock } = this.#parts;
+    const { stores, revisions } = this.#parts;
     const plain = `hf://${folderOf(name)}`;
-    const atMs = clock.nowMs();
-    const known = this.#names.get(plain);
-    if (known && atMs - known.atMs < NAME_KEPT_MS) return known.id;
     const mounts = stores.mounts.filter((mount) => stores.storeOf(mount).askApi !== undefined);
     const ask = async (): Promise<unknown> => {
       for (const mount of mounts.slice(0, ASKED_MOUNT_MAX_COUNT)) {
@@ -321,11 +313,9 @@ export class HubRepositories {
     };
     const noted = async (): Promise<unknown> =>
       infoIn((await revisions.recordOf(`${plain}/${HUB_NOTE_FILE}`))?.attributes)?.['id'];
-    const id = this.#patience.orCached(plain, ask(), noted, 'older').catch(() => {
-      this.#names.delete(plain);
-    });
-    this.#names.set(plain, { atMs, id });
-    return id;
+    return this.#names
+      .get(plain, NAME_KEPT_MS, () => this.#patience.orCached(plain, ask(), noted, 'older'))
+      .catch(() => undefined);
   }
 
   async #ask(mounted: string, plain: string, question: string): Promise<ApiResponse> {

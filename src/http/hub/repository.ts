@@ -4,14 +4,14 @@ import type { Principal } from '../../access/principal.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { FileSource } from '../../files/door.ts';
 import type { MarkedFile } from '../../files/file-finder.ts';
-import type { HubFile, HubIndex, HubInfo, HubKind } from '../../stores/hub/hub-path.ts';
+import { DEFAULT_REVISION } from '../../stores/hub/kind.ts';
+import type { HubFile, HubIndex, HubInfo } from '../../ufs/repository-index.ts';
 import type { FileService } from '../services.ts';
 
 const PAGE_MAX_COUNT = 1_000;
-export const DEFAULT_REVISION = 'main';
 
 export interface RepositoryName {
-  readonly kind: HubKind;
+  readonly kind: 'models' | 'datasets';
   /** `org/name`, or a name of the time before organisations. */
   readonly id: string;
   readonly revision: string;
@@ -68,6 +68,10 @@ export async function openFolder(
   if (revision === DEFAULT_REVISION || revision === commit)
     return { id, commit, files: found, root };
   throw new RingloadError('ufs_not_found', `repository ${id} has no revision ${revision}`);
+}
+
+export function isCommit(revision: string): boolean {
+  return /^[0-9a-f]{40}$/.test(revision);
 }
 
 export function folderOf({ kind, id }: RepositoryName): string {

@@ -5,15 +5,16 @@
  */
 import { errorFor, NOBODY } from '../../access/principal.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import { DEFAULT_REVISION } from '../../stores/hub/kind.ts';
 import {
   essentialsOf,
   fileIn,
   firstAfter,
-  isCommit,
+  nextLinkIn,
   versionOf,
   type HubFile,
   type HubInfo,
-} from '../../stores/hub/hub-path.ts';
+} from '../../ufs/repository-index.ts';
 import { comparePaths } from '../../ufs/path.ts';
 import { readBody } from '../body.ts';
 import type { HttpContext, HttpDeps } from '../context.ts';
@@ -23,7 +24,7 @@ import { routeOf } from '../middleware.ts';
 import { foreignRoute, type Route, type RouteContext, type RouteName } from '../route.ts';
 import { parseJsonObject } from '../strict-json.ts';
 import { isUnreachable } from './patience.ts';
-import { DEFAULT_REVISION, type OpenRepository, type Reader } from './repository.ts';
+import { isCommit, type OpenRepository, type Reader } from './repository.ts';
 import type { HubRepositories } from './repositories.ts';
 
 const FOLDER_ID = '0'.repeat(40);
@@ -188,7 +189,7 @@ async function listCommits({ ctx, repositories, repository }: Asked): Promise<ob
     const date = hub?.info?.['lastModified'] ?? new Date(0).toISOString();
     return [{ id: commit, title: '', message: '', authors: [], date }];
   }
-  const next = /<[^>?]*(\?[^>]*)>;\s*rel="?next/.exec(told.headers['link'] ?? '')?.[1];
+  const next = /\?.*/.exec(nextLinkIn(told.headers) ?? '')?.[0];
   if (next !== undefined) linkNext(ctx, next);
   return JSON.parse(told.text) as object;
 }

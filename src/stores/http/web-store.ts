@@ -153,10 +153,7 @@ export class WebStore extends HttpStore {
     const probe = this.#probes.get(key) ?? this.#hasRanges(path);
     this.#probes.set(key, probe);
     void probe.then((hasRanges) => hasRanges && this.#probes.delete(key));
-    const scope = new Scope(`read ${path}`, [signal]);
-    return scope.race(probe).finally(() => {
-      scope.release();
-    });
+    return new Scope(`read ${path}`, [signal]).last(probe);
   }
 
   /** True also after a failure: the read meets it again, and knows what follows from it. */

@@ -7,18 +7,8 @@ import type { RangeRequest, UfsObject } from '../../ufs/under-store.ts';
 import type { ResponseHead } from '../../wire/http-head.ts';
 import type { StoreFunction, UnderStoreDependencies } from '../kit/dependencies.ts';
 import { CREDENTIALS, FORBIDDEN, NOT_FOUND, type StoreDialect } from '../kit/failures.ts';
-import {
-  anonymous,
-  checkExtent,
-  isWhole,
-  rangeHeader,
-  withHeaders,
-  type RangeFacts,
-  type Refusal,
-  type Signer,
-  type StoreProtocol,
-  type StoreRequest,
-} from '../kit/protocol.ts';
+import { anonymous, checkExtent, isWhole, rangeHeader, withHeaders } from '../kit/protocol.ts';
+import type { RangeFacts, Refusal, Signer, StoreProtocol, StoreRequest } from '../kit/protocol.ts';
 import { Secrets } from '../kit/secrets.ts';
 
 const HUB_ENDPOINT = 'https://huggingface.co';
@@ -26,7 +16,7 @@ const HUB_ENDPOINT = 'https://huggingface.co';
 const DEFAULT_VARIABLE = 'HF_TOKEN';
 const REFUSED_MAX_COUNT = 4_096;
 
-type FileVersion = Pick<RangeRequest, 'path' | 'version' | 'sizeBytes'>;
+export type FileVersion = Pick<RangeRequest, 'path' | 'version' | 'sizeBytes'>;
 
 export interface Wanted extends FileVersion {
   /** True: the address of the bytes themselves is wanted, because it serves several requests. */
@@ -68,27 +58,26 @@ export class HubProtocol implements StoreProtocol {
     this.hasToken = place !== undefined;
     const token = `the token in ${place ?? ''}`;
     const none = `the mount has no token: give the peers one in ${kind ? '' : `${DEFAULT_VARIABLE} or `}credentials=env:NAME`;
-    this.gatedHint = `${place ? `${token} has no access` : none}; its owner has to accept the repository's terms on the hub`;
+    const barred = place ? `${token} has no access` : none;
+    this.gatedHint = `${barred}; its owner has to accept the repository's terms on the hub`;
     const refused = place ? `the hub does not accept ${token}` : none;
-    this.dialect = {
-      byCode: {
-        GatedRepo: { ...FORBIDDEN, hint: `the repository is gated, and ${this.gatedHint}` },
-        RepoNotFound: {
-          ...NOT_FOUND,
-          hint: `the repository does not exist, or it is private and ${place ? `${token} has no access` : none}`,
-        },
-        RevisionNotFound: {
-          ...NOT_FOUND,
-          hint: 'the repository has no such branch, tag or commit',
-        },
-      },
-      byStatus: { 401: { ...CREDENTIALS, hint: refused } },
+    const unknown = `the repository does not exist, or it is private and ${barred}`;
+    const byCode = {
+      GatedRepo: { ...FORBIDDEN, hint: `the repository is gated, and ${this.gatedHint}` },
+      RepoNotFound: { ...NOT_FOUND, hint: unknown },
+      RevisionNotFound: { ...NOT_FOUND, hint: 'the repository has no such branch, tag or commit' },
     };
+    this.dialect = { byCode, byStatus: { 401: { ...CREDENTIALS, hint: refused } } };
   }
 
   /** @param target from the endpoint on */
   at(target: string): StoreRequest {
     return { origin: this.origins[0], target: this.#base + target };
+  }
+
+  /** @param rest what follows the name of the repository in the hub's API, such as `/refs` */
+  api(name: string, rest: string): StoreRequest {
+    return this.at(`/api/${name.startsWith('datasets/') ? '' : 'models/'}${name}${rest}`);
   }
 
   /** The hub's large files are on servers of other names. */

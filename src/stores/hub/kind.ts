@@ -1,4 +1,7 @@
-/** The Hugging Face hub, or a mirror of it. */
+/**
+ * The Hugging Face hub, or a mirror of it. Its paths are `hf://[datasets/]org/name[@revision]/file`. A
+ * slash within a revision is written `%2F`, as the hub's own clients do.
+ */
 import { bucketFault, ENDPOINT_WITH_PATH, RESPONSE_CHECKSUMS, type StoreKind } from '../kind.ts';
 
 const settings = { endpoint: ENDPOINT_WITH_PATH, responseChecksums: RESPONSE_CHECKSUMS } as const;
@@ -11,11 +14,36 @@ export const HUB_INDEX_FILE = '.ringload-hub.json';
 /** A record without bytes: which index was read last, where no load has brought one. */
 export const HUB_NOTE_FILE = '.ringload-hub.seen';
 
-/** A repository, its revision, and a file. */
-const PLACE = /^((hf:\/\/(?:datasets\/|(?!datasets\/))[^/@]+\/[^/@]+)(?:@[^/]+)?)(?:\/(.*))?$/s;
+export const DEFAULT_REVISION = 'main';
 
+const PLACE = /^(hf:\/\/((?:datasets\/|(?!datasets\/))([^/@]+\/[^/@]+))(?:@([^/]+))?)(?:\/(.*))?$/s;
 /** The web page of an owner or a repository, or one below it. */
 const PAGE = /^https?:\/\/(?:huggingface|hf)\.co\/((?:datasets\/)?[\w.-]+(?:\/[\w.-]+)?)/;
+
+export interface HubPlace {
+  /** `hf://org/name@revision`, as in the paths of its files. */
+  readonly root: string;
+  /** `org/name` or `datasets/org/name`. */
+  readonly name: string;
+  /** `org/name`. */
+  readonly id: string;
+  /** A branch, a tag or a commit. */
+  readonly revision: string;
+  /** Empty for the repository itself. */
+  readonly file: string;
+}
+
+/** Undefined for a path above the repositories. */
+export function placeOf(path: string): HubPlace | undefined {
+  const [, root, name = '', id = '', revision = DEFAULT_REVISION, file = ''] =
+    PLACE.exec(path) ?? [];
+  return root ? { root, name, id, revision: revision.replaceAll(/%2F/gi, '/'), file } : undefined;
+}
+
+/** Whether it is `org/name` or `name`. */
+export function isRepositoryId(id: string): boolean {
+  return /^(?:(?!\.\.?\/)[\w.-]{1,96}\/)?(?!\.\.?$)[\w.-]{1,96}$/.test(id);
+}
 
 export const HUB: StoreKind<typeof settings> = {
   title: 'the Hugging Face hub',
@@ -27,11 +55,11 @@ export const HUB: StoreKind<typeof settings> = {
     return name === undefined ? undefined : `hf://${name}`;
   },
   revisionOf(path) {
-    const [, root, plain] = PLACE.exec(path) ?? [];
-    return root === undefined || plain === undefined ? undefined : { plain, root };
+    const place = placeOf(path);
+    return place && { plain: `hf://${place.name}`, root: place.root };
   },
   isOwnFile(path) {
-    const name = path.includes('/.ringload-hub.') ? PLACE.exec(path)?.[3] : undefined;
+    const name = path.includes('/.ringload-hub.') ? placeOf(path)?.file : undefined;
     return name === HUB_INDEX_FILE || name === HUB_NOTE_FILE;
   },
   mountOf: ({ authority, key }) =>
@@ -40,7 +68,7 @@ export const HUB: StoreKind<typeof settings> = {
   credentials: { absent: 'the token in HF_TOKEN, if it is set', one: 'an access token' },
   ignores: ['region', 'forcePathStyle', 'requestPayer', 'writes'],
   variables: ['HF_TOKEN'],
-  hasNoListing: (path) => !/^hf:\/\/(?:datasets\/|(?!datasets\/))[^/]+\/[^/]/.test(path),
+  hasNoListing: (path) => !PLACE.test(path),
   isPrivate: ({ credentials }, env) =>
     credentials ? credentials.kind !== 'anonymous' : Boolean(env['HF_TOKEN']?.trim()),
   secrets: [['hf_', /(\bhf_)[A-Za-z0-9]{30,}/g]],

@@ -8,12 +8,16 @@
 import * as z from 'zod';
 import { BoundedMap } from '../../base/bounded-map.ts';
 import type { Clock } from '../../base/clock.ts';
+import { toRingloadError } from '../../base/errors.ts';
+import { SharedResults } from '../../base/shared-results.ts';
 import { comparePaths } from '../../ufs/path.ts';
+import { essentialsOf, nextLinkIn } from '../../ufs/repository-index.ts';
+import type { HubFile, HubIndex, HubInfo } from '../../ufs/repository-index.ts';
 import { badResponse } from '../kit/failures.ts';
 import type { HttpStore } from '../kit/http-store.ts';
 import type { StoreRequest } from '../kit/protocol.ts';
-import { essentialsOf, type HubFile, type HubInfo, type HubRepository } from './hub-path.ts';
-import { HUB_INDEX_FILE, HUB_NOTE_FILE } from './kind.ts';
+import type { HubProtocol } from './hub-protocol.ts';
+import { HUB_INDEX_FILE, HUB_NOTE_FILE, type HubPlace } from './kind.ts';
 
 /** So long the hub is not asked again where a branch is, except by a load. */
 export const BRANCH_KEPT_MS = 30_000;
@@ -23,199 +27,156 @@ const FILE_MAX_COUNT = 1_000_000;
 const PARTIAL_MAX_COUNT = 4;
 const INDEX_PART_FILES = 1_000;
 
-const Revision = z.looseObject({ sha: z.string().regex(/^[0-9a-f]{40,64}$/) });
-const Entries = z.array(
-  z.object({
-    type: z.string(),
-    path: z.string().min(1),
-    size: z.int().min(0),
-    oid: z.string().regex(/^[0-9a-f]{40,64}$/),
-    lfs: z.object({ oid: z.string().regex(/^[0-9a-f*]{64}$/), size: z.int().min(0) }).optional(),
-    isUnhashed: z.boolean().optional(),
-  }),
-);
+const GitId = z.string().regex(/^[0-9a-f]{40,64}$/);
+const Revision = z.looseObject({ sha: GitId });
+const Entry = z.object({
+  type: z.string(),
+  path: z.string().min(1),
+  size: z.int().min(0),
+  oid: GitId,
+  lfs: z.object({ oid: z.string().regex(/^[0-9a-f*]{64}$/), size: z.int().min(0) }).optional(),
+  isUnhashed: z.boolean().optional(),
+});
+const Entries = z.array(Entry);
 
 /** Where a branch, tag or commit is. */
 export interface Head {
   readonly commit: string;
   readonly info: HubInfo;
-  /** When the hub was asked. */
-  readonly atMs: number;
+}
+
+export interface Snapshot extends HubIndex {
+  /** The hub hides the hashes of a gated repository from those who have no access. */
+  readonly isMasked: boolean;
+  /** Of the parts of the index file. Their text is made again for each read, and not kept. */
+  readonly partBytes: readonly number[];
+  readonly index: { readonly version: string; readonly sizeBytes: number };
 }
 
 interface Listing {
   readonly files: HubFile[];
-  /** The hub hides the hashes of a gated repository from those who have no access. */
   isMasked: boolean;
   next: StoreRequest | undefined;
 }
 
-export class Snapshot {
-  readonly commit: string;
-  /** In the order of their paths. */
-  readonly files: readonly HubFile[];
-  readonly isMasked: boolean;
-  readonly #id: string;
-  /** Where each part of the index ends. Its text is made again for each read, and not kept. */
-  readonly #ends: number[] = [];
-
-  constructor(id: string, commit: string, { files, isMasked }: Listing) {
-    this.#id = id;
-    this.commit = commit;
-    this.files = files.sort((a, b) => comparePaths(a.path, b.path));
-    this.isMasked = isMasked;
-    const partCount = Math.max(1, Math.ceil(files.length / INDEX_PART_FILES));
-    for (let part = 0; part < partCount; part++) {
-      this.#ends.push((this.#ends.at(-1) ?? 0) + Buffer.byteLength(this.#indexPart(part)));
-    }
-  }
-
-  get indexBytes(): number {
-    return this.#ends.at(-1) ?? 0;
-  }
-
-  readIndex(offset: number, length: number): Uint8Array {
-    const bytes = new Uint8Array(length);
-    for (const [part, end] of this.#ends.entries()) {
-      const start = this.#ends[part - 1] ?? 0;
-      if (end <= offset || start >= offset + length) continue;
-      const text = Buffer.from(this.#indexPart(part));
-      const from = Math.max(start, offset);
-      bytes.set(text.subarray(from - start, offset + length - start), from - offset);
-    }
-    return bytes;
-  }
-
-  /** Together the parts are the JSON of a `HubIndex`. Peers of all versions have to make the same bytes. */
-  #indexPart(part: number): string {
-    const from = part * INDEX_PART_FILES;
-    const files = this.files.slice(from, from + INDEX_PART_FILES);
-    const text = `${JSON.stringify({ id: this.#id, commit: this.commit, files }, null, 1)}\n`;
-    const isLast = from + INDEX_PART_FILES >= this.files.length;
-    const body = isLast ? text : `${text.slice(0, text.lastIndexOf('\n ]'))},`;
-    return part === 0 ? body : body.slice(body.indexOf('[\n') + 1);
-  }
-}
-
 export class Snapshots {
   readonly #store: HttpStore;
-  readonly #clock: Clock;
-  readonly #api: (repository: HubRepository, rest: string) => StoreRequest;
+  readonly #protocol: HubProtocol;
   /** By root. */
-  readonly #heads = new BoundedMap<string, Head>(NAME_MAX_COUNT);
-  readonly #kept = new BoundedMap<string, Snapshot>(FILE_MAX_COUNT, {
-    weightOf: ({ files }) => Math.min(FILE_MAX_COUNT, files.length + 100),
-  });
+  readonly #heads: SharedResults<Head>;
+  readonly #kept: SharedResults<Snapshot>;
   readonly #partial = new BoundedMap<string, Listing>(PARTIAL_MAX_COUNT);
-  readonly #running = new Map<string, Promise<unknown>>();
 
-  /** @param api makes the request for what follows the name of a repository in the hub's API */
-  constructor(
-    store: HttpStore,
-    clock: Clock,
-    api: (repository: HubRepository, rest: string) => StoreRequest,
-  ) {
+  constructor(store: HttpStore, protocol: HubProtocol, clock: Clock) {
     this.#store = store;
-    this.#clock = clock;
-    this.#api = api;
+    this.#protocol = protocol;
+    this.#heads = new SharedResults(clock, NAME_MAX_COUNT);
+    this.#kept = new SharedResults(clock, FILE_MAX_COUNT, ({ files }) => files.length + 100);
   }
 
   /** What is known without a request, however old it is. */
-  atHand(repository: HubRepository): Snapshot | undefined {
-    const head = this.#heads.get(repository.root);
-    return head && this.#kept.get(keyOf(repository, head.commit));
+  atHand({ root, name }: HubPlace): Snapshot | undefined {
+    const head = this.#heads.peek(root);
+    return head && this.#kept.peek(`${name} ${head.commit}`);
   }
 
-  /** The hub no longer has this commit: its history was rewritten. */
-  forget(commit: string): void {
-    for (const [root, head] of this.#heads) if (head.commit === commit) this.#heads.delete(root);
+  /** The hub may have lost the commit of this target: its history was rewritten. */
+  forget({ root }: HubPlace, target: string): void {
+    this.#heads.dropIf(root, ({ commit }) => target.includes(`/resolve/${commit}/`));
   }
 
   /** @param maxAgeMs of an earlier response that may be used */
-  async headOf(repository: HubRepository, maxAgeMs: number): Promise<Head> {
-    const { root, revision } = repository;
-    const known = this.#heads.use(root);
-    const atMs = this.#clock.nowMs();
-    const isPinned = known?.commit === revision && this.atHand(repository)?.isMasked === false;
-    if (known && (isPinned || atMs - known.atMs < maxAgeMs)) return known;
-    return this.#shared(root, async () => {
+  headOf(place: HubPlace, maxAgeMs: number): Promise<Head> {
+    const { root, name, revision } = place;
+    const known = this.atHand(place);
+    const isPinned = known?.commit === revision && !known.isMasked;
+    return this.#heads.get(root, isPinned ? Infinity : maxAgeMs, async () => {
       const action = `look up ${root}`;
-      const request = this.#api(repository, `/revision/${encodeURIComponent(revision)}`);
+      const request = this.#protocol.api(name, `/revision/${encodeURIComponent(revision)}`);
       const told = await this.#store.document(action, request, this.#store.closing, ({ text }) =>
         parsed(Revision, text, action),
       );
-      const head = { commit: told.sha, info: essentialsOf(told), atMs };
-      const key = keyOf(repository, head.commit);
       // The token may have got access since.
-      if (this.#kept.get(key)?.isMasked === true) this.#kept.delete(key);
-      this.#heads.set(root, head);
-      return head;
+      this.#kept.dropIf(`${name} ${told.sha}`, ({ isMasked }) => isMasked);
+      return { commit: told.sha, info: essentialsOf(told) };
     });
   }
 
-  async at(repository: HubRepository, commit: string): Promise<Snapshot> {
-    const key = keyOf(repository, commit);
-    return this.#kept.use(key) ?? this.#shared(key, () => this.#list(repository, commit));
+  at({ root, name, id }: HubPlace, commit: string): Promise<Snapshot> {
+    return this.#kept.get(`${name} ${commit}`, Infinity, async () => {
+      const first = this.#protocol.api(name, `/tree/${commit}?recursive=true`);
+      const { files, isMasked } = await this.#list(`list ${root}`, first);
+      files.sort((a, b) => comparePaths(a.path, b.path));
+      const length = Math.max(1, Math.ceil(files.length / INDEX_PART_FILES));
+      const partBytes = Array.from(
+        { length },
+        (_, at) => indexPart({ id, commit, files }, at).length,
+      );
+      const sizeBytes = partBytes.reduce((sum, bytes) => sum + bytes);
+      const index = { version: isMasked ? `${commit}-gated` : commit, sizeBytes };
+      return { id, commit, files, isMasked, partBytes, index };
+    });
   }
 
-  async #list(repository: HubRepository, commit: string): Promise<Snapshot> {
+  async #list(action: string, first: StoreRequest): Promise<Listing> {
     const store = this.#store;
-    const key = keyOf(repository, commit);
-    const action = `list ${repository.root}`;
-    const listing = this.#partial.get(key) ?? {
-      files: [],
-      isMasked: false,
-      next: this.#api(repository, `/tree/${commit}?recursive=true`),
-    };
-    const targets = new Set<string>();
-    while (listing.next) {
-      const page = await store
-        .document(action, listing.next, store.closing, ({ text, headers, request }) => {
-          const link = /<([^>]+)>;\s*rel="?next/.exec(headers['link'] ?? '')?.[1];
-          const next = link === undefined ? link : store.client.follow(request, link, action);
+    const listing = this.#partial.get(first.target) ?? { files: [], isMasked: false, next: first };
+    this.#partial.delete(first.target);
+    try {
+      for (const targets = new Set<string>(); listing.next;) {
+        targets.add(listing.next.target);
+        const page = await store.document(action, listing.next, store.closing, (read) => {
+          const link = nextLinkIn(read.headers);
+          const next = link === undefined ? link : store.client.follow(read.request, link, action);
           if (next && targets.has(next.target)) throw badResponse(action, 'its pages repeat');
-          return { entries: parsed(Entries, text, action), next };
-        })
-        .catch((thrown: unknown) => {
-          // Other failures may come from the link itself, such as a cursor that has expired.
-          const { code } = thrown as { readonly code?: string };
-          if (code === 'ufs_throttled' || code === 'ufs_unavailable')
-            this.#partial.set(key, listing);
-          else this.#partial.delete(key);
-          throw thrown;
+          return { entries: parsed(Entries, read.text, action), next };
         });
-      targets.add(listing.next.target);
-      addFiles(listing, page.entries);
-      listing.next = page.next;
+        for (const entry of page.entries) addFile(listing, entry);
+        listing.next = page.next;
+      }
+    } catch (thrown) {
+      // Other failures may come from the link itself, such as a cursor that has expired.
+      const { code } = toRingloadError(thrown);
+      if (code === 'ufs_throttled' || code === 'ufs_unavailable')
+        this.#partial.set(first.target, listing);
+      throw thrown;
     }
-    this.#partial.delete(key);
-    const snapshot = new Snapshot(repository.id, commit, listing);
-    this.#kept.set(key, snapshot);
-    return snapshot;
-  }
-
-  #shared<T>(key: string, work: () => Promise<T>): Promise<T> {
-    const running = this.#running.get(key) ?? work().finally(() => this.#running.delete(key));
-    this.#running.set(key, running);
-    return running as Promise<T>;
+    return listing;
   }
 }
 
-function keyOf({ kind, id }: HubRepository, commit: string): string {
-  return `${kind} ${id} ${commit}`;
+export function readIndex(snapshot: Snapshot, offset: number, length: number): Uint8Array {
+  const bytes = new Uint8Array(length);
+  // Where the part begins, counted from the range.
+  let start = -offset;
+  for (const [part, size] of snapshot.partBytes.entries()) {
+    if (start + size > 0 && start < length) {
+      const text = indexPart(snapshot, part).subarray(Math.max(0, -start), length - start);
+      bytes.set(text, Math.max(0, start));
+    }
+    start += size;
+  }
+  return bytes;
 }
 
-function addFiles(listing: Listing, entries: z.infer<typeof Entries>): void {
-  for (const { type, path, size, oid, lfs, isUnhashed } of entries) {
-    if (type !== 'file' || path === HUB_INDEX_FILE || path === HUB_NOTE_FILE) continue;
-    const isMasked = lfs?.oid.includes('*') === true;
-    listing.isMasked ||= isMasked;
-    const file = { path, size: lfs?.size ?? size, oid };
-    // A longer id is of a git that uses SHA-256, whose blobs Ringload does not hash.
-    if (isMasked || isUnhashed === true || (!lfs && oid.length !== 40)) {
-      listing.files.push({ ...file, isUnhashed: true });
-    } else listing.files.push(lfs ? { path, size: lfs.size, oid, sha256: lfs.oid } : file);
-  }
+/** Together the parts are the JSON of the index. Peers of all versions have to make the same bytes. */
+function indexPart({ id, commit, files }: HubIndex, part: number): Buffer {
+  const [from, to] = [part * INDEX_PART_FILES, (part + 1) * INDEX_PART_FILES];
+  const text = `${JSON.stringify({ id, commit, files: files.slice(from, to) }, null, 1)}\n`;
+  const body = to >= files.length ? text : `${text.slice(0, text.lastIndexOf('\n ]'))},`;
+  return Buffer.from(part === 0 ? body : body.slice(body.indexOf('[\n') + 1));
+}
+
+function addFile(listing: Listing, entry: z.infer<typeof Entry>): void {
+  const { type, path, oid, lfs } = entry;
+  if (type !== 'file' || path === HUB_INDEX_FILE || path === HUB_NOTE_FILE) return;
+  const isMasked = lfs?.oid.includes('*') === true;
+  listing.isMasked ||= isMasked;
+  const { size } = lfs ?? entry;
+  // A longer id is of a git that uses SHA-256, whose blobs Ringload does not hash.
+  if (isMasked || entry.isUnhashed === true || (!lfs && oid.length !== 40)) {
+    listing.files.push({ path, size, oid, isUnhashed: true });
+  } else listing.files.push(lfs ? { path, size, oid, sha256: lfs.oid } : { path, size, oid });
 }
 
 /** @throws SyntaxError, ufs_bad_response */

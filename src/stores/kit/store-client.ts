@@ -33,6 +33,7 @@ import { createSockets, hostOf, isLinkLocal, type StoreSockets } from './sockets
 const REDIRECT_MAX_COUNT = 5;
 const REDIRECTS = new Set([301, 302, 303, 307, 308]);
 const UNFIT_CHARACTER = /[^\t -~\x80-\xff]/;
+const ABSOLUTE = /^https?:\/\//;
 const URL_MAX_COUNT = 64;
 const REFUSAL_MAX_BYTES = 16 * 1024;
 const BYTES_PER_EXTRA_RETRY = 16 * 1024 * 1024;
@@ -98,6 +99,7 @@ export class StoreClient {
   readonly #dependencies: UnderStoreDependencies;
   readonly #budget = new RetryBudget();
   readonly #quietUntilMs: Record<Quota, number> = { documents: -Infinity, ranges: -Infinity };
+  #publicHost: string | undefined;
 
   /** @param isCompared whether the sums of the store count */
   constructor(
@@ -145,12 +147,7 @@ export class StoreClient {
   async locate(range: RangeRequest, from: number, signal: StopSignal): Promise<StoreRequest> {
     const located = this.protocol.locate?.(range, from);
     invariant(located !== undefined, 'a protocol has `locate` if its `request` needs it');
-    const scope = new Scope(`read ${range.path}`, [signal]);
-    try {
-      return await scope.race(located);
-    } finally {
-      scope.release();
-    }
+    return new Scope(`read ${range.path}`, [signal]).last(located);
   }
 
   wayTo(origin: string): Promise<LaneWay> {
@@ -183,8 +180,8 @@ export class StoreClient {
         details: { final: true },
       });
     const base = `${request.origin}${request.target}`;
-    if (!URL.canParse(location, base)) throw refused('it leads to a malformed address');
-    const url = new URL(location, base);
+    const url = URL.parse(location, ABSOLUTE.test(location) ? undefined : base);
+    if (!url) throw refused('it leads to a malformed address');
     const { origin, protocol } = url;
     if (count >= REDIRECT_MAX_COUNT) throw refused(`more than ${REDIRECT_MAX_COUNT} redirects`);
     if (protocol !== 'https:' && (protocol !== 'http:' || base.startsWith('https:'))) {
@@ -194,7 +191,7 @@ export class StoreClient {
     }
     const isAllowed =
       this.protocol.origins.includes(origin) ||
-      (this.protocol.mayFollow?.(url) === true && !(isIP(hostOf(url)) && isLinkLocal(hostOf(url))));
+      (this.protocol.mayFollow?.(url) === true && this.#isPublic(hostOf(url)));
     const hint = this.protocol.dialect.redirectHint ?? 'the mount contacts no other host';
     if (!isAllowed) throw refused(`it leads to ${origin}; ${hint}`);
     return { ...request, origin, target: `${url.pathname}${url.search}` };
@@ -253,6 +250,13 @@ export class StoreClient {
     this.#heads.close();
     this.sockets.http.destroy();
     this.sockets.https.destroy();
+  }
+
+  /** The check costs more than the rest of a redirect, and most redirects lead to the same host. */
+  #isPublic(host: string): boolean {
+    if (host !== this.#publicHost && isIP(host) && isLinkLocal(host)) return false;
+    this.#publicHost = host;
+    return true;
   }
 
   #urlOf(origin: string): URL {

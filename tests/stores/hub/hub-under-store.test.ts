@@ -1,8 +1,8 @@
 import test from 'ava';
 import type { MountConfig } from '../../../src/ufs/mounts.ts';
 import { HUB_INDEX_FILE } from '../../../src/stores/hub/kind.ts';
-import { type HubIndex, parseHubPath } from '../../../src/stores/hub/hub-path.ts';
-import { HubUnderStore } from '../../../src/stores/hub/hub-under-store.ts';
+import { HubUnderStore, parseHubPath } from '../../../src/stores/hub/hub-under-store.ts';
+import type { HubIndex } from '../../../src/ufs/repository-index.ts';
 import type { UfsObject } from '../../../src/ufs/under-store.ts';
 import { LaneReader } from '../../support/lane-reader.ts';
 import { LARGE_BYTES, TestHub } from '../../support/test-hub.ts';
@@ -125,11 +125,15 @@ test('hub: failures have their codes', async (t) => {
 
 test('hub: paths name repository, revision and file', (t) => {
   t.like(parseHubPath('hf://org/name@refs%2Fpr%2F1/a/b.txt'), {
-    repository: { kind: 'models', id: 'org/name', revision: 'refs/pr/1' },
+    name: 'org/name',
+    id: 'org/name',
+    revision: 'refs/pr/1',
     file: 'a/b.txt',
   });
   t.like(parseHubPath('hf://datasets/org/name'), {
-    repository: { kind: 'datasets', id: 'org/name', revision: 'main' },
+    name: 'datasets/org/name',
+    id: 'org/name',
+    revision: 'main',
     file: '',
   });
   for (const path of ['hf://org', 'hf://datasets/org', 'hf://org/a@b@c', 'hf://org/a@../x']) {

@@ -1,35 +1,16 @@
 /**
- * Paths of repositories on the Hugging Face hub: `hf://org/name[@revision]/file`, and with the kind in
- * front `hf://datasets/org/name[@revision]/file`. A slash within a revision is written `%2F`, as the
- * hub's own clients do.
+ * What the store of the hub and its door both know of a repository: the index of a commit, which the store
+ * makes and the door reads from the caches, and the description that travels with it.
  */
-import { RingloadError } from '../../base/errors.ts';
-import type { ObjectAttributes } from '../../base/object-attributes.ts';
-import { comparePaths, parsePath } from '../../ufs/path.ts';
-
-export type HubKind = 'models' | 'datasets';
-
-export interface HubRepository {
-  readonly kind: HubKind;
-  /** `org/name`. */
-  readonly id: string;
-  /** A branch, a tag or a commit. `main` unless the path names one. */
-  readonly revision: string;
-  /** `hf://org/name@revision`, as in the paths of its files. */
-  readonly root: string;
-}
-
-export interface HubPath {
-  readonly repository: HubRepository;
-  /** Of the file within the repository. Empty for the repository itself. */
-  readonly file: string;
-}
+import type { ObjectAttributes } from '../base/object-attributes.ts';
+import { comparePaths } from './path.ts';
 
 /** What a client of the hub has to know about a commit, without asking the hub. */
 export interface HubIndex {
   readonly id: string;
   /** 40 hex digits. */
   readonly commit: string;
+  /** In the order of their paths. */
   readonly files: readonly HubFile[];
 }
 
@@ -112,43 +93,7 @@ function encodeInfo(value: unknown): string {
   );
 }
 
-const DEFAULT_REVISION = 'main';
-const NAME = /^(?!\.{1,2}$)[A-Za-z0-9._-]{1,96}$/;
-const REVISION = /^(?!\.{1,2}$)(?:[A-Za-z0-9._+-]|%2F){1,250}$/i;
-
-export function isCommit(revision: string): boolean {
-  return /^[0-9a-f]{40}$/.test(revision);
-}
-
-/** Whether it is `org/name` or `name`. */
-export function isRepositoryId(id: string): boolean {
-  const parts = id.split('/');
-  return parts.length <= 2 && parts.every((part) => NAME.test(part));
-}
-
-/** @throws invalid_argument for a path that does not name a repository */
-export function parseHubPath(path: string): HubPath {
-  const { authority, key } = parsePath(path);
-  const isDataset = authority === 'datasets';
-  const parts = key === '' ? [] : key.split('/');
-  const org = isDataset ? parts.shift() : authority;
-  const [name = '', revision = DEFAULT_REVISION, ...more] = (parts.shift() ?? '').split('@');
-  if (org === undefined || !NAME.test(org) || !NAME.test(name) || more.length > 0) {
-    throw refused(path, 'names no repository: write hf://org/name or hf://datasets/org/name');
-  }
-  if (!REVISION.test(revision)) throw refused(path, `has the unfit revision '${revision}'`);
-  const file = parts.join('/');
-  return {
-    repository: {
-      kind: isDataset ? 'datasets' : 'models',
-      id: `${org}/${name}`,
-      revision: revision.replaceAll(/%2F/gi, '/'),
-      root: file === '' ? path.replace(/\/$/, '') : path.slice(0, -file.length - 1),
-    },
-    file,
-  };
-}
-
-function refused(path: string, rule: string): RingloadError {
-  return new RingloadError('invalid_argument', `path '${path}' ${rule}`);
+/** The address of the next page in a response of the hub's API. */
+export function nextLinkIn(headers: Readonly<Record<string, string>>): string | undefined {
+  return /<([^>]+)>;\s*rel="?next/.exec(headers['link'] ?? '')?.[1];
 }
