@@ -181,6 +181,7 @@ export async function openLocalParts(
     store,
     stores,
     storeThread,
+    client,
     peers: { ...peers, knowsBatches: (endpoint) => batches.areKnownAt(endpoint) },
     demands,
     closer,

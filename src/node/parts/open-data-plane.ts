@@ -11,9 +11,12 @@ import { LaneThreads } from '../../data/io/lanes/lane-threads.ts';
 import type { PeerAccess } from '../../data/io/data-endpoint.ts';
 import type { StoreThread } from '../../data/io/store-thread/store-thread.ts';
 import { ThreadDataPlane } from '../../data/io/store-thread/thread-fills.ts';
+import { StreamDataPlane } from '../../data/io/stream-data-plane.ts';
 import { LimitedDataPlane } from '../../data/limited-data-plane.ts';
+import type { PeerSegments } from '../../data/peer-segments.ts';
 import type { SlowDown } from '../../data/slow-down.ts';
 import type { FileSegmentStore } from '../../cache/io/file-segment-store.ts';
+import { isOwnFile } from '../../stores/table.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
 import type { Closer } from '../closer.ts';
 import type { DescriptorShares } from '../ports/descriptor-shares.ts';
@@ -25,6 +28,7 @@ export interface DataPlaneParts {
   readonly stores: UnderStores;
   readonly storeThread: StoreThread;
   readonly peers: PeerAccess;
+  readonly client: PeerSegments;
   readonly descriptors: DescriptorShares;
   readonly bandwidth: Bandwidth;
   readonly demands: DemandCount;
@@ -49,7 +53,16 @@ const READERS_SOCKET_SHARE = 1 / 4;
 export function openDataPlane(options: NodeOptions, parts: DataPlaneParts): OpenedDataPlane {
   const { store, stores, storeThread, peers, descriptors, bandwidth, slowDown, closer } = parts;
   const direct = measureDirectories(options, closer);
-  const streams = new ThreadDataPlane({ thread: storeThread, placer: store, peers, direct });
+  const inThread = new ThreadDataPlane({ thread: storeThread, placer: store, peers, direct });
+  const here = new StreamDataPlane({ stores, peers: parts.client, writer: store });
+  const streams: DataPlane = {
+    // The main thread makes the bytes of Ringload's own files, so they need no other thread.
+    fill: (command, signal) => {
+      const isOwn = command.source.kind === 'ufs' && isOwnFile(command.source.range.path);
+      return (isOwn ? here : inThread).fill(command, signal);
+    },
+    close: () => inThread.close(),
+  };
   const { loaded, logger, metrics } = options;
   const { lanes, ufs } = loaded.config;
   const isDirect = (path: string): boolean => lanes.directIo === 'auto' && direct.allows(path);

@@ -110,14 +110,16 @@ export class HubUnderStore extends HttpStore {
     const request = place
       ? protocol.api(place.name, `/revision/${encodeURIComponent(place.revision)}?expand=sha`)
       : protocol.at(isDue && protocol.hasToken ? '/api/whoami-v2' : '/robots.txt');
-    await this.document(`reach ${path}`, request, signal, () => undefined).catch((thrown: unknown) => {
-      const { code, message } = toRingloadError(thrown);
-      // Nothing of the mount can be read, as with a missing bucket.
-      if (place && code === 'ufs_not_found')
-        throw new RingloadError(code, message, { details: { bucket: true } });
-      // A mirror need not have the other routes: its refusal is a response, too.
-      if (place || (code !== 'ufs_not_found' && code !== 'ufs_forbidden')) throw thrown;
-    });
+    await this.document(`reach ${path}`, request, signal, () => undefined).catch(
+      (thrown: unknown) => {
+        const { code, message } = toRingloadError(thrown);
+        // Nothing of the mount can be read, as with a missing bucket.
+        if (place && code === 'ufs_not_found')
+          throw new RingloadError(code, message, { details: { bucket: true } });
+        // A mirror need not have the other routes: its refusal is a response, too.
+        if (place || (code !== 'ufs_not_found' && code !== 'ufs_forbidden')) throw thrown;
+      },
+    );
     if (isDue) this.#confirmedMs = this.#clock.nowMs();
   }
 
@@ -213,7 +215,12 @@ export class HubUnderStore extends HttpStore {
     const options = { method: 'HEAD', keepsRedirect: true, quota: 'ranges' } as const;
     let request = file;
     for (let count = 0; request.origin === file.origin; count++) {
-      const head = await this.document(action, { ...request, ...options }, this.closing, (read) => read);
+      const head = await this.document(
+        action,
+        { ...request, ...options },
+        this.closing,
+        (read) => read,
+      );
       if (!isRedirectHead(head)) break;
       request = this.client.follow(request, head.headers['location'] ?? '', action, count);
     }
