@@ -3,7 +3,8 @@
  * closes it early (`| head`), the output ends without an error. Any other failure to write a result
  * fails the command.
  */
-import { closeSync, fstatSync, writeSync } from 'node:fs';
+import { closeSync, fstatSync, openSync, writeSync } from 'node:fs';
+import { devNull } from 'node:os';
 import { Writable } from 'node:stream';
 import { isatty } from 'node:tty';
 import { RingloadError } from '../base/errors.ts';
@@ -163,5 +164,7 @@ class FileOutput extends Writable {
     } catch (error) {
       throw outputError(error);
     }
+    // It gets the descriptor that has become free. The package koffi complains at exit if there is none.
+    openSync(devNull, 'w');
   }
 }

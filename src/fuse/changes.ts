@@ -59,6 +59,7 @@ export class Changes {
   /** The directories whose nodes are being expired. True: once more afterwards. */
   readonly #sweeps = new Map<number, boolean>();
   #hasOldPeer = false;
+  #endStream: ((reason: RingloadError) => void) | undefined;
 
   constructor(options: ChangesOptions) {
     this.#options = options;
@@ -81,6 +82,10 @@ export class Changes {
         }
       })();
     });
+  }
+
+  reconnect(): void {
+    this.#endStream?.(new RingloadError('unauthenticated', 'a peer has refused the token'));
   }
 
   /** The kernel keeps a listing without a timeout of its own. @param isComplete its end is sent next */
@@ -128,6 +133,7 @@ export class Changes {
   async #followOnce(onRules: () => void): Promise<number> {
     const { client, table, tree, counters, logger } = this.#options;
     const { body, origin } = await client.openChanges(table.root.path);
+    this.#endStream = (reason) => void body.destroy(reason);
     const silence = setTimeout(() => {
       body.destroy(new RingloadError('deadline_exceeded', `${origin} is silent`));
     }, SILENCE_MS);
@@ -147,6 +153,7 @@ export class Changes {
     } catch (thrown) {
       throw client.brokenBody(origin, thrown);
     } finally {
+      this.#endStream = undefined;
       clearTimeout(silence);
       discard(body);
     }

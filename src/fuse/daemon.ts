@@ -1,6 +1,6 @@
 /** The process that serves a mount. A successor misses only the files that are being written: see `keeper.ts`. */
 import { readFileSync } from 'node:fs';
-import { errorFields, errorText } from '../base/errors.ts';
+import { errorFields, errorText, toRingloadError } from '../base/errors.ts';
 import { RingloadClient } from '../cli/client/client.ts';
 import { Changes } from './changes.ts';
 import { Channel, type FuseRequest } from './channel.ts';
@@ -12,7 +12,7 @@ import { notifications, OP } from './protocol.ts';
 import { Reader } from './reader.ts';
 import { Counters, type DaemonOrder, type DaemonStatus, DEVICE_FD, TABLE_FD } from './settings.ts';
 import { Spool } from './spool.ts';
-import { cloneDevice } from './system.ts';
+import { cloneDevice, listMounts } from './system.ts';
 import { Tree } from './tree.ts';
 import type { Uploads } from './uploads.ts';
 
@@ -37,6 +37,8 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     lastError = { atMs: Date.now(), message: errorText(thrown) };
     const fields = { operation, path: pathOf(table, nodeId), ...errorFields(thrown) };
     logger.error('a request has failed', fields);
+    // A stream that has begun outlives its token, and the mount would look connected.
+    if (toRingloadError(thrown).code === 'unauthenticated') changes.reconnect();
   };
   // Without resending, the requests of a dead daemon would wait for ever. With a clone they fail.
   const fd = kernel.resends ? DEVICE_FD : (cloneDevice(DEVICE_FD) ?? DEVICE_FD);
@@ -79,9 +81,11 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
       import('./uploads.ts'),
       import('./writing.ts'),
     ]);
+    const { device } =
+      listMounts().findLast((each) => each.mountpoint === settings.mountpoint) ?? {};
     const spool = new Spool(settings.write.spoolDir, settings.write.spoolBytes);
     uploads = new Uploads({ ...parts, ...access });
-    operations = writingOperations({ ...parts, spool, uploads });
+    operations = writingOperations({ ...parts, spool, uploads, device });
   }
 
   await Promise.race([changes.follow(), new Promise((go) => setTimeout(go, RULES_WAIT_MS))]);

@@ -10,6 +10,9 @@
  * | another process closes an inherited descriptor     | nothing                                    |
  * | a write fails, or a process that wrote is killed   | spoiled: every later call fails            |
  *
+ * A draft that continues a stored version reads that version until its first change, which copies it into
+ * the spool. It has the inode number of that version, because editors check that it stays.
+ *
  * A finished draft refuses writes, since nothing would publish them. The calls for one draft run one
  * after the other, so an upload sees bytes that do not change.
  *
@@ -18,24 +21,34 @@
  */
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { Logger } from '../base/logger.ts';
+import type { Node } from './node-table.ts';
+import type { Peers } from './peers.ts';
 import { fateOf, holdsForWriting, processOf } from './processes.ts';
 import type { Attributes } from './protocol.ts';
+import type { MountSettings } from './settings.ts';
 import type { Spool, SpoolFile } from './spool.ts';
 import type { Uploads } from './uploads.ts';
 
 export interface DraftParts {
   readonly spool: Spool;
   readonly uploads: Pick<Uploads, 'put' | 'delete'>;
+  readonly peers: Pick<Peers, 'read'>;
+  readonly settings: MountSettings;
+  /** Of the mount, as `mountinfo` has it. */
+  readonly device: string | undefined;
   readonly logger: Logger;
 }
 
+const COPY_BYTES = 1024 * 1024;
+
 export class Draft implements Attributes {
   readonly id: number;
+  readonly inode: number;
   readonly isDirectory = false;
   /** The process of the writer. */
   readonly owner: number;
   path: string;
-  mtimeMs = Date.now();
+  mtimeMs: number;
   /** Opens that the kernel has not released. */
   handleCount = 0;
   /** How often it was opened for writing. */
@@ -44,23 +57,31 @@ export class Draft implements Attributes {
   /** It was deleted or replaced while it was open. */
   isUnlinked = false;
   /** The store does not have these bytes. */
-  isDirty = true;
+  isDirty: boolean;
+  /** Another draft of its path was stored while this one had no bytes of its own. */
+  isOvertaken = false;
   readonly #parts: DraftParts;
   /** The processes that have written, by thread. */
   readonly #authors = new Map<number, number | undefined>();
+  /** The version that it continues, until it is emptied. */
+  #base: Node | undefined;
   #file: SpoolFile | undefined;
   #failure: RingloadError | undefined;
   #last: Promise<unknown> = Promise.resolve();
 
-  constructor(parts: DraftParts, id: number, owner: number, path: string) {
+  constructor(parts: DraftParts, id: number, owner: number, path: string, base?: Node) {
     this.#parts = parts;
     this.id = id;
+    this.inode = base?.id ?? id;
+    this.mtimeMs = base?.mtimeMs ?? Date.now();
+    this.isDirty = !base;
+    this.#base = base;
     this.owner = owner;
     this.path = path;
   }
 
   get sizeBytes(): number {
-    return this.#file?.sizeBytes ?? 0;
+    return (this.#file ?? this.#base)?.sizeBytes ?? 0;
   }
 
   /** Runs after all earlier calls. */
@@ -71,16 +92,43 @@ export class Draft implements Attributes {
   }
 
   read(offset: number, length: number): Promise<Buffer> {
-    return this.inTurn(async () => (await this.#spooled()).read(offset, length));
+    return this.inTurn(async () => {
+      if (this.#base && !this.#file) return this.#readStored(this.#base, offset, length);
+      return (await this.#spooled()).read(offset, length);
+    });
   }
 
-  change(threadId: number, work: (file: SpoolFile) => Promise<void>): Promise<void> {
+  write(threadId: number, bytes: Buffer, offset: number): Promise<void> {
+    return this.#change(threadId, async () => (await this.#spooled()).write(bytes, offset));
+  }
+
+  resize(threadId: number, sizeBytes: number): Promise<void> {
+    return this.#change(threadId, async () => {
+      if (sizeBytes === 0) this.#base = undefined;
+      await (await this.#spooled()).resize(sizeBytes);
+    });
+  }
+
+  /** Another draft of its path has been stored. This one must not undo that with old or no bytes. */
+  overtake(): void {
+    if (this.#base) {
+      this.#failure ??= new RingloadError(
+        'ufs_changed',
+        `${this.path} was stored by another writer while this one continued it`,
+      );
+    } else if (this.sizeBytes > 0) return;
+    else this.isDirty = false;
+    this.isOvertaken = true;
+  }
+
+  #change(threadId: number, work: () => Promise<void>): Promise<void> {
     if (!this.#authors.has(threadId)) this.#authors.set(threadId, processOf(threadId));
     return this.inTurn(async () => {
       if (this.isFinished) throw this.#refusal('its writer has closed it');
       try {
         this.isDirty = true;
-        await work(await this.#spooled());
+        this.isOvertaken = false;
+        await work();
         this.mtimeMs = Date.now();
       } catch (thrown) {
         throw (this.#failure ??= toRingloadError(thrown));
@@ -116,7 +164,7 @@ export class Draft implements Attributes {
       }
       return false;
     }
-    const isLast = fate !== 'running' || !holdsForWriting(threadId, this.id);
+    const isLast = fate !== 'running' || !holdsForWriting(threadId, this.#parts.device, this.inode);
     // A shell closes the first descriptor of a redirection before the program has written a byte.
     if (!isLast && this.writerCount < 2) return false;
     return this.inTurn(async () => {
@@ -171,7 +219,27 @@ export class Draft implements Attributes {
 
   async #spooled(): Promise<SpoolFile> {
     if (this.#failure) throw this.#failure;
-    return (this.#file ??= await this.#parts.spool.create());
+    if (this.#file) return this.#file;
+    const [file, base] = [await this.#parts.spool.create(), this.#base];
+    try {
+      // A file that does not fit fails before it is fetched.
+      if (base) await file.resize(base.sizeBytes);
+      for (let at = 0; base && at < base.sizeBytes; at += COPY_BYTES) {
+        await file.write(await this.#readStored(base, at, COPY_BYTES), at);
+      }
+    } catch (thrown) {
+      await file.close();
+      throw thrown;
+    }
+    return (this.#file = file);
+  }
+
+  async #readStored(base: Node, offset: number, length: number): Promise<Buffer> {
+    const { peers, settings } = this.#parts;
+    const bytes = Buffer.allocUnsafe(Math.max(0, Math.min(length, base.sizeBytes - offset)));
+    const deadlineMs = performance.now() + settings.timeoutMs;
+    if (bytes.length > 0) await peers.read(base, offset, bytes, deadlineMs);
+    return bytes;
   }
 
   #refusal(reason: string): RingloadError {

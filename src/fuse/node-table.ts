@@ -58,7 +58,7 @@ const AT = {
   mtime: 32,
   key: 40,
 } as const;
-const [DIRECTORY, SHADOWED] = [1, 2];
+const [DIRECTORY, SHADOWED, KEPT] = [1, 2, 4];
 const ALIGNMENT = 8;
 /** Lower ids are for the root, and for the offsets of `.` and `..` in a listing. */
 const FIRST_ID = 8;
@@ -82,6 +82,8 @@ export class NodeTable {
   count = 0;
   /** The nodes for which {@link isSmallFile} holds. */
   readonly small = { count: 0, bytes: 0 };
+  /** The directories that earlier daemons have marked with {@link setKept}. */
+  readonly kept: Node[] = [];
   readonly #fd: number;
   readonly #heads = new Uint32Array(BUCKET_COUNT);
   readonly #cached = new BoundedMap<number, Node>(CACHED_MAX_COUNT);
@@ -98,6 +100,7 @@ export class NodeTable {
     let end = 0;
     for (const [block, at, id] of this.#records(FIRST_ID)) {
       this.#enter(id, block.readUInt32LE(at + AT.hash), block.readDoubleLE(at + AT.size));
+      if (block.readUInt8(at + AT.flags) & KEPT) this.kept.push(this.#decode(block, at, id));
       end = placeOf(id) + block.readUInt16LE(at);
     }
     // A daemon that was killed may have left a part of a record.
@@ -150,6 +153,13 @@ export class NodeTable {
     writeLayout(record, 0, facts);
     writeSync(this.#fd, record, 0, AT.key, placeOf(known.id));
     return Object.assign(known, { segmentSizeBytes, replicaCount });
+  }
+
+  /** Marks a directory that exists in this mount, whatever the store has. */
+  setKept({ id }: Node, isKept: boolean): void {
+    this.flush();
+    const flags = (this.#read(id).readUInt8(AT.flags) & ~KEPT) | (isKept ? KEPT : 0);
+    writeSync(this.#fd, Buffer.of(flags), 0, 1, placeOf(id) + AT.flags);
   }
 
   /** @throws data_dir_io */

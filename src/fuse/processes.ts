@@ -37,13 +37,24 @@ export function fateOf(threadId: number): Fate {
 }
 
 /** Whether a thread still has a descriptor that can write the file (Linux 5.14). @throws if the thread is gone */
-export function holdsForWriting(threadId: number, inode: number): boolean {
+export function holdsForWriting(
+  threadId: number,
+  device: string | undefined,
+  inode: number,
+): boolean {
   return readdirSync(`/proc/${threadId}/fd`).some((fd) => {
     try {
       const info = readFileSync(`/proc/${threadId}/fdinfo/${fd}`, 'latin1');
       const flags = parseInt(/^flags:\s*(\d+)/m.exec(info)?.[1] ?? '0', 8);
       if ((flags & (constants.O_WRONLY | constants.O_RDWR)) === 0) return false;
-      return Number(/^ino:\s*(\d+)/m.exec(info)?.[1]) === inode;
+      if (Number(/^ino:\s*(\d+)/m.exec(info)?.[1]) !== inode) return false;
+      // Another file system may have the same number. A mount that is not listed was unmounted lazily.
+      const mountId = /^mnt_id:\s*(\d+)/m.exec(info)?.[1] ?? '';
+      const mounts = readFileSync(`/proc/${threadId}/mountinfo`, 'latin1').split('\n');
+      const found = mounts.find((line) => line.startsWith(`${mountId} `))?.split(' ')[2];
+      return found === undefined
+        ? readlinkSync(`/proc/${threadId}/fd/${fd}`).startsWith('/')
+        : found === device;
     } catch {
       // Another thread has closed it.
       return false;

@@ -70,6 +70,8 @@ const FOR_EVER_MS = 315_360_000_000;
 
 export interface Attributes {
   readonly id: number;
+  /** What `stat` shows, if that is not the id. */
+  readonly inode?: number;
   readonly isDirectory: boolean;
   readonly sizeBytes: number;
   readonly mtimeMs: number;
@@ -125,7 +127,7 @@ export function negotiate(body: Buffer): { response: Buffer; kernel: KernelFacts
 /** Writes a `fuse_attr` into zeros. */
 function writeAttributes(bytes: Buffer, at: number, node: Attributes, owner: Owner): void {
   const mtimeMs = Math.max(0, Math.floor(node.mtimeMs));
-  writeU64(bytes, at, node.id);
+  writeU64(bytes, at, node.inode ?? node.id);
   writeU64(bytes, at + 8, node.sizeBytes);
   writeU64(bytes, at + 16, Math.ceil(node.sizeBytes / 512));
   for (let time = 0; time < 3; time++) {

@@ -76,6 +76,7 @@ const KEPT_MAX_COUNT = 16 * PAGE_COUNT;
 const CHANGE_MAX_COUNT = 256;
 /** A name that is missing may appear through a load, which has to show within a second. */
 const MISSING_VALID_MS = 500;
+const STORE_SILENCE_MS = 2000;
 const MISSING: readonly ErrorCode[] = ['ufs_not_found', 'not_found', 'invalid_argument'];
 
 export class Tree {
@@ -126,7 +127,7 @@ export class Tree {
     if (isAlias(name)) return this.#search(parent, name, deadlineMs);
     const path = `${parent.path}/${name}`;
     return retried(deadlineMs, this.#options.logger, async () => {
-      const entry = await this.#find(parent, path);
+      const entry = await this.#findInTime(parent, path);
       this.#options.table.flush();
       return entry;
     });
@@ -186,6 +187,24 @@ export class Tree {
     throw failure;
   }
 
+  /** While the store is silent, cached files below a name prove that it is a directory. */
+  #findInTime(parent: Node, path: string): Promise<Entry | undefined> {
+    let timer: NodeJS.Timeout | undefined;
+    return new Promise<Entry | undefined>((resolve, reject) => {
+      const askCaches = async (): Promise<void> => {
+        if (await this.#hasCachedFiles(path)) resolve(this.#directoryEntry(parent, path, false));
+      };
+      timer = setTimeout(() => void askCaches().catch(() => undefined), STORE_SILENCE_MS);
+      this.#find(parent, path).then(resolve, reject);
+    }).finally(() => {
+      clearTimeout(timer);
+    });
+  }
+
+  async #hasCachedFiles(path: string): Promise<boolean> {
+    return (await this.#options.client.listFiles({ root: `${path}/`, limit: 1 })).files.length > 0;
+  }
+
   async #isDirectory(parent: Node, path: string): Promise<boolean> {
     const { client } = this.#options;
     try {
@@ -196,7 +215,7 @@ export class Tree {
       if (MISSING.includes(error.code)) return false;
       if (!error.code.startsWith('ufs_')) throw error;
       // Without the store, the way to loaded directories is still known.
-      if ((await client.listFiles({ root: `${path}/`, limit: 1 })).files.length > 0) return true;
+      if (await this.#hasCachedFiles(path)) return true;
       throw error;
     }
     // An empty directory shows only in its parent. A dot is the last character before a slash.

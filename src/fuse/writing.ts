@@ -48,7 +48,10 @@ export function writingOperations(parts: WritingParts): Operations {
     request.respond(attributesResponse(draft, settings, 0));
   const published = async (draft: Draft, request: FuseRequest, storing: Promise<boolean>) => {
     // The kernel forgets the old version first, so that the next open finds the new one.
-    if (await storing) await parts.changes.invalidate(draft.path);
+    if (await storing) {
+      folder.overtakeOthers(draft);
+      await parts.changes.invalidate(draft.path);
+    }
     request.respond();
   };
 
@@ -60,7 +63,7 @@ export function writingOperations(parts: WritingParts): Operations {
       async (draft, request, body) => {
         const sizeBytes = sizeSetBy(body);
         if (sizeBytes !== undefined) {
-          await draft.change(request.pid, (file) => file.resize(sizeBytes));
+          await draft.resize(request.pid, sizeBytes);
         }
         attributes(draft, request);
       },
@@ -82,15 +85,12 @@ export function writingOperations(parts: WritingParts): Operations {
     [OP.READ]: ofDraft(async (draft, request, body) => {
       request.respond(await draft.read(readU64(body, 8), body.readUInt32LE(16)));
     }, reading[OP.READ]),
-    [OP.WRITE]: ofDraft(
-      async (draft, request, body) => {
-        const [offset, length] = [readU64(body, 8), body.readUInt32LE(16)];
-        const bytes = Buffer.from(body.subarray(WRITE_HEAD_BYTES, WRITE_HEAD_BYTES + length));
-        await draft.change(request.pid, (file) => file.write(bytes, offset));
-        request.respond(writeResponse(length));
-      },
-      (request) => request.fail(ERRNO.ENOTSUP),
-    ),
+    [OP.WRITE]: ofDraft(async (draft, request, body) => {
+      const [offset, length] = [readU64(body, 8), body.readUInt32LE(16)];
+      const bytes = Buffer.from(body.subarray(WRITE_HEAD_BYTES, WRITE_HEAD_BYTES + length));
+      await draft.write(request.pid, bytes, offset);
+      request.respond(writeResponse(length));
+    }, refuse),
     [OP.FSYNC]: ofDraft(
       (draft, request) => published(draft, request, draft.sync(request.pid)),
       done,

@@ -3,11 +3,11 @@
  *
  * A node of the table is one version of a file, and readers may have it open, so it is never written. A
  * file is replaced by a draft (`drafts.ts`) with a node of its own. The kernel does not offer that for an
- * open with O_TRUNC, but it repeats an open that fails with ESTALE, and looks each name up again for it.
+ * open for writing, but it repeats an open that fails with ESTALE, and looks each name up again for it.
  * So that open fails once, and the next lookup of its thread gets the draft.
  *
  * A store has no directories. Those that `mkdir` has made, or that have lost their last file here, are
- * remembered in memory and listed before the store's names.
+ * marked in the table and listed before the store's names.
  */
 import { constants } from 'node:fs';
 import { BoundedMap } from '../base/bounded-map.ts';
@@ -41,7 +41,7 @@ export const [DRAFT_FIRST_ID, DRAFT_END_ID] = [2 ** 51, 2 ** 52];
 const REMEMBERED_MAX_COUNT = 65_536;
 /** How long the kernel may take to repeat an open. */
 const REOPEN_MAX_MS = 60_000;
-const { O_WRONLY, O_RDWR, O_TRUNC, O_EXCL, O_APPEND } = constants;
+const { O_WRONLY, O_RDWR, O_TRUNC, O_EXCL } = constants;
 
 /** What the kernel keeps with an open file, and sends back with its FLUSH. */
 export const HANDLE = { READS: 0, WRITES: 1 } as const;
@@ -61,6 +61,7 @@ export class WrittenFolder implements Overlay {
 
   constructor(parts: WritingParts) {
     this.#parts = parts;
+    for (const node of parts.table.kept) this.#directories.set(node.path, node);
   }
 
   own({ pid }: FuseRequest, path: string): Draft | undefined {
@@ -81,16 +82,20 @@ export class WrittenFolder implements Overlay {
     if (!reopen || node.path !== path) return node;
     const owner = processOf(pid);
     const isLate = reopen.untilMs < performance.now();
-    if (owner === undefined || isLate || !replaces(reopen.flags, node)) {
+    if (owner === undefined || isLate) {
       this.#endReopen(pid);
       return node;
     }
-    if (reopen.draft?.path !== path) reopen.draft = this.#newDraft(owner, path);
+    if (reopen.draft?.path !== path) reopen.draft = this.#newDraft(owner, path, node);
     return reopen.draft;
   }
 
   isWritten(path: string): boolean {
     return this.#draftsAt(path).length > 0;
+  }
+
+  overtakeOthers(stored: Draft): void {
+    for (const draft of this.#draftsAt(stored.path)) if (draft !== stored) draft.overtake();
   }
 
   directoriesIn({ id }: Node): Node[] {
@@ -108,14 +113,7 @@ export class WrittenFolder implements Overlay {
       return;
     }
     if (nodeId >= DRAFT_END_ID) throw new Refusal(ERRNO.EACCES);
-    const isReplaced = replaces(flags, this.#parts.table.get(nodeId));
-    if (!isReplaced && (flags & (O_RDWR | O_APPEND)) === O_RDWR) {
-      // Some programs only read what they open so. Past the page cache, a write changes nobody's bytes.
-      if (this.#renamed.has(nodeId)) throw new Refusal(ERRNO.ESTALE);
-      request.respond(openResponse(HANDLE.READS, OPEN_FLAG.DIRECT_IO | OPEN_FLAG.NOFLUSH));
-      return;
-    }
-    if (isRepeated || !isReplaced) throw new Refusal(ERRNO.ENOTSUP);
+    if (isRepeated) throw new Refusal(ERRNO.ENOTSUP);
     writerOf(request);
     this.#reopens.set(pid, { flags, untilMs: performance.now() + REOPEN_MAX_MS });
     request.fail(ERRNO.ESTALE);
@@ -130,13 +128,10 @@ export class WrittenFolder implements Overlay {
       this.#endReopen(request.pid);
       throw new Refusal(ERRNO.ESTALE);
     }
-    const truncates = (flags & O_TRUNC) !== 0;
-    // The store has the empty file that it stands for.
-    if (draft.handleCount === 0 && !truncates) draft.isDirty = false;
     const response = this.#open(draft, writes(flags));
     this.#endReopen(request.pid);
     try {
-      if (truncates) await draft.change(request.pid, (file) => file.resize(0));
+      if ((flags & O_TRUNC) !== 0) await draft.resize(request.pid, 0);
     } catch (thrown) {
       await this.release(draft.id);
       throw thrown;
@@ -179,7 +174,7 @@ export class WrittenFolder implements Overlay {
   }
 
   async removeDirectory(request: FuseRequest, name: string): Promise<void> {
-    const { table, tree } = this.#parts;
+    const { table, tree, uploads } = this.#parts;
     const parent = table.get(request.nodeId);
     const stored = (await tree.lookup(parent, name, request.deadlineMs))?.node;
     const node = stored ?? this.#directories.get(`${parent.path}/${name}`);
@@ -192,9 +187,12 @@ export class WrittenFolder implements Overlay {
       ) ||
       (stored !== undefined && (await this.#hasFiles(node)));
     if (isUsed) throw new Refusal(ERRNO.ENOTEMPTY);
-    this.#directories.delete(node.path);
-    this.#keep(parent);
-    request.respond();
+    await this.#change(request, parent, [node.path], async () => {
+      // The store has the directory itself: that of a file system, or a key that ends with a slash.
+      if (stored) await uploads.delete(`${node.path}/`);
+      this.#directories.delete(node.path);
+      table.setKept(node, false);
+    });
   }
 
   async unlink(request: FuseRequest, name: string): Promise<void> {
@@ -262,7 +260,7 @@ export class WrittenFolder implements Overlay {
     }
   }
 
-  /** Empty directories below it do not count: `file://` keeps those that were removed here. */
+  /** Empty directories below it do not count: some stores list them for a while after their removal. */
   async #hasFiles({ path }: Node): Promise<boolean> {
     const { files, next } = await this.#parts.client.children({ path, limit: 1, recursive: true });
     return files.length > 0 || next !== undefined;
@@ -271,12 +269,14 @@ export class WrittenFolder implements Overlay {
   /** A directory, and those above it, exist here even if the store has no file below them. */
   #keep(directory: Node): void {
     for (let node = directory; node.id !== ROOT_ID; node = this.#parts.table.get(node.parentId)) {
-      if (node.path.endsWith(`/${nameOf(node)}`)) this.#directories.set(node.path, node);
+      if (this.#directories.has(node.path) || !node.path.endsWith(`/${nameOf(node)}`)) continue;
+      this.#directories.set(node.path, node);
+      this.#parts.table.setKept(node, true);
     }
   }
 
-  #newDraft(owner: number, path: string): Draft {
-    const draft = new Draft(this.#parts, ++this.#lastId, owner, path);
+  #newDraft(owner: number, path: string, base?: Node): Draft {
+    const draft = new Draft(this.#parts, ++this.#lastId, owner, path, base);
     this.drafts.set(draft.id, draft);
     return draft;
   }
@@ -300,17 +300,12 @@ export class WrittenFolder implements Overlay {
   }
 }
 
-function isLive({ handleCount, isFinished, isUnlinked }: Draft): boolean {
-  return handleCount > 0 && !isFinished && !isUnlinked;
+function isLive({ handleCount, isFinished, isUnlinked, isOvertaken }: Draft): boolean {
+  return handleCount > 0 && !isFinished && !isUnlinked && !isOvertaken;
 }
 
 function writes(flags: number): boolean {
   return (flags & (O_WRONLY | O_RDWR | O_TRUNC)) !== 0;
-}
-
-/** Whether an open for writing keeps none of the file's bytes. */
-function replaces(flags: number, { sizeBytes }: Node): boolean {
-  return (flags & (O_WRONLY | O_RDWR)) !== 0 && ((flags & O_TRUNC) !== 0 || sizeBytes === 0);
 }
 
 /** @throws forbidden if the daemon could not tell this process's close from its death */

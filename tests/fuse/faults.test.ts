@@ -227,3 +227,20 @@ withFuse('readers go on while peers stand still or die, without store and leader
   t.regex(fresh.log(), /ufs_unavailable/);
   await store.start();
 });
+
+withFuse('a mount above a loaded directory finds it while the store is silent', async (t) => {
+  await using store = await startS3('d/');
+  const [address = '', port = ''] = /127\.0\.0\.1:(\d+)/.exec(store.mount) ?? [];
+  await using proxy = await TcpProxy.start({ target: { host: '127.0.0.1', port: Number(port) } });
+  const mounts = [store.mount.replace(address, `127.0.0.1:${proxy.port}`)];
+  await using cluster = await Cluster.start({ peers: 1, mounts, env: STEADY });
+  await store.put('above/data/file', Buffer.from('bytes'));
+  await load(cluster, `${store.root}/above/data`);
+  proxy.set('both', { silent: true });
+  const peer = cluster.peers[0]!.restUrl;
+  await using folder = await Folder.create();
+  const { stderr } = await folder.tryMount(peer, `${store.root}/other`, ['--timeout', '4s']);
+  t.regex(stderr, /the store of \S+ is silent/);
+  t.is((await folder.tryMount(peer, store.root)).code, 0);
+  t.is(await folder.sh('cat "$M/above/data/file"'), 'bytes');
+});

@@ -150,4 +150,12 @@ requires(NO_FUSE)('a mount shows what its token may read, over TLS', async (t) =
   await load(cluster, store.root);
   await folder.until('grep new "$M/sets/own/1"');
   t.is((await folder.status()).counters.changes, 1);
+
+  await writeFile(access, principal('admin', 'role: admin'));
+  await folder.until('cat "$M/sets/own/none" || grep disconnected "$M/~ringload-status"');
+  const status = await folder.try(
+    `"${process.execPath}" "${DEFAULT_PROGRAM}" fuse status "$M" > "$T/out"`,
+  );
+  t.like(status, { code: 1, stderr: '' });
+  t.regex(await folder.sh('cat "$T/out"'), /disconnected +\?\/1/);
 });

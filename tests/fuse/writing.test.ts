@@ -244,12 +244,44 @@ shutil.move('x', 'moved'); same((stored('moved/z'), stored('x/z')), (b'z', None)
 );
 
 story(
+  'a stored file is continued in a copy, and keeps its inode number while it is open',
+  `
+large = os.urandom(2_500_000); write('a', large); before = os.stat(S + '/a').st_ino
+fd = os.open('a', os.O_RDWR); same(os.pread(fd, 9, len(large) - 4), large[-4:]); os.close(fd)
+same(os.stat(S + '/a').st_ino, before)
+with open('a', 'ab') as f: f.write(b'end'); f.flush(); same(stored('a'), large)
+with open('a', 'r+b') as f: f.write(b'first')
+same((stored('a'), read('a')), (b'first' + large[5:] + b'end',) * 2)
+same(child(lambda: (os.write(os.open('a', os.O_WRONLY), b'lost'), die())), -9); same(stored('a')[:5], b'first')
+inode = os.stat('a').st_ino; fd = os.open('a', os.O_WRONLY | os.O_CREAT); same(os.fstat(fd).st_ino, inode)
+os.ftruncate(fd, 0); os.write(fd, b'edited'); copy = os.dup(fd); os.close(fd); same(stored('a')[:5], b'first')
+os.close(copy); same(stored('a'), b'edited')
+`,
+);
+
+story(
+  'a writer does not undo another one with old bytes, or with none',
+  `
+fd = create('a'); subprocess.run(['sh', '-c', 'echo filled > a'], check=True)
+same(read('a'), b'filled\\n'); os.close(fd); same(stored('a'), b'filled\\n')
+fd = os.open('a', os.O_WRONLY | os.O_APPEND); os.write(fd, b'mine')
+subprocess.run(['sh', '-c', 'echo theirs >> a'], check=True)
+fails(errno.ESTALE, os.close, fd); same(stored('a'), b'filled\\ntheirs\\n')
+`,
+);
+
+story(
+  'a removed directory leaves the store, and can be made again',
+  `
+os.makedirs('d/e'); write('d/e/f', b'x'); shutil.rmtree('d'); same((os.listdir(S), os.listdir('.')), ([], []))
+os.mkdir('d'); write('d/f', b'x'); shutil.move('d', 'moved'); same((os.listdir(S), os.listdir('.')), (['moved'],) * 2)
+`,
+);
+
+story(
   'what an object store cannot do has the stated result',
   `
 write('a', b'bytes'); os.mkdir('d'); write('d/a', b'a')
-for mode in 'ab', 'a+b': fails(errno.ENOTSUP, open, 'a', mode)
-fd = os.open('a', os.O_RDWR); same(os.read(fd, 9), b'bytes'); fails(errno.ENOTSUP, os.pwrite, fd, b'x', 0)
-fails(errno.ENODEV, mmap.mmap, fd, 5); fails(errno.ENOTSUP, os.ftruncate, fd, 0); os.close(fd); same(read('a'), b'bytes')
 fails(errno.ENOTSUP, os.truncate, 'a', 2); fails(errno.EEXIST, open, 'a', 'xb')
 fails(errno.EPERM, os.link, 'a', 'b'); fails(errno.EPERM, os.symlink, 'a', 'b'); fails(errno.EPERM, os.mkfifo, 'b')
 fails(errno.EXDEV, os.rename, 'd', 'e')
@@ -265,12 +297,14 @@ test('open writers get errors when the daemon is killed, and --keep-written load
   await using own = await mount('open/own', ['--keep-written'], 'trainer');
   const source = `
 import json
+os.mkdir('empty'); os.mkdir('removed'); os.rmdir('removed')
 write('a', b'old'); first, second = create('a'), create('b')
 os.write(first, b'new'); os.write(second, b'new')
 os.kill(json.loads(read(M + '/../~ringload-status'))['daemonPid'], signal.SIGKILL)
 fails(errno.EIO, os.write, first, b'more'); fails(errno.EIO, os.fsync, first)
 fails(errno.EIO, os.close, first); fails(errno.EIO, os.close, second)
 same((stored('a'), read('a'), stored('b')), (b'old', b'old', None))
+same(sorted(os.listdir('.')), ['a', 'empty']); write('empty/a', b'')
 write('temporary', b'again'); os.rename('temporary', 'kept'); same(stored('kept'), b'again')
 print(S)
 `;
@@ -296,6 +330,7 @@ test('writes need the role, the path and writes=through, and right bytes', async
     (await refused.tryMount(cluster.peers[0]!.restUrl, rootOf(name), [flag], env(token))).stderr;
   t.regex(await attempt('open', 'reader'), /needs the role load/);
   t.regex(await attempt('closed', 'admin'), /writes=through/);
+  t.regex(await attempt('open', 'trainer'), /--write: [^~]+$/);
   t.regex(await attempt('open', 'admin', '--keep-written'), /need --write/);
   const [own, other] = ['open/own/rest', 'open/rest'].map((name) => `path=${rootOf(name)}`);
   const copy = `/v1/writes/copy?${own}&source=${rootOf('open/rest')}`;

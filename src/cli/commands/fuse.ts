@@ -27,7 +27,7 @@ export async function runMount(context: CliContext, input: CommandInput): Promis
   const { path, mountpoint } = settings;
   await prepareMountpoint(mountpoint);
   await checkDirectory(context, path);
-  if (settings.write) await (await context.connect()).checkWrite(`${path}/~ringload-check`);
+  if (settings.write) await checkWritable(context, path);
   // From here on, signals are the keeper's.
   context.release();
   const print = (pid: number): Promise<void> =>
@@ -74,6 +74,7 @@ function writeSettingsOf(input: CommandInput, stateDir: string): WriteSettings |
     if (folder === undefined && bytes === undefined && !keepsWritten) return undefined;
     throw invalidArgument('--keep-written, --spool-dir and --spool-size need --write');
   }
+  if (bytes === 0) throw invalidArgument('--spool-size 0: must be at least 1 byte');
   const spoolDir = resolve(folder ?? stateDir);
   try {
     accessSync(`${spoolDir}/`, constants.W_OK);
@@ -88,19 +89,32 @@ function writeSettingsOf(input: CommandInput, stateDir: string): WriteSettings |
 /** A mistake in the path or the token is reported here, and not as an error of every later request. */
 async function checkDirectory(context: CliContext, path: string): Promise<void> {
   const client = await context.connect();
-  try {
-    const { files, directories } = await client.children({ path, limit: 2 });
-    if (files.length + directories.length > 0) return;
-  } catch (thrown) {
-    // Loaded directories below it can be read while the store is away.
-    if (!toRingloadError(thrown).code.startsWith('ufs_')) throw thrown;
-    if ((await client.listFiles({ root: path, limit: 1 })).files.length > 0) return;
-    throw thrown;
-  }
+  // Loaded directories below it can be read while the store is away.
+  const cached = await client.listFiles({ root: `${path}/`, limit: 1 }).catch(() => undefined);
+  if (cached && cached.files.length > 0) return;
+  const { files, directories } = await client
+    .children({ path, limit: 2 })
+    .catch((cause: unknown) => {
+      if (!cached || 'httpStatus' in toRingloadError(cause).details) throw cause;
+      const message = `the store of ${path} is silent, and nothing of it is cached: see ringload mount list`;
+      throw new RingloadError('ufs_unavailable', message, { cause });
+    });
+  if (files.length + directories.length > 0) return;
   if (await client.stat(path).catch(() => undefined)) {
     throw invalidArgument(`${path} is a file: mount the directory above it`);
   }
   context.terminal.message(printable(`ringload: ${path} has no files`));
+}
+
+async function checkWritable(context: CliContext, path: string): Promise<void> {
+  const probe = `${path}/~ringload-check`;
+  await (await context.connect()).checkWrite(probe).catch((cause: unknown) => {
+    const { code, message, details } = toRingloadError(cause);
+    throw new RingloadError(code, `--write: ${message.replaceAll(probe, path)}`, {
+      cause,
+      details,
+    });
+  });
 }
 
 export async function runStatus(context: CliContext, input: CommandInput): Promise<number> {
@@ -118,9 +132,10 @@ function linesOf(mounts: readonly MountStatus[]): string[] {
     const head = [printable(mount.mountpoint), printable(mount.path), mount.state];
     if (!('counters' in mount)) return head;
     const { peers, counters, restarts, pid } = mount;
+    const reachedCount = peers.filter(({ isReachable }) => isReachable).length;
     return [
       ...head,
-      `${peers.filter(({ isReachable }) => isReachable).length}/${peers.length}`,
+      `${mount.state === 'connected' ? reachedCount : '?'}/${peers.length}`,
       formatSize(counters.fetchedBytes),
       formatCount(counters.failedRequests),
       formatCount(restarts),

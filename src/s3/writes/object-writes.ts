@@ -5,9 +5,10 @@
  * Small bodies are read into memory; larger ones are streamed to the under store. The store cannot
  * complete an object whose body differs from what the client declared: see `payload.ts`.
  */
+import { kindOf } from '../../stores/table.ts';
 import { isAtOrBelow } from '../../ufs/path.ts';
 import type { Call } from '../authenticator.ts';
-import type { Bucket } from '../buckets.ts';
+import { type Bucket, pathOf } from '../buckets.ts';
 import type { S3Answer } from '../message.ts';
 import { refuseSubResources, refuseVersionId } from '../parameters.ts';
 import { queryValue } from '../target.ts';
@@ -25,6 +26,8 @@ import {
 } from './part-uploads.ts';
 import { copyObject, deleteObject, putObject } from './single-writes.ts';
 import {
+  NEVER_ABORTS,
+  noticed,
   refused,
   requireWriter,
   subjectOf,
@@ -51,7 +54,14 @@ export class ObjectWrites implements Writes {
   async answer(call: Call, bucket: Bucket): Promise<S3Answer | LongWrite> {
     try {
       if (call.target.key === '') return await this.#bucket(call, bucket);
-      return await this.#object(call, subjectOf(this.#options, call, bucket, call.target.key));
+      if (!removesDirectory(call, bucket)) {
+        return await this.#object(call, subjectOf(this.#options, call, bucket, call.target.key));
+      }
+      const { path, writer } = subjectOf(this.#options, call, bucket, call.target.key.slice(0, -1));
+      await noticed(this.#options, [path], undefined, () =>
+        writer.delete(`${path}/`, NEVER_ABORTS),
+      );
+      return { status: 204, headers: [] };
     } catch (thrown) {
       throw toWriteError(thrown);
     }
@@ -98,6 +108,12 @@ export class ObjectWrites implements Writes {
       'Buckets are mounts: create and remove them in the configuration.',
     );
   }
+}
+
+/** A file system has no path for `name/`, the key that stands for a directory. */
+function removesDirectory({ method, target }: Call, bucket: Bucket): boolean {
+  const isPlain = method === 'DELETE' && target.query.every(([name]) => name === 'x-id');
+  return isPlain && target.key.endsWith('/') && kindOf(pathOf(bucket, ''))?.isDirectory === true;
 }
 
 /** @throws S3Error where a copy would be taken for another request, such as a write of no bytes */

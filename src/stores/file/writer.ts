@@ -2,13 +2,13 @@
  * Writes into a mounted directory. A new file gets a hidden name in its target directory first, and
  * its real name only after all of it is synced to the disk.
  *
- * Missing directories are created and never removed. Content type, user metadata and other attributes
+ * Missing directories are created. A delete of `name/` removes a directory if it is empty. Content type, user metadata and other attributes
  * are not stored, because a file system has no place for them. If a crash interrupts a write, the
  * unfinished file stays under its hidden name.
  */
 import { createHash } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';
-import { link, lstat, mkdir, open, rename, unlink, type FileHandle } from 'node:fs/promises';
+import { link, lstat, mkdir, open, rename, rmdir, unlink, type FileHandle } from 'node:fs/promises';
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -74,9 +74,15 @@ export class FileWriter implements StoreWriter {
 
   delete(path: string, signal: AbortSignal): Promise<WriteAnswer> {
     return this.#run(`delete ${path}`, signal, async (scope) => {
-      const place = await this.#find(path, scope);
+      const isDirectory = path.endsWith('/');
+      const place = await this.#find(isDirectory ? path.slice(0, -1) : path, scope, isDirectory);
       if (!place) return { fields: [] };
-      await scope.race(unlink(bytesOf(`${place.directory}/${place.name}`))).catch(unlessMissing);
+      const location = bytesOf(`${place.directory}/${place.name}`);
+      await scope
+        .race(isDirectory ? rmdir(location) : unlink(location))
+        .catch((thrown: unknown) => {
+          if ((thrown as NodeJS.ErrnoException).code !== 'ENOTEMPTY') unlessMissing(thrown);
+        });
       await sync(place.directory);
       return { fields: [] };
     });
@@ -171,7 +177,7 @@ export class FileWriter implements StoreWriter {
   }
 
   /** Undefined if the file does not exist. A link to a file is a file: the link itself is deleted. */
-  async #find(path: string, scope: Scope): Promise<Target | undefined> {
+  async #find(path: string, scope: Scope, isDirectory = false): Promise<Target | undefined> {
     const { mount, directory, name } = await this.#locate(path, scope);
     const found = await scope.race(resolved(directory)).catch(unlessMissing);
     if (found === undefined) {
@@ -182,6 +188,7 @@ export class FileWriter implements StoreWriter {
     if (found !== (directory === '' ? '/' : directory)) throw throughLink(path);
     const location = `${directory}/${name}`;
     const stats = await scope.race(lstat(bytesOf(location))).catch(unlessMissing);
+    if (isDirectory) return stats?.isDirectory() === true ? { directory, name } : undefined;
     const isLink = stats?.isSymbolicLink() === true;
     const kind = isLink ? (await scope.race(targetOf(location, mount, []))).kind : undefined;
     return stats?.isFile() === true || kind === 'file' ? { directory, name } : undefined;
