@@ -37,6 +37,11 @@ export async function retryForDescriptor<T>(
   }
 }
 
+/** Of a socket or a server of Node. -1: it is closed, or has none. */
+export function descriptorOf(owner: object | undefined): number {
+  return (owner as { _handle?: { fd?: number } | null } | undefined)?._handle?.fd ?? -1;
+}
+
 export interface GateBounds {
   /** The limit of open files of the process. */
   readonly limit: number;
@@ -81,8 +86,7 @@ export class DescriptorGate {
    * left to wait for its request.
    */
   enter(socket: Connection): 'use' | 'refuse' | 'drop' {
-    const { _handle: handle } = socket as { _handle?: { fd?: number } | null };
-    const number = handle?.fd ?? -1;
+    const number = descriptorOf(socket);
     const { refuseFrom, dropFrom, maxCount = Infinity } = this.#bounds;
     if (number >= dropFrom) return 'drop';
     if (number >= refuseFrom || this.#usedCount + this.#usedElsewhere() >= maxCount) {

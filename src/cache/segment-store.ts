@@ -150,8 +150,7 @@ export interface PlacedSegment {
 export interface SegmentReader extends ResidentSegment {
   /**
    * The bytes `[offset, offset + length)` of the segment, in chunks of at most 1 MiB. Every block
-   * that contains some of them is checked first. The reader may give finished chunks back to the
-   * store, which reuses their memory.
+   * that contains some of them is checked first.
    * @throws segment_corrupt after dropping the segment; cache_io.
    */
   read(offset: number, length: number): AsyncIterable<Uint8Array>;

@@ -16,8 +16,6 @@ import type { DescribedFile, FileRecord } from '../cache/file-catalog.ts';
 import type { HeldReads, PieceFlow, Resumed } from '../data/pieces.ts';
 import type { MarkedFile } from './file-finder.ts';
 
-export { exactly } from '../data/pieces.ts';
-
 /** Each of them has a row in the test of all doors. */
 export const DOORS = ['s3', 'rest', 'hub', 'batch', 'alluxio'] as const;
 

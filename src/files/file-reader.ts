@@ -27,8 +27,6 @@ import type { SegmentSources } from './segment-sources.ts';
 export interface FileReaderOptions extends FileFinderOptions, StoreRanges {
   readonly catalog: Pick<FileCatalog, 'get' | 'scan'>;
   readonly sources: SegmentSources;
-  /** Called with chunks whose memory may be used again. */
-  readonly recycle?: (chunk: Uint8Array) => void;
   /** Called with the bytes of each range of a file that is never cached, for metrics. */
   readonly onPassedThrough?: (bytes: number) => void;
 }
@@ -65,11 +63,6 @@ export class FileReader extends FileFinder implements FileSource {
   }): void {
     const { record, index, count, bytes: length } = read;
     this.#options.sources.noteRead({ record, index, offset: 0, length }, count);
-  }
-
-  /** A chunk of a body, or a part of it, was sent: its memory may be used again. */
-  recycle(chunk: Uint8Array): void {
-    this.#options.recycle?.(chunk);
   }
 
   /** Cached files of the cluster at or below `root`, in order of UTF-8 bytes, 1,000 at most. */

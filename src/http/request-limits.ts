@@ -58,7 +58,6 @@ export class RequestLimits {
         stat: (path) => files.stat(path),
         find: (path) => files.find(path),
         open: (found, range, via) => files.open(found, range, via),
-        recycle: (chunk) => files.recycle?.(chunk),
         placement: (path, from) => this.#run(this.#files, () => files.placement(path, from)),
         list: (request) => this.#run(this.#files, () => files.list(request)),
       } satisfies FileService,

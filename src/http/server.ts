@@ -7,6 +7,7 @@ import { randomUUID } from 'node:crypto';
 import type { Duplex } from 'node:stream';
 import { sendLastAnswer, type UnreadClient } from '../base/http/closing.ts';
 import type { PortRules } from '../serve/read-plan.ts';
+import type { PortRole } from './context.ts';
 import { PROBLEM_TYPE, problemOf, RefusedRequest, RETRY_AFTER_S, type Problem } from './problem.ts';
 import { JSON_TYPE } from './reply.ts';
 
@@ -91,8 +92,13 @@ function textOf(problem: Problem, headers: Readonly<Record<string, string>> = {}
   return `${lines.join('\r\n')}\r\n\r\n${body}`;
 }
 
-/** How a serving thread reads the connections of this port. @param fileTargets as in {@link PortRules} */
-export function portRules(fileTargets: readonly string[]): PortRules {
+const FILE_TARGETS = {
+  rest: ['/v1/files?', '/v1/files/?', '/v1/files/content', '/v1/files/batch', '/v1/writes', '/hf/'],
+  worker: ['chunk', 'range', 'file', 'head', 'tail'].map((name) => `/v1/${name}/`),
+};
+
+/** How a serving thread reads the connections of this port. */
+export function portRules(role: PortRole): PortRules {
   const text = (code?: string): string => textOf(problemWith(refusalOf(code)));
   return {
     headMaxBytes: SERVER_OPTIONS.maxHeaderSize,
@@ -100,7 +106,7 @@ export function portRules(fileTargets: readonly string[]): PortRules {
     timedOut: text('ERR_HTTP_REQUEST_TIMEOUT'),
     badTarget: text('HPE_INVALID_URL'),
     notHttp: text(),
-    fileTargets,
+    fileTargets: FILE_TARGETS[role],
   };
 }
 

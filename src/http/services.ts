@@ -116,8 +116,6 @@ export interface FileService extends FileSource {
   placement(path: string, from?: number): Promise<FilePlacement>;
   /** Cached files of the whole cluster below `root`, in order of UTF-8 bytes. */
   list(request: { root: string; after?: string; limit: number }): Promise<FilePage>;
-  /** Call it when a chunk of a body is no longer needed, so that its memory can be used again. */
-  recycle?(chunk: Uint8Array): void;
 }
 
 export interface ChildrenRequest extends LinkLimit {

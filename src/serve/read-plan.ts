@@ -136,6 +136,8 @@ export interface PortRules {
   readonly notHttp: string;
   /** Beginnings of the targets that ask for the bytes of files. Default: all targets do. */
   readonly fileTargets?: readonly string[];
+  /** The beginning of the request that opens a link. Absent: the port takes no links. */
+  readonly linkStart?: string;
 }
 
 /** A response that stays in the thread, as a part of a body that the thread produces. */

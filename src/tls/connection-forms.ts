@@ -4,10 +4,11 @@
  */
 import type { Socket } from 'node:net';
 import { createServer, type Server } from 'node:tls';
+import { BoundedMap } from '../base/bounded-map.ts';
 import type { ErrorCode } from '../base/errors.ts';
 import { sendLastAnswer } from '../base/http/closing.ts';
 import type { TlsPort } from '../base/tls-files.ts';
-import { type Certificates, certificatesOf } from './certificates.ts';
+import { type Certificates, certificatesOf, PEER_PROTOCOL } from './certificates.ts';
 
 type Callers = 'clients' | 'peers' | 'clients and peers';
 
@@ -133,6 +134,25 @@ export class ConnectionForms {
     });
     this.#servers.set(isRefused, { server, certificates });
     return server;
+  }
+}
+
+const ADDRESS_MAX_COUNT = 10_000;
+
+/**
+ * Tells links from clients by the beginning of a TLS handshake. Peers mark theirs, but those of version
+ * 0.1 begin as clients do. Such a link is cut, the peer dials again, and all that comes from its address
+ * is taken for a link.
+ */
+export class LinkHandshakes {
+  readonly #addresses = new BoundedMap<string, true>(ADDRESS_MAX_COUNT);
+
+  isLink({ remoteAddress = '' }: Socket, bytes: Buffer): boolean {
+    return bytes.includes(PEER_PROTOCOL) || this.#addresses.has(remoteAddress);
+  }
+
+  noteLinkFrom(address: string): void {
+    this.#addresses.set(address, true);
   }
 }
 

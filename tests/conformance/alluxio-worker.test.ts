@@ -12,6 +12,7 @@ import { MemoryUnderStore } from '../support/memory/memory-under-store.ts';
 import { fakeServices, type FakeServices } from '../http/fake-services.ts';
 import { routesOf } from '../http/route-table.ts';
 import { systemClock } from '../../src/node/system.ts';
+import { leaveFilesToThread } from '../support/threads.ts';
 
 const MODIFIED_MS = 1_700_000_000_500;
 
@@ -25,6 +26,7 @@ class WorkerPort implements AsyncDisposable {
   readonly services: FakeServices = fakeServices();
   readonly under = new MemoryUnderStore();
   readonly port: number;
+  readonly #endThread: () => Promise<void>;
   readonly #server;
 
   private constructor(
@@ -53,6 +55,7 @@ class WorkerPort implements AsyncDisposable {
       worker,
     } as const;
     const directories = new NodeDirectoryService({ mounts, storeOf: () => this.under });
+    this.#endThread = leaveFilesToThread(server, 'worker');
     const answer = createHttpApp({ ...this.services, directories }, options).callback();
     server.on('request', (request, response) => void answer(request, response));
   }
@@ -91,6 +94,7 @@ class WorkerPort implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    await this.#endThread();
     await new Promise((resolve) => {
       this.#server.close(resolve);
       this.#server.closeAllConnections();

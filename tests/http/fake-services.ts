@@ -41,6 +41,7 @@ import { fakeHistory } from './fake-history.ts';
 import { FakeCache } from './fake-cache.ts';
 import { type FakeMounts, fakeMounts } from './fake-mounts.ts';
 import { systemClock } from '../../src/node/system.ts';
+import { leaveFilesToThread, piecesOf } from '../support/threads.ts';
 
 export const PEER_ID = '11111111-1111-4111-8111-111111111111';
 
@@ -242,7 +243,7 @@ export class FakeFiles implements FileService, DirectoryService {
       throw new RingloadError('ufs_changed', `'${found.path}' has changed`);
     }
     const body = this.#chunks(file, offset, length);
-    return { record: found, offset, length, body, pieces: undefined as never };
+    return { record: found, offset, length, body, pieces: piecesOf(length, body) };
   }
 
   async *#chunks(file: FakeFile, offset: number, length: number): AsyncGenerator<Uint8Array> {
@@ -388,6 +389,7 @@ export class TestServer implements AsyncDisposable {
   readonly url: string;
   readonly port: number;
   readonly #server: Server;
+  #endThread = (): Promise<void> => Promise.resolve();
 
   private constructor(services: FakeServices, server: Server) {
     this.services = services;
@@ -397,7 +399,7 @@ export class TestServer implements AsyncDisposable {
   }
 
   static async start(
-    options: Partial<HttpAppOptions> = {},
+    { writeStallMs, ...options }: Partial<HttpAppOptions> & { writeStallMs?: number } = {},
     services: FakeServices = fakeServices(),
   ): Promise<TestServer> {
     const app = createHttpApp(services, {
@@ -410,8 +412,11 @@ export class TestServer implements AsyncDisposable {
       void callback(request, response);
     });
     server.on('clientError', answerClientError);
+    const endThread = leaveFilesToThread(server, options.port, writeStallMs);
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-    return new TestServer(services, server);
+    const started = new TestServer(services, server);
+    started.#endThread = endThread;
+    return started;
   }
 
   /** Sends raw text and gives back everything until the server closes or `until` matches. */
@@ -437,6 +442,7 @@ export class TestServer implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    await this.#endThread();
     this.#server.closeAllConnections();
     await new Promise((resolve) => this.#server.close(resolve));
   }

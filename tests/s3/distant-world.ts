@@ -7,7 +7,7 @@ import { connect, createServer, type AddressInfo, type Server, type Socket } fro
 import { RingloadError } from '../../src/base/errors.ts';
 import { peerId } from '../../src/base/ids.ts';
 import { silentLogger } from '../../src/base/logger.ts';
-import { dataThread } from '../../src/node/ports/shared-cache.ts';
+import { cacheThread } from '../../src/node/ports/shared-cache.ts';
 import { startSegmentServer, type SegmentServer } from '../../src/serve/io/segment-server.ts';
 import { SELF, KnownObjectsWorld, TOKEN, type Others } from './known-objects-world.ts';
 
@@ -55,9 +55,8 @@ export class DistantWorld implements AsyncDisposable {
   }: { capacityBytes?: number; shortMaxMs?: number } = {}): Promise<DistantWorld> {
     const home = await KnownObjectsWorld.open(capacityBytes);
     const parts: Parts = { openedCount: 0, notedCount: 0, connectionCount: 0, wire: undefined };
-    const segments = home.store.shareWithThread();
     const server = await startSegmentServer({
-      thread: dataThread({ records: home.shared.shared, segments }),
+      thread: cacheThread('data', home),
       onReads: ({ length }) => {
         parts.notedCount += length;
       },

@@ -20,6 +20,7 @@ import type { WriteNotices } from '../../src/s3/writes/write-steps.ts';
 import { MountTable } from '../../src/ufs/mounts.ts';
 import type { ObjectPart, UfsObject, UnderStores } from '../../src/ufs/under-store.ts';
 import { ReadWorld } from '../files/support.ts';
+import { CLIENT_THREAD } from '../support/threads.ts';
 
 export const KEY_ID = 'RINGLOADKEY';
 export const SECRET = 'canary-secret/with+signs';
@@ -147,6 +148,7 @@ export class S3World implements AsyncDisposable {
     const world = new S3World(options);
     const { service } = world;
     world.#server = await startClientServer({
+      thread: CLIENT_THREAD,
       ...PATIENT_SERVER,
       answer: (request) => service.answer(request),
       failed: (error, request) => service.errorAnswer(error, request),

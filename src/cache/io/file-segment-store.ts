@@ -257,11 +257,6 @@ export class FileSegmentStore implements SegmentStore {
     return opened;
   }
 
-  /** Takes back a chunk of a reader, or a part of it, so that its memory is used again. */
-  recycle(chunk: Uint8Array): void {
-    this.#parts.chunks.giveBack(chunk);
-  }
-
   /** For one more thread that finds and reads segments by itself, see {@link SharedSegments}. */
   shareWithThread(): SharedSegmentCache {
     const { table, board, directories } = this.#parts;

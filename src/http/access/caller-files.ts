@@ -83,10 +83,6 @@ export class CallerFiles implements FileService {
     return placement;
   }
 
-  recycle(chunk: Uint8Array): void {
-    this.#files.recycle?.(chunk);
-  }
-
   async list(request: Parameters<FileService['list']>[0]): Promise<FilePage> {
     const parts = partsOf(this.#use.caller, request.root);
     if (parts.length === 0) requirePath(this.#use, request.root);

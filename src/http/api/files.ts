@@ -37,9 +37,8 @@ export const FILE_ROUTES = [
       Prefer: '`return=minimal`: metadata without its optional fields, which is faster',
     },
     output: { 200: json(schemas.fileStat, 'metadata'), 206: bytes },
-    run: async ({ path }, { services, ctx, deps }) => {
-      if (ctx.method === 'GET' && parseRange(ctx.get('Range')))
-        return serveContent(ctx, deps, path);
+    run: async ({ path }, { services, ctx }) => {
+      if (ctx.method === 'GET' && parseRange(ctx.get('Range'))) return serveContent(ctx, path);
       const stat = await services.files.stat(path);
       return prefersMinimal(ctx) ? minimalStat(stat, stat.source) : stat;
     },
@@ -56,7 +55,7 @@ export const FILE_ROUTES = [
       summary: 'Return size, ETag and date of a file as headers',
       output: { 200: raw('headers only'), 304: raw('not modified') },
     },
-    run: ({ path }, { ctx, deps }) => serveContent(ctx, deps, path),
+    run: ({ path }, { ctx }) => serveContent(ctx, path),
   }),
 
   route('POST /v1/files/batch', {

@@ -4,7 +4,7 @@ import { RingloadError } from '../../base/errors.ts';
 import { checkFilePath } from '../../job/spec/canonical-path.ts';
 import { requirePath } from '../access/use.ts';
 import type { HttpContext, HttpDeps } from '../context.ts';
-import { threadOf } from '../doors/send.ts';
+import { senderOf } from '../doors/send.ts';
 import { fields, json, route, whole, type Route } from '../route.ts';
 import { written } from '../schemas/files.ts';
 import { listOf, named, text } from '../schemas/json-schema.ts';
@@ -44,7 +44,7 @@ export const WRITE_ROUTES = [
     run: ({ path, upload, part, crc32c }, call) => {
       const { ctx } = call;
       const length = ctx.get('Content-Length');
-      const body = threadOf(ctx)?.body;
+      const { body } = senderOf(ctx);
       return write(call, { kind: 'put', path, upload, part, crc32c, length, body });
     },
   }),

@@ -1,5 +1,5 @@
 /**
- * The body of a batch, in whichever thread makes it. Many small files leave as few large chunks, because a
+ * The body of a batch, which a serving thread makes. Many small files leave as few large chunks, because a
  * chunk for each file would cost more than its bytes. The memory of a sent chunk is used for the next ones.
  */
 import type { Principal } from '../../access/principal.ts';
@@ -26,21 +26,9 @@ export interface BatchOrder extends BatchRequest {
 /** One for all batches of a thread: it bounds their memory. */
 const gatherer = new Gatherer();
 
-/** @param recycle called for chunks of files that are not needed any more */
-export function batchBody(
-  { format, items }: BatchRequest,
-  read: ReadRange,
-  recycle: (chunk: Uint8Array) => void,
-): ProducedBody {
-  const wanted = items.map(({ wanted }) => ('code' in wanted ? fromWireError(wanted) : wanted));
-  const names = items.map(({ name }) => name);
-  const results = gatherer.gather(wanted, read);
-  return new PackedEntries({ names, results, format: FORMATS[format], recycle });
-}
-
 /** The door of batches in a serving thread: each file is an inner request to the engine. */
 export function threadBatchBody(
-  { principal, ...batch }: BatchOrder,
+  { principal, format, items }: BatchOrder,
   plan: (request: FileRequest) => ReadPlan | undefined,
   request: InnerRequest,
   recycle: (chunk: Uint8Array) => void,
@@ -60,7 +48,10 @@ export function threadBatchBody(
     const [length, version, mtimeMs] = JSON.parse(text) as [number, string, number];
     return { record: { version, mtimeMs }, length, chunks };
   };
-  return batchBody(batch, read, recycle);
+  const wanted = items.map(({ wanted }) => ('code' in wanted ? fromWireError(wanted) : wanted));
+  const names = items.map(({ name }) => name);
+  const results = gatherer.gather(wanted, read);
+  return new PackedEntries({ names, results, format: FORMATS[format], recycle });
 }
 
 /** The response to an inner request. Its one field has the facts of the entry. @throws as `rangeOf` */

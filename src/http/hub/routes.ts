@@ -233,7 +233,7 @@ async function checkAccess({ repositories, repository }: Asked): Promise<object>
   return {};
 }
 
-async function send({ ctx, deps, reader, repositories, repository }: Asked): Promise<undefined> {
+async function send({ ctx, reader, repositories, repository }: Asked): Promise<undefined> {
   ctx.set('X-Repo-Commit', repository.commit);
   const name = restOf(ctx, 'file');
   const file = fileIn(repository.files, name);
@@ -241,7 +241,7 @@ async function send({ ctx, deps, reader, repositories, repository }: Asked): Pro
   advise(ctx, repository, name);
   const path = `${repository.root}/${name}`;
   try {
-    await serveContent(ctx, deps, {
+    await serveContent(ctx, {
       path,
       find: () => repositories.find(reader, repository, file),
     });

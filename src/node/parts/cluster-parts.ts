@@ -2,7 +2,6 @@
  * Connects this peer to its cluster in production: opens the REST port and the links, and the files
  * for the Raft log and the identity.
  */
-import type { Server } from 'node:http';
 import type { Logger } from '../../base/logger.ts';
 import { CLUSTER_FORMAT } from '../../cluster/cluster-format.ts';
 import type { Announcement } from '../../cluster/member.ts';
@@ -13,12 +12,11 @@ import { openFileLogStorage } from '../../raft/io/file-log-storage.ts';
 import type { Closer } from '../closer.ts';
 import { formCluster, type LinkRules } from './form-cluster.ts';
 import { raftFolder, writeIdentity } from '../../member/io/identity.ts';
-import { createServerCloser, listen, portOf } from '../ports/listen.ts';
 import type { LocalParts, OpenedLocalParts } from './local-parts.ts';
 import type { NodeOptions } from '../node-options.ts';
 import { SecondCluster } from '../../member/entering/home-calls.ts';
 import { ReplicatedState } from '../../member/replicated-state.ts';
-import { RestPort } from '../ports/rest-port.ts';
+import { httpPortOf, type HttpPort } from '../ports/http-port.ts';
 
 type Context = NodeOptions & {
   readonly local: OpenedLocalParts;
@@ -29,16 +27,19 @@ type Context = NodeOptions & {
 /** @throws address_in_use, peer_refused, data_corrupt */
 export async function openClusterParts(
   context: Context,
-): Promise<ClusterParts & { readonly rest: RestPort; readonly second: SecondCluster }> {
+): Promise<ClusterParts & { readonly rest: HttpPort; readonly second: SecondCluster }> {
   const { config } = context.loaded;
   const { dataDir, join: joinAddresses } = config.peer;
-  const opened: { rest?: RestPort } = {};
+  const { closer } = context;
+  const rest = httpPortOf('rest', context);
   const ground = {
     openLinks: async (rules: LinkRules) => {
       const network = openLinks(context, rules);
-      const rest = await openRestPort(context, network);
-      opened.rest = rest;
-      return { network, announcement: announcementOf(context, rest.server) };
+      network.attach(rest.server);
+      await rest.listen(config.peer.host, config.peer.restPort);
+      closer.add('serving threads', () => rest.closeThreads());
+      closer.addPort('REST port', () => rest.close());
+      return { network, announcement: announcementOf(context, rest.port) };
     },
     openLog: () => openFileLogStorage(raftFolder(dataDir), context.logger),
     remember: (identity: LocalParts['identity']) => writeIdentity(dataDir, identity),
@@ -46,7 +47,7 @@ export async function openClusterParts(
   const state = new ReplicatedState();
   const { expect } = config.cluster;
   const onWait = (text: string): void => {
-    opened.rest?.explainWait(text);
+    rest.explainWait(text);
   };
   const parts = await formCluster({
     onWait,
@@ -66,7 +67,7 @@ export async function openClusterParts(
   parts.homes.onHome = (home) => {
     second.called(home);
   };
-  return { ...parts, rest: opened.rest as RestPort, second };
+  return { ...parts, rest, second };
 }
 
 function openLinks(context: Context, rules: LinkRules): WsPeerNetwork {
@@ -90,31 +91,12 @@ function openLinks(context: Context, rules: LinkRules): WsPeerNetwork {
   return network;
 }
 
-async function openRestPort(context: Context, network: WsPeerNetwork): Promise<RestPort> {
-  const { http, peer } = context.loaded.config;
-  const { local, metrics } = context;
-  const rest = new RestPort({
-    http,
-    descriptors: local.descriptors,
-    tls: tlsOf(context.loaded.config),
-    onRefused: () => {
-      metrics.count('connections_refused_total', { port: 'rest' });
-    },
-  });
-  network.attach(rest.server);
-  const close = createServerCloser(rest.server, context.closer.newGrace());
-  await listen(rest.server, peer.host, peer.restPort);
-  context.closer.add('serving threads', () => rest.closeThreads());
-  context.closer.addPort('REST port', close);
-  return rest;
-}
-
-function announcementOf({ local, loaded }: Context, rest: Server): Announcement {
+function announcementOf({ local, loaded }: Context, restPort: number): Announcement {
   const { peer } = loaded.config;
   const host = advertisedHost(peer);
   return {
     id: local.identity.peerId,
-    address: `${host}:${String(portOf(rest))}`,
+    address: `${host}:${String(restPort)}`,
     dataEndpoint: `http://${host}:${String(local.dataServer.port)}`,
     weight: peer.weight,
     zone: peer.zone,

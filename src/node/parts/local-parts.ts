@@ -32,7 +32,7 @@ import type { HashedBytes, HashOrder, PeerSegments } from '../../data/peer-segme
 import { SlowDown } from '../../data/slow-down.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
 import type { Closer } from '../closer.ts';
-import { dataThread } from '../ports/shared-cache.ts';
+import { cacheThread } from '../ports/shared-cache.ts';
 import { descriptorShares, type DescriptorShares } from '../ports/descriptor-shares.ts';
 import { allowKernel } from '../../serve/io/kernel.ts';
 import { tlsOf } from '../../config/trust.ts';
@@ -210,14 +210,10 @@ export async function openLocalParts(
     hot: () => memoryFigures(hot),
     usesSendfile: () => whyCopying(hot) === undefined,
   });
-  const segments = store.shareWithThread();
   const dataServer = await startSegmentServer({
-    thread: dataThread({ records: shared.shared, segments }),
+    thread: cacheThread('data', { store, shared }),
     onReads: (entries) => {
       store.noteReads(entries);
-    },
-    onThreadLost: () => {
-      store.threadGone(segments);
     },
     host: config.peer.host,
     port: config.peer.dataPort,

@@ -167,9 +167,6 @@ export function openReadParts(
     isFreed: (record) => frees.isFreed(record),
     metadataMaxAgeMs: ufs.metadataMaxAgeMs,
     shared: local.shared,
-    recycle: (chunk) => {
-      store.recycle(chunk);
-    },
     clock: local.clock,
   });
   frees.onFree((path) => {

@@ -47,7 +47,7 @@ import type { OpenedLocalParts } from './local-parts.ts';
 import type { NodeOptions } from '../node-options.ts';
 import type { RepairParts } from './repair-parts.ts';
 import { ownNames } from '../ports/listen.ts';
-import type { RestPort } from '../ports/rest-port.ts';
+import type { HttpPort } from '../ports/http-port.ts';
 import type { ReadLink } from '../../files/read-link.ts';
 import { RulesInForce } from '../../cluster/rule-book.ts';
 import { LocalVerifier } from '../../verify/local-verifier.ts';
@@ -57,7 +57,7 @@ import { pathsOf } from '../../s3/buckets.ts';
 
 type Context = NodeOptions & {
   readonly local: OpenedLocalParts;
-  readonly cluster: ClusterParts & { readonly rest: RestPort; readonly second: SecondCluster };
+  readonly cluster: ClusterParts & { readonly rest: HttpPort; readonly second: SecondCluster };
   readonly coordinator: Coordinator;
   readonly times: RunTimes;
   readonly caches: Caches | undefined;
@@ -171,9 +171,6 @@ export function openServices(context: Context): Services {
       ...reads.source,
       list: (request) => files.list(request),
       placement: (path, from) => files.placement(path, from),
-      recycle: (chunk) => {
-        files.recycle(chunk);
-      },
     },
     directories: new NodeDirectoryService(local.stores, names),
     cache: closer.own('frees', cacheService),

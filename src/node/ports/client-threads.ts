@@ -6,8 +6,12 @@ import type { KnownNames } from '../../cached/known-names.ts';
 import { isActiveState } from '../../cluster/job-record.ts';
 import { isLoopback, mayOpenS3, tlsOf } from '../../config/trust.ts';
 import type { FileSource } from '../../files/door.ts';
-import { HEAD_MAX_BYTES, type ShortResponse } from '../../serve/io/client-options.ts';
-import { startClientServer, type ClientServer } from '../../serve/io/client-server.ts';
+import {
+  HEAD_MAX_BYTES,
+  startClientServer,
+  type ClientServer,
+  type ShortResponse,
+} from '../../serve/io/client-server.ts';
 import type { FileReader } from '../../files/file-reader.ts';
 import type { ServedRecords } from '../../files/served-records.ts';
 import { AttributeBook, type ObjectSource } from '../../s3/objects.ts';
@@ -28,7 +32,8 @@ import type { NodeOptions } from '../node-options.ts';
 import type { OthersNews, EngineThreadData } from './engine-thread.ts';
 import type { WriteNotifier } from '../../cached/writes/write-notifier.ts';
 import { ownNames } from './listen.ts';
-import type { RestPort } from './rest-port.ts';
+import { cacheThread, type SharedCache } from './shared-cache.ts';
+import type { HttpPort } from './http-port.ts';
 
 const DEFAULT_REGION = 'us-east-1';
 /** With a lower limit of open files there are none to spare for a second thread. */
@@ -37,7 +42,7 @@ const THREADS_FROM_FILES = 1024;
 type Context = NodeOptions & {
   readonly local: OpenedLocalParts;
   readonly cluster: Pick<ClusterParts, 'state' | 'network' | 'ring' | 'endpointOf'> & {
-    readonly rest: RestPort;
+    readonly rest: HttpPort;
   };
   readonly files: FileReader;
   readonly source: FileSource;
@@ -102,16 +107,7 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
       metrics.count('connections_refused_total', { port: 's3' });
     },
     threadMaxCount,
-    thread: {
-      file: threadFile(),
-      share: () => {
-        const segments = local.store.shareWithThread();
-        const onLost = (): void => {
-          local.store.threadGone(segments);
-        };
-        return { data: threadData(context, segments), onLost };
-      },
-    },
+    thread: cacheThread('engine', local, () => threadData(context)),
     onReport: ({ entries, entryBytes, distant, requests, warmUpCount }) => {
       if (warmUpCount) logger.debug('a serving thread is warmed up', { readCount: warmUpCount });
       for (const { seconds: all, ...request } of requests) {
@@ -122,8 +118,8 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
     },
   });
   tellThreads(context, server, authenticator);
-  cluster.rest.handTo(server);
   closer.addPort('S3 port', () => server.drain());
+  await cluster.rest.handTo(server);
   const shown = host.includes(':') ? `[${host}]` : host;
   const s3Endpoint = port === undefined ? undefined : `http://${shown}:${String(server.port)}`;
   const isPublic = port !== undefined && !isLoopback(host);
@@ -225,15 +221,7 @@ function tellThreads(
   tell();
 }
 
-function threadFile(): URL {
-  const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js';
-  return new URL(`./engine-thread.${extension}`, import.meta.url);
-}
-
-function threadData(
-  { local, loaded, access }: Context,
-  segments: EngineThreadData['segments'],
-): EngineThreadData {
+function threadData({ local, loaded, access }: Context): Omit<EngineThreadData, keyof SharedCache> {
   return {
     mounts: local.stores.mounts,
     named: local.stores.named,
@@ -244,8 +232,6 @@ function threadData(
       queryMaxBytes: loaded.config.http.queryMaxBytes,
       pageSizeBytes: loaded.config.worker.pageSizeBytes,
     },
-    records: local.shared.shared,
-    segments,
   };
 }
 

@@ -1,7 +1,9 @@
 /** The cache as a serving thread sees it, over memory that it shares with the main thread. */
 import { SharedRecords, type SharedRecordMemory } from '../../cache/index/shared-records.ts';
 import { SharedSegments, type SharedSegmentCache } from '../../cache/index/shared-segments.ts';
+import type { FileSegmentStore } from '../../cache/io/file-segment-store.ts';
 import { nativeCrc32c } from '../../cache/io/native-crc32c.ts';
+import type { PortOptions } from '../../serve/io/serving-thread.ts';
 import { SourceFiles } from '../../serve/io/threads/sending/source-files.ts';
 import { systemClock } from '../system.ts';
 
@@ -31,8 +33,24 @@ export function openSharedCache(
   };
 }
 
-/** The thread of the data endpoint, as `startSegmentServer` takes it. */
-export function dataThread(cache: SharedCache): { readonly file: URL; readonly data: SharedCache } {
-  const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js';
-  return { file: new URL(`./data-thread.${extension}`, import.meta.url), data: cache };
+const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js';
+const PROGRAMS = {
+  data: new URL(`./data-thread.${extension}`, import.meta.url),
+  engine: new URL(`./engine-thread.${extension}`, import.meta.url),
+};
+
+/** A thread that reads this cache by itself. @param more gives further plain values for its `workerData` */
+export function cacheThread(
+  name: keyof typeof PROGRAMS,
+  { store, shared }: { readonly store: FileSegmentStore; readonly shared: SharedRecords },
+  more = (): object => ({}),
+): PortOptions['thread'] {
+  return {
+    file: PROGRAMS[name],
+    share: () => {
+      const segments = store.shareWithThread();
+      const cache: SharedCache = { records: shared.shared, segments };
+      return { data: { ...more(), ...cache }, onLost: () => store.threadGone(segments) };
+    },
+  };
 }

@@ -1,22 +1,17 @@
 /** Opens the port for Alluxio's Python clients. */
 import { readFile } from 'node:fs/promises';
-import { createServer } from 'node:http';
-import { DescriptorGate } from '../../base/descriptors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { createHttpApp } from '../../http/app.ts';
-import { answerClientError, portRules, SERVER_OPTIONS } from '../../http/server.ts';
 import type { HttpServices } from '../../http/services.ts';
 import type { UfsInfo, WorkerServices } from '../../http/alluxio/worker/directory.ts';
 import { pathsOf } from '../../s3/buckets.ts';
 import type { ClientServer } from '../../serve/io/client-server.ts';
-import { Handover, httpReaderOf } from '../../serve/io/handover.ts';
 import type { MountConfig } from '../../ufs/mounts.ts';
 import type { AccessWatch } from '../../access/io/access-watch.ts';
-import { ConnectionForms } from '../../tls/connection-forms.ts';
 import type { Closer } from '../closer.ts';
 import { restCallers } from '../parts/access-parts.ts';
-import { ownNames, createServerCloser, listen, portOf } from './listen.ts';
-import { tlsOf } from '../../config/trust.ts';
+import { httpPortOf } from './http-port.ts';
+import { ownNames } from './listen.ts';
 import type { OpenedLocalParts } from '../parts/local-parts.ts';
 import type { NodeOptions } from '../node-options.ts';
 import type { LiveMounts } from '../../mounts/live-mounts.ts';
@@ -35,40 +30,16 @@ type Context = NodeOptions & {
 /** Returns `http://host:port`, or undefined when the port stays closed. @throws address_in_use */
 export async function openWorkerPort(context: Context): Promise<string | undefined> {
   const { loaded, local, services, closer, logger, metrics } = context;
-  const { worker, peer, http } = loaded.config;
+  const { worker, peer } = loaded.config;
   if (!worker.enabled) return undefined;
-  const server = createServer({
-    ...SERVER_OPTIONS,
-    headersTimeout: http.headersTimeoutMs,
-    requestTimeout: http.requestTimeoutMs,
-  });
-  server.on('clientError', answerClientError);
-  const gate = new DescriptorGate(local.descriptors.clientGate, () => context.threads.guestCount);
-  const starts = ['chunk', 'range', 'file', 'head', 'tail'].map((name) => `/v1/${name}/`);
-  const rules = portRules(starts);
-  const handover = new Handover(server, { name: 'worker', rules });
-  handover.threads = context.threads;
-  const readAsHttp = httpReaderOf(server);
-  const forms = new ConnectionForms(tlsOf(loaded.config), (socket) => {
-    readAsHttp(socket);
-    handover.watch(socket);
-  });
-  forms.takeHandshake = (socket, bytes) => handover.takeHandshake(socket, bytes);
-  server.on('connection', (socket) => {
-    if (gate.enter(socket) === 'use') {
-      forms.enter(socket);
-      return;
-    }
-    metrics.count('connections_refused_total', { port: 'worker' });
-    socket.destroy();
-  });
+  const port = httpPortOf('worker', context);
   const doors: WorkerServices = {
     ...pathsOf(local.stores),
     mounts: () => local.stores.mounts,
     ufsInfo: () => ufsInfoOf(local.mounted, worker.tellCredentials),
     pageSizeBytes: worker.pageSizeBytes,
     missingStatus: worker.missingStatus === 'internal' ? 500 : 404,
-    port: () => portOf(server),
+    port: () => port.port,
   };
   const app = createHttpApp(services, {
     logger,
@@ -83,14 +54,12 @@ export async function openWorkerPort(context: Context): Promise<string | undefin
     },
   });
   const answer = app.callback();
-  server.on('request', (request, response) => {
-    if (!request.socket.destroyed) void answer(request, response);
-  });
-  const close = createServerCloser(server, closer.newGrace());
-  await listen(server, peer.host, worker.port);
-  closer.addPort('worker port', close);
+  port.answerWith((request, response) => void answer(request, response));
+  await port.listen(peer.host, worker.port);
+  closer.addPort('worker port', () => port.close());
+  await port.handTo(context.threads);
   const shown = peer.host.includes(':') ? `[${peer.host}]` : peer.host;
-  return `http://${shown}:${String(portOf(server))}`;
+  return `http://${shown}:${String(port.port)}`;
 }
 
 async function ufsInfoOf(

@@ -5,12 +5,65 @@
  * One thread is enough for most peers. When it has too much to do another one is started, which listens
  * on the same port; see `thread-loads.ts` for how clients get to it.
  */
+import { STATUS_CODES } from 'node:http';
 import type { Socket } from 'node:net';
+import { descriptorOf } from '../../base/descriptors.ts';
 import { toRingloadError } from '../../base/errors.ts';
-import { guestCountOf, newThreadLoads, SERVING_THREAD_MAX_COUNT } from '../thread-loads.ts';
-import type { ClientServerOptions, GuestPort } from './client-options.ts';
-import { ClientThread } from './client-thread.ts';
-import { copyDescriptor } from './kernel.ts';
+import type { GuestClient, PortRules, ThreadReport, ThreadResponse } from '../read-plan.ts';
+import { SERVING_THREAD_MAX_COUNT, ThreadLoads } from '../thread-loads.ts';
+import { descriptorCopier } from './kernel.ts';
+import { relay, RelayedSocket } from './relayed-socket.ts';
+import { ServingThread, threadOptionsOf, type PortOptions } from './serving-thread.ts';
+import type { Responder, ThreadExchange } from './thread-exchange.ts';
+import { TIMED_OUT } from './threads/http/plain-connection.ts';
+import { takesFiles } from './threads/sending/socket-files.ts';
+import type { ClientThreadOptions, FromThread, PeerReadBounds } from './threads/thread-messages.ts';
+
+export interface ShortResponse extends ThreadResponse {
+  readonly body?: Uint8Array;
+}
+
+/** A port of the main thread whose connections are handed to the serving threads. */
+export interface GuestPort {
+  readonly name: string;
+  readonly rules: PortRules;
+  /** Called for each request that the thread does not serve by itself. */
+  readonly respond: (exchange: ThreadExchange, client: GuestClient) => void;
+  /** Takes a connection that a thread has accepted and does not serve. */
+  readonly enter: (socket: Socket, isRefused: boolean) => void;
+  /** Of the socket on which the main thread listens. */
+  readonly listenerFd: () => number;
+  /** Called when a thread begins to accept the connections of the port, and when it does not. */
+  readonly onThreadAccepts: (accepts: boolean) => void;
+}
+
+export interface ClientServerOptions extends Responder, PortOptions {
+  /** 0: any free port. Undefined: the threads only serve connections that are handed to them. */
+  readonly port: number | undefined;
+  /** For logs and errors: `S3 endpoint`. */
+  readonly what: string;
+  /** The response to connections beyond the bounds. */
+  readonly tooMany: ShortResponse;
+  /** The response to a request whose head is larger than {@link HEAD_MAX_BYTES}. */
+  readonly headTooLarge: ShortResponse;
+  /** The response to bytes that are not HTTP. */
+  readonly notHttp: ShortResponse;
+  readonly peers: PeerReadBounds & { readonly token: () => string | undefined };
+  readonly headersTimeoutMs: number;
+  /** A client is cut off when the body of its request stands still for this time while it is read. */
+  readonly requestTimeoutMs: number;
+  /** Largest number of threads. Those after the first are started when it has too much to do. Default 1. */
+  readonly threadMaxCount?: number;
+  /** A thread that waits for less than the rest of the time has too much to do. Default 0.75. */
+  readonly busyShare?: number;
+  /** Called with what a thread has served by itself. */
+  readonly onReport?: (report: ThreadReport) => void;
+}
+
+/** Largest head of a request. Presigned URLs with long keys need more than most requests. */
+export const HEAD_MAX_BYTES = 32 * 1024;
+/** Longest wait of a connection for a thread that is started again. */
+const THREAD_WAIT_MAX_MS = 30_000;
 
 /** @throws address_in_use */
 export async function startClientServer(options: ClientServerOptions): Promise<ClientServer> {
@@ -21,10 +74,13 @@ export async function startClientServer(options: ClientServerOptions): Promise<C
 
 export class ClientServer {
   readonly #options: ClientServerOptions;
-  readonly #maxCount: number;
-  readonly #loads = newThreadLoads();
-  readonly #threads: ClientThread[] = [];
+  readonly #loads = new ThreadLoads();
+  readonly #threads: ServingThread[] = [];
   readonly #guestPorts = new Map<string, GuestPort>();
+  /** The ports whose connections the first thread accepts, because they could not move to it. */
+  readonly #acceptedPorts: GuestPort[] = [];
+  /** Connections that arrived while no thread was ready. */
+  readonly #waiting = new Map<Socket, GuestPort>();
   #handedCount = 0;
   #port = 0;
   #news: unknown;
@@ -33,7 +89,6 @@ export class ClientServer {
 
   constructor(options: ClientServerOptions) {
     this.#options = options;
-    this.#maxCount = Math.min(options.threadMaxCount ?? 1, SERVING_THREAD_MAX_COUNT);
   }
 
   get port(): number {
@@ -42,7 +97,11 @@ export class ClientServer {
 
   /** Open connections that were adopted. */
   get guestCount(): number {
-    return guestCountOf(this.#loads);
+    return this.#loads.sumOf('guests');
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
   }
 
   async start(): Promise<void> {
@@ -55,27 +114,38 @@ export class ClientServer {
     for (const thread of this.#threads) thread.post({ kind: 'news', news });
   }
 
+  /** Lets the first thread accept the connections of a port, while it runs. */
+  accept(port: GuestPort): void {
+    this.#guestPorts.set(port.name, port);
+    this.#acceptedPorts.push(port);
+    this.#orderToAccept(port);
+  }
+
   /**
-   * Moves a connection of the main thread to a serving thread, and closes it here.
-   * @param bytes all that was read of it since its last request
-   * @returns false if it has to stay
+   * Moves a connection of the main thread to a serving thread, or relays it if it cannot move.
+   * @param socket paused, with all unread bytes in its buffer
    */
-  adopt(socket: Socket, bytes: Uint8Array, port: GuestPort): boolean {
+  adopt(socket: Socket, port: GuestPort): void {
     const ready = this.#threads.filter(({ isReady }) => isReady);
     const thread = ready[this.#handedCount++ % ready.length];
-    const { _handle: handle } = socket as { _handle?: { readonly fd?: number } | null };
-    if (!thread || socket.readableLength + socket.writableLength > 0) return false;
-    // Node passes no socket to another thread, and two threads cannot share a descriptor.
-    const fd = copyDescriptor(handle?.fd ?? -1);
-    if (fd < 0) return false;
+    if (!thread) {
+      this.#waiting.set(socket, port);
+      socket.setTimeout(THREAD_WAIT_MAX_MS, () => socket.destroy());
+      socket.once('close', () => this.#waiting.delete(socket));
+      return;
+    }
     const { name, rules } = port;
     const { remoteAddress = '', localAddress = '' } = socket;
-    this.#guestPorts.set(name, port);
-    socket.destroy();
     const guest = { port: name, remoteAddress, localAddress };
+    // Node passes no socket to another thread, and two threads cannot share a descriptor.
+    const canMove = takesFiles(socket) && socket.writableLength === 0;
+    const fd = (canMove ? descriptorCopier()?.(descriptorOf(socket)) : undefined) ?? -1;
     // A copy, because a message would take all the memory along that the bytes are a part of.
-    thread.adopt({ fd, bytes: new Uint8Array(bytes), guest, rules });
-    return true;
+    const via = fd < 0 ? relay(socket) : { fd, bytes: new Uint8Array(socket.read() as Buffer) };
+    if (fd >= 0) socket.destroy();
+    this.#guestPorts.set(name, port);
+    this.#loads.add(this.#threads.indexOf(thread), 'guests', 1);
+    thread.post({ kind: 'connection', connection: { via, guest, rules } });
   }
 
   /** Closes the connections that wait for a further request. */
@@ -86,37 +156,81 @@ export class ClientServer {
   /** Accepts no new requests, and waits for running ones for files as long as `grace` allows. */
   async drain(): Promise<void> {
     this.#isClosed = true;
+    for (const socket of this.#waiting.keys()) socket.destroy();
     await Promise.all(this.#threads.map((thread) => thread.drain()));
   }
 
   /** Drains, and ends the threads. */
   async close(): Promise<void> {
-    this.#isClosed = true;
+    await this.drain();
     await Promise.all(this.#threads.map((thread) => thread.close()));
   }
 
-  #add(): ClientThread {
-    const { busyShare } = this.#options;
-    const place = { number: this.#threads.length, loads: this.#loads, busyShare };
-    const thread: ClientThread = new ClientThread(this.#options, {
-      place,
-      news: () => this.#news,
-      // Why not by the port again: while another thread listens, the port is taken.
-      listenerFd: () =>
-        this.#threads.find((other) => other !== thread && other.listenerFd !== undefined)
-          ?.listenerFd,
-      guestPorts: this.#guestPorts,
-      onBusy: () => {
-        void this.#help();
+  #add(): ServingThread {
+    const options = this.#options;
+    const { headersTimeoutMs, requestTimeoutMs, busyShare } = options;
+    const { token, ...peers } = options.peers;
+    const number = this.#threads.length;
+    const share = options.thread.share();
+    const thread: ServingThread = new ServingThread({
+      ...options,
+      token,
+      workerData: (port): ClientThreadOptions => ({
+        ...share.data,
+        ...threadOptionsOf(options, options.port === undefined ? undefined : port),
+        place: { number, loads: this.#loads.memory, busyShare },
+        // Why not by the port again: while another thread listens, the port is taken.
+        listenerFd: this.#threads.find((other) => other.listenerFd !== undefined)?.listenerFd,
+        tooMany: rawText(options.tooMany),
+        rules: rulesOf(options),
+        headersTimeoutMs,
+        requestTimeoutMs,
+        peers,
+        news: this.#news,
+      }),
+      onRequest: (exchange, guest) => {
+        if (guest) this.#guestPorts.get(guest.port)?.respond(exchange, guest);
+        else void exchange.respondWith(options);
+      },
+      onMessage: (message) => {
+        this.#receive(message, number);
+      },
+      onLost: () => {
+        this.#loads.forget(number);
+        share.onLost?.();
+        if (number === 0) for (const port of this.#acceptedPorts) port.onThreadAccepts(false);
       },
     });
     this.#threads.push(thread);
     return thread;
   }
 
+  #receive(message: FromThread, number: number): void {
+    if (message.kind === 'busy') void this.#help();
+    else if (message.kind === 'report') this.#options.onReport?.(message.report);
+    else if (message.kind === 'accepts') {
+      this.#guestPorts.get(message.name)?.onThreadAccepts(message.accepts);
+    } else if (message.kind === 'relay') {
+      const { port: name, ...addresses } = message.guest;
+      const socket = RelayedSocket.of(message.port, addresses);
+      this.#guestPorts.get(name)?.enter(socket, message.isRefused);
+    } else if (message.kind === 'listening' && !this.#isClosed) {
+      if (number === 0) for (const port of this.#acceptedPorts) this.#orderToAccept(port);
+      for (const [socket, port] of this.#waiting) if (!socket.destroyed) this.adopt(socket, port);
+      this.#waiting.clear();
+    }
+  }
+
+  #orderToAccept({ name, rules, listenerFd }: GuestPort): void {
+    const [first] = this.#threads;
+    if (first?.isReady) first.post({ kind: 'accept', name, rules, fd: listenerFd() });
+  }
+
   /** Starts one more thread. */
   async #help(): Promise<void> {
-    if (this.#isStarting || this.#isClosed || this.#threads.length >= this.#maxCount) return;
+    const { threadMaxCount = 1, logger, what } = this.#options;
+    const maxCount = Math.min(threadMaxCount, SERVING_THREAD_MAX_COUNT);
+    if (this.#isStarting || this.#isClosed || this.#threads.length >= maxCount) return;
     this.#isStarting = true;
     const thread = this.#add();
     try {
@@ -124,14 +238,27 @@ export class ClientServer {
       this.#isStarting = false;
     } catch (thrown) {
       // The running threads go on, and no further thread is started.
-      this.#complain(thrown);
+      const reason = toRingloadError(thrown).message;
+      if (!this.isClosed) logger.warn(`the ${what} gets no further thread`, { reason });
       await thread.close();
     }
   }
+}
 
-  #complain(thrown: unknown): void {
-    if (this.#isClosed) return;
-    const { logger, what } = this.#options;
-    logger.warn(`the ${what} gets no further thread`, { reason: toRingloadError(thrown).message });
-  }
+function rulesOf(options: ClientServerOptions): PortRules {
+  const notHttp = rawText(options.notHttp);
+  return {
+    headMaxBytes: HEAD_MAX_BYTES,
+    headTooLarge: rawText(options.headTooLarge),
+    timedOut: TIMED_OUT,
+    badTarget: notHttp,
+    notHttp,
+  };
+}
+
+/** The response as HTTP/1.1 text. */
+function rawText({ status, headers, body }: ShortResponse): string {
+  const lines = headers.map(([name, value]) => `${name}: ${value}\r\n`).join('');
+  const text = body ? Buffer.from(body).toString() : '';
+  return `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ''}\r\n${lines}connection: close\r\n\r\n${text}`;
 }

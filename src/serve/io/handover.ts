@@ -2,9 +2,10 @@
  * Joins a `node:http` server of the main thread to the serving threads.
  *
  * The main thread accepts the connections of its port, because the links between peers arrive there too
- * and must not wait behind files. A connection moves to a serving thread with its first request for the
- * bytes of a file, and stays there. What that thread cannot serve by itself comes back as a message, and
- * the server's listeners get it as an ordinary request whose response has a {@link ThreadSender}.
+ * and must not wait behind files. A connection moves to a serving thread with its first request that may
+ * be for the bytes of a file, and stays there. What that thread cannot serve by itself comes back as a
+ * message, and the server's listeners get it as an ordinary request whose response has a
+ * {@link ThreadSender}.
  */
 import {
   ServerResponse,
@@ -14,18 +15,21 @@ import {
 } from 'node:http';
 import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
-import { BoundedMap } from '../../base/bounded-map.ts';
 import type { Field } from '../../base/http/header-map.ts';
-import { PEER_PROTOCOL } from '../../tls/certificates.ts';
-import type { GuestClient, ThreadSender } from '../read-plan.ts';
-import type { GuestPort } from './client-options.ts';
-import type { ClientServer } from './client-server.ts';
+import { LinkHandshakes } from '../../tls/connection-forms.ts';
+import type { GuestClient, PortRules, ThreadSender } from '../read-plan.ts';
+import type { ClientServer, GuestPort } from './client-server.ts';
+import { descriptorCopier } from './kernel.ts';
+import { RelayedSocket } from './relayed-socket.ts';
 import type { ThreadExchange } from './thread-exchange.ts';
 
 /** Node keeps the first of repeated fields with these names, and joins all others. */
 const SINGLE = /^(?:authorization|host|content-(?:type|length)|if-(?:un)?modified-since)$/;
-const REQUEST_START = /^(?:GET|HEAD|POST|PUT) (\S+)/;
-const ADDRESS_MAX_COUNT = 10_000;
+/** A request line with a target in origin form. */
+const REQUEST_LINE = /^[A-Z]+ (\/\S*) /;
+const HEAD_END = '\r\n\r\n';
+/** `node:http` takes its listeners off a socket that sends this, and gives the socket to `connect`. */
+const DETACH = Buffer.from(`CONNECT thread:0 HTTP/1.1${HEAD_END}`);
 
 /**
  * Takes the reading of requests out of the server, so that a connection can be looked at before.
@@ -43,67 +47,103 @@ export function httpReaderOf(server: Server): (socket: Socket) => void {
 
 export class Handover {
   /** Undefined while there are none: connections stay in the main thread. */
-  threads: Pick<ClientServer, 'adopt'> | undefined;
-  readonly #port: GuestPort;
-  /** Requests of each watched connection that have not had their response. */
-  readonly #openCounts = new WeakMap<Socket, number>();
-
-  /**
-   * Addresses from which a link has reached a thread: peers of version 0.1 begin TLS as clients do. Such a
-   * connection is cut, the peer dials again, and the main thread keeps what comes from its address.
-   */
-  readonly #linkAddresses = new BoundedMap<string, true>(ADDRESS_MAX_COUNT);
+  threads: Pick<ClientServer, 'adopt' | 'isClosed'> | undefined;
+  readonly port: GuestPort;
+  readonly #server: Server;
+  readonly #links = new LinkHandshakes();
+  /** Of the request that the server has read last. */
+  #response: ServerResponse | undefined;
 
   constructor(server: Server, port: Omit<GuestPort, 'respond'>) {
-    this.#port = {
+    this.#server = server;
+    this.port = {
       ...port,
       respond: (exchange, client) => {
         const request = requestOf(exchange, client);
         if (request.headers.upgrade?.toLowerCase() === 'websocket') {
-          this.#linkAddresses.set(client.remoteAddress, true);
+          this.#links.noteLinkFrom(client.remoteAddress);
           exchange.cut();
         } else server.emit('request', request, new HandedResponse(request, exchange));
       },
     };
-    server.prependListener('request', (request, response) => {
-      this.#count(request, response);
-    });
+    server.on('request', (_request, response) => (this.#response = response));
   }
 
-  /** For a connection that `node:http` reads. Its requests are to be ignored once it is destroyed. */
+  /**
+   * For a connection that `node:http` has begun to read. It gets one request at a time, so that the
+   * connection can move before each of them. The bytes behind a request wait for its response.
+   */
   watch(socket: Socket): void {
-    // The state of TLS cannot move.
-    if ('encrypted' in socket) return;
-    this.#openCounts.set(socket, 0);
-    const onData = (bytes: Buffer): void => {
-      socket.off('data', onData);
-      const [, target = ''] = REQUEST_START.exec(bytes.toString('latin1', 0, 64)) ?? [];
-      if (this.#port.rules.fileTargets?.some((start) => target.startsWith(start))) {
-        this.threads?.adopt(socket, bytes, this.#port);
-      }
+    const [parse] = socket.listeners('data') as [(bytes: Buffer) => void];
+    /** Of the request that is being read. */
+    let unreadBytes = 0;
+    let isResponding = false;
+    const onResponded = (): void => {
+      isResponding = false;
+      socket.resume();
     };
-    socket.prependListener('data', onData);
+    const onData = (bytes: Buffer): void => {
+      const isNew = unreadBytes === 0;
+      if (isNew && isResponding) return socket.pause().unshift(bytes);
+      if (isNew) unreadBytes = stayingBytes(bytes, this.port.rules);
+      if (unreadBytes === 0) {
+        socket.off('data', onData);
+        if (!isLink(bytes, this.port.rules) && this.#move(socket, bytes, parse)) return;
+        socket.on('data', parse);
+        return parse(bytes);
+      }
+      const request = bytes.subarray(0, unreadBytes);
+      unreadBytes -= request.length;
+      const earlier = this.#response;
+      parse(request);
+      if (isNew && this.#response !== earlier) {
+        isResponding = true;
+        this.#response?.once('close', onResponded);
+      } else if (isNew) {
+        // Node has refused the request by itself, or has given the socket away.
+        socket.off('data', onData);
+        if ((socket as { parser?: unknown }).parser) socket.on('data', parse);
+      }
+      if (request.length < bytes.length) socket.unshift(bytes.subarray(request.length));
+    };
+    socket.on('data', onData).off('data', parse);
   }
 
   /** Moves a connection of a client before its TLS handshake. False: it stays. */
   takeHandshake(socket: Socket, bytes: Buffer): boolean {
-    const isLink =
-      bytes.includes(PEER_PROTOCOL) || this.#linkAddresses.has(socket.remoteAddress ?? '');
-    return !isLink && this.threads?.adopt(socket, bytes, this.#port) === true;
+    const canMove = !(socket instanceof RelayedSocket) && descriptorCopier() !== undefined;
+    return canMove && !this.#links.isLink(socket, bytes) && this.#move(socket, bytes);
   }
 
-  /** The next bytes of a connection begin a request when all earlier ones have had their responses. */
-  #count(request: IncomingMessage, response: ServerResponse): void {
-    const { socket } = request;
-    const count = this.#openCounts.get(socket);
-    if (count === undefined) return;
-    this.#openCounts.set(socket, count + 1);
-    response.once('close', () => {
-      const leftCount = (this.#openCounts.get(socket) ?? Infinity) - 1;
-      if (request.complete) this.#openCounts.set(socket, leftCount);
-      if (request.complete && leftCount === 0) this.watch(socket);
-    });
+  /** @param parse present if `node:http` reads the socket. @returns false if no thread takes it */
+  #move(socket: Socket, bytes: Buffer, parse?: (bytes: Buffer) => void): boolean {
+    if (!this.threads || this.threads.isClosed) return false;
+    const keep = (): void => undefined;
+    this.#server.on('connect', keep);
+    parse?.(DETACH);
+    this.#server.off('connect', keep);
+    socket.on('error', keep).pause().unshift(bytes);
+    this.threads.adopt(socket, this.port);
+    return true;
   }
+}
+
+/** Whether these bytes begin the request with which a peer opens a link. */
+export function isLink(bytes: Buffer, { linkStart }: PortRules): boolean {
+  return linkStart !== undefined && bytes.toString('latin1', 0, linkStart.length) === linkStart;
+}
+
+/**
+ * The length of the request that begins with these bytes, with its body. 0: it is a link, it may ask for
+ * a file, or its end is not known yet.
+ */
+function stayingBytes(bytes: Buffer, rules: PortRules): number {
+  const end = bytes.indexOf(HEAD_END);
+  const head = bytes.toString('latin1', 0, Math.max(0, end));
+  const target = REQUEST_LINE.exec(head)?.[1];
+  if (target === undefined || /^transfer-encoding:/im.test(head) || isLink(bytes, rules)) return 0;
+  if (rules.fileTargets?.some((start) => target.startsWith(start))) return 0;
+  return end + HEAD_END.length + Number(/^content-length:\s*(\d+)/im.exec(head)?.[1] ?? 0);
 }
 
 /** The members of a request that Koa and the routes use. */
@@ -182,12 +222,13 @@ class HandedResponse extends ServerResponse {
     this.write('');
   }
 
-  override write(chunk: Chunk): boolean {
+  override write(chunk: Chunk, onWritten?: unknown): boolean {
     if (!this.#isBegun) this.#exchange.begin(this.#head, Infinity);
     this.#isBegun = true;
     this.#unsentCount++;
     this.#written = (this.#written ?? Promise.resolve()).then(async () => {
       await this.#exchange.write(bytesOf(chunk));
+      if (typeof onWritten === 'function') (onWritten as () => void)();
       if (--this.#unsentCount === 0) this.emit('drain');
     });
     return false;

@@ -1,9 +1,9 @@
 /**
  * The system calls that Node lacks, through the optional package `koffi`.
  *
- * A thread loads the package at its first call of {@link kernel}. That takes 15 ms and 3 MB, so an idle
- * peer does not do it. A call returns what the system call returns, and a failure as the negative
- * `errno`: a full socket is a common result, and an exception would cost more than the call.
+ * A thread loads the package when it first needs it, which takes 15 ms and 3 MB. A call returns what the
+ * system call returns, and a failure as the negative `errno`: a full socket is a common result, and an
+ * exception would cost more than the call.
  */
 import { constants, openSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -86,25 +86,25 @@ export function whyNoKernel(): string | undefined {
   return typeof loaded === 'string' ? loaded : undefined;
 }
 
-let copy: ((fd: number) => number) | undefined;
+let copy: ((fd: number) => number) | false | undefined;
 
 /**
- * Another descriptor for the same socket or file, which child processes do not inherit. It needs only
- * `koffi`, and does not depend on `cache.sendfile`. Negative: there is none.
+ * A call that makes another descriptor for the same socket or file, which child processes do not inherit.
+ * It needs only `koffi`, and does not depend on `cache.sendfile`. Undefined: there is no such call.
  */
-export function copyDescriptor(fd: number): number {
-  if (!copy) {
-    copy = () => -1;
-    const command = F_DUPFD_CLOEXEC[process.platform];
+export function descriptorCopier(): ((fd: number) => number) | undefined {
+  const command = F_DUPFD_CLOEXEC[process.platform];
+  if (copy === undefined && command !== undefined) {
     try {
       // Declared as variadic, because macOS on arm64 passes such arguments in another way.
       const fcntl = requireKoffi().load(null).func('int fcntl(int, int, ...)');
-      if (command !== undefined) copy = (first) => fcntl(first, command, 'int', COPY_MIN_FD);
+      copy = (fd) => fcntl(fd, command, 'int', COPY_MIN_FD);
     } catch {
       // `whyNoKernel` has the reason.
+      copy = false;
     }
   }
-  return copy(fd);
+  return copy === false ? undefined : copy;
 }
 
 function requireKoffi(): Koffi {

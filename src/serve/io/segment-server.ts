@@ -7,14 +7,10 @@
  * the thread has finished with it, however the connection ends.
  */
 import { timingSafeEqual } from 'node:crypto';
-import type { GateBounds } from '../../base/descriptors.ts';
 import { RingloadError, toRingloadError, toWireError } from '../../base/errors.ts';
-import { WRITE_STALL_MAX_MS, type Grace } from '../../base/http/closing.ts';
 import type { Logger } from '../../base/logger.ts';
-import type { TlsPort } from '../../base/tls-files.ts';
 import type { PlacedSegment, SegmentKey } from '../../cache/segment-store.ts';
 import type { Following } from '../../data/fill-trail.ts';
-import { hotMemory, type HotMemory } from '../hot-memory.ts';
 import {
   CRC_HEADER,
   parseSegmentRequest,
@@ -23,13 +19,12 @@ import {
   TAIL_HEADER,
   type SegmentRequest,
 } from '../../data/segment-request.ts';
-import { ServingThread } from './serving-thread.ts';
+import { ServingThread, threadOptionsOf, type PortOptions } from './serving-thread.ts';
 import type { ThreadExchange } from './thread-exchange.ts';
 import type { FollowedFill } from './threads/peers/fill-follower.ts';
 import type { PeerThreadOptions } from './threads/thread-messages.ts';
 
-export interface SegmentServerOptions {
-  readonly host: string;
+export interface SegmentServerOptions extends PortOptions {
   /** 0: any free port. */
   readonly port: number;
   /** Bearer tokens of which peers present one, with commas between; absent: no authentication. */
@@ -40,32 +35,14 @@ export interface SegmentServerOptions {
     request: SegmentRequest,
     signal: AbortSignal,
   ) => Promise<PlacedSegment | undefined>;
-  /** A thread that finds segments by itself, in place of one that asks for each request. */
-  readonly thread?: { readonly file: URL; readonly data: object };
   /** Called with the index entries that the thread has read by itself, one for each read. */
   readonly onReads?: (entries: Uint32Array) => void;
-  /** The thread has ended. It may be started again. */
-  readonly onThreadLost?: () => void;
   /** A fill of that segment that can be followed now; absent: there never is one. */
   readonly follow?: (key: SegmentKey) => Following | undefined;
   /** Called for each fill that a peer has followed to its end. */
   readonly onFollowed?: (bytes: { readonly ringBytes: number; readonly diskBytes: number }) => void;
-  readonly bounds: GateBounds;
-  /** Files that the thread keeps open. */
-  readonly openFileMaxCount: number;
-  /** Memory for blocks that are read again and again. Default: nothing is kept. */
-  readonly hot?: HotMemory;
-  /** A reader that takes no bytes for this time is cut off. Default a minute. */
-  readonly writeStallMs?: number;
-  /** Absent: `close` cuts open responses at once. */
-  readonly grace?: Grace;
   /** A fill that stands still for this time is not followed: the follower has other sources. Default 5 s. */
   readonly followStallMs?: number;
-  /** Absent: connections without TLS only. */
-  readonly tls?: TlsPort | undefined;
-  /** Called for each connection that the gate refused. */
-  readonly onRefused: () => void;
-  readonly logger: Logger;
 }
 
 export interface SegmentServer {
@@ -75,38 +52,28 @@ export interface SegmentServer {
 
 /** @throws address_in_use */
 export async function startSegmentServer(options: SegmentServerOptions): Promise<SegmentServer> {
-  const { host, bounds, openFileMaxCount, hot = hotMemory(0), tls } = options;
-  const { writeStallMs = WRITE_STALL_MAX_MS, followStallMs = 5000 } = options;
-  const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js';
+  const { followStallMs = 5000 } = options;
+  const share = options.thread.share();
   const thread = new ServingThread({
     ...options,
     what: 'data endpoint',
-    file:
-      options.thread?.file ??
-      new URL(`./threads/peers/serving-worker.${extension}`, import.meta.url),
     workerData: (port): PeerThreadOptions => ({
-      ...options.thread?.data,
-      host,
-      port,
-      bounds,
-      openFileMaxCount,
-      hot,
-      writeStallMs,
+      ...share.data,
+      ...threadOptionsOf(options, port),
       followStallMs,
-      tls,
     }),
     onRequest: (exchange) => {
       respond(options, exchange).catch((thrown: unknown) => {
         refuse(exchange, toRingloadError(thrown), options.logger);
       });
     },
-    hear: (message) => {
+    onMessage: (message) => {
       if (message.kind === 'spoilt') void drop(options, message.key);
       else if (message.kind === 'read') options.onReads?.(message.entries);
       else if (message.kind === 'followed') options.onFollowed?.(message);
     },
     // Peers read from other owners until the thread runs again.
-    onLost: () => options.onThreadLost?.(),
+    onLost: () => share.onLost?.(),
   });
   return { port: await thread.start(options.port), close: () => thread.close() };
 }

@@ -5,35 +5,63 @@
  */
 import { Worker } from 'node:worker_threads';
 import { fromWireError, RingloadError, toRingloadError } from '../../base/errors.ts';
-import type { Grace } from '../../base/http/closing.ts';
+import { WRITE_STALL_MAX_MS, type Grace } from '../../base/http/closing.ts';
 import { inGroups } from '../../base/in-groups.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { BodyWatch } from '../../data/peer-segments.ts';
 import type { HeldReads, Piece } from '../../data/pieces.ts';
 import type { SegmentRequest } from '../../data/segment-request.ts';
+import { hotMemory, type HotMemory } from '../hot-memory.ts';
 import type { GuestClient } from '../read-plan.ts';
 import { ThreadExchange } from './thread-exchange.ts';
-import { portOf, type FromThread, type ToThread } from './threads/thread-messages.ts';
+import {
+  portOf,
+  type FromThread,
+  type ThreadOptions,
+  type ToThread,
+} from './threads/thread-messages.ts';
 
-export interface ServingThreadOptions {
+/** What the port of the data thread and that of the serving threads have in common. */
+export interface PortOptions extends Omit<ThreadOptions, 'port' | 'hot' | 'writeStallMs'> {
+  /** Default: nothing is kept. */
+  readonly hot?: HotMemory;
+  /** Default a minute. */
+  readonly writeStallMs?: number;
+  /** The program of a thread, and what one thread is given for itself. */
+  readonly thread: { readonly file: URL; readonly share: () => ThreadShare };
+  /** Called for each connection that the gate refused. */
+  readonly onRefused: () => void;
+  /** Absent: `close` cuts open responses at once. */
+  readonly grace?: Grace;
+  readonly logger: Logger;
+}
+
+interface ThreadShare {
+  /** Plain values. */
+  readonly data: object;
+  /** The thread has ended. It may be started again with the same data. */
+  readonly onLost?: () => void;
+}
+
+export function threadOptionsOf(options: PortOptions, port: number | undefined): ThreadOptions {
+  const { host, bounds, openFileMaxCount, tls } = options;
+  const { hot = hotMemory(0), writeStallMs = WRITE_STALL_MAX_MS } = options;
+  return { host, port, bounds, openFileMaxCount, tls, hot, writeStallMs };
+}
+
+interface ServingThreadOptions extends PortOptions {
   /** For logs and errors: `data endpoint`. */
   readonly what: string;
-  readonly file: URL;
   /** The data of a thread that is to listen on that port. */
   readonly workerData: (port: number) => unknown;
   /** Presented to the data endpoints of other peers. */
   readonly token: () => string | undefined;
   /** @param guest absent at the thread's own port. Inner requests do not come here. */
   readonly onRequest: (exchange: ThreadExchange, guest: GuestClient | undefined) => void;
-  /** Called for each connection that the gate refused. */
-  readonly onRefused: () => void;
-  /** Gets the messages that only one kind of thread sends. */
-  readonly hear: (message: FromThread) => void;
+  /** Gets `listening`, and the messages that only one kind of thread sends. */
+  readonly onMessage: (message: FromThread) => void;
   /** The thread has ended, and its requests with it. */
   readonly onLost: () => void;
-  /** Absent: `close` cuts open responses at once. */
-  readonly grace?: Grace | undefined;
-  readonly logger: Logger;
 }
 
 /** A thread that broke is started again so much later. */
@@ -66,9 +94,13 @@ export class ServingThread {
 
   /** Resolves with the port when it listens. @throws address_in_use */
   start(port: number): Promise<number> {
-    const { what, file, workerData, logger } = this.#options;
+    const { what, thread, workerData, logger } = this.#options;
     const resourceLimits = { maxYoungGenerationSizeMb: YOUNG_GENERATION_MB };
-    const worker = new Worker(file, { workerData: workerData(port), resourceLimits, name: what });
+    const worker = new Worker(thread.file, {
+      workerData: workerData(port),
+      resourceLimits,
+      name: what,
+    });
     this.#worker = worker;
     let boundPort = port;
     return new Promise((resolve, reject) => {
@@ -78,6 +110,7 @@ export class ServingThread {
             this.#listenerFd = message.fd;
             this.#hasListened = true;
             resolve((boundPort = message.port));
+            this.#options.onMessage(message);
           } else if (message.kind === 'deaf') {
             const code = message.systemCode === 'EADDRINUSE' ? 'address_in_use' : 'internal';
             const text = `listen on port ${String(port)} for the ${what}: ${message.message}`;
@@ -147,7 +180,7 @@ export class ServingThread {
         this.#onClosed();
         break;
       default:
-        this.#options.hear(message);
+        this.#options.onMessage(message);
     }
   }
 
@@ -232,14 +265,7 @@ class ThreadReads implements HeldReads {
     try {
       const length = await new Promise<number>((resolve, reject) => {
         this.#pending.set(heldId, { resolve, reject, onAsked });
-        this.#post({
-          kind: 'open',
-          heldId,
-          endpoint,
-          request,
-          ...(token !== undefined && { token }),
-          ...(bodyPatienceMs !== undefined && { bodyPatienceMs }),
-        });
+        this.#post({ kind: 'open', heldId, endpoint, request, token, bodyPatienceMs });
       });
       return { length, held: { id: heldId }, chunks: inThread, close: drop };
     } finally {

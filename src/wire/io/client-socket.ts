@@ -7,6 +7,7 @@ import type { ClientRequest } from 'node:http';
 import { connect as connectPlain, isIP, type Socket } from 'node:net';
 import type { Readable } from 'node:stream';
 import { connect as connectTls, type ConnectionOptions } from 'node:tls';
+import { descriptorOf } from '../../base/descriptors.ts';
 import { peerOptions } from '../../tls/certificates.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { trustIn } from './authorities.ts';
@@ -80,7 +81,7 @@ export function connectSocket(endpoint: Endpoint, reader: SocketReader): ClientS
     write: (text) => socket?.write(text, 'latin1'),
     resume: () => (reads ?? socket)?.resume(),
     descriptor: () => {
-      const fd = (socket as { _handle?: { fd?: number } | null } | undefined)?._handle?.fd ?? -1;
+      const fd = descriptorOf(socket);
       return reads || fd < 0 ? undefined : fd;
     },
     ref: () => socket?.ref(),

@@ -10,6 +10,7 @@ import { silentLogger } from '../../../src/base/logger.ts';
 import { createHttpApp } from '../../../src/http/app.ts';
 import type { World } from './world.ts';
 import { systemClock } from '../../../src/node/system.ts';
+import { leaveFilesToThread } from '../../support/threads.ts';
 
 export interface SeenRequest {
   readonly method: string;
@@ -26,9 +27,11 @@ export class TestPeer implements AsyncDisposable {
   readonly seen: SeenRequest[] = [];
   fault: Fault | undefined;
   readonly #server: Server;
+  readonly #endThread: () => Promise<void>;
 
   private constructor(server: Server) {
     this.#server = server;
+    this.#endThread = leaveFilesToThread(server);
     this.port = (server.address() as AddressInfo).port;
     this.address = `127.0.0.1:${this.port}`;
   }
@@ -64,7 +67,7 @@ export class TestPeer implements AsyncDisposable {
     const closed = once(this.#server, 'close');
     this.#server.close();
     this.#server.closeAllConnections();
-    await closed;
+    await Promise.all([closed, this.#endThread()]);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -32,6 +32,7 @@ import { FakeCache } from '../../http/fake-cache.ts';
 import { fakeDoctor, fakeSupport } from '../../http/fake-doctor.ts';
 import { fakeHistory } from '../../http/fake-history.ts';
 import { fakeMounts } from '../../http/fake-mounts.ts';
+import { piecesOf } from '../../support/threads.ts';
 
 export const PEER_A = peerId('aaaaaaaa-0000-4000-8000-000000000001');
 export const PEER_B = peerId('bbbbbbbb-0000-4000-8000-000000000002');
@@ -289,7 +290,7 @@ export class World {
 
   #open(record: FileRecord, { offset, length }: ByteRange): OpenRange {
     const body = chunks(this.#file(record.path).bytes, offset, length);
-    return { record, offset, length, body, pieces: undefined as never };
+    return { record, offset, length, body, pieces: piecesOf(length, body) };
   }
 }
 

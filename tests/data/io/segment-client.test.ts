@@ -14,6 +14,7 @@ import type { PlacedSegment } from '../../../src/cache/segment-store.ts';
 import { tempFolder } from '../../support/temp-folder.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { keyOf } from '../support.ts';
+import { DATA_THREAD } from '../../support/threads.ts';
 
 const KIB = 1024;
 /** More than sockets and buffers between the two take in. */
@@ -76,6 +77,7 @@ async function serve(
     };
   };
   const server = await startSegmentServer({
+    thread: DATA_THREAD,
     host: '127.0.0.1',
     port: 0,
     token: () => undefined,

@@ -2,9 +2,8 @@ import test from 'ava';
 import { createHash } from 'node:crypto';
 import { request } from 'node:http';
 import { connect } from 'node:net';
-import { WRITE_STALL_MAX_MS } from '../../../src/base/http/closing.ts';
-import { ManualClock } from '../../support/memory/manual-clock.ts';
 import { eventually, TestServer, type FakeFile } from '../fake-services.ts';
+import { piecesOf } from '../../support/threads.ts';
 
 const PATH = 's3://b/f';
 
@@ -171,13 +170,16 @@ test('content: a source of another length than promised never looks whole', asyn
     const open = files.open.bind(files);
     files.open = async (found, range) => ({
       ...(await open(found, range)),
-      body: (async function* () {
-        for (const step of yielded) {
-          await Promise.resolve();
-          if (step === 'throw') throw new Error('checksum of the end failed');
-          yield Buffer.alloc(step);
-        }
-      })(),
+      pieces: piecesOf(
+        range.length,
+        (async function* () {
+          for (const step of yielded) {
+            await Promise.resolve();
+            if (step === 'throw') throw new Error('checksum of the end failed');
+            yield Buffer.alloc(step);
+          }
+        })(),
+      ),
     });
     const outcome = await get(url).then(async (answer) =>
       answer.ok
@@ -258,23 +260,14 @@ test('content: a slow client holds the source back', async (t) => {
 });
 
 test('content: a client that stops reading is cut off in the end', async (t) => {
-  const clock = new ManualClock();
-  let timerCount = 0;
-  const setTimer = clock.setTimer.bind(clock);
-  clock.setTimer = (delayMs, callback) => {
-    timerCount++;
-    return setTimer(delayMs, callback);
-  };
-  await using server = await TestServer.start({ clock });
+  await using server = await TestServer.start({ writeStallMs: 500 });
   withFile(server, { bytes: Buffer.alloc(64 * 1024 * 1024) });
   server.services.files.chunkSizeBytes = 1024 * 1024;
   const socket = connect(server.port, '127.0.0.1');
   socket.on('error', () => undefined).pause();
   socket.write(`GET /v1/files/content?path=${PATH} HTTP/1.1\r\nHost: h\r\n\r\n`);
-  await standsStill('the client stalls', () => timerCount);
-  clock.advance(WRITE_STALL_MAX_MS - 1);
-  t.is(server.services.files.openCount, 1);
-  clock.advance(1);
+  await eventually('the source is open', () => server.services.files.openCount === 1);
   await eventually('the source is closed', () => server.services.files.openCount === 0);
-  socket.destroy();
+  const received = await socket.toArray().catch(() => []);
+  t.true(Buffer.concat(received as Buffer[]).length < 64 * 1024 * 1024);
 });

@@ -6,6 +6,7 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { get, type IncomingMessage } from 'node:http';
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
 import test from 'ava';
 import { Client, type Dispatcher } from 'undici';
@@ -224,9 +225,9 @@ test.serial('handover: the thread and the route send the same heads', async (t) 
       headers: { ...('headers' in more && more.headers), 'x-request-id': 'id' },
     };
     const inThread = await send(client, content('f 1'), request);
-    // The main thread keeps a connection whose target is in absolute form.
+    // The thread leaves a path that ends with a slash to the route.
     await using second = clientOf();
-    const inMain = await send(second, `http://127.0.0.1${content('f 1')}`, request);
+    const inMain = await send(second, content('f 1').replace('?', '/?'), request);
     for (const { headers: each } of [inThread, inMain]) delete each['date'];
     t.deepEqual(inThread, inMain);
     t.is(inThread.status, status);
@@ -241,7 +242,7 @@ test.serial(
     const minimal = { headers: { prefer: 'return=minimal', 'x-request-id': 'id' } };
     for (const name of FILES.keys()) {
       const target = `/v1/files?path=${pathOf(name)}`;
-      const inMain = await send(second, `http://127.0.0.1${target}`, minimal);
+      const inMain = await send(second, target.replace('?', '/?'), minimal);
       delete inMain.headers['date'];
       const whole = JSON.parse((await send(client, target)).body.toString()) as Record<
         string,
@@ -317,6 +318,43 @@ test.serial('handover: requests that are sent at once get their responses in ord
   t.regex(text, /"code":"payload_too_large"/);
 });
 
+test.serial(
+  'handover: a connection moves behind other requests, however they arrive',
+  async (t) => {
+    const fields = 'host: localhost\r\nauthorization: Bearer ops\r\n';
+    const version = `GET /version HTTP/1.1\r\n${fields}\r\n`;
+    const file = `GET ${content('f 0')} HTTP/1.1\r\n${fields}connection: close\r\n\r\n`;
+    // This body looks like a request for a file.
+    const posted = `POST /v1/jobs HTTP/1.1\r\n${fields}content-length: ${file.length}\r\n\r\n${file}`;
+    for (const [packets, statuses] of [
+      [[file.replace('GET ', 'GET http://localhost')], '200'],
+      [[file.replace('/content?', '/content/?')], '200'],
+      [[version + version + file], '200 200 200'],
+      [[version, file], '200 200'],
+      [[version + file.slice(0, 9), file.slice(9)], '200 200'],
+      [[posted.slice(0, -30), `${posted.slice(-30)}\r\n${file}`], '415 200'],
+    ] as const) {
+      const writtenBytes = watchMainThreads();
+      const socket = connect({ port: Number(peer.node.restAddress.split(':')[1]), noDelay: true });
+      for (const packet of packets) {
+        await new Promise((resolve) => socket.write(packet, resolve));
+        await nextTurn();
+      }
+      const received = Buffer.concat((await socket.toArray()) as Buffer[]);
+      t.is(
+        received
+          .toString('latin1')
+          .match(/(?<=HTTP\/1\.1 )\d+/g)
+          ?.join(' '),
+        statuses,
+        packets[0],
+      );
+      t.true(received.includes(FILES.get('f 0') as Buffer));
+      t.true(writtenBytes() < 2000, `${writtenBytes()} bytes`);
+    }
+  },
+);
+
 test.serial('handover: an offer of HTTP/2 is ignored, in either thread', async (t) => {
   const [host = '', port] = peer.node.restAddress.split(':');
   const offer = { ...headers, connection: 'Upgrade, HTTP2-Settings', upgrade: 'h2c' };
@@ -384,7 +422,7 @@ test.serial(
       const options = { ca, ALPNProtocols: ['http/1.1'], localAddress: '127.0.0.9' };
       const socket = connectTls({ host: '127.0.0.1', port, ...options });
       socket.write(
-        'GET / HTTP/1.1\r\nhost: x\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n',
+        'GET /v1/peer HTTP/1.1\r\nhost: x\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n',
       );
       const [first] = (await Promise.race([once(socket, 'data'), once(socket, 'end')])) as [
         Buffer?,
@@ -393,5 +431,13 @@ test.serial(
       return first?.toString('latin1', 0, 8) ?? 'cut';
     };
     t.deepEqual([await dial(), await dial()], ['cut', 'HTTP/1.1']);
+    // The TLS of a client at that address stays in the main thread, which relays.
+    const connect = { ca, localAddress: '127.0.0.9' };
+    const client = new Client(`https://${peer.node.restAddress}`, { connect, ...connect });
+    t.teardown(() => client.destroy());
+    for (const name of ['f 0', 'f 1'] as const) {
+      t.is((await send(client, '/version')).status, 200);
+      t.deepEqual((await send(client, content(name))).body, FILES.get(name));
+    }
   },
 );

@@ -18,7 +18,7 @@ import { LaneThreads } from '../../../src/data/io/lanes/lane-threads.ts';
 import { SegmentClient } from '../../../src/data/io/segment-client.ts';
 import { StreamDataPlane } from '../../../src/data/io/stream-data-plane.ts';
 import { SegmentLoader } from '../../../src/data/segment-loader.ts';
-import { dataThread } from '../../../src/node/ports/shared-cache.ts';
+import { cacheThread } from '../../../src/node/ports/shared-cache.ts';
 import { startSegmentServer } from '../../../src/serve/io/segment-server.ts';
 import type { UnderStores } from '../../../src/ufs/under-store.ts';
 import {
@@ -114,10 +114,7 @@ async function start(t: ExecutionContext, knowsBatches = true): Promise<Stage> {
   await Promise.all(ALL.map((index) => storeBytes(source, keyAt(index), contentOf(index))));
   const server = await startSegmentServer({
     ...{ host: '127.0.0.1', port: 0, token: () => TOKEN, logger: silentLogger },
-    thread: dataThread({
-      records: new SharedRecords().shared,
-      segments: source.shareWithThread(),
-    }),
+    thread: cacheThread('data', { store: source, shared: new SharedRecords() }),
     open: async ({ key }) => (await source.open(key))?.placed,
     bounds: { limit: 1e6, refuseFrom: 1e6, dropFrom: 1e6 },
     openFileMaxCount: 8,

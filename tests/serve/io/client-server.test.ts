@@ -10,8 +10,11 @@ import test, { type ExecutionContext } from 'ava';
 import { RingloadError } from '../../../src/base/errors.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
 import type { PlacedSegment } from '../../../src/cache/segment-store.ts';
-import type { ClientServerOptions } from '../../../src/serve/io/client-options.ts';
-import { startClientServer, type ClientServer } from '../../../src/serve/io/client-server.ts';
+import {
+  type ClientServerOptions,
+  startClientServer,
+  type ClientServer,
+} from '../../../src/serve/io/client-server.ts';
 import { startSegmentServer } from '../../../src/serve/io/segment-server.ts';
 import { beginPiece, type HeldReads, type Piece, type Pieces } from '../../../src/data/pieces.ts';
 import type { ThreadRequest } from '../../../src/serve/io/thread-exchange.ts';
@@ -20,6 +23,7 @@ import { fixedGrace } from '../../support/fixed-grace.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { BLOCK, OFFSET, segmentFile } from '../../data/io/segment-file.ts';
 import { keyOf } from '../../data/support.ts';
+import { CLIENT_THREAD, DATA_THREAD } from '../../support/threads.ts';
 
 /** More than two sockets hold between them; the last block is a part of one. */
 const LENGTH = 256 * BLOCK + 1234;
@@ -67,6 +71,7 @@ async function start(
   });
   const bounds = { limit: 1e6, refuseFrom: 1e6, dropFrom: 1e6 };
   const peerServer = await startSegmentServer({
+    thread: DATA_THREAD,
     host: '127.0.0.1',
     port: 0,
     token: () => TOKEN,
@@ -91,6 +96,7 @@ async function start(
     answer: () => Promise.resolve({ status: 204, headers: [] }),
   };
   const server = await startClientServer({
+    thread: CLIENT_THREAD,
     host: '127.0.0.1',
     port: 0,
     what: 'test endpoint',

@@ -24,6 +24,7 @@ import { tempFolder } from '../../support/temp-folder.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { newMutes } from '../../data/support.ts';
 import { patientWatch } from '../../support/patient-watch.ts';
+import { DATA_THREAD } from '../../support/threads.ts';
 
 const MIB = 1024 * 1024;
 /** The last block is a part of one; more than the memory that follows a fill. */
@@ -127,6 +128,7 @@ async function startPeer(
   const loader = new SegmentLoader({ store, plane, mutes: newMutes(), logger: silentLogger });
   const followed: Peer['followed'] = [];
   const server = await startSegmentServer({
+    thread: DATA_THREAD,
     ...{ host: '127.0.0.1', port: 0, token, logger: silentLogger },
     open: async ({ key }) => (await store.open(key))?.placed,
     follow: (key) => {

@@ -14,6 +14,7 @@ import { formatSegmentRequest, type SegmentRequest } from '../../../src/data/seg
 import { waitFor } from '../../support/wait-for.ts';
 import { keyOf } from '../../data/support.ts';
 import { BLOCK, OFFSET, segmentFile } from '../../data/io/segment-file.ts';
+import { DATA_THREAD } from '../../support/threads.ts';
 
 const KIB = 1024;
 /** The last block is a part of one. */
@@ -49,6 +50,7 @@ async function start(
     before: () => Promise.resolve(),
   };
   const server = await startSegmentServer({
+    thread: DATA_THREAD,
     host: '127.0.0.1',
     port: 0,
     token: () => token,

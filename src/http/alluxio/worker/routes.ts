@@ -79,12 +79,12 @@ export function workerRoutes(
     }),
 
     foreignRoute('GET /v1/chunk/:id', 'read', async (ctx) => {
-      await serveContent(ctx, deps, await reader.filePath(ctx), windowOf());
+      await serveContent(ctx, await reader.filePath(ctx), windowOf());
     }),
 
     foreignRoute('GET /v1/range/:id', 'read', async (ctx) => {
       const window = windowOf(rangeOf(ctx.state.query));
-      await serveContent(ctx, deps, await reader.filePath(ctx), window);
+      await serveContent(ctx, await reader.filePath(ctx), window);
     }),
 
     foreignRoute('GET /v1/file/:id/page/:index', 'read', async (ctx) => {
@@ -92,7 +92,7 @@ export function workerRoutes(
       const page = pageOf(ctx.state.query, index, worker.pageSizeBytes);
       if (!page) throw beyondPage(ctx.state.query);
       const path = await reader.filePath(ctx);
-      await serveContent(ctx, deps, path, windowOf(page)).catch((thrown: unknown) => {
+      await serveContent(ctx, path, windowOf(page)).catch((thrown: unknown) => {
         // Clients read pages until the answer is 404, so a page after the end must be `not_found`.
         if (toRingloadError(thrown).code !== 'range_not_satisfiable') throw thrown;
         ctx.remove('Content-Range');
@@ -102,12 +102,12 @@ export function workerRoutes(
 
     foreignRoute('GET /v1/head/:id', 'read', async (ctx) => {
       const window = edgeOf(ctx.state.query, 'head');
-      await serveContent(ctx, deps, await reader.filePath(ctx), window);
+      await serveContent(ctx, await reader.filePath(ctx), window);
     }),
 
     foreignRoute('GET /v1/tail/:id', 'read', async (ctx) => {
       const window = edgeOf(ctx.state.query, 'tail');
-      await serveContent(ctx, deps, await reader.filePath(ctx), window);
+      await serveContent(ctx, await reader.filePath(ctx), window);
     }),
 
     foreignRoute('POST /v1/rm/:id', 'load', async (ctx) => {

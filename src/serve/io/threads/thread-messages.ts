@@ -14,8 +14,7 @@ import type { TlsPort } from '../../../base/tls-files.ts';
 import type { SegmentKey } from '../../../cache/segment-store.ts';
 import type { Resumed } from '../../../data/pieces.ts';
 import type { HotMemory } from '../../hot-memory.ts';
-import type { PeerConnectionsOptions } from '../../../data/io/peer-connections.ts';
-import type { SegmentRequest } from '../../../data/segment-request.ts';
+import type { PeerConnectionsOptions, PeerOrder } from '../../../data/io/peer-connections.ts';
 import type { GuestClient, ThreadReport, PortRules, ServedRange } from '../../read-plan.ts';
 import type { ThreadPlace } from '../../thread-loads.ts';
 
@@ -54,11 +53,10 @@ export interface ClientThreadOptions extends ThreadOptions {
   readonly news?: unknown;
 }
 
-/** A connection that the main thread has accepted. The thread owns the descriptor. */
+/** A connection that the main thread has accepted. */
 export interface HandedConnection {
-  readonly fd: number;
-  /** What the main thread has read of it. */
-  readonly bytes: Uint8Array;
+  /** A descriptor that the thread owns, with what the main thread has read of it; or a relay, without TLS. */
+  readonly via: { readonly fd: number; readonly bytes: Uint8Array } | MessagePort;
   readonly guest: GuestClient;
   readonly rules: PortRules;
 }
@@ -90,6 +88,13 @@ export type ToThread =
   /** The thread is to accept no further requests. */
   | { readonly kind: 'close' }
   | { readonly kind: 'connection'; readonly connection: HandedConnection }
+  /** The thread is to accept the connections of a port of the main thread. */
+  | {
+      readonly kind: 'accept';
+      readonly name: string;
+      readonly rules: PortRules;
+      readonly fd: number;
+    }
   | { readonly kind: 'answer'; readonly id: number; readonly answer: WholeResponse }
   /** The beginning of a response. Blanks follow it until `finish` brings the rest. */
   | { readonly kind: 'begin'; readonly id: number; readonly answer: WholeResponse }
@@ -112,15 +117,7 @@ export type ToThread =
   | { readonly kind: 'cut'; readonly id: number }
   /** The request's body goes into this port, see `chunk-port.ts`. */
   | { readonly kind: 'body'; readonly id: number; readonly port: MessagePort }
-  | {
-      readonly kind: 'open';
-      readonly heldId: number;
-      readonly endpoint: string;
-      readonly request: SegmentRequest;
-      readonly token?: string;
-      /** How long the body may stand still while it is wanted. */
-      readonly bodyPatienceMs?: number;
-    }
+  | ({ readonly kind: 'open'; readonly heldId: number } & PeerOrder)
   /** For the engine of the thread, see `ClientServer.tell`. */
   | { readonly kind: 'news'; readonly news: unknown }
   /** A port needs room for new connections. */
@@ -136,6 +133,15 @@ export type FromThread =
   | { readonly kind: 'progress' }
   /** After `close`: the last response has ended. */
   | { readonly kind: 'closed' }
+  /** Whether the thread accepts the connections of that port of the main thread. */
+  | { readonly kind: 'accepts'; readonly name: string; readonly accepts: boolean }
+  /** The main thread is to serve a connection that this thread has accepted, see `relayed-socket.ts`. */
+  | {
+      readonly kind: 'relay';
+      readonly port: MessagePort;
+      readonly guest: GuestClient;
+      readonly isRefused: boolean;
+    }
   /** One more thread would help. */
   | { readonly kind: 'busy' }
   | { readonly kind: 'turned-away' }
@@ -181,13 +187,18 @@ export interface PieceEnd {
 }
 
 /** The port that a message takes along. Whoever drops the message has to close it. */
-export function portOf(message: ToThread): MessagePort | undefined {
-  if (message.kind === 'body') return message.port;
+export function portOf(message: ToThread | FromThread): MessagePort | undefined {
+  if (message.kind === 'body' || message.kind === 'relay') return message.port;
+  if (message.kind === 'connection' && !('fd' in message.connection.via))
+    return message.connection.via;
   return message.kind === 'piece' && message.piece.kind === 'remote'
     ? message.piece.port
     : undefined;
 }
 
 export const tellMainThread = inGroups<FromThread>(setImmediate, (messages) =>
-  parentPort?.postMessage(messages),
+  parentPort?.postMessage(
+    messages,
+    messages.flatMap((message) => portOf(message) ?? []),
+  ),
 );

@@ -1,23 +1,27 @@
 /**
  * The connections of one serving thread, and the requests that arrive on them. The thread listens on one
- * port itself. Connections to the ports of the main thread, its guests, are handed to it.
+ * port itself. Connections to the ports of the main thread, its guests, are handed to it. Where
+ * connections cannot move, it accepts those too, and relays the links among them to the main thread.
+ *
+ * The thread takes its share of the clients, and passes on what is too much for it: `thread-loads.ts`.
  *
  * Plain requests are read by `plain-connection.ts`, all others by `node:http`.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import { Socket } from 'node:net';
+import { Socket, type AddressInfo } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { DescriptorGate } from '../../../../base/descriptors.ts';
+import { DescriptorGate, descriptorOf } from '../../../../base/descriptors.ts';
 import {
   sendLastAnswer,
   SilentClients,
   SocketProgress,
   type UnreadClient,
 } from '../../../../base/http/closing.ts';
-import { ConnectionForms } from '../../../../tls/connection-forms.ts';
+import { ConnectionForms, LinkHandshakes } from '../../../../tls/connection-forms.ts';
 import type { GuestClient, PortRules, RequestHead } from '../../../read-plan.ts';
-import { countGuest } from '../../../thread-loads.ts';
-import { httpReaderOf } from '../../handover.ts';
+import { ThreadLoads } from '../../../thread-loads.ts';
+import { httpReaderOf, isLink } from '../../handover.ts';
+import { relay, RelayedSocket } from '../../relayed-socket.ts';
 import {
   tellMainThread as tell,
   type ClientThreadOptions,
@@ -25,10 +29,12 @@ import {
 } from '../thread-messages.ts';
 import { KEEP_ALIVE_S, type ClientResponse } from '../http/plain-response.ts';
 import { PlainConnection } from '../http/plain-connection.ts';
-import { SharedPort } from './shared-port.ts';
+import { listenBeside } from './own-listener.ts';
 
 /** Longest time between two checks for requests that take too long. */
 const CHECK_MAX_MS = 1000;
+/** Not 0, which would mean that the thread has never been ready. */
+const NO_PORT = -1;
 
 export interface ClientRequest {
   readonly head: RequestHead;
@@ -47,13 +53,15 @@ interface PortUses {
 }
 
 interface Port {
-  readonly rules: PortRules;
+  readonly name: string;
   readonly server: Server;
   readonly forms: ConnectionForms;
+  /** Reads a connection whose bytes are not enciphered. */
+  readonly use: (socket: Socket, isRefused: boolean) => void;
 }
 
 export class ClientPorts {
-  readonly shared: SharedPort;
+  readonly loads: ThreadLoads;
   readonly #options: ClientThreadOptions;
   readonly #uses: PortUses;
   readonly #gate: DescriptorGate;
@@ -65,13 +73,16 @@ export class ClientPorts {
   readonly #plain = new Set<PlainConnection>();
   readonly #sockets = new Set<Socket>();
   readonly #progress = new SocketProgress();
+  readonly #links = new LinkHandshakes();
+  #lastUse = performance.eventLoopUtilization();
   #isClosing = false;
 
   constructor(options: ClientThreadOptions, uses: PortUses) {
     this.#options = options;
     this.#uses = uses;
-    this.shared = new SharedPort(options);
-    this.#gate = new DescriptorGate(options.bounds, () => this.shared.openElsewhere);
+    const { number, loads } = options.place;
+    this.loads = new ThreadLoads(loads);
+    this.#gate = new DescriptorGate(options.bounds, () => this.loads.sumOf('open', number));
     this.#silent = new SilentClients(options.bounds.maxCount ?? Infinity, uses.nowMs, (socket) => {
       socket.destroy();
     });
@@ -83,37 +94,58 @@ export class ClientPorts {
 
   /** The main thread is told the port. */
   listen(): void {
-    const port = this.#portOf('', this.#options.rules);
-    const { server } = port;
-    server.on('connection', (socket) => {
-      this.#silent.enter(socket);
-      this.#enter(socket, port);
-    });
+    const { host, port, listenerFd, place, rules } = this.#options;
+    const { server } = this.#portOf('', rules);
+    const onListening = (): void => {
+      this.loads.add(place.number, 'listening', 1);
+      const address = server.address() as AddressInfo | null;
+      tell({ kind: 'listening', port: address?.port ?? NO_PORT, fd: descriptorOf(server) });
+    };
+    server.once('listening', onListening);
     server.on('error', ({ code = '', message }: NodeJS.ErrnoException) => {
       if (!server.listening) tell({ kind: 'deaf', systemCode: code, message });
     });
-    this.shared.listen(server, (listening) => {
-      tell({ kind: 'listening', ...listening });
-    });
+    if (port === undefined) onListening();
+    else if (listenerFd === undefined) server.listen(port, host);
+    else listenBeside(server, listenerFd);
+  }
+
+  /** Accepts the connections of a port of the main thread. @param fd of the socket that listens there */
+  accept(name: string, rules: PortRules, fd: number): void {
+    const { server } = this.#portOf(name, rules);
+    const report = (): void => {
+      if (this.#isClosing) server.close();
+      tell({ kind: 'accepts', name, accepts: server.listening });
+    };
+    listenBeside(server.once('listening', report).on('error', report), fd);
   }
 
   /** The gate of the main thread has admitted the connection, and goes on counting it. */
-  adopt({ fd, bytes, guest, rules }: HandedConnection): void {
-    const socket = new Socket({ fd, readable: true, writable: true, allowHalfOpen: true });
-    socket.unshift(bytes);
+  adopt({ via, guest, rules }: HandedConnection): void {
+    const socket =
+      'fd' in via
+        ? new Socket({ fd: via.fd, readable: true, writable: true, allowHalfOpen: true })
+        : RelayedSocket.of(via, guest);
+    if ('fd' in via) socket.unshift(via.bytes);
     this.#guests.set(socket, guest);
-    socket.once('close', () => {
-      countGuest(this.#options.place, -1);
-    });
+    socket.once('close', () => this.loads.add(this.#options.place.number, 'guests', -1));
     this.#uses.onConnection();
-    this.#portOf(guest.port, rules).forms.enter(socket);
+    const { forms, use } = this.#portOf(guest.port, rules);
+    if ('fd' in via) forms.enter(socket);
+    else use(socket, false);
   }
 
   /** To be called several times a second. */
   check(): void {
     const nowMs = this.#uses.nowMs();
     for (const connection of this.#plain) connection.check(nowMs);
-    if (this.shared.look(this.#plain)) tell({ kind: 'busy' });
+    const use = performance.eventLoopUtilization();
+    const { utilization } = performance.eventLoopUtilization(use, this.#lastUse);
+    this.#lastUse = use;
+    const active = [...this.#plain].filter((connection) => connection.takeActive());
+    const needs = this.loads.check(this.#options.place, active.length, utilization);
+    for (const connection of active.slice(0, needs.surplusCount)) connection.dismiss();
+    if (needs.needsHelp) tell({ kind: 'busy' });
   }
 
   /** Whether a connection has sent or received bytes since the last call. */
@@ -124,7 +156,11 @@ export class ClientPorts {
   /** Accepts no connection, and ends each open one after its response. */
   close(): void {
     this.#isClosing = true;
-    this.#ports.get('')?.server.close();
+    for (const { name, server } of this.#ports.values()) {
+      if (!server.listening) continue;
+      server.close();
+      if (name !== '') tell({ kind: 'accepts', name, accepts: false });
+    }
     this.closeIdle();
   }
 
@@ -154,30 +190,54 @@ export class ClientPorts {
     });
     // Node keeps track of connections, for its timeouts, from this event on.
     if (name !== '') server.emit('listening');
-    const forms = new ConnectionForms(tls, (socket, isRefused) => {
+    const use = (socket: Socket, isRefused: boolean): void => {
       if (isRefused) {
         this.#gate.refuse(socket);
         readAsHttp(socket);
       } else this.#readPlain(socket, rules, readAsHttp);
+    };
+    const forms = new ConnectionForms(tls, use);
+    forms.takeHandshake = (socket, bytes) => {
+      if (rules.linkStart === undefined || !this.#links.isLink(socket, bytes)) return false;
+      socket.pause().unshift(bytes);
+      this.#relay(socket);
+      return true;
+    };
+    const port = { name, server, forms, use };
+    server.on('connection', (socket) => {
+      this.#enter(socket, port);
     });
-    const port = { rules, server, forms };
     this.#ports.set(name, port);
     return port;
   }
 
-  #enter(socket: Socket, { forms }: Port): void {
+  #enter(socket: Socket, { name, forms }: Port): void {
+    const { remoteAddress = '', localAddress = '' } = name === '' ? {} : socket;
+    if (name !== '') this.#guests.set(socket, { port: name, remoteAddress, localAddress });
     this.#uses.onConnection();
+    this.#silent.enter(socket);
     const verdict = this.#gate.enter(socket);
     if (verdict === 'use') {
-      this.shared.enter(socket);
+      const { number } = this.#options.place;
+      this.loads.add(number, 'open', 1);
+      socket.once('close', () => this.loads.add(number, 'open', -1));
       forms.enter(socket);
       return;
     }
-    tell({ kind: 'turned-away' });
+    if (name === '') tell({ kind: 'turned-away' });
     this.closeIdle();
     this.#silent.makeRoom();
     if (verdict === 'drop') socket.destroy();
-    else forms.enter(socket, true);
+    else if (name === '') forms.enter(socket, true);
+    // Links and probes are served above the limit too, and the main thread knows how.
+    else this.#relay(socket, true);
+  }
+
+  /** Leaves a guest to the main thread. */
+  #relay(socket: Socket, isRefused = false): void {
+    const guest = this.#guestOf(socket);
+    this.#sockets.delete(socket);
+    if (guest) tell({ kind: 'relay', port: relay(socket), guest, isRefused });
   }
 
   #guestOf(socket: Socket): GuestClient | undefined {
@@ -197,8 +257,12 @@ export class ClientPorts {
       onRequest: (head, response) => {
         onRequest({ head, response, guest, rules });
       },
-      onOther: () => {
+      onOther: (bytes) => {
         this.#plain.delete(connection);
+        if (guest && isLink(bytes, rules)) {
+          if (!('encrypted' in socket)) return this.#relay(socket);
+          this.#links.noteLinkFrom(guest.remoteAddress);
+        }
         readAsHttp(socket);
       },
       onClose: () => {

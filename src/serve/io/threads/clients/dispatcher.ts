@@ -1,7 +1,7 @@
 /**
  * The server in a serving thread. It gives each request to the engine, and sends what the engine plans
  * (`plan-runner.ts`). Every other request, and the rest of a response whose plan fails, goes to the main
- * thread, which says what to send (`forwarded-exchange.ts`, `client-messages.ts`).
+ * thread, which says what to send (`forwarded-exchange.ts`, `thread-messages.ts`).
  */
 import { parentPort } from 'node:worker_threads';
 import { toRingloadError, toWireError } from '../../../../base/errors.ts';
@@ -22,7 +22,7 @@ import { RelayPipe } from '../sending/relay-pipe.ts';
 import type { ClientResponse } from '../http/plain-response.ts';
 import { warmUp } from './warm-up.ts';
 import { SendBuffers } from '../sending/send-buffers.ts';
-import { SourceFiles } from '../sending/source-files.ts';
+import type { SourceFiles } from '../sending/source-files.ts';
 import {
   portOf,
   type ClientThreadOptions,
@@ -48,7 +48,7 @@ const INNER_MAX_COUNT = 16;
 const nowMs = (): number => performance.now();
 
 export class Dispatcher {
-  readonly #engine: ThreadEngine | undefined;
+  readonly #engine: ThreadEngine;
   readonly #ports: ClientPorts;
   readonly #exchanges = new Map<number, ForwardedExchange>();
   /** Ids of exchanges that carry no file. They may last, so a thread that closes does not wait for them. */
@@ -67,13 +67,12 @@ export class Dispatcher {
   /** Set during a warm-up. The first read of a client aborts it: real reads do the same. */
   #warmUp: AbortController | undefined;
 
-  /** @param given.engine absent: the main thread responds to everything */
   constructor(
     options: ClientThreadOptions,
-    given: { readonly engine?: ThreadEngine; readonly files?: SourceFiles } = {},
+    given: { readonly engine: ThreadEngine; readonly files: SourceFiles },
   ) {
     this.#engine = given.engine;
-    if (options.news !== undefined) given.engine?.onNews(options.news);
+    if (options.news !== undefined) given.engine.onNews(options.news);
     this.#ports = new ClientPorts(options, {
       nowMs,
       onConnection: () => {
@@ -86,13 +85,13 @@ export class Dispatcher {
       },
     });
     const { number } = options.place;
-    const { shared } = this.#ports;
-    const hot = new HotBlocks(options.hot, { number, threadCount: () => shared.threadCount });
+    const { loads } = this.#ports;
+    const hot = new HotBlocks(options.hot, { number, threadCount: () => loads.sumOf('listening') });
     const common = { buffers: new SendBuffers(), room: new ReadBudget(), hot, nowMs };
     this.#peers = new PeerConnections(options.peers, { ...common, splicer: new RelayPipe() });
     this.#parts = {
       ...common,
-      files: given.files ?? new SourceFiles(options.openFileMaxCount, nowMs),
+      files: given.files,
       writeStallMs: options.writeStallMs,
       bodyStallMs: options.requestTimeoutMs,
       heldOf: (heldId: number) => this.#held.get(heldId),
@@ -141,7 +140,7 @@ export class Dispatcher {
     signal.addEventListener('abort', () => {
       this.#warmUp = undefined;
       hot.isPaused = false;
-      this.#engine?.takeReport();
+      this.#engine.takeReport();
     });
     let isRead = true;
     const respond = (head: RequestHead, response: ClientResponse): void => {
@@ -199,7 +198,7 @@ export class Dispatcher {
   #take(request: ClientRequest): void {
     this.#watch();
     const { head, body, response, guest, rules } = request;
-    const planned = body ? undefined : this.#engine?.plan(head, guest);
+    const planned = body ? undefined : this.#engine.plan(head, guest);
     if (planned) {
       this.#warmUp?.abort();
       this.#plans.run(response, planned.plan, {
@@ -221,7 +220,6 @@ export class Dispatcher {
 
   #produce(order: unknown, outerId: number): ProducedBody {
     this.#warmUp?.abort();
-    if (!this.#engine) throw new Error('this thread has no engine');
     const waiting: (() => void)[] = [];
     let runningCount = 0;
     const request: InnerRequest = async (planOf, target) => {
@@ -249,6 +247,9 @@ export class Dispatcher {
       case 'connection':
         this.#ports.adopt(message.connection);
         break;
+      case 'accept':
+        this.#ports.accept(message.name, message.rules, message.fd);
+        break;
       case 'close-idle':
         this.#ports.closeIdle();
         break;
@@ -261,10 +262,10 @@ export class Dispatcher {
         this.#held.delete(message.heldId);
         break;
       case 'news':
-        this.#engine?.onNews(message.news);
+        this.#engine.onNews(message.news);
         break;
       case 'advice':
-        this.#engine?.onAdvice(message.advice);
+        this.#engine.onAdvice(message.advice);
         break;
       case 'close':
         this.#isClosing = true;
@@ -309,7 +310,7 @@ export class Dispatcher {
 
   #report(): void {
     if (this.#warmUp) return;
-    const report = this.#engine?.takeReport();
+    const report = this.#engine.takeReport();
     if (report) tell({ kind: 'report', report });
   }
 }

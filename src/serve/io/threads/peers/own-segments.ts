@@ -57,13 +57,12 @@ interface Asked {
 const ACCEPTED_MAX_COUNT = 4;
 
 export class OwnSegments {
-  readonly #sources: OwnSources | undefined;
+  readonly #sources: OwnSources;
   /** The latest first. */
   #accepted: readonly Buffer[] = [];
   #entries: number[] = [];
 
-  /** @param sources absent: the main thread is asked for everything. */
-  constructor(sources?: OwnSources) {
+  constructor(sources: OwnSources) {
     this.#sources = sources;
   }
 
@@ -75,7 +74,7 @@ export class OwnSegments {
 
   /** Undefined: the main thread is to be asked. */
   find({ target, authorization }: Asked): OwnRange | OwnRefusal | undefined {
-    if (!this.#sources || !this.#isAccepted(authorization)) return undefined;
+    if (!this.#isAccepted(authorization)) return undefined;
     try {
       if (isFileRequest(target)) return this.#fileRange(this.#sources, target);
       return this.#segmentRange(this.#sources, target);
@@ -90,10 +89,9 @@ export class OwnSegments {
    * request that names none.
    */
   findBatch({ target, authorization }: Asked): readonly (HeldSegment | undefined)[] | undefined {
-    const sources = this.#sources;
-    const mayAnswer = sources !== undefined && this.#isAccepted(authorization);
+    const mayAnswer = this.#isAccepted(authorization);
     return parseBatchRequest(target)?.map((hash) => {
-      const held = mayAnswer ? sources.openWhole(hash) : undefined;
+      const held = mayAnswer ? this.#sources.openWhole(hash) : undefined;
       if (held === undefined || held.lengthBytes <= BATCHED_MAX_BYTES) return held;
       held.close();
       return undefined;

@@ -11,7 +11,7 @@ import { ReadBudget } from '../../../../cache/read-budget.ts';
 import { NICENESS, lowerPriority } from '../../../../data/io/thread-priority.ts';
 import { ConnectionForms } from '../../../../tls/connection-forms.ts';
 import { HOT_AGE_MS, HotBlocks } from '../sending/hot-blocks.ts';
-import { OwnSegments } from './own-segments.ts';
+import type { OwnSegments } from './own-segments.ts';
 import { SendBuffers } from '../sending/send-buffers.ts';
 import { PlainConnection } from '../http/plain-connection.ts';
 import { PeerExchange, peerRequestOf, refuseConnection } from './peer-exchange.ts';
@@ -21,7 +21,7 @@ import {
   type ToThread,
 } from '../thread-messages.ts';
 import { ServingTurns } from '../sending/serving-turns.ts';
-import { SourceFiles } from '../sending/source-files.ts';
+import type { SourceFiles } from '../sending/source-files.ts';
 
 /** How often the main thread is told what was read without it. */
 const READS_MS = 1000;
@@ -30,14 +30,11 @@ const HEAD_MAX_MS = 10_000;
 /** A refused connection that sends no request is closed after this time. */
 const REFUSED_MAX_MS = 1000;
 
-/** @param given.own absent: the main thread is asked for everything */
 export function servePeers(
   options: PeerThreadOptions,
-  given: { readonly own?: OwnSegments; readonly files?: SourceFiles } = {},
+  { own, files }: { readonly own: OwnSegments; readonly files: SourceFiles },
 ): void {
   lowerPriority(NICENESS.readers);
-  const { own = new OwnSegments(), files = new SourceFiles(options.openFileMaxCount, nowMs) } =
-    given;
   const gate = new DescriptorGate(options.bounds);
   const connections = new Map<Socket, PlainConnection>();
   const progress = new SocketProgress();

@@ -7,10 +7,10 @@
  *   that the socket takes bytes again. Errors are found and reported by that write, too.
  */
 import type { Socket } from 'node:net';
+import { descriptorOf } from '../../../../base/descriptors.ts';
 import type { FileBytes } from './memory-file.ts';
 
 interface Internals {
-  readonly _handle?: { readonly fd?: number } | null;
   readonly encrypted?: boolean;
   /** Node does not count these bytes; `SocketProgress` adds them. */
   lentBytes?: number;
@@ -18,9 +18,9 @@ interface Internals {
 
 type Done = (error?: Error | null) => void;
 
-/** False with TLS: the descriptor is below the encryption. */
+/** False with TLS, whose descriptor is below the encryption, and for a socket without a descriptor. */
 export function takesFiles(socket: Socket): boolean {
-  return (socket as Internals).encrypted !== true;
+  return (socket as Internals).encrypted !== true && descriptorOf(socket) >= 0;
 }
 
 /**
@@ -58,7 +58,7 @@ function sendFrom(socket: Socket, bytes: FileBytes, from: number, done: Done): v
 /** Undefined: the socket is closed, or Node still has bytes that go first. */
 function idleDescriptor(socket: Socket): number | undefined {
   if (!socket.writable || socket.writableLength > 0) return undefined;
-  const fd = (socket as Internals)._handle?.fd ?? -1;
+  const fd = descriptorOf(socket);
   return fd < 0 ? undefined : fd;
 }
 

@@ -9,9 +9,12 @@ import { type Random, randomInt, SeededRandom } from '../../../../../src/base/ra
 import type { ThreadResponse } from '../../../../../src/serve/read-plan.ts';
 import { fixedGrace } from '../../../../support/fixed-grace.ts';
 import { waitFor } from '../../../../support/wait-for.ts';
-import type { ClientServerOptions } from '../../../../../src/serve/io/client-options.ts';
-import { startClientServer } from '../../../../../src/serve/io/client-server.ts';
+import {
+  type ClientServerOptions,
+  startClientServer,
+} from '../../../../../src/serve/io/client-server.ts';
 import { seedOf } from '../../../../support/seed.ts';
+import { CLIENT_THREAD } from '../../../../support/threads.ts';
 
 /** The same from both servers: what was understood, in a header and in the body. */
 function answerTo(method: string, target: string, bodyBytes: number) {
@@ -38,6 +41,7 @@ async function start(
   options: Partial<ClientServerOptions> = {},
 ): Promise<number> {
   const server = await startClientServer({
+    thread: CLIENT_THREAD,
     grace: fixedGrace(2000),
     ...{ host: '127.0.0.1', port: 0, what: 'test endpoint', logger: silentLogger },
     answer: answerAll(),

@@ -7,7 +7,7 @@ import { decodeRecord } from '../../../../../src/cache/index/record-text.ts';
 import { SharedRecords } from '../../../../../src/cache/index/shared-records.ts';
 import { formatFileRequest, RECORD_HEADER } from '../../../../../src/data/file-request.ts';
 import { formatSegmentRequest } from '../../../../../src/data/segment-request.ts';
-import { dataThread } from '../../../../../src/node/ports/shared-cache.ts';
+import { cacheThread } from '../../../../../src/node/ports/shared-cache.ts';
 import { startSegmentServer } from '../../../../../src/serve/io/segment-server.ts';
 import {
   bytesOf,
@@ -49,10 +49,9 @@ async function start(t: ExecutionContext): Promise<Stage> {
   await storeBytes(store, KEY, bytes);
   records.put(RECORD);
   const stage = { port: 0, store, records, bytes, askedCount: 0, readCount: 0 };
-  const segments = store.shareWithThread();
   const server = await startSegmentServer({
     ...{ host: '127.0.0.1', port: 0, token: () => TOKEN, logger: silentLogger },
-    thread: dataThread({ records: records.shared, segments }),
+    thread: cacheThread('data', { store, shared: records }),
     open: async ({ key }) => {
       stage.askedCount++;
       return (await store.open(key))?.placed;

@@ -164,7 +164,11 @@ async function stageOf(t: ExecutionContext) {
       buffers: new SendBuffers(),
       room: new ReadBudget(),
       hot: new HotBlocks(hotMemory(0)),
-      own: new OwnSegments(undefined),
+      own: new OwnSegments({
+        openSegment: () => undefined,
+        openWhole: () => undefined,
+        findRecord: () => undefined,
+      }),
       turns: { copies, readers: { ...readers, take } },
       writeStallMs: 60_000,
       followStallMs: 60_000,

@@ -1,0 +1,236 @@
+/**
+ * A port whose routes the main thread serves: the REST port, and the port for Alluxio's clients. It
+ * responds while the peer is still starting, refuses connections when there are too many, and leaves
+ * files to the serving threads.
+ */
+import { createServer, IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import { Server as Listener, type Socket } from 'node:net';
+import { DescriptorGate, descriptorOf, type GateBounds } from '../../base/descriptors.ts';
+import { toRingloadError } from '../../base/errors.ts';
+import { SILENT_MAX_MS, SilentClients, type Grace } from '../../base/http/closing.ts';
+import type { Logger } from '../../base/logger.ts';
+import type { TlsPort } from '../../base/tls-files.ts';
+import type { HttpConfig } from '../../config/schema/schema.ts';
+import { tlsOf } from '../../config/trust.ts';
+import { ConsoleFiles, isForConsole } from '../../http/console.ts';
+import type { PortRole } from '../../http/context.ts';
+import {
+  answerClientError,
+  answerTooMany,
+  answerWhileStarting,
+  portRules,
+  tooManyText,
+  SERVER_OPTIONS,
+} from '../../http/server.ts';
+import { PEER_PATH } from '../../peer/handshake/headers.ts';
+import type { ClientServer } from '../../serve/io/client-server.ts';
+import { Handover, httpReaderOf } from '../../serve/io/handover.ts';
+import { descriptorCopier } from '../../serve/io/kernel.ts';
+import { ConnectionForms } from '../../tls/connection-forms.ts';
+import type { Closer } from '../closer.ts';
+import type { NodeOptions } from '../node-options.ts';
+import type { DescriptorShares } from './descriptor-shares.ts';
+import { createServerCloser, listen, portOf } from './listen.ts';
+
+type PortContext = NodeOptions & {
+  readonly local: { readonly descriptors: DescriptorShares };
+  readonly closer: Closer;
+};
+
+type Answer = (request: IncomingMessage, response: ServerResponse) => void;
+
+/** Longest time between two checks for requests that exceed their time limit. */
+const LOOK_MAX_MS = 1000;
+
+export interface HttpPortOptions {
+  readonly role: PortRole;
+  readonly http: HttpConfig;
+  readonly bounds: GateBounds;
+  readonly grace: Grace;
+  readonly logger: Logger;
+  /** Absent: connections without TLS only. */
+  readonly tls?: TlsPort | undefined;
+  /** Called for each refused connection. */
+  readonly onRefused: () => void;
+}
+
+/**
+ * Node gives every request with an `Upgrade` field to the listener for links. Only those for a WebSocket
+ * belong there: Java's client and `curl --http2` offer HTTP/2 with ordinary requests.
+ */
+class RestRequest extends IncomingMessage {
+  declare private offersUpgrade: boolean | null;
+
+  get upgrade(): boolean {
+    // CONNECT has no such field.
+    return this.offersUpgrade === true && /^websocket$/i.test(this.headers.upgrade ?? 'websocket');
+  }
+
+  set upgrade(offersUpgrade: boolean | null) {
+    this.offersUpgrade = offersUpgrade;
+  }
+}
+
+export class HttpPort {
+  readonly server: Server;
+  readonly #options: HttpPortOptions;
+  readonly #handover: Handover;
+  readonly #gate: DescriptorGate;
+  readonly #close: () => Promise<void>;
+  /** The build puts them there. */
+  readonly #console = new ConsoleFiles(new URL('../web/', import.meta.url));
+  #answer: Answer = answerWhileStarting;
+  #threads: ClientServer | undefined;
+  #host = '';
+  #port = 0;
+  #isClosed = false;
+  #onThreadAccepts: () => void = () => undefined;
+
+  constructor(options: HttpPortOptions) {
+    const { role, http, bounds, tls, grace, onRefused } = (this.#options = options);
+    const server = (this.server = createServer({
+      ...SERVER_OPTIONS,
+      IncomingMessage: RestRequest,
+      headersTimeout: http.headersTimeoutMs,
+      requestTimeout: http.requestTimeoutMs,
+      // Why: by default Node checks only every 30 s, so shorter time limits would have no effect.
+      connectionsCheckingInterval: Math.min(LOOK_MAX_MS, Math.ceil(http.headersTimeoutMs / 4)),
+    }));
+    this.#close = createServerCloser(server, grace);
+    const gate = (this.#gate = new DescriptorGate(bounds, () => this.#threads?.guestCount ?? 0));
+    const handover = (this.#handover = new Handover(server, {
+      name: role,
+      rules: { ...portRules(role), ...(role === 'rest' && { linkStart: `GET ${PEER_PATH} ` }) },
+      enter: (socket, isRefused) => {
+        if (isRefused) onRefused();
+        forms.enter(socket, isRefused);
+      },
+      listenerFd: () => descriptorOf(server),
+      onThreadAccepts: (accepts) => void this.#listenUnless(accepts),
+    }));
+    const turnAway = (socket: Socket): void => {
+      // Why the socket is destroyed immediately: its descriptor is needed, and the client still
+      // receives the answer written first.
+      socket.write(tooManyText(gate.reason));
+      socket.destroy();
+    };
+    // Why silent clients get an answer too: a connection that seems silent may have sent a request
+    // that was not read yet.
+    const silent = new SilentClients(
+      bounds.maxCount ?? Infinity,
+      () => performance.now(),
+      turnAway,
+    );
+    const readAsHttp = httpReaderOf(server);
+    const use = (socket: Socket, isRefused: boolean): void => {
+      if (isRefused) gate.refuse(socket);
+      readAsHttp(socket);
+      // Links between peers also connect here; their timer is cleared at the upgrade.
+      if (isRefused) socket.setTimeout(SILENT_MAX_MS);
+      else handover.watch(socket);
+    };
+    const forms = new ConnectionForms(tls, use, role === 'rest' ? 'clients and peers' : 'clients');
+    forms.takeHandshake = (socket, bytes) => handover.takeHandshake(socket, bytes);
+    server.on('connection', (socket) => {
+      silent.enter(socket);
+      const verdict = gate.enter(socket);
+      if (verdict !== 'use') {
+        onRefused();
+        server.closeIdleConnections();
+        this.#threads?.closeIdle();
+        silent.makeRoom();
+      }
+      if (verdict !== 'drop') return forms.enter(socket, verdict === 'refuse');
+      readAsHttp(socket);
+      turnAway(socket);
+    });
+    server.on('timeout', (socket: Socket) => {
+      if (gate.admits(socket) || socket.bytesRead > 0) socket.destroy();
+      else turnAway(socket);
+    });
+    server.on('clientError', answerClientError);
+    server.on('request', (request, response) => void this.#respond(request, response));
+  }
+
+  get port(): number {
+    return this.#port;
+  }
+
+  /** @throws address_in_use */
+  async listen(host: string, port: number): Promise<void> {
+    await listen(this.server, host, port);
+    this.#host = host;
+    this.#port = portOf(this.server);
+  }
+
+  /** Stops accepting connections, and waits for open responses as long as `grace` allows. */
+  close(): Promise<void> {
+    this.#isClosed = true;
+    return this.#close();
+  }
+
+  /** Says in every answer why this peer is not a member of a cluster yet. */
+  explainWait(reason: string): void {
+    const detail = `this peer is not a member of a cluster yet: ${reason}`;
+    this.#answer = (request, response) => {
+      answerWhileStarting(request, response, detail);
+    };
+  }
+
+  answerWith(answer: Answer): void {
+    this.#answer = answer;
+  }
+
+  /** From now on these threads get the connections that ask for files. */
+  async handTo(threads: ClientServer): Promise<void> {
+    this.#threads = this.#handover.threads = threads;
+    if (descriptorCopier()) return;
+    threads.accept(this.#handover.port);
+    await new Promise<void>((resolve) => (this.#onThreadAccepts = resolve));
+  }
+
+  /** To be called when the server has closed: the threads carry some of its responses until then. */
+  async closeThreads(): Promise<void> {
+    await this.#threads?.close();
+  }
+
+  /** The main thread listens whenever no serving thread accepts in its place. */
+  async #listenUnless(threadAccepts: boolean): Promise<void> {
+    this.#onThreadAccepts();
+    // The `close` of `node:http` would also end idle connections, and the checks of timeouts.
+    if (threadAccepts) Listener.prototype.close.call(this.server);
+    if (threadAccepts || this.server.listening || this.#isClosed) return;
+    await listen(this.server, this.#host, this.#port).catch((thrown: unknown) => {
+      const { role, logger } = this.#options;
+      logger.error(`the ${role} port does not listen`, { reason: toRingloadError(thrown).message });
+    });
+  }
+
+  async #respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const gate = this.#gate;
+    if (!gate.admits(request.socket)) return answerTooMany(request, response, gate.reason);
+    // This connection could not move later. A serving thread accepts the client's next one.
+    if (!descriptorCopier()) response.shouldKeepAlive = false;
+    const isPage = this.#options.role === 'rest' && isForConsole(request);
+    if (!isPage || !(await this.#console.answer(request, response)))
+      this.#answer(request, response);
+  }
+}
+
+/** Opens a port of this peer as the configuration says. The caller lets it listen. */
+export function httpPortOf(
+  role: PortRole,
+  { loaded: { config }, local, closer, logger, metrics }: PortContext,
+): HttpPort {
+  return new HttpPort({
+    role,
+    http: config.http,
+    bounds: local.descriptors.clientGate,
+    tls: tlsOf(config),
+    grace: closer.newGrace(),
+    logger,
+    onRefused: () => {
+      metrics.count('connections_refused_total', { port: role });
+    },
+  });
+}

@@ -1,0 +1,13 @@
+/** A thread that serves peers and asks the main thread for every segment. */
+import { workerData } from 'node:worker_threads';
+import { OwnSegments } from '../../src/serve/io/threads/peers/own-segments.ts';
+import { servePeers } from '../../src/serve/io/threads/peers/serving.ts';
+import { SourceFiles } from '../../src/serve/io/threads/sending/source-files.ts';
+import type { PeerThreadOptions } from '../../src/serve/io/threads/thread-messages.ts';
+
+const nothing = (): undefined => undefined;
+const options = workerData as PeerThreadOptions;
+servePeers(options, {
+  own: new OwnSegments({ openSegment: nothing, openWhole: nothing, findRecord: nothing }),
+  files: new SourceFiles(options.openFileMaxCount, () => performance.now()),
+});
