@@ -538,7 +538,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     name: 'sending: the descriptor of a closed socket is used',
     breaks: 'S1',
     file: 'serve/io/threads/sending/socket-files.ts',
-    find: '  if (!socket.writable || socket.writableLength > 0) return undefined;\n  const fd = (socket as Internals)._handle?.fd ?? -1;',
+    find: '  if (!socket.writable || socket.writableLength > 0) return undefined;\n  const fd = descriptorOf(socket);',
     replace:
       '  if (socket.writableLength > 0) return undefined;\n  const fd = (socket.fd ??= socket._handle?.fd ?? -1);',
     tests: ['serve/io/threads/sending/sender.test.js'],
