@@ -34,6 +34,8 @@ export interface WriteSettings {
   readonly spoolBytes: number;
   /** Stored files are loaded into the caches. */
   readonly keepsWritten: boolean;
+  /** The kernel checks no modes, so that a pod may write under any user id. */
+  readonly isForAll?: boolean;
 }
 
 /** What the kernel of this host offers. */

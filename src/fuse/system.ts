@@ -71,7 +71,10 @@ function declare(koffi: Koffi) {
  */
 export function mountDevice({ path, mountpoint, allowOther, write }: MountSettings): number {
   const { mount } = system();
-  const options = ['default_permissions', ...(allowOther ? ['allow_other'] : [])];
+  const options = [
+    ...(write?.isForAll ? [] : ['default_permissions']),
+    ...(allowOther ? ['allow_other'] : []),
+  ];
   const fd = openDevice();
   const owner = `user_id=${process.getuid?.() ?? 0},group_id=${process.getgid?.() ?? 0}`;
   const flags = (write ? 0 : MS_RDONLY) | MS_NOSUID | MS_NODEV | MS_NOATIME;

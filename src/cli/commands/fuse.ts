@@ -25,7 +25,7 @@ export async function runMount(context: CliContext, input: CommandInput): Promis
   const { mountpointOf, prepareMountpoint, mountInBackground, keep } = await control();
   const settings = await settingsOf(context, input, mountpointOf(input.argument(1)));
   const { path, mountpoint } = settings;
-  await prepareMountpoint(mountpoint);
+  if (!input.flag('cover')) await prepareMountpoint(mountpoint);
   await checkDirectory(context, path);
   if (settings.write) await checkWritable(context, path);
   // From here on, signals are the keeper's.
@@ -79,7 +79,8 @@ function writeSettingsOf(input: CommandInput, stateDir: string): WriteSettings |
   try {
     accessSync(`${spoolDir}/`, constants.W_OK);
     const { bavail, bsize } = statfsSync(spoolDir);
-    return { spoolDir, spoolBytes: bytes ?? Math.floor((bavail * bsize) / 2), keepsWritten };
+    const spoolBytes = bytes ?? Math.floor((bavail * bsize) / 2);
+    return { spoolDir, spoolBytes, keepsWritten, isForAll: input.flag('anyWriter') };
   } catch (cause) {
     const message = `the spool: ${(cause as Error).message}; name another folder with --spool-dir`;
     throw invalidArgument(message, { cause });
