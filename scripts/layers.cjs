@@ -275,6 +275,18 @@ const GROUPS = {
     ],
     packages: [],
   },
+  // A client of the cluster too. It mounts through the command line.
+  csi: {
+    imports: [
+      'base',
+      'cli/client/client.ts',
+      'fuse/control.ts',
+      'fuse/system.ts',
+      'job/report/job-status.ts',
+      'job/spec/canonical-path.ts',
+    ],
+    packages: ['@grpc/grpc-js', 'protobufjs'],
+  },
   cli: {
     imports: [
       'base',
@@ -289,6 +301,7 @@ const GROUPS = {
       'http/schemas/files.ts',
       'http/schemas/jobs.ts',
       'job/spec/glob.ts',
+      'obs/logger.ts',
       's3/buckets.ts',
     ],
     packages: ['commander'],
@@ -306,6 +319,7 @@ const DYNAMIC_ONLY = [
   { from: 'cli', to: 'node' },
   { from: 'cli', to: 'sample' },
   { from: 'cli', to: 'fuse' },
+  { from: 'cli', to: 'csi' },
 ];
 
 /** Packages that exactly one place may import. */

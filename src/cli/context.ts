@@ -149,7 +149,7 @@ export class CliContext {
   }
 }
 
-async function authoritiesIn(file: string): Promise<string> {
+export async function authoritiesIn(file: string): Promise<string> {
   const content = await readGiven('file of authorities', file);
   if (content.includes('-----BEGIN CERTIFICATE-----')) return content;
   const message = `the file of authorities ${file} has no certificate in PEM form`;

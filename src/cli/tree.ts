@@ -1,6 +1,7 @@
 /** All commands of the program. */
 import type { CommandSpec, OptionSpec } from './command.ts';
 import { access, doctor, events, support, mount } from './tree/operation.ts';
+import { csi } from './tree/csi.ts';
 import { fuse } from './tree/fuse.ts';
 import { cache, fs, job, load, priority } from './tree/loads.ts';
 
@@ -232,7 +233,7 @@ export const ROOT: CommandSpec = {
   ],
   subcommands: [
     ...[load, job, ...files, fuse, cache, mount, cluster, events, doctor, support, access],
-    ...[serve, config, sampleStore, completion, version],
+    ...[serve, csi, config, sampleStore, completion, version],
     ...[fs, priority],
   ],
 };

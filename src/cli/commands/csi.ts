@@ -1,0 +1,69 @@
+/** `csi driver` and `csi mounter`. Only these load gRPC. */
+import { hostname } from 'node:os';
+import { resolve } from 'node:path';
+import { invalidArgument } from '../../base/errors.ts';
+import { createLogger } from '../../obs/logger.ts';
+import { authoritiesIn, type CliContext } from '../context.ts';
+import type { CommandInput } from '../input.ts';
+import { packageVersion } from './version.ts';
+
+const ACCOUNT_DIR = '/var/run/secrets/kubernetes.io/serviceaccount';
+
+export async function runDriver(context: CliContext, input: CommandInput): Promise<number> {
+  const { places, peers, caFile } = await sharedOptions(context, input);
+  const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port = '443' } = context.env;
+  const origin = host && `https://${host.includes(':') ? `[${host}]` : host}:${port}`;
+  const options = {
+    places,
+    peers,
+    node: input.text('node') ?? hostname(),
+    version: await packageVersion(),
+    ca: caFile === undefined ? undefined : await authoritiesIn(caFile),
+    api: origin ? { origin, accountDir: input.text('accountDir') ?? ACCOUNT_DIR } : undefined,
+  };
+  const driver = await import('../../csi/driver.ts');
+  return logged((logger) => driver.runDriver({ ...options, logger }, context.interrupt()));
+}
+
+export async function runMounter(context: CliContext, input: CommandInput): Promise<number> {
+  const { places, peers, caFile, timeoutMs } = await sharedOptions(context, input);
+  const flag = (name: string, value: string | number | undefined): string[] =>
+    value === undefined ? [] : [`--${name}=${value}`];
+  const options = {
+    places,
+    tokenDir: resolve(input.text('tokenDir') ?? '/run/ringload-csi'),
+    allowsWrite: input.flag('allowWrite'),
+    flags: [
+      ...flag('peer', peers.join(',')),
+      ...flag('ca-file', caFile && resolve(caFile)),
+      ...flag('timeout', timeoutMs && `${timeoutMs}ms`),
+      ...flag('state-dir', resolve(input.text('stateDir') ?? '/var/tmp')),
+      ...flag('read-ahead', input.bytes('readAhead')),
+    ],
+    writeFlags: flag('spool-size', input.bytes('spoolSize')),
+  };
+  const mounter = await import('../../csi/mounter.ts');
+  return logged((logger) => mounter.runMounter({ ...options, logger }, context.interrupt()));
+}
+
+/** A token in the environment is left unused. */
+async function sharedOptions(context: CliContext, input: CommandInput) {
+  if (input.text('tokenFile') !== undefined) {
+    throw invalidArgument('csi takes no --token-file: each volume brings its token in a Secret');
+  }
+  const { placesOf } = await import('../../csi/link.ts');
+  const { peers, caFile, timeoutMs } = await context.access();
+  const kubeletDir = resolve(input.text('kubeletDir') ?? '/var/lib/kubelet');
+  const places = placesOf(kubeletDir, input.text('name') ?? 'csi.ringload');
+  return { places, peers, caFile, timeoutMs };
+}
+
+async function logged(run: (logger: ReturnType<typeof createLogger>) => Promise<void>) {
+  const logger = createLogger({ level: 'info', format: 'json' });
+  try {
+    await run(logger);
+    return 0;
+  } finally {
+    logger.close();
+  }
+}

@@ -1,0 +1,50 @@
+/** The two processes that give pods their volumes. The Helm chart runs them on every node. */
+import type { CommandSpec, OptionSpec } from '../command.ts';
+
+const PLACES: readonly OptionSpec[] = [
+  { flags: '--name <name>', description: 'what volumes name as driver (default csi.ringload)' },
+  { flags: '--kubelet-dir <folder>', description: 'root of kubelet (default /var/lib/kubelet)' },
+];
+
+export const csi: CommandSpec = {
+  name: 'csi',
+  summary: 'give pods of Kubernetes a path as a volume: driver, mounter',
+  examples: [{ line: 'csi driver --peer ringload:19999', does: 'as the Helm chart runs it' }],
+  subcommands: [
+    {
+      name: 'driver',
+      summary: 'serve the calls of kubelet; each volume brings its own token',
+      examples: [{ line: 'csi driver --peer ringload:19999 --node gpu-7', does: 'until ^C' }],
+      options: [
+        ...PLACES,
+        { flags: '--node <name>', description: 'name of this node (default: the host name)' },
+        {
+          flags: '--account-dir <folder>',
+          description: 'token and ca.crt for the API server (default: those of the pod)',
+        },
+      ],
+      run: async (context, input) => (await import('../commands/csi.ts')).runDriver(context, input),
+    },
+    {
+      name: 'mounter',
+      summary: 'hold the mounts of this node, so that they outlive the driver',
+      examples: [{ line: 'csi mounter --peer ringload:19999', does: 'as root, until ^C' }],
+      options: [
+        ...PLACES,
+        {
+          flags: '--allow-write',
+          description: 'allow writable volumes; needs the process ids of the host',
+        },
+        { flags: '--spool-size <size>', description: 'as in fuse mount, for each writable volume' },
+        { flags: '--read-ahead <size>', description: 'as in fuse mount, for each volume' },
+        { flags: '--state-dir <folder>', description: 'as in fuse mount (default /var/tmp)' },
+        {
+          flags: '--token-dir <folder>',
+          description: 'for the tokens of volumes, in memory (default /run/ringload-csi)',
+        },
+      ],
+      run: async (context, input) =>
+        (await import('../commands/csi.ts')).runMounter(context, input),
+    },
+  ],
+};

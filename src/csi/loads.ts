@@ -1,0 +1,124 @@
+/**
+ * Makes a pod wait for its load. Kubelet gives a call two minutes and then repeats it, so a call waits as
+ * long as it may and then fails with the progress. The job of each target is remembered between calls. A
+ * new driver submits once more, which joins a job that still runs.
+ */
+import { setTimeout as delay } from 'node:timers/promises';
+import { RingloadError, toRingloadError } from '../base/errors.ts';
+import { formatSize } from '../base/units.ts';
+import type { RingloadClient } from '../cli/client/client.ts';
+import { isActive, type JobStatus } from '../job/report/job-status.ts';
+import type { PodEvent } from './kubernetes.ts';
+import type { Volume } from './volume.ts';
+
+const PROGRESS_MS = 15_000;
+/** Peers that do not know `wait` respond at once. */
+const ASK_MIN_MS = 250;
+/** The cause of a failure may have passed by then. */
+const RESUBMIT_MS = 5 * 60_000;
+/** Kubelet does not unpublish a volume whose last call has failed for good. */
+const FORGET_MS = 60 * 60_000;
+
+interface Wait {
+  jobId: string;
+  askedAtMs: number;
+  failedAtMs?: number;
+}
+
+export interface LoadCall {
+  readonly target: string;
+  readonly load: NonNullable<Volume['load']>;
+  /** With the volume's token. */
+  readonly client: Pick<RingloadClient, 'submit' | 'job' | 'jobOf'>;
+  /** By `performance.now()`. */
+  readonly untilMs: number;
+  readonly report: (event: PodEvent) => void;
+}
+
+export class Loads {
+  readonly #waits = new Map<string, Wait>();
+
+  /** Resolves when the path is loaded. @throws a retryable error with the progress, or why the load has failed */
+  async wait(call: LoadCall): Promise<void> {
+    const { target, untilMs, report } = call;
+    for (const [other, { askedAtMs }] of this.#waits) {
+      if (performance.now() - askedAtMs > FORGET_MS) this.forget(other);
+    }
+    for (let waitMs = 0; ; waitMs = Math.min(PROGRESS_MS, untilMs - performance.now())) {
+      const job = await this.#job(call, waitMs);
+      // A submit joins any active job of its path, also one with a filter.
+      if (job?.state === 'SUCCEEDED' && job.counters.filteredFiles === 0) {
+        report({ type: 'Normal', reason: 'Loaded', message: progressOf('loaded', job) });
+        return;
+      }
+      if (!job || job.state === 'SUCCEEDED') this.forget(target);
+      else if (!isActive(job.state)) {
+        const message = failureOf(job);
+        report({ type: 'Warning', reason: 'LoadFailed', message });
+        throw new RingloadError('partially_failed', message);
+      }
+      const message = job ? progressOf('loading', job) : `loading ${call.load.path}`;
+      report({ type: 'Normal', reason: 'Loading', message });
+      if (performance.now() + ASK_MIN_MS >= untilMs) {
+        throw new RingloadError('deadline_exceeded', message);
+      }
+      await delay(ASK_MIN_MS);
+    }
+  }
+
+  forget(target: string): void {
+    this.#waits.delete(target);
+  }
+
+  /** Undefined: the load has to be submitted again. */
+  async #job({ target, load, client }: LoadCall, waitMs: number): Promise<JobStatus | undefined> {
+    const wait = this.#waits.get(target) ?? { jobId: await submit(client, load), askedAtMs: 0 };
+    wait.askedAtMs = performance.now();
+    this.#waits.set(target, wait);
+    try {
+      let job = await client.job(wait.jobId, { waitMs: Math.min(waitMs, PROGRESS_MS) });
+      // Somebody may have loaded the path since.
+      if (job.state === 'FAILED') job = await client.jobOf({ path: load.path });
+      wait.jobId = job.id;
+      if (job.state !== 'FAILED') {
+        delete wait.failedAtMs;
+        return job;
+      }
+      wait.failedAtMs ??= performance.now();
+      return performance.now() - wait.failedAtMs < RESUBMIT_MS ? job : undefined;
+    } catch (thrown) {
+      if (toRingloadError(thrown).code === 'not_found') return undefined;
+      throw thrown;
+    }
+  }
+}
+
+async function submit(client: LoadCall['client'], load: LoadCall['load']): Promise<string> {
+  try {
+    return (await client.submit(load)).jobId;
+  } catch (cause) {
+    const { code, message } = toRingloadError(cause);
+    // For kubelet, a conflict is one of targets.
+    const kind = code === 'conflict' ? 'overloaded' : code;
+    throw new RingloadError(kind, `load ${load.path}: ${message}`, { cause });
+  }
+}
+
+function progressOf(verb: string, job: JobStatus): string {
+  const { counters: n, spec, id, queuePlace, listingDone, warning } = job;
+  const files = `${n.loadedFiles + n.skippedFiles} of ${n.listedFiles} files`;
+  const bytes = `${formatSize(n.loadedBytes + n.skippedBytes)} of ${formatSize(n.listedBytes)}`;
+  const state =
+    queuePlace === undefined
+      ? `${files}, ${bytes}${listingDone ? '' : ', still listing'}`
+      : `at place ${queuePlace} of the queue`;
+  return `${verb} ${spec.path}: ${state}${warning ? `; ${warning}` : ''} (job ${id})`;
+}
+
+function failureOf({ state, spec, id, failure, failedFiles: [file] }: JobStatus): string {
+  if (state === 'STOPPED') {
+    return `the load of ${spec.path} was stopped: ringload load resumes it (job ${id})`;
+  }
+  const reasons = [failure?.message, file && `${file.path}: ${file.message}`].filter(Boolean);
+  return `the load of ${spec.path} has failed: ${reasons.join('; ')} (job ${id})`;
+}

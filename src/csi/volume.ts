@@ -1,0 +1,93 @@
+/** Reads a request of kubelet. Whoever may create a pod writes its attributes, so all others are refused. */
+import { invalidArgument } from '../base/errors.ts';
+import { canonicalRoot, quoted } from '../job/spec/canonical-path.ts';
+import type { PublishRequest, UnpublishRequest } from './grpc.ts';
+import type { MountOrder } from './link.ts';
+
+const ATTRIBUTES = ['path', 'load', 'replicas', 'write', 'keepWritten'];
+/** Kubelet sets these itself, and overwrites what a volume has under their names. */
+const POD_INFO = 'csi.storage.k8s.io/';
+/** SINGLE_NODE_READER_ONLY and MULTI_NODE_READER_ONLY. */
+const READER_MODES = [2, 3];
+
+export interface Pod {
+  readonly namespace: string;
+  readonly name: string;
+  readonly uid: string;
+}
+
+export interface Volume {
+  readonly id: string;
+  readonly order: MountOrder;
+  readonly load: { readonly path: string; readonly replicas?: number } | undefined;
+  /** Undefined: the caller has named none. */
+  readonly pod: Pod | undefined;
+  readonly isInline: boolean;
+}
+
+/** @throws invalid_argument */
+export function checkIds({ volumeId, target }: UnpublishRequest): void {
+  if (volumeId === '') throw invalidArgument('the volume id is missing');
+  if (!target.startsWith('/')) throw invalidArgument('the target path is missing or not absolute');
+}
+
+/** @throws invalid_argument */
+export function volumeOf(request: PublishRequest): Volume {
+  const { volumeId: id, target, attributes } = request;
+  checkIds(request);
+  const isReadOnly = checkCapability(request) || request.readonly;
+  const unknown = Object.keys(attributes).filter(
+    (name) => !ATTRIBUTES.includes(name) && !name.startsWith(POD_INFO),
+  );
+  if (unknown.length > 0) {
+    const names = unknown.map((name) => quoted(name)).join(', ');
+    throw invalidArgument(`unknown attribute ${names}: a volume has ${ATTRIBUTES.join(', ')}`);
+  }
+  const flag = (name: string): boolean => {
+    const value = attributes[name] ?? 'false';
+    if (value === 'true' || value === 'false') return value === 'true';
+    throw invalidArgument(`the attribute ${name} must be "true" or "false", not ${quoted(value)}`);
+  };
+  const { path: typed = '', replicas } = attributes;
+  if (!/^[a-z][a-z\d+]*:\/\//i.test(typed)) {
+    throw invalidArgument('the attribute path must be a path of a store, such as s3://bucket/data');
+  }
+  const path = canonicalRoot(typed);
+  const [loads, writes, keepWritten] = [flag('load'), flag('write'), flag('keepWritten')];
+  if (keepWritten && !writes) throw invalidArgument('the attribute keepWritten needs write');
+  if (replicas !== undefined && !(loads && /^[1-9]\d{0,2}$/.test(replicas))) {
+    throw invalidArgument(
+      'the attribute replicas needs load, and must be a whole number from 1 on',
+    );
+  }
+  const info = (field: string): string | undefined => attributes[POD_INFO + field];
+  const [namespace, name, uid] = [info('pod.namespace'), info('pod.name'), info('pod.uid')];
+  return {
+    id,
+    order: { target, path, token: tokenOf(request), write: writes && !isReadOnly, keepWritten },
+    load: loads ? { path, ...(replicas && { replicas: Number(replicas) }) } : undefined,
+    pod: namespace && name && uid ? { namespace, name, uid } : undefined,
+    isInline: info('ephemeral') === 'true',
+  };
+}
+
+/** @returns whether the access mode is one of readers */
+function checkCapability({ capability }: PublishRequest): boolean {
+  if (!capability) throw invalidArgument('the volume capability is missing');
+  const { mount, access } = capability;
+  if (!mount) throw invalidArgument('a volume is a folder: its volumeMode must be Filesystem');
+  if (mount.fsType !== '') throw invalidArgument(`leave fsType out: it is ${quoted(mount.fsType)}`);
+  if (mount.flags.length > 0) {
+    // Their values may be secrets.
+    const names = mount.flags.map((option) => quoted(option.replace(/=.*/s, ''))).join(', ');
+    throw invalidArgument(`a volume takes no mountOptions: remove ${names}`);
+  }
+  return READER_MODES.includes(access?.mode ?? 0);
+}
+
+function tokenOf({ secrets }: PublishRequest): string {
+  if (Object.keys(secrets).length === 0) return '';
+  const token = secrets['token']?.trim() ?? '';
+  if (/^[\x21-\x7e]{1,4096}$/.test(token)) return token;
+  throw invalidArgument('the Secret needs the key token, with one line of printable ASCII');
+}
