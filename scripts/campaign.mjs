@@ -57,6 +57,7 @@ const OTHER_PROGRAMS = {
     programs: ['nftables', 'disk-tools', 'deploy-tools'],
     files: ['containers', 'operations-page', 'system-calls'],
   },
+  'volumes in Kubernetes': { seconds: 200, programs: ['kubernetes'], files: ['kubernetes'] },
   'disks, memory and clocks that fail': {
     seconds: 150,
     programs: ['disk-tools', 'faketime'],

@@ -11,6 +11,8 @@ import test from 'ava';
 import { KIB } from '../../src/base/units.ts';
 import { ObjectSet } from '../../src/sample/object-set.ts';
 import { startSampleStore } from '../../src/sample/sample-store.ts';
+import { CONTAINER, Kubelet, NO_NODE } from '../fuse/kubelet.ts';
+import { Cluster, STEADY } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
 import { waitFor } from '../support/wait-for.ts';
@@ -110,12 +112,60 @@ requires(missing)('chart: Kubernetes knows every field, whatever the values', as
     settings: { tls: { required: true } },
   };
   const details = { storage: { className: 'local' }, image: { pullSecrets: [{ name: 'pull' }] } };
-  for (const [index, values] of [{}, VALUES, tls, details].entries()) {
+  const csi = { enabled: true, write: true, spoolSize: '1GiB', nodeSelector: { gpu: 'yes' } };
+  const volumes = [{ csi: { enabled: true } }, { ...tls, csi }];
+  for (const [index, values] of [{}, VALUES, tls, details, ...volumes].entries()) {
     const file = join(folder!.path, `rendered-${index}.yaml`);
     await writeFile(file, await rendered(values));
     await t.notThrowsAsync(run(VALIDATE, ['--strict', file]));
   }
   await t.notThrowsAsync(run(VALIDATE, ['--strict', 'deploy/kubernetes/train.yaml']));
+});
+
+requires(missing)('chart: only csi.enabled adds volumes, and only csi.write hostPID', async (t) => {
+  t.notRegex(await rendered(VALUES), /csi|DaemonSet|privileged/i);
+  const text = await rendered({ csi: { enabled: true } });
+  t.notRegex(text, /hostPID: |--allow-write/);
+  t.is(text.match(/privileged: true/g)?.length, 1);
+  t.like(new Manifests(text).find('DaemonSet', /mounter$/), {
+    spec: { updateStrategy: { type: 'OnDelete' } },
+  });
+  await t.throwsAsync(rendered({ csi: { enable: true } }));
+});
+
+requires(missing ?? NO_NODE)('chart: driver and mounter of the image serve a volume', async (t) => {
+  t.timeout(120_000);
+  const path = `file://${folder!.path}/store`;
+  await mkdir(join(folder!.path, 'store'));
+  const mounts = [`${path},writes=through`];
+  await using cluster = await Cluster.start({ peers: 1, mounts, env: STEADY });
+  await using node = await Kubelet.create();
+  const csi = { enabled: true, write: true, kubeletDir: node.dir, readAhead: '1MiB' };
+  const manifests = new Manifests(await rendered({ csi: { ...csi, spoolSize: '1MiB' } }));
+  for (const part of [/mounter$/, /driver$/]) {
+    const { containers, volumes, hostPID } = manifests.find('DaemonSet', part).spec!.template.spec;
+    const container = containers[0]!;
+    const lines = container.volumeMounts!.map(({ name, mountPath }) => {
+      const source = volumes!.find((each) => each.name === name)!.hostPath?.path;
+      const how = source ? `mkdir -p ${source}; mount --rbind ${source}` : 'mount -t tmpfs none';
+      return `mkdir -p "$0${mountPath}"; ${how} "$0${mountPath}"`;
+    });
+    const args = [...container.args!, '--peer', cluster.peers[0]!.restUrl];
+    const asRoot = { ...image.settings, user: '0:0', workdir: '/' };
+    const script = `mount --bind "$0" "$0"; ${lines.join('\n')}
+      mount --rbind /proc "$0/proc"; mount --rbind /dev "$0/dev"; mount -o remount,bind,ro "$0"
+      exec chroot "$0" ${commandLine({ ...container, args }, { manifests, image: asRoot, podName: 'gpu-7' })}`;
+    const box = hostPID ? ['unshare', '--mount', '--propagation', 'unchanged'] : CONTAINER;
+    await node.start([...box, 'bash', '-euc', script, image.root]);
+  }
+  await node.findDriver();
+  const volume = { pod: 'writer', attributes: { path, write: 'true' } };
+  t.is(await node.publish(volume), 'OK');
+  t.like(await node.inPod(volume, 'echo weights >"$M/last"; cat "$M/last"'), {
+    stdout: 'weights\n',
+  });
+  t.is(await readFile(join(folder!.path, 'store/last'), 'utf8'), 'weights\n');
+  t.is(await node.unpublish(volume), 'OK');
 });
 
 /** Tools of the page that have nothing to talk to here: what they are told is checked. */

@@ -60,6 +60,27 @@ loads: []
 # Secret with the key `token`, for the jobs of `loads`; needed with `secrets.access`.
 loadToken: ''
 
+# Volumes that show a path as a folder in any pod: docs/CSI.md.
+csi:
+  # Runs a driver and a privileged mounter on every node.
+  enabled: false
+  # What volumes name as `driver`. Each release of one Kubernetes cluster needs its own.
+  name: csi.ringload
+  # Kubelet's --root-dir.
+  kubeletDir: /var/lib/kubelet
+  # Allows writable volumes, and gives the mounter the process ids of the host (hostPID) for them.
+  write: false
+  # For each volume, as the flags of `ringload fuse mount`: 50GiB, 64MiB. Empty: their defaults.
+  spoolSize: ''
+  readAhead: ''
+  # Of the mounter with all mounts of its node. A limit of memory would end them together.
+  resources:
+    requests: { cpu: 100m, memory: 512Mi }
+  priorityClassName: system-node-critical
+  nodeSelector: {}
+  tolerations: [{ operator: Exists }]
+
+# Of the peers.
 nodeSelector: {}
 tolerations: []
 annotations: {}

@@ -14,11 +14,13 @@ export interface Manifest {
 }
 
 export interface PodSpec {
+  readonly hostPID?: boolean;
   readonly containers: readonly PodContainer[];
   readonly initContainers?: readonly PodContainer[];
   readonly volumes?: readonly {
     readonly name: string;
     readonly emptyDir?: object;
+    readonly hostPath?: { readonly path: string };
     readonly configMap?: { readonly name: string };
     readonly secret?: { readonly secretName: string; readonly defaultMode: number };
   }[];

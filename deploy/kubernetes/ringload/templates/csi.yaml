@@ -1,0 +1,169 @@
+{{- if (.Values.csi).enabled }}
+{{- /* The defaults are here too: `helm upgrade --reuse-values` does not read those of a newer chart. */}}
+{{- $csi := .Values.csi }}
+{{- $name := $csi.name | default "csi.ringload" }}
+{{- $kubelet := $csi.kubeletDir | default "/var/lib/kubelet" | trimSuffix "/" }}
+{{- $isSecure := eq (include "ringload.scheme" .) "HTTPS" }}
+{{- $account := printf "%s-csi" .Release.Name }}
+{{- $role := printf "%s-%s" .Release.Namespace $account }}
+apiVersion: storage.k8s.io/v1
+kind: CSIDriver
+metadata:
+  name: {{ $name }}
+  labels: {{- include "ringload.labels" . | nindent 4 }}
+spec:
+  attachRequired: false
+  # The driver trusts the pod's namespace in a request only because of this.
+  podInfoOnMount: true
+  # Repairs dead mounts, and brings changed tokens.
+  requiresRepublish: true
+  # Kubelet would otherwise walk all files to change their group.
+  fsGroupPolicy: None
+  volumeLifecycleModes: [Ephemeral, Persistent]
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ $account }}
+  labels: {{- include "ringload.labels" . | nindent 4 }}
+---
+# No Secrets: kubelet reads them.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ $role }}
+  labels: {{- include "ringload.labels" . | nindent 4 }}
+rules:
+  - { apiGroups: [''], resources: [persistentvolumes], verbs: [get] }
+  - { apiGroups: [''], resources: [events], verbs: [create, update] }
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {{ $role }}
+  labels: {{- include "ringload.labels" . | nindent 4 }}
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $role }} }
+subjects:
+  - { kind: ServiceAccount, name: {{ $account }}, namespace: {{ .Release.Namespace }} }
+{{- range $part := list "driver" "mounter" }}
+{{- $isDriver := eq $part "driver" }}
+---
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: {{ $account }}-{{ $part }}
+  labels: &labels
+    app.kubernetes.io/name: ringload-csi-{{ $part }}
+    app.kubernetes.io/instance: {{ $.Release.Name }}
+spec:
+  selector:
+    matchLabels: *labels
+  {{- if not $isDriver }}
+  # The mounts of a node end with this pod, so no upgrade replaces it: see docs/CSI.md.
+  updateStrategy: { type: OnDelete }
+  {{- end }}
+  template:
+    metadata:
+      labels: *labels
+    spec:
+      {{- if $isDriver }}
+      serviceAccountName: {{ $account }}
+      {{- else }}
+      automountServiceAccountToken: false
+      {{- if $csi.write }}
+      # A mount tells a close from the death of a writer by /proc.
+      hostPID: true
+      {{- end }}
+      {{- end }}
+      enableServiceLinks: false
+      priorityClassName: {{ dig "priorityClassName" "system-node-critical" $csi | quote }}
+      nodeSelector: {{- merge (deepCopy ($csi.nodeSelector | default dict)) (dict "kubernetes.io/os" "linux") | toYaml | nindent 8 }}
+      tolerations: {{- dig "tolerations" (list (dict "operator" "Exists")) $csi | toYaml | nindent 8 }}
+      {{- with $.Values.image.pullSecrets }}
+      imagePullSecrets: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      containers:
+        - name: {{ $part }}
+          image: {{ include "ringload.image" $ }}
+          imagePullPolicy: {{ $.Values.image.pullPolicy }}
+          workingDir: /
+          args:
+            - csi
+            - {{ $part }}
+            - --name={{ $name }}
+            - --kubelet-dir={{ $kubelet }}
+            - --peer={{ $isSecure | ternary "https://" "" }}{{ $.Release.Name }}:19999
+            {{- if $isSecure }}
+            - --ca-file=/etc/ringload/tls/ca.crt
+            {{- end }}
+            {{- if $isDriver }}
+            - --node=$(NODE_NAME)
+          env:
+            - name: NODE_NAME
+              valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
+          resources:
+            requests: { cpu: 10m, memory: 100Mi }
+          securityContext:
+            # The folders of kubelet's sockets are root's.
+            runAsUser: 0
+            runAsGroup: 0
+            seLinuxOptions: { type: spc_t }
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+            {{- else }}
+            {{- if $csi.write }}
+            - --allow-write
+            {{- end }}
+            {{- with $csi.spoolSize }}
+            - --spool-size={{ . }}
+            {{- end }}
+            {{- with $csi.readAhead }}
+            - --read-ahead={{ . }}
+            {{- end }}
+          env:
+            # With hostPID, tini is not the first process.
+            - { name: TINI_SUBREAPER, value: '1' }
+          resources: {{- $csi.resources | default (dict "requests" (dict "cpu" "100m" "memory" "512Mi")) | toYaml | nindent 12 }}
+          securityContext:
+            # Bidirectional needs it. It includes /dev/fuse, CAP_SYS_ADMIN and CAP_SYS_PTRACE.
+            privileged: true
+            runAsUser: 0
+            runAsGroup: 0
+            readOnlyRootFilesystem: true
+            {{- end }}
+          volumeMounts:
+            - { name: sockets, mountPath: {{ $kubelet }}/plugins/{{ $name }} }
+            {{- if $isDriver }}
+            - { name: registry, mountPath: {{ $kubelet }}/plugins_registry }
+            {{- else }}
+            - { name: pods, mountPath: {{ $kubelet }}/pods, mountPropagation: Bidirectional }
+            - { name: tokens, mountPath: /run/ringload-csi }
+            - { name: state, mountPath: /var/tmp }
+            {{- end }}
+            {{- if $isSecure }}
+            - { name: tls, mountPath: /etc/ringload/tls }
+            {{- end }}
+      volumes:
+        - name: sockets
+          hostPath: { path: {{ $kubelet }}/plugins/{{ $name }}, type: DirectoryOrCreate }
+        {{- if $isDriver }}
+        - name: registry
+          hostPath: { path: {{ $kubelet }}/plugins_registry, type: Directory }
+        {{- else }}
+        - name: pods
+          hostPath: { path: {{ $kubelet }}/pods, type: Directory }
+        - name: tokens
+          emptyDir: { medium: Memory }
+        # Tables of nodes, and files while they are written.
+        - name: state
+          emptyDir: {}
+        {{- end }}
+        {{- if $isSecure }}
+        - name: tls
+          secret:
+            secretName: {{ $.Values.secrets.tls }}
+            items: [{ key: ca.crt, path: ca.crt }]
+        {{- end }}
+{{- end }}
+{{- end }}

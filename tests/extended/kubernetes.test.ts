@@ -1,0 +1,173 @@
+/** The CSI driver against the programs of Kubernetes: its conformance suite, and a control plane. */
+import { existsSync } from 'node:fs';
+import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
+import { type sendUnaryData, Server, ServerCredentials } from '@grpc/grpc-js';
+import protobuf from 'protobufjs';
+import { hashOf } from '../../src/access/access-list.ts';
+import { ObjectSet } from '../../src/sample/object-set.ts';
+import { startSampleStore } from '../../src/sample/sample-store.ts';
+import { Kubelet, NO_NODE } from '../fuse/kubelet.ts';
+import { Cluster, STEADY } from '../support/cluster.ts';
+import { requires } from '../support/requires.ts';
+import { startS3 } from '../support/stores/s3.ts';
+import { tempFolder } from '../support/temp-folder.ts';
+import { ControlPlane, KUBERNETES_BIN } from './support/control-plane.ts';
+
+const SANITY = resolve('.cache/csi-sanity/csi-sanity');
+const needs = (program: string) =>
+  requires(NO_NODE ?? (existsSync(program) ? undefined : 'tests/extended/install-kubernetes.sh'));
+
+/** `csi-sanity` gets its volumes from a controller. The driver has none, so this one names the path. */
+async function startController(socket: string, path: string): Promise<Disposable> {
+  const created = protobuf
+    .parse(
+      `syntax = "proto3";
+      message Volume { string id = 2; map<string, string> context = 3; }
+      message Created { Volume volume = 1; }`,
+    )
+    .root.lookupType('Created');
+  const responses = {
+    CreateVolume: created.encode({ volume: { id: 'made', context: { path } } }).finish(),
+    DeleteVolume: new Uint8Array(),
+  };
+  const server = new Server();
+  const same = (bytes: Buffer): Buffer => bytes;
+  for (const [name, bytes] of Object.entries(responses)) {
+    const respond = (_call: unknown, send: sendUnaryData<Buffer>): void => {
+      send(null, Buffer.from(bytes));
+    };
+    server.register(`/csi.v1.Controller/${name}`, respond, same, same, 'unary');
+  }
+  await new Promise((bound) => {
+    server.bindAsync(`unix:${socket}`, ServerCredentials.createInsecure(), bound);
+  });
+  return { [Symbol.dispose]: () => server.forceShutdown() };
+}
+
+needs(SANITY)('csi-sanity: the identity and node services pass', async (t) => {
+  await using store = await startS3('d/');
+  await store.put('file', Buffer.from('bytes'));
+  await using cluster = await Cluster.start({ peers: 1, mounts: [store.mount], env: STEADY });
+  await using node = await Kubelet.create();
+  const peer = ['--peer', cluster.peers[0]!.restUrl];
+  await Promise.all([node.startMounter(peer), node.startDriver(peer)]);
+  const socket = join(node.dir, 'controller.sock');
+  using _controller = await startController(socket, store.root);
+  // The cases of the identity go to the endpoint of the controller.
+  const suites = [
+    ['Identity Service', node.endpoint, 3],
+    ['Node Service', socket, 8],
+  ] as const;
+  for (const [focus, controller, count] of suites) {
+    const { code, stdout } = await node.run([
+      SANITY,
+      `--csi.endpoint=unix://${node.endpoint}`,
+      `--csi.controllerendpoint=unix://${controller}`,
+      `--csi.mountdir=${node.dir}/pods/sanity`,
+      `--csi.stagingdir=${node.dir}/staging`,
+      `--ginkgo.focus=${focus}`,
+      '--ginkgo.no-color',
+    ]);
+    t.is(code, 0, stdout);
+    t.regex(stdout, new RegExp(` ${count} Passed . 0 Failed`));
+  }
+  t.regex(node.lines.join('\n'), /"msg":"published"/);
+});
+
+needs(join(KUBERNETES_BIN, 'kube-apiserver'))(
+  'the chart and the page fit a real control plane',
+  async (t) => {
+    t.timeout(400_000);
+    await using folder = await tempFolder('kubernetes');
+    await using plane = await ControlPlane.start(folder.path);
+    const page = await readFile('docs/CSI.md', 'utf8');
+    const blocks = (kind: string): string[] =>
+      [...page.matchAll(new RegExp(`^\`\`\`${kind}\n([^]*?)^\`\`\`$`, 'gm'))].map(
+        ([, body]) => body!,
+      );
+    const room = { cpu: '8', memory: '32Gi', pods: '20' };
+    const host = { name: 'gpu-7', labels: { 'kubernetes.io/os': 'linux' } };
+    const made = { apiVersion: 'v1', kind: 'Node', metadata: host, status: { allocatable: room } };
+    await plane.sh(
+      'kubectl create -f -; kubectl taint node gpu-7 node.kubernetes.io/not-ready-',
+      JSON.stringify(made),
+    );
+
+    // The release is first that of a chart without volumes, whose values the upgrade reuses.
+    const old = join(folder.path, 'old');
+    await plane.sh(`cp -r deploy/kubernetes/ringload ${old}; rm ${old}/templates/csi.yaml
+    sed -i '/^csi:/,/^$/d' ${old}/values.yaml; helm install ringload ${old}`);
+    await mkdir(join(folder.path, 'work'));
+    await writeFile(join(folder.path, 'work/trainer.token'), 'token-of-trainer\n');
+    const [install, upgrade] = blocks('sh');
+    await plane.sh(`ln -s "$PWD/deploy" ${folder.path}/work; cd ${folder.path}/work\n${install!}`);
+    const placed = 'kubectl get pods -o custom-columns=:metadata.name,:spec.nodeName';
+    await plane.until(placed, /csi-driver-\w+ +gpu-7\n.*csi-mounter-\w+ +gpu-7/);
+
+    await plane.sh('kubectl label namespace default pod-security.kubernetes.io/warn=restricted');
+    await plane.sh('kubectl create --warnings-as-errors -f -', blocks('yaml').join('---\n'));
+    await plane.until(placed, /train +gpu-7/);
+    await plane.until('kubectl get pvc datasets', /Bound/);
+    const asDriver = '--as system:serviceaccount:default:ringload-csi';
+    t.is(await plane.sh(`kubectl auth can-i get secrets ${asDriver} || true`), 'no');
+
+    // The driver runs beside the control plane, with the token of its service account.
+    await plane.sh(`kubectl create token ringload-csi >${folder.path}/token`);
+    const objects = new ObjectSet();
+    objects.put('train/file', 1000);
+    await using store = await startSampleStore({ bucket: 'datasets', objects });
+    const access = join(folder.path, 'access.yaml');
+    const hash = hashOf('token-of-trainer');
+    await writeFile(access, `- {name: t, role: admin, tokens: ["sha256:${hash}"]}`, {
+      mode: 0o600,
+    });
+    await using cluster = await Cluster.start({
+      peers: 1,
+      mounts: [`s3://datasets,endpoint=${store.endpoint},region=us-east-1,credentials=anonymous`],
+      token: 'token-of-trainer',
+      env: { ...STEADY, RINGLOAD_ACCESS_FILE: access },
+    });
+    await using node = await Kubelet.create();
+    const peer = ['--peer', cluster.peers[0]!.restUrl];
+    const api = { KUBERNETES_SERVICE_HOST: '127.0.0.1', KUBERNETES_SERVICE_PORT: `${plane.port}` };
+    await node.startMounter(peer);
+    await node.startDriver([...peer, '--account-dir', folder.path], api);
+    const field = (object: string, path: string): Promise<string> =>
+      plane.sh(`kubectl get ${object} -o jsonpath='{${path}}'`);
+    const attributesOf = async (object: string, path: string) =>
+      JSON.parse(await field(object, `${path}.csi.volumeAttributes`)) as Record<string, string>;
+    const inline = {
+      pod: 'train',
+      namespace: 'default',
+      uid: await field('pod train', '.metadata.uid'),
+      token: atob(await field('secret trainer', '.data.token')),
+      attributes: await attributesOf('pod train', '.spec.volumes[0]'),
+    };
+    t.is(await node.publish(inline), 'OK');
+    t.like(await node.inPod(inline, 'wc -c <"$M/file"'), { stdout: '1000\n' });
+    await plane.until(
+      'kubectl describe pod train',
+      /Loaded .*csi\.ringload +loaded s3.*1 of 1 files/,
+    );
+    const attributes = await attributesOf('pv datasets', '.spec');
+    const persistent = { ...inline, persistent: 'datasets', attributes };
+    t.regex(await node.publish({ ...persistent, namespace: 'other' }), /^PERMISSION_DENIED/);
+    t.is(await node.publish(persistent), 'OK');
+    t.notRegex(node.lines.join('\n'), /an event is not recorded/);
+
+    // An upgrade leaves the mounter alone, until its pod is deleted as the page says.
+    const mounter = 'kubectl get pods -l app.kubernetes.io/name=ringload-csi-mounter -o json';
+    await plane.sh(
+      'helm upgrade ringload deploy/kubernetes/ringload --reuse-values --set image.tag=v2,csi.write=true',
+    );
+    await plane.until(
+      'kubectl get pods -l app.kubernetes.io/name=ringload-csi-driver -o json',
+      /deletionTimestamp|ringload:v2/,
+    );
+    t.notRegex(await plane.sh(mounter), /deletionTimestamp|ringload:v2|hostPID/);
+    // Without a kubelet, nobody confirms that a pod has ended.
+    await plane.sh(`${upgrade!.split('\n')[1]!} --force`);
+    await plane.until(mounter, /ringload:v2[^]*"hostPID": true/);
+  },
+);
