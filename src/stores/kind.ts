@@ -151,6 +151,21 @@ export const RESPONSE_CHECKSUMS = {
   values: ['verify', 'thorough', 'ignore'],
 } as const satisfies Setting;
 
+/** Undefined if the percent-encoding is broken. */
+export function percentDecoded(text: string): string | undefined {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return undefined;
+  }
+}
+
+/** {@link StoreKind.bucketOf} of a store whose authority is the name of a bucket. */
+export function ownBucket({ path }: MountConfig): BucketPlace {
+  const [scheme = '', , name = ''] = path.split('/');
+  return { name, base: `${scheme}//${name}/` };
+}
+
 export const BUCKET_NAME = /^(?!\.\.?$)[A-Za-z0-9._-]{1,255}$/;
 
 /** {@link StoreKind.pathFault} of a store whose authority is the name of a bucket. */

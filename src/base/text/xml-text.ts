@@ -32,27 +32,28 @@ export interface XmlElement {
   readonly name: string;
   /** Only meaningful if the element has no children. */
   text: string;
+  /** As they are written. */
+  readonly attributes: string | undefined;
   readonly children: XmlElement[];
 }
 
 const DEPTH_MAX = 8;
 /** An element that has only text, a tag with its attributes, or text. */
 const TOKEN =
-  /<([A-Za-z_]\w*)>([^<]*)<\/\1>|<(\/?)([A-Za-z_][\w.:-]*)((?:\s+[\w.:-]+\s*=\s*(?:"[^"<]*"|'[^'<]*'))*)\s*(\/?)>|([^<]+)/y;
+  /<([A-Za-z_][\w-]*)>([^<]*)<\/\1>|<(\/?)([A-Za-z_][\w.:-]*)((?:\s+[\w.:-]+\s*=\s*(?:"[^"<]*"|'[^'<]*'))*)\s*(\/?)>|([^<]+)/y;
 const DECLARATION = /^(?:\uFEFF)?<\?xml\s[^?<>]*\?>/;
 
 /**
  * The root element; undefined if the document is malformed. Comments, document types, processing
  * instructions and entities (except the five of XML) are refused, and the depth and the number of elements
  * are limited, so that a small document cannot need much memory or time.
- * @param limits.isPlain attributes and prefixes are refused. Default: they are ignored.
  */
 export function parseXml(
   document: string,
-  limits: { readonly elementMaxCount: number; readonly isPlain?: boolean },
+  limits: { readonly elementMaxCount: number },
 ): XmlElement | undefined {
   const source = document.replace(DECLARATION, '').trim();
-  const outside: XmlElement = { name: '', text: '', children: [] };
+  const outside: XmlElement = { name: '', text: '', attributes: undefined, children: [] };
   const open = [outside];
   let count = 0;
   for (TOKEN.lastIndex = 0; TOKEN.lastIndex < source.length;) {
@@ -67,13 +68,12 @@ export function parseXml(
       continue;
     }
     const name = leaf ?? tag.slice(tag.indexOf(':') + 1);
-    if (limits.isPlain === true && (attributes || name !== tag)) return undefined;
     if (slash === '/') {
       if (within === outside || within.name !== name || selfClosing === '/') return undefined;
       open.pop();
     } else {
       if (++count > limits.elementMaxCount || open.length > DEPTH_MAX) return undefined;
-      const element = { name, text, children: [] };
+      const element = { name, text, attributes, children: [] };
       within.children.push(element);
       if (selfClosing === '') open.push(element);
     }

@@ -81,7 +81,7 @@ export const cache = z.strictObject({
 export const lanes = z.strictObject({
   threadCount: integer({
     description:
-      'Threads that receive data from S3 and from other peers and write it into the cache. Loads and readers get this many threads each; 0: the store thread receives the data through the SDK.',
+      'Threads that receive data from S3 and from other peers and write it into the cache. Loads and readers get this many threads each; 0: the store thread receives the data through the HTTP client of Node.',
     default: 1,
     min: 0,
     max: 64,

@@ -1,61 +1,145 @@
-/** A container of Azure Blob Storage as an under store. ADLS Gen2 is reached by the same API. */
-import { RingloadError } from '../../base/errors.ts';
-import type { BrowsePage, BrowseRequest, ListPage, ListRequest } from '../../ufs/under-store.ts';
-import type { UfsObject } from '../../ufs/under-store.ts';
+/**
+ * A container of Azure Blob Storage as an under store. ADLS Gen2 is reached by the same API.
+ *
+ * A flat account lists in the order of names, and `startFrom` begins a page at any name. An account with
+ * a hierarchical namespace lists directory by directory, with the directories as entries. Azure does not
+ * document where `startFrom` begins in that order, so only markers continue such a listing.
+ */
+import { RingloadError, toWireError } from '../../base/errors.ts';
+import type { XmlElement } from '../../base/text/xml-text.ts';
+import type { BrowsedObject, UfsObject } from '../../ufs/under-store.ts';
+import { percentDecoded } from '../kind.ts';
 import type { UnderStoreDependencies } from '../kit/dependencies.ts';
-import { badResponse } from '../kit/failures.ts';
-import { HttpStore } from '../kit/http-store.ts';
-import { KeyLister } from '../kit/key-lister.ts';
+import { KeyStore, type KeyEntry, type KeyQuery } from '../kit/key-store.ts';
+import { badListing, type StorePage } from '../kit/listing-order.ts';
+import { factsIn, queryOf, sumOf } from '../kit/protocol.ts';
+import { childOf, textIn, xmlOf } from '../kit/xml.ts';
 import { Identity } from './identity.ts';
 import type { AzureMount } from './kind.ts';
-import { BlobListing } from './listing.ts';
-import { attributesOf, BlobProtocol, UNFINISHED, versionOf } from './protocol.ts';
+import { attributesOf, BlobProtocol, nameFault, STORAGE_CLASSES } from './protocol.ts';
+import { UNFINISHED, versionOf } from './protocol.ts';
 import { BlobWriter } from './writer.ts';
 
-export class AzureStore extends HttpStore {
-  readonly listsByKey = true;
-  readonly hasAttributes = true;
+/** Pages behind the first are full, because directories may fill many short ones. */
+const PAGE_COUNT = 1_000;
+
+export class AzureStore extends KeyStore {
   readonly writer?: BlobWriter;
+  protected readonly includesStart = true;
   readonly #protocol: BlobProtocol;
-  readonly #listing: BlobListing;
-  readonly #lister: KeyLister;
+  /** Undefined until a listing has shown a blob. */
+  #isHierarchical: boolean | undefined;
 
   constructor(mount: AzureMount, dependencies: UnderStoreDependencies) {
     const protocol = new BlobProtocol(new Identity(mount, dependencies));
     super(mount, dependencies, protocol);
     this.#protocol = protocol;
-    this.#listing = new BlobListing(this, protocol, mount.responseChecksums !== 'ignore');
-    this.#lister = new KeyLister(this.#listing, mount.path, dependencies.logger);
-    if (mount.writes === 'through') {
-      this.writer = new BlobWriter(this, protocol, mount.path, dependencies.clock);
-    }
-  }
-
-  list(request: ListRequest, signal: AbortSignal): Promise<ListPage> {
-    return this.#lister.list(request, signal);
-  }
-
-  browse(request: BrowseRequest, signal: AbortSignal): Promise<BrowsePage> {
-    return this.#lister.browse(request, signal);
+    if (mount.writes === 'through') this.writer = new BlobWriter(this, protocol);
   }
 
   async stat(path: string, signal: AbortSignal): Promise<UfsObject> {
-    if (this.#listing.isBucket(path)) {
+    if (this.isBucket(path)) {
       throw new RingloadError('invalid_argument', `${path} names a container, not a file`);
     }
-    const action = `stat ${path}`;
-    return this.document(action, this.#protocol.to(path, 'HEAD'), signal, ({ headers }) => {
-      const sizeBytes = Number(headers['content-length']);
-      if (!Number.isSafeInteger(sizeBytes)) throw badResponse(action, 'no valid Content-Length');
+    return this.document(`stat ${path}`, this.#protocol.to(path, 'HEAD'), signal, ({ headers }) => {
+      const facts = factsIn(headers, path);
       const isDirectory =
         headers['x-ms-resource-type'] === 'directory' ||
-        (sizeBytes === 0 && headers['x-ms-meta-hdi_isfolder']?.toLowerCase() === 'true');
+        (facts.sizeBytes === 0 && headers['x-ms-meta-hdi_isfolder']?.toLowerCase() === 'true');
       if (isDirectory || path.includes(UNFINISHED)) {
-        throw new RingloadError('ufs_not_found', `cannot ${action}: it is no file`);
+        throw new RingloadError('ufs_not_found', `cannot stat ${path}: it is no file`);
       }
       const version = versionOf(headers['etag'], path);
-      const mtimeMs = Date.parse(headers['last-modified'] ?? '') || 0;
-      return { path, sizeBytes, version, mtimeMs, attributes: attributesOf(headers) };
+      return { ...facts, version, attributes: attributesOf(headers) };
     });
+  }
+
+  protected override isBucket(path: string): boolean {
+    return /^az:\/\/[^/]+\/[^/]+\/?$/.test(path);
+  }
+
+  protected async page(query: KeyQuery, signal: AbortSignal): Promise<StorePage<KeyEntry>> {
+    const { prefix, limit, delimiter, start, token } = query;
+    if (start !== undefined && this.#isHierarchical === undefined) {
+      await this.page({ prefix, limit: 1 }, signal);
+    }
+    const container = prefix.split('/', 4).join('/');
+    const keyOf = (path = ''): string | undefined => path.slice(container.length + 1) || undefined;
+    // `dir0` is the first name behind all of `dir/`.
+    const first = query.level ? start?.replace(/\/\u{10ffff}$/u, '0') : start;
+    const parameters = queryOf({
+      restype: 'container',
+      comp: 'list',
+      // It shows the directories that Hadoop and blobfuse make in flat accounts.
+      include: 'metadata',
+      prefix: keyOf(prefix),
+      delimiter,
+      marker: token,
+      startFrom: this.#isHierarchical === true ? undefined : keyOf(first),
+      maxresults: token === undefined ? limit : PAGE_COUNT,
+    });
+    const request = this.#protocol.to(container, 'GET', {}, parameters);
+    try {
+      return await this.document(`list ${prefix}`, request, signal, (document) =>
+        this.#read(xmlOf(document), container, query),
+      );
+    } catch (thrown) {
+      const status = thrown instanceof RingloadError ? thrown.details['status'] : undefined;
+      const isEmpty = (status === 400 || status === 409) && (await this.#isInFile(prefix, signal));
+      if (isEmpty) return { entries: [], isLast: true, token: undefined };
+      throw thrown;
+    }
+  }
+
+  /** A hierarchical namespace refuses a prefix that leads through a file. */
+  async #isInFile(prefix: string, signal: AbortSignal): Promise<boolean> {
+    if (this.#isHierarchical === false) return false;
+    for (let path = prefix; ;) {
+      path = path.slice(0, path.lastIndexOf('/'));
+      if (path.split('/').length <= 4) return false;
+      if (await this.stat(path, signal).catch(() => undefined)) return true;
+    }
+  }
+
+  #read(page: XmlElement, container: string, { prefix, level }: KeyQuery): StorePage<KeyEntry> {
+    const token = textIn(page, 'NextMarker');
+    if (token === undefined) throw badListing(prefix, 'the response is no whole listing');
+    const entries = (childOf(page, 'Blobs')?.children ?? []).flatMap((entry): KeyEntry | [] => {
+      const { text, attributes } = childOf(entry, 'Name') ?? {};
+      // A name with characters that XML cannot hold is percent-encoded.
+      const key = text && attributes?.includes('Encoded="true"') ? percentDecoded(text) : text;
+      if (!key) throw badListing(prefix, 'a name is missing or cannot be decoded');
+      const path = `${container}/${key}`;
+      const type = textIn(childOf(entry, 'Properties'), 'ResourceType');
+      if (type) this.#isHierarchical = true;
+      if (entry.name === 'BlobPrefix') return { path, isGroup: true };
+      this.#isHierarchical ??= false;
+      if (type === 'directory' || path.includes(UNFINISHED)) return [];
+      return this.#blob(path, entry, level !== undefined) ?? [];
+    });
+    const hasOwnOrder = this.#isHierarchical === true;
+    return { entries, isLast: token === '', token: token || undefined, hasOwnOrder };
+  }
+
+  /** Undefined for the directory of a flat account. */
+  #blob(path: string, blob: XmlElement, isLevel: boolean): BrowsedObject | undefined {
+    const properties = childOf(blob, 'Properties');
+    const size = textIn(properties, 'Content-Length') ?? '';
+    if (!/^\d{1,15}$/.test(size)) throw badListing(path, 'a blob has no valid size');
+    const isMark = ({ name, text }: XmlElement): boolean =>
+      /^hdi_isfolder=true$/i.test(`${name}=${text}`);
+    if (size === '0' && childOf(blob, 'Metadata')?.children.some(isMark)) return undefined;
+    const version = versionOf(textIn(properties, 'Etag'), path);
+    const mtimeMs = Date.parse(textIn(properties, 'Last-Modified') ?? '') || 0;
+    const object = { path, sizeBytes: Number(size), version, mtimeMs };
+    if (isLevel) {
+      const storageClass = STORAGE_CLASSES.get(textIn(properties, 'AccessTier') ?? '');
+      return storageClass ? { storageClass, ...object } : object;
+    }
+    const fault = nameFault(path);
+    if (fault) return { refusal: toWireError(fault), ...object };
+    const isHashed = this.mount.responseChecksums !== 'ignore';
+    const hash = isHashed && sumOf('md5', textIn(properties, 'Content-MD5'));
+    return hash ? { hash, ...object } : object;
   }
 }

@@ -1,5 +1,5 @@
 /** Azure Blob Storage, also with a hierarchical namespace (ADLS Gen2). */
-import { ENDPOINT_WITH_PATH, RESPONSE_CHECKSUMS, WRITES } from '../kind.ts';
+import { ENDPOINT_WITH_PATH, percentDecoded, RESPONSE_CHECKSUMS, WRITES } from '../kind.ts';
 import type { MountOf, PathParts, StoreKind } from '../kind.ts';
 
 const ID = { pattern: /^[A-Za-z0-9.-]{1,253}$/, expected: 'an id of Microsoft Entra' };
@@ -95,9 +95,6 @@ function fromAddress(text: string): string | undefined {
   const [, account, path = '', query = ''] = ADDRESS.exec(text) ?? [];
   if (account === undefined) return undefined;
   if (SIGNATURE.test(query)) return `az://${account.toLowerCase()}${path}${query}`;
-  try {
-    return query === '' ? `az://${account.toLowerCase()}${decodeURIComponent(path)}` : undefined;
-  } catch {
-    return undefined;
-  }
+  const key = query === '' ? percentDecoded(path) : undefined;
+  return key === undefined ? undefined : `az://${account.toLowerCase()}${key}`;
 }

@@ -1,11 +1,11 @@
 /** The requests for blobs, and what Azure's responses mean. */
 import { RingloadError } from '../../base/errors.ts';
 import { attributesIn, type ObjectAttributes } from '../../base/object-attributes.ts';
-import type { RangeRequest, UfsObject } from '../../ufs/under-store.ts';
+import type { RangeRequest } from '../../ufs/under-store.ts';
 import type { ResponseHead } from '../../wire/http-head.ts';
-import { badResponse, CREDENTIALS, FORBIDDEN, NOT_FOUND, THROTTLED } from '../kit/failures.ts';
-import type { StoreDialect, Verdict } from '../kit/failures.ts';
-import { checkExtent, encodeKey, rangeHeader } from '../kit/protocol.ts';
+import { badResponse, CHANGED, FORBIDDEN, forbidden, INVALID, NO_BUCKET } from '../kit/failures.ts';
+import { throttled, unauthorized, type StoreDialect } from '../kit/failures.ts';
+import { checkExtent, encodeKey, rangeHeader, sumOf } from '../kit/protocol.ts';
 import type { Headers, RangeFacts, StoreProtocol, StoreRequest } from '../kit/protocol.ts';
 import { API_VERSION, type Identity } from './identity.ts';
 
@@ -20,11 +20,11 @@ const S3_CODES = new Map([
   ['RequestBodyTooLarge', 'EntityTooLarge'],
 ]);
 /** S3's storage classes by Azure's access tiers. */
-export const STORAGE_CLASSES: Headers = {
-  Cool: 'STANDARD_IA',
-  Cold: 'GLACIER_IR',
-  Archive: 'GLACIER',
-};
+export const STORAGE_CLASSES = new Map([
+  ['Cool', 'STANDARD_IA'],
+  ['Cold', 'GLACIER_IR'],
+  ['Archive', 'GLACIER'],
+]);
 
 export class BlobProtocol implements StoreProtocol {
   readonly identity: Identity;
@@ -78,7 +78,7 @@ export class BlobProtocol implements StoreProtocol {
       throw new RingloadError('ufs_changed', message);
     }
     checkExtent(head, range, from);
-    const sum = status === 200 ? md5Of(headers['content-md5']) : undefined;
+    const sum = status === 200 ? sumOf('md5', headers['content-md5']) : undefined;
     return { sum, attributes: attributesOf(headers) };
   }
 }
@@ -109,11 +109,6 @@ export function etagOf(version: string): string {
   return version === '*' ? version : `"${version.replaceAll('"', '').replace(/-1$/, '')}"`;
 }
 
-export function md5Of(base64: string | undefined): UfsObject['hash'] {
-  const value = base64 ? Buffer.from(base64, 'base64').toString('hex') : '';
-  return value.length === 32 ? { algorithm: 'md5', value } : undefined;
-}
-
 const ESCAPED_NAME = /^s3_((?:[0-9a-f]{2})+)$/;
 
 /** Azure's names of metadata are identifiers. Others, such as `s3cmd-attrs`, are stored in hex. */
@@ -136,24 +131,19 @@ export function attributesOf(headers: Headers): ObjectAttributes {
 
 /** @param mayLackAccount neither the host nor the path of the endpoint seems to name the account */
 function dialectOf(identity: string, mayLackAccount: boolean): StoreDialect {
-  const forbidden = (hint: string): Verdict => ({ ...FORBIDDEN, hint });
-  const refused = {
-    ...CREDENTIALS,
-    hint: `Azure refuses ${identity}: it is wrong or has expired, or the clock is wrong`,
-  };
+  const refused = unauthorized(
+    `Azure refuses ${identity}: it is wrong or has expired, or the clock is wrong`,
+  );
   const orEndpoint = mayLackAccount
     ? ', or end endpoint= with /ACCOUNT, as an emulator needs it'
     : '';
-  const isPrivate = {
-    ...CREDENTIALS,
-    hint: `${identity} does not open this container, or it does not exist: set credentials${orEndpoint}`,
-  };
+  const isPrivate = unauthorized(
+    `${identity} does not open this container, or it does not exist: set credentials${orEndpoint}`,
+  );
   const noRole = forbidden(
     `${identity} lacks a right: it needs the role Storage Blob Data Reader (Contributor for writes), or as a SAS the permissions rl (rlcwd)`,
   );
   const firewall = forbidden(`the account's firewall, or the limits of ${identity}, keep it out`);
-  const changed: Verdict = { code: 'ufs_changed', again: 'never' };
-  const invalid: Verdict = { code: 'invalid_argument', again: 'never' };
   return {
     byCode: {
       AuthenticationFailed: refused,
@@ -162,34 +152,30 @@ function dialectOf(identity: string, mayLackAccount: boolean): StoreDialect {
       PublicAccessNotPermitted: isPrivate,
       // It has the status 404, and proves no deletion.
       ResourceNotFound: isPrivate,
-      KeyBasedAuthenticationNotPermitted: {
-        ...CREDENTIALS,
-        hint: 'the account takes no keys: set identity=managed, or use a service principal',
-      },
+      KeyBasedAuthenticationNotPermitted: unauthorized(
+        'the account takes no keys: set identity=managed, or use a service principal',
+      ),
       AuthorizationPermissionMismatch: noRole,
       AuthorizationResourceTypeMismatch: noRole,
-      AuthorizationFailure: {
-        ...CREDENTIALS,
-        hint: `${identity} is refused: the key or SAS is wrong or missing, or the account's firewall keeps this peer out`,
-      },
+      AuthorizationFailure: unauthorized(
+        `${identity} is refused: the key or SAS is wrong or missing, or the account's firewall keeps this peer out`,
+      ),
       AuthorizationSourceIPMismatch: firewall,
       ContainerNotFound: {
-        ...NOT_FOUND,
+        ...NO_BUCKET,
         hint: "the account has no such container: check the mount's path",
-        isBucketGone: true,
       },
       BlobArchived: forbidden('the blob is archived and must be rehydrated first'),
       BlobBeingRehydrated: forbidden('the blob is archived, and its rehydration has not ended'),
       LeaseIdMissing: forbidden('another client has a lease on the blob'),
-      BlobAlreadyExists: changed,
-      InvalidMetadata: invalid,
-      InvalidUri: invalid,
-      OutOfRangeInput: invalid,
-      PathConflict: { ...invalid, hint: 'a file and a directory cannot have the same name' },
-      ServerBusy: {
-        ...THROTTLED,
-        hint: 'the account is at its limit of requests or bandwidth; a load waits for load.throttlePatienceMs',
-      },
+      BlobAlreadyExists: CHANGED,
+      InvalidMetadata: INVALID,
+      InvalidUri: INVALID,
+      OutOfRangeInput: INVALID,
+      PathConflict: { ...INVALID, hint: 'a file and a directory cannot have the same name' },
+      ServerBusy: throttled(
+        'the account is at its limit of requests or bandwidth; a load waits for load.throttlePatienceMs',
+      ),
     },
     // Azure's conflicts are states of a blob or container that a retry does not change.
     byStatus: { 409: FORBIDDEN },

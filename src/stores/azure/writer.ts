@@ -7,50 +7,39 @@
  * random number. The part's ETag is the end of that id. So any peer can list and commit the parts.
  */
 import { createHash, randomBytes } from 'node:crypto';
-import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { CompleteRequest, CopiedRange, CopyRequest } from '../../ufs/store-writer.ts';
 import type { PartCopyRequest, PartPage, PartRequest, PutRequest } from '../../ufs/store-writer.ts';
 import type { StoreWriter, UploadTarget, UploadWriter } from '../../ufs/store-writer.ts';
 import type { WriteAnswer, WriteField } from '../../ufs/store-writer.ts';
-import type { HttpStore } from '../kit/http-store.ts';
-import { queryOf, type Headers, type StoreRequest } from '../kit/protocol.ts';
-import { checkJoinedSize, keepsAttributes, refusedWrite, writtenAs } from '../kit/writes.ts';
-import {
-  etagOf,
-  metadataName,
-  nameOf,
-  STORAGE_CLASSES,
-  UNFINISHED,
-  versionOf,
-} from './protocol.ts';
-import type { BlobProtocol } from './protocol.ts';
+import type { HttpStore, StoreDocument, Upload } from '../kit/http-store.ts';
+import { mtimeMsIn, queryOf, type Headers } from '../kit/protocol.ts';
+import { checkJoinedSize, contentOf, keepsAttributes, refusedWrite } from '../kit/writes.ts';
+import { withContent, writtenAs, type Content } from '../kit/writes.ts';
+import { childOf, childrenOf, textIn, xmlOf } from '../kit/xml.ts';
+import { etagOf, metadataName, nameOf, STORAGE_CLASSES } from './protocol.ts';
+import { UNFINISHED, versionOf, type BlobProtocol } from './protocol.ts';
 
 const BLOCK_BLOB = { 'x-ms-blob-type': 'BlockBlob' };
 const PROPERTY = /^(?:cache-control|content-(?:disposition|encoding|language|type))$/;
 /** Azure refuses a block without bytes, so such a part is only this ETag. */
 const EMPTY_PART = '"0-1"';
-const NO_BYTES = new Uint8Array();
 
 export class BlobWriter implements StoreWriter, UploadWriter {
   readonly uploads: UploadWriter = this;
   readonly #store: HttpStore;
   readonly #protocol: BlobProtocol;
-  readonly #mount: string;
-  readonly #clock: Clock;
   #partMs = 0;
 
-  constructor(store: HttpStore, protocol: BlobProtocol, mount: string, clock: Clock) {
+  constructor(store: HttpStore, protocol: BlobProtocol) {
     this.#store = store;
     this.#protocol = protocol;
-    this.#mount = mount;
-    this.#clock = clock;
   }
 
   async put(request: PutRequest, signal: AbortSignal): Promise<WriteAnswer> {
     const { path, fields } = request;
     const sent = this.#put(writable(path), { ...BLOCK_BLOB, ...headersOf(fields) }, request);
-    return written(path, await this.#send(`write ${path}`, sent, signal));
+    return written(path, await this.#store.upload(`write ${path}`, sent, signal));
   }
 
   async copy({ path, source, fields }: CopyRequest, signal: AbortSignal): Promise<WriteAnswer> {
@@ -68,9 +57,9 @@ export class BlobWriter implements StoreWriter, UploadWriter {
 
   async create(path: string, fields: readonly WriteField[], signal: AbortSignal): Promise<string> {
     const uploadId = randomBytes(8).toString('hex');
-    const body = Buffer.from(JSON.stringify({ path: writable(path), fields }));
-    const note = this.#put(this.#noteOf({ path, uploadId }), BLOCK_BLOB, bytes(body));
-    await this.#send(`begin an upload of ${path}`, note, signal);
+    const content = contentOf(JSON.stringify({ path: writable(path), fields }));
+    const note = this.#put(this.#noteOf({ path, uploadId }), BLOCK_BLOB, content);
+    await this.#store.upload(`begin an upload of ${path}`, note, signal);
     return uploadId;
   }
 
@@ -79,7 +68,7 @@ export class BlobWriter implements StoreWriter, UploadWriter {
     const { query, response } = await this.#newBlock(request, signal);
     if (sizeBytes === 0) return { fields: [['etag', EMPTY_PART]] };
     const sent = this.#put(path, headersOf(fields), request, query);
-    await this.#send(`write part ${partNumber} of ${path}`, sent, signal);
+    await this.#store.upload(`write part ${partNumber} of ${path}`, sent, signal);
     return response;
   }
 
@@ -111,12 +100,12 @@ export class BlobWriter implements StoreWriter, UploadWriter {
       sizeBytes += sizes.get(id) ?? 0;
     }
     await checkJoinedSize(request, () => sizeBytes);
-    const list = bytes(Buffer.from(`${xml}</BlockList>`));
+    const list = contentOf(`${xml}</BlockList>`);
     const commit = this.#put(path, headersOf([...attributes, ...fields]), list, '?comp=blocklist');
-    const headers = await this.#send(`complete the upload of ${path}`, commit, signal);
+    const response = await this.#store.upload(`complete the upload of ${path}`, commit, signal);
     // The blob is written, whatever becomes of the note.
     await this.#delete(this.#noteOf(request), signal).catch(() => undefined);
-    return written(path, headers);
+    return written(path, response);
   }
 
   async abort(target: UploadTarget, signal: AbortSignal): Promise<void> {
@@ -142,7 +131,7 @@ export class BlobWriter implements StoreWriter, UploadWriter {
 
   #noteOf({ path, uploadId }: UploadTarget): string {
     const hash = createHash('sha256').update(`${uploadId}\0${path}`).digest('hex');
-    return `${this.#mount}${UNFINISHED}upload-${hash}`;
+    return `${this.#store.mount.path}${UNFINISHED}upload-${hash}`;
   }
 
   /** @throws NoSuchUpload */
@@ -161,7 +150,7 @@ export class BlobWriter implements StoreWriter, UploadWriter {
     signal: AbortSignal,
   ): Promise<{ readonly query: string; readonly response: WriteAnswer }> {
     await this.#attributesOf(part, signal);
-    this.#partMs = Math.max(this.#partMs + 1, Math.floor(this.#clock.wallMs()));
+    this.#partMs = Math.max(this.#partMs + 1, Math.floor(this.#store.clock.wallMs()));
     const tag = this.#partMs.toString(16).padStart(12, '0') + randomBytes(4).toString('hex');
     const query = queryOf({ comp: 'block', blockid: blockId(part.uploadId, part.partNumber, tag) });
     return { query, response: { fields: [['etag', `"${tag}-1"`]] } };
@@ -173,21 +162,15 @@ export class BlobWriter implements StoreWriter, UploadWriter {
     signal: AbortSignal,
   ): Promise<(PartPage['parts'][number] & { readonly id: string })[]> {
     const request = this.#protocol.to(path, 'GET', {}, '?comp=blocklist&blocklisttype=uncommitted');
-    const xml = await this.#store
-      .document(`list parts of ${path}`, request, signal, ({ text }) => text)
-      .catch(unlessMissing);
-    const found = (xml ?? '').matchAll(/<Name>([^<]+)<\/Name>\s*<Size>(\d+)</g);
-    return [...found].flatMap(([, id = '', size]) => {
+    const action = `list parts of ${path}`;
+    const list = await this.#store.document(action, request, signal, xmlOf).catch(unlessMissing);
+    return childrenOf(childOf(list, 'UncommittedBlocks'), 'Block').flatMap((block) => {
+      const id = textIn(block, 'Name') ?? '';
       const [upload, number, tag = ''] = Buffer.from(id, 'base64').toString().split('.');
       if (upload !== uploadId) return [];
+      const sizeBytes = Number(textIn(block, 'Size'));
       const mtimeMs = Number.parseInt(tag.slice(0, 12), 16);
-      return {
-        id,
-        partNumber: Number(number),
-        etag: `"${tag}-1"`,
-        sizeBytes: Number(size),
-        mtimeMs,
-      };
+      return { id, partNumber: Number(number), etag: `"${tag}-1"`, sizeBytes, mtimeMs };
     });
   }
 
@@ -198,13 +181,13 @@ export class BlobWriter implements StoreWriter, UploadWriter {
     headers: Headers,
     query: string,
     signal: AbortSignal,
-  ): Promise<Headers> {
+  ): Promise<StoreDocument> {
     const from = this.#protocol.to(path, 'GET');
     const source = await this.#protocol.identity.sourceHeaders(from, nameOf(path));
     const all = { 'x-ms-source-if-match': etagOf(version), ...source, ...headers };
-    const request = this.#put(target, all, bytes(NO_BYTES), query);
+    const request = { ...this.#put(target, all, contentOf(''), query), isRepeatable: false };
     try {
-      return await this.#store.upload(`copy ${path}`, request, signal, (head) => head.headers);
+      return await this.#store.upload(`copy ${path}`, request, signal);
     } catch (thrown) {
       const { code, message, details } = thrown as RingloadError;
       // Azurite responds with 500 to a source that has an account SAS.
@@ -215,24 +198,11 @@ export class BlobWriter implements StoreWriter, UploadWriter {
 
   async #delete(path: string, signal: AbortSignal): Promise<void> {
     const request = this.#protocol.to(path, 'DELETE');
-    await this.#store.document(`delete ${path}`, request, signal, () => true).catch(unlessMissing);
+    await this.#store.document(`delete ${path}`, request, signal).catch(unlessMissing);
   }
 
-  #put(
-    path: string,
-    headers: Headers,
-    { body, sizeBytes }: Pick<PutRequest, 'body' | 'sizeBytes'>,
-    query?: string,
-  ): StoreRequest {
-    const all = { 'content-length': String(sizeBytes), ...headers };
-    return { body, ...this.#protocol.to(path, 'PUT', all, query) };
-  }
-
-  /** A write with a condition is not repeated: it would fail because of its own first attempt. */
-  #send(action: string, request: StoreRequest, signal: AbortSignal): Promise<Headers> {
-    const { headers = {} } = request;
-    const isRepeatable = !('if-match' in headers || 'if-none-match' in headers);
-    return this.#store.upload(action, { isRepeatable, ...request }, signal, (head) => head.headers);
+  #put(path: string, headers: Headers, content: Content, query?: string): Upload {
+    return withContent(this.#protocol.to(path, 'PUT', headers, query), content);
   }
 }
 
@@ -247,7 +217,7 @@ function headersOf(fields: readonly WriteField[]): Headers {
     else if (name.startsWith('x-amz-meta-')) {
       headers[`x-ms-meta-${metadataName(name.slice('x-amz-meta-'.length))}`] = value;
     } else if (name === 'x-amz-storage-class') {
-      const tier = Object.keys(STORAGE_CLASSES).find((key) => STORAGE_CLASSES[key] === value);
+      const [tier] = [...STORAGE_CLASSES].find(([, known]) => known === value) ?? [];
       if (tier !== undefined) headers['x-ms-access-tier'] = tier;
     }
   }
@@ -260,13 +230,8 @@ function blockId(uploadId: string, partNumber: number, tag: string): string {
   return Buffer.from(id).toString('base64');
 }
 
-function bytes(body: Uint8Array): Pick<PutRequest, 'body' | 'sizeBytes'> {
-  return { body, sizeBytes: body.length };
-}
-
-function written(path: string, headers: Headers): WriteAnswer {
-  const mtimeMs = Date.parse(headers['last-modified'] ?? '');
-  return writtenAs({ version: versionOf(headers['etag'], path), mtimeMs });
+function written(path: string, { headers }: StoreDocument): WriteAnswer {
+  return writtenAs({ version: versionOf(headers['etag'], path), mtimeMs: mtimeMsIn(headers) });
 }
 
 function writable(path: string): string {

@@ -1,15 +1,15 @@
 /** Google Cloud Storage as an under store: listings and descriptions of objects. */
 import { RingloadError } from '../../base/errors.ts';
-import { beyond } from '../../ufs/browse.ts';
 import { comparePaths, parsePath } from '../../ufs/path.ts';
-import type { BrowsePage, BrowseRequest, ListPage, ListRequest } from '../../ufs/under-store.ts';
 import type { ObjectChecksum, UfsObject } from '../../ufs/under-store.ts';
 import type { UnderStoreDependencies } from '../kit/dependencies.ts';
-import { HttpStore } from '../kit/http-store.ts';
-import { KeyLister, mergeLevel, type KeySource, type PageStart } from '../kit/key-lister.ts';
+import { jsonOf } from '../kit/http-store.ts';
+import { KeyStore, type KeyEntry, type KeyQuery } from '../kit/key-store.ts';
 import { badListing, type StorePage } from '../kit/listing-order.ts';
-import { attributesOfResource, checksumOf, objectOf, type Resource } from './objects.ts';
-import { GcsProtocol, resourceAt, type GcsMount } from './protocol.ts';
+import { sumOf } from '../kit/protocol.ts';
+import type { GcsMount } from './kind.ts';
+import { attributesOfResource, objectOf, type Resource } from './objects.ts';
+import { GcsProtocol, resourceAt } from './protocol.ts';
 import { GcsWriter } from './writer.ts';
 
 const PAGE_MAX_COUNT = 1_000;
@@ -23,41 +23,17 @@ interface Listing {
   readonly items?: readonly Resource[];
 }
 
-export class GcsStore extends HttpStore {
-  readonly listsByKey = true;
-  readonly hasAttributes = true;
+export class GcsStore extends KeyStore {
   readonly writer?: GcsWriter;
   readonly protocol: GcsProtocol;
-  readonly #lister: KeyLister;
-  readonly #hasChecksums: boolean;
+  protected readonly includesStart = true;
 
   /** @throws config_invalid */
   constructor(mount: GcsMount, dependencies: UnderStoreDependencies) {
     const protocol = new GcsProtocol(mount, dependencies);
     super(mount, dependencies, protocol);
     this.protocol = protocol;
-    this.#hasChecksums = mount.responseChecksums !== 'ignore';
-    const source: KeySource = {
-      stat: (path, signal) => this.stat(path, signal),
-      keys: (prefix, limit, from, signal) =>
-        this.#page({ prefix, limit, delimiter: '' }, from, signal),
-      level: async (request, from, signal) => {
-        const { entries, groups, ...rest } = await this.#page(request, from, signal);
-        const objects = entries.map((object) => ({ path: object.path, object }));
-        const prefixes = groups.map((path) => ({ path, isGroup: true }) as const);
-        return { ...rest, entries: mergeLevel(objects, prefixes) };
-      },
-    };
-    this.#lister = new KeyLister(source, mount.path, dependencies.logger);
     if (mount.writes === 'through') this.writer = new GcsWriter(this);
-  }
-
-  list(request: ListRequest, signal: AbortSignal): Promise<ListPage> {
-    return this.#lister.list(request, signal);
-  }
-
-  browse(request: BrowseRequest, signal: AbortSignal): Promise<BrowsePage> {
-    return this.#lister.browse(request, signal);
   }
 
   async stat(path: string, signal: AbortSignal): Promise<UfsObject> {
@@ -69,57 +45,41 @@ export class GcsStore extends HttpStore {
     { path, version }: Pick<UfsObject, 'path' | 'version'>,
     signal: AbortSignal,
   ): Promise<ObjectChecksum | undefined> {
-    if (!this.#hasChecksums) return undefined;
+    if (this.mount.responseChecksums === 'ignore') return undefined;
     const resource = await this.describe(path, signal);
-    if (objectOf(path, resource).version === version) return checksumOf(resource.crc32c);
+    if (objectOf(path, resource).version === version) return sumOf('crc32c', resource.crc32c);
     throw new RingloadError('ufs_changed', `${path} has another generation now`);
   }
 
   describe(path: string, signal: AbortSignal): Promise<Resource> {
-    const request = this.protocol.json(resourceAt(path), {});
-    return this.document(`stat ${path}`, request, signal, ({ text }) => ({
-      ...(JSON.parse(text) as Resource),
-    }));
+    return this.document(`stat ${path}`, this.protocol.json(resourceAt(path), {}), signal, jsonOf);
   }
 
-  #page(
-    request: BrowseRequest,
-    { after, token }: PageStart,
-    signal: AbortSignal,
-  ): Promise<StorePage<UfsObject> & { readonly groups: readonly string[] }> {
-    const { prefix, delimiter, limit } = request;
+  protected page(query: KeyQuery, signal: AbortSignal): Promise<StorePage<KeyEntry>> {
+    const { prefix, delimiter, start, token, limit } = query;
     const { authority: bucket, key } = parsePath(prefix);
-    // `startOffset` is inclusive: the page may begin with `after`.
-    const maxResults = Math.min(PAGE_MAX_COUNT, limit + (after === undefined ? 0 : 1));
-    const listing = this.protocol.json(`/b/${bucket}/o`, {
+    const maxResults = Math.min(PAGE_MAX_COUNT, limit);
+    const request = this.protocol.json(`/b/${bucket}/o`, {
       prefix: key,
-      delimiter: delimiter || undefined,
-      startOffset: after && parsePath(beyond(after, request)).key,
+      delimiter,
+      startOffset: start && parsePath(start).key,
       pageToken: token,
       maxResults,
       fields: LISTED,
     });
     const pathOf = (name: string | undefined): string => {
-      if (name && name.startsWith(key)) return `gs://${bucket}/${name}`;
-      throw badListing(prefix, 'a key is missing or lies outside the prefix');
+      if (name) return `gs://${bucket}/${name}`;
+      throw badListing(prefix, 'a key is missing');
     };
-    return this.document(`list ${prefix}`, listing, signal, ({ text }) => {
-      const {
-        kind,
-        nextPageToken,
-        items = [],
-        prefixes = [],
-      } = { ...(JSON.parse(text) as Listing) };
+    return this.document(`list ${prefix}`, request, signal, (document) => {
+      const { kind, nextPageToken, items = [], prefixes = [] } = jsonOf(document) as Listing;
       if (kind !== 'storage#objects') throw badListing(prefix, 'the response is not a listing');
       const objects = items.map((item) => objectOf(pathOf(item.name), item));
       // An emulator sends the groups of later pages, too.
       const last = nextPageToken ? objects[maxResults - 1]?.path : undefined;
-      return {
-        entries: objects.filter(({ path }) => path !== after),
-        groups: prefixes.map(pathOf).filter((path) => !last || comparePaths(path, last) < 0),
-        isLast: !nextPageToken,
-        token: nextPageToken,
-      };
+      const groups = prefixes.map(pathOf).filter((path) => !last || comparePaths(path, last) < 0);
+      const entries = [...objects, ...groups.map((path) => ({ path, isGroup: true }) as const)];
+      return { entries, isLast: !nextPageToken, token: nextPageToken };
     });
   }
 }

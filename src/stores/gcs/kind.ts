@@ -1,5 +1,6 @@
 /** Google Cloud Storage. */
-import { bucketFault, ENDPOINT, RESPONSE_CHECKSUMS, WRITES, type StoreKind } from '../kind.ts';
+import { bucketFault, ENDPOINT, ownBucket, percentDecoded } from '../kind.ts';
+import { RESPONSE_CHECKSUMS, WRITES, type MountOf, type StoreKind } from '../kind.ts';
 
 const settings = {
   endpoint: ENDPOINT,
@@ -12,16 +13,15 @@ const settings = {
   writes: WRITES,
 } as const;
 
+export type GcsMount = MountOf<typeof settings>;
+
 export const GCS: StoreKind<typeof settings> = {
   title: 'Google Cloud Storage',
   schemes: ['gs'],
   form: 'gs://bucket[/prefix]',
   pathFault: bucketFault,
   respell,
-  bucketOf: ({ path }) => {
-    const name = path.split('/')[2] ?? '';
-    return { name, base: `gs://${name}/` };
-  },
+  bucketOf: ownBucket,
   endpointOf: (mount, env) => originOf(mount, env) ?? 'STORAGE_EMULATOR_HOST',
   settings,
   credentials: {
@@ -76,10 +76,6 @@ function respell(text: string): string | undefined {
   const [, bucket, path] = ADDRESS.exec(text) ?? [];
   if (path === undefined) return undefined;
   // The console adds its state behind a semicolon.
-  const name = /^\w+:\/\/console/i.test(text) ? path.replace(/;.*/, '') : path;
-  try {
-    return `gs://${bucket === undefined ? '' : `${bucket}/`}${decodeURIComponent(name)}`;
-  } catch {
-    return undefined;
-  }
+  const name = percentDecoded(/^\w+:\/\/console/i.test(text) ? path.replace(/;.*/, '') : path);
+  return name === undefined ? undefined : `gs://${bucket === undefined ? '' : `${bucket}/`}${name}`;
 }

@@ -1,7 +1,7 @@
 /** How Google's two APIs describe an object, and what that is in Ringload's terms. */
 import { attributesAmong, type ObjectAttributes } from '../../base/object-attributes.ts';
 import type { WriteField } from '../../ufs/store-writer.ts';
-import type { ObjectChecksum, UfsObject } from '../../ufs/under-store.ts';
+import type { UfsObject } from '../../ufs/under-store.ts';
 import { badResponse } from '../kit/failures.ts';
 import type { Headers } from '../kit/protocol.ts';
 
@@ -49,11 +49,6 @@ export function objectOf(path: string, resource: Resource): UfsObject {
   }
   const mtimeMs = Date.parse(timeCreated) || 0;
   return { path, sizeBytes, version: versionOf(generation), mtimeMs, mayHaveChecksum: !!crc32c };
-}
-
-export function checksumOf(base64: string | undefined): ObjectChecksum | undefined {
-  const value = Buffer.from(base64 ?? '', 'base64').toString('hex');
-  return value.length === 8 ? { algorithm: 'crc32c', value } : undefined;
 }
 
 export function attributesOfResource(resource: Resource): ObjectAttributes {

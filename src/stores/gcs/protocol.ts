@@ -7,30 +7,24 @@
  */
 import { RingloadError } from '../../base/errors.ts';
 import { fitInRecord } from '../../base/object-attributes.ts';
-import type { MountConfig } from '../../ufs/mounts.ts';
-import { parsePath } from '../../ufs/path.ts';
 import type { Failure } from '../../ufs/retry.ts';
 import type { RangeRequest } from '../../ufs/under-store.ts';
 import type { ResponseHead } from '../../wire/http-head.ts';
 import { BearerTokens } from '../kit/bearer-tokens.ts';
 import { onMainThread, type UnderStoreDependencies } from '../kit/dependencies.ts';
-import { badResponse, CREDENTIALS, FORBIDDEN, NOT_FOUND, THROTTLED } from '../kit/failures.ts';
-import type { StoreDialect, Verdict } from '../kit/failures.ts';
-import { anonymous, checkExtent, isWhole, queryOf, rangeHeader } from '../kit/protocol.ts';
-import type { RangeFacts, Refusal, Signer, StoreProtocol, StoreRequest } from '../kit/protocol.ts';
+import { badResponse, forbidden, INVALID, NO_BUCKET } from '../kit/failures.ts';
+import { throttled, unauthorized, type StoreDialect } from '../kit/failures.ts';
+import { namesOf } from '../kit/key-store.ts';
+import { anonymous, checkExtent, isWhole, queryOf, rangeHeader, sumOf } from '../kit/protocol.ts';
+import type { Query, RangeFacts, Refusal, Signer } from '../kit/protocol.ts';
+import type { StoreProtocol, StoreRequest } from '../kit/protocol.ts';
 import { googleTokens } from './identity.ts';
-import { originOf } from './kind.ts';
-import { attributesOfHeaders, checksumOf, generationOf, versionOf } from './objects.ts';
-
-export type GcsMount = MountConfig & { readonly billingProject?: string };
-export type Query = Parameters<typeof queryOf>[0];
-
-const forbidden = (hint: string): Verdict => ({ ...FORBIDDEN, hint });
-const INVALID: Verdict = { code: 'invalid_argument', again: 'never' };
+import { originOf, type GcsMount } from './kind.ts';
+import { attributesOfHeaders, generationOf, versionOf } from './objects.ts';
 
 const DIALECT: StoreDialect = {
   byCode: {
-    NoSuchBucket: { ...NOT_FOUND, hint: 'the bucket does not exist', isBucketGone: true },
+    NoSuchBucket: NO_BUCKET,
     UserProjectMissing: forbidden('the bucket has requester pays: set billingProject=PROJECT'),
     UserProjectInvalid: forbidden('the project in billingProject does not exist'),
     UserProjectAccessDenied: forbidden(
@@ -44,9 +38,9 @@ const DIALECT: StoreDialect = {
     InvalidArgument: INVALID,
   },
   byStatus: {
-    401: { ...CREDENTIALS, hint: 'the access token is wrong or has expired: check credentials' },
+    401: unauthorized('the access token is wrong or has expired: check credentials'),
     403: forbidden('the identity of the mount (credentials) lacks a role on the bucket'),
-    429: { ...THROTTLED, hint: 'the bucket limits requests; load.throttlePatienceMs applies' },
+    429: throttled('the bucket limits requests; load.throttlePatienceMs applies'),
   },
 };
 
@@ -139,18 +133,11 @@ export class GcsProtocol implements StoreProtocol {
     else checkExtent(head, range, from);
     const attributes = attributesOfHeaders(headers);
     return {
-      sum: checksumOf(/crc32c=([^,\s]+)/.exec(headers['x-goog-hash'] ?? '')?.[1]),
+      sum: sumOf('crc32c', /crc32c=([^,\s]+)/.exec(headers['x-goog-hash'] ?? '')?.[1]),
       attributes: fitInRecord(attributes) ? attributes : undefined,
       isUnranged,
     };
   }
-}
-
-/** @throws invalid_argument for a bucket */
-export function namesOf(path: string): { readonly bucket: string; readonly key: string } {
-  const { authority: bucket, key } = parsePath(path);
-  if (key === '') throw new RingloadError('invalid_argument', `${path} names a bucket, not a file`);
-  return { bucket, key };
 }
 
 /** The address of an object in the JSON API. */

@@ -1,39 +1,32 @@
 /**
  * Writes into Google Cloud Storage. Whole objects, copies and deletes use the JSON API. Uploads in parts
- * use the XML API: it keeps their state in the bucket, so each part may pass another peer.
+ * use the XML API.
  */
 import { randomUUID } from 'node:crypto';
 import { RingloadError } from '../../base/errors.ts';
-import { decodeXmlText } from '../../base/text/xml-text.ts';
-import type {
-  CompleteRequest,
-  CopyRequest,
-  PartPage,
-  PartRequest,
-} from '../../ufs/store-writer.ts';
-import type { PutRequest, StoreWriter, UploadTarget } from '../../ufs/store-writer.ts';
-import type { UploadWriter, WriteAnswer, WriteField } from '../../ufs/store-writer.ts';
-import { badResponse } from '../kit/failures.ts';
-import type { HttpStore, StoreDocument } from '../kit/http-store.ts';
-import { queryOf, type Headers, type StoreRequest } from '../kit/protocol.ts';
+import type { CompleteRequest, CopyRequest, PutRequest } from '../../ufs/store-writer.ts';
+import type { StoreWriter, WriteAnswer, WriteField } from '../../ufs/store-writer.ts';
+import { badResponse, unlessMissing } from '../kit/failures.ts';
+import { jsonOf, type HttpStore } from '../kit/http-store.ts';
+import { namesOf } from '../kit/key-store.ts';
+import type { Query, StoreRequest } from '../kit/protocol.ts';
 import { checkJoinedSize, keepsAttributes, refusedWrite, writtenAs } from '../kit/writes.ts';
+import { XmlUploads } from '../kit/xml-uploads.ts';
 import { generationOf, headersOf, objectOf, resourceOf, versionOf } from './objects.ts';
 import type { Resource } from './objects.ts';
-import { namesOf, resourceAt, type GcsProtocol, type Query } from './protocol.ts';
+import { resourceAt, type GcsProtocol } from './protocol.ts';
 
 interface Store extends HttpStore {
   readonly protocol: GcsProtocol;
   describe(path: string, signal: AbortSignal): Promise<Resource>;
 }
 
-export class GcsWriter implements StoreWriter, UploadWriter {
-  readonly uploads: UploadWriter = this;
-  readonly #store: Store;
+interface Rewrite {
+  readonly resource?: Resource;
+  readonly rewriteToken?: string;
+}
 
-  constructor(store: Store) {
-    this.#store = store;
-  }
-
+export class GcsWriter extends XmlUploads<Store> implements StoreWriter {
   /** The body of the request has two parts: the attributes, and the bytes. */
   async put(request: PutRequest, signal: AbortSignal): Promise<WriteAnswer> {
     const { path, sizeBytes, body, fields } = request;
@@ -54,7 +47,7 @@ export class GcsWriter implements StoreWriter, UploadWriter {
     }
     const query = { uploadType: 'multipart', ...condition };
     const upload = {
-      ...this.#store.protocol.json(`/b/${bucket}/o`, query, '/upload'),
+      ...this.store.protocol.json(`/b/${bucket}/o`, query, '/upload'),
       method: 'POST',
       headers: {
         'content-type': `multipart/related; boundary=${boundary}`,
@@ -63,14 +56,14 @@ export class GcsWriter implements StoreWriter, UploadWriter {
       body: body instanceof Uint8Array ? Buffer.concat([begin, body, end]) : parts(body),
       isRepeatable: Object.keys(condition).length === 0,
     };
-    return this.#store.upload(`write ${path}`, upload, signal, ({ text }) =>
-      writtenAs(objectOf(path, JSON.parse(text) as Resource)),
+    return this.store.upload(`write ${path}`, upload, signal, (document) =>
+      writtenAs(objectOf(path, jsonOf(document))),
     );
   }
 
   /** A large copy between locations or storage classes takes several requests. */
   async copy({ path, source, fields }: CopyRequest, signal: AbortSignal): Promise<WriteAnswer> {
-    const store = this.#store;
+    const { store } = this;
     const kept = keepsAttributes(fields) ? await store.describe(source.path, signal) : {};
     const ifSourceGenerationMatch = generationOf(source.version);
     if (ifSourceGenerationMatch === undefined) throw unmet(source.path);
@@ -81,12 +74,8 @@ export class GcsWriter implements StoreWriter, UploadWriter {
     for (let rewriteToken: string | undefined; ;) {
       const headers = { 'content-type': 'application/json' };
       const request = store.protocol.json(address, { ...query, rewriteToken });
-      const step = await store.upload(
-        action,
-        { ...request, method: 'POST', headers, body },
-        signal,
-        ({ text }) => JSON.parse(text) as { resource?: Resource; rewriteToken?: string },
-      );
+      const post = { ...request, method: 'POST', headers, body };
+      const step: Rewrite = await store.upload(action, post, signal, jsonOf);
       if (step.resource) return writtenAs(objectOf(path, step.resource));
       rewriteToken = step.rewriteToken;
       if (!rewriteToken) throw badResponse(action, 'the response has no result');
@@ -94,41 +83,15 @@ export class GcsWriter implements StoreWriter, UploadWriter {
   }
 
   async delete(path: string, signal: AbortSignal): Promise<WriteAnswer> {
-    const request = { ...this.#store.protocol.json(resourceAt(path), {}), method: 'DELETE' };
-    try {
-      await this.#store.document(`delete ${path}`, request, signal, () => undefined);
-    } catch (thrown) {
-      const isMissing = thrown instanceof RingloadError && thrown.code === 'ufs_not_found';
-      if (!isMissing || thrown.details['bucket'] === true) throw thrown;
-    }
+    const request = { ...this.store.protocol.json(resourceAt(path), {}), method: 'DELETE' };
+    await this.store.document(`delete ${path}`, request, signal).catch(unlessMissing);
     return { fields: [] };
   }
 
-  async create(path: string, fields: readonly WriteField[], signal: AbortSignal): Promise<string> {
-    const action = `begin an upload of ${path}`;
-    const headers = { ...headersOf(fields), 'content-length': '0' };
-    const request = { ...this.#store.protocol.xml(path, '?uploads', headers), method: 'POST' };
-    return this.#store.document(action, request, signal, ({ text }) => {
-      const uploadId = textIn(text, 'UploadId');
-      if (uploadId === '') throw badResponse(action, 'the response has no upload id');
-      return uploadId;
-    });
-  }
-
-  async putPart(part: PartRequest, signal: AbortSignal): Promise<WriteAnswer> {
-    const { path, partNumber, sizeBytes, body, fields } = part;
-    const headers = { ...headersOf(fields), 'content-length': String(sizeBytes) };
-    const request = { ...this.#at(part, 'PUT', { partNumber }, headers), body, isRepeatable: true };
-    return this.#store.upload(`write part ${partNumber} of ${path}`, request, signal, (answer) => ({
-      fields: [['etag', answer.headers['etag'] ?? '']],
-    }));
-  }
-
-  async complete(upload: CompleteRequest, signal: AbortSignal): Promise<WriteAnswer> {
-    const { path, parts, fields } = upload;
-    const action = `complete the upload of ${path}`;
+  override async complete(upload: CompleteRequest, signal: AbortSignal): Promise<WriteAnswer> {
+    const { path, uploadId, parts, fields } = upload;
     if (Object.keys(conditionOf(path, fields)).length > 0) {
-      const message = `cannot ${action}: Google Cloud Storage has no conditions for uploads in parts`;
+      const message = `cannot complete the upload of ${path}: Google Cloud Storage has no conditions for uploads in parts`;
       throw refusedWrite('NotImplemented', message, 501);
     }
     await checkJoinedSize(upload, async () => {
@@ -141,40 +104,15 @@ export class GcsWriter implements StoreWriter, UploadWriter {
       }
       return sizeBytes;
     });
-    const listed = parts.map(
-      ({ partNumber, etag }) =>
-        `<Part><PartNumber>${partNumber}</PartNumber><ETag>${etag.replace(/[<>&]/g, '')}</ETag></Part>`,
-    );
-    const request = {
-      ...this.#at(upload, 'POST', {}, { 'content-type': 'application/xml' }),
-      body: Buffer.from(`<CompleteMultipartUpload>${listed.join('')}</CompleteMultipartUpload>`),
-    };
-    const generation = await this.#store.upload(action, request, signal, ({ text, headers }) => {
-      if (textIn(text, 'ETag') === '') throw badResponse(action, 'the response has no result');
-      return headers['x-goog-generation'];
-    });
+    const { headers } = await super.complete({ path, uploadId, parts, fields: [] }, signal);
+    const generation = headers?.['x-goog-generation'];
     return writtenAs(
-      generation ? { version: versionOf(generation) } : await this.#store.stat(path, signal),
+      generation ? { version: versionOf(generation) } : await this.store.stat(path, signal),
     );
   }
 
-  async abort(upload: UploadTarget, signal: AbortSignal): Promise<void> {
-    const action = `abort the upload of ${upload.path}`;
-    await this.#store.document(action, this.#at(upload, 'DELETE'), signal, () => undefined);
-  }
-
-  async parts(
-    upload: UploadTarget & { readonly after: number; readonly limit: number },
-    signal: AbortSignal,
-  ): Promise<PartPage> {
-    const query = { 'part-number-marker': upload.after || undefined, 'max-parts': upload.limit };
-    const request = this.#at(upload, 'GET', query);
-    return this.#store.document(`list parts of ${upload.path}`, request, signal, partsIn);
-  }
-
-  #at(upload: UploadTarget, method: string, query: Query = {}, headers?: Headers): StoreRequest {
-    const { path, uploadId } = upload;
-    return { ...this.#store.protocol.xml(path, queryOf({ ...query, uploadId }), headers), method };
+  protected to(path: string, query: string, fields: readonly WriteField[]): StoreRequest {
+    return this.store.protocol.xml(path, query, headersOf(fields));
   }
 }
 
@@ -192,20 +130,4 @@ function conditionOf(path: string, fields: readonly WriteField[]): Query {
 function unmet(path: string): RingloadError {
   const details = { status: 412 };
   return new RingloadError('ufs_changed', `${path} does not meet the condition`, { details });
-}
-
-function partsIn({ text }: StoreDocument): PartPage {
-  const parts = (text.match(/<Part>.*?<\/Part>/gs) ?? []).map((part) => ({
-    partNumber: Number(textIn(part, 'PartNumber')),
-    etag: textIn(part, 'ETag'),
-    sizeBytes: Number(textIn(part, 'Size')),
-    mtimeMs: Date.parse(textIn(part, 'LastModified')) || 0,
-  }));
-  const next = textIn(text, 'IsTruncated') === 'true' ? parts.at(-1)?.partNumber : undefined;
-  return { parts, ...(next !== undefined && { next }) };
-}
-
-/** Of the first element with this name. Empty if there is none. */
-function textIn(xml: string, name: string): string {
-  return decodeXmlText(new RegExp(`<${name}>([^<]*)</`).exec(xml)?.[1] ?? '') ?? '';
 }

@@ -3,45 +3,32 @@ import { RingloadError } from '../../base/errors.ts';
 import { parsePath } from '../../ufs/path.ts';
 import type { MountOf } from '../kind.ts';
 import type { UnderStoreDependencies } from '../kit/dependencies.ts';
-import {
-  badResponse,
-  CREDENTIALS,
-  FORBIDDEN,
-  NOT_FOUND,
-  THROTTLED,
-  UNAVAILABLE,
-  type StoreDialect,
-} from '../kit/failures.ts';
+import { badResponse, CHANGED, forbidden, NOT_FOUND, throttled } from '../kit/failures.ts';
+import { unauthorized, UNAVAILABLE, type StoreDialect } from '../kit/failures.ts';
 import { anonymous, type Refusal, type StoreProtocol } from '../kit/protocol.ts';
 import { Secrets } from '../kit/secrets.ts';
 import type { HdfsSettings } from './kind.ts';
 import { tokenIn } from './token-file.ts';
 
 const NEW_TOKEN = 'put a new one where credentials= of the mount names it';
-const BUSY = {
-  ...THROTTLED,
-  hint: 'the name node is busy or starting; load.throttlePatienceMs bounds the wait of a load',
-};
+const BUSY = throttled(
+  'the name node is busy or starting; load.throttlePatienceMs bounds the wait of a load',
+);
 
 const DIALECT: StoreDialect = {
   byCode: {
     FileNotFoundException: NOT_FOUND,
     ParentNotDirectoryException: NOT_FOUND,
     InvalidPathException: NOT_FOUND,
-    FileChanged: { code: 'ufs_changed', again: 'never' },
-    AccessControlException: {
-      ...FORBIDDEN,
-      hint: 'HDFS denies it to the user that user= or credentials= of the mount names',
-    },
-    SecurityException: {
-      ...CREDENTIALS,
-      hint: 'the name node refuses user= or credentials= of the mount',
-    },
-    TokenExpired: { ...CREDENTIALS, hint: `the delegation token has expired: ${NEW_TOKEN}` },
-    InvalidToken: {
-      ...CREDENTIALS,
-      hint: `the delegation token is wrong, cancelled or long expired: ${NEW_TOKEN}`,
-    },
+    FileChanged: CHANGED,
+    AccessControlException: forbidden(
+      'HDFS denies it to the user that user= or credentials= of the mount names',
+    ),
+    SecurityException: unauthorized('the name node refuses user= or credentials= of the mount'),
+    TokenExpired: unauthorized(`the delegation token has expired: ${NEW_TOKEN}`),
+    InvalidToken: unauthorized(
+      `the delegation token is wrong, cancelled or long expired: ${NEW_TOKEN}`,
+    ),
     StandbyException: {
       ...UNAVAILABLE,
       hint: 'no name node is active: nameNodes= of the mount has to name all of them',
@@ -53,10 +40,9 @@ const DIALECT: StoreDialect = {
     BlockMissingException: { ...UNAVAILABLE, hint: 'no data node has a block of the file' },
   },
   byStatus: {
-    401: {
-      ...CREDENTIALS,
-      hint: 'the cluster wants a delegation token in credentials=file:/PATH, or without Kerberos user=NAME',
-    },
+    401: unauthorized(
+      'the cluster wants a delegation token in credentials=file:/PATH, or without Kerberos user=NAME',
+    ),
     404: {
       code: 'ufs_bad_response',
       again: 'never',

@@ -12,31 +12,22 @@
  * that has failed is excluded for a while, unless no other has the block.
  */
 import { BoundedMap } from '../../base/bounded-map.ts';
-import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { MIB } from '../../base/units.ts';
 import { Scope, throwIfCancelled } from '../../ufs/cancel.ts';
 import { parsePath } from '../../ufs/path.ts';
-import type {
-  BrowsePage,
-  BrowseRequest,
-  ListPage,
-  ListRequest,
-  RangeRequest,
-  UfsObject,
-} from '../../ufs/under-store.ts';
+import type { RangeRequest, UfsObject } from '../../ufs/under-store.ts';
 import type { MountOf } from '../kind.ts';
 import type { UnderStoreDependencies } from '../kit/dependencies.ts';
 import { badResponse, classifyFailure, type ServiceError } from '../kit/failures.ts';
-import { HttpStore } from '../kit/http-store.ts';
-import { encodeKey, queryOf, type StoreRequest } from '../kit/protocol.ts';
+import { encodeKey, queryOf, type Query, type StoreRequest } from '../kit/protocol.ts';
 import { bodyOf, isRedirectHead } from '../kit/store-client.ts';
-import { TreeLister } from '../kit/tree-lister.ts';
+import { TreeStore } from '../kit/tree-lister.ts';
 import type { TreeBatch, TreeEntry } from '../kit/tree-walk.ts';
 import { hdfsProtocol } from './hdfs-protocol.ts';
 import type { HdfsSettings } from './kind.ts';
 
-const DOCUMENT_MAX_BYTES = 64 * MIB;
+const REDIRECT_MAX_BYTES = MIB;
 const EXCLUDED_MS = 60_000;
 const EXCLUDED_MAX_COUNT = 32;
 
@@ -70,12 +61,7 @@ interface Documents {
   };
 }
 
-type Query = Parameters<typeof queryOf>[0];
-
-export class HdfsStore extends HttpStore {
-  readonly #mount: string;
-  readonly #clock: Clock;
-  readonly #lister: TreeLister;
+export class HdfsStore extends TreeStore {
   #nameNode = 0;
   /** The data node of a range's last attempt. The range is located again only if that has failed. */
   readonly #tried = new WeakMap<RangeRequest, string>();
@@ -88,39 +74,22 @@ export class HdfsStore extends HttpStore {
       dependencies,
       hdfsProtocol(mount, dependencies, (range, from) => this.#locate(range, from)),
     );
-    this.#mount = mount.path;
-    this.#clock = dependencies.clock;
-    this.#lister = new TreeLister(
-      {
-        stat: (path, signal) => this.stat(path, signal),
-        batch: (...given) => this.#batch(...given),
-      },
-      { clock: this.#clock, pageTimeoutMs: this.limits.listTimeoutMs },
-    );
-  }
-
-  list(request: ListRequest, signal: AbortSignal): Promise<ListPage> {
-    return this.#lister.list(request, signal);
-  }
-
-  browse(request: BrowseRequest, signal: AbortSignal): Promise<BrowsePage> {
-    return this.#lister.browse(request, signal);
   }
 
   stat(path: string, signal: AbortSignal): Promise<UfsObject> {
-    return this.calls.document(`stat ${path}`, signal, async (_client, scope) => {
+    return this.calls.document(`stat ${path}`, signal, async (scope) => {
       const status = await this.#status(parsePath(path).key, scope);
       if (status && !path.endsWith('/')) return objectOf(path, status);
       throw noFile(path);
     });
   }
 
-  #batch(directory: string, token: string | undefined, signal: AbortSignal): Promise<TreeBatch> {
-    return this.calls.document(`list ${directory}`, signal, async (_client, scope) => {
+  batch(directory: string, token: string | undefined, signal: AbortSignal): Promise<TreeBatch> {
+    return this.calls.document(`list ${directory}`, signal, async (scope) => {
       // The name node ignores the documented `startAfter`.
       const query = { op: 'LISTSTATUS_BATCH', startafter: token };
       const listing = await this.#get('DirectoryListing', parsePath(directory).key, query, scope);
-      if (!listing && directory === `${this.#mount}/`) {
+      if (!listing && directory === `${this.mount.path}/`) {
         const message = `cannot ${scope.action}: the directory in the path of the mount does not exist`;
         throw new RingloadError('ufs_not_found', message, { details: { bucket: true } });
       }
@@ -152,7 +121,7 @@ export class HdfsStore extends HttpStore {
       const extent = { offset: from, length: range.offset + range.length - from };
       if (failed !== undefined) await this.#exclude(failed, key, extent, scope);
       for (const [address, untilMs] of this.#excluded) {
-        if (untilMs <= this.#clock.nowMs()) this.#excluded.delete(address);
+        if (untilMs <= this.clock.nowMs()) this.#excluded.delete(address);
       }
       const excludedatanodes = [...this.#excluded.keys()].join(',');
       const open = (query: Query): Promise<StoreRequest> =>
@@ -192,7 +161,7 @@ export class HdfsStore extends HttpStore {
     for (const node of blocks?.locatedBlocks[0]?.locations ?? []) {
       const hasPort = [node.infoPort, node.infoSecurePort].includes(Number(port));
       if (!hasPort || ![node.hostName.toLowerCase(), node.ipAddr].includes(hostname)) continue;
-      this.#excluded.set(`${node.ipAddr}:${node.xferPort}`, this.#clock.nowMs() + EXCLUDED_MS);
+      this.#excluded.set(`${node.ipAddr}:${node.xferPort}`, this.clock.nowMs() + EXCLUDED_MS);
     }
   }
 
@@ -204,7 +173,7 @@ export class HdfsStore extends HttpStore {
         response.body.destroy();
         return request;
       }
-      await bodyOf(response, DOCUMENT_MAX_BYTES, scope);
+      await bodyOf(response, REDIRECT_MAX_BYTES, scope);
       return this.client.follow(request, response.headers['location'] ?? '', scope.action);
     });
   }
@@ -224,12 +193,7 @@ export class HdfsStore extends HttpStore {
   ): Promise<Documents[Name] | undefined> {
     try {
       return await this.#atNameNode(key, query, outer, async (request, scope) => {
-        const body = await bodyOf(
-          await this.client.send(request, scope),
-          DOCUMENT_MAX_BYTES,
-          scope,
-        );
-        const text = body.toString();
+        const { text } = await this.attempt(request, scope);
         const document = text.startsWith('{')
           ? (JSON.parse(text) as Partial<Documents>)[name]
           : undefined;
@@ -258,7 +222,7 @@ export class HdfsStore extends HttpStore {
     for (let count = 0; ; count++) {
       const at = (first + count) % origins.length;
       const scope = new Scope(outer.action, [outer.signal]);
-      scope.limit(this.#clock, this.limits.requestTimeoutMs);
+      scope.limit(this.clock, this.limits.requestTimeoutMs);
       try {
         return await ask({ origin: origins[at] ?? '', target }, scope);
       } catch (thrown) {

@@ -11,12 +11,9 @@ import { parsePath } from '../../ufs/path.ts';
 import type { ResponseHead } from '../../wire/http-head.ts';
 import type { MountOf } from '../kind.ts';
 import { versionFrom } from '../kit/etags.ts';
-import { CREDENTIALS, FORBIDDEN, NOT_FOUND, THROTTLED } from '../kit/failures.ts';
+import { forbidden, NOT_FOUND, throttled, unauthorized } from '../kit/failures.ts';
+import { anonymous, checkExtent, encodeKey, isWhole, mtimeMsIn } from '../kit/protocol.ts';
 import {
-  anonymous,
-  checkExtent,
-  encodeKey,
-  isWhole,
   rangeHeader,
   withHeaders,
   type StoreProtocol,
@@ -38,16 +35,15 @@ export function webProtocol(mount: MountOf<HttpSettings>, secrets: Secrets): Sto
   const hint = hasCredentials
     ? 'the server refuses what credentials= of the mount names: it is wrong or has expired'
     : 'the server asks for credentials: set credentials=env:TOKEN or credentials=env:USER:PASSWORD';
-  const busy = {
-    ...THROTTLED,
-    hint: 'the server limits requests; load.throttlePatienceMs bounds the wait of a load',
-  };
+  const busy = throttled(
+    'the server limits requests; load.throttlePatienceMs bounds the wait of a load',
+  );
   return {
     dialect: {
       byCode: {},
       byStatus: {
-        401: { ...CREDENTIALS, hint },
-        403: { ...FORBIDDEN, hint: 'the server denies it: check credentials= of the mount' },
+        401: unauthorized(hint),
+        403: forbidden('the server denies it: check credentials= of the mount'),
         410: NOT_FOUND,
         429: busy,
         503: busy,
@@ -97,15 +93,11 @@ export function sizeIn({ status, headers }: ResponseHead): number | undefined {
   return /^\d{1,15}$/.test(text ?? '') ? Number(text) : undefined;
 }
 
-export function mtimeMsIn(headers: ResponseHead['headers']): number {
-  return Date.parse(headers['last-modified'] ?? '') || 0;
-}
-
 export function versionOf(headers: ResponseHead['headers'], sizeBytes: number): string {
   const { etag = '' } = headers;
-  if (!/^(?:W\/|""$|$)/.test(etag)) return versionFrom(etag, undefined);
+  if (!/^(?:W\/|""$|$)/.test(etag)) return versionFrom(etag, 0);
   const tag = etag.slice(2).replaceAll('"', '');
-  return `${versionFrom(undefined, new Date(mtimeMsIn(headers)))}-${sizeBytes}${tag && `-${tag}`}`;
+  return `${versionFrom(undefined, mtimeMsIn(headers))}-${sizeBytes}${tag && `-${tag}`}`;
 }
 
 /** The bytes are kept as the server sends them, so their encoding has to stay with them. */

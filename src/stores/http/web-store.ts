@@ -10,41 +10,28 @@
 import { promisify } from 'node:util';
 import { gunzip } from 'node:zlib';
 import { BoundedMap } from '../../base/bounded-map.ts';
-import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import { MIB } from '../../base/units.ts';
 import { Scope } from '../../ufs/cancel.ts';
 import {
   checkRange,
-  type BrowsePage,
-  type BrowseRequest,
   type DirectReads,
-  type ListPage,
-  type ListRequest,
   type RangeMover,
   type RangeRequest,
   type UfsObject,
 } from '../../ufs/under-store.ts';
 import type { MountOf } from '../kind.ts';
 import type { UnderStoreDependencies } from '../kit/dependencies.ts';
-import { badResponse, type ServiceError } from '../kit/failures.ts';
-import { HttpStore } from '../kit/http-store.ts';
-import { isWhole, type StoreRequest } from '../kit/protocol.ts';
+import { badResponse, statusOf } from '../kit/failures.ts';
+import { isWhole, mtimeMsIn, type StoreRequest } from '../kit/protocol.ts';
 import { Secrets } from '../kit/secrets.ts';
 import { bodyOf, isRedirectHead, type StoreResponse } from '../kit/store-client.ts';
-import { TreeLister } from '../kit/tree-lister.ts';
+import { TreeStore } from '../kit/tree-lister.ts';
 import type { TreeBatch } from '../kit/tree-walk.ts';
 import { entriesOf, type IndexEntry } from './index-page.ts';
 import { plainKey, type HttpSettings } from './kind.ts';
-import {
-  attributesOf,
-  mtimeMsIn,
-  requestFor,
-  sizeIn,
-  versionOf,
-  webProtocol,
-} from './web-protocol.ts';
+import { attributesOf, requestFor, sizeIn, versionOf, webProtocol } from './web-protocol.ts';
 
 /** About a million names. */
 const INDEX_MAX_BYTES = 128 * MIB;
@@ -62,11 +49,8 @@ const VERSION_RULES: readonly ((facts: Facts) => string)[] = [
     versionOf({ 'last-modified': new Date(mtimeMs).toUTCString() }, sizeBytes),
 ];
 
-export class WebStore extends HttpStore {
+export class WebStore extends TreeStore {
   readonly hasAttributes = true;
-  readonly #mount: string;
-  readonly #lister: TreeLister;
-  readonly #clock: Clock;
   readonly #rangedDirectories = new BoundedMap<string, true>(KNOWN_MAX_COUNT);
   /** Those that are running or have found no ranges, by version and path. */
   readonly #probes = new BoundedMap<string, Promise<boolean>>(KNOWN_MAX_COUNT);
@@ -74,27 +58,10 @@ export class WebStore extends HttpStore {
 
   constructor(mount: MountOf<HttpSettings>, dependencies: UnderStoreDependencies) {
     super(mount, dependencies, webProtocol(mount, new Secrets(mount, dependencies)));
-    this.#mount = mount.path;
-    this.#clock = dependencies.clock;
-    this.#lister = new TreeLister(
-      {
-        stat: (path, signal) => this.stat(path, signal),
-        batch: (path, _, signal) => this.#index(path, signal),
-      },
-      { clock: dependencies.clock, pageTimeoutMs: this.limits.listTimeoutMs },
-    );
-  }
-
-  list(request: ListRequest, signal: AbortSignal): Promise<ListPage> {
-    return this.#lister.list(request, signal);
-  }
-
-  browse(request: BrowseRequest, signal: AbortSignal): Promise<BrowsePage> {
-    return this.#lister.browse(request, signal);
   }
 
   stat(path: string, signal: AbortSignal): Promise<UfsObject> {
-    return this.calls.document(`stat ${path}`, signal, async (_client, scope) => {
+    return this.calls.document(`stat ${path}`, signal, async (scope) => {
       const request = requestFor(path);
       if (request.target.endsWith('/')) throw noFile(path);
       const response = await this.#describe(path, request, scope);
@@ -159,7 +126,7 @@ export class WebStore extends HttpStore {
   /** True also after a failure: the read meets it again, and knows what follows from it. */
   async #hasRanges(path: string): Promise<boolean> {
     const scope = new Scope(`read ${path}`, [this.closing]);
-    scope.limit(this.#clock, this.limits.requestTimeoutMs);
+    scope.limit(this.clock, this.limits.requestTimeoutMs);
     const ask = async (request: Partial<StoreRequest>): Promise<StoreResponse> =>
       dropBody(
         await this.client.send({ ...requestFor(path), ...request }, scope, { quota: 'ranges' }),
@@ -213,37 +180,33 @@ export class WebStore extends HttpStore {
     throw noFile(path);
   }
 
-  async #index(directory: string, signal: AbortSignal): Promise<TreeBatch> {
-    const entries = await this.calls.document(
-      `list ${directory}`,
-      signal,
-      async (client, scope) => {
-        const headers = { accept: 'text/html, */*;q=0.5', 'accept-encoding': 'gzip' };
-        const response = await client
-          .send({ ...requestFor(directory), headers }, scope)
-          .catch((thrown: unknown) => {
-            const status = statusOf(thrown);
-            if (status === 403) throw noIndex(directory, 'refuses its index (HTTP 403)');
-            if (status !== 404 || directory !== `${this.#mount}/`) throw thrown;
-            throw noIndex(directory, "lacks the mount's directory, or an index of it (HTTP 404)");
-          });
-        const { origin, target } = response.request;
-        const bytes = await bodyOf(response, INDEX_MAX_BYTES, scope);
-        const isPacked = response.headers['content-encoding'] === 'gzip';
-        const page = isPacked
-          ? await promisify(gunzip)(bytes, { maxOutputLength: INDEX_MAX_BYTES })
-          : bytes;
-        let found: IndexEntry[] | undefined;
-        try {
-          found = entriesOf(page.toString(), directory, new URL(origin + target));
-        } catch {
-          throw badResponse(scope.action, 'its index is malformed');
-        }
-        if (!found || !target.endsWith('/'))
-          throw noIndex(directory, 'sends a page that is no index');
-        return found;
-      },
-    );
+  async batch(directory: string, _token: unknown, signal: AbortSignal): Promise<TreeBatch> {
+    const entries = await this.calls.document(`list ${directory}`, signal, async (scope) => {
+      const headers = { accept: 'text/html, */*;q=0.5', 'accept-encoding': 'gzip' };
+      const response = await this.client
+        .send({ ...requestFor(directory), headers }, scope)
+        .catch((thrown: unknown) => {
+          const status = statusOf(thrown);
+          if (status === 403) throw noIndex(directory, 'refuses its index (HTTP 403)');
+          if (status !== 404 || directory !== `${this.mount.path}/`) throw thrown;
+          throw noIndex(directory, "lacks the mount's directory, or an index of it (HTTP 404)");
+        });
+      const { origin, target } = response.request;
+      const bytes = await bodyOf(response, INDEX_MAX_BYTES, scope);
+      const isPacked = response.headers['content-encoding'] === 'gzip';
+      const page = isPacked
+        ? await promisify(gunzip)(bytes, { maxOutputLength: INDEX_MAX_BYTES })
+        : bytes;
+      let found: IndexEntry[] | undefined;
+      try {
+        found = entriesOf(page.toString(), directory, new URL(origin + target));
+      } catch {
+        throw badResponse(scope.action, 'its index is malformed');
+      }
+      if (!found || !target.endsWith('/'))
+        throw noIndex(directory, 'sends a page that is no index');
+      return found;
+    });
     const versionBy = await this.#ruleOf(entries, signal);
     return {
       entries: entries.map(({ path, facts }) =>
@@ -272,10 +235,6 @@ function dropBody(response: StoreResponse): StoreResponse {
 
 function directoryOf(path: string): string {
   return path.slice(0, path.lastIndexOf('/'));
-}
-
-function statusOf(thrown: unknown): number {
-  return Number((thrown as ServiceError).$metadata?.httpStatusCode);
 }
 
 function noFile(path: string): RingloadError {

@@ -8,10 +8,10 @@
 
 const MTIME_PREFIX = 'mtime:';
 
-export function versionFrom(etag: string | undefined, modified: Date | undefined): string {
+export function versionFrom(etag: string | undefined, mtimeMs: number): string {
   const bare = etag === undefined ? '' : bareEtag(etag);
   if (bare !== '') return bare;
-  return `${MTIME_PREFIX}${Math.floor((modified?.getTime() ?? 0) / 1000)}`;
+  return `${MTIME_PREFIX}${Math.floor(mtimeMs / 1000)}`;
 }
 
 /** Whether the version is a time, because the store sends no ETag. */
@@ -20,19 +20,12 @@ export function isTimeVersion(version: string): boolean {
 }
 
 /** The condition with which the store refuses (412) to read any other version. */
-export function conditionOf(version: string): { IfMatch: string } | { IfUnmodifiedSince: Date } {
-  if (isTimeVersion(version)) {
-    return { IfUnmodifiedSince: new Date(Number(version.slice(MTIME_PREFIX.length)) * 1000) };
-  }
-  return { IfMatch: version.startsWith('W/"') ? version : `"${version}"` };
-}
-
-/** The same condition as a header, for requests that are not sent by the SDK. */
 export function conditionHeader(version: string): Record<string, string> {
-  const condition = conditionOf(version);
-  return 'IfMatch' in condition
-    ? { 'if-match': condition.IfMatch }
-    : { 'if-unmodified-since': condition.IfUnmodifiedSince.toUTCString() };
+  if (isTimeVersion(version)) {
+    const time = new Date(Number(version.slice(MTIME_PREFIX.length)) * 1000);
+    return { 'if-unmodified-since': time.toUTCString() };
+  }
+  return { 'if-match': version.startsWith('W/"') ? version : `"${version}"` };
 }
 
 export function bareEtag(etag: string): string {

@@ -48,6 +48,16 @@ const NO_DESCRIPTORS: Verdict = {
 };
 export const FORBIDDEN: Verdict = { code: 'ufs_forbidden', again: 'never' };
 export const NOT_FOUND: Verdict = { code: 'ufs_not_found', again: 'never' };
+export const NO_BUCKET: Verdict = {
+  ...NOT_FOUND,
+  hint: 'the bucket does not exist',
+  isBucketGone: true,
+};
+export const CHANGED: Verdict = { code: 'ufs_changed', again: 'never' };
+export const INVALID: Verdict = { code: 'invalid_argument', again: 'never' };
+export const forbidden = (hint: string): Verdict => ({ ...FORBIDDEN, hint });
+export const unauthorized = (hint: string): Verdict => ({ ...CREDENTIALS, hint });
+export const throttled = (hint: string): Verdict => ({ ...THROTTLED, hint });
 const BAD_RESPONSE: Verdict = { code: 'ufs_bad_response', again: 'soon' };
 const REDIRECTED: Verdict = {
   code: 'ufs_bad_response',
@@ -71,7 +81,7 @@ const PLAIN_PORT = /WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG|UNKNOWN_PROTOCOL
 const WAIT_MAX_MS = 15 * 60_000;
 const TOKEN = /^[A-Za-z0-9._:/+=-]{1,128}$/;
 
-/** An answer that is no success, in the form of the errors of the AWS SDK. */
+/** A response that is no success, in the form in which the AWS SDK reports those of STS. */
 export interface ServiceError {
   readonly name?: unknown;
   /** The error code of the store. Default `name`. */
@@ -169,8 +179,7 @@ function verdictOn(status: number): Verdict {
   if (status === 404) return NOT_FOUND;
   if (status === 401) return CREDENTIALS;
   if (status === 407) return PROXY_LOGIN;
-  if (status === 412) return { code: 'ufs_changed', again: 'never' };
-  if (status === 416) return { code: 'ufs_changed', again: 'never' };
+  if (status === 412 || status === 416) return CHANGED;
   if (status === 429 || status === 503) return THROTTLED;
   if (status >= 300 && status < 400) return REDIRECTED;
   if (status === 408 || status === 409 || status >= 500) return UNAVAILABLE;
@@ -204,7 +213,7 @@ function transportVerdict(name: string, code: string): Verdict {
   if (/^ERR_(?:SSL|TLS)_/.test(code) && !DAMAGED_RECORD.test(code)) {
     return { ...UNAVAILABLE, again: 'never', hint: 'the TLS handshake failed' };
   }
-  // HPE_ codes come from the HTTP parser. Errors of the XML parser and of the SDK's decoding match no
+  // HPE_ codes come from the HTTP parser. Errors of parsers of documents match no
   // other case, so they become BAD_RESPONSE at the end.
   if (code.startsWith('HPE_')) return BAD_RESPONSE;
   const isTransport = /^(E[A-Z_]+|TimeoutError|AbortError|ERR_(STREAM|SOCKET|HTTP|SSL)_\w+)$/.test(
@@ -228,6 +237,18 @@ function againOf(error: RingloadError): Again {
 
 function tokenOf(value: unknown): string | undefined {
   return typeof value === 'string' && TOKEN.test(value) ? value : undefined;
+}
+
+/** The HTTP status of a refusal that is not classified yet. NaN if there was no response. */
+export function statusOf(thrown: unknown): number {
+  return Number((thrown as ServiceError).$metadata?.httpStatusCode);
+}
+
+/** For `catch`. A mount that is missing as a whole stays an error. */
+export function unlessMissing(thrown: unknown): undefined {
+  const isMissing = thrown instanceof RingloadError && thrown.code === 'ufs_not_found';
+  if (isMissing && thrown.details['bucket'] !== true) return undefined;
+  throw thrown;
 }
 
 export function badResponse(action: string, finding: string): RingloadError {

@@ -3,6 +3,7 @@
  * It gets lanes, kept connections, proxies, TLS, redirects, timeouts, retries, resumed ranges, the
  * comparison of checksums, and the waits that the store announces.
  */
+import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import { Scope, throwIfCancelled } from '../../ufs/cancel.ts';
@@ -21,7 +22,7 @@ import {
 import { openScope, type UnderStoreDependencies } from './dependencies.ts';
 import { badResponse } from './failures.ts';
 import { LaneReads } from './lane-reads.ts';
-import { isWhole, type StoreProtocol, type StoreRequest } from './protocol.ts';
+import { isWhole, type Headers, type StoreProtocol, type StoreRequest } from './protocol.ts';
 import { Spools } from './spools.ts';
 import { StoreCalls, verifierFor } from './store-calls.ts';
 import { bodyOf, StoreClient, type SendOptions, type StoreResponse } from './store-client.ts';
@@ -39,21 +40,42 @@ export interface StoreDocument extends Omit<StoreResponse, 'body'> {
   readonly text: string;
 }
 
+/** For `read` of {@link HttpStore.document}. A document that is no object has no members. */
+export function jsonOf({ text }: StoreDocument): object {
+  return { ...(JSON.parse(text) as object) };
+}
+
+export interface DocumentRequest extends StoreRequest, SendOptions {
+  /** Of the response. Default: 64 MiB. */
+  readonly maxBytes?: number;
+  /** Called when the head of a success has arrived, which may be long before its body. */
+  readonly onHead?: (headers: Headers) => void;
+}
+
+export interface Upload extends DocumentRequest {
+  /** True if a second attempt does no harm. */
+  readonly isRepeatable?: boolean;
+  /** Unless the body is a stream. Default: `readTimeoutMs`. */
+  readonly timeoutMs?: number;
+}
+
 export abstract class HttpStore implements UnderStore {
+  readonly mount: MountConfig;
+  readonly clock: Clock;
   readonly client: StoreClient;
-  readonly calls: StoreCalls<StoreClient>;
+  readonly calls: StoreCalls;
   readonly limits: UfsLimits;
   readonly spools: Spools;
   readonly #closing = new AbortController();
   readonly #lanes: LaneReads;
-  readonly #dependencies: UnderStoreDependencies;
   readonly #isCompared: boolean;
 
   constructor(mount: MountConfig, dependencies: UnderStoreDependencies, protocol: StoreProtocol) {
     const { clock } = dependencies;
     const limits = { ...UFS_DEFAULT_LIMITS, ...mount.limits };
     this.limits = limits;
-    this.#dependencies = dependencies;
+    this.mount = mount;
+    this.clock = clock;
     this.#isCompared = mount.responseChecksums !== 'ignore';
     this.client = new StoreClient(protocol, limits, dependencies, this.#isCompared);
     this.calls = new StoreCalls(this.client, { clock, limits, closing: this.closing });
@@ -84,15 +106,13 @@ export abstract class HttpStore implements UnderStore {
    * @param action names the call in messages, for example `stat az://account/container/key`
    * @param read what it throws counts as a failed attempt; a SyntaxError is ufs_bad_response
    */
-  document<T>(
+  document<T = StoreDocument>(
     action: string,
-    request: StoreRequest & SendOptions,
+    request: DocumentRequest,
     signal: AbortSignal,
-    read: (document: StoreDocument) => T,
+    read?: (document: StoreDocument) => T,
   ): Promise<T> {
-    return this.calls.document(action, signal, (_client, scope) =>
-      this.#attempt(request, scope, read),
-    );
+    return this.calls.document(action, signal, (scope) => this.attempt(request, scope, read));
   }
 
   /**
@@ -100,13 +120,13 @@ export abstract class HttpStore implements UnderStore {
    * store accepts each piece and responds, and not the time in which the client sends the pieces. A body
    * in memory is sent again after its credentials were renewed, and after any failure if `isRepeatable`.
    */
-  async upload<T>(
+  async upload<T = StoreDocument>(
     action: string,
-    request: StoreRequest & { readonly isRepeatable?: boolean },
+    request: Upload,
     signal: AbortSignal,
-    read: (document: StoreDocument) => T,
+    read?: (document: StoreDocument) => T,
   ): Promise<T> {
-    const { body, isRepeatable = false } = request;
+    const { body, isRepeatable = false, timeoutMs = this.limits.readTimeoutMs } = request;
     const isStream = body !== undefined && !(body instanceof Uint8Array);
     const retries = this.client.retriesFor(0);
     for (;;) {
@@ -114,14 +134,15 @@ export abstract class HttpStore implements UnderStore {
       const outer = openScope(action, signal, this.closing);
       const scope = new Scope(action, [outer.signal, end.signal]);
       try {
-        const lift = scope.limit(this.#dependencies.clock, this.limits.readTimeoutMs);
+        const lift = scope.limit(this.clock, timeoutMs);
         const sent = isStream ? { ...request, body: this.#watched(body, scope, lift) } : request;
-        return await this.#attempt(sent, scope, read);
+        return await this.attempt(sent, scope, read);
       } catch (thrown) {
         // A store may refuse a body before it has all of it.
         end.abort();
-        const failure = this.client.failureOf(thrown, action);
-        if (isStream || !(isRepeatable || failure.again === 'corrected')) throw failure.error;
+        const failure = await this.client.failureOf(thrown, action);
+        const isCorrected = failure.again === 'corrected' || failure.again === 'moved';
+        if (isStream || !(isRepeatable || isCorrected)) throw failure.error;
         await retries.waitOrThrow(failure, outer.signal);
       } finally {
         scope.release();
@@ -135,7 +156,7 @@ export abstract class HttpStore implements UnderStore {
     scope: Scope,
     begun: () => void,
   ): AsyncGenerator<Uint8Array> {
-    const { clock } = this.#dependencies;
+    const { clock } = this;
     begun();
     for await (const piece of body) {
       throwIfCancelled(scope.signal);
@@ -202,12 +223,9 @@ export abstract class HttpStore implements UnderStore {
     throw new RingloadError('ufs_changed', `${path} has another version than ${version} now`);
   }
 
-  #stream(
-    calls: StoreCalls<StoreClient>,
-    range: RangeRequest,
-    signal: AbortSignal,
-  ): AsyncGenerator<Uint8Array> {
-    return calls.range(range, signal, async (client, from, scope) => {
+  #stream(calls: StoreCalls, range: RangeRequest, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    const { client } = this;
+    return calls.range(range, signal, async (from, scope) => {
       const request =
         client.protocol.request(range, from) ?? (await client.locate(range, from, scope.signal));
       const response = await client.send(request, scope, { quota: 'ranges' });
@@ -226,13 +244,19 @@ export abstract class HttpStore implements UnderStore {
     });
   }
 
-  async #attempt<T>(
-    request: StoreRequest & SendOptions,
+  /** One attempt of {@link document}. */
+  async attempt<T = StoreDocument>(
+    request: DocumentRequest,
     scope: Scope,
-    read: (document: StoreDocument) => T,
+    read = (document: StoreDocument): T => document as T,
   ): Promise<T> {
     const response = await this.client.send(request, scope, request);
-    const text = (await bodyOf(response, DOCUMENT_MAX_BYTES, scope)).toString();
+    request.onHead?.(response.headers);
+    const text = (await bodyOf(response, request.maxBytes ?? DOCUMENT_MAX_BYTES, scope)).toString();
+    if (this.client.protocol.hasLateErrors === true && text.trimEnd().endsWith('</Error>')) {
+      const head = { status: 503, headers: response.headers };
+      throw this.client.refusal({ ...response, head, body: text }, 'documents');
+    }
     try {
       return read({ ...response, text });
     } catch (thrown) {

@@ -7,22 +7,34 @@ import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import { Scope } from '../../ufs/cancel.ts';
-import type {
-  DirectHop,
-  DirectReads,
-  ObjectFacts,
-  RangeMover,
-  RangeRequest,
-} from '../../ufs/under-store.ts';
-import { checkSum, moveInAttempts, responseIn } from './lanes.ts';
-import type { LaneResponse, LaneWay } from './lanes.ts';
+import type { RetryLoop } from '../../ufs/retry.ts';
+import type { DirectHop, DirectReads, MoveOutcome, ObjectFacts } from '../../ufs/under-store.ts';
+import type { ObjectSum, RangeMover, RangeRequest } from '../../ufs/under-store.ts';
+import { PROXY_REFUSAL } from '../../wire/io/tunnel.ts';
+import { mismatchOf } from '../table.ts';
+import type { LaneWay } from './lanes.ts';
 import { isWhole, type Signer, type StoreRequest } from './protocol.ts';
-import { isRedirectHead, type StoreClient } from './store-client.ts';
+import type { StoreClient } from './store-client.ts';
+
+/** A lane tells only the code of an error. For these, Node's client tells more. */
+const TOLD_BY_STREAM = new Set([PROXY_REFUSAL, 'ERR_SSL_WRONG_VERSION_NUMBER']);
+
+type LaneResponse = Extract<MoveOutcome, { readonly head: unknown }>;
 
 /** The latest request for a range of a group. */
 interface Sent {
   readonly request: StoreRequest;
   readonly redirectCount: number;
+  /** A refusal of its credentials says nothing about those that have replaced them since. */
+  readonly sign?: Signer;
+}
+
+interface Move {
+  readonly range: RangeRequest;
+  readonly mover: RangeMover;
+  readonly signal: StopSignal;
+  /** Bytes of the range that are stored. The next attempt asks for the rest. */
+  readonly progress: { keptBytes: number };
 }
 
 export class LaneReads {
@@ -41,34 +53,60 @@ export class LaneReads {
    * False if the range has to be read as a stream.
    * @param sent the first request, if `mover` has its result already
    */
-  move(range: RangeRequest, mover: RangeMover, signal: StopSignal, sent?: Sent): Promise<boolean> {
-    const action = `read ${range.path}`;
-    return moveInAttempts(range, this.#client, signal, async (client, progress) => {
-      const known = progress.isFirst ? sent : undefined;
-      const from = range.offset + progress.keptBytes;
-      let request = known?.request ?? (await this.#firstRequest(range, from, signal));
-      for (let count = known?.redirectCount ?? 0; ; count++) {
-        const [sign, way] = await this.#prepare(request.origin, action, signal);
-        const sum = progress.keptBytes === 0 ? this.#sumFor(range) : undefined;
-        const head = this.#client.headFor(request, sign, way);
-        const direct = { endpoint: way.endpoint, head, ...(sum && { sum }) };
-        const outcome = await mover.move(
-          direct,
-          progress.keptBytes,
-          this.#client.ways.watch,
-          signal,
-        );
-        const response = responseIn(outcome, progress);
-        if (!response) return undefined;
-        if (response.kind === 'moved') return this.#judge(response, range, from, mover.crc32c());
-        const { status, headers } = response.head;
-        if (status < 300) return this.#judge(response, range, from, 0);
-        if (!isRedirectHead(response.head)) {
-          throw client.refusal(response.head, response.body, request, 'ranges');
-        }
-        request = client.follow(request, headers['location'] ?? '', action, count);
+  async move(
+    range: RangeRequest,
+    mover: RangeMover,
+    signal: StopSignal,
+    sent?: Sent,
+  ): Promise<boolean> {
+    const client = this.#client;
+    const progress = { keptBytes: 0 };
+    let retries: RetryLoop | undefined;
+    for (let known = sent; ; known = undefined) {
+      try {
+        const facts = await this.#attempt({ range, mover, signal, progress }, known);
+        if (facts?.isChecked === true) range.onChecked?.();
+        if (facts?.attributes) range.onAttributes?.(facts.attributes);
+        return facts !== undefined;
+      } catch (thrown) {
+        const isOurs = thrown instanceof RingloadError && !thrown.code.startsWith('ufs_');
+        if (signal.aborted || isOurs) throw thrown;
+        retries ??= client.retriesFor(range.length);
+        await retries.waitOrThrow(await client.failureOf(thrown, `read ${range.path}`), signal);
       }
-    });
+    }
+  }
+
+  /** Undefined if the range has to be read as a stream. */
+  async #attempt(
+    { range, mover, signal, progress }: Move,
+    sent: Sent | undefined,
+  ): Promise<ObjectFacts | undefined> {
+    const client = this.#client;
+    const action = `read ${range.path}`;
+    const { keptBytes } = progress;
+    const from = range.offset + keptBytes;
+    let request = sent?.request ?? (await this.#firstRequest(range, from, signal));
+    for (let count = sent?.redirectCount ?? 0; ; count++) {
+      const [sign, way] = await this.#prepare(request.origin, action, signal);
+      const sum = keptBytes === 0 ? this.#sumFor(range) : undefined;
+      const head = client.headFor(request, sign, way);
+      const direct = { endpoint: way.endpoint, head, ...(sum && { sum }) };
+      const outcome = await mover.move(direct, keptBytes, client.ways.watch, signal);
+      if (outcome.kind === 'unfit') return undefined;
+      if (outcome.kind === 'broken') {
+        progress.keptBytes = outcome.keptBytes;
+        if (TOLD_BY_STREAM.has(outcome.systemCode)) return undefined;
+        throw Object.assign(new Error(outcome.systemCode), { code: outcome.systemCode });
+      }
+      if (outcome.kind === 'moved') return this.#judge(outcome, range, from, mover.crc32c());
+      if (outcome.head.status < 300) return this.#judge(outcome, range, from, 0);
+      if (!client.isRedirect(outcome.head)) {
+        const signedBy = (request === sent?.request ? sent.sign : undefined) ?? sign;
+        throw client.refusal({ ...outcome, request, sign: signedBy }, 'ranges');
+      }
+      request = client.follow(request, outcome.head.headers['location'] ?? '', action, count);
+    }
   }
 
   /** For many small objects at the store's first origin, and at those to which it redirects them. */
@@ -83,7 +121,7 @@ export class LaneReads {
         const sent = latest.get(nameOf(range));
         const request = sent?.request ?? client.protocol.request(range, range.offset);
         if (request?.origin !== to) return undefined;
-        if (!sent) latest.set(nameOf(range), { request, redirectCount: 0 });
+        if (!sent) latest.set(nameOf(range), { request, redirectCount: 0, sign });
         return client.headFor(request, sign, way);
       };
       return { endpoint: way.endpoint, headOf };
@@ -99,7 +137,8 @@ export class LaneReads {
           : undefined,
       follow: (range, outcome) => {
         const sent = latest.get(nameOf(range));
-        if (!sent || outcome.kind !== 'answered' || !isRedirectHead(outcome.head)) return undefined;
+        if (!sent || outcome.kind !== 'answered' || !client.isRedirect(outcome.head))
+          return undefined;
         const { location = '' } = outcome.head.headers;
         const { redirectCount } = sent;
         const request = unlessFailed(() =>
@@ -127,14 +166,16 @@ export class LaneReads {
 
   /** A source of tokens, or of addresses, may not respond. */
   async #prepare(origin: string, action: string, signal: StopSignal): Promise<[Signer, LaneWay]> {
-    const way = this.#client.wayTo(origin);
-    way.catch(() => undefined);
-    const sign = this.#client.protocol.signer();
-    if (typeof sign === 'function') return [sign, await way];
+    const withWay = async (sign: Signer): Promise<[Signer, LaneWay]> => [
+      sign,
+      await this.#client.wayTo(sign.origin ?? origin),
+    ];
+    const signer = this.#client.protocol.signer();
+    if (typeof signer === 'function') return withWay(signer);
     const scope = new Scope(action, [signal]);
     try {
       scope.limit(this.#clock, this.#client.ways.watch.headTimeoutMs);
-      return await scope.race(Promise.all([sign, way]));
+      return await scope.race(signer.then(withWay));
     } finally {
       scope.release();
     }
@@ -162,6 +203,22 @@ export class LaneReads {
     const isCompared = this.#isCompared && isWhole(range, range.offset);
     return isCompared ? this.#client.protocol.sumFor?.(range) : undefined;
   }
+}
+
+/**
+ * Compares a whole object with the store's sum. False if the lane has not computed that kind.
+ * @throws ufs_corrupt
+ */
+function checkSum(
+  { algorithm, value }: ObjectSum,
+  received: { readonly sum?: ObjectSum | undefined; readonly crc32c: number },
+  path: string,
+): boolean {
+  const { sum, crc32c } = received;
+  if (algorithm !== 'crc32c' && sum?.algorithm !== algorithm) return false;
+  const own = algorithm === 'crc32c' ? crc32c.toString(16).padStart(8, '0') : sum?.value;
+  if (own === value) return true;
+  throw new RingloadError('ufs_corrupt', mismatchOf(path, algorithm));
 }
 
 function nameOf({ offset, path }: RangeRequest): string {

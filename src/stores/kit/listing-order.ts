@@ -31,6 +31,12 @@ export interface StorePage<T extends Entry> {
   readonly hasOwnOrder?: boolean;
 }
 
+/** Where a page begins. The store's own token goes before `after`, a path that the page must not have. */
+export interface PageStart {
+  readonly after?: string | undefined;
+  readonly token?: string | undefined;
+}
+
 export interface Listing<T extends Entry> {
   /** Tells listings with different parameters apart. It is part of error messages. */
   readonly name: string;
@@ -40,8 +46,8 @@ export interface Listing<T extends Entry> {
   readonly limit: number;
   /** See `ListRequest.isGuess`. */
   readonly isGuess?: boolean | undefined;
-  /** Requests one page. A token goes before `after`. */
-  readonly fetch: (from: { after?: string; token?: string }) => Promise<StorePage<T>>;
+  /** Requests one page. */
+  readonly fetch: (from: PageStart) => Promise<StorePage<T>>;
 }
 
 export interface Answer<T extends Entry> {
@@ -197,10 +203,7 @@ async function nextByKey<T extends Entry>(listing: Listing<T>): Promise<Answer<T
   const { name, after, limit, fetch } = listing;
   let chain = new TokenChain();
   for (;;) {
-    const page = await fetch({
-      ...(after !== undefined && { after }),
-      ...(chain.token !== undefined && { token: chain.token }),
-    });
+    const page = await fetch({ after, token: chain.token });
     const entries = newEntries(page.entries, after);
     if (!entries || page.hasOwnOrder === true) return undefined;
     if (entries.length > 0 || page.isLast) {
@@ -217,10 +220,7 @@ async function firstAfter<T extends Entry>(
   after: string,
 ): Promise<string | undefined> {
   for (let chain = new TokenChain(); ;) {
-    const page = await fetch({
-      after,
-      ...(chain.token !== undefined && { token: chain.token }),
-    });
+    const page = await fetch({ after, token: chain.token });
     const [entry] = page.entries;
     if (entry || page.isLast) return entry?.path;
     chain = chain.follow(name, page);
@@ -256,7 +256,7 @@ async function forward<T extends Entry>(listing: Listing<T>, from: Place): Promi
 }
 
 async function turn<T extends Entry>({ name, fetch }: Listing<T>, at: TokenChain): Promise<Place> {
-  const page = await fetch(at.token === undefined ? {} : { token: at.token });
+  const page = await fetch({ token: at.token });
   return { entries: page.entries, rest: page.isLast ? undefined : at.follow(name, page) };
 }
 

@@ -5,7 +5,7 @@
 import type { SumAlgorithm } from '../../base/checksums/crc-combine.ts';
 import type { ObjectAttributes } from '../../base/object-attributes.ts';
 import type { Failure } from '../../ufs/retry.ts';
-import type { ObjectSum, RangeRequest } from '../../ufs/under-store.ts';
+import type { ObjectSum, RangeRequest, UfsObject } from '../../ufs/under-store.ts';
 import type { ResponseHead } from '../../wire/http-head.ts';
 import { badResponse, type StoreDialect } from './failures.ts';
 
@@ -26,7 +26,20 @@ export interface StoreRequest {
 }
 
 /** Adds the credentials. It runs for each request, so it is to be cheap. */
-export type Signer = (request: StoreRequest) => StoreRequest;
+export interface Signer {
+  (request: StoreRequest): StoreRequest;
+  /** Where it sends the requests, if the store's address is found together with its credentials. */
+  readonly origin?: string;
+}
+
+/** A response that is no success. */
+export interface RefusedRequest {
+  readonly head: ResponseHead;
+  /** Its first bytes. */
+  readonly body: string;
+  readonly request: StoreRequest;
+  readonly sign: Signer;
+}
 
 /** What a response that is no success says. Texts are shown only if they are single words. */
 export interface Refusal {
@@ -55,6 +68,10 @@ export interface StoreProtocol {
    * from https to http, or to a link-local address.
    */
   mayFollow?(url: URL): boolean;
+  /** True: a redirect is a refusal, wherever it leads. */
+  readonly refusesRedirects?: boolean;
+  /** True if a document with the status 200 may be the `<Error>` of a request that failed late. */
+  readonly hasLateErrors?: boolean;
   /** Called for each attempt, and once for a group of small objects. @throws ufs_credentials */
   signer(): Signer | Promise<Signer>;
   /**
@@ -63,6 +80,10 @@ export interface StoreProtocol {
    * @returns whether the next attempt is made with something new
    */
   renew?(failure: Failure, request: StoreRequest): boolean;
+  /** In place of {@link renew}, where that takes requests, or follows other failures than refusals. */
+  reconsider?(failure: Failure, refused: RefusedRequest | undefined): Promise<Failure>;
+  /** Sees the head of each response that no lane has received. */
+  observe?(head: ResponseHead): void;
   /** @param body its first bytes */
   refusalOf?(head: ResponseHead, body: string, request: StoreRequest): Refusal;
   /**
@@ -119,6 +140,31 @@ export function checkExtent(
   }
 }
 
+const SUM_BYTES = { crc32c: 4, crc32: 4, crc64nvme: 8, md5: 16, sha1: 20, sha256: 32 } as const;
+
+/** Undefined unless the text is such a sum. That of an object in parts (`…-3`) is none of its bytes. */
+export function sumOf<Algorithm extends keyof typeof SUM_BYTES>(
+  algorithm: Algorithm,
+  base64: string | undefined,
+): { readonly algorithm: Algorithm; readonly value: string } | undefined {
+  if (base64 === undefined || !/^[A-Za-z0-9+/]+=*$/.test(base64)) return undefined;
+  const value = Buffer.from(base64, 'base64').toString('hex');
+  return value.length === 2 * SUM_BYTES[algorithm] ? { algorithm, value } : undefined;
+}
+
+/** 0 if the response does not tell it. */
+export function mtimeMsIn(headers: Headers): number {
+  return Date.parse(headers['last-modified'] ?? '') || 0;
+}
+
+/** Size and time in the response to HEAD. @throws ufs_bad_response */
+export function factsIn(headers: Headers, path: string): Omit<UfsObject, 'version'> {
+  const sizeBytes = Number(headers['content-length']);
+  if (!Number.isSafeInteger(sizeBytes))
+    throw badResponse(`stat ${path}`, 'no valid Content-Length');
+  return { path, sizeBytes, mtimeMs: mtimeMsIn(headers) };
+}
+
 /** Percent-encodes all but the unreserved characters of RFC 3986, and the slashes. */
 export function encodeKey(key: string): string {
   if (/^[\w.~/-]*$/.test(key)) return key;
@@ -127,8 +173,10 @@ export function encodeKey(key: string): string {
     .replace(/[!'()*]/g, (mark) => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`);
 }
 
+export type Query = Readonly<Record<string, string | number | undefined>>;
+
 /** `?name=value&…` without the values that are undefined; empty if none is left. */
-export function queryOf(values: Readonly<Record<string, string | number | undefined>>): string {
+export function queryOf(values: Query): string {
   const pairs = Object.entries(values).flatMap(([name, value]) =>
     value === undefined ? [] : [`${name}=${encodeURIComponent(value)}`],
   );

@@ -37,7 +37,9 @@ export class Secrets {
     const atMs = this.#dependencies.clock.nowMs();
     if (this.#kept && atMs - this.#kept.atMs < KEPT_MS) return this.#kept.values;
     const { kind, ...places } = this.#mount.credentials ?? { kind: 'anonymous' };
-    const read = Object.values(places).map((place) => this.#read(kind.startsWith('env'), place));
+    // The names of the members sort in the order of the setting.
+    const inOrder = Object.entries<string>(places).sort();
+    const read = inOrder.map(([, place]) => this.#read(kind.startsWith('env'), place));
     const last = this.#kept?.values;
     const values = last?.every((value, at) => value === read[at]) === true ? last : read;
     if (last && values !== last) this.#changedAtMs = atMs;

@@ -17,15 +17,12 @@ import type { ObjectSum, RangeRequest } from '../../ufs/under-store.ts';
 import { ExtraSum } from '../../base/io/running-sum.ts';
 import { mismatchOf } from '../table.ts';
 
-/** What a kind of store knows about its attempts. */
-export interface Attempts<Client> {
-  /** For the next attempt. */
-  readonly client: Client;
+/** What the client of a store knows about its attempts. */
+interface Attempts {
   /** @param lengthBytes of a range; 0 for a document */
   retriesFor(lengthBytes: number): RetryLoop;
   succeeded(): void;
-  /** @param client the one that made the attempt */
-  failureOf(thrown: unknown, action: string, client: Client): Failure | Promise<Failure>;
+  failureOf(thrown: unknown, action: string): Failure | Promise<Failure>;
 }
 
 export interface ResponseBody extends AsyncIterable<Buffer> {
@@ -54,8 +51,7 @@ export function verifierFor({ algorithm, value }: ObjectSum, sizeBytes: number):
 }
 
 /** Requests the range from the object's byte `start` on, and checks the head of the response. */
-type OpenRange<Client> = (
-  client: Client,
+type OpenRange = (
   start: number,
   scope: Scope,
 ) => Promise<{
@@ -80,11 +76,11 @@ interface CallParts {
   readonly closing: AbortSignal;
 }
 
-export class StoreCalls<Client> {
-  readonly #attempts: Attempts<Client>;
+export class StoreCalls {
+  readonly #attempts: Attempts;
   readonly #parts: CallParts;
 
-  constructor(attempts: Attempts<Client>, parts: CallParts) {
+  constructor(attempts: Attempts, parts: CallParts) {
     this.#attempts = attempts;
     this.#parts = parts;
     setMaxListeners(0, parts.closing);
@@ -94,25 +90,24 @@ export class StoreCalls<Client> {
   async document<T>(
     action: string,
     signal: AbortSignal,
-    call: (client: Client, scope: Scope) => Promise<T>,
+    call: (scope: Scope) => Promise<T>,
   ): Promise<T> {
     const { clock, limits, closing } = this.#parts;
     // Hundreds of calls of a job share one signal. Node would warn about a listener leak.
     setMaxListeners(0, signal);
     const retries = this.#attempts.retriesFor(0);
     for (;;) {
-      const { client } = this.#attempts;
       const scope = new Scope(action, [signal, closing]);
       try {
         throwIfCancelled(scope.signal);
         scope.limit(clock, limits.listTimeoutMs);
-        const value = await scope.race(call(client, scope));
+        const value = await scope.race(call(scope));
         this.#attempts.succeeded();
         return value;
       } catch (thrown) {
         throwIfCancelled(signal);
         throwIfCancelled(closing);
-        await retries.waitOrThrow(await this.#attempts.failureOf(thrown, action, client), signal);
+        await retries.waitOrThrow(await this.#attempts.failureOf(thrown, action), signal);
       } finally {
         scope.release();
       }
@@ -122,7 +117,7 @@ export class StoreCalls<Client> {
   async *range(
     request: RangeRequest,
     signal: AbortSignal,
-    open: OpenRange<Client>,
+    open: OpenRange,
   ): AsyncGenerator<Uint8Array> {
     setMaxListeners(0, signal);
     const progress: RangeProgress = { request, receivedBytes: 0, waitedMs: 0 };
@@ -130,12 +125,11 @@ export class StoreCalls<Client> {
     const scope = new Scope(`read ${request.path}`, [signal, this.#parts.closing]);
     try {
       for (;;) {
-        const { client } = this.#attempts;
         const attempt = new Scope(scope.action, [scope.signal]);
         try {
           const lift = attempt.limit(this.#parts.clock, this.#parts.limits.requestTimeoutMs);
           const start = request.offset + progress.receivedBytes;
-          const { body, verifier, isUnranged } = await open(client, start, attempt);
+          const { body, verifier, isUnranged } = await open(start, attempt);
           lift();
           if (progress.receivedBytes === 0) progress.verifier = verifier;
           const chunks = watchBody(body, progress, attempt, this.#parts);
@@ -144,7 +138,7 @@ export class StoreCalls<Client> {
           return;
         } catch (thrown) {
           throwIfCancelled(scope.signal);
-          const failure = await this.#attempts.failureOf(thrown, scope.action, client);
+          const failure = await this.#attempts.failureOf(thrown, scope.action);
           // All bytes were received, so nothing is left to resume: the body itself was wrong.
           if (progress.receivedBytes >= request.length) throw failure.error;
           await retries.waitOrThrow(failure, scope.signal);

@@ -6,10 +6,7 @@
  * Only the store's own origins get credentials, also after a redirect. A wait is kept for documents and
  * for ranges apart, because services count them apart: until it has passed, no such request is sent.
  */
-import { request as requestPlain, type IncomingMessage } from 'node:http';
-import { request as requestSecure } from 'node:https';
 import { isIP } from 'node:net';
-import { pipeline } from 'node:stream/promises';
 import { BoundedMap } from '../../base/bounded-map.ts';
 import { sleep } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
@@ -19,14 +16,14 @@ import type { StopSignal } from '../../base/stop-signal.ts';
 import { cancellation, Scope } from '../../ufs/cancel.ts';
 import type { UfsLimits } from '../../ufs/mounts.ts';
 import { RetryBudget, RetryLoop, type Failure } from '../../ufs/retry.ts';
-import { proxyHeaders } from '../../wire/endpoint.ts';
 import type { ResponseHead } from '../../wire/http-head.ts';
 import type { UnderStoreDependencies } from './dependencies.ts';
 import { badResponse, classifyFailure, type ServiceError } from './failures.ts';
 import { HeadRequests } from './head-requests.ts';
 import { LaneWays, linesOf, type LaneWay } from './lanes.ts';
+import { headOf, sendByNode } from './node-requests.ts';
 import type { ResponseBody } from './store-calls.ts';
-import type { Signer, StoreProtocol, StoreRequest } from './protocol.ts';
+import type { RefusedRequest, Signer, StoreProtocol, StoreRequest } from './protocol.ts';
 import { SchemeCheck } from './scheme-check.ts';
 import { createSockets, hostOf, isLinkLocal, type StoreSockets } from './sockets.ts';
 
@@ -56,6 +53,7 @@ export interface StoreResponse extends ResponseHead {
   readonly body: Body;
   /** The request that got this response: the last one, if there were redirects. */
   readonly request: StoreRequest;
+  readonly sign: Signer;
 }
 
 export type Quota = 'documents' | 'ranges';
@@ -65,6 +63,8 @@ export interface SendOptions {
   readonly keepsRedirect?: boolean;
   /** Default: documents. */
   readonly quota?: Quota;
+  /** True: also a HEAD goes through Node's client, which costs more and has a timeout for connecting. */
+  readonly usesNodeClient?: boolean;
 }
 
 /** A response that is no success. */
@@ -74,21 +74,26 @@ class StoreRefusal extends Error implements ServiceError {
   readonly $response: ResponseHead;
   readonly Code: string;
   readonly waitMs: number | undefined;
-  readonly request: StoreRequest;
+  readonly refused: RefusedRequest;
 
-  constructor(head: ResponseHead, body: string, request: StoreRequest, protocol: StoreProtocol) {
+  constructor(refused: RefusedRequest, protocol: StoreProtocol) {
+    const { head, body, request } = refused;
     super(`HTTP ${head.status}`);
     const { code, requestId, waitMs } = protocol.refusalOf?.(head, body, request) ?? {};
     this.Code = code ?? (head.status === 404 ? 'NotFound' : 'Refused');
     this.$metadata = { httpStatusCode: head.status, requestId };
     this.$response = head;
     this.waitMs = waitMs;
-    this.request = request;
+    this.refused = refused;
   }
 }
 
+/** Undefined unless the error of an attempt is a response of the store. */
+export function refusedIn(thrown: unknown): RefusedRequest | undefined {
+  return thrown instanceof StoreRefusal ? thrown.refused : undefined;
+}
+
 export class StoreClient {
-  readonly client = this;
   readonly protocol: StoreProtocol;
   readonly sockets: StoreSockets;
   readonly ways: LaneWays;
@@ -123,24 +128,35 @@ export class StoreClient {
    * destroyed. @throws what {@link failureOf} can read
    */
   async send(first: StoreRequest, scope: Scope, options: SendOptions = {}): Promise<StoreResponse> {
-    const { keepsRedirect = false, quota = 'documents' } = options;
+    const { keepsRedirect = false, quota = 'documents', usesNodeClient = false } = options;
     await this.obeyWait(quota, scope.action, scope.signal);
     const signer = this.protocol.signer();
     const sign = typeof signer === 'function' ? signer : await scope.race(signer);
     let request = first;
     for (let count = 0; ; count++) {
       const [head, body] = await this.#schemes.around(
-        this.#urlOf(request.origin),
-        this.#sendOne(request, sign, scope),
+        this.#urlOf(sign.origin ?? request.origin),
+        request.method === 'HEAD' && !usesNodeClient
+          ? this.#sendHead(request, sign, scope)
+          : this.#exchange(request, sign, scope),
         ([{ status, headers }, sent]) => ({ status, headers, body: sent }),
       );
-      const isRedirect = isRedirectHead(head);
-      if (head.status < 300 || (isRedirect && keepsRedirect)) return { ...head, body, request };
+      this.protocol.observe?.(head);
+      const isRedirect = this.isRedirect(head);
+      if (head.status < 300 || (isRedirect && keepsRedirect))
+        return { ...head, body, request, sign };
       // The connection is kept if the body is short.
       const { bytes } = await scope.race(firstBytes(body, REFUSAL_MAX_BYTES));
-      if (!isRedirect || request.body) throw this.refusal(head, bytes.toString(), request, quota);
+      if (!isRedirect || request.body) {
+        throw this.refusal({ head, body: bytes.toString(), request, sign }, quota);
+      }
       request = this.follow(request, head.headers['location'] ?? '', scope.action, count);
     }
+  }
+
+  /** Whether the response is a redirect that may be followed. */
+  isRedirect(head: ResponseHead): boolean {
+    return this.protocol.refusesRedirects !== true && isRedirectHead(head);
   }
 
   /** The request for a range whose place the store has to be asked for. */
@@ -156,14 +172,16 @@ export class StoreClient {
 
   /** The request with its credentials, as Ringload's own client sends it. */
   headFor(request: StoreRequest, sign: Signer, way: LaneWay): string {
-    const { method = 'GET', target, headers } = this.#signed(request, sign);
-    const fields = { host: this.#urlOf(request.origin).host, ...USUAL_HEADERS, ...headers };
+    const { method = 'GET', origin, target, headers } = this.#signed(request, sign);
+    // This runs for each small object, and V8 needs many times as long to join objects by spreading.
+    const fields = Object.assign({ host: this.#urlOf(origin).host }, USUAL_HEADERS, headers);
     return `${method} ${way.origin}${target} HTTP/1.1\r\n${linesOf(fields)}${way.lines}\r\n`;
   }
 
   /** @throws ufs_credentials if they would add lines to the head */
   #signed(request: StoreRequest, sign: Signer): StoreRequest {
-    const signed = this.protocol.origins.includes(request.origin) ? sign(request) : request;
+    const isOwn = sign.origin !== undefined || this.protocol.origins.includes(request.origin);
+    const signed = isOwn ? sign(request) : request;
     if (!UNFIT_CHARACTER.test(signed.target + Object.values(signed.headers ?? {}).join('')))
       return signed;
     const message = `a request to ${request.origin} would have a control character: look at the credentials of the mount`;
@@ -198,8 +216,8 @@ export class StoreClient {
   }
 
   /** The error to throw for a response that is no success. */
-  refusal(head: ResponseHead, body: string, request: StoreRequest, quota: Quota): Error {
-    const refusal = new StoreRefusal(head, body, request, this.protocol);
+  refusal(refused: RefusedRequest, quota: Quota): Error {
+    const refusal = new StoreRefusal(refused, this.protocol);
     const { waitMs } = classifyFailure(refusal, '', this.protocol.dialect);
     if (waitMs !== undefined) this.#quietUntilMs[quota] = this.#dependencies.clock.nowMs() + waitMs;
     return refusal;
@@ -224,12 +242,8 @@ export class StoreClient {
   }
 
   retriesFor(lengthBytes: number): RetryLoop {
-    return this.retries(
-      this.#limits.retryMaxCount + Math.floor(lengthBytes / BYTES_PER_EXTRA_RETRY),
-    );
-  }
-
-  retries(retryMaxCount: number): RetryLoop {
+    const retryMaxCount =
+      this.#limits.retryMaxCount + Math.floor(lengthBytes / BYTES_PER_EXTRA_RETRY);
     const { clock, random, onThrottled } = this.#dependencies;
     const budget = this.#budget;
     return new RetryLoop({ ...this.#limits, retryMaxCount, clock, random, onThrottled, budget });
@@ -239,10 +253,11 @@ export class StoreClient {
     this.#budget.succeeded();
   }
 
-  failureOf(thrown: unknown, action: string): Failure {
+  failureOf(thrown: unknown, action: string): Failure | Promise<Failure> {
     const failure = classifyFailure(thrown, action, this.protocol.dialect);
-    const isRenewed =
-      thrown instanceof StoreRefusal && this.protocol.renew?.(failure, thrown.request) === true;
+    const refused = refusedIn(thrown);
+    if (this.protocol.reconsider) return this.protocol.reconsider(failure, refused);
+    const isRenewed = refused && this.protocol.renew?.(failure, refused.request) === true;
     return isRenewed ? { ...failure, again: 'corrected' } : failure;
   }
 
@@ -265,42 +280,28 @@ export class StoreClient {
     return url;
   }
 
-  async #sendOne(request: StoreRequest, sign: Signer, scope: Scope): Promise<[ResponseHead, Body]> {
-    return (
-      (request.method === 'HEAD' ? await this.#sendHead(request, sign, scope) : undefined) ??
-      (await this.#exchange(this.#signed(request, sign), scope))
-    );
-  }
-
   async #sendHead(
     request: StoreRequest,
     sign: Signer,
     scope: Scope,
-  ): Promise<[ResponseHead, Body] | undefined> {
-    const way = await this.wayTo(request.origin);
+  ): Promise<[ResponseHead, Body]> {
+    const way = await this.wayTo(sign.origin ?? request.origin);
     const head = await this.#heads.send(way, this.headFor(request, sign, way), scope.signal);
-    return head && [head, NO_BODY];
+    return head ? [head, NO_BODY] : this.#exchange(request, sign, scope);
   }
 
-  async #exchange(request: StoreRequest, scope: Scope): Promise<[ResponseHead, Body]> {
-    const { method = 'GET', origin, target, body } = request;
-    const url = this.#urlOf(origin);
-    const isPlain = url.protocol === 'http:';
-    const proxy = isPlain ? this.sockets.network.proxies.of(url) : undefined;
-    const sent = new Promise<IncomingMessage>((resolve, reject) => {
-      const outgoing = (isPlain ? requestPlain : requestSecure)(url, {
-        method,
-        agent: isPlain ? this.sockets.http : this.sockets.https,
-        headers: { ...USUAL_HEADERS, ...request.headers, ...(proxy && proxyHeaders(proxy)) },
-        // For a forwarding proxy the target has the absolute form (RFC 9112, section 3.2.2).
-        path: proxy ? `${origin}${target}` : target,
-        signal: scope.signal,
-      });
-      outgoing.on('response', resolve).on('error', reject);
-      if (body === undefined || body instanceof Uint8Array) outgoing.end(body);
-      else pipeline(orReject(body, reject), outgoing).catch(reject);
-    });
-    const response = await scope.race(sent, (late) => late.destroy());
+  async #exchange(
+    unsigned: StoreRequest,
+    sign: Signer,
+    scope: Scope,
+  ): Promise<[ResponseHead, Body]> {
+    const signed = this.#signed(unsigned, sign);
+    const request = { ...signed, headers: { ...USUAL_HEADERS, ...signed.headers } };
+    const { connectTimeoutMs } = this.#limits;
+    const way = { url: this.#urlOf(signed.origin), sockets: this.sockets, connectTimeoutMs };
+    const response = await scope.race(sendByNode(request, way, scope.signal), (late) =>
+      late.destroy(),
+    );
     return [headOf(response), response];
   }
 }
@@ -318,7 +319,8 @@ export async function bodyOf(
   scope: Scope,
 ): Promise<Buffer> {
   const { bytes, isCut } = await scope.race(firstBytes(body, maxBytes));
-  if (isCut) throw badResponse(scope.action, `the response has more than ${maxBytes} bytes`);
+  if (isCut)
+    throw badResponse(scope.action, `the store sent a document of more than ${maxBytes} bytes`);
   return bytes;
 }
 
@@ -334,22 +336,4 @@ async function firstBytes(
     if (byteCount > maxBytes) break;
   }
   return { bytes: Buffer.concat(chunks), isCut: byteCount > maxBytes };
-}
-
-function headOf({ statusCode = 0, headers }: IncomingMessage): ResponseHead {
-  const fields = Object.entries(headers).map(([name, value]) => [name, String(value)] as const);
-  return { status: statusCode, headers: Object.fromEntries(fields) };
-}
-
-/** The error of the body is the cause, and comes before that of the connection which it ends. */
-async function* orReject(
-  body: AsyncIterable<Uint8Array>,
-  reject: (thrown: unknown) => void,
-): AsyncGenerator<Uint8Array> {
-  try {
-    yield* body;
-  } catch (thrown) {
-    reject(thrown);
-    throw thrown;
-  }
 }

@@ -9,14 +9,11 @@ import { fromWireError, RingloadError } from '../../base/errors.ts';
 import { browseByList } from '../../ufs/browse.ts';
 import { comparePaths } from '../../ufs/path.ts';
 import type { BrowsePage, BrowseRequest, ListPage, ListRequest } from '../../ufs/under-store.ts';
+import { unlessMissing } from './failures.ts';
+import { HttpStore } from './http-store.ts';
 import { KeptWalks } from './kept-walks.ts';
-import {
-  TreeWalk,
-  unlessMissing,
-  type Extent,
-  type TreePage,
-  type TreeSource,
-} from './tree-walk.ts';
+import { TreeWalk, type Extent, type TreeBatch } from './tree-walk.ts';
+import type { TreePage, TreeSource } from './tree-walk.ts';
 
 /** Of the entries of one directory. */
 const HELD_MAX_COUNT = 400_000;
@@ -25,6 +22,28 @@ export interface TreeOptions {
   readonly clock: Clock;
   readonly pageTimeoutMs: number;
   readonly heldMaxCount?: number;
+}
+
+/** The base of a store over HTTP that has directories. */
+export abstract class TreeStore extends HttpStore implements TreeSource {
+  readonly #lister = new TreeLister(this, {
+    clock: this.clock,
+    pageTimeoutMs: this.limits.listTimeoutMs,
+  });
+
+  abstract batch(
+    directory: string,
+    token: string | undefined,
+    signal: AbortSignal,
+  ): Promise<TreeBatch>;
+
+  list(request: ListRequest, signal: AbortSignal): Promise<ListPage> {
+    return this.#lister.list(request, signal);
+  }
+
+  browse(request: BrowseRequest, signal: AbortSignal): Promise<BrowsePage> {
+    return this.#lister.browse(request, signal);
+  }
 }
 
 export class TreeLister {

@@ -14,6 +14,7 @@ import { forEachAtOnce } from '../../base/work-limit.ts';
 import { throwIfCancelled } from '../../ufs/cancel.ts';
 import { comparePaths, parsePath, textFault } from '../../ufs/path.ts';
 import type { UfsObject, UnlistedPath } from '../../ufs/under-store.ts';
+import { unlessMissing } from './failures.ts';
 
 const AHEAD_COUNT = 8;
 const STAT_PARALLEL_COUNT = 32;
@@ -251,13 +252,6 @@ export class TreeWalk {
 function inOrder(entries: TreeEntry[]): TreeEntry[] {
   entries.sort((left, right) => comparePaths(left.path, right.path));
   return entries.filter(({ path }, at) => path !== entries[at - 1]?.path);
-}
-
-/** For `catch`. A mount that is missing as a whole stays an error. */
-export function unlessMissing(thrown: unknown): undefined {
-  const isMissing = thrown instanceof RingloadError && thrown.code === 'ufs_not_found';
-  if (isMissing && thrown.details['bucket'] !== true) return undefined;
-  throw thrown;
 }
 
 /** Whether the error concerns one path, so that the listing can go on behind it. */

@@ -1,6 +1,31 @@
-/** What the writers of stores that are not S3 tell the S3 port, in its terms. */
+/** What the writers of stores share: their requests, and what they tell the S3 port in its terms. */
 import { RingloadError } from '../../base/errors.ts';
-import type { WriteAnswer, WriteField } from '../../ufs/store-writer.ts';
+import type { PutRequest, WriteAnswer, WriteField } from '../../ufs/store-writer.ts';
+import type { Upload } from './http-store.ts';
+import type { Headers, StoreRequest } from './protocol.ts';
+
+export type Content = Pick<PutRequest, 'body' | 'sizeBytes'>;
+
+/** A write with a condition is not repeated: it would fail because of its own first attempt. */
+export function withContent(request: StoreRequest, { body, sizeBytes }: Content): Upload {
+  const headers = { ...request.headers, 'content-length': String(sizeBytes) };
+  const isRepeatable = !('if-match' in headers || 'if-none-match' in headers);
+  return { ...request, headers, body, isRepeatable };
+}
+
+export function contentOf(text: string): Content {
+  const body = Buffer.from(text);
+  return { body, sizeBytes: body.length };
+}
+
+/** The fields of a store's response that are passed on to the client. */
+const PASSED_ON =
+  /^(?:etag|x-amz-(?:version-id|delete-marker|expiration|checksum-[a-z0-9-]+|server-side-encryption[a-z-]*))$/;
+
+/** For a store that responds as S3 does. */
+export function passedOn({ headers }: { readonly headers: Headers }): WriteAnswer {
+  return { fields: Object.entries(headers).filter(([name]) => PASSED_ON.test(name)) };
+}
 
 /** The version is the ETag of the new object. */
 export function writtenAs({

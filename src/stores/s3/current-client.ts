@@ -1,25 +1,27 @@
 /**
- * The SDK client that the calls to one mount use. It is replaced when the store names another region,
- * and when the store refuses the credentials, because they may have been rotated. All calls share one
- * retry budget.
+ * Where the requests of one mount go now, and who signs them. The SDK client that finds both is replaced
+ * when the store names another region, and when the store refuses the credentials, because they may
+ * have been rotated. The time of a signature follows the store's clock.
  *
  * A wrong region is corrected in the cases in which botocore corrects it. The right one is taken from
  * the refusal, or else from the response to HeadBucket. Only the name of the region is taken: the
  * address that a redirect names is never contacted.
  */
-import { HeadBucketCommand, type S3Client } from '@aws-sdk/client-s3';
-import { withTimeout } from '../../base/clock.ts';
-import type { UfsLimits } from '../../ufs/mounts.ts';
+import { invariant } from '../../base/invariant.ts';
+import { Scope } from '../../ufs/cancel.ts';
+import { UFS_DEFAULT_LIMITS, type UfsLimits } from '../../ufs/mounts.ts';
 import { parsePath } from '../../ufs/path.ts';
-import { RetryBudget, RetryLoop, type Failure } from '../../ufs/retry.ts';
+import type { Failure } from '../../ufs/retry.ts';
+import type { ResponseHead } from '../../wire/http-head.ts';
 import type { UnderStoreDependencies } from '../kit/dependencies.ts';
-import { createSockets, type StoreNetwork, type StoreSockets } from '../kit/sockets.ts';
-import type { StoreCalls } from '../kit/store-calls.ts';
-import { createS3Client } from './client.ts';
-import { classifyS3Failure, mayBeWrongRegion, regionIn, statusOf } from './errors.ts';
+import type { RefusedRequest, Signer, StoreRequest } from '../kit/protocol.ts';
+import { createSockets, type StoreSockets } from '../kit/sockets.ts';
+import { refusedIn } from '../kit/store-client.ts';
+import { SdkClient } from './client.ts';
+import { mayBeWrongRegion, regionIn } from './errors.ts';
 import type { S3Mount } from './kind.ts';
+import { signatures } from './sigv4.ts';
 
-const BYTES_PER_EXTRA_RETRY = 16 * 1024 * 1024;
 /**
  * Shortest time between two attempts to read the credentials again, if the store accepted no request
  * since the last attempt. A source that fails is left alone for longer than one that has old ones.
@@ -28,46 +30,40 @@ const RENEWAL_INTERVAL_MS = 1_000;
 const SOURCE_INTERVAL_MS = 5_000;
 /** How long the response to HeadBucket is used for further refusals. */
 const PROBE_KEPT_MS = 10_000;
+/** Stores refuse a signature whose time is more than 15 minutes wrong. It is corrected well before. */
+const CLOCK_TOLERANCE_MS = 5 * 60_000;
 
-/** The response to HeadBucket. */
-interface Probe {
-  /** Undefined: the store is unreachable. */
-  readonly status: number | undefined;
-  readonly region: string | undefined;
-}
+type SendHead = (request: StoreRequest, scope: Scope) => Promise<ResponseHead>;
 
 export class CurrentClient {
-  readonly #mount: S3Mount;
+  readonly bucket: string;
   readonly #limits: UfsLimits;
   readonly #dependencies: UnderStoreDependencies;
+  readonly #sendHead: SendHead;
+  /** For the services that give credentials. */
   readonly #sockets: StoreSockets;
-  readonly #budget = new RetryBudget();
-  #client: S3Client;
-  /** The region that the store has named. Undefined: that of the mount. */
-  #region: string | undefined;
+  readonly #signedBy = new WeakMap<Signer, SdkClient>();
+  #client: SdkClient;
+  /** All requests of one second share a signer. */
+  #kept: { readonly second: number; signer: Signer | Promise<Signer> } | undefined;
+  #clockOffsetMs = 0;
+  /** The Date header that was seen last. */
+  #date = '';
   /** True if the store has responded to a request without a complaint about its region. */
   #isRegionKnown = false;
-  #probe: { readonly atMs: number; readonly found: Promise<Probe> } | undefined;
-  /** What {@link #region} was when a client was created. */
-  readonly #regionsOfClients = new WeakMap<S3Client, string | undefined>();
-  #renewedAtMs: number | undefined;
+  #probe: { readonly atMs: number; readonly found: Promise<ResponseHead | undefined> } | undefined;
+  #renewedAtMs = -Infinity;
   /** True if the store has accepted the current credentials. */
   #isTaken = false;
 
-  constructor(mount: S3Mount, limits: UfsLimits, dependencies: UnderStoreDependencies) {
-    this.#mount = mount;
-    this.#limits = limits;
+  /** @throws config_invalid */
+  constructor(mount: S3Mount, dependencies: UnderStoreDependencies, sendHead: SendHead) {
+    this.bucket = parsePath(mount.path).authority;
+    this.#limits = { ...UFS_DEFAULT_LIMITS, ...mount.limits };
     this.#dependencies = dependencies;
-    this.#sockets = createSockets(limits, dependencies);
-    this.#client = this.#createClient();
-  }
-
-  get client(): S3Client {
-    return this.#client;
-  }
-
-  get network(): StoreNetwork {
-    return this.#sockets.network;
+    this.#sendHead = sendHead;
+    this.#sockets = createSockets(this.#limits, dependencies);
+    this.#client = new SdkClient(mount, this.#limits, this.#sockets, dependencies);
   }
 
   close(): void {
@@ -75,49 +71,46 @@ export class CurrentClient {
     this.#sockets.https.destroy();
   }
 
-  /** Retries of a read: one more for every 16 MiB. */
-  retriesFor(lengthBytes: number): RetryLoop {
-    const extraCount = Math.floor(lengthBytes / BYTES_PER_EXTRA_RETRY);
-    return this.retries(this.#limits.retryMaxCount + extraCount);
+  /** @throws what the SDK throws when it finds no credentials or no address */
+  signer(): Signer | Promise<Signer> {
+    const second = Math.floor((this.#dependencies.clock.wallMs() + this.#clockOffsetMs) / 1000);
+    if (this.#kept?.second === second) return this.#kept.signer;
+    const signer = this.#signerOf(this.#client);
+    const kept: { readonly second: number; signer: Signer | Promise<Signer> } = { second, signer };
+    this.#kept = kept;
+    signer.then(
+      (sign) => (kept.signer = sign),
+      () => this.#kept === kept && (this.#kept = undefined),
+    );
+    return signer;
   }
 
-  retries(retryMaxCount: number): RetryLoop {
-    const { clock, random, onThrottled } = this.#dependencies;
-    const { retryDelayMs, retryDelayMaxMs } = this.#limits;
-    const delays = { retryDelayMs, retryDelayMaxMs };
-    return new RetryLoop({
-      clock,
-      random,
-      budget: this.#budget,
-      retryMaxCount,
-      onThrottled,
-      ...delays,
-    });
-  }
-
-  /** The store has answered a request. */
-  succeeded(): void {
-    this.#budget.succeeded();
-    this.#isTaken = true;
-    this.#isRegionKnown = true;
+  observe({ status, headers }: ResponseHead): void {
+    if (status < 300) this.#isTaken = this.#isRegionKnown = true;
+    const { date = '' } = headers;
+    // A response with an Age header comes from a cache, so its date is old.
+    if (date === this.#date || 'age' in headers) return;
+    this.#date = date;
+    const offsetMs = Date.parse(date) - this.#dependencies.clock.wallMs();
+    if (Math.abs(offsetMs - this.#clockOffsetMs) > CLOCK_TOLERANCE_MS)
+      this.#clockOffsetMs = offsetMs;
   }
 
   /** Call it before a request that cannot be sent twice. It asks the store at most until it responds. */
   async learnRegion(): Promise<void> {
     if (this.#isRegionKnown) return;
-    const { client } = this;
-    const { status, region } = await this.#headBucket();
-    if (status === undefined || status >= 500) return;
-    const isRefused = status >= 300 && status <= 400;
-    if (isRefused && region !== undefined) await this.#moveTo(region, client);
+    const client = this.#client;
+    const head = await this.#headBucket();
+    if (!head || head.status >= 500) return;
+    if (head.status >= 300 && head.status <= 400) await this.#moveTo(regionIn(head), client);
     this.#isRegionKnown = true;
   }
 
-  /** What an error means for a call. `client` is the one that made it. */
-  async failureOf(thrown: unknown, action: string, client: S3Client): Promise<Failure> {
-    const failure = classifyS3Failure(thrown, action);
-    if (mayBeWrongRegion(thrown, failure)) {
-      const region = regionIn(thrown) ?? (await this.#headBucket()).region;
+  /** Corrects the region or reads the credentials again, if that may help. */
+  async reconsider(failure: Failure, refused: RefusedRequest | undefined): Promise<Failure> {
+    const client = (refused && this.#signedBy.get(refused.sign)) ?? this.#client;
+    if (refused && mayBeWrongRegion(refused, failure)) {
+      const region = regionIn(refused.head, refused.body) ?? regionIn(await this.#headBucket());
       if (await this.#moveTo(region, client)) return { ...failure, again: 'moved' };
     }
     if (failure.error.code !== 'ufs_credentials' || failure.again !== 'never') return failure;
@@ -126,84 +119,83 @@ export class CurrentClient {
     return this.#renewAfter(client, intervalMs) ? { ...failure, again: 'corrected' } : failure;
   }
 
+  async #signerOf(client: SdkClient): Promise<Signer> {
+    const { url, prefix, region, service } = await client.endpoint();
+    const credentials = await client.credentials();
+    const { origin, host } = url;
+    const atMs = this.#dependencies.clock.wallMs() + this.#clockOffsetMs;
+    const signatureOf = credentials && signatures({ host, region, service, atMs }, credentials);
+    // With this header the account that sends a request agrees to pay for it.
+    const { requestPayer } = client.mount;
+    const payer = requestPayer && { 'x-amz-request-payer': requestPayer };
+    const bucket = `s3://${this.bucket}`;
+    const signed = (request: StoreRequest): StoreRequest => {
+      invariant(request.origin === bucket, 'a store gets only paths of its own bucket');
+      const headers = Object.assign({}, request.headers, payer);
+      const placed = Object.assign({}, request, {
+        origin,
+        target: prefix + request.target,
+        headers,
+      });
+      Object.assign(headers, signatureOf?.(placed));
+      return placed;
+    };
+    const sign = Object.assign(signed, { origin });
+    this.#signedBy.set(sign, client);
+    return sign;
+  }
+
   /**
    * Creates a client for the region that the store has named. Returns true if another attempt may
    * succeed: a store that names the region of the refused request cannot be satisfied.
    */
-  async #moveTo(region: string | undefined, client: S3Client): Promise<boolean> {
-    const used = await client.config.region();
+  async #moveTo(region: string | undefined, client: SdkClient): Promise<boolean> {
+    const used = await client.region();
+    const { mount } = this.#client;
     // Another call has moved meanwhile.
-    if (this.#regionsOfClients.get(client) !== this.#region) return true;
+    if (client.mount.region !== mount.region) return true;
     if (region === undefined || region === used) return false;
-    this.#region = region;
-    this.#client = this.#createClient();
-    const { path } = this.#mount;
-    this.#dependencies.logger.warn('the bucket is in another region, which is used from now on', {
-      path,
-      region,
-    });
+    this.#replace({ ...mount, region });
+    const note = 'the bucket is in another region, which is used from now on';
+    this.#dependencies.logger.warn(note, { path: mount.path, region });
     return true;
   }
 
-  /** One request for all calls that are refused at about the same time. Never rejects. */
-  #headBucket(): Promise<Probe> {
+  /** One request for all calls that are refused at about the same time. Undefined: no response. */
+  #headBucket(): Promise<ResponseHead | undefined> {
     const { clock } = this.#dependencies;
     const atMs = clock.nowMs();
     if (this.#probe && atMs - this.#probe.atMs < PROBE_KEPT_MS) return this.#probe.found;
-    const command = new HeadBucketCommand({ Bucket: parsePath(this.#mount.path).authority });
-    const found = withTimeout(clock, this.#limits.requestTimeoutMs, (abortSignal) =>
-      this.#client.send(command, { abortSignal }),
-    ).then(
-      ({ BucketRegion }): Probe => ({ status: 200, region: regionIn({ Region: BucketRegion }) }),
-      (thrown: unknown): Probe => {
-        const status = statusOf(thrown);
-        if (status === undefined) this.#probe = undefined;
-        return { status, region: regionIn(thrown) };
-      },
-    );
+    const scope = new Scope(`find the region of ${this.bucket}`, []);
+    scope.limit(clock, this.#limits.requestTimeoutMs);
+    const found = this.#sendHead({ origin: `s3://${this.bucket}`, target: '/' }, scope)
+      .catch((thrown: unknown) => {
+        const refused = refusedIn(thrown);
+        if (!refused) this.#probe = undefined;
+        return refused?.head;
+      })
+      .finally(() => {
+        scope.release();
+      });
     this.#probe = { atMs, found };
     return found;
   }
 
-  /**
-   * Creates a client that reads the credentials again, because refused credentials may have been
-   * rotated. Returns true if another attempt may succeed.
-   */
-  #renewAfter(client: S3Client, intervalMs: number): boolean {
+  /** Returns true if another attempt may succeed, because it has credentials that were read since. */
+  #renewAfter(client: SdkClient, intervalMs: number): boolean {
     if (client !== this.#client) return true;
     const nowMs = this.#dependencies.clock.nowMs();
-    const isEarly = this.#renewedAtMs !== undefined && nowMs - this.#renewedAtMs < intervalMs;
-    // Why not always: the store took the last ones, so they were rotated a second time since.
-    if (isEarly && !this.#isTaken) return false;
+    // If the store took the last ones, they were rotated a second time since.
+    if (nowMs - this.#renewedAtMs < intervalMs && !this.#isTaken) return false;
     this.#renewedAtMs = nowMs;
     this.#isTaken = false;
-    // The old client is not destroyed, because that would close the sockets that both clients use.
-    this.#client = this.#createClient();
+    this.#replace(client.mount);
     return true;
   }
 
-  #createClient(): S3Client {
-    const region = this.#region ?? this.#mount.region;
-    const mount = { ...this.#mount, ...(region !== undefined && { region }) };
-    const client = createS3Client(mount, this.#limits, this.#sockets, this.#dependencies);
-    this.#regionsOfClients.set(client, this.#region);
-    return client;
+  /** The old client is not destroyed, because that would close the sockets that both clients use. */
+  #replace(mount: S3Mount): void {
+    this.#client = new SdkClient(mount, this.#limits, this.#sockets, this.#dependencies);
+    this.#kept = undefined;
   }
-}
-
-/** What an `S3UnderStore` shares with its lister, its readers and its writer. */
-export interface S3Parts {
-  readonly mount: S3Mount;
-  readonly limits: UfsLimits;
-  readonly dependencies: UnderStoreDependencies;
-  /** Aborted when the store is closed. */
-  readonly closing: AbortSignal;
-  readonly current: CurrentClient;
-  readonly calls: StoreCalls<S3Client>;
-  /** Runs a call whose answer fits into memory, with a deadline and retries. */
-  readonly document: <T>(
-    action: string,
-    signal: AbortSignal,
-    call: (client: S3Client, signal: AbortSignal) => Promise<T>,
-  ) => Promise<T>;
 }

@@ -1,16 +1,12 @@
 /** What the errors of S3 mean, by the error code in the XML body or by the status. */
 import type { Failure } from '../../ufs/retry.ts';
-import {
-  classifyFailure,
-  CREDENTIALS,
-  FORBIDDEN,
-  NOT_FOUND,
-  type ServiceError,
-  type StoreDialect,
-  THROTTLED,
-  UNAVAILABLE,
-  type Verdict,
-} from '../kit/failures.ts';
+import type { ResponseHead } from '../../wire/http-head.ts';
+import { CHANGED, CREDENTIALS, FORBIDDEN, INVALID, NO_BUCKET, NOT_FOUND } from '../kit/failures.ts';
+import { THROTTLED, UNAVAILABLE, type StoreDialect, type Verdict } from '../kit/failures.ts';
+import type { RefusedRequest } from '../kit/protocol.ts';
+
+/** The range of the GET that finds out why a HEAD was refused. */
+export const FIRST_BYTE = 'bytes=0-0';
 
 const WRONG_REGION: Verdict = {
   code: 'config_invalid',
@@ -20,10 +16,10 @@ const WRONG_REGION: Verdict = {
 
 const BY_S3_CODE: Readonly<Record<string, Verdict>> = {
   NoSuchKey: NOT_FOUND,
-  NoSuchBucket: { ...NOT_FOUND, hint: 'the bucket does not exist', isBucketGone: true },
+  NoSuchBucket: NO_BUCKET,
   NoSuchVersion: NOT_FOUND,
-  PreconditionFailed: { code: 'ufs_changed', again: 'never' },
-  InvalidRange: { code: 'ufs_changed', again: 'never', hint: 'the object is shorter now' },
+  PreconditionFailed: CHANGED,
+  InvalidRange: { ...CHANGED, hint: 'the object is shorter now' },
   AccessDenied: FORBIDDEN,
   AllAccessDisabled: FORBIDDEN,
   InvalidObjectState: { ...FORBIDDEN, hint: 'the object is archived and must be restored first' },
@@ -35,7 +31,7 @@ const BY_S3_CODE: Readonly<Record<string, Verdict>> = {
   TokenRefreshRequired: CREDENTIALS,
   InvalidSecurity: CREDENTIALS,
   NotSignedUp: CREDENTIALS,
-  // The SDK has corrected its clock offset from this answer, so the next signature is valid.
+  // This response has corrected the clock offset, so the next signature is valid.
   RequestTimeTooSkewed: { ...CREDENTIALS, again: 'corrected', hint: 'the clocks differ' },
   RequestExpired: { ...CREDENTIALS, again: 'corrected', hint: 'the clocks differ' },
   AuthorizationHeaderMalformed: WRONG_REGION,
@@ -54,50 +50,35 @@ const BY_S3_CODE: Readonly<Record<string, Verdict>> = {
   RequestTimeout: UNAVAILABLE,
   OperationAborted: UNAVAILABLE,
   // SeaweedFS sends these with the status 409, which otherwise asks for a retry.
-  ExistingObjectIsDirectory: { code: 'invalid_argument', again: 'never' },
-  ExistingObjectIsFile: { code: 'invalid_argument', again: 'never' },
-  KeyTooLongError: { code: 'invalid_argument', again: 'never' },
+  ExistingObjectIsDirectory: INVALID,
+  ExistingObjectIsFile: INVALID,
+  KeyTooLongError: INVALID,
 };
 
 /** One label of a host name, because the region becomes part of the endpoint's name. */
 const REGION = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 
-const S3: StoreDialect = {
+export const S3_DIALECT: StoreDialect = {
   byCode: BY_S3_CODE,
   // Answers to HEAD have no body, so their status decides.
   byStatus: { 301: WRONG_REGION },
 };
 
 /**
- * Classifies an error that an SDK call or the stream of a body threw.
- * @param action names the call in the message, for example `read s3://bucket/key`.
- */
-export function classifyS3Failure(thrown: unknown, action: string): Failure {
-  return classifyFailure(thrown, action, S3);
-}
-
-/** An error of the SDK. `isOfHead`: it explains why a HEAD was refused. */
-type Refusal = ServiceError & { readonly Region?: unknown; readonly isOfHead?: true };
-
-/**
- * Whether a wrong region may be the cause of an error. The status 400 alone has many causes: it counts
+ * Whether a wrong region may be the cause of a refusal. The status 400 alone has many causes: it counts
  * for HEAD, whose response has no error code, and where the response names a region.
  */
-export function mayBeWrongRegion(thrown: unknown, { error }: Failure): boolean {
-  const { status } = error.details;
-  if (typeof status !== 'number') return false;
-  if (error.code === 'config_invalid' || [301, 302, 307].includes(status)) return true;
-  return status === 400 && ((thrown as Refusal).isOfHead ?? regionIn(thrown) !== undefined);
+export function mayBeWrongRegion(
+  { head, body, request }: RefusedRequest,
+  { error }: Failure,
+): boolean {
+  if (error.code === 'config_invalid' || [301, 302, 307].includes(head.status)) return true;
+  const isOfHead = request.method === 'HEAD' || request.headers?.['range'] === FIRST_BYTE;
+  return head.status === 400 && (isOfHead || regionIn(head, body) !== undefined);
 }
 
 /** The region that the store names for the bucket, in a header or in the error document. */
-export function regionIn(thrown: unknown): string | undefined {
-  const { $response, Region } = thrown as Refusal;
-  const region = $response?.headers?.['x-amz-bucket-region'] ?? Region;
-  return typeof region === 'string' && REGION.test(region) ? region : undefined;
-}
-
-/** The HTTP status of an error of the SDK. Undefined if there was no response. */
-export function statusOf(thrown: unknown): number | undefined {
-  return (thrown as { $metadata?: { httpStatusCode?: number } }).$metadata?.httpStatusCode;
+export function regionIn(head: ResponseHead | undefined, body = ''): string | undefined {
+  const region = head?.headers['x-amz-bucket-region'] ?? /<Region>([^<]*)</.exec(body)?.[1];
+  return region !== undefined && REGION.test(region) ? region : undefined;
 }

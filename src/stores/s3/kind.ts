@@ -2,6 +2,7 @@
 import {
   bucketFault,
   ENDPOINT,
+  ownBucket,
   RESPONSE_CHECKSUMS,
   WRITES,
   type MountOf,
@@ -38,10 +39,7 @@ export const S3: StoreKind<typeof settings> = {
   pathFault: bucketFault,
   respell,
   refusal,
-  bucketOf({ path }) {
-    const [, , name = ''] = path.split('/');
-    return { name, base: `s3://${name}/` };
-  },
+  bucketOf: ownBucket,
   keepsBucketNames: true,
   /** As the client chooses it; the profile of the AWS configuration is not looked at. */
   endpointOf({ endpoint }, env) {

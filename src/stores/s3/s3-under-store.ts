@@ -1,221 +1,146 @@
-/**
- * S3 and S3-compatible stores as under stores, through the AWS SDK.
- *
- * This file has HEAD and GET. `lister.ts`, `direct.ts` and `writer.ts` do the rest.
- * `current-client.ts` reads credentials again after a refusal, and `errors.ts` classifies errors.
- */
-import type { Readable } from 'node:stream';
-import {
-  GetObjectCommand,
-  HeadObjectCommand,
-  type HeadObjectCommandInput,
-  type HeadObjectCommandOutput,
-  type S3Client,
-  type GetObjectCommandOutput,
-} from '@aws-sdk/client-s3';
-import { RingloadError } from '../../base/errors.ts';
-import type { StopSignal } from '../../base/stop-signal.ts';
-import { throwIfCancelled } from '../../ufs/cancel.ts';
-import { checkMount, UFS_DEFAULT_LIMITS } from '../../ufs/mounts.ts';
-import {
-  checkRange,
-  type BrowsePage,
-  type BrowseRequest,
-  type DirectReads,
-  type ListPage,
-  type ListRequest,
-  type RangeMover,
-  type ObjectChecksum,
-  type ObjectPart,
-  type RangeRequest,
-  type UfsObject,
-  type UnderStore,
-} from '../../ufs/under-store.ts';
+/** S3 and S3-compatible stores as under stores: listings, and descriptions of objects. */
+import { attributesIn } from '../../base/object-attributes.ts';
+import { MIB } from '../../base/units.ts';
+import type { Scope } from '../../ufs/cancel.ts';
+import { checkMount } from '../../ufs/mounts.ts';
+import { parsePath } from '../../ufs/path.ts';
+import type { ObjectChecksum, ObjectPart, UfsObject } from '../../ufs/under-store.ts';
 import type { UnderStoreDependencies } from '../kit/dependencies.ts';
-import { StoreCalls } from '../kit/store-calls.ts';
-import { attributesOf, objectChecksumOf, attributesOfBody, verifierOf } from './checksum.ts';
-import { CurrentClient, type S3Parts } from './current-client.ts';
-import { S3Direct } from './direct.ts';
-import { statusOf } from './errors.ts';
-import type { KeyLister } from '../kit/key-lister.ts';
-import { s3Lister } from './lister.ts';
-import { conditionOf, versionFrom } from '../kit/etags.ts';
-import { targetOf, checkHead } from './version.ts';
-import { S3Writer } from './writer.ts';
+import { conditionHeader, versionFrom } from '../kit/etags.ts';
+import { statusOf } from '../kit/failures.ts';
+import type { StoreDocument, Upload } from '../kit/http-store.ts';
+import { KeyStore, type KeyEntry, type KeyQuery } from '../kit/key-store.ts';
+import type { StorePage } from '../kit/listing-order.ts';
+import { factsIn, type Headers, type StoreRequest } from '../kit/protocol.ts';
+import { xmlOf } from '../kit/xml.ts';
+import { objectChecksumIn } from './checksum.ts';
+import { CurrentClient } from './current-client.ts';
+import { FIRST_BYTE } from './errors.ts';
 import type { S3Mount } from './kind.ts';
+import { listingQuery, pageIn } from './listing.ts';
+import { S3Protocol, WITH_CHECKSUM } from './protocol.ts';
+import { S3Writer } from './writer.ts';
 
-export class S3UnderStore implements UnderStore {
-  readonly listsByKey = true;
-  readonly hasAttributes = true;
+/** A listing of 1,000 percent-encoded keys is smaller. */
+const PAGE_MAX_BYTES = 16 * MIB;
+/** From this size on, the store may refuse a write before its body is sent. */
+const EXPECT_MIN_BYTES = 2 * MIB;
+
+type Version = Pick<UfsObject, 'path' | 'version'>;
+
+export class S3UnderStore extends KeyStore {
   readonly writer?: S3Writer;
-  readonly #parts: S3Parts;
-  readonly #closing = new AbortController();
-  readonly #lister: KeyLister;
-  readonly #direct: S3Direct;
+  protected readonly includesStart = false;
+  readonly #protocol: S3Protocol;
 
   /** @throws config_invalid */
   constructor(config: S3Mount, dependencies: UnderStoreDependencies) {
     const mount = checkMount(config);
-    const limits = { ...UFS_DEFAULT_LIMITS, ...config.limits };
-    const closing = this.#closing.signal;
-    const current = new CurrentClient(mount, limits, dependencies);
-    const calls = new StoreCalls(current, { clock: dependencies.clock, limits, closing });
-    const parts: S3Parts = {
-      mount,
-      limits,
-      dependencies,
-      closing,
-      current,
-      calls,
-      document: (action, signal, call) =>
-        calls.document(action, signal, (client, scope) => call(client, scope.signal)),
-    };
-    this.#parts = parts;
-    this.#lister = s3Lister(parts, (path, signal) => this.stat(path, signal));
-    this.#direct = new S3Direct(parts);
-    if (config.writes === 'through') this.writer = new S3Writer(parts);
-  }
-
-  list(request: ListRequest, signal: AbortSignal): Promise<ListPage> {
-    return this.#lister.list(request, signal);
-  }
-
-  browse(request: BrowseRequest, signal: AbortSignal): Promise<BrowsePage> {
-    return this.#lister.browse(request, signal);
-  }
-
-  async part(
-    request: { readonly path: string; readonly version: string; readonly partNumber: number },
-    signal: AbortSignal,
-  ): Promise<ObjectPart | undefined> {
-    const { path, version, partNumber } = request;
-    const target = { ...targetOf(path), ...conditionOf(version) };
-    const output = await this.#parts.document(`part of ${path}`, signal, (client, bounded) =>
-      headObject(client, target, { PartNumber: partNumber }, bounded),
+    const current = new CurrentClient(mount, dependencies, (request, scope) =>
+      this.#sendHead(request, scope),
     );
-    const [, first, last] = /^bytes (\d+)-(\d+)\//.exec(output.ContentRange ?? '') ?? [];
-    const { PartsCount: partCount } = output;
-    if (first === undefined || last === undefined || partCount === undefined) return undefined;
-    return { offset: Number(first), length: Number(last) - Number(first) + 1, partCount };
+    const protocol = new S3Protocol(mount, current);
+    super(config, dependencies, protocol);
+    this.#protocol = protocol;
+    if (config.writes === 'through') this.writer = new S3Writer(this);
   }
 
   async stat(path: string, signal: AbortSignal): Promise<UfsObject> {
-    const target = targetOf(path);
     // The checksum costs no extra request, and S3 clients may ask for it.
-    const isChecked = this.#parts.mount.responseChecksums !== 'ignore';
-    const mode = isChecked ? ({ ChecksumMode: 'ENABLED' } as const) : {};
-    const output = await this.#parts.document(`stat ${path}`, signal, (client, bounded) =>
-      headObject(client, target, mode, bounded),
-    );
-    const { ContentLength: sizeBytes, ETag, LastModified } = output;
-    if (sizeBytes === undefined || !Number.isSafeInteger(sizeBytes) || sizeBytes < 0) {
-      throw new RingloadError('ufs_bad_response', `cannot stat ${path}: no valid Content-Length`);
-    }
-    const version = versionFrom(ETag, LastModified);
-    const mtimeMs = LastModified?.getTime() ?? 0;
-    return { path, sizeBytes, version, mtimeMs, attributes: attributesOf(output) };
+    const asked = this.mount.responseChecksums === 'ignore' ? {} : WITH_CHECKSUM;
+    const headers = await this.#describe('stat', path, asked, signal);
+    const facts = factsIn(headers, path);
+    const version = versionFrom(headers['etag'], facts.mtimeMs);
+    return { ...facts, version, attributes: attributesIn(headers) };
   }
 
-  async checksum(
-    { path, version }: Pick<UfsObject, 'path' | 'version'>,
+  async part(
+    { path, version, partNumber }: Version & { readonly partNumber: number },
+    signal: AbortSignal,
+  ): Promise<ObjectPart | undefined> {
+    const query = `?partNumber=${partNumber}`;
+    const headers = await this.#describe('part of', path, conditionHeader(version), signal, query);
+    const [, first, last] = /^bytes (\d+)-(\d+)\//.exec(headers['content-range'] ?? '') ?? [];
+    const partCount = Number(headers['x-amz-mp-parts-count']);
+    if (first === undefined || last === undefined || Number.isNaN(partCount)) return undefined;
+    return { offset: Number(first), length: Number(last) - Number(first) + 1, partCount };
+  }
+
+  override async checksum(
+    { path, version }: Version,
     signal: AbortSignal,
   ): Promise<ObjectChecksum | undefined> {
-    if (this.#parts.mount.responseChecksums === 'ignore') return undefined;
-    const target = { ...targetOf(path), ...conditionOf(version) };
-    const output = await this.#parts.document(`checksum of ${path}`, signal, (client, bounded) =>
-      headObject(client, target, { ChecksumMode: 'ENABLED' }, bounded),
+    if (this.mount.responseChecksums === 'ignore') return undefined;
+    const asked = { ...conditionHeader(version), ...WITH_CHECKSUM };
+    return objectChecksumIn(await this.#describe('checksum of', path, asked, signal));
+  }
+
+  /** A stream cannot be sent again, so the region has to be right before. */
+  override async upload<T = StoreDocument>(
+    action: string,
+    request: Upload,
+    signal: AbortSignal,
+    read?: (document: StoreDocument) => T,
+  ): Promise<T> {
+    const { body, headers = {}, timeoutMs = this.limits.listTimeoutMs } = request;
+    if (!(body instanceof Uint8Array)) await this.#protocol.current.learnRegion();
+    // Node writes a head with `Expect` as UTF-8, and not with one byte for each character.
+    const isAscii = !/[\x80-\xff]/.test(Object.values(headers).join());
+    const isAsked = isAscii && Number(headers['content-length']) >= EXPECT_MIN_BYTES;
+    const all = { ...headers, ...(isAsked && { expect: '100-continue' }) };
+    return super.upload(action, { ...request, headers: all, timeoutMs }, signal, read);
+  }
+
+  override close(): Promise<void> {
+    this.#protocol.current.close();
+    return super.close();
+  }
+
+  protected page(query: KeyQuery, signal: AbortSignal): Promise<StorePage<KeyEntry>> {
+    const { prefix, level } = query;
+    const origin = `s3://${parsePath(prefix).authority}`;
+    const request = { origin, target: `/${listingQuery(query)}`, maxBytes: PAGE_MAX_BYTES };
+    return this.document(`${level ? 'browse' : 'list'} ${prefix}`, request, signal, (document) =>
+      pageIn(xmlOf(document), query, this.mount.responseChecksums === 'thorough'),
     );
-    return objectChecksumOf(output);
   }
 
-  readRange(request: RangeRequest, signal: AbortSignal): AsyncGenerator<Uint8Array> {
-    return readRange(this.#parts, request, signal);
+  #describe(
+    verb: string,
+    path: string,
+    asked: Headers,
+    signal: AbortSignal,
+    query?: string,
+  ): Promise<Headers> {
+    return this.calls.document(`${verb} ${path}`, signal, async (scope) => {
+      const request = this.#protocol.toObject(path, asked, query);
+      const { headers } = await this.#sendHead(request, scope).catch((thrown: unknown) =>
+        this.#explain(thrown, request, scope),
+      );
+      this.#protocol.checkStored(headers, path);
+      return headers;
+    });
   }
 
-  /** Closing the store does not stop a move that has begun: the `mover` has to stop it. */
-  async moveRange(request: RangeRequest, mover: RangeMover, signal: StopSignal): Promise<boolean> {
-    checkRange(request);
-    throwIfCancelled(this.#closing.signal);
-    return this.#direct.move(request, mover, signal);
-  }
-
-  async directReads(path: string): Promise<DirectReads | undefined> {
-    throwIfCancelled(this.#closing.signal);
-    return this.#direct.readsOf(path);
-  }
-
-  close(): Promise<void> {
-    this.#closing.abort(new RingloadError('cancelled', 'the under store is closed'));
-    this.#parts.current.close();
-    return Promise.resolve();
-  }
-}
-
-/**
- * Answers to HEAD have no error code. If the status alone does not explain the refusal, a GET of one
- * byte gets the error code. If the store accepts the GET, the cause is already corrected (the SDK
- * corrects its clock offset from a refusal), so the HEAD is sent again.
- */
-async function headObject(
-  client: S3Client,
-  target: Pick<HeadObjectCommandInput, 'Bucket' | 'Key' | 'IfMatch'>,
-  asked: Pick<HeadObjectCommandInput, 'ChecksumMode' | 'PartNumber'>,
-  signal: AbortSignal,
-): Promise<HeadObjectCommandOutput> {
-  const head = (): Promise<HeadObjectCommandOutput> =>
-    client.send(new HeadObjectCommand({ ...target, ...asked }), { abortSignal: signal });
-  try {
-    return await head();
-  } catch (thrown) {
-    const status = statusOf(thrown);
-    if (status !== 301 && status !== 400 && status !== 403) throw thrown;
+  /**
+   * Responses to HEAD have no error code. If the status alone does not explain the refusal, a GET of one
+   * byte gets the error code. If the store accepts the GET, the cause is already corrected (a refusal
+   * corrects the clock offset), so the HEAD is sent again.
+   */
+  async #explain(refusal: unknown, request: StoreRequest, scope: Scope): Promise<StoreDocument> {
+    const status = statusOf(refusal);
+    if (status !== 301 && status !== 400 && status !== 403) throw refusal;
+    const target = request.target.replace(/\?.*/, '');
     try {
-      const command = new GetObjectCommand({ ...target, Range: 'bytes=0-0' });
-      const { Body: body } = await client.send(command, { abortSignal: signal });
-      (body as Readable).destroy();
+      const get = { ...request, target, headers: { ...request.headers, range: FIRST_BYTE } };
+      (await this.client.send(get, scope)).body.destroy();
     } catch (explained) {
-      const reason = statusOf(explained) === status ? explained : thrown;
-      throw Object.assign(reason as Error, { isOfHead: true });
+      throw statusOf(explained) === status ? explained : refusal;
     }
-    return head();
+    return this.#sendHead(request, scope);
   }
-}
 
-/**
- * Reads ranges of S3 objects through the SDK. The head of a response is checked before its body.
- */
-async function* readRange(
-  { calls, mount }: S3Parts,
-  request: RangeRequest,
-  signal: AbortSignal,
-): AsyncGenerator<Uint8Array> {
-  checkRange(request);
-  yield* calls.range(request, signal, async (client, start, scope) => {
-    const sent = client.send(getCommand(request, start), { abortSignal: scope.signal });
-    const output = await scope.race(sent, (late) => bodyOf(late).destroy());
-    const body = bodyOf(output);
-    try {
-      checkHead(output, request, start);
-    } catch (thrown) {
-      body.destroy();
-      throw thrown;
-    }
-    const isWhole = start === 0 && request.length === request.sizeBytes;
-    const attributes = request.onAttributes && attributesOfBody(attributesOf(output), isWhole);
-    if (attributes) request.onAttributes(attributes);
-    if (!isWhole || mount.responseChecksums === 'ignore') return { body };
-    return { body, verifier: verifierOf(output, { md5: mount.responseChecksums === 'thorough' }) };
-  });
-}
-
-function getCommand(request: RangeRequest, start: number): GetObjectCommand {
-  const target = { ...targetOf(request.path), ...conditionOf(request.version) };
-  const end = request.offset + request.length;
-  // No range for a whole object: stores send the object's checksum only without a range.
-  if (start === 0 && end === request.sizeBytes) return new GetObjectCommand(target);
-  return new GetObjectCommand({ ...target, Range: `bytes=${start}-${end - 1}` });
-}
-
-function bodyOf(output: GetObjectCommandOutput): Readable {
-  return output.Body as Readable;
+  #sendHead(request: StoreRequest, scope: Scope): Promise<StoreDocument> {
+    return this.attempt({ ...request, method: 'HEAD', usesNodeClient: true }, scope);
+  }
 }

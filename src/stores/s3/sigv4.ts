@@ -1,13 +1,11 @@
-/** Signatures and endpoints for the requests that the SDK does not send. */
+/**
+ * Signs requests with AWS Signature Version 4, in the header form
+ * (https://docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-header-based-auth.html).
+ */
 import { hash } from 'node:crypto';
-import { GetObjectCommand, type S3Client } from '@aws-sdk/client-s3';
-import {
-  basicTime,
-  canonicalRequestFor,
-  signatureOf,
-  signingKey,
-  stringToSign,
-} from '../../base/http/sigv4.ts';
+import { basicTime, canonicalRequestFor, signatureOf } from '../../base/http/sigv4.ts';
+import { signingKey, stringToSign, uriEncode } from '../../base/http/sigv4.ts';
+import type { Headers, StoreRequest } from '../kit/protocol.ts';
 
 export interface Credentials {
   readonly accessKeyId: string;
@@ -15,124 +13,85 @@ export interface Credentials {
   readonly sessionToken?: string | undefined;
 }
 
-export interface GetRequests {
+/** What the signatures of one moment share. */
+export interface SigningPlace {
   readonly host: string;
   readonly region: string;
+  readonly service: string;
   readonly atMs: number;
-  /** More `x-amz-` headers to sign, with lower-case names. */
-  readonly amzHeaders?: Readonly<Record<string, string>>;
 }
 
+type Field = readonly [name: string, value: string];
+
 const EMPTY_SHA256 = hash('sha256', '');
-
 /**
- * Signs GET requests without a body with AWS Signature Version 4, in the header form
- * (https://docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-header-based-auth.html).
- *
- * Only `host` and the `x-amz-` headers are signed. The signing key is derived once a day.
+ * Reads sign only what they have to, so that all objects share most of the work. `Accept-Encoding` is
+ * never signed: Google's servers change it before they check the signature.
  */
-export class Sigv4Signer {
-  #key: { readonly of: string; readonly bytes: Buffer } | undefined;
+const SIGNED_IN_READS = /^x-amz-/;
+const SIGNED_IN_WRITES = /^(?:x-amz|content|if)-/;
 
-  /**
-   * Prepares what the signatures of requests at one moment share.
-   * @returns the lines of all signed headers and of `authorization` for a path, which is
-   *   percent-encoded as in the request line
-   */
-  linesFor(request: GetRequests, credentials: Credentials): (path: string) => string {
-    const { host, region, atMs } = request;
-    const time = basicTime(new Date(atMs));
-    const headers = Object.entries({
+/** @returns the headers that a request needs besides its own */
+export function signatures(
+  { host, region, service, atMs }: SigningPlace,
+  { accessKeyId, secretAccessKey, sessionToken }: Credentials,
+): (request: Omit<StoreRequest, 'origin'>) => Headers {
+  const time = basicTime(new Date(atMs));
+  const scope = `${time.slice(0, 8)}/${region}/${service}/aws4_request`;
+  const signing = { key: signingKey(secretAccessKey, scope), time, scope };
+
+  /** For all requests that differ only in their path. */
+  function prepare(method: string, query: string, own: readonly Field[], payload: string) {
+    const added = {
       host,
-      'x-amz-content-sha256': EMPTY_SHA256,
+      'x-amz-content-sha256': payload,
       'x-amz-date': time,
-      ...request.amzHeaders,
-      ...(credentials.sessionToken !== undefined && {
-        'x-amz-security-token': credentials.sessionToken,
-      }),
-    }).sort(([left], [right]) => (left < right ? -1 : 1));
+      ...(sessionToken !== undefined && { 'x-amz-security-token': sessionToken }),
+    };
+    const fields = [...Object.entries(added), ...own].sort(byName);
     const canonical = canonicalRequestFor({
-      method: 'GET',
-      query: '',
-      fields: headers,
-      payload: EMPTY_SHA256,
+      method,
+      query: canonicalQuery(query),
+      fields,
+      payload,
     });
-    const lines = headers.map(([name, value]) => `${name}: ${value}\r\n`).join('');
-    const signed = headers.map(([name]) => name).join(';');
-    const scope = `${time.slice(0, 8)}/${region}/s3/aws4_request`;
-    const signing = { key: this.#signingKey(credentials.secretAccessKey, scope), time, scope };
-    const authorization = `AWS4-HMAC-SHA256 Credential=${credentials.accessKeyId}/${scope},SignedHeaders=${signed}`;
-    return (path) => {
-      const signature = signatureOf(signing, stringToSign(signing, canonical(path)));
-      return `${lines}authorization: ${authorization},Signature=${signature}\r\n`;
+    const names = fields.map(([name]) => name).join(';');
+    const start = `AWS4-HMAC-SHA256 Credential=${accessKeyId}/${scope},SignedHeaders=${names},Signature=`;
+    return (path: string): Headers => {
+      const authorization = start + signatureOf(signing, stringToSign(signing, canonical(path)));
+      return Object.assign({ authorization }, added);
     };
   }
 
-  #signingKey(secret: string, scope: string): Buffer {
-    const of = `${scope} ${secret}`;
-    if (this.#key?.of !== of) {
-      this.#key = { of, bytes: signingKey(secret, scope) };
+  let last: { readonly shape: string; readonly sign: (path: string) => Headers } | undefined;
+  return ({ method = 'GET', target, headers = {}, body }) => {
+    const [path = '', query = ''] = target.split('?');
+    const signed = body ? SIGNED_IN_WRITES : SIGNED_IN_READS;
+    const names = Object.keys(headers).filter((name) => signed.test(name));
+    const isStream = body !== undefined && !(body instanceof Uint8Array);
+    const payload = isStream ? 'UNSIGNED-PAYLOAD' : body ? hash('sha256', body) : EMPTY_SHA256;
+    let shape = `${method}\n${query}\n${payload}`;
+    for (const name of names) shape += `\n${name}:${headers[name] ?? ''}`;
+    if (last?.shape !== shape) {
+      const own = names.map((name): Field => [name, canonicalValue(headers[name] ?? '')]);
+      last = { shape, sign: prepare(method, query, own, payload) };
     }
-    return this.#key.bytes;
-  }
-}
-
-export interface BucketEndpoint {
-  readonly url: URL;
-  /** The URL path before `/key`: `/bucket` in path style, else empty. */
-  readonly prefix: string;
-  /** The region to sign for. */
-  readonly region: string;
-}
-
-/** What the SDK stores in the context of a command. */
-interface ResolvedEndpoint {
-  readonly url: URL;
-  readonly properties?: {
-    readonly authSchemes?: readonly { readonly name?: string; readonly signingRegion?: string }[];
+    return last.sign(path);
   };
 }
 
-/**
- * Finds the URLs of buckets for requests that are not sent by the SDK.
- *
- * The SDK itself is asked, so that all requests for a bucket go to one endpoint with one signing region,
- * wherever the SDK takes them from: mount, environment, AWS configuration, or the rules of AWS. Each URL
- * is kept as long as its client, because every request needs it.
- */
-export class BucketEndpoints {
-  readonly #known = new WeakMap<S3Client, Map<string, Promise<BucketEndpoint | undefined>>>();
-
-  /** Undefined if only the SDK can sign requests to the bucket, as for directory buckets. */
-  of(client: S3Client, bucket: string): Promise<BucketEndpoint | undefined> {
-    let ofClient = this.#known.get(client);
-    if (!ofClient)
-      this.#known.set(client, (ofClient = new Map<string, Promise<BucketEndpoint | undefined>>()));
-    let endpoint = ofClient.get(bucket);
-    if (!endpoint) {
-      endpoint = endpointOf(client, bucket);
-      ofClient.set(bucket, endpoint);
-      // A failure is not kept, so the next request tries again.
-      endpoint.catch(() => ofClient.delete(bucket));
-    }
-    return endpoint;
-  }
+/** Only blanks and tabs are white space: a value has one character for each byte. */
+function canonicalValue(value: string): string {
+  return value.replace(/[ \t]+/g, ' ').replace(/^ | $/g, '');
 }
 
-async function endpointOf(client: S3Client, bucket: string): Promise<BucketEndpoint | undefined> {
-  let resolved: ResolvedEndpoint | undefined;
-  const command = new GetObjectCommand({ Bucket: bucket, Key: 'key' });
-  // Ends the command after its endpoint was resolved: nothing is sent.
-  command.middlewareStack.addRelativeTo(
-    (_next: unknown, context: object) => () => {
-      if ('endpointV2' in context) resolved = context.endpointV2 as ResolvedEndpoint;
-      return Promise.resolve({ response: undefined, output: { $metadata: {} } });
-    },
-    { name: 'ringloadEndpoint', relation: 'after', toMiddleware: 'endpointV2Middleware' },
-  );
-  await client.send(command);
-  const scheme = resolved?.properties?.authSchemes?.[0];
-  if (!resolved || scheme?.name !== 'sigv4' || scheme.signingRegion === undefined) return undefined;
-  const { url } = resolved;
-  return { url, prefix: url.pathname.replace(/\/$/, ''), region: scheme.signingRegion };
+function canonicalQuery(query: string): string {
+  return [...new URLSearchParams(query)]
+    .sort(byName)
+    .map(([name, value]) => `${name}=${uriEncode(Buffer.from(value))}`)
+    .join('&');
+}
+
+function byName([left]: Field, [right]: Field): number {
+  return left < right ? -1 : 1;
 }

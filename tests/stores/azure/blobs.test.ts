@@ -146,12 +146,21 @@ test('azure: a listing that is cut or malformed is an error, never a short one',
     fake.intercept = () => ({ status: 200, body });
     return outcomeOf(store.list({ root: `${MOUNT}/d`, limit: 9 }, never));
   };
-  t.is(await listed(page(blob)), 'succeeded');
+  for (const form of [
+    blob,
+    `<Blob>${properties}<Name>d/a</Name></Blob>`,
+    blob.replace('d/a', '<![CDATA[d/a]]>'),
+  ]) {
+    fake.intercept = () => ({ status: 200, body: page(form) });
+    t.like((await store.list({ root: `${MOUNT}/d`, limit: 9 }, never)).objects, [
+      { path: `${MOUNT}/d/a` },
+    ]);
+  }
   for (const body of [
     '<html>Sign in</html>',
     page(blob).slice(0, -5),
-    page(`<Blob>${properties}<Name>d/a</Name></Blob>`),
-    page(blob.replace('d/a', '<![CDATA[d/a]]>')),
+    page(`<Blob>${properties}</Blob>`),
+    page(blob).replace('<NextMarker/>', ''),
     page(blob.replace('d/a', 'elsewhere')),
     page(blob.replace('<Name>d/a', '<Name Encoded="true">d/%E0')),
     page(blob.replace('>1<', '>-1<')),

@@ -2,7 +2,8 @@ import { createHash } from 'node:crypto';
 import test from 'ava';
 import { COMBINABLE_SUMS } from '../../../src/base/checksums/crc-combine.ts';
 import { ExtraSum } from '../../../src/base/io/running-sum.ts';
-import { objectChecksumOf, verifierOf } from '../../../src/stores/s3/checksum.ts';
+import { verifierFor, type BodyVerifier } from '../../../src/stores/kit/store-calls.ts';
+import { objectChecksumIn, sumIn } from '../../../src/stores/s3/checksum.ts';
 import { S3Fixture } from '../../support/s3-fixture.ts';
 
 const BYTES = Buffer.from('the bytes of an object');
@@ -12,7 +13,15 @@ function headerOf(algorithm: (typeof COMBINABLE_SUMS)[number]): Record<string, s
   const sum = new ExtraSum(algorithm);
   sum.update(BYTES);
   const value = Buffer.from(sum.result(), 'hex').toString('base64');
-  return { [`Checksum${algorithm.toUpperCase()}`]: value };
+  return { [`x-amz-checksum-${algorithm}`]: value };
+}
+
+function verifierOf(
+  headers: Record<string, string>,
+  { md5 = false } = {},
+): BodyVerifier | undefined {
+  const sum = sumIn(headers, md5);
+  return sum && verifierFor(sum, BYTES.length);
 }
 
 function accepts(verifier: ReturnType<typeof verifierOf>, bytes: Uint8Array): boolean | undefined {
@@ -26,27 +35,27 @@ for (const algorithm of COMBINABLE_SUMS) {
     const answer = headerOf(algorithm);
     t.true(accepts(verifierOf(answer), BYTES));
     t.false(accepts(verifierOf(answer), BYTES.subarray(1)));
-    t.is(verifierOf({ ...answer, ChecksumType: 'COMPOSITE' }), undefined);
-    t.is(objectChecksumOf({ ...answer, ChecksumType: 'COMPOSITE' }), undefined);
-    t.is(objectChecksumOf(answer)?.algorithm, algorithm);
+    t.is(verifierOf({ ...answer, 'x-amz-checksum-type': 'COMPOSITE' }), undefined);
+    t.is(objectChecksumIn({ ...answer, 'x-amz-checksum-type': 'COMPOSITE' }), undefined);
+    t.is(objectChecksumIn(answer)?.algorithm, algorithm);
   });
 }
 
 test('s3 checksum: the ETag of a single part is an MD5, where that is asked for', (t) => {
-  const answer = { ETag: `"${MD5}"` };
+  const answer = { etag: `"${MD5}"` };
   t.is(verifierOf(answer), undefined);
   t.true(accepts(verifierOf(answer, { md5: true }), BYTES));
   t.false(accepts(verifierOf(answer, { md5: true }), BYTES.subarray(1)));
-  t.is(verifierOf({ ETag: `"${MD5}-2"` }, { md5: true }), undefined, 'of several parts it is none');
-  t.is(verifierOf({ ETag: `W/"${MD5}"` }, { md5: true }), undefined);
+  t.is(verifierOf({ etag: `"${MD5}-2"` }, { md5: true }), undefined, 'of several parts it is none');
+  t.is(verifierOf({ etag: `W/"${MD5}"` }, { md5: true }), undefined);
   t.is(verifierOf({ ...answer, ...headerOf('crc32c') }, { md5: true })?.algorithm, 'crc32c');
 });
 
 test('s3 checksum: what is no checksum of its kind is none', (t) => {
-  t.is(objectChecksumOf({}), undefined);
-  t.is(objectChecksumOf({ ChecksumCRC32: 'AAAA' }), undefined);
-  t.is(objectChecksumOf({ ChecksumCRC32: 'AAAAAA==-3' }), undefined);
-  t.is(objectChecksumOf({ ChecksumSHA256: 'AAAA' }), undefined);
+  t.is(objectChecksumIn({}), undefined);
+  t.is(objectChecksumIn({ 'x-amz-checksum-crc32': 'AAAA' }), undefined);
+  t.is(objectChecksumIn({ 'x-amz-checksum-crc32': 'AAAAAA==-3' }), undefined);
+  t.is(objectChecksumIn({ 'x-amz-checksum-sha256': 'AAAA' }), undefined);
 });
 
 test.serial('s3 checksum: the listing says of which objects, a HEAD tells it', async (t) => {
@@ -73,3 +82,23 @@ test.serial('s3 checksum: the listing says of which objects, a HEAD tells it', a
   const error = await t.throwsAsync(fixture.store.checksum(object, fixture.signal));
   t.is((error as { code?: unknown } | undefined)?.code, 'ufs_changed');
 });
+
+for (const algorithm of ['sha256', 'sha1', 'md5'] as const) {
+  test(`s3 checksum: a lane compares ${algorithm} without a second request`, async (t) => {
+    const mount = { responseChecksums: 'thorough' } as const;
+    await using fixture = await S3Fixture.open({ k: 100_000 }, mount, { way: 'lanes' });
+    const { origin } = fixture;
+    const read = async (summed: Uint8Array): Promise<Buffer> => {
+      const sum = createHash(algorithm).update(summed).digest();
+      const set = { [`x-amz-checksum-${algorithm}`]: sum.toString('base64') };
+      const value = `"${sum.toString('hex')}"`;
+      origin.script({
+        action: algorithm === 'md5' ? { kind: 'etag', value } : { kind: 'headers', set },
+      });
+      return fixture.read(await fixture.stat('k'));
+    };
+    t.true((await read(origin.expectedBytes('k'))).equals(origin.expectedBytes('k')));
+    await t.throwsAsync(read(BYTES), { code: 'ufs_corrupt', message: new RegExp(algorithm, 'i') });
+    t.is(origin.countOf('get'), 2);
+  });
+}

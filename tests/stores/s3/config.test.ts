@@ -109,7 +109,7 @@ test('s3 config: a credential that is missing is named, not told', async (t) => 
   const env = { kind: 'env', accessKeyIdName: 'ABSENT', secretAccessKeyName: 'ALSO' } as const;
   const first = await failureOf(seenBy(origin, { endpoint, credentials: env }));
   t.is(first.code, 'ufs_credentials');
-  t.regex(first.message, /environment variable ABSENT/);
+  t.regex(first.message, /the variable ABSENT is not set/);
   const file = { kind: 'file', accessKeyIdPath: '/no/id', secretAccessKeyPath: '/no/s' } as const;
   const second = await failureOf(seenBy(origin, { endpoint, credentials: file }));
   t.regex(second.message, /file \/no\/id/);

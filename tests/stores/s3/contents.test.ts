@@ -1,7 +1,8 @@
-/** Objects of a page that are taken out before the SDK reads the rest. */
+/** The forms in which a store may write a page of a listing. */
 import test from 'ava';
 
-import { takeContents } from '../../../src/stores/s3/listing.ts';
+import { xmlOf } from '../../../src/stores/kit/xml.ts';
+import { pageIn } from '../../../src/stores/s3/listing.ts';
 import type { UfsObject } from '../../../src/ufs/under-store.ts';
 import { listAll } from '../../conformance/under-store.ts';
 import { S3Fixture } from '../../support/s3-fixture.ts';
@@ -12,60 +13,66 @@ const TAIL = '<IsTruncated>false</IsTruncated></ListBucketResult>';
 const page = (contents: string): string => `${HEAD}${contents}${TAIL}`;
 const one = (fields: string): string => page(`<Contents>${fields}</Contents>`);
 
-test('what is plain is taken, the rest is left', (t) => {
-  const taken = takeContents(
-    page(`
+const entriesIn = (text: string): readonly object[] =>
+  pageIn(xmlOf({ text }), { prefix: 's3://b/', limit: 10 }, false).entries;
+
+test('s3 pages: the fields of objects', (t) => {
+  const text = page(`
       <Contents>
         <Key>a%2Fb</Key><LastModified>2026-11-30T01:02:03.456Z</LastModified>
         <ETag>&quot;e1&#34;</ETag><Size>12</Size><StorageClass>STANDARD</StorageClass>
         <Owner><ID>x</ID><DisplayName/></Owner>
-        <ChecksumAlgorithm>CRC32C</ChecksumAlgorithm><ChecksumAlgorithm>SHA1</ChecksumAlgorithm>
+        <ChecksumAlgorithm>SHA1</ChecksumAlgorithm><ChecksumAlgorithm>CRC32C</ChecksumAlgorithm>
         <ChecksumType>FULL_OBJECT</ChecksumType>
       </Contents>
-      <Contents><Size>0</Size><Key>c&amp;quot;&#38;&#x3c;</Key></Contents>`),
-  );
-  t.deepEqual(taken?.contents, [
-    {
-      Key: 'a%2Fb',
-      LastModified: new Date('2026-11-30T01:02:03.456Z'),
-      ETag: '"e1"',
-      Size: 12,
-      ChecksumAlgorithm: ['CRC32C', 'SHA1'],
-      ChecksumType: 'FULL_OBJECT',
-    },
-    { Size: 0, Key: 'c&quot;&<' },
+      <KeyCount>2</KeyCount>
+      <Contents><Size>0</Size><Key> c&amp;quot;&#38;&#x3c;</Key></Contents>`);
+  const mtimeMs = Date.parse('2026-11-30T01:02:03.456Z');
+  t.deepEqual(entriesIn(text), [
+    { path: 's3://b/a%2Fb', sizeBytes: 12, version: 'e1', mtimeMs, mayHaveChecksum: true },
+    { path: 's3://b/ c&quot;&<', sizeBytes: 0, version: 'mtime:0', mtimeMs: 0 },
   ]);
-  t.is(taken?.rest.replaceAll(/\s+(?=<)/g, ''), page('').replaceAll(/\s+(?=<)/g, ''));
 });
 
+const SIZE = '<Size>1</Size>';
 const unusual: Readonly<Record<string, string>> = {
-  'a page without objects': page(''),
-  'a comment': one('<Key>a</Key><!-- <Size>1</Size> -->'),
-  CDATA: one('<Key><![CDATA[a]]></Key>'),
-  'an attribute': one('<Key x="1">a</Key>'),
-  'an element in a field': one('<Key>a<b/></Key>'),
-  'a field twice': one('<Key>a</Key><Key>b</Key>'),
-  'a size that is no number': one('<Key>a</Key><Size>1e3</Size>'),
-  'a negative size': one('<Key>a</Key><Size>-1</Size>'),
-  'another notation of a time': one('<LastModified>Mon, 30 Nov 2026 01:02:03 GMT</LastModified>'),
-  'a time that is none': one('<LastModified>2026-13-30T01:02:03Z</LastModified>'),
-  'a reference that nobody knows': one('<Key>&nbsp;</Key>'),
-  'a prefix of names': page('<s:Contents><s:Key>a</s:Key></s:Contents>'),
-  'objects within something else': page('<Group><Contents><Key>a</Key></Contents></Group>'),
-  'objects in two places': page(
-    '<Contents><Key>a</Key></Contents><KeyCount>1</KeyCount><Contents><Key>b</Key></Contents>',
+  'a comment': one(`<Key>a&lt;</Key><!-- <Size>2</Size> -->${SIZE}`),
+  CDATA: one(`<Key><![CDATA[a<]]></Key>${SIZE}`),
+  'an attribute': one(`<Key x="1">a&lt;</Key>${SIZE}`),
+  'another notation of a time': one(
+    `<Key>a&lt;</Key>${SIZE}<LastModified>Mon, 30 Nov 2026 01:02:03 GMT</LastModified>`,
   ),
-  'another root': '<Other><Contents><Key>a</Key></Contents></Other>',
-  'a page that is cut off': `${HEAD}<Contents><Key>a</Key>`,
+  'a prefix of names': page(`<s:Contents><s:Key>a&lt;</s:Key>${SIZE}</s:Contents>`),
+  'white space before the declaration': ` \n${one(`<Key>a&lt;</Key>${SIZE}`)}`,
 };
 
 for (const [what, document] of Object.entries(unusual)) {
-  test(`the SDK reads ${what}`, (t) => {
-    t.is(takeContents(document), undefined);
+  test(`s3 pages: one with ${what} is read`, (t) => {
+    t.like(entriesIn(document), [{ path: 's3://b/a<', sizeBytes: 1 }]);
   });
 }
 
-test('the SDK and the reader find the same objects', async (t) => {
+const unusable: Readonly<Record<string, string>> = {
+  'an element in a key': one(`<Key>a<b/></Key>${SIZE}`),
+  'two keys for an object': one(`<Key>a</Key><Key>b</Key>${SIZE}`),
+  'a size that is no number': one('<Key>a</Key><Size>1e3</Size>'),
+  'a negative size': one('<Key>a</Key><Size>-1</Size>'),
+  'a time that is none': one(
+    `<Key>a</Key>${SIZE}<LastModified>2026-13-30T01:02:03Z</LastModified>`,
+  ),
+  'a reference that nobody knows': one(`<Key>&nbsp;</Key>${SIZE}`),
+  'another root': `<Other><Contents><Key>a</Key>${SIZE}</Contents></Other>`,
+  'no end': `${HEAD}<Contents><Key>a</Key>`,
+  'a comment without an end': one(`<Key>a</Key>${SIZE}<!--`),
+};
+
+for (const [what, document] of Object.entries(unusable)) {
+  test(`s3 pages: one with ${what} is refused`, (t) => {
+    t.throws(() => entriesIn(document), { message: /is not usable|malformed XML/ });
+  });
+}
+
+test('s3 pages: a comment changes no object of a listing', async (t) => {
   const names = [
     'plain',
     'a b+c',
@@ -83,7 +90,6 @@ test('the SDK and the reader find the same objects', async (t) => {
   fixture.origin.checksums = { algorithm: 'crc32c' };
   const listing = (): Promise<readonly UfsObject[]> => listAll(fixture.store, fixture.root, 4);
   const taken = await listing();
-  // Whatever has a comment is left to the SDK.
   const edit = (text: string): string => text.replace('<Contents>', '<!-- --><Contents>');
   fixture.origin.script({ operation: 'list', action: { kind: 'edit', edit } });
   t.deepEqual(await listing(), taken);

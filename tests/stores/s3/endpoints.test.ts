@@ -10,7 +10,7 @@ import test, { type ExecutionContext } from 'ava';
 
 import { RingloadError } from '../../../src/base/errors.ts';
 import { ObjectSet } from '../../../src/sample/object-set.ts';
-import { createS3Client } from '../../../src/stores/s3/client.ts';
+import { SdkClient } from '../../../src/stores/s3/client.ts';
 import { S3UnderStore } from '../../../src/stores/s3/s3-under-store.ts';
 import { createSockets } from '../../../src/stores/kit/sockets.ts';
 import type { MountConfig } from '../../../src/ufs/mounts.ts';
@@ -93,7 +93,7 @@ test.serial('s3 endpoints: an IP address is used with path style in any case', a
 test('s3 endpoints: a link-local one that the SDK finds is refused', (t) => {
   const mount = { path: PATH, region: 'local' };
   const sockets = createSockets(PATIENT_LIMITS, { env: {} });
-  const { config } = createS3Client(mount, PATIENT_LIMITS, sockets, ufsDependencies());
+  const { config } = new SdkClient(mount, PATIENT_LIMITS, sockets, ufsDependencies()).sdk;
   // Only the rules are asked: nothing is sent.
   const resolve = (): unknown => config.endpointProvider({ Endpoint: 'http://[fe80::1]' });
   const error = t.throws(resolve, { instanceOf: RingloadError, message: /link-local/ });

@@ -1,12 +1,13 @@
 import test from 'ava';
-import { classifyS3Failure } from '../../../src/stores/s3/errors.ts';
+import { classifyFailure } from '../../../src/stores/kit/failures.ts';
+import { S3_DIALECT } from '../../../src/stores/s3/errors.ts';
 
 const failedLookup = (hostname: string): Error =>
   Object.assign(new Error('lookup'), { code: 'ENOTFOUND', syscall: 'getaddrinfo', hostname });
 
 test('s3 errors: a name that cannot be resolved is told, if it is one', (t) => {
   const messageOf = (hostname: string): string =>
-    classifyS3Failure(failedLookup(hostname), 'list s3://b/d').error.message;
+    classifyFailure(failedLookup(hostname), 'list s3://b/d', S3_DIALECT).error.message;
   t.is(
     messageOf('b.store.example'),
     'cannot list s3://b/d: ENOTFOUND; the name b.store.example cannot be resolved',

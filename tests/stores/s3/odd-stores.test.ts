@@ -71,7 +71,7 @@ for (const way of WAYS) {
       t.true(bytes.equals(origin.expectedBytes(KEY, offset, length)));
     }
     const [first, ...others] = origin.requests.map(({ headers }) => headers);
-    t.is(first?.['accept-encoding'], undefined, 'other stores are not told');
+    t.is(first?.['accept-encoding'], 'identity', 'other stores are not told');
     t.deepEqual([...new Set(others.map((headers) => headers['accept-encoding']))], ['gzip']);
     // Google's servers change this header before they check the signature.
     t.false(others.some(({ authorization }) => authorization?.includes('accept-encoding')));

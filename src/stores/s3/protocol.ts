@@ -1,0 +1,124 @@
+/**
+ * The requests for objects of S3, and what its responses mean.
+ *
+ * A request has the bucket as its origin, `s3://bucket`. Its signer puts the endpoint in that place,
+ * because the endpoint depends on the region, which the store may correct at any time.
+ */
+import { RingloadError } from '../../base/errors.ts';
+import { attributesIn, fitInRecord } from '../../base/object-attributes.ts';
+import type { Failure } from '../../ufs/retry.ts';
+import type { RangeRequest } from '../../ufs/under-store.ts';
+import type { ResponseHead } from '../../wire/http-head.ts';
+import { bareEtag, conditionHeader, isTimeVersion, versionFrom } from '../kit/etags.ts';
+import { badResponse } from '../kit/failures.ts';
+import { namesOf } from '../kit/key-store.ts';
+import { checkExtent, encodeKey, isWhole, mtimeMsIn, rangeHeader } from '../kit/protocol.ts';
+import type { Headers, RangeFacts, Refusal, RefusedRequest } from '../kit/protocol.ts';
+import type { Signer, StoreProtocol, StoreRequest } from '../kit/protocol.ts';
+import { sumHeadersOf, sumIn } from './checksum.ts';
+import type { CurrentClient } from './current-client.ts';
+import { S3_DIALECT } from './errors.ts';
+import type { S3Mount } from './kind.ts';
+
+/** Asks the store to send the checksum that it has for the whole object. */
+export const WITH_CHECKSUM = { 'x-amz-checksum-mode': 'ENABLED' };
+const UNPACKED = 'the store has sent it unpacked';
+
+/** @throws invalid_argument for a bucket */
+export function requestFor(path: string, headers: Headers, query = ''): StoreRequest {
+  const { bucket, key } = namesOf(path);
+  return { origin: `s3://${bucket}`, target: `/${encodeKey(key)}${query}`, headers };
+}
+
+export class S3Protocol implements StoreProtocol {
+  readonly dialect = S3_DIALECT;
+  readonly origins: readonly [string];
+  readonly refusesRedirects = true;
+  readonly hasLateErrors = true;
+  readonly sumHeaders: NonNullable<StoreProtocol['sumHeaders']>;
+  readonly current: CurrentClient;
+  readonly #checksums: S3Mount['responseChecksums'];
+  /** What a request for an object needs to get the bytes as they are stored. */
+  #encoding: Headers = {};
+
+  constructor(mount: S3Mount, current: CurrentClient) {
+    this.origins = [`s3://${current.bucket}`];
+    this.current = current;
+    this.#checksums = mount.responseChecksums;
+    this.sumHeaders = sumHeadersOf(this.#checksums === 'thorough');
+  }
+
+  signer(): Signer | Promise<Signer> {
+    return this.current.signer();
+  }
+
+  observe(head: ResponseHead): void {
+    this.current.observe(head);
+  }
+
+  refusalOf(head: ResponseHead, body: string): Refusal {
+    this.observe(head);
+    const code = /<Code>([A-Za-z0-9.]{1,128})<\/Code>/.exec(body)?.[1];
+    const requestId = head.headers['x-amz-request-id'];
+    return { code: code ?? (head.status === 404 ? 'NotFound' : 'Unknown'), requestId };
+  }
+
+  async reconsider(failure: Failure, refused: RefusedRequest | undefined): Promise<Failure> {
+    if (failure.error.message.endsWith(UNPACKED)) return { ...failure, again: 'moved' };
+    return this.current.reconsider(failure, refused);
+  }
+
+  /** For the bytes of an object, or for their description. */
+  toObject(path: string, headers: Headers, query?: string): StoreRequest {
+    return requestFor(path, Object.assign({}, this.#encoding, headers), query);
+  }
+
+  request(range: RangeRequest, from: number): StoreRequest {
+    const isChecked = isWhole(range, from) && this.#checksums !== 'ignore';
+    const asked = isChecked ? WITH_CHECKSUM : rangeHeader(range, from);
+    return this.toObject(range.path, Object.assign(conditionHeader(range.version), asked));
+  }
+
+  /** A range gives no checksums: some stores send that of the range in place of that of the object. */
+  judge(head: ResponseHead, range: RangeRequest, from: number): RangeFacts {
+    const { headers } = head;
+    this.observe(head);
+    this.checkStored(headers, range.path);
+    checkVersion(headers, range);
+    checkExtent(head, range, from);
+    const all = attributesIn(headers);
+    const isAll = isWhole(range, from);
+    const attributes = isAll ? all : all.filter(([name]) => !name.startsWith('x-amz-checksum-'));
+    return {
+      sum: isAll ? sumIn(headers, this.#checksums === 'thorough') : undefined,
+      attributes: fitInRecord(attributes) ? attributes : undefined,
+    };
+  }
+
+  /**
+   * Unless a request accepts gzip, Google Cloud Storage sends objects with `Content-Encoding: gzip`
+   * unpacked: without a length, and whole where a range was requested. Source: "Transcoding of
+   * gzip-compressed files" in its documentation. Other stores are not told that gzip is accepted,
+   * because a proxy in front of them may then pack objects that are stored without it.
+   * @throws ufs_bad_response, after which the request is sent again at once
+   */
+  checkStored(headers: Headers, path: string): void {
+    const isPacked = headers['x-goog-stored-content-encoding'] === 'gzip';
+    if (!isPacked || headers['content-encoding'] === 'gzip') return;
+    this.#encoding = { 'accept-encoding': 'gzip' };
+    throw badResponse(`use the answer for ${path}`, UNPACKED);
+  }
+}
+
+/** @throws ufs_changed; ufs_bad_response without an ETag, or if a proxy has made it weak */
+function checkVersion(headers: Headers, { path, version }: RangeRequest): void {
+  const { etag, 'last-modified': time } = headers;
+  const ofTime = (): string => (time ? versionFrom(undefined, mtimeMsIn(headers)) : '');
+  const found = isTimeVersion(version) ? ofTime() : bareEtag(etag ?? '');
+  if (found === version) return;
+  if (found === '' || found === `W/"${version}"`) {
+    throw badResponse(`use the answer for ${path}`, 'it has no strong ETag');
+  }
+  const message = `${path} has the ETag ${etag ?? 'none'} now, not that of version ${version}`;
+  throw new RingloadError('ufs_changed', message);
+}
