@@ -73,8 +73,12 @@ export class Kubernetes {
       metadata: { name, namespace },
       involvedObject: { apiVersion: 'v1', kind: 'Pod', ...pod },
       source: { component: driverName, host: node },
-      ...{ type, reason, message: message.slice(0, NOTE_MAX_LENGTH) },
-      ...{ firstTimestamp: now, lastTimestamp: now, count: 1 },
+      type,
+      reason,
+      message: message.slice(0, NOTE_MAX_LENGTH),
+      firstTimestamp: now,
+      lastTimestamp: now,
+      count: 1,
     });
   }
 
