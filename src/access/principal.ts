@@ -34,6 +34,14 @@ export function mayUse({ paths }: Principal, path: string): boolean {
   return paths.some((root) => isAtOrBelow(root, path)) && !DOTS.test(path);
 }
 
+/** @throws forbidden for a path that the principal may not use */
+export function requireUse(principal: Principal, path: string): void {
+  if (mayUse(principal, path)) return;
+  const own = principal.paths?.join(', ') ?? '';
+  const message = `${principal.name} may not use '${path.slice(0, 200)}': its paths are ${own}`;
+  throw new RingloadError('forbidden', message);
+}
+
 /**
  * What a principal sees of a directory: all of it, or its own paths below it, in the order of the files
  * that they contain. Empty if the principal may use nothing there.

@@ -96,3 +96,13 @@ export async function pollUntil(
   }
   return true;
 }
+
+/** Settles as `work` does, or with undefined after `ms`. The work goes on. */
+export function within<T>(clock: Clock, ms: number, work: Promise<T>): Promise<T | undefined> {
+  return new Promise((resolve, reject) => {
+    const timer = clock.setTimer(ms, () => {
+      resolve(undefined);
+    });
+    work.finally(() => timer.cancel()).then(resolve, reject);
+  });
+}

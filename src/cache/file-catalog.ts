@@ -45,7 +45,14 @@ export function isCorrupt(record: FileRecord | undefined): boolean {
 }
 
 /** A record with all that a client is told of the object. */
-export type DescribedFile = FileRecord & Required<Pick<FileRecord, 'attributes'>>;
+export interface DescribedFile extends FileRecord {
+  readonly attributes: ObjectAttributes;
+  /**
+   * Present if this is the whole record of the catalogue: whether that has the attributes too. Absent in
+   * what older peers send.
+   */
+  readonly hasOwnAttributes?: boolean;
+}
 
 /** Whether both records describe the same version of a file, cut in the same way. */
 export function isSameContent(a: FileRecord, b: FileRecord): boolean {
@@ -84,7 +91,7 @@ export interface HeldRecord {
 
 export interface ScanRequest {
   readonly root: string;
-  readonly after?: string;
+  readonly after?: string | undefined;
   readonly limit: number;
   /** Leaves out the records that this pass holds. */
   readonly notHeldBy?: JobId;

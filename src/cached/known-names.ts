@@ -9,22 +9,16 @@ import type { PeerId } from '../base/ids.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import type { ClusterState } from '../cluster/cluster-state.ts';
 import { isActiveState, type JobRecord, rootsOf } from '../cluster/job-record.ts';
+import type { NameSource } from '../files/door.ts';
 import { kindOf } from '../stores/table.ts';
-import { browseByList, isWithinLimit, keptPage } from '../ufs/browse.ts';
+import { browseByList, isWithinLimit, keptPage, pagesOf } from '../ufs/browse.ts';
 import { isAtOrBelow } from '../ufs/path.ts';
 import type { BrowsePage, BrowseRequest, ListPage, ListRequest } from '../ufs/under-store.ts';
 
 export interface KnownNamesOptions {
   readonly state: () => Pick<ClusterState, 'jobs' | 'lastFree'>;
   /** Records of the whole cluster below a path, in order, 1,000 at most. */
-  readonly list: (request: {
-    readonly root: string;
-    readonly after?: string;
-    readonly limit: number;
-  }) => Promise<{
-    readonly files: readonly FileRecord[];
-    readonly next?: string;
-  }>;
+  readonly list: NameSource['list'];
   /** The members that `list` asks. */
   readonly reachable: () => readonly PeerId[];
   /** Whether a client may have written at or below the path since the load listed it. */
@@ -120,7 +114,7 @@ export class KnownNames {
   /** The cached objects at and below a path. */
   async list({ root, after, limit, linksWithin }: ListRequest): Promise<ListPage> {
     const page = await keptPage(
-      (from) => this.#options.list({ root, limit, ...(from !== undefined && { after: from }) }),
+      (from) => this.#options.list({ root, limit, after: from }),
       after,
       (files: readonly FileRecord[]) =>
         files.filter((file) => isWithinLimit(file, { linksWithin })),
@@ -174,16 +168,11 @@ export class KnownNames {
     await this.#options.askForWrites();
     let count = 0;
     for (const root of rootsOf(spec)) {
-      for (let after: string | undefined; ;) {
-        const page = await this.#options.list({
-          root,
-          limit: PAGE_MAX_COUNT,
-          ...(after !== undefined && { after }),
-        });
+      const read = (after?: string) => this.#options.list({ root, limit: PAGE_MAX_COUNT, after });
+      for await (const page of pagesOf(read)) {
         // Count only records written by loads: others could hide a missing file.
         count += page.files.filter(({ loadedBy }) => loadedBy !== undefined).length;
-        if (page.next === undefined || count > listedFiles) break;
-        after = page.next;
+        if (count > listedFiles) break;
       }
     }
     return count === listedFiles;

@@ -12,8 +12,9 @@ import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { ByteRange, RangeSpec } from '../base/http/byte-range.ts';
 import type { Field } from '../base/http/header-map.ts';
 import type { PeerId } from '../base/ids.ts';
-import type { DescribedFile, FileRecord } from '../cache/file-catalog.ts';
+import type { DescribedFile, FileRecord, ScanRequest } from '../cache/file-catalog.ts';
 import type { HeldReads, PieceFlow, Resumed } from '../data/pieces.ts';
+import type { BrowsePage, BrowseRequest } from '../ufs/under-store.ts';
 import type { MarkedFile } from './file-finder.ts';
 
 /** Each of them has a row in the test of all doors. */
@@ -25,7 +26,7 @@ export interface FileResponse {
   /** The bytes of the file that are the body. */
   readonly range?: ByteRange | undefined;
   /** In place of `range`, in a serving thread: a body that the door has made of the record. */
-  readonly bytes?: Uint8Array;
+  readonly bytes?: Uint8Array | undefined;
 }
 
 export interface FileRequest {
@@ -89,6 +90,30 @@ export interface FilePage {
   readonly next?: string;
   /** Members that did not answer. Files that only they know are missing in the page. */
   readonly unanswered?: readonly PeerId[];
+}
+
+export interface LevelRequest extends BrowseRequest {
+  /** The mount whose store is asked. Default: the innermost one that has the prefix. */
+  readonly mount?: string;
+}
+
+export interface NameLevel extends BrowsePage {
+  /** The page was made from the caches, because the store is unreachable. */
+  readonly isCached?: true;
+}
+
+/** Pages of names, before any rights are applied: see `names.ts`. */
+export interface NameSource {
+  /** Cached files of the whole cluster at or below `root`, in order of UTF-8 bytes. */
+  list(request: ScanRequest): Promise<FilePage>;
+  /** A text is the page as JSON, which threads pass on without parsing it. @throws ufs_* */
+  browse(request: LevelRequest): Promise<NameLevel | string>;
+}
+
+/** All operations of the engine in the main thread. Doors get them through `permitted-files.ts`. */
+export interface FileService extends FileSource, NameSource {
+  /** Where each segment is and where it belongs, one page from segment `from` on (default 0). */
+  placement(path: string, from?: number): Promise<FilePlacement>;
 }
 
 export interface ReadCall {

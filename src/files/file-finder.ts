@@ -5,10 +5,12 @@
  * was never loaded is looked up in the under store. A path with a freshness rule is looked up as often
  * as the rule says. It is not answered when the under store cannot be asked, so the promised bound on
  * its age holds. A version that a load has marked as corrupt is refused.
+ *
+ * The finder keeps no metadata itself: see `head-cache.ts` for the two memories.
  */
 import { BoundedMap } from '../base/bounded-map.ts';
 import { hashOfText, type Mark } from '../base/change-marks.ts';
-import { withTimeout, type Clock } from '../base/clock.ts';
+import { within, withTimeout, type Clock } from '../base/clock.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { ObjectAttributes } from '../base/object-attributes.ts';
 import type { Freshness } from '../base/path-rule.ts';
@@ -21,7 +23,7 @@ import {
 import type { SharedRecords } from '../cache/index/shared-records.ts';
 import { isAtOrBelow } from '../ufs/path.ts';
 import type { UfsObject, UnderStores } from '../ufs/under-store.ts';
-import { HeadCache, SharedStat } from './head-cache.ts';
+import { HeadCache } from './head-cache.ts';
 import { isHome, recordAtHomes, type ReadNetwork, type ReadPlacement } from './read-network.ts';
 import type { WrittenPaths } from './written-paths.ts';
 
@@ -71,6 +73,8 @@ export interface MarkedFile extends FoundFile {
 
 /** Most files in `#incomplete`. */
 const INCOMPLETE_MAX_COUNT = 10_000;
+const ATTRIBUTES_TIMEOUT_MS = 2_000;
+const ATTRIBUTES_PAUSE_MS = 10_000;
 
 export class FileFinder {
   readonly #options: FileFinderOptions;
@@ -83,11 +87,15 @@ export class FileFinder {
   });
 
   readonly #heads: HeadCache;
-  readonly #stats = new SharedStat<UfsObject>();
+  /** Until then the store is not asked for attributes, because it has just failed. */
+  #attributesPausedUntilMs = -Infinity;
 
   constructor(options: FileFinderOptions) {
     this.#options = options;
-    this.#heads = new HeadCache(options.clock, (path) => this.#statAtStore(path));
+    const { stores, clock, statTimeoutMs } = options;
+    this.#heads = new HeadCache(clock, (path) =>
+      withTimeout(clock, statTimeoutMs, (signal) => stores.storeOf(path).stat(path, signal)),
+    );
   }
 
   /** @throws path_not_mounted, ufs_not_found, ufs_* */
@@ -115,6 +123,23 @@ export class FileFinder {
     const found = await this.#statImmutable(path, record, maxAgeMs);
     const isServed = isOwn && record?.version !== this.#incomplete.get(path);
     return mark && isServed ? { ...found, mark } : found;
+  }
+
+  /**
+   * The attributes of a version whose record lacks some. Undefined if the store has another version or
+   * does not respond soon: cached bytes never depend on it.
+   */
+  async attributesAtStore(found: FoundFile): Promise<ObjectAttributes | undefined> {
+    const { stores, clock } = this.#options;
+    const { path, version } = found;
+    if (stores.storeOf(path).hasAttributes !== true) return found.attributes ?? [];
+    let object = this.#heads.peek(path);
+    if (object?.version !== version && clock.nowMs() >= this.#attributesPausedUntilMs) {
+      const asked = this.#heads.get(path, 0).catch(() => undefined);
+      object = await within(clock, ATTRIBUTES_TIMEOUT_MS, asked);
+      if (!object) this.#attributesPausedUntilMs = clock.nowMs() + ATTRIBUTES_PAUSE_MS;
+    }
+    return object?.version === version ? (object.attributes ?? []) : undefined;
   }
 
   /** The record that `stat` finds, or the mark for which it refuses the file. */
@@ -251,13 +276,6 @@ export class FileFinder {
     this.#incomplete.set(path, version);
   }
 
-  #statAtStore(path: string): Promise<UfsObject> {
-    const { stores, clock, statTimeoutMs } = this.#options;
-    return this.#stats.run(path, () =>
-      withTimeout(clock, statTimeoutMs, (signal) => stores.storeOf(path).stat(path, signal)),
-    );
-  }
-
   /** `isOwn`: this peer is a home of the file, so it learns of every change. */
   async #cachedRecord(path: string): Promise<{ record?: FileRecord; isOwn?: true }> {
     const { catalog, network } = this.#options;
@@ -266,7 +284,8 @@ export class FileFinder {
     // Only as a home: a former home keeps its record but does not learn of later loads.
     if (here && isHome(placement, here, placement.self)) return { record: here, isOwn: true };
     const isFreed = (record: FileRecord): boolean => !this.#unlessFreed(record);
-    const isUnlikely = this.#heads.has(path);
+    // The store is mostly asked for files that no home knows.
+    const isUnlikely = this.#heads.peek(path) !== undefined;
     const there = await recordAtHomes({ network, placement, isFreed, isUnlikely }, path);
     const record = there ?? here;
     return record ? { record } : {};

@@ -1,10 +1,12 @@
 /**
- * Remembers what the under store answered about files: their versions, or that they do not exist.
- * The age of an answer counts from its question, so "not older than" holds however long the answer
- * took.
+ * The one memory of what the under store has said about files: version and attributes, or that a file
+ * does not exist. The age of a response counts from its request, so "not older than" holds however long
+ * the response took.
  *
- * Questions are not shared here: an answer to a question from before a write may arrive after the
- * write.
+ * `SharedRecords` is the only other memory of metadata, and the two cannot be one. It has records of
+ * the catalogue, which hold until the main thread takes them out, so any thread may use them without a
+ * check. An entry here is true only for a time that depends on the rule of its path, may say "missing",
+ * and is compared with the record: a file can have both, in different versions.
  */
 import { BoundedMap } from '../base/bounded-map.ts';
 import type { Clock } from '../base/clock.ts';
@@ -12,7 +14,7 @@ import { RingloadError, toRingloadError } from '../base/errors.ts';
 import { isAtOrBelow } from '../ufs/path.ts';
 import type { UfsObject } from '../ufs/under-store.ts';
 
-/** Each entry takes a few hundred bytes. */
+/** An entry takes up to 1 KB. */
 const ENTRY_MAX_COUNT = 20_000;
 
 interface Entry {
@@ -26,6 +28,7 @@ interface Entry {
 export class HeadCache {
   readonly #clock: Clock;
   readonly #ask: (path: string) => Promise<UfsObject>;
+  readonly #requests = new SharedStat<UfsObject>();
   readonly #entries = new BoundedMap<string, Entry>(ENTRY_MAX_COUNT);
   /** Answers to questions from before this time are not remembered. */
   #forgotMs = Number.NEGATIVE_INFINITY;
@@ -53,7 +56,7 @@ export class HeadCache {
       );
     }
     try {
-      const object = await this.#ask(path);
+      const object = await this.#requests.run(path, () => this.#ask(path));
       this.#remember(path, { askedMs: nowMs, object });
       return object;
     } catch (thrown) {
@@ -63,12 +66,9 @@ export class HeadCache {
     }
   }
 
-  /**
-   * Whether an answer with a version is remembered. The store is asked only when no home knows the
-   * file.
-   */
-  has(path: string): boolean {
-    return this.#entries.get(path)?.object !== undefined;
+  /** The remembered object, of any age. */
+  peek(path: string): UfsObject | undefined {
+    return this.#entries.get(path)?.object;
   }
 
   /** The remembered objects at or below `root`. */

@@ -55,11 +55,10 @@ export class ServedRecords {
 
   /** A read found this file. @param learned attributes that its record may lack */
   found({ mark, source: _source, ...record }: MarkedFile, learned?: ObjectAttributes): void {
-    const { shared, hasAttributes } = this.#options;
+    const { shared } = this.#options;
     if (!mark || !shared.marks.isStill(mark) || (!learned && shared.find(record.path))) return;
-    const attributes =
-      learned ?? record.attributes ?? (hasAttributes(record.path) ? undefined : []);
-    if (attributes) shared.put({ ...record, attributes });
+    const described = this.#described(record, learned);
+    if (described) shared.put(described);
   }
 
   /**
@@ -115,12 +114,16 @@ export class ServedRecords {
   }
 
   #served(records: readonly FileRecord[]): DescribedFile[] {
-    const { isServed, hasAttributes } = this.#options;
-    return records
-      .filter(
-        (record) =>
-          isServed(record) && (record.attributes !== undefined || !hasAttributes(record.path)),
-      )
-      .map((record) => ({ attributes: [], ...record }));
+    const { isServed } = this.#options;
+    return records.flatMap((record) => (isServed(record) && this.#described(record)) || []);
+  }
+
+  /** Undefined while attributes are missing: only the main thread can ask the store for them. */
+  #described(record: FileRecord, learned?: ObjectAttributes): DescribedFile | undefined {
+    const own = record.attributes;
+    if (own && learned) return { ...record, attributes: learned };
+    const attributes =
+      own ?? learned ?? (this.#options.hasAttributes(record.path) ? undefined : []);
+    return attributes && { ...record, attributes, hasOwnAttributes: own !== undefined };
   }
 }

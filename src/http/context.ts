@@ -1,6 +1,5 @@
 /** What every route gets: the services, logger and clock, and the typed context of Koa. */
 import type { ParameterizedContext } from 'koa';
-import type { LinkRights } from '../access/link-rights.ts';
 import type { Principal } from '../access/principal.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Logger } from '../base/logger.ts';
@@ -20,8 +19,6 @@ export interface HttpState {
   caller: Principal | undefined;
   /** The services as the caller may use them. */
   services: CallerServices;
-  /** Where symbolic links may lead the caller. */
-  links: LinkRights;
   /** True if all errors include the member `message`, which Alluxio's clients read. */
   tellsMessage: boolean;
 }

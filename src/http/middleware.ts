@@ -4,6 +4,7 @@ import type { Middleware } from 'koa';
 import { foreignNameIn, isFromForeignPage, unknownNameMessage } from '../access/foreign-page.ts';
 import { RingloadError } from '../base/errors.ts';
 import { WRITE_STALL_MAX_MS } from '../base/http/closing.ts';
+import type { Logger } from '../base/logger.ts';
 import type { HttpDeps, HttpState, PortRole } from './context.ts';
 import { parseTarget, Query } from './query.ts';
 import { replyProblem } from './reply.ts';
@@ -61,7 +62,7 @@ export function answerErrors(deps: HttpDeps, port: PortRole): HttpMiddleware {
       }
     } catch (thrown) {
       const problem = replyProblem(ctx, thrown);
-      if (problem.status >= 500) logFault(deps, ctx.state.requestId, thrown);
+      if (problem.status >= 500) logFault(deps.logger, ctx.state.requestId, thrown);
     }
   };
 }
@@ -113,15 +114,15 @@ export function refuseUnrouted(
   };
 }
 
-function logFault(deps: HttpDeps, requestId: string, thrown: unknown): void {
+export function logFault(logger: Logger, requestId: string, thrown: unknown): void {
   const error = thrown instanceof Error ? thrown : new Error(String(thrown));
   const fields = { requestId, error: error.message };
   // A crowd of refused clients would fill the log. The metrics count refused requests.
   if (thrown instanceof RingloadError && thrown.code === 'overloaded') return;
   if (thrown instanceof RingloadError && thrown.code !== 'internal') {
-    deps.logger.warn('request failed', { ...fields, code: thrown.code });
+    logger.warn('request failed', { ...fields, code: thrown.code });
   } else {
-    deps.logger.error('request failed: internal error', { ...fields, stack: error.stack });
+    logger.error('request failed: internal error', { ...fields, stack: error.stack });
   }
 }
 

@@ -55,7 +55,7 @@ export class RequestLimits {
     return {
       ...services,
       files: {
-        stat: (path) => files.stat(path),
+        browse: (request) => files.browse(request),
         find: (path) => files.find(path),
         open: (found, range, via) => files.open(found, range, via),
         placement: (path, from) => this.#run(this.#files, () => files.placement(path, from)),

@@ -8,7 +8,7 @@ import type { FileRecord } from '../cache/file-catalog.ts';
 import type { ClusterEvent } from '../cluster/cluster-events.ts';
 import type { JobRef } from '../cluster/job-record.ts';
 import type { MountRecord } from '../cluster/mount-record.ts';
-import type { FilePage, FilePlacement, FileSource } from '../files/door.ts';
+import type { FileService } from '../files/door.ts';
 import type { JobState, JobStatus } from '../job/report/job-status.ts';
 import type { LoadPlan } from '../job/report/load-plan.ts';
 import type { JobSpec } from '../job/spec/spec.ts';
@@ -17,7 +17,6 @@ import type { CheckEvent, CheckList, FreeEvent, FreeStatus } from '../cached/rep
 import type { LinkLimit } from '../ufs/under-store.ts';
 import type { VerifyEvent } from '../verify/report.ts';
 import type * as schemas from './schemas/cluster.ts';
-import type { children } from './schemas/files.ts';
 import type { ValueOf } from './schemas/json-schema.ts';
 
 export type { JobRef, MountRecord };
@@ -104,42 +103,8 @@ export interface FileStat extends FileRecord {
   readonly source: 'catalog' | 'ufs';
 }
 
-export type { FilePlacement, SegmentPlacement } from '../files/door.ts';
-
-export interface FileService extends FileSource {
-  /** @throws path_not_mounted, ufs_not_found, … */
-  stat(path: string): Promise<FileStat>;
-  /**
-   * Where each segment is and where it belongs, one page from segment `from` on (default 0). Answers
-   * "why is this file not cached?"
-   */
-  placement(path: string, from?: number): Promise<FilePlacement>;
-  /** Cached files of the whole cluster below `root`, in order of UTF-8 bytes. */
-  list(request: { root: string; after?: string; limit: number }): Promise<FilePage>;
-}
-
-export interface ChildrenRequest extends LinkLimit {
-  readonly path: string;
-  /** `next` of the page before. */
-  readonly after?: string;
-  /** Most files and directories together, 1 to 1,000. */
-  readonly limit: number;
-  /** True: the files at every depth, and no directories. */
-  readonly isRecursive?: boolean;
-  /** True: the files include an object with the name of the directory and a slash. */
-  readonly withMarker?: boolean;
-}
-
-/** `next` is absent on the last page. */
-export type ChildrenPage = ValueOf<typeof children>;
-
-export interface DirectoryService {
-  /**
-   * What a directory has: from the under store, else from the cached names if they are complete.
-   * @throws path_not_mounted, ufs_*
-   */
-  children(request: ChildrenRequest): Promise<ChildrenPage>;
-}
+export type { FilePlacement, FileService, SegmentPlacement } from '../files/door.ts';
+export type { ChildrenPage } from '../files/permitted-files.ts';
 
 /** Asks to remove a path from the caches. `evenPinned` also removes pinned files. */
 export interface FreeRequest {
@@ -357,7 +322,6 @@ export interface HttpServices {
   readonly waits: JobWaitService;
   readonly cluster: ClusterService;
   readonly files: FileService;
-  readonly directories: DirectoryService;
   readonly cache: CacheService;
   readonly audit: AuditService;
   readonly events: EventService;

@@ -130,7 +130,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     text: 'this peer has not opened all its ports yet',
   };
   const late: { write?: ClientThreads['write'] } = {};
-  const { files, source, served, noteReads, services, changes } = openServices({
+  const { files, served, noteReads, services, changes } = openServices({
     write: (step, client) =>
       late.write?.(step, client) ??
       Promise.reject(new RingloadError('overloaded', 'this peer has not opened all its ports yet')),
@@ -169,8 +169,6 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     local,
     cluster,
     files,
-    source,
-    names,
     served,
     noteReads,
     news,

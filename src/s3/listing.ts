@@ -5,16 +5,19 @@
  * listing, even after all peers were restarted.
  */
 import { toRingloadError } from '../base/errors.ts';
-import { entityTagOf } from '../http/conditions.ts';
 import type { Field } from '../base/http/header-map.ts';
+import type { LevelRequest, NameLevel } from '../files/door.ts';
+import { cursorOf, type PermittedNames } from '../files/permitted-files.ts';
+import { entityTagOf } from '../http/conditions.ts';
+import { isOwnFile } from '../stores/table.ts';
 import { groupOf } from '../ufs/browse.ts';
 import { comparePaths } from '../ufs/path.ts';
-import type { BrowsedObject, BrowsePage, BrowseRequest } from '../ufs/under-store.ts';
+import type { BrowsedObject } from '../ufs/under-store.ts';
 import type { Bucket, BucketMount } from './buckets.ts';
+import { xmlAnswer, type WholeAnswer } from './message.ts';
 import { S3Error } from './s3-error.ts';
 import { queryValue, type Target } from './target.ts';
 import { listingXml, type ListedObject, type Owner } from './xml.ts';
-import { isOwnFile } from '../stores/table.ts';
 
 /** The part of the keys that a page should contain. */
 interface Ask {
@@ -30,57 +33,61 @@ interface Page {
   readonly objects: BrowsedObject[];
   readonly groups: string[];
   isTruncated: boolean;
-  /** The last key or group, if the under store says which one it is. Otherwise it is the greatest. */
-  last?: string | undefined;
+  isCached: boolean;
+  /** The last key or group. */
+  last?: string;
 }
 
+type Names = Pick<PermittedNames, 'browse'>;
+
 const PAGE_MAX_KEYS = 1_000;
-const OWNER: Owner = { id: 'ringload', displayName: 'ringload' };
+export const OWNER: Owner = { id: 'ringload', displayName: 'ringload' };
+/** Of a listing that was made from the caches, because the store is unreachable. */
+const FROM_CACHE: Field = ['x-ringload-listing', 'cached'];
 
-/** One level of the keys of a mount. */
-export type Browse = (mount: BucketMount, request: BrowseRequest) => Promise<BrowsePage>;
-
-/** @throws S3Error, ufs_* */
-export async function listObjects(browse: Browse, bucket: Bucket, target: Target): Promise<string> {
+/** @param bucket as the caller sees it. @throws S3Error, ufs_* */
+export async function listObjects(
+  names: Names,
+  bucket: Bucket,
+  target: Target,
+): Promise<WholeAnswer> {
   const apiVersion = versionOf(target);
   const prefix = queryValue(target, 'prefix') ?? '';
   const delimiter = queryValue(target, 'delimiter') ?? '';
   const limit = limitOf(target);
   const isUrlEncoded = isUrlEncodedOf(target);
   refuseUnordered(target, delimiter);
-  const start = startOf(target, apiVersion);
+  const { after, echoed } = startOf(target, apiVersion);
   const withOwner = apiVersion === 1 || queryValue(target, 'fetch-owner') === 'true';
-  const ask = { prefix, delimiter, after: start.after, limit, withOwner };
-  const page: Page = { objects: [], groups: [], isTruncated: false };
-  if (limit > 0) {
-    for (const mount of bucket.mounts) {
-      await addFrom(browse, mount, ask, page);
-      if (page.isTruncated) break;
-    }
+  const ask = { prefix, delimiter, after, limit, withOwner };
+  const page: Page = { objects: [], groups: [], isTruncated: false, isCached: false };
+  for (const mount of limit > 0 ? bucket.mounts : []) {
+    await addFrom(names, mount, ask, page);
+    if (page.isTruncated) break;
   }
+  const { isTruncated, last } = page;
   const base = bucket.mounts[0]?.base ?? '';
-  const keys = [...page.objects.map(({ path }) => path.slice(base.length)), ...page.groups];
-  const last = page.last ?? keys.sort(comparePaths).at(-1);
-  return listingXml({
+  const xml = listingXml({
     bucket: bucket.name,
     apiVersion,
     prefix,
     delimiter,
     limit,
     isUrlEncoded,
-    echoed: start.echoed,
+    echoed,
     contents: page.objects
       .filter(({ path }) => !isOwnFile(path))
       .map((object) => listed(object, base, withOwner)),
     commonPrefixes: page.groups,
-    isTruncated: page.isTruncated,
-    ...(page.isTruncated &&
-      last !== undefined && { next: apiVersion === 2 ? tokenOf(last) : last }),
+    isTruncated,
+    ...(isTruncated && last !== undefined && { next: apiVersion === 2 ? tokenOf(last) : last }),
   });
+  const answer = xmlAnswer(200, xml);
+  return page.isCached ? { ...answer, headers: [...answer.headers, FROM_CACHE] } : answer;
 }
 
 /** Adds the keys of one mount to the page. If the page is full, only checks whether more follow. */
-async function addFrom(browse: Browse, mount: BucketMount, ask: Ask, page: Page): Promise<void> {
+async function addFrom(names: Names, mount: BucketMount, ask: Ask, page: Page): Promise<void> {
   const { base, keyPrefix } = mount;
   const isWithin = ask.prefix.startsWith(keyPrefix);
   if (!isWithin && !keyPrefix.startsWith(ask.prefix)) return;
@@ -92,15 +99,15 @@ async function addFrom(browse: Browse, mount: BucketMount, ask: Ask, page: Page)
     return;
   }
   const left = ask.limit - page.objects.length - page.groups.length;
-  const after = ask.after === '' ? {} : { after: base + ask.after };
-  const request: BrowseRequest = {
+  const found = await keysOf(names, {
+    mount: mount.path,
     prefix: base + (isWithin ? ask.prefix : keyPrefix),
     delimiter: group === undefined ? ask.delimiter : '',
-    ...(group === undefined && after),
+    after: group === undefined && ask.after !== '' ? base + ask.after : undefined,
     limit: group === undefined ? Math.max(1, left) : 1,
-    ...(ask.withOwner && { withOwner: true }),
-  };
-  const found = await keysOf(browse, mount, request);
+    withOwner: ask.withOwner,
+  });
+  page.isCached ||= found.isCached === true;
   const count = found.objects.length + found.groups.length;
   if (count > 0 && left === 0) page.isTruncated = true;
   else if (group !== undefined) {
@@ -111,18 +118,14 @@ async function addFrom(browse: Browse, mount: BucketMount, ask: Ask, page: Page)
     page.objects.push(...found.objects);
     page.groups.push(...found.groups.map((path) => path.slice(base.length)));
     page.isTruncated = !found.done;
-    if (count > 0) page.last = found.cursor?.slice(base.length);
+    if (count > 0) page.last = cursorOf(found).slice(base.length);
   }
 }
 
-/** What `browse` finds, with its failures as S3 has them. */
-async function keysOf(
-  browse: Browse,
-  mount: BucketMount,
-  request: BrowseRequest,
-): Promise<BrowsePage> {
+/** What the engine finds, with its failures as S3 has them. */
+async function keysOf(names: Names, request: LevelRequest): Promise<NameLevel> {
   try {
-    return await browse(mount, request);
+    return await names.browse(request);
   } catch (thrown) {
     const { code } = toRingloadError(thrown);
     // The store cannot have such keys, so there is nothing to list.

@@ -3,10 +3,14 @@
  * thread can receive the request and send the answer, and tests can create both.
  */
 import { randomBytes } from 'node:crypto';
+import { textFor, type Principal } from '../access/principal.ts';
+import { announcedWaitMs, toRingloadError } from '../base/errors.ts';
 import type { Field } from '../base/http/header-map.ts';
-import type { HeldReads } from '../data/pieces.ts';
-import type { Resumed } from '../data/pieces.ts';
+import type { Logger } from '../base/logger.ts';
+import type { HeldReads, Resumed } from '../data/pieces.ts';
 import type { OpenRange } from '../files/door.ts';
+import { toS3Error } from './s3-error.ts';
+import { errorXml } from './xml.ts';
 
 export interface S3Request {
   readonly method: string;
@@ -34,6 +38,8 @@ export interface S3Answer {
   readonly rest?: Promise<Uint8Array>;
 }
 
+export type WholeAnswer = S3Answer & { readonly body?: Uint8Array };
+
 /** An XML document that may take longer than a client waits in silence. */
 export interface LongAnswer {
   /** Rejects with an S3Error. */
@@ -43,7 +49,7 @@ export interface LongAnswer {
 }
 
 /** An answer with an XML document as its body. */
-export function xmlAnswer(status: number, xml: string): S3Answer {
+export function xmlAnswer(status: number, xml: string): WholeAnswer {
   const body = Buffer.from(xml);
   const headers: Field[] = [
     ['content-type', 'application/xml'],
@@ -75,4 +81,31 @@ export function newRequestId(): string {
   }
   usedLength += ID_LENGTH;
   return digits.slice(usedLength - ID_LENGTH, usedLength);
+}
+
+/** The response to a request that has failed, with what the principal may see. Faults are logged. */
+export function refusalAnswer(
+  thrown: unknown,
+  request: Pick<S3Request, 'method' | 'target'>,
+  { requestId, principal, logger }: { requestId: string; principal: Principal; logger: Logger },
+): WholeAnswer {
+  const error = toS3Error(thrown);
+  const { code, message, stack } = toRingloadError(thrown);
+  // S3 has no code for some faults of a store, such as a damaged file.
+  if (error.code === 'InternalError' && !code.startsWith('ufs_')) {
+    logger.error('request failed: internal error', { requestId, error: message, stack });
+  } else if (error.status >= 500 && code !== 'overloaded') {
+    // A crowd of refused clients would fill the log.
+    logger.warn('request failed', { requestId, code: error.code, error: error.message });
+  }
+  error.message = textFor(principal, error.message);
+  const resource = request.target.split('?', 1)[0] ?? '/';
+  const fields: Field[] = [...error.fields, ['Resource', resource], ['RequestId', requestId]];
+  const answer = xmlAnswer(error.status, errorXml(error.code, error.message, fields));
+  const headers = [...commonHeaders(requestId), ...error.headers, ...answer.headers];
+  if (error.status === 503) {
+    const waitMs = announcedWaitMs(toRingloadError(error.cause)) ?? 1000;
+    headers.push(['retry-after', String(Math.ceil(waitMs / 1000))]);
+  }
+  return request.method === 'HEAD' ? { status: error.status, headers } : { ...answer, headers };
 }

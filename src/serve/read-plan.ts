@@ -108,6 +108,12 @@ export interface RemoteReads {
   readonly bytes: number;
 }
 
+/** A whole response that the engine makes in this thread, with calls to the main thread. */
+export interface ListingPlan {
+  /** Never rejects. */
+  readonly list: () => Promise<PlannedHead>;
+}
+
 /** How a serving thread responds without the main thread. */
 export type ReadPlan = StreamedPlan | RemotePlan;
 
@@ -167,7 +173,9 @@ export interface ThreadEngine {
   plan(
     head: RequestHead,
     guest: GuestClient | undefined,
-  ): { readonly plan: ReadPlan; readonly onDone?: (() => void) | undefined } | undefined;
+  ):
+    | { readonly plan: ReadPlan | ListingPlan; readonly onDone?: (() => void) | undefined }
+    | undefined;
   /** Makes the body that {@link ThreadSender.produce} has ordered. `recycle` takes used inner chunks. */
   produce(
     order: unknown,

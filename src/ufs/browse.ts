@@ -41,37 +41,16 @@ export function beyond(after: string, request: BrowseRequest): string {
 
 type List = (request: ListRequest) => Promise<ListPage>;
 
-/** Has the names of loaded directories, for the time in which an under store is unreachable. */
-export interface NamesOfCaches {
-  /** What `ask` gives, or `known` if the store is unreachable and all names at `path` are known. */
-  orKnown<T>(
-    place: { readonly mount: string; readonly path: string },
-    ask: () => Promise<T>,
-    known: () => Promise<T>,
-  ): Promise<T>;
-  browse(request: BrowseRequest): Promise<BrowsePage>;
-}
-
 /**
- * A page from the store of `mount`, else from the cached names if they are complete.
- * @param names absent: the listing fails while the store is unreachable
+ * One level of the keys of any store. The request is never aborted: the store has its own deadlines, and
+ * its end shows whether the store is reachable, also after the client has got its response.
  * @throws ufs_*
  */
-export function browseMount(
-  { store, mount, names }: { store: UnderStore; mount: string; names?: NamesOfCaches | undefined },
-  request: BrowseRequest,
-): Promise<BrowsePage & { readonly isCached?: true }> {
-  // The signal never aborts: the store has its own deadlines, and `names` has to see how the request
-  // ends, also after the client has got its response.
+export function browseStore(store: UnderStore, request: BrowseRequest): Promise<BrowsePage> {
   const { signal } = new AbortController();
-  const ask = async (): Promise<BrowsePage> =>
-    store.browse?.(request, signal) ?? browseByList((list) => store.list(list, signal), request);
-  if (!names) return ask();
-  const path = request.prefix.slice(0, request.prefix.lastIndexOf('/'));
-  return names.orKnown({ mount, path }, ask, async () => ({
-    ...(await names.browse(request)),
-    isCached: true,
-  }));
+  return (
+    store.browse?.(request, signal) ?? browseByList((list) => store.list(list, signal), request)
+  );
 }
 
 /**
@@ -134,6 +113,18 @@ export async function keptPage<
     if (last) return { ...page, files, next: last.path };
     from = next;
   }
+}
+
+/** The pages of a listing, from its start until one has no `next`. */
+export async function* pagesOf<Page extends { readonly next?: string | undefined }>(
+  read: (after: string | undefined) => Promise<Page>,
+): AsyncGenerator<Page> {
+  let after: string | undefined;
+  do {
+    const page = await read(after);
+    yield page;
+    after = page.next;
+  } while (after !== undefined);
 }
 
 /** False if links lead the file outside the limit. */

@@ -125,7 +125,7 @@ export interface BrowseRequest extends LinkLimit {
    */
   readonly delimiter: string;
   /** Only objects and groups that are greater than this (UTF-8 bytes). */
-  readonly after?: string;
+  readonly after?: string | undefined;
   /** Most objects and groups together, 1 to 1,000. */
   readonly limit: number;
   readonly withOwner?: boolean;

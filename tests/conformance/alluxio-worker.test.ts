@@ -7,7 +7,7 @@ import { silentLogger } from '../../src/base/logger.ts';
 import { createHttpApp } from '../../src/http/app.ts';
 import type { WorkerServices } from '../../src/http/alluxio/worker/directory.ts';
 import { pathsOf } from '../../src/s3/buckets.ts';
-import { NodeDirectoryService } from '../../src/services/directory-service.ts';
+import { storeBrowser } from '../../src/files/names.ts';
 import { MemoryUnderStore } from '../support/memory/memory-under-store.ts';
 import { fakeServices, type FakeServices } from '../http/fake-services.ts';
 import { routesOf } from '../http/route-table.ts';
@@ -54,9 +54,11 @@ class WorkerPort implements AsyncDisposable {
       port: 'worker',
       worker,
     } as const;
-    const directories = new NodeDirectoryService({ mounts, storeOf: () => this.under });
     this.#endThread = leaveFilesToThread(server, 'worker');
-    const answer = createHttpApp({ ...this.services, directories }, options).callback();
+    const stores = { mounts, storeOf: () => this.under };
+    const browse = storeBrowser({ stores, clock: systemClock });
+    Object.assign(this.services.files, { browse });
+    const answer = createHttpApp(this.services, options).callback();
     server.on('request', (request, response) => void answer(request, response));
   }
 

@@ -1,6 +1,6 @@
 import test from 'ava';
 import type { PeerId } from '../../src/base/ids.ts';
-import { listFiles, type ListParts } from '../../src/files/file-reader.ts';
+import { listFiles, type ListParts } from '../../src/files/names.ts';
 import { MemoryFileCatalog } from '../support/memory/memory-file-catalog.ts';
 
 async function catalogOf(...names: string[]): Promise<MemoryFileCatalog> {

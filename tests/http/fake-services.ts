@@ -16,9 +16,6 @@ import { createHttpApp, type HttpAppOptions } from '../../src/http/app.ts';
 import { fakeRepositories } from './fake-repositories.ts';
 import { answerClientError, SERVER_OPTIONS } from '../../src/http/server.ts';
 import type {
-  ChildrenPage,
-  ChildrenRequest,
-  DirectoryService,
   FileService,
   FileStat,
   HttpServices,
@@ -34,6 +31,9 @@ import {
 } from '../../src/job/report/job-status.ts';
 import type { JobSpec } from '../../src/job/spec/spec.ts';
 import type { VerifyEvent } from '../../src/verify/report.ts';
+import { browseByList } from '../../src/ufs/browse.ts';
+import { comparePaths } from '../../src/ufs/path.ts';
+import type { BrowsePage, BrowseRequest } from '../../src/ufs/under-store.ts';
 import { FakePlans } from './fake-plans.ts';
 import { FakeWaits } from './fake-waits.ts';
 import { fakeDoctor, fakeSupport } from './fake-doctor.ts';
@@ -180,7 +180,7 @@ export interface FakeFile {
 }
 
 /** Files in memory; `strict` refuses ranges that end beyond the file instead of cutting them. */
-export class FakeFiles implements FileService, DirectoryService {
+export class FakeFiles implements FileService {
   readonly files = new Map<string, FakeFile>();
   readonly calls: string[] = [];
   openCount = 0;
@@ -218,17 +218,11 @@ export class FakeFiles implements FileService, DirectoryService {
     return below.length > files.length && last ? { files, next: last.path } : { files };
   }
 
-  async children({ path }: ChildrenRequest): Promise<ChildrenPage> {
-    await Promise.resolve();
-    const directories = new Set<string>();
-    const files: ChildrenPage['files'][number][] = [];
-    for (const [name, file] of this.files) {
-      if (!name.startsWith(`${path}/`)) continue;
-      const end = name.indexOf('/', path.length + 1);
-      if (end >= 0) directories.add(name.slice(0, end));
-      else files.push({ path: name, sizeBytes: file.bytes.length, mtimeMs: 1, version: 'v' });
-    }
-    return { directories: [...directories], files };
+  browse(request: BrowseRequest): Promise<BrowsePage> {
+    const objects = [...this.files]
+      .sort(([one], [two]) => comparePaths(one, two))
+      .map(([path, { bytes }]) => ({ path, sizeBytes: bytes.length, mtimeMs: 1, version: 'v' }));
+    return browseByList(() => Promise.resolve({ objects, done: true }), request);
   }
 
   find(path: string): ReturnType<FileService['find']> {
@@ -311,7 +305,6 @@ export function fakeServices(): FakeServices {
     plans: new FakePlans(),
     waits: new FakeWaits(() => jobs.jobs),
     files,
-    directories: files,
     cache: new FakeCache(),
     mounts: fakeMounts(id),
     removed,

@@ -20,7 +20,7 @@ class SlowServices {
   constructor() {
     const { files, jobs, cache } = this.services;
     files.files.set(`${DIRECTORY}/f`, { bytes: Buffer.from('1') });
-    for (const name of ['list', 'placement', 'children'] as const) this.#slow(files, name);
+    for (const name of ['list', 'placement', 'browse'] as const) this.#slow(files, name);
     for (const name of ['list', 'status'] as const) this.#slow(jobs, name);
     const check = cache.check.bind(cache);
     const enter = (): Promise<void> => this.#enter();

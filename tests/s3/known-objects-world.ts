@@ -21,12 +21,12 @@ import { allHotFigures, hotMemory } from '../../src/serve/hot-memory.ts';
 import type { CountedReads } from '../../src/serve/read-plan.ts';
 import { SegmentLoader } from '../../src/data/segment-loader.ts';
 import type { OthersNews } from '../../src/node/ports/engine-thread.ts';
+import { nameHandlers } from '../../src/node/ports/name-calls.ts';
 import { FileReader } from '../../src/files/file-reader.ts';
 import { ServedRecords } from '../../src/files/served-records.ts';
 import type { ReadNetwork, ReadPlacement } from '../../src/files/read-network.ts';
 import { SegmentSources } from '../../src/files/segment-sources.ts';
 import { SourceChoice } from '../../src/files/source-choice.ts';
-import { AttributeBook } from '../../src/s3/objects.ts';
 import { Authenticator } from '../../src/s3/authenticator.ts';
 import { S3Service } from '../../src/s3/service.ts';
 import { MemoryUnderStore } from '../support/memory/memory-under-store.ts';
@@ -91,7 +91,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
     this.#folder = opened.folder;
     this.#threadMaxCount = opened.threadMaxCount;
     const { catalog, store, shared, others } = opened;
-    this.under = others.under;
+    this.under = Object.assign(others.under, { hasAttributes: true });
     this.catalog = catalog;
     this.store = store;
     this.shared = shared;
@@ -110,34 +110,18 @@ export class KnownObjectsWorld implements AsyncDisposable {
     this.reader = new FileReader({
       ...options,
       ...{ catalog, sources, shared, segmentSizeBytes: SEGMENT, statTimeoutMs: 60_000 },
+      onFound: (found, learned) => {
+        this.served.found(found, learned);
+      },
     });
     this.served = new ServedRecords({
       ...{ shared, catalog, clock, hasAttributes: () => true },
       isServed: (record) => this.reader.isServed(record),
     });
-    const book = new AttributeBook({
-      stat: (path, signal) => this.under.stat(path, signal),
-      hasAttributes: () => true,
-      clock,
-    });
     this.service = new S3Service({
       stores,
       writes: unheardWrites(stores),
-      objects: {
-        find: async (path) => {
-          const found = await this.reader.find(path);
-          this.served.found(found);
-          return found;
-        },
-        open: (found, range, via) => this.reader.open(found, range, via),
-        attributesOf: async (found) => {
-          const attributes = await book.of(found);
-          this.served.found(found, attributes);
-          return attributes;
-        },
-        hasParts: () => true,
-        part: () => Promise.resolve(undefined),
-      },
+      files: this.reader,
       authenticator: new Authenticator({ ...WHO, wallMs: () => Date.now() }),
       region: 'us-east-1',
       newRequestId: () => 'REQUEST',
@@ -203,6 +187,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
           return { data: { ...who, records: shared.shared, segments } };
         },
       },
+      handleCalls: nameHandlers(reader, (path) => Promise.resolve(path), this.#clock),
       onReport: (reads) => {
         this.reads.push(reads);
         store.noteReads(reads.entries);

@@ -155,3 +155,17 @@ test('known objects: readers of files that are loaded anew and evicted see one v
   t.true(world.store.usage().evictedSegmentCount > 0, 'nothing was evicted');
   t.true(world.areAllThreadsUsed, 'one thread answered everything');
 });
+
+test('known objects: the thread makes listings and their errors, as the main thread would', async (t) => {
+  await using world = await KnownObjectsWorld.open();
+  for (const name of ['a', 'd/1', 'd/2', 'e&'])
+    world.under.put(`s3://b/${name}`, Buffer.from(name));
+  const withoutId = (xml: unknown): string => String(xml).replace(/<RequestId>\w+/, '');
+  for (const query of ['', 'list-type=2&delimiter=/', 'max-keys=1&marker=a', 'max-keys=x']) {
+    const target = `/b?${query}`;
+    const { status, body } = await ask(world, target);
+    const expected = await world.service.answer({ method: 'GET', target, headers: [] });
+    t.deepEqual([status, withoutId(body)], [expected.status, withoutId(expected.body)]);
+  }
+  t.is(world.askedCount, 0);
+});

@@ -171,12 +171,17 @@ test('objects: what an object carries is told, checksums only of the whole and o
   t.is(part.headers['content-type'], 'text/plain');
 });
 
+function loadWithoutAttributes(own: S3World, key: string, text = key): Promise<void> {
+  const layout = { segmentSizeBytes: 1000, segmented: true, replicaCount: 1 };
+  return own.reads.peer('me').catalog.putAll([{ ...own.put(key, text), ...layout }]);
+}
+
 test('objects: the under store is asked once what a version carries', async (t) => {
   await using own = await S3World.open();
-  own.put('a');
+  await loadWithoutAttributes(own, 'a');
   for (let i = 0; i < 3; i++) t.is((await own.get('/b/a')).status, 200);
   t.is(own.statCount, 1);
-  own.put('a', 'another');
+  await loadWithoutAttributes(own, 'a', 'another');
   t.is((await own.get('/b/a')).body.toString(), 'another');
   t.is(own.statCount, 2);
 });
@@ -204,8 +209,8 @@ test('objects: what a record tells of an object is told without the under store'
 
 test('objects: without an answer of the under store the bytes come, and nobody waits again', async (t) => {
   await using own = await S3World.open();
-  own.put('a');
-  own.put('c');
+  await loadWithoutAttributes(own, 'a');
+  await loadWithoutAttributes(own, 'c');
   own.fault = new RingloadError('ufs_unavailable', 'down');
   t.is((await own.get('/b/a')).body.toString(), 'a');
   t.is((await own.get('/b/c')).status, 200);

@@ -9,7 +9,6 @@ import { ManualClock } from '../support/memory/manual-clock.ts';
 import { silentLogger } from '../../src/base/logger.ts';
 import type { ObjectAttributes } from '../../src/base/object-attributes.ts';
 import { type ClientServer, startClientServer } from '../../src/serve/io/client-server.ts';
-import { AttributeBook } from '../../src/s3/objects.ts';
 import { Authenticator } from '../../src/s3/authenticator.ts';
 import { newRunningSum } from '../../src/s3/io/running-sums.ts';
 import { handleWrites, ThreadWrites } from '../../src/s3/io/thread-writes.ts';
@@ -104,20 +103,21 @@ export class S3World implements AsyncDisposable {
     } = options;
     const { reader, under } = this.reads;
     if (writable) under.takeWrites();
+    const stat = under.stat.bind(under);
+    Object.assign(under, {
+      hasAttributes: true,
+      stat: async (path: string, signal: AbortSignal): Promise<UfsObject> => {
+        this.statCount++;
+        if (this.fault) throw this.fault;
+        const object = await stat(path, signal);
+        const attributes = this.attributes.get(path);
+        return attributes ? { ...object, attributes } : object;
+      },
+      part: async ({ path, partNumber }: { path: string; partNumber: number }) =>
+        this.parts.get(path)?.[partNumber - 1],
+    });
     const table = new MountTable(mounts.map((path) => ({ path, store: under })));
     const stores: UnderStores = { mounts, storeOf: (path) => table.storeOf(path) };
-    const stat = async (path: string, signal: AbortSignal): Promise<UfsObject> => {
-      this.statCount++;
-      if (this.fault) throw this.fault;
-      const object = await under.stat(path, signal);
-      const attributes = this.attributes.get(path);
-      return attributes ? { ...object, attributes } : object;
-    };
-    const book = new AttributeBook({
-      stat,
-      hasAttributes: (path) => path.startsWith('s3://'),
-      clock: new ManualClock(),
-    });
     this.authenticator = new Authenticator({
       accessKeys: new Map(hasKeys ? [[KEY_ID, SECRET]] : []),
       owners: new Map(owner && [[KEY_ID, owner]]),
@@ -127,13 +127,7 @@ export class S3World implements AsyncDisposable {
     });
     this.service = new S3Service({
       stores,
-      objects: {
-        find: (path) => reader.find(path),
-        open: (found, range) => reader.open(found, range),
-        attributesOf: (found, wantsChecksums) => book.of(found, wantsChecksums),
-        hasParts: (path) => path.startsWith('s3://'),
-        part: ({ path }, number) => Promise.resolve(this.parts.get(path)?.[number - 1]),
-      },
+      files: reader,
       writes: this.#writes(options.writtenStores ?? stores),
       authenticator: this.authenticator,
       region: region ?? 'us-east-1',

@@ -141,7 +141,7 @@ export async function measureTransfers(options: TransferOptions): Promise<Transf
   return costs;
 }
 
-async function usageOf(pid: number): Promise<Omit<TransferCost, 'name'>> {
+export async function usageOf(pid: number): Promise<Omit<TransferCost, 'name'>> {
   const [runNs] = (await readFile(`/proc/${pid}/task/${pid}/schedstat`, 'utf8')).split(' ');
   const stat = await readFile(`/proc/${pid}/stat`, 'utf8');
   const [user, system] = stat

@@ -10,46 +10,39 @@ type Encoded = readonly [
   isSegmented: 0 | 1,
   replicaCount: number,
   attributes: ObjectAttributes,
-  linkTarget?: string,
+  linkTarget?: string | null,
+  // Older peers neither send nor read the rest.
+  hasOwnAttributes?: 0 | 1,
+  otherFields?: object,
 ];
 
 export function encodeRecord(record: DescribedFile): string {
-  const { sizeBytes, version, mtimeMs, segmentSizeBytes, replicaCount, attributes } = record;
-  const isSegmented = record.segmented ? 1 : 0;
-  const encoded: Encoded = [
-    sizeBytes,
-    version,
-    mtimeMs,
-    segmentSizeBytes,
-    isSegmented,
-    replicaCount,
-    attributes,
-  ];
-  const { linkTarget } = record;
+  const { path: _path, sizeBytes, version, mtimeMs, segmentSizeBytes, ...more } = record;
+  const { segmented, replicaCount, attributes, linkTarget, hasOwnAttributes, ...others } = more;
+  const layout = [segmentSizeBytes, segmented ? 1 : 0, replicaCount];
+  const encoded = [sizeBytes, version, mtimeMs, ...layout, attributes];
+  if (hasOwnAttributes !== undefined) {
+    return JSON.stringify([...encoded, linkTarget ?? null, Number(hasOwnAttributes), others]);
+  }
   return JSON.stringify(linkTarget === undefined ? encoded : [...encoded, linkTarget]);
 }
 
 /** @param text as {@link encodeRecord} made it; anything else gives a useless record or an error */
 export function decodeRecord(path: string, text: string): DescribedFile {
-  const [
-    sizeBytes,
-    version,
-    mtimeMs,
-    segmentSizeBytes,
-    isSegmented,
-    replicaCount,
-    attributes,
-    linkTarget,
-  ] = JSON.parse(text) as Encoded;
+  const encoded = JSON.parse(text) as Encoded;
+  const [, , , , , , , linkTarget, hasOwnAttributes, others] = encoded;
   const record = {
     path,
-    sizeBytes,
-    version,
-    mtimeMs,
-    segmentSizeBytes,
-    segmented: isSegmented === 1,
-    replicaCount,
-    attributes,
+    sizeBytes: encoded[0],
+    version: encoded[1],
+    mtimeMs: encoded[2],
+    segmentSizeBytes: encoded[3],
+    segmented: encoded[4] === 1,
+    replicaCount: encoded[5],
+    attributes: encoded[6],
   };
-  return linkTarget === undefined ? record : { linkTarget, ...record };
+  if (typeof linkTarget === 'string') Object.assign(record, { linkTarget });
+  return others
+    ? Object.assign(record, others, { hasOwnAttributes: hasOwnAttributes === 1 })
+    : record;
 }

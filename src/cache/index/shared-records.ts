@@ -13,7 +13,7 @@
  * Records lie in pieces of 1 MiB, one after another, and are found through chains by the hash of
  * their path. When the memory is full, the piece that was filled first is emptied, and the main
  * thread answers for its files until it puts their records here again. A record of an object with a
- * path of 60 characters takes about 200 bytes.
+ * path of 60 characters takes about 260 bytes.
  */
 import { createHash } from 'node:crypto';
 import { ChangeMarks, hashOfText } from '../../base/change-marks.ts';
@@ -22,7 +22,7 @@ import type { DescribedFile } from '../file-catalog.ts';
 import { decodeRecord, encodeRecord } from './record-text.ts';
 
 /** Memory for 1.2 million records. */
-export const SHARED_RECORDS_MAX_BYTES = 256 * 1024 * 1024;
+export const SHARED_RECORDS_MAX_BYTES = 320 * 1024 * 1024;
 
 /** Plain, so that it can be sent to a thread. */
 export interface SharedRecordMemory {

@@ -5,8 +5,11 @@
 import { mayUse, messageFor, partsOf, textFor } from '../../access/principal.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { ClusterEvent } from '../../cluster/cluster-events.ts';
+import type { PermittedFiles } from '../../files/permitted-files.ts';
 import type {
   AuditService,
+  ChangeService,
+  FileChanges,
   CheckResult,
   ClusterService,
   DoctorService,
@@ -17,21 +20,27 @@ import type {
   SupportService,
 } from '../services.ts';
 import { CallerCache } from './caller-cache.ts';
-import { CallerFiles, changesFor, directoriesFor } from './caller-files.ts';
 import { CallerJobs, plansFor } from './caller-jobs.ts';
-import type { Use } from './use.ts';
+import { requirePath, type Use } from './use.ts';
 
-export type CallerServices = Omit<
+/** The services that rights apply to. */
+export type GuardedServices = Omit<
   HttpServices,
   'limits' | 'health' | 'metrics' | 'waits' | 'resolveLinks' | 'pathOfBucket' | 'write'
 >;
 
-export function servicesFor(services: CallerServices, use: Use): CallerServices {
+export type CallerServices = GuardedServices & { readonly files: PermittedFiles };
+
+export function servicesFor(
+  services: GuardedServices,
+  files: PermittedFiles,
+  note: Use['note'],
+): CallerServices {
+  const use: Use = { caller: files.principal, links: files.links, note };
   return {
     jobs: new CallerJobs(services.jobs, use),
     plans: plansFor(services.plans, use),
-    files: new CallerFiles(services.files, use),
-    directories: directoriesFor(services.directories, use),
+    files,
     cache: new CallerCache(services.cache, use),
     cluster: notedCluster(services.cluster, use),
     mounts: mountsFor(services.mounts, use),
@@ -41,6 +50,31 @@ export function servicesFor(services: CallerServices, use: Use): CallerServices 
     history: services.history,
     doctor: doctorFor(services.doctor, use),
     support: supportFor(services.support, use),
+  };
+}
+
+/** Of a change or rule above its own paths, a caller is told as if it were at those paths. */
+function changesFor(changes: ChangeService, use: Use): ChangeService {
+  const own = (path: string): readonly string[] => partsOf(use.caller, path);
+  async function* shown(lines: AsyncIterable<FileChanges>): AsyncGenerator<FileChanges> {
+    for await (const { changed, freshness, ...rest } of lines) {
+      // Of two rules for one path the later one counts, so the outer one comes first.
+      const rules = freshness
+        ?.toSorted((a, b) => a.path.length - b.path.length)
+        .flatMap(({ path, value }) => own(path).map((part) => ({ path: part, value })));
+      const paths = changed?.flatMap(own) ?? [];
+      yield {
+        ...rest,
+        ...(rules && { freshness: rules }),
+        ...(paths.length > 0 && { changed: paths }),
+      };
+    }
+  }
+  return {
+    follow: (root, signal) => {
+      if (own(root).length === 0) requirePath(use, root);
+      return shown(changes.follow(root, signal));
+    },
   };
 }
 

@@ -1,14 +1,14 @@
 /** Finds out who sent a request, and refuses it if the caller's role is too small for the route. */
 import type { Middleware } from 'koa';
-import { LinkRights } from '../../access/link-rights.ts';
 import { ANYONE, includesRole, NOBODY, type Principal, type Role } from '../../access/principal.ts';
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
+import { PermittedFiles } from '../../files/permitted-files.ts';
 import { asksForProgress } from '../alluxio/load-request.ts';
 import type { HttpContext, HttpState } from '../context.ts';
 import type { Route } from '../route.ts';
 import type { HttpServices } from '../services.ts';
-import { servicesFor, type CallerServices } from './caller-services.ts';
+import { servicesFor, type GuardedServices } from './caller-services.ts';
 
 /** Who may use a port. It may change at any time. */
 export interface Callers {
@@ -29,11 +29,11 @@ export const OPEN: Callers = {
 const CHALLENGE = 'Bearer realm="ringload"';
 
 /**
- * Sets `caller`, `links` and `services` of `ctx.state`. It refuses nothing: some routes are open to everybody.
+ * Sets `caller` and `services` of `ctx.state`. It refuses nothing: some routes are open to everybody.
  */
 export function findCaller(
   callers: Callers,
-  services: CallerServices & Pick<HttpServices, 'resolveLinks'>,
+  services: GuardedServices & Pick<HttpServices, 'resolveLinks'>,
   clock: Clock,
 ): Middleware<HttpState> {
   return async (ctx, next) => {
@@ -42,14 +42,9 @@ export function findCaller(
     else if (token !== undefined) ctx.state.caller = callers.find(token);
     const caller = ctx.state.caller ?? NOBODY;
     const from = ctx.req.socket.remoteAddress ?? '';
-    const links = new LinkRights(caller, services.resolveLinks);
-    ctx.state.links = links;
-    ctx.state.services = servicesFor(services, {
-      caller,
-      links,
-      note: (change) => {
-        services.audit.note({ atMs: clock.wallMs(), who: caller.name, from, ...change });
-      },
+    const files = new PermittedFiles(services.files, caller, services.resolveLinks);
+    ctx.state.services = servicesFor(services, files, (change) => {
+      services.audit.note({ atMs: clock.wallMs(), who: caller.name, from, ...change });
     });
     await next();
   };

@@ -1,6 +1,6 @@
 /** One request's use of the services: who sent it, and what is noted of its changes. */
 import type { LinkRights } from '../../access/link-rights.ts';
-import { mayUse, type Principal } from '../../access/principal.ts';
+import { requireUse, type Principal } from '../../access/principal.ts';
 import type { AuditEntry } from '../../access/audit.ts';
 import { RingloadError } from '../../base/errors.ts';
 
@@ -20,8 +20,5 @@ export function requireAdmin({ caller }: Pick<Use, 'caller'>, what: string): voi
 
 /** @throws forbidden for a path that the caller may not use */
 export function requirePath({ caller }: Pick<Use, 'caller'>, path: string): void {
-  if (mayUse(caller, path)) return;
-  const own = caller.paths?.join(', ') ?? '';
-  const message = `${caller.name} may not use '${path.slice(0, 200)}': its paths are ${own}`;
-  throw new RingloadError('forbidden', message);
+  requireUse(caller, path);
 }

@@ -5,12 +5,11 @@ import { checkFilePath, jobPathOf } from '../../job/spec/canonical-path.ts';
 import { parseBatchRequest } from '../doors/batch-request.ts';
 import { FRAMES, TAR } from '../doors/batch-formats.ts';
 import { minimalStat, prefersMinimal } from '../doors/content.ts';
+import { LIST_LIMIT_MAX } from '../doors/listings.ts';
 import { serveBatch, serveContent } from '../doors/send.ts';
 import { LINES_TYPE, streamLines } from '../reply.ts';
 import { boolean, json, raw, route, whole, type Route } from '../route.ts';
 import * as schemas from '../schemas/files.ts';
-
-const LIST_LIMIT_MAX = 1_000;
 
 const path = z
   .string()
@@ -34,12 +33,12 @@ export const FILE_ROUTES = [
     input: { path },
     headers: {
       ...headers,
-      Prefer: '`return=minimal`: metadata without its optional fields, which is faster',
+      Prefer: '`return=minimal`: metadata without its optional fields',
     },
     output: { 200: json(schemas.fileStat, 'metadata'), 206: bytes },
     run: async ({ path }, { services, ctx }) => {
       if (ctx.method === 'GET' && parseRange(ctx.get('Range'))) return serveContent(ctx, path);
-      const stat = await services.files.stat(path);
+      const { mark: _mark, ...stat } = await services.files.find(path);
       return prefersMinimal(ctx) ? minimalStat(stat, stat.source) : stat;
     },
   }),
@@ -95,7 +94,7 @@ export const FILE_ROUTES = [
     output: { 200: json(schemas.children, 'a page') },
     run: ({ path, after, limit, recursive }, { services, deps }) => {
       const request = { path, limit, isRecursive: recursive, ...(after !== '' && { after }) };
-      return deps.requestLimits.directories.run(() => services.directories.children(request));
+      return deps.requestLimits.directories.run(() => services.files.children(request));
     },
   }),
 

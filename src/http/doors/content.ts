@@ -71,7 +71,7 @@ export function prefersMinimal(headers: ContentRequest['headers']): boolean {
   return /(?:^|,)\s*return\s*=\s*"?minimal\b/i.test(headers.get('prefer'));
 }
 
-/** The metadata of a file without its optional fields, which the serving threads do not know. */
+/** The metadata of a file without its optional fields. */
 export function minimalStat(record: FileRecord, source: FileStat['source']): FileStat {
   const { path, sizeBytes, version, mtimeMs, segmentSizeBytes, segmented, replicaCount } = record;
   return { path, sizeBytes, version, mtimeMs, segmentSizeBytes, segmented, replicaCount, source };

@@ -1,15 +1,16 @@
 /**
  * The doors of the REST port and of the port for Alluxio's clients in a serving thread: files by path,
- * the files of the hub's protocol, and Alluxio's pages. They take the requests that the routes would
- * answer with a file. Whatever they do not take, or refuse, goes to the routes.
+ * their metadata and listings, the files of the hub's protocol, and Alluxio's pages. Whatever they do not
+ * take, or refuse, goes to the routes.
  */
 import { hashOf } from '../../access/access-list.ts';
 import { ANYONE, mayUse, type Principal } from '../../access/principal.ts';
 import { BoundedMap } from '../../base/bounded-map.ts';
 import { parseRange, type RangeSpec } from '../../base/http/byte-range.ts';
 import { HeaderMap, type Field } from '../../base/http/header-map.ts';
-import type { FileRecord } from '../../cache/file-catalog.ts';
+import type { DescribedFile } from '../../cache/file-catalog.ts';
 import type { FileRequest, FileResponse } from '../../files/door.ts';
+import type { ListingRequest } from '../../files/permitted-files.ts';
 import { checkFilePath, jobPathOf } from '../../job/spec/canonical-path.ts';
 import type { CountedRequests, GuestClient, RequestHead } from '../../serve/read-plan.ts';
 import { tokenOf } from '../access/guard.ts';
@@ -17,8 +18,8 @@ import { pathFromQuery } from '../alluxio/worker/file-id.ts';
 import { pageOf, rangeOf, windowOf } from '../alluxio/worker/windows.ts';
 import { refuseForeignPage, NOSNIFF, requestIdOf } from '../middleware.ts';
 import { parseTarget, type RequestTarget } from '../query.ts';
-import { JSON_TYPE } from '../reply.ts';
 import { contentResponse, minimalStat, prefersMinimal, type ContentRequest } from './content.ts';
+import { jsonResponse, listingOf, problemResponse } from './listings.ts';
 
 /** Plain values. */
 export interface DoorSettings {
@@ -93,11 +94,10 @@ export class ThreadDoors {
     const isWorker = client.port === 'worker';
     const target = parseTarget(head.target, queryMaxBytes, { isLenient: isWorker });
     const asked = parseRange(headers.get('range'));
-    const isStat = target.path === '/v1/files' && !asked && prefersMinimal(headers);
+    const isStat = target.path === '/v1/files' && !asked;
     const named = isWorker
       ? this.#page(target, head.target)
-      : (fileOf(target, !isHead && (isStat || asked !== undefined)) ??
-        (isHead ? undefined : this.#hubFile(target, principal)));
+      : (fileOf(target, isHead) ?? (isHead ? undefined : this.#hubFile(target, principal)));
     if (!named) return undefined;
     const { route, path, window, pinned } = named;
     let status = 0;
@@ -109,7 +109,7 @@ export class ThreadDoors {
       respond: (record) => {
         if (pinned && pinned.version !== record.version) throw new Error('another commit');
         const response = isStat
-          ? statResponse(record)
+          ? statResponse(record, prefersMinimal(headers))
           : contentResponse(record, { isHead, headers, window });
         const all: Field[] = [['X-Request-Id', requestIdOf(headers.get('x-request-id'))], NOSNIFF];
         if (pinned) all.push(['X-Repo-Commit', pinned.commit]);
@@ -119,6 +119,36 @@ export class ThreadDoors {
       },
       onDone: () => {
         this.#count(route, method, status).push((this.#nowMs() - sinceMs) / 1000);
+      },
+    };
+  }
+
+  /** Undefined: it is no listing of the REST port. @throws where the route would refuse the request */
+  matchListing(head: RequestHead, client: GuestClient): ListingRequest | undefined {
+    if (head.method !== 'GET' || client.port === 'worker') return undefined;
+    const sinceMs = this.#nowMs();
+    const target = parseTarget(head.target, this.#settings.queryMaxBytes);
+    const listing = listingOf(target);
+    const headers = HeaderMap.ofFlat(head.headers);
+    const principal = listing && this.#principalOf(headers.find('authorization') ?? '');
+    if (!principal) return undefined;
+    refuseForeignPage(headers, client.localAddress, this.#settings.hosts);
+    const requestId = requestIdOf(headers.get('x-request-id'));
+    let status: number | undefined;
+    return {
+      principal,
+      list: async (names, logger) => {
+        const response = await listing(names).then(jsonResponse, (thrown: unknown) =>
+          problemResponse(thrown, { requestId, caller: principal }, logger),
+        );
+        ({ status } = response);
+        return {
+          ...response,
+          headers: [['X-Request-Id', requestId], NOSNIFF, ...response.headers],
+        };
+      },
+      onDone: () => {
+        if (status) this.#count(target.path, 'GET', status).push((this.#nowMs() - sinceMs) / 1000);
       },
     };
   }
@@ -183,17 +213,15 @@ export class ThreadDoors {
   }
 }
 
-function statResponse(record: FileRecord): FileResponse {
-  const bytes = Buffer.from(JSON.stringify(minimalStat(record, 'catalog')));
-  const headers: Field[] = [
-    ['Content-Type', JSON_TYPE],
-    ['Content-Length', String(bytes.length)],
-  ];
-  return { status: 200, headers, bytes };
+/** @throws if only the main thread has the whole record */
+function statResponse(record: DescribedFile, isMinimal: boolean): FileResponse {
+  if (isMinimal) return jsonResponse(minimalStat(record, 'catalog'));
+  const { hasOwnAttributes, attributes, ...rest } = record;
+  if (hasOwnAttributes === undefined) throw new Error('the record is not whole');
+  return jsonResponse({ ...rest, ...(hasOwnAttributes && { attributes }), source: 'catalog' });
 }
 
-/** @param isForThread a request for `/v1/files` needs nothing that only its route knows */
-function fileOf({ path: route, query }: RequestTarget, isForThread: boolean): Named | undefined {
-  if (route !== '/v1/files/content' && !(route === '/v1/files' && isForThread)) return undefined;
+function fileOf({ path: route, query }: RequestTarget, isHead: boolean): Named | undefined {
+  if (route !== '/v1/files/content' && !(route === '/v1/files' && !isHead)) return undefined;
   return { route, path: checkFilePath(query.allowOnly('path').require('path')) };
 }

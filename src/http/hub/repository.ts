@@ -5,6 +5,7 @@ import { RingloadError } from '../../base/errors.ts';
 import type { FileSource } from '../../files/door.ts';
 import type { MarkedFile } from '../../files/file-finder.ts';
 import { DEFAULT_REVISION } from '../../stores/hub/kind.ts';
+import { pagesOf } from '../../ufs/browse.ts';
 import type { HubFile, HubIndex, HubInfo } from '../../ufs/repository-index.ts';
 import type { FileService } from '../services.ts';
 
@@ -47,12 +48,7 @@ export async function openFolder(
 ): Promise<OpenRepository | undefined> {
   const found: HubFile[] = [];
   const hash = createHash('sha1');
-  for (let after: string | undefined; ;) {
-    const page = await files.list({
-      root,
-      limit: PAGE_MAX_COUNT,
-      ...(after !== undefined && { after }),
-    });
+  for await (const page of pagesOf((after) => files.list({ root, limit: PAGE_MAX_COUNT, after }))) {
     for (const { path, version, sizeBytes } of page.files) {
       const name = path.slice(root.length + 1);
       if (name === '' || name.endsWith('/')) continue;
@@ -60,8 +56,6 @@ export async function openFolder(
       found.push({ path: name, size: sizeBytes, oid, isUnhashed: true, version });
       hash.update(`${name}\0${version}\0`);
     }
-    if (page.next === undefined) break;
-    after = page.next;
   }
   if (found.length === 0) return undefined;
   const commit = hash.digest('hex');

@@ -66,9 +66,7 @@ export async function openMounts(
   });
   thread.on(calls.THROTTLED, options.onThrottled);
   thread.on(calls.FAILPOINT, failpoint);
-  thread.on(calls.LOG, ({ level, message, fields }) => {
-    logger[level](message, fields);
-  });
+  calls.handleLogs(thread, logger);
   thread.on(calls.REQUEST, (request) => {
     metrics.ufsRequest(request);
   });

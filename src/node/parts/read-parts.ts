@@ -3,9 +3,10 @@ import { withTimeout } from '../../base/clock.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { KnownNames } from '../../cached/known-names.ts';
-import type { FileSource } from '../../files/door.ts';
+import type { ThreadCalls } from '../../data/io/store-thread/thread-calls.ts';
 import { FileReader } from '../../files/file-reader.ts';
 import { HotCopies } from '../../files/hot-copies.ts';
+import type { BrowserOptions } from '../../files/names.ts';
 import { fillOf, type SegmentSlice } from '../../files/segment-slice.ts';
 import { SegmentSources, type SourceOptions } from '../../files/segment-sources.ts';
 import { ServedRecords } from '../../files/served-records.ts';
@@ -15,6 +16,7 @@ import type { ClusterParts } from '../../member/cluster-parts.ts';
 import type { Closer } from '../closer.ts';
 import { drainAwareCatalog } from './draining.ts';
 import type { OpenedLocalParts } from './local-parts.ts';
+import { BROWSE, OPEN } from './store-calls.ts';
 import type { NodeOptions } from '../node-options.ts';
 import type { ReadLink } from '../../files/read-link.ts';
 import type { ClusterState } from '../../cluster/cluster-state.ts';
@@ -37,8 +39,6 @@ type Context = NodeOptions & {
 
 export interface ReadParts {
   readonly files: FileReader;
-  /** The same for all doors. */
-  readonly source: FileSource;
   readonly served: ServedRecords;
   /** Serving threads have read these segments, by the number of their entries in the index. */
   readonly noteReads: (entries: Uint32Array, bytes: number) => void;
@@ -105,6 +105,26 @@ function watchView(
   });
 }
 
+/**
+ * Lets the store thread request and parse the pages of stores, once a listing has had more than one. Until
+ * it is ready the main thread does so: its start must not look like a slow store, and a peer whose clients
+ * list little needs no further thread.
+ */
+function browseInThread(thread: ThreadCalls): NonNullable<BrowserOptions['inThread']> {
+  let state: 'closed' | 'opening' | 'open' = 'closed';
+  return (mount, request) => {
+    if (state === 'open') return thread.call(BROWSE, { mount, request }).result;
+    if (state === 'closed' && request.after !== undefined) {
+      state = 'opening';
+      thread.call(OPEN, undefined).result.then(
+        () => (state = 'open'),
+        () => (state = 'closed'),
+      );
+    }
+    return undefined;
+  };
+}
+
 export function openReadParts(
   { local, cluster, readLink, names, written, loaded, metrics, closer, logger }: Context,
   rules: RulesInForce,
@@ -146,7 +166,12 @@ export function openReadParts(
     },
   });
   const { load, ufs } = loaded.config;
-  const files = new FileReader({
+  const files: FileReader = new FileReader({
+    names,
+    inThread: browseInThread(local.storeThread),
+    onFound: (found, learned) => {
+      served.found(found, learned);
+    },
     openStoreRange,
     onPassedThrough: (bytes) => {
       metrics.count('read_bytes_total', { result: 'miss' }, bytes);
@@ -192,13 +217,5 @@ export function openReadParts(
     let read: ReadonlySet<number> | undefined;
     hot.servedHere((key) => (read ??= new Set(entries)).has(store.entryOf(key)));
   };
-  const source: FileSource = {
-    find: async (path) => {
-      const found = await names.orMissing(path, () => files.find(path));
-      served.found(found);
-      return found;
-    },
-    open: (found, range, via) => files.open(found, range, via),
-  };
-  return { files, source, served, noteReads };
+  return { files, served, noteReads };
 }

@@ -36,7 +36,6 @@ import {
   votersSeen,
 } from '../../services/health-service.ts';
 import { NodeJobService, JobWaits } from '../../services/job-service.ts';
-import { NodeDirectoryService } from '../../services/directory-service.ts';
 import { directoryHealth } from '../../doctor/io/disk-checks.ts';
 import { ChangeFeed } from '../../services/change-feed.ts';
 import { EventBook } from '../../services/event-book.ts';
@@ -82,7 +81,7 @@ export interface Services extends ReadParts {
 }
 
 export function openServices(context: Context): Services {
-  const { local, cluster, metrics, repair, names, closer, logger } = context;
+  const { local, cluster, metrics, repair, closer, logger } = context;
   const { state, consensus, network, calls, ring, self } = cluster;
   const { clock, store } = local;
   const { http, load, cache, peer } = context.loaded.config;
@@ -166,13 +165,7 @@ export function openServices(context: Context): Services {
     plans,
     waits,
     cluster: clusterService,
-    files: {
-      stat: (path) => names.orMissing(path, () => files.stat(path)),
-      ...reads.source,
-      list: (request) => files.list(request),
-      placement: (path, from) => files.placement(path, from),
-    },
-    directories: new NodeDirectoryService(local.stores, names),
+    files,
     cache: closer.own('frees', cacheService),
     audit,
     events,

@@ -1,15 +1,16 @@
 /** What the store thread is started with, and the calls that connect its stores with the peer. */
 import type { WireError } from '../../base/errors.ts';
 import type { Step } from '../../base/failpoint.ts';
-import type { LogFields } from '../../base/logger.ts';
+import type { LogFields, Logger } from '../../base/logger.ts';
 import type { MountRecord } from '../../cluster/mount-record.ts';
 import type { UfsConfig } from '../../config/schema/schema.ts';
 import type { Environment } from '../../config/sources/text-sources.ts';
 import type { DirectIo } from '../../data/io/lanes/target-files.ts';
 import type { FillParts } from '../../data/io/store-thread/thread-fills.ts';
-import type { CallName } from '../../data/io/store-thread/thread-calls.ts';
+import type { CallName, ThreadCalls } from '../../data/io/store-thread/thread-calls.ts';
 import type { UfsRequest } from '../../obs/metrics.ts';
 import type { MountConfig } from '../../ufs/mounts.ts';
+import type { BrowseRequest } from '../../ufs/under-store.ts';
 
 export interface StoreThreadData {
   readonly ufs: UfsConfig;
@@ -27,13 +28,17 @@ export interface StoreThreadData {
 }
 
 export const MOUNTS: CallName<readonly MountRecord[]> = 'mounts';
+/** Ends when the thread has opened its stores. */
+export const OPEN: CallName<undefined> = 'open';
+/** A page of names as JSON. */
+export const BROWSE: CallName<{ mount: string; request: BrowseRequest }, string> = 'browse';
 export const ENV: CallName<MountConfig, Environment> = 'env';
 export const IS_CACHED: CallName<string, boolean> = 'is-cached';
 export const THROTTLED: CallName<undefined> = 'throttled';
 /** Bytes that a store has sent for a read past the caches. */
 export const PAST_CACHES: CallName<number> = 'past-caches';
 export const FAILPOINT: CallName<Step> = 'failpoint';
-export const LOG: CallName<{
+const LOG: CallName<{
   readonly level: 'debug' | 'info' | 'warn' | 'error';
   readonly message: string;
   readonly fields: LogFields;
@@ -46,4 +51,22 @@ export const HEALTH: CallName<{ readonly mount: string; readonly error: WireErro
 /** The call of a function that the store of a mount keeps on the main thread. */
 export function storeCall<Input, Result>(mount: string, name: string): CallName<Input, Result> {
   return `${name} ${mount}`;
+}
+
+/** A logger for another thread, whose lines the main thread writes. */
+export function loggerOver(main: ThreadCalls, common: LogFields = {}): Logger {
+  const at =
+    (level: 'debug' | 'info' | 'warn' | 'error') =>
+    (message: string, fields?: LogFields): void => {
+      main.notify(LOG, { level, message, fields: { ...common, ...fields } });
+    };
+  const child = (more: LogFields): Logger => loggerOver(main, { ...common, ...more });
+  return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error'), child };
+}
+
+/** The end of {@link loggerOver} in the main thread. */
+export function handleLogs(thread: ThreadCalls, logger: Logger): void {
+  thread.on(LOG, ({ level, message, fields }) => {
+    logger[level](message, fields);
+  });
 }

@@ -2,7 +2,7 @@
 import { parentPort, workerData, type MessagePort } from 'node:worker_threads';
 import { toWireError } from '../../base/errors.ts';
 import { setFailpointHook, type Step } from '../../base/failpoint.ts';
-import { silentLogger, type LogFields, type Logger } from '../../base/logger.ts';
+import { silentLogger } from '../../base/logger.ts';
 import { BandwidthBuckets, type BucketShare } from '../../data/bandwidth-buckets.ts';
 import type { Admission } from '../../data/bandwidth.ts';
 import { DemandCount } from '../../data/demand-count.ts';
@@ -19,6 +19,7 @@ import { newRunningSum } from '../../s3/io/running-sums.ts';
 import { handleWrites } from '../../s3/io/thread-writes.ts';
 import { ObjectWrites } from '../../s3/writes/object-writes.ts';
 import { openUnderStore } from '../../stores/open-stores.ts';
+import { browseStore } from '../../ufs/browse.ts';
 import type { MountConfig } from '../../ufs/mounts.ts';
 import type { UnderStore, UnderStores } from '../../ufs/under-store.ts';
 import { LiveMounts } from '../../mounts/live-mounts.ts';
@@ -57,6 +58,10 @@ handleFills(main, {
   admissionOf,
 });
 handleHashes(main, data.peers, () => demands.value > 0);
+main.handle(calls.OPEN, async () => void (await whenOpen(mounted)));
+main.handle(calls.BROWSE, async ({ mount, request }) =>
+  JSON.stringify(await browseStore((await whenOpen(mounted)).storeOf(mount), request)),
+);
 handleRanges(
   main,
   () => whenOpen(limited),
@@ -79,7 +84,7 @@ async function open(mount: MountConfig): Promise<UnderStore> {
   const store = await openUnderStore(mount, {
     clock,
     random: systemRandom(),
-    logger: loggerWith({}),
+    logger: calls.loggerOver(main),
     env: await main.call(calls.ENV, mount).result,
     isCached: (path) => main.call(calls.IS_CACHED, path).result,
     onThrottled: () => {
@@ -108,14 +113,4 @@ function admissionOf(share: BucketShare): Admission {
     pass: (bytes, signal) => buckets.pass(share, bytes, clock, signal),
     done: () => undefined,
   };
-}
-
-function loggerWith(common: LogFields): Logger {
-  const at =
-    (level: 'debug' | 'info' | 'warn' | 'error') =>
-    (message: string, fields?: LogFields): void => {
-      main.notify(calls.LOG, { level, message, fields: { ...common, ...fields } });
-    };
-  const child = (more: LogFields): Logger => loggerWith({ ...common, ...more });
-  return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error'), child };
 }

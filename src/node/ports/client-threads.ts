@@ -1,11 +1,11 @@
 /** Starts the threads that serve files to clients, and opens the endpoint for S3 clients on them. */
 import { availableParallelism } from 'node:os';
+import { linkResolver } from '../../access/link-rights.ts';
+import { ANYONE } from '../../access/principal.ts';
 import { RingloadError } from '../../base/errors.ts';
-import type { Logger } from '../../base/logger.ts';
-import type { KnownNames } from '../../cached/known-names.ts';
+import { silentLogger, type Logger } from '../../base/logger.ts';
 import { isActiveState } from '../../cluster/job-record.ts';
 import { isLoopback, mayOpenS3, tlsOf } from '../../config/trust.ts';
-import type { FileSource } from '../../files/door.ts';
 import {
   HEAD_MAX_BYTES,
   startClientServer,
@@ -14,12 +14,11 @@ import {
 } from '../../serve/io/client-server.ts';
 import type { FileReader } from '../../files/file-reader.ts';
 import type { ServedRecords } from '../../files/served-records.ts';
-import { AttributeBook, type ObjectSource } from '../../s3/objects.ts';
 import { Authenticator } from '../../s3/authenticator.ts';
-import { newRequestId } from '../../s3/message.ts';
-import { S3Error, toS3Error } from '../../s3/s3-error.ts';
+import { newRequestId, refusalAnswer } from '../../s3/message.ts';
+import { S3Error } from '../../s3/s3-error.ts';
 import { ThreadWrites } from '../../s3/io/thread-writes.ts';
-import { errorAnswer, S3Service } from '../../s3/service.ts';
+import { S3Service } from '../../s3/service.ts';
 import type { Writes } from '../../s3/writes/object-writes.ts';
 import { RestWrites } from '../../s3/writes/rest-writes.ts';
 import type { WriteService } from '../../http/services.ts';
@@ -31,6 +30,8 @@ import type { OpenedLocalParts } from '../parts/local-parts.ts';
 import type { NodeOptions } from '../node-options.ts';
 import type { OthersNews, EngineThreadData } from './engine-thread.ts';
 import type { WriteNotifier } from '../../cached/writes/write-notifier.ts';
+import { handleLogs } from '../parts/store-calls.ts';
+import { nameHandlers } from './name-calls.ts';
 import { ownNames } from './listen.ts';
 import { cacheThread, type SharedCache } from './shared-cache.ts';
 import type { HttpPort } from './http-port.ts';
@@ -45,8 +46,6 @@ type Context = NodeOptions & {
     readonly rest: HttpPort;
   };
   readonly files: FileReader;
-  readonly source: FileSource;
-  readonly names: KnownNames;
   readonly served: ServedRecords;
   readonly noteReads: (entries: Uint32Array, bytes: number) => void;
   readonly news: WriteNotifier;
@@ -79,6 +78,11 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
   const service = createService(context, authenticator, writes);
   const { descriptors, peerReads } = local;
   const threadMaxCount = s3ThreadCount(config.s3, descriptors);
+  const handleNames = nameHandlers(
+    context.files,
+    linkResolver(local.stores, local.clock),
+    local.clock,
+  );
   const server = await startClientServer({
     host,
     port,
@@ -108,6 +112,10 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
     },
     threadMaxCount,
     thread: cacheThread('engine', local, () => threadData(context)),
+    handleCalls: (thread) => {
+      handleNames(thread);
+      handleLogs(thread, logger);
+    },
     onReport: ({ entries, entryBytes, distant, requests, warmUpCount }) => {
       if (warmUpCount) logger.debug('a serving thread is warmed up', { readCount: warmUpCount });
       for (const { seconds: all, ...request } of requests) {
@@ -241,42 +249,17 @@ function threadData({ local, loaded, access }: Context): Omit<EngineThreadData, 
  */
 function fixedResponse(error: Error): ShortResponse {
   const request = { method: 'GET', target: '/' };
-  const { status, headers, body } = errorAnswer(toS3Error(error), request, newRequestId());
-  return { status, headers, ...(body && !('record' in body) && { body }) };
-}
-
-function openObjects({ local, source, served, news }: Context): ObjectSource {
-  const { stores, clock } = local;
-  const { signal } = new AbortController();
-  const book = new AttributeBook({
-    stat: (path, asked) => stores.storeOf(path).stat(path, asked),
-    hasAttributes: (path) => stores.storeOf(path).hasAttributes === true,
-    clock,
-  });
-  news.onForget((path) => {
-    book.forget(path);
-  });
-  return {
-    ...source,
-    attributesOf: async (found, wantsChecksums) => {
-      const attributes = await book.of(found, wantsChecksums);
-      if (attributes !== found.attributes) served.found(found, attributes);
-      return attributes;
-    },
-    hasParts: (path) => stores.storeOf(path).part !== undefined,
-    part: async ({ path, version }, partNumber) =>
-      stores.storeOf(path).part?.({ path, version, partNumber }, signal),
-  };
+  const who = { requestId: newRequestId(), principal: ANYONE, logger: silentLogger };
+  return refusalAnswer(error, request, who);
 }
 
 function createService(context: Context, authenticator: Authenticator, writes: Writes): S3Service {
-  const { loaded, local, names, logger } = context;
+  const { loaded, local, files, logger } = context;
   const { stores } = local;
   const { region, domain } = loaded.config.s3;
   return new S3Service({
     stores,
-    objects: openObjects(context),
-    names,
+    files,
     writes,
     authenticator,
     region: region === '' ? DEFAULT_REGION : region,

@@ -3,6 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { workerData } from 'node:worker_threads';
 import type { Principal } from '../../access/principal.ts';
 import type { FileRequest } from '../../files/door.ts';
+import { PermittedNames, type ListingRequest } from '../../files/permitted-files.ts';
 import { keyOf } from '../../files/segment-slice.ts';
 import { SourceChoice } from '../../files/source-choice.ts';
 import { ThreadFiles } from '../../files/thread-files.ts';
@@ -16,11 +17,22 @@ import { otherOwnersOf, type FirstOwners } from '../../member/first-owners.ts';
 import { Authenticator, type S3Clients } from '../../s3/authenticator.ts';
 import { bucketsOf } from '../../s3/buckets.ts';
 import { ObjectDoor } from '../../s3/object-door.ts';
-import type { ClientThreadOptions } from '../../serve/io/threads/thread-messages.ts';
+import {
+  mainThreadCalls,
+  type ClientThreadOptions,
+} from '../../serve/io/threads/thread-messages.ts';
 import { Dispatcher } from '../../serve/io/threads/clients/dispatcher.ts';
-import type { GuestClient, ReadPlan, RequestHead, ThreadEngine } from '../../serve/read-plan.ts';
+import type {
+  GuestClient,
+  ListingPlan,
+  ReadPlan,
+  RequestHead,
+  ThreadEngine,
+} from '../../serve/read-plan.ts';
 import { isAtOrBelow } from '../../ufs/path.ts';
+import { loggerOver } from '../parts/store-calls.ts';
 import { systemClock, systemRandom } from '../system.ts';
+import { namesFrom } from './name-calls.ts';
 import { openSharedCache, type SharedCache } from './shared-cache.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
 
@@ -66,6 +78,8 @@ let buckets = bucketsOf(data);
 const authenticator = new Authenticator({ ...data.who, wallMs: () => systemClock.wallMs() });
 const objects = new ObjectDoor({ buckets: () => buckets, authenticator, domain: data.domain });
 const doors = new ThreadDoors(data.doors, nowMs, (path) => records.find(path)?.version);
+const names = namesFrom(mainThreadCalls);
+const logger = loggerOver(mainThreadCalls);
 const files = new ThreadFiles({
   findRecord: (path) => records.find(path),
   openSegment: (key) => segments.open(key),
@@ -80,20 +94,34 @@ const files = new ThreadFiles({
   nowMs,
 });
 
-function match(head: RequestHead, guest: GuestClient | undefined): FileRequest | undefined {
+function match(
+  head: RequestHead,
+  guest: GuestClient | undefined,
+): FileRequest | ListingRequest | undefined {
   if (head.method !== 'GET' && head.method !== 'HEAD') return undefined;
   try {
-    return guest ? doors.match(head, guest) : objects.match(head);
+    if (!guest) return objects.match(head);
+    return doors.match(head, guest) ?? doors.matchListing(head, guest);
   } catch {
     // The main thread refuses the request and sends the error.
     return undefined;
   }
 }
 
+function listingPlan({ principal, list }: ListingRequest): ListingPlan {
+  return {
+    list: async () => {
+      const permitted = new PermittedNames(names, principal, names.resolveLinks);
+      const { status, headers, bytes } = await list(permitted, logger);
+      return { status, headers: headers.flat(), bytes };
+    },
+  };
+}
+
 const engine: ThreadEngine = {
   plan: (head, guest) => {
     const request = match(head, guest);
-    const plan = request && files.plan(request);
+    const plan = request && ('list' in request ? listingPlan(request) : files.plan(request));
     return plan && { plan, onDone: request.onDone };
   },
   produce: (order, request, recycle) =>
@@ -128,7 +156,7 @@ async function warmUp(paths: readonly string[]): Promise<void> {
   const planOf = (head: RequestHead): ReadPlan | undefined => {
     try {
       const request = door.match(head);
-      const plan = request && files.plan(request);
+      const plan = request && 'path' in request ? files.plan(request) : undefined;
       return plan && !('peer' in plan) ? plan : undefined;
     } catch {
       return undefined;

@@ -8,7 +8,8 @@
 import { STATUS_CODES } from 'node:http';
 import type { Socket } from 'node:net';
 import { descriptorOf } from '../../base/descriptors.ts';
-import { toRingloadError } from '../../base/errors.ts';
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import { MessageCalls, type ThreadCalls } from '../../data/io/store-thread/thread-calls.ts';
 import type { GuestClient, PortRules, ThreadReport, ThreadResponse } from '../read-plan.ts';
 import { SERVING_THREAD_MAX_COUNT, ThreadLoads } from '../thread-loads.ts';
 import { descriptorCopier } from './kernel.ts';
@@ -56,6 +57,8 @@ export interface ClientServerOptions extends Responder, PortOptions {
   readonly threadMaxCount?: number;
   /** A thread that waits for less than the rest of the time has too much to do. Default 0.75. */
   readonly busyShare?: number;
+  /** Gives handlers to the calls of each thread's engine. */
+  readonly handleCalls?: (thread: ThreadCalls) => void;
   /** Called with what a thread has served by itself. */
   readonly onReport?: (report: ThreadReport) => void;
 }
@@ -172,6 +175,10 @@ export class ClientServer {
     const { token, ...peers } = options.peers;
     const number = this.#threads.length;
     const share = options.thread.share();
+    const calls = new MessageCalls((call) => {
+      thread.post({ kind: 'call', call });
+    });
+    options.handleCalls?.(calls);
     const thread: ServingThread = new ServingThread({
       ...options,
       token,
@@ -193,9 +200,11 @@ export class ClientServer {
         else void exchange.respondWith(options);
       },
       onMessage: (message) => {
-        this.#receive(message, number);
+        if (message.kind === 'call') calls.receive(message.call);
+        else this.#receive(message, number);
       },
       onLost: () => {
+        calls.endAll(new RingloadError('cancelled', 'the serving thread has ended'));
         this.#loads.forget(number);
         share.onLost?.();
         if (number === 0) for (const port of this.#acceptedPorts) port.onThreadAccepts(false);

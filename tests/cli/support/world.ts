@@ -135,14 +135,14 @@ export class World {
   /** The interfaces that one peer's routes call. */
   services(): HttpServices {
     const files: FileService = {
-      stat: async (path) => answer(() => ({ ...this.#record(path), source: 'catalog' as const })),
+      find: async (path) => answer(() => ({ ...this.#record(path), source: 'catalog' as const })),
       placement: async (path) =>
         answer(() => {
           const { segments = [], unanswered = [] } = this.#file(path);
           return { record: this.#record(path), segments, unanswered };
         }),
       list: async (request) => answer(() => this.#list(request)),
-      find: (path) => files.stat(path),
+      browse: async () => answer(() => ({ objects: [], groups: [], done: true })),
       open: async (found, range) => answer(() => this.#open(found, range)),
     };
     return {
@@ -173,7 +173,6 @@ export class World {
       },
       cache: this.cache,
       files,
-      directories: { children: async () => answer(() => ({ directories: [], files: [] })) },
       mounts: this.mounts,
       events: new EventBook(new ReplicatedState()),
       changes: { follow: () => Readable.from([]) },
@@ -275,7 +274,7 @@ export class World {
     };
   }
 
-  #list({ root, after, limit }: { root: string; after?: string; limit: number }) {
+  #list({ root, after, limit }: { root: string; after?: string | undefined; limit: number }) {
     const order = (one: string, two: string): number =>
       Buffer.compare(Buffer.from(one), Buffer.from(two));
     const below = [...this.files.keys()]

@@ -5,7 +5,7 @@ import { randomInt, SeededRandom } from '../../../src/base/random.ts';
 import { ListAhead } from '../../../src/job/listing/list-ahead.ts';
 import { bucketsOf } from '../../../src/s3/buckets.ts';
 import { listObjects } from '../../../src/s3/listing.ts';
-import { browseMount } from '../../../src/ufs/browse.ts';
+import { browseStore } from '../../../src/ufs/browse.ts';
 import { parseTarget } from '../../../src/s3/target.ts';
 import { ObjectSet } from '../../../src/sample/object-set.ts';
 import { S3UnderStore } from '../../../src/stores/s3/s3-under-store.ts';
@@ -94,11 +94,12 @@ async function listForClient(
   for (let page = 0; page < 1_000; page++) {
     const store = peers[page % peers.length]!;
     const target = parseTarget(`/${FaultyOrigin.BUCKET}?max-keys=${limit}&${query}${from}`);
-    const xml = await listObjects(
-      (mount, request) => browseMount({ store, mount: mount.path }, request),
+    const { body = [] } = await listObjects(
+      { browse: (request) => browseStore(store, request) },
       bucket,
       target,
     );
+    const xml = Buffer.from(body).toString();
     const shown = /<Contents>.*|<CommonPrefixes>.*/.exec(xml)?.[0] ?? '';
     names.push(...[...shown.matchAll(/<(?:Key|Prefix)>([^<]*)</g)].map(([, name = '']) => name));
     const next = /<Next(?:ContinuationToken|Marker)>([^<]*)</.exec(xml)?.[1];

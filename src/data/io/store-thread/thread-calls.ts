@@ -132,7 +132,7 @@ export abstract class ThreadCalls {
     return this.#outgoing.size;
   }
 
-  protected receive(message: CallMessage): void {
+  receive(message: CallMessage): void {
     switch (message.kind) {
       case 'notify':
         this.#handlers.get(message.name)?.(message.value);
@@ -160,7 +160,7 @@ export abstract class ThreadCalls {
   }
 
   /** Ends the calls of both directions, because the other thread has ended. */
-  protected endAll(error: RingloadError): void {
+  endAll(error: RingloadError): void {
     const incoming = this.#incoming;
     this.#incoming = new Map();
     for (const { reject } of this.#outgoing.values()) reject(error);
@@ -212,5 +212,19 @@ export class PortCalls extends ThreadCalls {
 
   protected post(message: CallMessage, transfer: readonly MessagePort[] = []): void {
     this.#port.postMessage(message, transfer);
+  }
+}
+
+/** Calls that travel among the other messages of two threads. They take no ports along. */
+export class MessageCalls extends ThreadCalls {
+  readonly #send: (message: CallMessage) => void;
+
+  constructor(send: (message: CallMessage) => void) {
+    super();
+    this.#send = send;
+  }
+
+  protected post(message: CallMessage): void {
+    this.#send(message);
   }
 }

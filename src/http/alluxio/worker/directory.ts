@@ -1,10 +1,10 @@
 /** Status and direct children of paths for Alluxio's clients, as every other door has them. */
-import { mayUse, partsOf, type Principal } from '../../../access/principal.ts';
+import { mayUse, partsOf, requireUse } from '../../../access/principal.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { formatBytes } from '../../../base/units.ts';
+import type { PermittedFiles } from '../../../files/permitted-files.ts';
+import { pagesOf } from '../../../ufs/browse.ts';
 import type { UfsObject } from '../../../ufs/under-store.ts';
-import { requirePath } from '../../access/use.ts';
-import type { FileService, FileStat, HttpServices } from '../../services.ts';
 
 export interface UfsInfo {
   /** Path at the S3 endpoint: `/bucket`. */
@@ -44,32 +44,20 @@ interface Children {
 }
 
 export class Directory {
-  readonly #files: FileService;
-  readonly #directories: HttpServices['directories'];
+  readonly #files: PermittedFiles;
   readonly #worker: WorkerServices;
-  readonly #caller: Principal;
 
-  /**
-   * @param services as the caller may use them
-   * @param caller sees its own paths, and the directories that lead to them
-   */
-  constructor(
-    { files, directories }: Pick<HttpServices, 'files' | 'directories'>,
-    worker: WorkerServices,
-    caller: Principal,
-  ) {
+  constructor(files: PermittedFiles, worker: WorkerServices) {
     this.#files = files;
-    this.#directories = directories;
     this.#worker = worker;
-    this.#caller = caller;
   }
 
   /** @throws ufs_not_found, path_not_mounted, forbidden */
   async status(path: string): Promise<object> {
-    this.#require(path);
+    if (!this.#leadsToOwn(path)) requireUse(this.#files.principal, path);
     const file = await this.#stat(path);
-    if (file) return this.#fileStatus(file, await this.#cachedPercent(path));
-    if (await this.#isDirectory(path)) return this.#directoryStatus(path);
+    if (file) return this.#statusOf(path, file, await this.#cachedPercent(path));
+    if (await this.#isDirectory(path)) return this.#statusOf(path);
     throw new RingloadError('ufs_not_found', `${path} does not exist`);
   }
 
@@ -78,7 +66,6 @@ export class Directory {
    * @throws ufs_not_found, path_not_mounted, forbidden
    */
   async list(path: string): Promise<readonly object[]> {
-    this.#require(path);
     const children = await this.#children(path);
     const { files, directories } = this.#leadsToOwn(path)
       ? await this.#existing(children.directories)
@@ -87,16 +74,16 @@ export class Directory {
     const isCounted = files.length <= COUNTED_MAX_COUNT;
     const statuses = await Promise.all(
       files.map(async (file) =>
-        this.#fileStatus(file, isCounted ? await this.#cachedPercent(file.path) : 0),
+        this.#statusOf(file.path, file, isCounted ? await this.#cachedPercent(file.path) : 0),
       ),
     );
-    return [...directories.map((each) => this.#directoryStatus(each)), ...statuses];
+    return [...directories.map((each) => this.#statusOf(each)), ...statuses];
   }
 
-  async #stat(path: string): Promise<FileStat | undefined> {
+  async #stat(path: string): Promise<UfsObject | undefined> {
     if (this.#isMount(path) || this.#leadsToOwn(path)) return undefined;
     try {
-      return await this.#files.stat(path);
+      return await this.#files.find(path);
     } catch (thrown) {
       if (toRingloadError(thrown).code === 'ufs_not_found') return undefined;
       throw thrown;
@@ -109,20 +96,13 @@ export class Directory {
 
   /** Whether the caller may use something below the path, but not the path itself. */
   #leadsToOwn(path: string): boolean {
-    return !mayUse(this.#caller, path) && this.#sees(path);
-  }
-
-  #require(path: string): void {
-    if (!this.#sees(path)) requirePath({ caller: this.#caller }, path);
-  }
-
-  #sees(path: string): boolean {
-    return partsOf(this.#caller, path).length > 0;
+    const { principal } = this.#files;
+    return !mayUse(principal, path) && partsOf(principal, path).length > 0;
   }
 
   async #isDirectory(path: string): Promise<boolean> {
     if (this.#isMount(path) || this.#leadsToOwn(path)) return true;
-    const page = await this.#directories.children({ path, limit: 1, withMarker: true });
+    const page = await this.#files.children({ path, limit: 1, withMarker: true });
     return page.files.length + page.directories.length > 0 || page.next !== undefined;
   }
 
@@ -146,22 +126,16 @@ export class Directory {
     // A store with its own order may list an object or a directory several times.
     const files = new Map<string, UfsObject>();
     const directories = new Set<string>();
-    for (let after: string | undefined; ;) {
-      const page = await this.#directories.children({
-        path,
-        limit: PAGE_MAX_COUNT,
-        ...(after !== undefined && { after }),
-      });
+    const read = (after?: string) => this.#files.children({ path, limit: PAGE_MAX_COUNT, after });
+    for await (const page of pagesOf(read)) {
       for (const file of page.files) files.set(file.path, file);
       for (const directory of page.directories) directories.add(directory);
-      if (page.next === undefined)
-        return { files: [...files.values()], directories: [...directories] };
-      if (files.size + directories.size > ENTRY_MAX_COUNT) {
+      if (page.next !== undefined && files.size + directories.size > ENTRY_MAX_COUNT) {
         const message = `${path} has more than ${ENTRY_MAX_COUNT} entries: list it page by page through S3`;
         throw new RingloadError('payload_too_large', message);
       }
-      after = page.next;
     }
+    return { files: [...files.values()], directories: [...directories] };
   }
 
   /** The percentage of the file's segments that are on at least one peer. */
@@ -178,62 +152,31 @@ export class Directory {
     }
   }
 
-  #fileStatus({ path, sizeBytes, mtimeMs, version }: UfsObject, cachedPercent: number): object {
-    return statusObject({
-      path,
-      sizeBytes,
-      mtimeMs,
-      version,
-      cachedPercent,
-      isDirectory: false,
-      alluxioPath: this.#worker.alluxioPathOf(path) ?? path,
-    });
+  /**
+   * A file or directory as in the responses of Alluxio's workers.
+   * @param file absent for a directory
+   */
+  #statusOf(path: string, file?: UfsObject, cachedPercent = 0): object {
+    const { sizeBytes = 0, mtimeMs = 0, version = '' } = file ?? {};
+    const isDirectory = !file;
+    const bare = path.endsWith('/') ? path.slice(0, -1) : path;
+    return {
+      mType: isDirectory ? 'directory' : 'file',
+      mName: bare.slice(bare.lastIndexOf('/') + 1),
+      mPath: this.#worker.alluxioPathOf(path) ?? path,
+      mUfsPath: path,
+      mLength: sizeBytes,
+      mHumanReadableFileSize: formatBytes(sizeBytes),
+      mCompleted: true,
+      mOwner: '',
+      mGroup: '',
+      mMode: isDirectory ? '0755' : '0644',
+      mCreationTimeMs: mtimeMs,
+      mLastModificationTimeMs: mtimeMs,
+      mLastAccessTimeMs: mtimeMs,
+      mPersisted: true,
+      mInAlluxioPercentage: cachedPercent,
+      mContentHash: version,
+    };
   }
-
-  #directoryStatus(path: string): object {
-    return statusObject({
-      path,
-      sizeBytes: 0,
-      mtimeMs: 0,
-      version: '',
-      cachedPercent: 0,
-      isDirectory: true,
-      alluxioPath: this.#worker.alluxioPathOf(path) ?? path,
-    });
-  }
-}
-
-interface StatusFacts {
-  readonly path: string;
-  readonly alluxioPath: string;
-  readonly isDirectory: boolean;
-  readonly sizeBytes: number;
-  readonly mtimeMs: number;
-  readonly version: string;
-  /** The part of the file that is cached, in percent. */
-  readonly cachedPercent: number;
-}
-
-/** A file or directory as in the answers of Alluxio's workers. */
-function statusObject(facts: StatusFacts): object {
-  const { path, alluxioPath, isDirectory, sizeBytes, mtimeMs, version, cachedPercent } = facts;
-  const bare = path.endsWith('/') ? path.slice(0, -1) : path;
-  return {
-    mType: isDirectory ? 'directory' : 'file',
-    mName: bare.slice(bare.lastIndexOf('/') + 1),
-    mPath: alluxioPath,
-    mUfsPath: path,
-    mLength: sizeBytes,
-    mHumanReadableFileSize: formatBytes(sizeBytes),
-    mCompleted: true,
-    mOwner: '',
-    mGroup: '',
-    mMode: isDirectory ? '0755' : '0644',
-    mCreationTimeMs: mtimeMs,
-    mLastModificationTimeMs: mtimeMs,
-    mLastAccessTimeMs: mtimeMs,
-    mPersisted: true,
-    mInAlluxioPercentage: cachedPercent,
-    mContentHash: version,
-  };
 }

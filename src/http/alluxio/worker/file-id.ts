@@ -10,6 +10,7 @@ import { createHash } from 'node:crypto';
 import { BoundedMap } from '../../../base/bounded-map.ts';
 import { invalidArgument } from '../../../base/errors.ts';
 import { quoted } from '../../../job/spec/canonical-path.ts';
+import { pagesOf } from '../../../ufs/browse.ts';
 import type { FileService } from '../../services.ts';
 import { withoutClientPrefix } from '../load-request.ts';
 
@@ -123,14 +124,12 @@ export class KnownIds {
   }
 
   async #lookBelow(root: string): Promise<void> {
-    let after: string | undefined;
     let count = 0;
-    do {
-      const request = { root, limit: PAGE_MAX_COUNT, ...(after !== undefined && { after }) };
-      const { files, next } = await this.#files.list(request);
+    const read = (after?: string) => this.#files.list({ root, limit: PAGE_MAX_COUNT, after });
+    for await (const { files } of pagesOf(read)) {
       for (const { path } of files) this.remember(path);
       count += files.length;
-      after = next;
-    } while (after !== undefined && count < KNOWN_MAX_COUNT);
+      if (count >= KNOWN_MAX_COUNT) return;
+    }
   }
 }

@@ -30,7 +30,7 @@ export function workerRoutes(
 ): readonly Route[] {
   const ids = new KnownIds(files, worker.mounts, () => deps.clock.nowMs());
   const directoryFor = (ctx: HttpContext): Directory =>
-    new Directory(ctx.state.services, worker, ctx.state.caller ?? NOBODY);
+    new Directory(ctx.state.services.files, worker);
   const reader = new RequestReader(worker, ids);
   let warnedMs = -Infinity;
   const beyondPage = (query: Query): RingloadError => {

@@ -12,6 +12,7 @@ import type { WireError } from '../../../base/errors.ts';
 import { inGroups } from '../../../base/in-groups.ts';
 import type { TlsPort } from '../../../base/tls-files.ts';
 import type { SegmentKey } from '../../../cache/segment-store.ts';
+import { MessageCalls, type CallMessage } from '../../../data/io/store-thread/thread-calls.ts';
 import type { Resumed } from '../../../data/pieces.ts';
 import type { HotMemory } from '../../hot-memory.ts';
 import type { PeerConnectionsOptions, PeerOrder } from '../../../data/io/peer-connections.ts';
@@ -122,6 +123,7 @@ export type ToThread =
   | { readonly kind: 'news'; readonly news: unknown }
   /** A port needs room for new connections. */
   | { readonly kind: 'close-idle' }
+  | { readonly kind: 'call'; readonly call: CallMessage }
   | { readonly kind: 'advice'; readonly advice: unknown }
   /** The response of the peer is not needed any more. */
   | { readonly kind: 'drop'; readonly heldId: number };
@@ -144,6 +146,7 @@ export type FromThread =
     }
   /** One more thread would help. */
   | { readonly kind: 'busy' }
+  | { readonly kind: 'call'; readonly call: CallMessage }
   | { readonly kind: 'turned-away' }
   | {
       readonly kind: 'request';
@@ -202,3 +205,8 @@ export const tellMainThread = inGroups<FromThread>(setImmediate, (messages) =>
     messages.flatMap((message) => portOf(message) ?? []),
   ),
 );
+
+/** The calls of this thread's engine. */
+export const mainThreadCalls = new MessageCalls((call) => {
+  tellMainThread({ kind: 'call', call });
+});

@@ -24,6 +24,7 @@ import { warmUp } from './warm-up.ts';
 import { SendBuffers } from '../sending/send-buffers.ts';
 import type { SourceFiles } from '../sending/source-files.ts';
 import {
+  mainThreadCalls,
   portOf,
   type ClientThreadOptions,
   tellMainThread as tell,
@@ -263,6 +264,9 @@ export class Dispatcher {
         break;
       case 'news':
         this.#engine.onNews(message.news);
+        break;
+      case 'call':
+        mainThreadCalls.receive(message.call);
         break;
       case 'advice':
         this.#engine.onAdvice(message.advice);

@@ -4,13 +4,21 @@ import { formatDataRequest } from '../../../../data/io/data-endpoint.ts';
 import type { PeerConnections, TakenConnection } from '../../../../data/io/peer-connections.ts';
 import type { Resumed } from '../../../../data/pieces.ts';
 import { giveBackScratch, type HttpResponse } from '../../../../wire/io/http-connection.ts';
-import type { ReadPlan, RemotePlan, StreamedPlan, PlannedHead } from '../../../read-plan.ts';
+import type {
+  ListingPlan,
+  ReadPlan,
+  RemotePlan,
+  StreamedPlan,
+  PlannedHead,
+} from '../../../read-plan.ts';
 import type { SenderParts } from '../sending/range-sender.ts';
 import type { ClientResponse } from '../http/plain-response.ts';
 import { StreamedRead, type ReadEnds } from './streamed-read.ts';
 
 /** Time between two checks for peers that take too long. */
 const LOOK_MS = 50;
+/** While clients have not taken so many bytes of listings, further ones are left to the main thread. */
+const LISTED_MAX_BYTES = 16 * 1024 * 1024;
 
 interface PlanEnds extends Pick<ReadEnds, 'onForward'> {
   /** The response has ended without the main thread. */
@@ -21,6 +29,7 @@ export class PlanRunner {
   readonly #parts: SenderParts & RemoteReadParts;
   readonly #onOver: () => void;
   #runningCount = 0;
+  #listedBytes = 0;
   /**
    * Why no `Set`: one whose entries come and go with each request is copied every few requests, and each
    * copy keeps those before it from being collected with the young objects.
@@ -37,8 +46,9 @@ export class PlanRunner {
     return this.#runningCount + this.#asking.length;
   }
 
-  run(response: ClientResponse, answer: ReadPlan, ends: PlanEnds): void {
-    if ('peer' in answer) {
+  run(response: ClientResponse, answer: ReadPlan | ListingPlan, ends: PlanEnds): void {
+    if ('list' in answer) this.#list(response, answer, ends);
+    else if ('peer' in answer) {
       const leave = (): void => {
         const last = this.#asking.pop();
         if (last && last !== exchange) this.#asking[this.#asking.indexOf(exchange)] = last;
@@ -57,6 +67,29 @@ export class PlanRunner {
       this.#runningCount++;
       new StreamedRead(response, answer, this.#parts, uses).start();
     }
+  }
+
+  #list(response: ClientResponse, { list }: ListingPlan, ends: PlanEnds): void {
+    if (this.#listedBytes >= LISTED_MAX_BYTES) {
+      ends.onForward();
+      return;
+    }
+    const { onOver } = this.#usesOf(() => this.#runningCount--, ends);
+    let isOver = false;
+    let heldBytes = 0;
+    this.#runningCount++;
+    response.once('close', () => {
+      isOver = true;
+      this.#listedBytes -= heldBytes;
+      onOver();
+    });
+    void list().then(({ status, headers, bytes }) => {
+      if (isOver) return;
+      this.#listedBytes += heldBytes = bytes?.length ?? 0;
+      response.socket?.setTimeout(this.#parts.writeStallMs);
+      response.writeHead(status, headers as string[]);
+      response.end(bytes);
+    });
   }
 
   #usesOf(leave: () => void, { onForward, onDone }: PlanEnds): ReadEnds {

@@ -1,12 +1,13 @@
 import test from 'ava';
-import { NodeDirectoryService } from '../../src/services/directory-service.ts';
-import { MemoryUnderStore } from '../support/memory/memory-under-store.ts';
+import { ANYONE } from '../../src/access/principal.ts';
+import { PermittedNames } from '../../src/files/permitted-files.ts';
+import { ReadWorld } from './support.ts';
 
 test('directories: page by page, each child comes once', async (t) => {
-  const store = new MemoryUnderStore();
+  const { under: store, reader } = new ReadWorld();
   const keys = ['a-b', 'a/1', 'a/2/x', 'ab', 'b/c/d/e', 'c', 'd/', 'd/1', 'ü/1', '\u{1f642}'];
   for (const key of keys) store.put(`s3://b/${key}`, Buffer.from(key));
-  const service = new NodeDirectoryService({ mounts: ['s3://b'], storeOf: () => store });
+  const service = new PermittedNames(reader, ANYONE, (path) => Promise.resolve(path));
   const namesIn = async (
     path: string,
     limit: number,
@@ -26,5 +27,17 @@ test('directories: page by page, each child comes once', async (t) => {
     t.deepEqual(await namesIn('s3://b', limit), children.map((name) => `s3://b/${name}`).sort());
     t.deepEqual(await namesIn('s3://b/d', limit), ['s3://b/d/1']);
     t.deepEqual(await namesIn('s3://b/a', limit, true), ['s3://b/a/1', 's3://b/a/2/x']);
+  }
+});
+
+test('directories: the engine refuses a level outside the paths, whichever door asks', async (t) => {
+  const { under, reader } = new ReadWorld();
+  for (const key of ['own/1', 'owner/1']) under.put(`s3://b/${key}`, Buffer.from(key));
+  const principal = { name: 'a', role: 'read', paths: ['s3://b/own'] } as const;
+  const names = new PermittedNames(reader, principal, (path) => Promise.resolve(path));
+  const browse = (prefix: string) => names.browse({ prefix, delimiter: '', limit: 10 });
+  t.like((await browse('s3://b/own/')).objects, [{ path: 's3://b/own/1' }]);
+  for (const prefix of ['s3://b/', 's3://b/own', 's3://b/owner/']) {
+    await t.throwsAsync(browse(prefix), { code: 'forbidden' });
   }
 });

@@ -1,0 +1,70 @@
+/** `--files N` (100,000): a client lists so many names page by page, at the S3 port and at the REST port. */
+import { parseArgs } from 'node:util';
+import { EPOCH_MS, type VirtualObject } from '../src/sample/object-set.ts';
+import { startSampleStore } from '../src/sample/sample-store.ts';
+import { Cluster, STEADY } from '../tests/support/cluster.ts';
+import { usageOf } from '../tests/support/store-transfers.ts';
+import { hostLine, printTable } from './support/report.ts';
+
+export const question = "What does a client's listing cost, and how much of it the main thread?";
+
+const ROOT = 's3://bench/data';
+const keyOf = (index: number): string => `data/image-${String(index).padStart(9, '0')}.jpg`;
+const indexOf = (key: string): number => Number(/(\d{9})\.jpg$/.exec(key)?.[1] ?? Number.NaN);
+const objectOf = (key: string): VirtualObject => ({
+  key,
+  sizeBytes: 0,
+  version: 1,
+  mtimeMs: EPOCH_MS,
+});
+
+export async function run(args: readonly string[]): Promise<void> {
+  const options = {
+    files: { type: 'string', default: '100000' },
+    program: { type: 'string' },
+  } as const;
+  const { files, ...program } = parseArgs({ args: [...args], options }).values;
+  const count = Number(files);
+  await using store = await startSampleStore({
+    bucket: 'bench',
+    port: 0,
+    objects: {
+      find: (key) => (indexOf(key) < count ? objectOf(key) : undefined),
+      *following(after) {
+        const first = after < keyOf(0) ? 0 : indexOf(after) + 1;
+        for (let index = first; index < count; index++) yield objectOf(keyOf(index));
+      },
+    },
+  });
+  const mounts = [`s3://bench,endpoint=${store.endpoint},region=us-east-1,credentials=anonymous`];
+  await using cluster = await Cluster.start({ peers: 1, mounts, env: STEADY, ...program });
+  const { s3Url, restUrl, pid } = cluster.peers[0] ?? { pid: 0 };
+  await cluster.waitForState(await cluster.submit({ path: ROOT, metadataOnly: true }), 'SUCCEEDED');
+  const rows = [['', 'CPU of the main thread, ms', 'of all threads, ms']];
+  for (const [name, url] of [
+    ['ListObjects', `${s3Url}/bench?prefix=data/&marker=`],
+    ['/v1/files/children', `${restUrl}/v1/files/children?path=${ROOT}&after=`],
+    ['/v1/files/list', `${restUrl}/v1/files/list?root=${ROOT}&after=`],
+  ] as const) {
+    await listAll(url, count);
+    const before = await usageOf(pid);
+    await listAll(url, count);
+    const after = await usageOf(pid);
+    const ms = (key: 'mainSeconds' | 'cpuSeconds'): string =>
+      (1000 * (after[key] - before[key])).toFixed(0);
+    rows.push([name, ms('mainSeconds'), ms('cpuSeconds')]);
+  }
+  printTable(rows);
+  console.log(`\n${hostLine()}\n${count} names of an S3 store, after one listing to warm up`);
+}
+
+/** @param url ends with the parameter that names the previous page's last name */
+async function listAll(url: string, count: number): Promise<void> {
+  let listedCount = 0;
+  for (let after: string | undefined = ''; after !== undefined;) {
+    const text: string = await (await fetch(url + after)).text();
+    listedCount += text.match(/<Key>|"path":/g)?.length ?? 0;
+    after = /(?:<NextMarker>|"next":")([^<"]+)/.exec(text)?.[1];
+  }
+  if (listedCount !== count) throw new Error(`${listedCount} of ${count} names were listed`);
+}
