@@ -1,5 +1,6 @@
 /** The memory that reads use: its budget, the pool of chunks, and the records of hot segments. */
 import { BoundedMap } from '../base/bounded-map.ts';
+import { ByteRoom } from '../base/byte-room.ts';
 import type { SegmentBody } from './regions/sidecar-format.ts';
 import { CHECKSUM_BLOCK_BYTES } from './segment-store.ts';
 
@@ -18,23 +19,16 @@ const SHARE = 8;
  * can be checked. The memory of slow clients then grows with their number, not with the size of
  * what they read.
  */
-export class ReadBudget {
-  /** Bytes of all chunks that are in use. */
-  #outBytes = 0;
+export class ReadBudget extends ByteRoom {
+  constructor() {
+    super(ROOM_BYTES);
+  }
 
   /** Largest size of the next chunk, in whole blocks. */
   get chunkBytes(): number {
-    const share = (ROOM_BYTES - this.#outBytes) / SHARE;
+    const share = (ROOM_BYTES - this.bytes) / SHARE;
     const blocks = Math.floor(share / CHECKSUM_BLOCK_BYTES);
     return Math.min(READ_CHUNK_BYTES, Math.max(1, blocks) * CHECKSUM_BLOCK_BYTES);
-  }
-
-  take(bytes: number): void {
-    this.#outBytes += bytes;
-  }
-
-  giveBack(bytes: number): void {
-    this.#outBytes -= bytes;
   }
 }
 

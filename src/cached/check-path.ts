@@ -142,6 +142,12 @@ function foundObject(
   };
 }
 
+/** A file whose bytes are being added up. */
+interface FileSum extends Omit<CheckedFile, 'peerBytes'> {
+  readonly replicaBytes: number[];
+  readonly peerBytes: Map<PeerId, number>;
+}
+
 /** Collects segments for one request to all peers, and adds up the answers by file. */
 class CopyQuery {
   readonly unanswered = new Set<PeerId>();
@@ -157,10 +163,11 @@ class CopyQuery {
   }
 
   /** Adds a file. Returns the files that are complete now. */
-  async add(found: FoundFile): Promise<readonly CheckedFile[]> {
-    const file = new FileSum(found);
+  async add({ record, state }: FoundFile): Promise<readonly CheckedFile[]> {
+    const { path, sizeBytes, replicaCount } = record;
+    const replicaBytes = Array.from({ length: replicaCount }, () => 0);
+    const file = { path, sizeBytes, state, replicaBytes, peerBytes: new Map<PeerId, number>() };
     this.#files.push(file);
-    const { record } = found;
     for (let index = 0; index * record.segmentSizeBytes < record.sizeBytes; index += 1) {
       const lengthBytes = segmentLengthOf(record, index);
       this.#segments.push({ file, key: segmentKeyOf(record, index), lengthBytes });
@@ -178,7 +185,9 @@ class CopyQuery {
   }
 
   #take(count: number): readonly CheckedFile[] {
-    return this.#files.splice(0, count).map((file) => file.result());
+    return this.#files
+      .splice(0, count)
+      .map((file) => ({ ...file, peerBytes: Object.fromEntries(file.peerBytes) }));
   }
 
   async #ask(): Promise<void> {
@@ -194,40 +203,14 @@ class CopyQuery {
       for (const [position, { file, lengthBytes }] of segments.entries()) {
         if (held?.[position] !== true) continue;
         copies[position] = (copies[position] ?? 0) + 1;
-        file.addAt(peer, lengthBytes);
+        file.peerBytes.set(peer, (file.peerBytes.get(peer) ?? 0) + lengthBytes);
       }
     };
     await Promise.all(placement.members.filter((peer) => placement.isReachable(peer)).map(ask));
     for (const [position, { file, lengthBytes }] of segments.entries()) {
-      file.addCopies(copies[position] ?? 0, lengthBytes);
+      for (let copy = 0; copy < (copies[position] ?? 0); copy += 1)
+        file.replicaBytes[copy] = (file.replicaBytes[copy] ?? 0) + lengthBytes;
     }
-  }
-}
-
-class FileSum {
-  readonly #found: FoundFile;
-  readonly #replicaBytes: number[];
-  readonly #peerBytes = new Map<PeerId, number>();
-
-  constructor(found: FoundFile) {
-    this.#found = found;
-    this.#replicaBytes = Array.from({ length: found.record.replicaCount }, () => 0);
-  }
-
-  addAt(peer: PeerId, bytes: number): void {
-    this.#peerBytes.set(peer, (this.#peerBytes.get(peer) ?? 0) + bytes);
-  }
-
-  addCopies(count: number, bytes: number): void {
-    for (let copy = 0; copy < count; copy += 1)
-      this.#replicaBytes[copy] = (this.#replicaBytes[copy] ?? 0) + bytes;
-  }
-
-  result(): CheckedFile {
-    const { record, state } = this.#found;
-    const { path, sizeBytes } = record;
-    const peerBytes = Object.fromEntries(this.#peerBytes);
-    return { path, sizeBytes, state, replicaBytes: this.#replicaBytes, peerBytes };
   }
 }
 

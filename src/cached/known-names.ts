@@ -3,7 +3,7 @@
  * SUCCEEDED, has filtered nothing out, every file that it counted still has its record on a reachable
  * peer, and no client has written there since. Then no request needs the store to learn which files exist.
  */
-import type { Clock } from '../base/clock.ts';
+import { within, type Clock } from '../base/clock.ts';
 import { RingloadError, toRingloadError, type ErrorCode } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
@@ -84,7 +84,7 @@ export class KnownNames {
       if (isAway(end)) this.#failedMs.set(mount, clock.nowMs());
       else this.#failedMs.delete(mount);
     });
-    const first = await this.#soon(asked, PATIENCE_MS);
+    const first = await within(clock, PATIENCE_MS, asked);
     if ((!first || isAway(first)) && (await this.areKnown(path))) return known();
     return outcomeOf(await asked);
   }
@@ -98,7 +98,11 @@ export class KnownNames {
     const isGone = [...this.#failedMs.keys()].some((mount) => isAtOrBelow(mount, path));
     // A load by a partial listing has not seen that a file is missing.
     if (kindOf(path)?.listsPartly === true) return outcomeOf(await asked);
-    const first = await this.#soon(asked, isGone ? SHORT_PATIENCE_MS : PATIENCE_MS);
+    const first = await within(
+      this.#options.clock,
+      isGone ? SHORT_PATIENCE_MS : PATIENCE_MS,
+      asked,
+    );
     if ((!first || isAway(first)) && (await this.areKnown(path)) && !(await this.#has(path))) {
       throw new RingloadError('ufs_not_found', `${path} does not exist, as its last load has seen`);
     }
@@ -181,19 +185,6 @@ export class KnownNames {
   async #has(path: string): Promise<boolean> {
     const { files } = await this.#options.list({ root: path, limit: 1 });
     return files[0]?.path === path;
-  }
-
-  /** Undefined: it takes longer than a client should wait. */
-  #soon<T>(asked: Promise<T>, patienceMs: number): Promise<T | undefined> {
-    return new Promise((resolve) => {
-      const timer = this.#options.clock.setTimer(patienceMs, () => {
-        resolve(undefined);
-      });
-      void asked.then((end) => {
-        timer.cancel();
-        resolve(end);
-      });
-    });
   }
 }
 

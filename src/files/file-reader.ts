@@ -4,6 +4,7 @@
  *
  * A range belongs to exactly one version of its file.
  */
+import { ByteRoom } from '../base/byte-room.ts';
 import { toRingloadError } from '../base/errors.ts';
 import type { ByteRange } from '../base/http/byte-range.ts';
 import type { PeerId } from '../base/ids.ts';
@@ -20,7 +21,7 @@ import {
 import type { FilePage, FilePlacement, FileService, OpenRange } from './door.ts';
 import { FileFinder, type FileFinderOptions, type MarkedFile } from './file-finder.ts';
 import { RangeBody, RangePieces, stitch, type StitchOptions } from './range-pieces.ts';
-import { AheadBudget } from './read-ahead.ts';
+import { AHEAD_MAX_BYTES } from './read-ahead.ts';
 import { listFiles, storeBrowser, type BrowserOptions } from './names.ts';
 import type { SegmentSources } from './segment-sources.ts';
 
@@ -39,7 +40,7 @@ const PLACEMENT_MAX_COUNT = 10_000;
 export class FileReader extends FileFinder implements FileService {
   readonly browse: FileService['browse'];
   readonly #options: FileReaderOptions;
-  readonly #ahead = new AheadBudget();
+  readonly #ahead = new ByteRoom(AHEAD_MAX_BYTES);
 
   constructor(options: FileReaderOptions) {
     super(options);

@@ -4,6 +4,7 @@
  * Short ranges are read into memory by many reads at once. A longer range is opened, and its bytes
  * are read when its turn comes. So memory has a bound, however slow the client is.
  */
+import { ByteRoom } from '../base/byte-room.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import type { WantedPart } from './door.ts';
@@ -40,11 +41,11 @@ const MAX_BYTES = 128 * 1024 * 1024;
 
 export class Gatherer {
   readonly #clientMaxBytes: number;
-  readonly #room: Room;
+  readonly #room: ByteRoom;
 
   constructor({ clientMaxBytes = CLIENT_MAX_BYTES, maxBytes = MAX_BYTES }: GathererOptions = {}) {
     this.#clientMaxBytes = clientMaxBytes;
-    this.#room = new Room(maxBytes);
+    this.#room = new ByteRoom(maxBytes);
   }
 
   /**
@@ -55,13 +56,13 @@ export class Gatherer {
     wanted: readonly (WantedRange | RingloadError)[],
     read: ReadRange,
   ): AsyncGenerator<GatheredRange | RingloadError, void, undefined> {
-    const room = new Room(this.#clientMaxBytes, this.#room);
+    const room = new ByteRoom(this.#clientMaxBytes, this.#room);
     const ahead: EarlyRead[] = [];
     let begun = 0;
     try {
       for (let at = 0; at < wanted.length; at++) {
         // The next range is always read, so that no client waits for the memory of others.
-        for (; begun < wanted.length && (begun === at || room.hasRoom); begun++) {
+        for (; begun < wanted.length && (begun === at || room.fits(EXPECTED_BYTES)); begun++) {
           ahead.push(new EarlyRead(read, wanted[begun] as WantedRange | RingloadError, room));
         }
         const [first] = ahead as [EarlyRead];
@@ -75,44 +76,18 @@ export class Gatherer {
   }
 }
 
-/** Counts bytes that are held in memory. */
-class Room {
-  readonly #maxBytes: number;
-  readonly #outer: Room | undefined;
-  #bytes = 0;
-
-  constructor(maxBytes: number, outer?: Room) {
-    this.#maxBytes = maxBytes;
-    this.#outer = outer;
-  }
-
-  get hasRoom(): boolean {
-    return this.fits(EXPECTED_BYTES);
-  }
-
-  fits(bytes: number): boolean {
-    return this.#bytes + bytes <= this.#maxBytes && (this.#outer?.fits(bytes) ?? true);
-  }
-
-  /** @param bytes negative: gives room back */
-  take(bytes: number): void {
-    this.#bytes += bytes;
-    this.#outer?.take(bytes);
-  }
-}
-
 /** One range that is read before its turn. */
 class EarlyRead {
   readonly settled: Promise<GatheredRange | RingloadError>;
   /** Present when the promise has settled. */
   result: GatheredRange | RingloadError | undefined;
-  readonly #room: Room;
+  readonly #room: ByteRoom;
   #heldBytes = EXPECTED_BYTES;
   #isClosed = false;
   /** The bytes of a long range. */
   #open: AsyncIterator<Uint8Array> | undefined;
 
-  constructor(read: ReadRange, wanted: WantedRange | RingloadError, room: Room) {
+  constructor(read: ReadRange, wanted: WantedRange | RingloadError, room: ByteRoom) {
     this.#room = room;
     room.take(this.#heldBytes);
     const opening = wanted instanceof RingloadError ? Promise.reject(wanted) : read(wanted);
@@ -126,7 +101,7 @@ class EarlyRead {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#room.take(-this.#heldBytes);
+    this.#room.giveBack(this.#heldBytes);
     // Not awaited: a read under way may wait for the network, and has its own time-out.
     this.#open?.return?.().catch(() => undefined);
   }

@@ -1,8 +1,9 @@
 /** A range of one file version, as the pieces of its segments in order. */
+import type { ByteRoom } from '../base/byte-room.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import type { HeldReads, Piece, Pieces, PieceFlow, PieceReport } from '../data/pieces.ts';
-import { ReadAhead, type AheadBudget } from './read-ahead.ts';
+import { ReadAhead } from './read-ahead.ts';
 import { slicesOf, type SegmentSlice } from './segment-slice.ts';
 import type { SegmentSources } from './segment-sources.ts';
 
@@ -11,7 +12,7 @@ export interface StitchOptions {
   readonly offset: number;
   readonly length: number;
   readonly sources: Pick<SegmentSources, 'pieces' | 'prepare'>;
-  readonly budget: AheadBudget;
+  readonly budget: ByteRoom;
   readonly via?: HeldReads;
 }
 

@@ -3,40 +3,18 @@
  * will meet more. With each miss one more segment is ordered ahead, up to a limit for the reader
  * and one for all readers of this peer. The segments go to caches on disk, not to memory.
  */
+import { ByteRoom } from '../base/byte-room.ts';
 import type { SegmentSlice } from './segment-slice.ts';
 
 const READER_MAX_BYTES = 64 * 1024 * 1024;
-const PEER_MAX_BYTES = 256 * 1024 * 1024;
-
-/** Bytes that all readers of this peer have ordered ahead. */
-export class AheadBudget {
-  readonly #maxBytes: number;
-  #bytes = 0;
-
-  constructor(maxBytes: number = PEER_MAX_BYTES) {
-    this.#maxBytes = maxBytes;
-  }
-
-  get bytes(): number {
-    return this.#bytes;
-  }
-
-  take(bytes: number): boolean {
-    if (this.#bytes + bytes > this.#maxBytes) return false;
-    this.#bytes += bytes;
-    return true;
-  }
-
-  giveBack(bytes: number): void {
-    this.#bytes -= bytes;
-  }
-}
+export const AHEAD_MAX_BYTES = 256 * 1024 * 1024;
 
 export interface ReadAheadOptions {
   /** The segments that the reader will need, in order. */
   readonly slices: Iterator<SegmentSlice>;
   readonly prepare: (slice: SegmentSlice, signal: AbortSignal) => Promise<void>;
-  readonly budget: AheadBudget;
+  /** Bytes that all readers of this peer have ordered ahead. */
+  readonly budget: ByteRoom;
   readonly readerMaxBytes?: number;
 }
 
@@ -50,12 +28,13 @@ export class ReadAhead {
   readonly #foreseen = new Set<number>();
   /** One for each order: with one signal for all, Node would warn of a leak of listeners. */
   readonly #orders = new Set<AbortController>();
+  readonly #room: ByteRoom;
   #next: SegmentSlice | undefined;
   #missCount = 0;
-  #aheadBytes = 0;
 
   constructor(options: ReadAheadOptions) {
     this.#options = options;
+    this.#room = new ByteRoom(options.readerMaxBytes ?? READER_MAX_BYTES, options.budget);
     this.#step();
   }
 
@@ -80,11 +59,10 @@ export class ReadAhead {
 
   /** False when a limit is reached. */
   #order(slice: SegmentSlice): boolean {
-    const { prepare, budget, readerMaxBytes = READER_MAX_BYTES } = this.#options;
     const { index, record } = slice;
     const bytes = record.segmentSizeBytes;
-    if (this.#aheadBytes + bytes > readerMaxBytes || !budget.take(bytes)) return false;
-    this.#aheadBytes += bytes;
+    if (!this.#room.fits(bytes)) return false;
+    this.#room.take(bytes);
     this.#underWay.add(index);
     this.#foreseen.add(index);
     const order = new AbortController();
@@ -92,11 +70,10 @@ export class ReadAhead {
     const done = (): void => {
       this.#orders.delete(order);
       this.#underWay.delete(index);
-      this.#aheadBytes -= bytes;
-      budget.giveBack(bytes);
+      this.#room.giveBack(bytes);
     };
     // Failures are ignored: the reader will try again, with more sources.
-    prepare(slice, order.signal).then(done, done);
+    this.#options.prepare(slice, order.signal).then(done, done);
     return true;
   }
 

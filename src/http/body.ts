@@ -54,7 +54,10 @@ export function readBody(ctx: HttpContext, deps: HttpDeps): Promise<Buffer> {
   const maxBytes = deps.services.limits.bodyMaxBytes;
   const { held } = deps.requestLimits;
   const hold = held.of(ctx.res);
-  const collector = new Collector(maxBytes);
+  const chunks: Buffer[] = [];
+  let receivedBytes = 0;
+  /** Why the body is refused. From then on its bytes are only counted. */
+  let fault: RingloadError | undefined;
   return new Promise((resolve, reject) => {
     const settle = (outcome: Buffer | RingloadError): void => {
       timer.cancel();
@@ -68,12 +71,18 @@ export function readBody(ctx: HttpContext, deps: HttpDeps): Promise<Buffer> {
       reject(outcome);
     };
     const onData = (chunk: Buffer): void => {
-      if (held.isFull) collector.refuse(refusal());
-      if (collector.add(chunk)) hold(chunk.length);
-      if (collector.receivedBytes > maxBytes * DISCARD_FACTOR) settle(tooLarge(maxBytes));
+      receivedBytes += chunk.length;
+      if (held.isFull) fault ??= refusal();
+      if (receivedBytes > maxBytes) fault ??= tooLarge(maxBytes);
+      if (fault) chunks.length = 0;
+      else {
+        chunks.push(chunk);
+        hold(chunk.length);
+      }
+      if (receivedBytes > maxBytes * DISCARD_FACTOR) settle(tooLarge(maxBytes));
     };
     const onEnd = (): void => {
-      settle(collector.fault ?? collector.take());
+      settle(fault ?? Buffer.concat(chunks));
     };
     const onGone = (): void => {
       settle(
@@ -85,7 +94,7 @@ export function readBody(ctx: HttpContext, deps: HttpDeps): Promise<Buffer> {
     };
     const timer = deps.clock.setTimer(BODY_TIMEOUT_MS, () => {
       settle(
-        collector.fault ??
+        fault ??
           new RefusedRequest(
             408,
             'deadline_exceeded',
@@ -96,37 +105,6 @@ export function readBody(ctx: HttpContext, deps: HttpDeps): Promise<Buffer> {
     if (req.destroyed) onGone();
     else req.on('data', onData).on('end', onEnd).on('error', onGone).on('close', onGone);
   });
-}
-
-/** Collects a body up to the limit, and only counts the bytes after it. */
-class Collector {
-  readonly #maxBytes: number;
-  #chunks: Buffer[] = [];
-  receivedBytes = 0;
-  /** Why the body is refused. */
-  fault: RingloadError | undefined;
-
-  constructor(maxBytes: number) {
-    this.#maxBytes = maxBytes;
-  }
-
-  /** False if the chunk is dropped, because the body is refused. */
-  add(chunk: Buffer): boolean {
-    this.receivedBytes += chunk.length;
-    if (this.receivedBytes > this.#maxBytes) this.refuse(tooLarge(this.#maxBytes));
-    if (this.fault) return false;
-    this.#chunks.push(chunk);
-    return true;
-  }
-
-  refuse(fault: RingloadError): void {
-    this.fault ??= fault;
-    this.#chunks = [];
-  }
-
-  take(): Buffer {
-    return Buffer.concat(this.#chunks);
-  }
 }
 
 function tooLarge(maxBytes: number): RingloadError {

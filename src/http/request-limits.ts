@@ -3,6 +3,7 @@
  * path. What exceeds a limit is refused with 503 and Retry-After. All other requests, such as health
  * checks, have no limit, so they are answered while a crowd of clients lists files.
  */
+import { ByteRoom } from '../base/byte-room.ts';
 import type { ServerResponse } from 'node:http';
 import type { Clock } from '../base/clock.ts';
 import { OVERLOADED, WorkLimit } from '../base/work-limit.ts';
@@ -79,29 +80,22 @@ export class RequestLimits {
 }
 
 /** Counts what requests keep in memory: their bodies, and answers that clients have not read yet. */
-export class HeldBytes {
-  readonly #maxBytes: number;
-  #bytes = 0;
-
-  constructor(maxBytes: number) {
-    this.#maxBytes = maxBytes;
-  }
-
+export class HeldBytes extends ByteRoom {
   get isFull(): boolean {
-    return this.#bytes >= this.#maxBytes;
+    return !this.fits(1);
   }
 
   /** Returns a function that counts bytes of the request. They count until it has ended. */
   of(response: ServerResponse): (bytes: number) => void {
     let ownBytes = 0;
     response.once('close', () => {
-      this.#bytes -= ownBytes;
+      this.giveBack(ownBytes);
       ownBytes = 0;
     });
     return (bytes) => {
       if (response.closed) return;
       ownBytes += bytes;
-      this.#bytes += bytes;
+      this.take(bytes);
     };
   }
 }

@@ -93,7 +93,16 @@ function textOf(problem: Problem, headers: Readonly<Record<string, string>> = {}
 }
 
 const FILE_TARGETS = {
-  rest: ['/v1/files?', '/v1/files/?', '/v1/files/content', '/v1/files/batch', '/v1/files/list', '/v1/files/children', '/v1/writes', '/hf/'],
+  rest: [
+    '/v1/files?',
+    '/v1/files/?',
+    '/v1/files/content',
+    '/v1/files/batch',
+    '/v1/files/list',
+    '/v1/files/children',
+    '/v1/writes',
+    '/hf/',
+  ],
   worker: ['chunk', 'range', 'file', 'head', 'tail'].map((name) => `/v1/${name}/`),
 };
 

@@ -5,10 +5,14 @@
 import { foreignNameIn, isFromForeignPage, unknownNameMessage } from '../access/foreign-page.ts';
 import { ANYONE, type Principal } from '../access/principal.ts';
 import type { HeaderMap } from '../base/http/header-map.ts';
-import type { HeldReads } from '../data/pieces.ts';
-import type { Resumed } from '../data/pieces.ts';
+import type { HeldReads, Resumed } from '../data/pieces.ts';
 import { S3Error } from './s3-error.ts';
-import { SignatureVerifier, type ChunkSigning, type SignedParts } from './sigv4.ts';
+import {
+  SignatureVerifier,
+  type ChunkSigning,
+  type ParsedRequest,
+  type SignedParts,
+} from './sigv4.ts';
 import type { Target } from './target.ts';
 
 export type Caller =
@@ -41,13 +45,6 @@ export interface S3Clients {
 
 export interface AuthenticatorOptions extends S3Clients {
   readonly wallMs: () => number;
-}
-
-/** A request with its parsed target and headers. */
-export interface ParsedRequest {
-  readonly method: string;
-  readonly target: Target;
-  readonly headers: HeaderMap;
 }
 
 /** A request after its caller was authenticated. */

@@ -70,8 +70,6 @@ export const S3_ERRORS = {
 
 export type S3ErrorCode = keyof typeof S3_ERRORS;
 
-/** A name and its value, for example of a header or an XML element. */
-
 export interface S3ErrorParts {
   /** Replaces the status of the table. */
   readonly status?: number;

@@ -31,7 +31,8 @@ export interface SignedParts {
   readonly expires?: string;
 }
 
-interface Signable {
+/** A request with its parsed target and headers. */
+export interface ParsedRequest {
   readonly method: string;
   readonly target: Target;
   readonly headers: HeaderMap;
@@ -83,7 +84,7 @@ export class SignatureVerifier {
   }
 
   /** @throws S3Error */
-  verify(request: Signable, parts: SignedParts): Verified {
+  verify(request: ParsedRequest, parts: SignedParts): Verified {
     const malformed = (message: string): S3Error => new S3Error(malformedCode(parts), message);
     const scope = this.#scopeOf(parts, malformed);
     const signedAtMs = timeOf(parts.date);
@@ -104,7 +105,9 @@ export class SignatureVerifier {
     const secret = this.#options.accessKeys.get(scope.accessKeyId);
     if (secret === undefined) throw new S3Error('InvalidAccessKeyId', UNKNOWN_KEY);
     const canonical = canonicalRequest(request, names, payload);
-    const { key, remember } = this.#signingKey(scope, secret);
+    const keyName = `${scope.accessKeyId}/${scope.text}`;
+    const known = this.#signingKeys.get(keyName);
+    const key = known ?? signingKey(secret, scope.text);
     const signing = { key, time, scope: scope.text };
     const toSign = stringToSign(signing, canonical);
     const expected = signatureOf(signing, toSign);
@@ -116,7 +119,7 @@ export class SignatureVerifier {
       ];
       throw new S3Error('SignatureDoesNotMatch', undefined, { fields });
     }
-    remember();
+    if (!known) this.#signingKeys.set(keyName, key);
     // Checked after the signature, because the error contains the server's time.
     this.#checkTime(parts, signedAtMs);
     const chunks = { ...signing, seed: expected };
@@ -164,17 +167,6 @@ export class SignatureVerifier {
       throw new S3Error('AccessDenied', 'Request has expired', { fields });
     }
   }
-
-  #signingKey(
-    scope: Scope,
-    secret: string,
-  ): { readonly key: Buffer; readonly remember: () => void } {
-    const name = `${scope.accessKeyId}/${scope.text}`;
-    const known = this.#signingKeys.get(name);
-    if (known) return { key: known, remember: () => undefined };
-    const key = signingKey(secret, scope.text);
-    return { key, remember: () => void this.#signingKeys.set(name, key) };
-  }
 }
 
 function malformedCode({ form }: SignedParts): S3ErrorCode {
@@ -183,7 +175,7 @@ function malformedCode({ form }: SignedParts): S3ErrorCode {
 
 /** Checks that `host` and all `x-amz-` headers are signed. @throws S3Error */
 function signedNames(
-  { headers }: Signable,
+  { headers }: ParsedRequest,
   { signedHeaders }: SignedParts,
   malformed: (message: string) => S3Error,
 ): readonly string[] {
@@ -204,7 +196,7 @@ function signedNames(
 }
 
 /** The payload hash in the canonical request. @throws S3Error */
-function payloadOf({ method, target, headers }: Signable, { form }: SignedParts): string {
+function payloadOf({ method, target, headers }: ParsedRequest, { form }: SignedParts): string {
   if (form === 'query') {
     if (target.query.some(([name]) => name === 'X-Amz-Security-Token')) {
       throw new S3Error('InvalidToken');
@@ -228,7 +220,11 @@ function payloadOf({ method, target, headers }: Signable, { form }: SignedParts)
 }
 
 /** The canonical request, one byte per character. */
-function canonicalRequest(request: Signable, names: readonly string[], payload: string): string {
+function canonicalRequest(
+  request: ParsedRequest,
+  names: readonly string[],
+  payload: string,
+): string {
   const { method, target, headers } = request;
   const path = target.rawPath
     .split('/')

@@ -44,32 +44,30 @@ export interface BucketsDocument {
 }
 
 export const XML_HEAD = '<?xml version="1.0" encoding="UTF-8"?>\n';
-export const XML_NAMESPACE = 'xmlns="http://s3.amazonaws.com/doc/2006-03-01/"';
+const XML_NAMESPACE = 'xmlns="http://s3.amazonaws.com/doc/2006-03-01/"';
 /** Repeated parameters that contain keys. EncodingType `url` encodes them too. */
 const KEY_LIKE = new Set(['StartAfter', 'Marker']);
 
 export function errorXml(code: string, message: string, fields: readonly Field[]): string {
   const rest = fields.map(([name, value]) => element(name, value));
-  const body = [element('Code', code), element('Message', message), ...rest];
-  return `${XML_HEAD}<Error>${body.join('')}</Error>`;
+  return XML_HEAD + parent('Error', element('Code', code), element('Message', message), ...rest);
 }
 
 /** S3 answers with an empty element for us-east-1. */
 export function locationXml(region: string): string {
-  const name = region === 'us-east-1' ? '' : escapeXml(region);
-  return `${XML_HEAD}<LocationConstraint ${XML_NAMESPACE}>${name}</LocationConstraint>`;
+  return document('LocationConstraint', [region === 'us-east-1' ? '' : escapeXml(region)]);
 }
 
 export function bucketsXml({ owner, buckets, prefix, next }: BucketsDocument): string {
-  const listed = buckets.map(
-    ({ name, createdMs }) =>
-      `<Bucket>${element('Name', name)}${element('CreationDate', timeOf(createdMs))}</Bucket>`,
+  const listed = buckets.map(({ name, createdMs }) =>
+    parent('Bucket', element('Name', name), element('CreationDate', timeOf(createdMs))),
   );
-  const rest = [
-    ...(prefix === undefined ? [] : [element('Prefix', prefix)]),
-    ...(next === undefined ? [] : [element('ContinuationToken', next)]),
-  ];
-  return `${XML_HEAD}<ListAllMyBucketsResult ${XML_NAMESPACE}>${ownerXml(owner)}<Buckets>${listed.join('')}</Buckets>${rest.join('')}</ListAllMyBucketsResult>`;
+  return document('ListAllMyBucketsResult', [
+    ownerXml(owner),
+    parent('Buckets', listed.join('')),
+    element('Prefix', prefix),
+    element('ContinuationToken', next),
+  ]);
 }
 
 export function listingXml(listing: ListingDocument): string {
@@ -77,57 +75,42 @@ export function listingXml(listing: ListingDocument): string {
     ? (raw: string) => formEncode(raw, listing.encodedBlank ?? '%20')
     : (raw: string) => raw;
   const { apiVersion, contents, commonPrefixes, next } = listing;
-  const fields = [
+  return document('ListBucketResult', [
     element('Name', listing.bucket),
     element('Prefix', text(listing.prefix)),
-    ...(listing.delimiter === '' ? [] : [element('Delimiter', text(listing.delimiter))]),
-    element('MaxKeys', String(listing.limit)),
-    ...(listing.isUrlEncoded ? ['<EncodingType>url</EncodingType>'] : []),
+    listing.delimiter === '' ? '' : element('Delimiter', text(listing.delimiter)),
+    element('MaxKeys', listing.limit),
+    listing.isUrlEncoded ? element('EncodingType', 'url') : '',
     ...listing.echoed.map(([name, value]) =>
       element(name, KEY_LIKE.has(name) ? text(value) : value),
     ),
-    element('IsTruncated', String(listing.isTruncated ?? next !== undefined)),
-    ...(apiVersion === 2
-      ? [element('KeyCount', String(contents.length + commonPrefixes.length))]
-      : []),
-    ...(next === undefined
-      ? []
-      : [
-          apiVersion === 2
-            ? element('NextContinuationToken', next)
-            : element('NextMarker', text(next)),
-        ]),
-  ];
-  const objects = contents.map((object) => contentsXml(object, text));
-  const prefixes = commonPrefixes.map(
-    (prefix) => `<CommonPrefixes>${element('Prefix', text(prefix))}</CommonPrefixes>`,
-  );
-  const body = [...fields, ...objects, ...prefixes].join('');
-  return `${XML_HEAD}<ListBucketResult ${XML_NAMESPACE}>${body}</ListBucketResult>`;
+    element('IsTruncated', listing.isTruncated ?? next !== undefined),
+    apiVersion === 2 ? element('KeyCount', contents.length + commonPrefixes.length) : '',
+    apiVersion === 2
+      ? element('NextContinuationToken', next)
+      : element('NextMarker', next && text(next)),
+    ...contents.map((object) => contentsXml(object, text)),
+    ...commonPrefixes.map((prefix) => parent('CommonPrefixes', element('Prefix', text(prefix)))),
+  ]);
 }
 
 function contentsXml(object: ListedObject, text: (raw: string) => string): string {
   const { checksums, owner } = object;
-  const parts = [
+  return parent(
+    'Contents',
     element('Key', text(object.key)),
     element('LastModified', timeOf(object.mtimeMs)),
     element('ETag', object.etag),
-    element('Size', String(object.sizeBytes)),
-    ...(owner ? [ownerXml(owner)] : []),
-    ...(checksums
-      ? [
-          element('ChecksumAlgorithm', checksums.algorithm.toUpperCase()),
-          element('ChecksumType', checksums.type),
-        ]
-      : []),
+    element('Size', object.sizeBytes),
+    owner ? ownerXml(owner) : '',
+    element('ChecksumAlgorithm', checksums?.algorithm.toUpperCase()),
+    element('ChecksumType', checksums?.type),
     element('StorageClass', object.storageClass ?? 'STANDARD'),
-  ];
-  return `<Contents>${parts.join('')}</Contents>`;
+  );
 }
 
 function ownerXml({ id, displayName }: Owner): string {
-  const name = displayName === undefined ? '' : element('DisplayName', displayName);
-  return `<Owner>${element('ID', id)}${name}</Owner>`;
+  return parent('Owner', element('ID', id), element('DisplayName', displayName));
 }
 
 export function timeOf(ms: number): string {
@@ -142,8 +125,17 @@ function formEncode(text: string, blank: string): string {
     .replaceAll('%20', blank);
 }
 
-export function element(name: string, text: string): string {
-  return `<${name}>${escapeXml(text)}</${name}>`;
+/** Empty if there is no value. */
+export function element(name: string, value: string | number | boolean | undefined): string {
+  return value === undefined ? '' : `<${name}>${escapeXml(String(value))}</${name}>`;
+}
+
+export function parent(name: string, ...children: string[]): string {
+  return `<${name}>${children.join('')}</${name}>`;
+}
+
+export function document(name: string, content: readonly string[]): string {
+  return `${XML_HEAD}<${name} ${XML_NAMESPACE}>${content.join('')}</${name}>`;
 }
 
 const NAMED: Readonly<Record<string, string>> = {

@@ -92,7 +92,9 @@ test.serial(
       await waitFor(
         async () => {
           // The threads of a home accept another peer once its main thread has served that peer bytes.
-          await (await fetch(`${peer.restUrl}/v1/files/content?path=s3://origin/ds/a`)).arrayBuffer();
+          await (
+            await fetch(`${peer.restUrl}/v1/files/content?path=s3://origin/ds/a`)
+          ).arrayBuffer();
           const { own, routed, wasRouted } = await compare(peer, '/v1/files?path=s3://origin/ds/a');
           t.deepEqual(own, routed);
           t.regex(JSON.stringify(own), /"loadedBy"/);

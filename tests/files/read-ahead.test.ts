@@ -1,6 +1,7 @@
 import test from 'ava';
 import type { FileRecord } from '../../src/cache/file-catalog.ts';
-import { AheadBudget, ReadAhead } from '../../src/files/read-ahead.ts';
+import { ByteRoom } from '../../src/base/byte-room.ts';
+import { AHEAD_MAX_BYTES, ReadAhead } from '../../src/files/read-ahead.ts';
 import { slicesOf } from '../../src/files/segment-slice.ts';
 
 const SEGMENT_BYTES = 100;
@@ -14,7 +15,7 @@ const RECORD: FileRecord = {
   replicaCount: 1,
 };
 
-function begin({ budget = new AheadBudget(), readerMaxBytes = 1e6 } = {}) {
+function begin({ budget = new ByteRoom(AHEAD_MAX_BYTES), readerMaxBytes = 1e6 } = {}) {
   const orders: { readonly index: number; readonly signal: AbortSignal; done(): void }[] = [];
   const ahead = new ReadAhead({
     slices: slicesOf(RECORD, 0, RECORD.sizeBytes),
@@ -56,7 +57,7 @@ test('read ahead: what one reader, and all together, may order is bounded', asyn
   const alone = begin({ readerMaxBytes: 3 * SEGMENT_BYTES });
   for (let index = 0; index < 10; index++) alone.ahead.opened(index, true);
   t.is(alone.orders.length, 3);
-  const budget = new AheadBudget(4 * SEGMENT_BYTES);
+  const budget = new ByteRoom(4 * SEGMENT_BYTES);
   const [first, second] = [begin({ budget }), begin({ budget })];
   for (let index = 0; index < 5; index++) {
     first.ahead.opened(index, true);

@@ -7,24 +7,23 @@ import { failpoint } from '../../base/failpoint.ts';
 import type { JobId } from '../../base/ids.ts';
 import { isSameKey } from '../index/key-hash.ts';
 import type { EntryId } from '../index/segment-index.ts';
-import type { ChunkPool } from '../read-budget.ts';
-import type { Region } from '../regions/region.ts';
 import { decodeBody, type SegmentBody } from '../regions/sidecar-format.ts';
 import {
   CHECKSUM_BLOCK_BYTES,
   type PlacedSegment,
+  type ResidentSegment,
   type SegmentCheck,
   type SegmentKey,
   type SegmentPlace,
   type SegmentReader,
-  type Crc32c,
 } from '../segment-store.ts';
-import type { CacheDirectory } from './regions/cache-directory.ts';
 import {
   dropDamaged,
   dropUnreadable,
   copyOf,
   recordName,
+  recordOf,
+  residentOf,
   type SegmentCopy,
   type StoreParts,
 } from './store-parts.ts';
@@ -42,9 +41,7 @@ export async function openSegment(
   const toldKey = isCheck ? undefined : key;
   const copy = copyOf(store, id);
   // The entry may be another segment's after the wait for the record.
-  const { table } = store;
-  const [lengthBytes, crc32c] = [table.index.lengthOf(id), table.index.crc32cOf(id)];
-  const loadedBy = table.loadedByOf(id);
+  const resident = residentOf(store, id, key);
   copy.directory.pin(copy.region);
   let body: SegmentBody | undefined;
   try {
@@ -62,7 +59,7 @@ export async function openSegment(
     copy.directory.unpin(copy.region);
     return 'missing';
   }
-  return new FileSegmentReader({ store, copy, body, lengthBytes, crc32c, loadedBy, isCheck });
+  return new FileSegmentReader(store, copy, { ...resident, ...body }, toldKey);
 }
 
 /** Undefined when the record is damaged. @throws cache_io */
@@ -70,12 +67,12 @@ async function loadBody(
   { records }: StoreParts,
   copy: SegmentCopy,
 ): Promise<SegmentBody | undefined> {
-  const { region, directory, location, hash } = copy;
+  const { region, location } = copy;
   const name = recordName(region, location.recordOffset);
   const known = records.use(name);
   if (known) return known;
-  const record = await directory.readRecord(region, location.recordOffset, hash);
-  if (record?.offset !== location.offset) return undefined;
+  const record = await recordOf(copy);
+  if (!record) return undefined;
   const body = decodeBody(record);
   records.set(name, body);
   return body;
@@ -88,37 +85,27 @@ export class FileSegmentReader implements SegmentReader, PlacedSegment {
   readonly loadedBy?: JobId;
   readonly copy: SegmentCopy;
   readonly #store: StoreParts;
-  readonly #stored: StoredSegment;
-  readonly #isCheck: boolean;
+  readonly #blockCrc32c: Uint32Array;
+  /** Undefined for a check: its result reports damage, so the `onDamaged` listener is not called. */
+  readonly #toldKey: SegmentKey | undefined;
   #isClosed = false;
   #activeReadCount = 0;
 
   /** Takes over the caller's pin of the region. */
-  constructor(parts: {
-    store: StoreParts;
-    copy: SegmentCopy;
-    body: SegmentBody;
-    lengthBytes: number;
-    crc32c: number;
-    loadedBy: JobId | undefined;
-    /** True for a check: its result reports damage, so the `onDamaged` listener is not called. */
-    isCheck: boolean;
-  }) {
-    const { copy, body } = parts;
-    this.key = body.key;
-    this.lengthBytes = parts.lengthBytes;
-    this.crc32c = parts.crc32c;
-    if (parts.loadedBy !== undefined) this.loadedBy = parts.loadedBy;
-    this.#store = parts.store;
-    this.#isCheck = parts.isCheck;
+  constructor(
+    store: StoreParts,
+    copy: SegmentCopy,
+    segment: ResidentSegment & SegmentBody,
+    toldKey: SegmentKey | undefined,
+  ) {
+    this.key = segment.key;
+    this.lengthBytes = segment.lengthBytes;
+    this.crc32c = segment.crc32c;
+    if (segment.loadedBy !== undefined) this.loadedBy = segment.loadedBy;
     this.copy = copy;
-    this.#stored = {
-      directory: copy.directory,
-      region: copy.region,
-      offset: copy.location.offset,
-      lengthBytes: parts.lengthBytes,
-      blockCrc32c: body.blockCrc32c,
-    };
+    this.#store = store;
+    this.#blockCrc32c = segment.blockCrc32c;
+    this.#toldKey = toldKey;
   }
 
   async *read(offset: number, length: number): AsyncGenerator<Uint8Array> {
@@ -182,10 +169,15 @@ export class FileSegmentReader implements SegmentReader, PlacedSegment {
 
   /** The place of its bytes, for a thread that reads and checks them itself. */
   place(): SegmentPlace {
-    const { directory, region, offset, blockCrc32c } = this.#stored;
+    const { directory, region, location } = this.copy;
     this.#handsOut();
     const path = directory.files.dataPath(region);
-    return { path, generation: region.sequence, offset, blockCrc32c };
+    return {
+      path,
+      generation: region.sequence,
+      offset: location.offset,
+      blockCrc32c: this.#blockCrc32c,
+    };
   }
 
   /**
@@ -217,10 +209,6 @@ export class FileSegmentReader implements SegmentReader, PlacedSegment {
     dropDamaged(this.#store, this.copy, this.#toldKey);
   }
 
-  get #toldKey(): SegmentKey | undefined {
-    return this.#isCheck ? undefined : this.key;
-  }
-
   /** Marks the step before bytes leave the cache, through this thread or another one. */
   #handsOut(): void {
     failpoint('cache.read.block');
@@ -231,7 +219,12 @@ export class FileSegmentReader implements SegmentReader, PlacedSegment {
       throw new RingloadError('cancelled', 'the segment was closed before this read');
     this.#activeReadCount++;
     try {
-      const blocks = await readBlocks(this.#stored, start, end, this.#store);
+      const segment = {
+        ...this.copy,
+        lengthBytes: this.lengthBytes,
+        blockCrc32c: this.#blockCrc32c,
+      };
+      const blocks = await readBlocks(segment, start, end, this.#store);
       if (blocks) return blocks;
     } catch (error) {
       dropUnreadable(this.#store, this.copy, error, this.#toldKey);
@@ -249,11 +242,7 @@ export class FileSegmentReader implements SegmentReader, PlacedSegment {
   }
 }
 
-export interface StoredSegment {
-  readonly directory: CacheDirectory;
-  readonly region: Region;
-  /** Where the segment starts in the region. */
-  readonly offset: number;
+interface StoredSegment extends SegmentCopy {
   readonly lengthBytes: number;
   readonly blockCrc32c: Uint32Array;
 }
@@ -269,14 +258,14 @@ export async function readBlocks(
   segment: StoredSegment,
   start: number,
   end: number,
-  { crc32c, chunks }: { readonly crc32c: Crc32c; readonly chunks: ChunkPool },
+  { crc32c, chunks }: StoreParts,
 ): Promise<Uint8Array | undefined> {
   const blocksEnd = Math.ceil(end / CHECKSUM_BLOCK_BYTES) * CHECKSUM_BLOCK_BYTES;
   const length = Math.min(blocksEnd, segment.lengthBytes) - start;
   const bytes = chunks.take(length);
   const { directory, region } = segment;
   const isWhole = await directory.attempt(`read region ${region.id}`, () =>
-    directory.files.readData(region, bytes, segment.offset + start),
+    directory.files.readData(region, bytes, segment.location.offset + start),
   );
   if (!isWhole) return undefined;
   const firstBlock = start / CHECKSUM_BLOCK_BYTES;

@@ -37,6 +37,7 @@ import {
   recordDrop,
   copyOf,
   recordName,
+  residentOf,
   type SegmentCopy,
   type StoreParts,
 } from './store-parts.ts';
@@ -56,41 +57,33 @@ import { moveSegment } from './regions/move-segment.ts';
 import type { SegmentPlan } from '../plan/cache-plan.ts';
 import { StorePlan } from './store-plan.ts';
 
+interface Wiring {
+  readonly parts: StoreParts;
+  readonly retention: AppliedRetention;
+  readonly pool: FilePool<DiskFile>;
+  readonly changes: ChangeSignal;
+  readonly clock: Clock;
+  readonly placeWaitMs: number;
+  readonly regionSizeBytes: number;
+  readonly hashKey: HashKey;
+}
+
 export class FileSegmentStore implements SegmentStore {
+  readonly #wiring: Wiring;
   readonly #parts: StoreParts;
-  readonly #retention: AppliedRetention;
-  readonly #pool: FilePool<DiskFile>;
-  readonly #changes: ChangeSignal;
-  readonly #regionSizeBytes: number;
-  readonly #hashKey: HashKey;
   readonly #places: PlaceFinder<CacheDirectory>;
   readonly #reservations = new Map<Extent, FileReservation>();
   readonly #reserver: Reserver;
-  readonly #stamp: () => number;
   #isClosed = false;
 
-  constructor(wiring: {
-    parts: StoreParts;
-    retention: AppliedRetention;
-    pool: FilePool<DiskFile>;
-    changes: ChangeSignal;
-    clock: Clock;
-    placeWaitMs: number;
-    regionSizeBytes: number;
-    hashKey: HashKey;
-  }) {
+  constructor(wiring: Wiring) {
+    this.#wiring = wiring;
     this.#parts = wiring.parts;
-    this.#retention = wiring.retention;
-    this.#pool = wiring.pool;
-    this.#changes = wiring.changes;
-    this.#regionSizeBytes = wiring.regionSizeBytes;
-    this.#hashKey = wiring.hashKey;
     const openedMs = wiring.clock.nowMs();
-    // The age of a segment that was found at the start is not known. It counts from the start.
-    this.#stamp = () => Math.floor((wiring.clock.nowMs() - openedMs) / 1000);
     this.#reserver = {
       store: wiring.parts,
-      stamp: this.#stamp,
+      // The age of a segment that was found at the start is not known. It counts from the start.
+      stamp: () => Math.floor((wiring.clock.nowMs() - openedMs) / 1000),
       onEnd: (extent, segment) => {
         this.#giveBackQuota(segment);
         this.#reservations.delete(extent);
@@ -114,7 +107,7 @@ export class FileSegmentStore implements SegmentStore {
     const id = this.#parts.reading.isDone
       ? this.#find(key)
       : this.#find(key) || (await this.#findLater(key));
-    return id === NO_ENTRY ? undefined : this.#describe(id, key);
+    return id === NO_ENTRY ? undefined : residentOf(this.#parts, id, key);
   }
 
   async reserve(
@@ -125,7 +118,7 @@ export class FileSegmentStore implements SegmentStore {
   ): Promise<Reservation> {
     this.#checkReservable(key, lengthBytes);
     // Before that the bytes below a quota are not known.
-    if (this.#retention.hasQuota(key.path)) await this.#parts.reading.done;
+    if (this.#wiring.retention.hasQuota(key.path)) await this.#parts.reading.done;
     const segment = this.#reserveQuota(key, lengthBytes, loadedBy, admission);
     const found =
       this.#places.findNow(lengthBytes) ??
@@ -151,10 +144,10 @@ export class FileSegmentStore implements SegmentStore {
     if (!Number.isSafeInteger(lengthBytes) || lengthBytes < 0) {
       throw new RingloadError('invalid_argument', `cannot reserve ${lengthBytes} bytes`);
     }
-    if (spaceOf(lengthBytes) > this.#regionSizeBytes) {
+    if (spaceOf(lengthBytes) > this.#wiring.regionSizeBytes) {
       throw new RingloadError(
         'invalid_argument',
-        `cannot reserve ${lengthBytes} bytes for a segment: a region has ${this.#regionSizeBytes}`,
+        `cannot reserve ${lengthBytes} bytes for a segment: a region has ${this.#wiring.regionSizeBytes}`,
       );
     }
   }
@@ -169,20 +162,20 @@ export class FileSegmentStore implements SegmentStore {
     loadedBy: JobId | undefined,
     admission: Admission,
   ): ReservedSegment {
-    const quota = this.#retention.reserve(this.#parts, key.path, spaceOf(lengthBytes));
+    const quota = this.#wiring.retention.reserve(this.#parts, key.path, spaceOf(lengthBytes));
     if (quota) throw quotaFull(key.path, lengthBytes, quota);
     return {
       key: segmentKeyOf(key, key.index),
-      hash: this.#hashKey(key),
+      hash: this.#wiring.hashKey(key),
       lengthBytes,
       loadedBy,
       isOnTrial: admission === 'trial',
-      quotaGroup: this.#retention.groupOf(key.path),
+      quotaGroup: this.#wiring.retention.groupOf(key.path),
     };
   }
 
   #giveBackQuota({ quotaGroup, lengthBytes }: ReservedSegment): void {
-    this.#retention.giveBack(quotaGroup, spaceOf(lengthBytes));
+    this.#wiring.retention.giveBack(quotaGroup, spaceOf(lengthBytes));
   }
 
   #reserveAt(found: FoundPlace<CacheDirectory>, segment: ReservedSegment): Reservation {
@@ -239,7 +232,7 @@ export class FileSegmentStore implements SegmentStore {
   plan(): SegmentPlan {
     return new StorePlan({
       parts: this.#parts,
-      retention: this.#retention,
+      rules: this.#wiring.retention.rules,
       find: async (key) => this.#find(key) || (await this.#findLater(key)),
     });
   }
@@ -314,7 +307,7 @@ export class FileSegmentStore implements SegmentStore {
     if (id === NO_ENTRY) return false;
     const copy = copyOf(this.#parts, id);
     this.#parts.table.kill(id);
-    this.#changes.notify();
+    this.#wiring.changes.notify();
     try {
       await recordDrop(this.#parts, copy, copy.location.recordOffset);
     } catch {
@@ -347,19 +340,19 @@ export class FileSegmentStore implements SegmentStore {
 
   releaseLease(job: JobId): void {
     this.#parts.table.releaseLease(job);
-    this.#changes.notify();
+    this.#wiring.changes.notify();
   }
 
   async setRetention(rules: Retention): Promise<void> {
-    const done = this.#retention.set(this.#parts, rules);
-    this.#changes.notify();
+    const done = this.#wiring.retention.set(this.#parts, rules);
+    this.#wiring.changes.notify();
     await done;
-    this.#changes.notify();
+    this.#wiring.changes.notify();
   }
 
   async expire(): Promise<number> {
-    const count = await this.#retention.expire(this.#parts, this.#stamp());
-    if (count > 0) this.#changes.notify();
+    const count = await this.#wiring.retention.expire(this.#parts, this.#reserver.stamp());
+    if (count > 0) this.#wiring.changes.notify();
     return count;
   }
 
@@ -419,36 +412,25 @@ export class FileSegmentStore implements SegmentStore {
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#changes.notify();
+    this.#wiring.changes.notify();
     await this.#parts.reading.stop();
     await this.#places.idle();
     await Promise.all(this.#parts.directories.map((directory) => directory.close()));
-    await this.#pool.close();
+    await this.#wiring.pool.close();
   }
 
   #find(key: SegmentKey): EntryId {
-    return this.#parts.table.index.find(this.#hashKey(key));
+    return this.#parts.table.index.find(this.#wiring.hashKey(key));
   }
 
   /** For a segment that is not in the index: it may be in a region that was not read yet. */
   async #findLater(key: SegmentKey): Promise<EntryId> {
     const { reading } = this.#parts;
     if (reading.isDone) return NO_ENTRY;
-    await reading.lookUp(this.#hashKey(key));
+    await reading.lookUp(this.#wiring.hashKey(key));
     // The reading also ends when the cache is closed.
     this.#checkOpen();
     return this.#find(key);
-  }
-
-  #describe(id: EntryId, key: SegmentKey): ResidentSegment {
-    const { table } = this.#parts;
-    const loadedBy = table.loadedByOf(id);
-    return {
-      key,
-      lengthBytes: table.index.lengthOf(id),
-      crc32c: table.index.crc32cOf(id),
-      ...(loadedBy === undefined ? {} : { loadedBy }),
-    };
   }
 
   #checkOpen(): void {

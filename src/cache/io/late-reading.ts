@@ -10,7 +10,7 @@ import { toRingloadError } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
 import { type KeyHash, shortHash } from '../index/key-hash.ts';
 import { NO_ENTRY, type SegmentLocation } from '../index/segment-index.ts';
-import type { NewSegment, SegmentTable } from '../index/segment-table.ts';
+import type { NewSegment } from '../index/segment-table.ts';
 import { recordReplaced, type IndexReading, type StoreParts } from './store-parts.ts';
 import type { CacheDirectory } from './regions/cache-directory.ts';
 import {
@@ -32,7 +32,10 @@ export class LateReading implements IndexReading {
   #isStopped = false;
   /** Of each directory the newest one first. */
   readonly #unread: UnreadRegion[] = [];
-  #adding: { readonly store: StoreParts; readonly segments: LateSegments } | undefined;
+  #store: StoreParts | undefined;
+  /** Short hashes. If two segments have the same one, the other one may be loaded again. */
+  readonly #dropped = new Set<number>();
+  readonly #released = new Set<JobId>();
 
   constructor() {
     this.done = new Promise((resolve) => {
@@ -53,15 +56,18 @@ export class LateReading implements IndexReading {
    * Resolves when the cache can be used. The rest is read after {@link begin}. A directory that cannot be used is reported as failed.
    */
   async start(store: StoreParts): Promise<void> {
-    const segments = new LateSegments(store.table, store.regions);
-    this.#adding = { store, segments };
+    this.#store = store;
+    store.table.watcher = {
+      dropped: (hash) => this.#dropped.add(shortHash(hash)),
+      released: (job) => this.#released.add(job),
+    };
     const found = await Promise.all(store.directories.map((each) => this.#open(store, each)));
     for (const each of found) this.#unread.push(...(each?.unread ?? []));
     const rest = store.directories.map((directory, index) =>
-      this.#readRest(store, directory, found[index]),
+      this.#readRest(directory, found[index]),
     );
     void Promise.all(rest).then(() => {
-      segments.end();
+      store.table.watcher = undefined;
       this.#isDone = true;
       for (const region of this.#unread) region.end();
       this.#unread.length = 0;
@@ -95,7 +101,7 @@ export class LateReading implements IndexReading {
   }
 
   #isResident(hash: KeyHash): boolean {
-    return this.#adding?.store.table.index.find(hash) !== NO_ENTRY;
+    return this.#store?.table.index.find(hash) !== NO_ENTRY;
   }
 
   async #open(
@@ -103,7 +109,7 @@ export class LateReading implements IndexReading {
     directory: CacheDirectory,
   ): Promise<RecoveredDirectory | undefined> {
     try {
-      const found = await recoverDirectory(directory, store.crc32c);
+      const found = await recoverDirectory(directory);
       for (const region of directory.set.regions) store.board.tell(region);
       for (const content of found.read) await this.#add(directory, content);
       return found;
@@ -113,11 +119,7 @@ export class LateReading implements IndexReading {
     }
   }
 
-  async #readRest(
-    { crc32c }: StoreParts,
-    directory: CacheDirectory,
-    found: RecoveredDirectory | undefined,
-  ): Promise<void> {
+  async #readRest(directory: CacheDirectory, found: RecoveredDirectory | undefined): Promise<void> {
     if (!found) return;
     await this.#begun;
     let segmentCount = 0;
@@ -131,7 +133,7 @@ export class LateReading implements IndexReading {
     const blind = found.unread.filter(({ hasSummary }) => !hasSummary);
     for (const region of new Set([...blind, ...found.unread])) {
       if (this.#isStopped || directory.state !== 'ok') return;
-      const content = await region.read(crc32c);
+      const content = await region.read();
       await this.#add(directory, content);
       region.setAdded();
       count(content);
@@ -149,74 +151,40 @@ export class LateReading implements IndexReading {
     }
   }
 
-  #addSegment(segment: NewSegment, leases?: ReadonlySet<JobId>): void {
-    if (!this.#adding) return;
-    const { store, segments } = this.#adding;
-    const outdated = segments.add(segment, leases);
-    // Also on the disk, or the copy could come back after the next restart.
-    if (outdated) recordReplaced(store, segment.hash, outdated);
-  }
-}
-
-interface FilledRegion {
-  readonly directoryIndex: number;
-  /** Position in the order in which the regions of the directory were filled. */
-  readonly sequence: number;
-}
-
-/**
- * Adds segments to the table whose records are read after the cache was opened. What has happened
- * since then counts: a segment that was dropped does not come back, a newer copy stays, and a job
- * that has released its leases gets none.
- */
-class LateSegments {
-  readonly #table: SegmentTable;
-  /** By slot. */
-  readonly #regions: readonly FilledRegion[];
-  /** Short hashes. If two segments have the same one, the other one may be loaded again. */
-  readonly #dropped = new Set<number>();
-  readonly #released = new Set<JobId>();
-
-  /** Watches the table until {@link end}. */
-  constructor(table: SegmentTable, regions: readonly FilledRegion[]) {
-    this.#table = table;
-    this.#regions = regions;
-    table.watcher = {
-      dropped: (hash) => this.#dropped.add(shortHash(hash)),
-      released: (job) => this.#released.add(job),
-    };
-  }
-
-  end(): void {
-    this.#table.watcher = undefined;
-  }
-
   /**
-   * Adds a copy that was found on a disk. The same copy may be added again.
+   * Adds a copy that was found on a disk; the same copy may be added again. What has happened since the
+   * cache was opened counts: a segment that was dropped does not come back, a newer copy stays, and a
+   * job that has released its leases gets none.
    * @param leases besides that of the job that loaded the segment
-   * @returns the place of a copy that is not valid any more: of this one, or of one it replaced
    */
-  add(segment: NewSegment, leases: Iterable<JobId> = []): SegmentLocation | undefined {
-    const table = this.#table;
+  #addSegment(segment: NewSegment, leases: Iterable<JobId> = []): void {
+    const store = this.#store;
+    if (!store) return;
+    const { table } = store;
     const { hash, loadedBy } = segment;
     const resident = table.index.find(hash);
-    if (resident === NO_ENTRY && this.#dropped.has(shortHash(hash))) return segment;
     const jobs = new Set(leases);
     if (loadedBy !== undefined) jobs.add(loadedBy);
     for (const job of this.#released) jobs.delete(job);
-    const order = resident === NO_ENTRY ? 1 : this.#compare(segment, table.locationOf(resident));
-    if (order !== undefined && order > 0) return table.put(segment, jobs).replaced;
-    for (const job of jobs) table.lease(resident, job);
-    return order === undefined || order === 0 ? undefined : segment;
+    const order = resident === NO_ENTRY ? 1 : compare(store, segment, table.locationOf(resident));
+    let outdated: SegmentLocation | undefined;
+    if (resident === NO_ENTRY && this.#dropped.has(shortHash(hash))) outdated = segment;
+    else if (order > 0) outdated = table.put(segment, jobs).replaced;
+    else {
+      for (const job of jobs) table.lease(resident, job);
+      if (order < 0) outdated = segment;
+    }
+    // Also on the disk, or the copy could come back after the next restart.
+    if (outdated) recordReplaced(store, hash, outdated);
   }
+}
 
-  /**
-   * Positive when the first copy is the newer one, 0 when both are the same. Undefined for copies in
-   * different directories: which one is newer is not known, and the resident one stays.
-   */
-  #compare(left: SegmentLocation, right: SegmentLocation): number | undefined {
-    const [one, other] = [this.#regions[left.slot], this.#regions[right.slot]];
-    if (one?.directoryIndex !== other?.directoryIndex) return undefined;
-    return (one?.sequence ?? 0) - (other?.sequence ?? 0) || left.recordOffset - right.recordOffset;
-  }
+/**
+ * Positive when the first copy is the newer one. 0 when both are the same, and for copies in different
+ * directories: which one is newer is not known, and the resident one stays.
+ */
+function compare({ regions }: StoreParts, left: SegmentLocation, right: SegmentLocation): number {
+  const [one, other] = [regions[left.slot], regions[right.slot]];
+  if (one?.directoryIndex !== other?.directoryIndex) return 0;
+  return (one?.sequence ?? 0) - (other?.sequence ?? 0) || left.recordOffset - right.recordOffset;
 }

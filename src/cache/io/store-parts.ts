@@ -9,8 +9,8 @@ import type { SegmentTable } from '../index/segment-table.ts';
 import type { ChunkPool, ReadBudget, RecordCache } from '../read-budget.ts';
 import type { RegionBoard } from '../regions/region-board.ts';
 import type { Region } from '../regions/region.ts';
-import { encodeDropRecord } from '../regions/sidecar-format.ts';
-import type { Crc32c, SegmentKey } from '../segment-store.ts';
+import { encodeDropRecord, type SegmentRecord } from '../regions/sidecar-format.ts';
+import type { Crc32c, ResidentSegment, SegmentKey } from '../segment-store.ts';
 import type { CacheDirectory } from './regions/cache-directory.ts';
 import { isShortOfFiles } from './regions/disk.ts';
 import type { LeaseRecords } from './regions/lease-records.ts';
@@ -88,6 +88,19 @@ export function copyOf(parts: StoreParts, id: EntryId): SegmentCopy {
   const { table } = parts;
   const location = table.locationOf(id);
   return { hash: table.index.hashOf(id), location, ...placeOf(parts, location.slot) };
+}
+
+/** Undefined when the record is damaged. @throws cache_io */
+export async function recordOf(copy: SegmentCopy): Promise<SegmentRecord | undefined> {
+  const { directory, region, location, hash } = copy;
+  const record = await directory.readRecord(region, location.recordOffset, hash);
+  return record?.offset === location.offset ? record : undefined;
+}
+
+export function residentOf({ table }: StoreParts, id: EntryId, key: SegmentKey): ResidentSegment {
+  const loadedBy = table.loadedByOf(id);
+  const segment = { key, lengthBytes: table.index.lengthOf(id), crc32c: table.index.crc32cOf(id) };
+  return loadedBy === undefined ? segment : { ...segment, loadedBy };
 }
 
 /** The region with this slot, and its directory. */

@@ -2,6 +2,7 @@
  * A plan on the segments of a file store. Only the names of evicted segments are read from the disk:
  * the index in memory has none.
  */
+import type { Retention } from '../index/retention.ts';
 import type { EntryId } from '../index/segment-index.ts';
 import {
   CachePlan,
@@ -12,7 +13,6 @@ import {
 import { spaceOf } from '../regions/layout.ts';
 import { decodeBody } from '../regions/sidecar-format.ts';
 import type { SegmentKey } from '../segment-store.ts';
-import type { AppliedRetention } from './applied-retention.ts';
 import { listRegion } from './list-segments.ts';
 import { placeOf, type StoreParts } from './store-parts.ts';
 
@@ -21,41 +21,30 @@ const NAMED_REGION_MAX_COUNT = 1000;
 
 export interface StorePlanOptions {
   readonly parts: StoreParts;
-  readonly retention: AppliedRetention;
+  readonly rules: Retention;
   /** The entry of a segment; NO_ENTRY when it is not resident. */
   readonly find: (key: SegmentKey) => Promise<EntryId>;
 }
 
-export class StorePlan implements SegmentPlan {
+export class StorePlan extends CachePlan implements SegmentPlan {
   readonly #options: StorePlanOptions;
-  readonly #plan: CachePlan;
 
   constructor(options: StorePlanOptions) {
-    const { parts, retention } = options;
+    super({ ...options.parts, rules: options.rules });
     this.#options = options;
-    this.#plan = new CachePlan({ ...parts, rules: retention.rules });
-  }
-
-  get obstacle(): string | undefined {
-    return this.#plan.obstacle;
-  }
-
-  get addedBytes(): number {
-    return this.#plan.addedBytes;
   }
 
   async take(key: SegmentKey, lengthBytes: number, reload: boolean): Promise<PlannedSegment> {
     const { reading } = this.#options.parts;
     // Before that it is not known what a region holds.
     if (!reading.isDone) await reading.done;
-    const id = await this.#options.find(key);
-    return this.#plan.take({ id, path: key.path, lengthBytes, reload });
+    return this.takeEntry(await this.#options.find(key), key.path, lengthBytes, reload);
   }
 
   async *evicted(): AsyncGenerator<EvictedSegments> {
     const { parts } = this.#options;
     let regionCount = 0;
-    for (const slot of this.#plan.evictedSlots) {
+    for (const slot of this.table.evictedSlots) {
       regionCount += 1;
       if (regionCount > NAMED_REGION_MAX_COUNT) {
         yield* this.#unnamed(slot);
@@ -63,7 +52,7 @@ export class StorePlan implements SegmentPlan {
       }
       const { directory, region } = placeOf(parts, slot);
       for await (const { id, record } of listRegion(parts, directory, region)) {
-        if (!this.#plan.isEvicted(id)) continue;
+        if (!this.table.isEvicted(id)) continue;
         yield { ...this.#describe(id), path: decodeBody(record).key.path };
       }
     }
@@ -73,7 +62,7 @@ export class StorePlan implements SegmentPlan {
     const { index } = this.#options.parts.table;
     const segments: EvictedSegments[] = [];
     index.forEachInRegion(slot, (id) => {
-      if (index.isLive(id) && this.#plan.isEvicted(id)) segments.push(this.#describe(id));
+      if (index.isLive(id) && this.table.isEvicted(id)) segments.push(this.#describe(id));
     });
     return segments;
   }

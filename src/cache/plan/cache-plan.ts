@@ -47,20 +47,11 @@ export interface SegmentPlan {
   readonly obstacle: string | undefined;
 }
 
-export interface WantedSegment {
-  /** Its entry in the index; NO_ENTRY when it is not resident. */
-  readonly id: EntryId;
-  readonly path: string;
-  readonly lengthBytes: number;
-  /** Store it again, even if it is resident. */
-  readonly reload: boolean;
-}
-
 /** How often a place is looked for, when the regions emptied so far did not give one. */
 const LOOK_MAX_COUNT = 8;
 
 export class CachePlan {
-  readonly #table: PlannedTable;
+  protected readonly table: PlannedTable;
   readonly #quotas: QuotaRoom;
   readonly #cache: QuotaCache;
   readonly #places: PlaceFinder<PlannedDirectory>;
@@ -74,7 +65,7 @@ export class CachePlan {
     readonly rules: Retention;
   }) {
     const table = new PlannedTable(cache.table);
-    this.#table = table;
+    this.table = table;
     this.#quotas = new QuotaRoom(cache.rules);
     this.#cache = {
       table,
@@ -103,12 +94,7 @@ export class CachePlan {
   }
 
   get addedBytes(): number {
-    return this.#table.addedBytes;
-  }
-
-  /** Slots of the regions that have evicted segments on the disk. */
-  get evictedSlots(): ReadonlySet<number> {
-    return this.#table.evictedSlots;
+    return this.table.addedBytes;
   }
 
   /** Why a segment had no place. Undefined while all had one. */
@@ -116,20 +102,22 @@ export class CachePlan {
     return this.#obstacle;
   }
 
-  isEvicted(id: EntryId): boolean {
-    return this.#table.isEvicted(id);
-  }
-
-  async take({ id, path, lengthBytes, reload }: WantedSegment): Promise<PlannedSegment> {
-    const { index } = this.#table;
+  /** @param id the entry of the segment in the index; NO_ENTRY when it is not resident */
+  protected async takeEntry(
+    id: EntryId,
+    path: string,
+    lengthBytes: number,
+    reload: boolean,
+  ): Promise<PlannedSegment> {
+    const { index } = this.table;
     const isResident = id !== NO_ENTRY && index.isLive(id) && index.lengthOf(id) === lengthBytes;
     if (isResident && !reload) {
-      this.#table.lease(id);
+      this.table.lease(id);
       return 'resident';
     }
     if (!(await this.#store(path, lengthBytes))) return 'full';
     // The new copy replaces the old one, unless that was evicted to make room.
-    if (id !== NO_ENTRY && index.isLive(id)) this.#table.replace(id);
+    if (id !== NO_ENTRY && index.isLive(id)) this.table.replace(id);
     return 'stored';
   }
 
@@ -146,7 +134,7 @@ export class CachePlan {
     try {
       const { directory, place } = await this.#places.find(lengthBytes);
       directory.unpin(place.region);
-      this.#table.put(place.region.slot, lengthBytes, { group, rank: rules.policyOf(group).rank });
+      this.table.put(place.region.slot, lengthBytes, { group, rank: rules.policyOf(group).rank });
       return true;
     } catch (thrown) {
       this.#fullFromBytes = lengthBytes;

@@ -58,7 +58,9 @@ handleFills(main, {
   admissionOf,
 });
 handleHashes(main, data.peers, () => demands.value > 0);
-main.handle(calls.OPEN, async () => void (await whenOpen(mounted)));
+main.handle(calls.OPEN, async () => {
+  await whenOpen(mounted);
+});
 main.handle(calls.BROWSE, async ({ mount, request }) =>
   JSON.stringify(await browseStore((await whenOpen(mounted)).storeOf(mount), request)),
 );

@@ -24,6 +24,8 @@ import { refuseUnsupported } from './write-fields.ts';
 export const COPY_SOURCE = 'x-amz-copy-source';
 /** The largest object or part that S3 accepts in one request. */
 export const OBJECT_MAX_BYTES = 5 * 1024 ** 3;
+/** If a client disconnects, its body fails; a request with a whole body is completed. */
+export const NEVER_ABORTS = new AbortController().signal;
 /** A store may normalise such a key in the header of a copy, and then copy another object. */
 const AMBIGUOUS_KEY = /(?:^|\/)\.{0,2}\/|(?:^|\/)\.{1,2}$/;
 
@@ -54,7 +56,6 @@ export class CopySource {
   static async find(
     { headers, caller, body }: Call,
     { stores, clock }: { readonly stores: UnderStores; readonly clock: Clock },
-    signal: AbortSignal,
   ): Promise<CopySource> {
     refuseUnsupported(headers);
     if (body) throw new S3Error('InvalidRequest', 'A request to copy must not have a body.');
@@ -66,7 +67,7 @@ export class CopySource {
     const principal = principalOf(caller);
     if (!mayUse(principal, path)) throw new S3Error('AccessDenied');
     const object = await new LinkRights(principal, linkResolver(stores, clock))
-      .found(path, async () => stores.storeOf(path).stat(path, signal))
+      .found(path, async () => stores.storeOf(path).stat(path, NEVER_ABORTS))
       .catch((thrown: unknown) => {
         throw toS3Error(thrown);
       });
@@ -91,14 +92,14 @@ export class CopySource {
   }
 
   /** @throws as the writer; ServiceUnavailable if the source was replaced, so that the client retries */
-  async copy(ways: CopyWays, signal: AbortSignal): Promise<WriteAnswer> {
+  async copy(ways: CopyWays): Promise<WriteAnswer> {
     const { path, version } = this.object;
     try {
-      return (await this.#inStore(ways)) ?? (await ways.fromBody(this.#body(signal)));
+      return (await this.#inStore(ways)) ?? (await ways.fromBody(this.#body()));
     } catch (thrown) {
       if (toRingloadError(thrown).code !== 'ufs_changed') throw thrown;
       // The same error stands for a condition on the target.
-      if ((await this.#store.stat(path, signal)).version === version) throw thrown;
+      if ((await this.#store.stat(path, NEVER_ABORTS)).version === version) throw thrown;
       throw new S3Error('ServiceUnavailable', 'The source was replaced while it was copied.');
     }
   }
@@ -113,11 +114,11 @@ export class CopySource {
     });
   }
 
-  #body(signal: AbortSignal): Pick<PutRequest, 'body' | 'sizeBytes'> {
+  #body(): Pick<PutRequest, 'body' | 'sizeBytes'> {
     const { path, version, sizeBytes } = this.object;
     const { offset, length } = this.#range ?? { offset: 0, length: sizeBytes };
     if (length === 0) return { sizeBytes: 0, body: new Uint8Array() };
-    const body = this.#store.readRange({ path, version, sizeBytes, offset, length }, signal);
+    const body = this.#store.readRange({ path, version, sizeBytes, offset, length }, NEVER_ABORTS);
     return { sizeBytes: length, body };
   }
 }

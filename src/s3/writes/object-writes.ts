@@ -13,8 +13,8 @@ import type { S3Answer } from '../message.ts';
 import { refuseSubResources, refuseVersionId } from '../parameters.ts';
 import { queryValue } from '../target.ts';
 import { S3Error, toWriteError } from '../s3-error.ts';
-import { deleteObjects } from './bulk-deletes.ts';
-import { COPY_SOURCE } from './copy-source.ts';
+import { deleteObjects, copyObject, deleteObject, putObject } from './single-writes.ts';
+import { COPY_SOURCE, NEVER_ABORTS } from './copy-source.ts';
 import {
   abortUpload,
   completeUpload,
@@ -24,9 +24,7 @@ import {
   putPart,
   type LongWrite,
 } from './part-uploads.ts';
-import { copyObject, deleteObject, putObject } from './single-writes.ts';
 import {
-  NEVER_ABORTS,
   noticed,
   refused,
   requireWriter,
@@ -68,23 +66,22 @@ export class ObjectWrites implements Writes {
   }
 
   #object(call: Call, subject: Subject): Promise<S3Answer | LongWrite> {
-    const options = this.#options;
     const { method, target } = call;
     const uploadId = queryValue(target, 'uploadId');
     if (method === 'HEAD') return Promise.resolve({ status: 200, headers: [] });
-    if (method === 'GET') return listParts(call, subject, uploadId ?? '');
+    if (method === 'GET') return listParts(subject, uploadId ?? '');
     const isCopy = isCopyCall(call);
     if (uploadId !== undefined) {
-      if (method === 'POST') return completeUpload(options, call, subject, uploadId);
+      if (method === 'POST') return completeUpload(subject, uploadId);
       if (method === 'DELETE') return abortUpload(subject, uploadId);
-      return (isCopy ? copyPart : putPart)(options, call, subject, uploadId);
+      return (isCopy ? copyPart : putPart)(subject, uploadId);
     }
     if (method === 'POST' && queryValue(target, 'uploads') !== undefined)
-      return createUpload(call, subject);
+      return createUpload(subject);
     refuseSubResources(target);
     refuseVersionId(target);
-    if (method === 'PUT') return (isCopy ? copyObject : putObject)(options, call, subject);
-    if (method === 'DELETE') return deleteObject(options, call, subject);
+    if (method === 'PUT') return (isCopy ? copyObject : putObject)(subject);
+    if (method === 'DELETE') return deleteObject(subject);
     throw new S3Error('MethodNotAllowed');
   }
 

@@ -5,12 +5,11 @@ import type {
   UploadWriter,
   WriteAnswer,
 } from '../../ufs/store-writer.ts';
-import type { Call } from '../authenticator.ts';
 import { type LongAnswer, type S3Answer, xmlAnswer } from '../message.ts';
 import { partNumberFrom } from '../parameters.ts';
 import { queryValue } from '../target.ts';
 import { isRefusal, S3Error } from '../s3-error.ts';
-import { CopySource } from './copy-source.ts';
+import { CopySource, NEVER_ABORTS } from './copy-source.ts';
 import { checkObjectChecksum, type StoredPart } from './object-checksum.ts';
 import { conditionFields, digestFields, objectFields, sizeFields } from './write-fields.ts';
 import {
@@ -18,14 +17,12 @@ import {
   copied,
   DOCUMENT_MAX_BYTES,
   etagOf,
-  NEVER_ABORTS,
   noticed,
   payloadOf,
   resultOf,
   withoutEtag,
   written,
   type Subject,
-  type WriteOptions,
 } from './write-steps.ts';
 import { completeXml, partsXml, readComplete, uploadXml } from './write-xml.ts';
 
@@ -36,20 +33,15 @@ export interface LongWrite extends LongAnswer {
 
 const PARTS_MAX_COUNT = 1000;
 
-export async function createUpload(
-  { headers }: Call,
-  { path, name, writer }: Subject,
-): Promise<S3Answer> {
-  const fields = objectFields(headers);
+export async function createUpload({ call, path, name, writer }: Subject): Promise<S3Answer> {
+  const fields = objectFields(call.headers);
   const id = await uploadsOf(writer).create(path, fields, NEVER_ABORTS);
   return xmlAnswer(200, uploadXml(name, id));
 }
 
 /** Checksums of parts are looked at here: an upload has none in the store, so that all fit. */
 export async function putPart(
-  options: WriteOptions,
-  call: Call,
-  { path, writer }: Subject,
+  { options, call, path, writer }: Subject,
   uploadId: string,
 ): Promise<S3Answer> {
   const { headers, target } = call;
@@ -64,9 +56,7 @@ export async function putPart(
 }
 
 export async function copyPart(
-  options: WriteOptions,
-  call: Call,
-  { path, writer }: Subject,
+  { options, call, path, writer }: Subject,
   uploadId: string,
 ): Promise<LongAnswer> {
   const part = {
@@ -75,25 +65,17 @@ export async function copyPart(
     partNumber: partNumberFrom(queryValue(call.target, 'partNumber')),
   };
   const uploads = uploadsOf(writer);
-  const from = await CopySource.find(call, options, NEVER_ABORTS);
-  const copying = from.copy(
-    {
-      writer,
-      inStore: (source) => uploads.copyPart?.({ ...part, source }, NEVER_ABORTS),
-      fromBody: (body) => uploads.putPart({ ...part, ...body, fields: [] }, NEVER_ABORTS),
-    },
-    NEVER_ABORTS,
-  );
+  const from = await CopySource.find(call, options);
+  const copying = from.copy({
+    writer,
+    inStore: (source) => uploads.copyPart?.({ ...part, source }, NEVER_ABORTS),
+    fromBody: (body) => uploads.putPart({ ...part, ...body, fields: [] }, NEVER_ABORTS),
+  });
   return copied(options, 'CopyPartResult', from, copying);
 }
 
-export async function completeUpload(
-  options: WriteOptions,
-  call: Call,
-  subject: Subject,
-  uploadId: string,
-): Promise<LongWrite> {
-  const { path, name, writer } = subject;
+export async function completeUpload(subject: Subject, uploadId: string): Promise<LongWrite> {
+  const { options, call, path, name, writer } = subject;
   const { headers } = call;
   const asked = [...conditionFields(headers), ...sizeFields(headers)];
   const uploads = uploadsOf(writer);
@@ -121,11 +103,9 @@ export async function abortUpload({ path, writer }: Subject, uploadId: string): 
   return { status: 204, headers: [] };
 }
 
-export async function listParts(
-  { target }: Call,
-  { path, name, writer }: Subject,
-  uploadId: string,
-): Promise<S3Answer> {
+export async function listParts(subject: Subject, uploadId: string): Promise<S3Answer> {
+  const { call, path, name, writer } = subject;
+  const { target } = call;
   const after = countOf(queryValue(target, 'part-number-marker'), 0);
   const limit = Math.min(
     PARTS_MAX_COUNT,

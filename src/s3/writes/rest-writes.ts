@@ -11,7 +11,7 @@ import { type Caller, principalOf } from '../authenticator.ts';
 import { type Bucket, bucketsOf } from '../buckets.ts';
 import type { S3Answer } from '../message.ts';
 import { type S3Error, toWriteError } from '../s3-error.ts';
-import { element } from '../xml.ts';
+import { element, parent } from '../xml.ts';
 import { COPY_SOURCE } from './copy-source.ts';
 import type { Writes } from './object-writes.ts';
 import { resultText } from './write-xml.ts';
@@ -93,12 +93,11 @@ export class RestWrites {
       case 'begin':
         return { method: 'POST', query: { uploads: '' } };
       case 'complete': {
-        const parts = step.etags.map(
-          (etag, index) =>
-            `<Part>${element('PartNumber', String(index + 1))}${element('ETag', etag)}</Part>`,
+        const parts = step.etags.map((etag, index) =>
+          parent('Part', element('PartNumber', index + 1), element('ETag', etag)),
         );
         const document = new TextEncoder().encode(
-          `<CompleteMultipartUpload>${parts.join('')}</CompleteMultipartUpload>`,
+          parent('CompleteMultipartUpload', parts.join('')),
         );
         const headers = { 'content-length': document.length };
         return { method: 'POST', query: { uploadId: step.upload }, headers, document };

@@ -1,25 +1,26 @@
-/** Writes of one object in one request: PutObject, CopyObject and DeleteObject. */
+/** Writes that take one request: PutObject, CopyObject, DeleteObject and DeleteObjects. */
+import { createHash } from 'node:crypto';
+import { forEachAtOnce } from '../../base/work-limit.ts';
 import type { Call } from '../authenticator.ts';
-import type { LongAnswer, S3Answer } from '../message.ts';
-import { S3Error } from '../s3-error.ts';
-import { CopySource } from './copy-source.ts';
+import type { Bucket } from '../buckets.ts';
+import { xmlAnswer, type LongAnswer, type S3Answer } from '../message.ts';
+import { S3Error, toWriteError } from '../s3-error.ts';
+import { CopySource, NEVER_ABORTS } from './copy-source.ts';
 import { conditionFields, copyFields, digestFields, objectFields } from './write-fields.ts';
 import {
   bodyOf,
   copied,
-  NEVER_ABORTS,
   noticed,
   payloadOf,
   written,
+  DOCUMENT_MAX_BYTES,
+  subjectOf,
   type Subject,
   type WriteOptions,
 } from './write-steps.ts';
+import { deletedXml, readDelete, type DeleteOutcome } from './write-xml.ts';
 
-export async function putObject(
-  options: WriteOptions,
-  call: Call,
-  { path, writer }: Subject,
-): Promise<S3Answer> {
+export async function putObject({ options, call, path, writer }: Subject): Promise<S3Answer> {
   const { headers } = call;
   const fields = [...objectFields(headers), ...conditionFields(headers), ...digestFields(headers)];
   const payload = payloadOf(options, call);
@@ -30,34 +31,62 @@ export async function putObject(
   return written(answer, payload);
 }
 
-export async function copyObject(
-  options: WriteOptions,
-  call: Call,
-  { path, writer }: Subject,
-): Promise<LongAnswer> {
-  const from = await CopySource.find(call, options, NEVER_ABORTS);
+export async function copyObject({ options, call, path, writer }: Subject): Promise<LongAnswer> {
+  const from = await CopySource.find(call, options);
   const { inStore, withBody } = copyFields(call.headers, from.object, path);
   const copy = () =>
-    from.copy(
-      {
-        writer,
-        inStore: (source) => writer.copy?.({ path, source, fields: inStore }, NEVER_ABORTS),
-        fromBody: (body) => writer.put({ path, ...body, fields: withBody() }, NEVER_ABORTS),
-      },
-      NEVER_ABORTS,
-    );
+    from.copy({
+      writer,
+      inStore: (source) => writer.copy?.({ path, source, fields: inStore }, NEVER_ABORTS),
+      fromBody: (body) => writer.put({ path, ...body, fields: withBody() }, NEVER_ABORTS),
+    });
   return copied(options, 'CopyObjectResult', from, noticed(options, [path], undefined, copy));
 }
 
-export async function deleteObject(
-  options: WriteOptions,
-  { headers }: Call,
-  { path, writer }: Subject,
-): Promise<S3Answer> {
-  if (headers.find('if-match') !== undefined) {
+export async function deleteObject({ options, call, path, writer }: Subject): Promise<S3Answer> {
+  if (call.headers.find('if-match') !== undefined) {
     throw new S3Error('NotImplemented', 'Conditional deletes are not implemented.');
   }
   const remove = () => writer.delete(path, NEVER_ABORTS);
   const { fields } = await noticed(options, [path], undefined, remove);
   return { status: 204, headers: fields };
+}
+
+const DELETES_IN_FLIGHT = 16;
+
+/** Many keys in one request, each with its own result. */
+export async function deleteObjects(
+  options: WriteOptions,
+  call: Call,
+  bucket: Bucket,
+): Promise<S3Answer> {
+  const document = await payloadOf(options, call).collect(DOCUMENT_MAX_BYTES);
+  const [md5] = digestFields(call.headers);
+  if (md5 && createHash('md5').update(document).digest('base64') !== md5[1]) {
+    throw new S3Error('BadDigest');
+  }
+  const { keys, isQuiet } = readDelete(document);
+  const outcomes = new Map<string, DeleteOutcome>();
+  const subjects: Subject[] = [];
+  for (const key of new Set(keys)) {
+    try {
+      subjects.push(subjectOf(options, call, bucket, key));
+    } catch (thrown) {
+      outcomes.set(key, { key, error: toWriteError(thrown) });
+    }
+  }
+  const paths = subjects.map(({ path }) => path);
+  const remove = async ({ path, name: { key }, writer }: Subject): Promise<void> => {
+    try {
+      await writer.delete(path, NEVER_ABORTS);
+      outcomes.set(key, { key });
+    } catch (thrown) {
+      outcomes.set(key, { key, error: toWriteError(thrown) });
+    }
+  };
+  await noticed(options, paths, undefined, () =>
+    forEachAtOnce(subjects, DELETES_IN_FLIGHT, remove),
+  );
+  const told = keys.flatMap((key) => outcomes.get(key) ?? []);
+  return xmlAnswer(200, deletedXml(told, isQuiet));
 }

@@ -39,11 +39,11 @@ export interface WriteOptions {
  */
 const SMALL_BODY_BYTES = 1024 * 1024;
 export const DOCUMENT_MAX_BYTES = 4 * 1024 * 1024;
-/** If a client disconnects, its body fails; a request with a whole body is completed. */
-export const NEVER_ABORTS = new AbortController().signal;
 
-/** The object that a request writes. */
+/** A request, and the object that it writes. */
 export interface Subject {
+  readonly options: WriteOptions;
+  readonly call: Call;
   readonly path: string;
   readonly name: { readonly bucket: string; readonly key: string };
   readonly writer: StoreWriter;
@@ -69,7 +69,7 @@ export function subjectOf(options: WriteOptions, call: Call, bucket: Bucket, key
   const { writer } = options.stores.storeOf(path);
   if (!writer) throw refused(mountOf(options, path));
   requireWriter(call);
-  return { path, name: { bucket: bucket.name, key }, writer };
+  return { options, call, path, name: { bucket: bucket.name, key }, writer };
 }
 
 function mountOf(options: WriteOptions, path: string): string {
@@ -122,13 +122,8 @@ export async function noticed<T>(
   }
 }
 
-export function payloadOf(
-  options: WriteOptions,
-  { headers, caller, body, document }: Call,
-  isCompletion = false,
-): Payload {
-  const { newSum } = options;
-  const payload = new Payload({ headers, caller, body, document, newSum, isCompletion });
+export function payloadOf({ newSum }: WriteOptions, call: Call, isCompletion = false): Payload {
+  const payload = new Payload({ ...call, newSum, isCompletion });
   if (payload.sizeBytes > OBJECT_MAX_BYTES) throw new S3Error('EntityTooLarge');
   return payload;
 }

@@ -4,7 +4,7 @@ import { parseXml, type XmlElement } from '../../base/text/xml-text.ts';
 import type { PartPage } from '../../ufs/store-writer.ts';
 import { PART_MAX_NUMBER, partNumberFrom } from '../parameters.ts';
 import { S3Error } from '../s3-error.ts';
-import { element, timeOf, XML_HEAD, XML_NAMESPACE } from '../xml.ts';
+import { document, element, parent, timeOf } from '../xml.ts';
 import { CHECKSUM_NAMES, type ChecksumName } from './payload.ts';
 
 const DELETE_MAX_COUNT = 1_000;
@@ -38,8 +38,8 @@ interface ObjectName {
 }
 
 /** @throws S3Error */
-export function readDelete(document: Uint8Array): DeleteOrder {
-  const root = readXml(document, DELETE_ELEMENT_MAX_COUNT);
+export function readDelete(bytes: Uint8Array): DeleteOrder {
+  const root = readXml(bytes, DELETE_ELEMENT_MAX_COUNT);
   const objects = root.children.filter(({ name }) => name === 'Object');
   const isCounted = objects.length > 0 && objects.length <= DELETE_MAX_COUNT;
   if (root.name !== 'Delete' || !isCounted) throw new S3Error('MalformedXML');
@@ -57,8 +57,8 @@ export function readDelete(document: Uint8Array): DeleteOrder {
 }
 
 /** @throws S3Error */
-export function readComplete(document: Uint8Array): ListedPart[] {
-  const root = readXml(document, COMPLETE_ELEMENT_MAX_COUNT);
+export function readComplete(bytes: Uint8Array): ListedPart[] {
+  const root = readXml(bytes, COMPLETE_ELEMENT_MAX_COUNT);
   const parts = root.children.filter(({ name }) => name === 'Part');
   const isCounted = parts.length > 0 && parts.length <= PART_MAX_NUMBER;
   if (root.name !== 'CompleteMultipartUpload' || !isCounted) throw new S3Error('MalformedXML');
@@ -114,15 +114,15 @@ export function partsXml(
 ): string {
   const listed = parts.map(
     ({ partNumber, etag, sizeBytes, mtimeMs }) =>
-      `<Part>${element('PartNumber', String(partNumber))}${element('LastModified', timeOf(mtimeMs))}${element('ETag', etag)}${element('Size', String(sizeBytes))}</Part>`,
+      `<Part>${element('PartNumber', partNumber)}${element('LastModified', timeOf(mtimeMs))}${element('ETag', etag)}${element('Size', sizeBytes)}</Part>`,
   );
   return document('ListPartsResult', [
     ...nameOf(name),
     element('UploadId', asked.uploadId),
-    element('PartNumberMarker', String(asked.after)),
-    ...(next === undefined ? [] : [element('NextPartNumberMarker', String(next))]),
-    element('MaxParts', String(asked.limit)),
-    element('IsTruncated', String(next !== undefined)),
+    element('PartNumberMarker', asked.after),
+    element('NextPartNumberMarker', next),
+    element('MaxParts', asked.limit),
+    element('IsTruncated', next !== undefined),
     ...listed,
     element('StorageClass', 'STANDARD'),
   ]);
@@ -130,9 +130,9 @@ export function partsXml(
 
 export function deletedXml(outcomes: readonly DeleteOutcome[], isQuiet: boolean): string {
   const told = outcomes.map(({ key, error }) => {
-    if (!error) return isQuiet ? '' : `<Deleted>${element('Key', key)}</Deleted>`;
+    if (!error) return isQuiet ? '' : parent('Deleted', element('Key', key));
     const { code, message } = error;
-    return `<Error>${element('Key', key)}${element('Code', code)}${element('Message', message)}</Error>`;
+    return parent('Error', element('Key', key), element('Code', code), element('Message', message));
   });
   return document('DeleteResult', told);
 }
@@ -141,13 +141,9 @@ function nameOf({ bucket, key }: ObjectName): string[] {
   return [element('Bucket', bucket), element('Key', key)];
 }
 
-function document(name: string, content: readonly string[]): string {
-  return `${XML_HEAD}<${name} ${XML_NAMESPACE}>${content.join('')}</${name}>`;
-}
-
 /** @throws S3Error MalformedXML, also for what {@link parseXml} refuses */
-export function readXml(document: Uint8Array, elementMaxCount: number): XmlElement {
-  const root = isUtf8(document) && parseXml(Buffer.from(document).toString(), { elementMaxCount });
+export function readXml(bytes: Uint8Array, elementMaxCount: number): XmlElement {
+  const root = isUtf8(bytes) && parseXml(Buffer.from(bytes).toString(), { elementMaxCount });
   if (!root) throw new S3Error('MalformedXML');
   return root;
 }

@@ -55,6 +55,7 @@ export class CacheDirectory implements CommitTarget {
   readonly commits: GroupCommit;
   readonly room: DiskRoom;
   readonly logger: Logger;
+  readonly crc32c: Crc32c;
   state: 'ok' | 'failed' | 'closed' = 'ok';
   /**
    * Bytes reserved since the start. New segments go to the directory where this is the smallest
@@ -81,6 +82,7 @@ export class CacheDirectory implements CommitTarget {
     this.files = parts.files;
     this.table = parts.table;
     this.logger = parts.logger;
+    this.crc32c = parts.crc32c;
     const { clock, demands, files, set, logger, onChange } = parts;
     this.room = new DiskRoom({ set, files, clock, logger, onChange });
     this.commits = new GroupCommit(this, demands && { clock, demands });
@@ -206,7 +208,7 @@ export class CacheDirectory implements CommitTarget {
       entries.push({ hash: index.hashOf(id), recordOffset: index.recordOffsetOf(id) });
     });
     const written = this.files
-      .writeSummary(region, encodeSummary(region, entries, this.#parts.crc32c))
+      .writeSummary(region, encodeSummary(region, entries, this.crc32c))
       // It only saves time.
       .catch(() => undefined)
       .finally(() => this.#summaries.delete(written));

@@ -17,6 +17,7 @@
 import type { Clock } from '../../../base/clock.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { failpoint } from '../../../base/failpoint.ts';
+import { groupBy } from '../../../base/group-by.ts';
 import type { Region } from '../../regions/region.ts';
 import { isDiskFull } from './disk.ts';
 import type { RegionFiles } from './region-files.ts';
@@ -167,13 +168,7 @@ export class GroupCommit {
   }
 
   async #writeGroup(group: readonly PendingRecord[]): Promise<void> {
-    const byRegion = new Map<Region, PendingRecord[]>();
-    for (const pending of group) {
-      const { region } = pending.record;
-      const others = byRegion.get(region);
-      if (others) others.push(pending);
-      else byRegion.set(region, [pending]);
-    }
+    const byRegion = groupBy(group, ({ record }) => [record.region]);
     await Promise.all([...byRegion].map(([region, records]) => this.#writeRegion(region, records)));
   }
 

@@ -10,7 +10,14 @@ import {
   type SegmentRecord,
 } from '../../regions/sidecar-format.ts';
 import type { CacheDirectory } from './cache-directory.ts';
-import { dropDamaged, recordDrop, type SegmentCopy, type StoreParts } from '../store-parts.ts';
+import {
+  copyOf,
+  dropDamaged,
+  recordDrop,
+  recordOf,
+  type SegmentCopy,
+  type StoreParts,
+} from '../store-parts.ts';
 import type { SegmentMove } from '../../regions/reclaimed-parts.ts';
 import { readBlocks } from '../file-segment-reader.ts';
 
@@ -20,16 +27,10 @@ interface Move extends SegmentMove<CacheDirectory> {
 
 /** @throws cache_io when the new place cannot be written. */
 export async function moveSegment(move: Move): Promise<void> {
-  const { id, place, directory, store } = move;
-  const location = store.table.locationOf(id);
-  const region = store.regions[location.slot];
-  if (!region || !store.table.index.isLive(id)) return;
-  const hash = store.table.index.hashOf(id);
-  const copy: SegmentCopy = { hash, location, region, directory };
-  const read = await directory
-    .readRecord(region, location.recordOffset, hash)
-    .catch(() => undefined);
-  const record = read?.offset === location.offset ? read : undefined;
+  const { id, place, store } = move;
+  if (!store.table.index.isLive(id)) return;
+  const copy = copyOf(store, id);
+  const record = await recordOf(copy).catch(() => undefined);
   if (!record || !(await copyBlocks(move, copy, record))) {
     place.region.giveBack(place.offset, store.table.index.lengthOf(id));
     dropDamaged(store, copy, record && decodeBody(record).key);
@@ -42,9 +43,7 @@ export async function moveSegment(move: Move): Promise<void> {
 /** False when the source is damaged or cannot be read. */
 async function copyBlocks(move: Move, copy: SegmentCopy, record: SegmentRecord): Promise<boolean> {
   const { place, directory, store } = move;
-  const { blockCrc32c } = decodeBody(record);
-  const { region, location } = copy;
-  const source = { ...record, offset: location.offset, directory, region, blockCrc32c };
+  const source = { ...record, ...decodeBody(record), ...copy };
   for (let start = 0; start < record.lengthBytes; start += READ_CHUNK_BYTES) {
     const end = Math.min(record.lengthBytes, start + READ_CHUNK_BYTES);
     const bytes = await readBlocks(source, start, end, store).catch(() => undefined);

@@ -14,10 +14,8 @@ import type { Region } from '../../regions/region.ts';
 import {
   SIDECAR_HEADER_BYTES,
   decodeHeader,
-  type LeaseRecord,
   type SegmentRecord,
 } from '../../regions/sidecar-format.ts';
-import type { Crc32c } from '../../segment-store.ts';
 import type { CacheDirectory } from './cache-directory.ts';
 import { scanSidecar, type ScannedRecord } from './sidecar-scan.ts';
 
@@ -33,22 +31,26 @@ export interface RecoveredDirectory {
 }
 
 /** @throws cache_io when the directory cannot be used at all. */
-export async function recoverDirectory(
-  directory: CacheDirectory,
-  crc32c: Crc32c,
-): Promise<RecoveredDirectory> {
+export async function recoverDirectory(directory: CacheDirectory): Promise<RecoveredDirectory> {
   const { files, set } = directory;
   const present = await directory.attempt('prepare the files', () =>
     files.prepare(set.regions.length),
   );
   for (const region of set.regions) region.isAllocated = present.has(region.id);
-  const { named, damagedCount } = await readHeaders(directory, crc32c);
+  const named: Region[] = [];
+  let damagedCount = 0;
+  const allocated = set.regions.filter(({ isAllocated }) => isAllocated);
+  await forEachAtOnce(allocated, FILES_AT_ONCE, async (region) => {
+    const header = await readHeader(directory, region);
+    if (header === 'sound') named.push(region);
+    if (header === 'damaged') damagedCount++;
+  });
   named.sort((left, right) => right.sequence - left.sequence);
   const read: RegionContent[] = [];
   let newest: Region | undefined;
   while (!newest && named.length > 0) {
     const region = named.shift() as Region;
-    read.push(await readRegion(directory, region, crc32c));
+    read.push(await readRegion(directory, region));
     if (region.state === 'free' && region.recordTail > SIDECAR_HEADER_BYTES) newest = region;
   }
   set.adopt(newest ? [...named, newest] : []);
@@ -56,32 +58,16 @@ export async function recoverDirectory(
   if (newest) newest.isSparse = await files.isSparse(newest).catch(() => false);
   await directory.room.fit();
   const unread = named.map((region) => new UnreadRegion(directory, region));
-  await forEachAtOnce(unread, FILES_AT_ONCE, (each) => each.readSummary(crc32c));
+  await forEachAtOnce(unread, FILES_AT_ONCE, (each) => each.readSummary());
   return { read, unread, damagedCount };
-}
-
-async function readHeaders(
-  directory: CacheDirectory,
-  crc32c: Crc32c,
-): Promise<{ named: Region[]; damagedCount: number }> {
-  const named: Region[] = [];
-  let damagedCount = 0;
-  const present = directory.set.regions.filter(({ isAllocated }) => isAllocated);
-  await forEachAtOnce(present, FILES_AT_ONCE, async (region) => {
-    const header = await readHeader(directory, region, crc32c);
-    if (header === 'sound') named.push(region);
-    if (header === 'damaged') damagedCount++;
-  });
-  return { named, damagedCount };
 }
 
 /** Empties the sidecar of a region with a damaged header on the disk, too. */
 async function readHeader(
   directory: CacheDirectory,
   region: Region,
-  crc32c: Crc32c,
 ): Promise<'sound' | 'damaged' | 'none'> {
-  const { files } = directory;
+  const { files, crc32c } = directory;
   const bytes = new Uint8Array(SIDECAR_HEADER_BYTES);
   try {
     const length = await files.useSidecar(region, (file) => file.read(bytes, 0));
@@ -136,9 +122,9 @@ export class UnreadRegion {
   }
 
   /** Reads the summary, and the records that were written after it. Never rejects. */
-  async readSummary(crc32c: Crc32c): Promise<void> {
+  async readSummary(): Promise<void> {
     const { region, directory } = this;
-    const { files } = directory;
+    const { files, crc32c } = directory;
     try {
       const bytes = await files.readSummary(region);
       const summary = bytes && decodeSummary(bytes, region, crc32c);
@@ -189,8 +175,8 @@ export class UnreadRegion {
   }
 
   /** Reads all records. */
-  read(crc32c: Crc32c): Promise<RegionContent> {
-    return readRegion(this.directory, this.region, crc32c, this.hasSummary);
+  read(): Promise<RegionContent> {
+    return readRegion(this.directory, this.region, this.hasSummary);
   }
 
   /** Call it when its segments are in the index. */
@@ -228,17 +214,30 @@ export interface RegionContent {
 async function readRegion(
   directory: CacheDirectory,
   region: Region,
-  crc32c: Crc32c,
   hasTail = false,
 ): Promise<RegionContent> {
-  const { files, logger } = directory;
-  const found = new FoundSegments(region);
+  const { files, logger, crc32c } = directory;
+  const segments = new Map<number, NewSegment>();
+  const leases = new Map<number, Set<JobId>>();
+  const add = ({ record, recordOffset }: ScannedRecord): void => {
+    if (record.kind === 'drop') segments.delete(record.recordOffset);
+    else if (record.kind === 'lease') {
+      region.leaseRecordBytes += record.recordOffsets.byteLength;
+      for (const at of record.recordOffsets)
+        leases.set(at, (leases.get(at) ?? new Set<JobId>()).add(record.job));
+    } else {
+      const segment = newSegmentOf(region, record, recordOffset);
+      if (!segment) return;
+      region.extendTail(segment.offset, segment.lengthBytes);
+      segments.set(recordOffset, segment);
+    }
+  };
   let recordTail = SIDECAR_HEADER_BYTES;
   let damagedCount = 0;
   const source = files.sidecarSource(region);
   try {
     for await (const window of scanSidecar(source, { salt: region.salt, crc32c })) {
-      for (const scanned of window.records) found.add(scanned);
+      for (const scanned of window.records) add(scanned);
       ({ validEnd: recordTail, damagedCount } = window);
       await pause();
     }
@@ -260,7 +259,7 @@ async function readRegion(
     logger.warn('dropped damaged records', { region: region.id, damagedCount });
   }
   if (!hasTail) region.recordTail = recordTail;
-  return { segments: found.segments, leases: found.leases, damagedCount };
+  return { segments, leases, damagedCount };
 }
 
 /** Undefined when the record names a place outside the region. */
@@ -273,36 +272,4 @@ function newSegmentOf(
   const isInside = offset + spaceOf(lengthBytes) <= sizeBytes;
   if (!isInside || offset % SMALL_ALIGNMENT_BYTES !== 0) return undefined;
   return { hash, digest, crc32c, loadedBy, offset, lengthBytes, slot, recordOffset };
-}
-
-class FoundSegments {
-  readonly segments = new Map<number, NewSegment>();
-  readonly leases = new Map<number, Set<JobId>>();
-  readonly #region: Region;
-
-  constructor(region: Region) {
-    this.#region = region;
-  }
-
-  add({ record, recordOffset }: ScannedRecord): void {
-    if (record.kind === 'segment') this.#addSegment(record, recordOffset);
-    else if (record.kind === 'drop') this.segments.delete(record.recordOffset);
-    else this.#lease(record);
-  }
-
-  #addSegment(record: SegmentRecord, recordOffset: number): void {
-    const segment = newSegmentOf(this.#region, record, recordOffset);
-    if (!segment) return;
-    this.#region.extendTail(segment.offset, segment.lengthBytes);
-    this.segments.set(recordOffset, segment);
-  }
-
-  #lease({ job, recordOffsets }: LeaseRecord): void {
-    this.#region.leaseRecordBytes += recordOffsets.byteLength;
-    for (const recordOffset of recordOffsets) {
-      const jobs = this.leases.get(recordOffset);
-      if (jobs) jobs.add(job);
-      else this.leases.set(recordOffset, new Set([job]));
-    }
-  }
 }

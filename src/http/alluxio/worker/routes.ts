@@ -31,7 +31,7 @@ export function workerRoutes(
   const ids = new KnownIds(files, worker.mounts, () => deps.clock.nowMs());
   const directoryFor = (ctx: HttpContext): Directory =>
     new Directory(ctx.state.services.files, worker);
-  const reader = new RequestReader(worker, ids);
+  const filePath = (ctx: HttpContext): Promise<string> => pathOfId(ctx, worker, ids);
   let warnedMs = -Infinity;
   const beyondPage = (query: Query): RingloadError => {
     const { pageSizeBytes } = worker;
@@ -55,7 +55,7 @@ export function workerRoutes(
     }),
 
     foreignRoute('GET /v1/info', 'read', async (ctx) => {
-      const path = reader.path(ctx);
+      const path = pathIn(ctx, worker);
       try {
         const status = await deps.requestLimits.directories.run(() =>
           directoryFor(ctx).status(path),
@@ -70,7 +70,7 @@ export function workerRoutes(
     }),
 
     foreignRoute('GET /v1/files', 'read', async (ctx) => {
-      const path = reader.path(ctx);
+      const path = pathIn(ctx, worker);
       replyJson(ctx, await deps.requestLimits.directories.run(() => directoryFor(ctx).list(path)));
     }),
 
@@ -79,19 +79,19 @@ export function workerRoutes(
     }),
 
     foreignRoute('GET /v1/chunk/:id', 'read', async (ctx) => {
-      await serveContent(ctx, await reader.filePath(ctx), windowOf());
+      await serveContent(ctx, await filePath(ctx), windowOf());
     }),
 
     foreignRoute('GET /v1/range/:id', 'read', async (ctx) => {
       const window = windowOf(rangeOf(ctx.state.query));
-      await serveContent(ctx, await reader.filePath(ctx), window);
+      await serveContent(ctx, await filePath(ctx), window);
     }),
 
     foreignRoute('GET /v1/file/:id/page/:index', 'read', async (ctx) => {
       const index = param(ctx, 'index');
       const page = pageOf(ctx.state.query, index, worker.pageSizeBytes);
       if (!page) throw beyondPage(ctx.state.query);
-      const path = await reader.filePath(ctx);
+      const path = await filePath(ctx);
       await serveContent(ctx, path, windowOf(page)).catch((thrown: unknown) => {
         // Clients read pages until the answer is 404, so a page after the end must be `not_found`.
         if (toRingloadError(thrown).code !== 'range_not_satisfiable') throw thrown;
@@ -102,16 +102,16 @@ export function workerRoutes(
 
     foreignRoute('GET /v1/head/:id', 'read', async (ctx) => {
       const window = edgeOf(ctx.state.query, 'head');
-      await serveContent(ctx, await reader.filePath(ctx), window);
+      await serveContent(ctx, await filePath(ctx), window);
     }),
 
     foreignRoute('GET /v1/tail/:id', 'read', async (ctx) => {
       const window = edgeOf(ctx.state.query, 'tail');
-      await serveContent(ctx, await reader.filePath(ctx), window);
+      await serveContent(ctx, await filePath(ctx), window);
     }),
 
     foreignRoute('POST /v1/rm/:id', 'load', async (ctx) => {
-      const path = await reader.filePath(ctx);
+      const path = await filePath(ctx);
       if (ctx.state.query.get('remove_alluxio_only')?.toLowerCase() !== 'true') {
         throw noWrites('rm with remove_alluxio_only=False would delete in the under store');
       }
@@ -136,41 +136,31 @@ export function workerRoutes(
   ];
 }
 
-/** Reads paths and file ids from requests. */
-class RequestReader {
-  readonly #worker: WorkerServices;
-  readonly #ids: KnownIds;
+/** The path from the query parameter `path`, without a slash at its end. @throws invalid_argument */
+function pathIn(ctx: HttpContext, worker: WorkerServices): string {
+  return resolved(withoutClientPrefix(ctx.state.query.require('path')), worker);
+}
 
-  constructor(worker: WorkerServices, ids: KnownIds) {
-    this.#worker = worker;
-    this.#ids = ids;
+/** The path that belongs to the file id in the URL. @throws invalid_argument, not_found */
+async function pathOfId(ctx: HttpContext, worker: WorkerServices, ids: KnownIds): Promise<string> {
+  const id = param(ctx, 'id').toLowerCase();
+  const rawQuery = ctx.originalUrl.split('?').slice(1).join('?');
+  const path = pathFromQuery(rawQuery, 'ufsFullPath', id);
+  if (path !== undefined && path !== '') return resolved(path, worker);
+  if (!/^[0-9a-f]{64}$/.test(id)) {
+    throw invalidArgument(`file id ${quoted(id)} must be 64 hex digits`);
   }
+  const known = await ids.pathOf(id);
+  if (known !== undefined) return known;
+  throw new RingloadError('not_found', `no cached file has the id ${id}: send ufsFullPath`);
+}
 
-  /** The path from the query parameter `path`, without a slash at its end. @throws invalid_argument */
-  path(ctx: HttpContext): string {
-    return this.#resolved(jobPathOf(withoutClientPrefix(ctx.state.query.require('path'))));
-  }
-
-  /** The path that belongs to the file id in the URL. @throws invalid_argument, not_found */
-  async filePath(ctx: HttpContext): Promise<string> {
-    const id = param(ctx, 'id').toLowerCase();
-    const rawQuery = ctx.originalUrl.split('?').slice(1).join('?');
-    const path = pathFromQuery(rawQuery, 'ufsFullPath', id);
-    if (path !== undefined && path !== '') return this.#resolved(jobPathOf(path));
-    if (!/^[0-9a-f]{64}$/.test(id)) {
-      throw invalidArgument(`file id ${quoted(id)} must be 64 hex digits`);
-    }
-    const known = await this.#ids.pathOf(id);
-    if (known !== undefined) return known;
-    throw new RingloadError('not_found', `no cached file has the id ${id}: send ufsFullPath`);
-  }
-
-  #resolved(path: string): string {
-    if (!path.startsWith('/')) return checkFilePath(path);
-    const known = this.#worker.pathOf(path);
-    if (known !== undefined) return known;
-    throw new RingloadError('path_not_mounted', `path ${quoted(path)} is not in any mount`);
-  }
+function resolved(given: string, worker: WorkerServices): string {
+  const path = jobPathOf(given);
+  if (!path.startsWith('/')) return checkFilePath(path);
+  const known = worker.pathOf(path);
+  if (known !== undefined) return known;
+  throw new RingloadError('path_not_mounted', `path ${quoted(path)} is not in any mount`);
 }
 
 function param(ctx: HttpContext, name: string): string {
