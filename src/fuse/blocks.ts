@@ -129,17 +129,22 @@ export class Blocks {
     return blocks;
   }
 
-  /** Moves a block that has just been requested into the page cache. False: it did not get there. */
-  async store(block: Block): Promise<boolean> {
-    const { node, index, bytes } = block;
-    block.slab.holders++;
-    let isStored = await block.isFilled;
-    this.#busyBytes += bytes.length;
-    isStored &&= await this.#options.channel.store(node.id, index * BLOCK_BYTES, bytes);
-    this.#busyBytes -= bytes.length;
-    this.#drop(block);
-    this.release(block);
-    return isStored;
+  /** Moves blocks that have just been requested into the page cache. False: none has got there. */
+  async store(blocks: readonly Block[]): Promise<boolean> {
+    for (const { slab } of blocks) slab.holders++;
+    const areFilled = await Promise.all(blocks.map(({ isFilled }) => isFilled));
+    const parts = blocks
+      .filter(({ unreadBytes }, at) => areFilled[at] === true && unreadBytes > 0)
+      .map(({ node, index, bytes }) => ({ nodeId: node.id, offset: index * BLOCK_BYTES, bytes }));
+    const byteCount = parts.reduce((sum, { bytes }) => sum + bytes.length, 0);
+    this.#busyBytes += byteCount;
+    const areStored = parts.length > 0 ? await this.#options.channel.store(parts) : areFilled;
+    this.#busyBytes -= byteCount;
+    for (const block of blocks) {
+      this.#drop(block);
+      this.release(block);
+    }
+    return areStored.includes(true);
   }
 
   #add(node: Node, index: number, slab: Slab): Block {

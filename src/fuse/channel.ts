@@ -10,7 +10,6 @@ import { writevSync } from 'node:fs';
 import { constants } from 'node:os';
 import { Worker } from 'node:worker_threads';
 import { type ErrorCode, RingloadError } from '../base/errors.ts';
-import { inGroups } from '../base/in-groups.ts';
 import {
   IN_HEAD_BYTES,
   notifications,
@@ -55,6 +54,13 @@ export class Refusal extends Error {
 
 /** By opcode. Any other request gets ENOSYS, after which the kernel mostly does without it. */
 export type Operations = Record<number, Operation | undefined>;
+
+interface StoredBytes {
+  readonly nodeId: number;
+  readonly offset: number;
+  /** In shared memory. */
+  readonly bytes: Uint8Array;
+}
 
 export interface ChannelOptions {
   readonly fd: number;
@@ -118,29 +124,17 @@ class Writer {
   }
 }
 
-interface Store {
-  readonly head: Buffer;
-  readonly bytes: Uint8Array;
-  readonly resolve: (isStored: boolean) => void;
-}
-
 export class Channel {
   readonly #options: ChannelOptions;
   readonly #pending = new Set<FuseRequest>();
   readonly #notifier: Writer;
-  readonly #store: (store: Store) => void;
+  /** A store may wait for a READ, and that for a peer. Changes must not wait behind it. */
+  readonly #storer: Writer;
 
   constructor(options: ChannelOptions) {
     this.#options = options;
     this.#notifier = new Writer(options.fd);
-    // A store may wait for a READ, and that for a peer. Changes must not wait behind it.
-    const storer = new Writer(options.fd);
-    this.#store = inGroups(setImmediate, (stores) => {
-      const [heads, bodies] = [stores.map(({ head }) => head), stores.map(({ bytes }) => bytes)];
-      void storer.write(heads, bodies).then((taken) => {
-        for (const [index, { resolve }] of stores.entries()) resolve(taken[index] === true);
-      });
-    });
+    this.#storer = new Writer(options.fd);
   }
 
   get pendingCount(): number {
@@ -188,15 +182,12 @@ export class Channel {
     await this.#notifier.write(messages);
   }
 
-  /**
-   * Puts bytes of a file into the page cache. False: the kernel does not have the node.
-   * @param bytes in shared memory
-   */
-  store(nodeId: number, offset: number, bytes: Uint8Array): Promise<boolean> {
-    const head = notifications.store(nodeId, offset, bytes.length);
-    return new Promise((resolve) => {
-      this.#store({ head, bytes, resolve });
-    });
+  /** Puts bytes of files into the page cache. False for a part: the kernel does not have its node. */
+  store(parts: readonly StoredBytes[]): Promise<readonly boolean[]> {
+    return this.#storer.write(
+      parts.map(({ nodeId, offset, bytes }) => notifications.store(nodeId, offset, bytes.length)),
+      parts.map(({ bytes }) => bytes),
+    );
   }
 
   #dispatch(operations: Operations, buffer: Buffer, length: number): void {

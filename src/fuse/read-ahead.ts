@@ -49,7 +49,14 @@ const IN_ORDER_MIN_BYTES = 256 * 1024;
 const IN_ORDER_MAX_BLOCKS = 16;
 const SCATTERED = { minCount: 8, share: 1 / 64, blockCount: 4 };
 const WALK = { minCount: 3, maxCount: 128, maxBytes: 16 * BLOCK_BYTES, gapMaxCount: 64 };
-const EPOCH = { minCount: 64, share: 1 / 100, credit: 16, batchCount: 128, runningMaxCount: 2 };
+const EPOCH = {
+  minCount: 64,
+  share: 1 / 100,
+  credit: 16,
+  batchCount: 256,
+  batchBytes: 16 * BLOCK_BYTES,
+  runningMaxCount: 2,
+};
 
 export class LargeFiles {
   readonly #blocks: Blocks;
@@ -98,11 +105,12 @@ export class LargeFiles {
     const isDense = pattern.scatteredBytes >= node.sizeBytes * SCATTERED.share;
     if (++pattern.scatteredCount < SCATTERED.minCount || !isDense) return;
     if (!fitsInMemory(node.sizeBytes - pattern.givenBytes)) return;
-    for (const block of this.#fetch(node, pattern, first, Infinity, SCATTERED.blockCount)) {
-      this.#counters.aheadScatteredBytes += block.bytes.length;
-      give(pattern, block.index * BLOCK_BYTES, BLOCK_BYTES);
-      void this.#blocks.store(block);
+    const blocks = this.#fetch(node, pattern, first, Infinity, SCATTERED.blockCount);
+    for (const { index, bytes } of blocks) {
+      this.#counters.aheadScatteredBytes += bytes.length;
+      give(pattern, index * BLOCK_BYTES, BLOCK_BYTES);
     }
+    void this.#blocks.store(blocks);
   }
 
   /** Fetches the first blocks of a range that neither the daemon nor the kernel has. */
@@ -210,24 +218,23 @@ export class SmallFiles {
   async #sweep(epoch: Epoch): Promise<void> {
     const table = this.#table;
     while (epoch.credit >= EPOCH.batchCount && this.#blocks.roomBytes > 0) {
-      epoch.credit -= EPOCH.batchCount;
-      if (!fitsInMemory(table.small.bytes - epoch.markedBytes)) break;
+      if (!fitsInMemory(table.small.bytes - epoch.markedBytes)) {
+        epoch.credit = 0;
+        return;
+      }
+      const maxBytes = Math.min(EPOCH.batchBytes, this.#blocks.roomBytes);
       const nodes: Node[] = [];
-      for (
-        let count = 0, bytes = 0;
-        count < EPOCH.batchCount && bytes < this.#blocks.roomBytes;
-        count++
-      ) {
+      for (let count = 0, bytes = 0; count < EPOCH.batchCount && bytes < maxBytes; count++) {
         const next = table.after(epoch.last);
+        epoch.credit = next ? epoch.credit - 1 : 0;
         if (!next) break;
         epoch.last = next;
         if (!isSmallFile(next) || next.replicaCount === 0 || !epoch.mark(next)) continue;
         nodes.push(next);
         bytes += next.sizeBytes;
       }
-      const stored = this.#fetch(nodes).map((block) => this.#blocks.store(block));
       // The kernel has dropped these nodes, or the peers fail.
-      if (nodes.length > 0 && !(await Promise.all(stored)).includes(true)) epoch.credit = 0;
+      if (nodes.length > 0 && !(await this.#blocks.store(this.#fetch(nodes)))) epoch.credit = 0;
     }
   }
 
