@@ -7,8 +7,8 @@ import type { InnerResponse, PlannedHead } from '../../../read-plan.ts';
 import type { ClientResponse } from '../http/plain-response.ts';
 import { SEND_MAX_BYTES, SendBuffers } from '../sending/send-buffers.ts';
 
-/** Fresh memory for each file would cost more than its bytes. A batch reads up to 64 files ahead. */
-const buffers = new SendBuffers(128);
+/** Fresh memory for each file would cost more than its bytes. A batch reads up to 16 MiB ahead. */
+const buffers = new SendBuffers(32 * 1024 * 1024);
 const lent = new WeakMap<ArrayBufferLike, Buffer>();
 
 /** A copy, because the writer uses its memory again. */

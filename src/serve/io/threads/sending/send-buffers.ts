@@ -12,10 +12,11 @@ const FREE_MAX_COUNT = 32;
 
 export class SendBuffers {
   readonly #free = new Map<number, Buffer[]>();
-  readonly #freeMaxCount: number;
+  readonly #freeBytes: number;
 
-  constructor(freeMaxCount = FREE_MAX_COUNT) {
-    this.#freeMaxCount = freeMaxCount;
+  /** @param freeBytes more buffers of a size wait, as long as they have less than this together */
+  constructor(freeBytes = 0) {
+    this.#freeBytes = freeBytes;
   }
 
   /** Room for a head and so many bytes. Bytes beyond {@link SEND_MAX_BYTES} use the room for the head. */
@@ -27,7 +28,9 @@ export class SendBuffers {
   giveBack(buffer: Buffer): void {
     const free = this.#free.get(buffer.length);
     if (!free) this.#free.set(buffer.length, [buffer]);
-    else if (free.length < this.#freeMaxCount) free.push(buffer);
+    else if (free.length < Math.max(FREE_MAX_COUNT, this.#freeBytes / buffer.length)) {
+      free.push(buffer);
+    }
   }
 }
 
