@@ -129,7 +129,10 @@ export class HubUnderStore extends HttpStore {
   }
 
   override async *readRange(range: RangeRequest, signal: AbortSignal): AsyncGenerator<Uint8Array> {
-    if (!isOwnFile(range.path)) return yield* super.readRange(range, signal);
+    if (!isOwnFile(range.path)) {
+      yield* super.readRange(range, signal);
+      return;
+    }
     checkRange(range);
     const { path, version, sizeBytes, offset, length } = range;
     yield await this.#readIndex({ path, version, sizeBytes, offset, length }, signal);

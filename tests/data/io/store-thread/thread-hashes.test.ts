@@ -43,7 +43,7 @@ async function stage(t: ExecutionContext, sizeBytes: number, isDirect: boolean) 
     return hashInThread(options, { ...file, key: keyOf(index) }, true);
   };
   const reader = (await store.open(keyOf(0)))!;
-  const place = reader.placed!.place();
+  const place = reader.place();
   reader.close();
   return { store, bytes, parts, keyOf, add, place };
 }
