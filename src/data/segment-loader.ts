@@ -50,6 +50,8 @@ const TOLD_MAX_COUNT = 1024;
 
 export class SegmentLoader {
   twins: Twins | undefined;
+  /** Of draining members that can be reached. They own no keys, but are asked before the under store. */
+  drainingEndpoints: () => readonly string[] = () => [];
   readonly #store: SegmentStore;
   readonly #plane: DataPlane;
   readonly #mutes: SilentPeers;
@@ -109,7 +111,8 @@ export class SegmentLoader {
         });
     };
     const begin = (hasTwins: boolean): void => {
-      if (hasTwins || !this.mayGroup()) for (const request of requests) loadAlone(request);
+      const isAlone = hasTwins || this.drainingEndpoints().length > 0;
+      if (isAlone) for (const request of requests) loadAlone(request);
       else void this.#groups.load(requests, { signal, onLoaded, loadAlone });
     };
     const searches = requests.flatMap(({ key }) => this.twins?.mayExist(key.path) ?? []);
@@ -120,13 +123,13 @@ export class SegmentLoader {
       });
   }
 
-  /** False: every request has to pass {@link load}. */
-  protected mayGroup(): boolean {
-    return true;
-  }
-
   /** @throws ufs_*, peer_unreachable, not_found, cache_full, cache_io, cancelled. */
-  async load(request: LoadRequest, signal: StopSignal): Promise<LoadOutcome> {
+  async load(given: LoadRequest, signal: StopSignal): Promise<LoadOutcome> {
+    const draining = given.allowUfs && given.reload !== true ? this.drainingEndpoints() : [];
+    const peerEndpoints = draining.length > 0 && [
+      ...new Set([...given.peerEndpoints, ...draining]),
+    ];
+    const request = peerEndpoints ? { ...given, peerEndpoints } : given;
     for (let mayRepeat = true; ;) {
       const commitCount = this.#commitCount;
       const resident = await this.#store.lookup(request.key);

@@ -27,21 +27,13 @@ export function ownerLimits(load: LoadJobConfig): ExecutorLimits {
 
 export function runLimits(load: LoadJobConfig): RunLimits {
   return {
-    windowTasks: load.windowTasks,
-    windowBytes: load.windowBytes,
-    batchSize: load.batchSize,
-    retryDelayMs: load.retryDelayMs,
-    retryDelayMaxMs: load.retryDelayMaxMs,
+    ...load,
     silentAfterMs: 30_000,
     answerTimeoutMs: 120_000,
-    slowAfterMs: load.slowAfterMs,
     windowFiles: 4000,
     windowUnits: 16_384,
-    checkpointIntervalMs: load.checkpointIntervalMs,
     followMinBytes: FOLLOW_MIN_BYTES,
     readSegmentBytes: load.segmentSizeBytes,
-    taskRetryMaxCount: load.taskRetryMaxCount,
-    throttlePatienceMs: load.throttlePatienceMs,
     restartMaxCount: 3,
     passMaxCount: 8,
     inventoryRetryMs: 500,

@@ -19,7 +19,7 @@ import type { Home } from '../member/peer-calls.ts';
 import { BandwidthLeases, shareDemands, shareSlowDown } from '../member/shared-limits.ts';
 import { Closer } from './closer.ts';
 import { openAccess } from './parts/access-parts.ts';
-import { openClusterParts } from './parts/cluster-parts.ts';
+import { openClusterParts, type Wiring } from './parts/cluster-parts.ts';
 import { openJobParts, releaseEndedJobLeases } from './parts/job-parts.ts';
 import { ownerLimits, runLimits } from './limits.ts';
 import { openLocalParts } from './parts/local-parts.ts';
@@ -77,51 +77,28 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
   const logger = options.logger.child({ peer: opened.identity.peerId });
   const access = openAccess({ ...options, clock: opened.clock, closer, logger });
   const troubles = (): string[] => [access, certificate].flatMap(({ trouble }) => trouble ?? []);
-  const cluster = await openClusterParts({ ...options, local: opened, closer, logger });
+  const base = { ...options, local: opened, access, closer, logger };
+  const cluster = await openClusterParts(base);
   const s3: { endpoint?: string | undefined } = {};
-  const stores = openMountParts({
-    ...options,
-    local: opened,
-    cluster,
-    access,
-    troubles,
-    s3Endpoint: () => s3.endpoint,
-    logger,
-  });
+  const stores = openMountParts({ ...base, cluster, troubles, s3Endpoint: () => s3.endpoint });
   const local = { ...opened, stores };
-  const { names, writtenNames } = openNames({
-    ...options,
-    local,
-    cluster,
-    files: () => files,
-    logger,
-  });
+  const wiring: Wiring = { ...base, local, cluster };
+  const { names, writtenNames } = openNames({ ...wiring, files: () => files });
   const written = new WrittenPaths(local.clock, local.shared);
   written.isLoadedSince = (record) => writtenNames.isLoadedSince(record);
   const readLink = new ReadLink({ ...local, ...cluster, written });
   local.loader.drainingEndpoints = () =>
     cluster.ring.drainingPeers().flatMap((peer) => cluster.endpointOf(peer) ?? []);
-  const repair = openRepairParts({
-    local,
-    cluster,
-    readLink,
-    isRestOpen: isRestOpen(config, secrets),
-    closer,
-    logger,
-  });
-  const { coordinator, times, caches, isPlacementInOrder } = openJobParts({
-    local,
+  const repair = openRepairParts({ ...wiring, readLink, isRestOpen: isRestOpen(config, secrets) });
+  const jobs = openJobParts({
+    ...wiring,
     names,
     readers: {
       forget: (path) => files.forget(path),
       readThroughBelow: (root) => files.readThroughBelow(root),
     },
-    cluster,
     repair,
     config,
-    closer,
-    logger,
-    metrics: options.metrics,
     limits: { run: runLimits(config.load), owner: ownerLimits(config.load) },
     failuresOf: (jobId) => new FailureFile(config.peer.dataDir, jobId, logger),
   });
@@ -131,62 +108,32 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
   };
   const late: { write?: ClientThreads['write'] } = {};
   const { files, served, noteReads, services, changes } = openServices({
+    ...wiring,
+    ...jobs,
     write: (step, client) =>
       late.write?.(step, client) ??
       Promise.reject(new RingloadError('overloaded', 'this peer has not opened all its ports yet')),
     obstacle: () => obstacle.text,
     troubles,
-    ...options,
-    local,
-    cluster,
-    coordinator,
-    times,
-    caches,
-    isPlacementInOrder,
     readLink,
     names,
     repair,
     written,
-    access,
-    closer,
-    logger,
   });
-  const news = openWriteNotifier({
-    dataDir: config.peer.dataDir,
-    local,
-    cluster,
-    files,
-    written,
-    writtenNames,
-    closer,
-    logger,
-  });
+  const news = openWriteNotifier({ ...wiring, files, written, writtenNames });
   news.onForget((path) => {
     changes.changed(path);
   });
   const { threads, s3Endpoint, write } = await openClientThreads({
-    ...options,
-    local,
-    cluster,
+    ...wiring,
     files,
     served,
     noteReads,
     news,
-    access,
-    closer,
-    logger,
   });
   s3.endpoint = s3Endpoint;
   late.write = write;
-  const workerAddress = await openWorkerPort({
-    ...options,
-    local,
-    threads,
-    services,
-    access,
-    closer,
-    logger,
-  });
+  const workerAddress = await openWorkerPort({ ...wiring, threads, services });
   obstacle.text = undefined;
   const { announcement, state, membership, consensus } = cluster;
   local.throttled.tell = shareSlowDown(local.slowDown, cluster.calls);

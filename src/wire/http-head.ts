@@ -11,11 +11,13 @@ export interface ResponseHead {
   readonly headers: Readonly<Record<string, string>>;
 }
 
+export const FIELD_NAME = /[!#$%&'*+\-.^_`|~0-9A-Za-z]+/.source;
 /** A token, a colon, and text without control characters except tab. */
-const FIELD = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+:[\t -~\x80-\xff]*$/;
+const FIELD = new RegExp(String.raw`^${FIELD_NAME}:[\t -~\x80-\xff]*$`);
 const KEPT_LINE_COUNT = 32;
 
-export interface HeadField {
+interface HeadField {
+  readonly line: string;
   /** In lower case. */
   readonly name: string;
   readonly value: string;
@@ -27,31 +29,23 @@ export function headLength(bytes: Buffer, from: number): number {
   return end < 0 ? -1 : end + 4;
 }
 
-/** Undefined for a malformed line. */
-export function parseField(line: string): HeadField | undefined {
-  if (!FIELD.test(line)) return undefined;
-  const colon = line.indexOf(':');
-  return { name: line.slice(0, colon).toLowerCase(), value: line.slice(colon + 1).trim() };
+/** Whether the value of a `Connection` field ends the connection. */
+export function asksToClose(value: string): boolean {
+  return /(?:^|,)\s*close\s*(?:,|$)/i.test(value);
 }
 
-/**
- * Reads the field lines of heads that follow one another. Most lines are those of the head before,
- * in the same place, and are not parsed again. Not for requests: the time of a comparison would tell
- * of the token before.
- */
-class FieldLines {
-  readonly #lines: string[] = [];
-  readonly #fields: (HeadField | undefined)[] = [];
+/** By their places in the head: most lines of a response are those of the response before. */
+const recentFields: HeadField[] = [];
 
-  /** As {@link parseField}. @param place number of the line in its head, from 0 */
-  parse(line: string, place: number): HeadField | undefined {
-    if (place >= KEPT_LINE_COUNT) return parseField(line);
-    if (this.#lines[place] !== line) {
-      this.#lines[place] = line;
-      this.#fields[place] = parseField(line);
-    }
-    return this.#fields[place];
-  }
+/** Undefined for a malformed line. @param place number of the line in its head, from 0 */
+function parseField(line: string, place: number): HeadField | undefined {
+  if (recentFields[place]?.line === line) return recentFields[place];
+  if (!FIELD.test(line)) return undefined;
+  const colon = line.indexOf(':');
+  const name = line.slice(0, colon).toLowerCase();
+  const field = { line, name, value: line.slice(colon + 1).trim() };
+  if (place < KEPT_LINE_COUNT) recentFields[place] = field;
+  return field;
 }
 
 export const HEAD_MAX_BYTES = 16 * 1024;
@@ -69,7 +63,6 @@ export type ParsedHead =
 
 const STATUS_LINE = /^HTTP\/1\.1 ([1-9]\d\d)(?: [\t -~\x80-\xff]*)?$/;
 const LENGTH = /^\d{1,15}$/;
-const fields = new FieldLines();
 
 /**
  * @param text the head without its empty line, one character per byte.
@@ -81,7 +74,7 @@ export function parseHead(text: string, takesChunks = false): ParsedHead {
   if (!(status >= 200)) return unfit('the status line is not HTTP/1.1');
   const headers: Record<string, string> = {};
   for (let at = 1; at < lines.length; at++) {
-    const field = fields.parse(lines[at] ?? '', at - 1);
+    const field = parseField(lines[at] ?? '', at - 1);
     if (!field) return unfit('a header line is malformed');
     const { name, value } = field;
     if (name === 'content-length' && (headers[name] ?? value) !== value) {
@@ -104,7 +97,7 @@ function judge(status: number, headers: ResponseHead['headers'], takesChunks: bo
     kind: 'head',
     head: { status, headers },
     bodyBytes: isChunked && !hasNoBody ? Infinity : Number(length),
-    keepAlive: !/(?:^|,)\s*close\s*(?:,|$)/i.test(headers['connection'] ?? ''),
+    keepAlive: !asksToClose(headers['connection'] ?? ''),
   };
 }
 

@@ -13,18 +13,7 @@ import { RingloadError } from '../../base/errors.ts';
 const REST_MIN_MS = 50;
 const LOOK_MS = 50;
 
-export interface Lease {
-  /**
-   * The reader pauses. Until {@link resume} its connection may be called back: `onCalledBack` must
-   * close it.
-   */
-  rest(onCalledBack: () => void): void;
-  /** False when the connection was called back: the lease has ended. */
-  resume(): boolean;
-  /** Calls the connection back. False when its reader is not paused. */
-  callBack(): boolean;
-  end(): void;
-}
+export type Lease = Pick<LeaseOfOne, 'rest' | 'resume' | 'callBack' | 'end'>;
 
 interface Waiter {
   readonly endpoint: string;
@@ -143,7 +132,7 @@ export class ConnectionShare {
   }
 }
 
-class LeaseOfOne implements Lease {
+class LeaseOfOne {
   readonly endpoint: string;
   restsSinceMs = 0;
   readonly #resting: Set<LeaseOfOne>;
@@ -157,6 +146,7 @@ class LeaseOfOne implements Lease {
     this.#onEnd = onEnd;
   }
 
+  /** The reader pauses. Until {@link resume}, `onCalledBack` may be called to close its connection. */
   rest(onCalledBack: () => void): void {
     if (this.#isOver) return;
     this.#onCalledBack = onCalledBack;
@@ -164,11 +154,13 @@ class LeaseOfOne implements Lease {
     this.#resting.add(this);
   }
 
+  /** False when the connection was called back: the lease has ended. */
   resume(): boolean {
     this.#resting.delete(this);
     return !this.#isOver;
   }
 
+  /** Calls the connection back. False when its reader is not paused. */
   callBack(): boolean {
     if (!this.#resting.has(this)) return false;
     this.#onCalledBack();

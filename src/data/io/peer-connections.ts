@@ -187,28 +187,18 @@ export class PeerConnections {
     { endpoint, request, token, isAhead }: PeerOrder,
     signal: AbortSignal,
   ): Promise<HttpResponse> {
-    const { headTimeoutMs } = this.#options;
-    const connectMs = connectTimeoutMs(this.#options);
     let lateness: RingloadError | undefined;
     let isOver = false;
-    const tooLate = (what: string, ms: number): void => {
-      const message = `no ${what} from ${endpoint} in ${String(ms)} ms`;
-      lateness = new RingloadError('deadline_exceeded', message);
-      connection.close(message);
-    };
-    const connecting = setTimeout(() => {
-      afterArrivals(() => {
-        if (!isOver && !connection.isConnected) tooLate('connection', connectMs);
+    const limit = (what: 'connection' | 'answer', ms: number): NodeJS.Timeout =>
+      setTimeout(afterArrivals, ms, () => {
+        if (isOver || (what === 'connection' && connection.isConnected)) return;
+        const message = `no ${what} from ${endpoint} in ${String(ms)} ms`;
+        lateness = new RingloadError('deadline_exceeded', message);
+        connection.close(message);
       });
-    }, connectMs);
+    const connecting = limit('connection', connectTimeoutMs(this.#options));
     // A fill takes as long as its source does. The caller checks that the peer works on it.
-    const answering = request.fill
-      ? undefined
-      : setTimeout(() => {
-          afterArrivals(() => {
-            if (!isOver) tooLate('answer', headTimeoutMs);
-          });
-        }, headTimeoutMs);
+    const answering = request.fill ? undefined : limit('answer', this.#options.headTimeoutMs);
     const cancel = (): void => {
       connection.close('the read was cancelled');
     };

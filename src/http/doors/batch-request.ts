@@ -30,16 +30,8 @@ export interface BatchRequest {
 
 /** @throws invalid_argument naming the field; a name that is no path is an error of its item only */
 export function parseBatchRequest(body: JsonObject): BatchRequest {
-  const {
-    files,
-    base = '',
-    format = 'tar',
-  } = body as Readonly<Record<string, unknown>> & {
-    files?: unknown;
-    base?: unknown;
-    format?: unknown;
-  };
-  const stray = Object.keys(body).find((name) => !['files', 'base', 'format'].includes(name));
+  const { files, base = '', format = 'tar', ...others } = body as Record<string, unknown>;
+  const [stray] = Object.keys(others);
   if (stray !== undefined) {
     throw invalidArgument(`field ${quoted(stray)} is unknown: use files, base, format`);
   }
@@ -55,11 +47,10 @@ export function parseBatchRequest(body: JsonObject): BatchRequest {
 
 function itemOf(file: unknown, index: number, base: string): BatchItem {
   if (typeof file === 'string') return { name: file, wanted: wantedOf(base + file) };
-  const { path, offset, length, ...others } = (isJsonObject(file) ? file : {}) as {
-    path?: unknown;
-    offset?: unknown;
-    length?: unknown;
-  };
+  const { path, offset, length, ...others } = (isJsonObject(file) ? file : {}) as Record<
+    string,
+    unknown
+  >;
   const [stray] = Object.keys(others);
   if (typeof path !== 'string' || stray !== undefined) {
     throw refused(`files[${index}]`, 'a path, or an object with path, offset, length');

@@ -45,10 +45,7 @@ export function openAccess({
   reloads.add('access file', [], (read) => {
     watch.take(read.secrets.access);
   });
-  closer.add('access file', () => {
-    watch.close();
-  });
-  return watch;
+  return closer.own('access file', watch);
 }
 
 /** Who may use the REST port and the worker port, by the principals in force. */

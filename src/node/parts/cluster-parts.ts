@@ -2,7 +2,7 @@
  * Connects this peer to its cluster in production: opens the REST port and the links, and the files
  * for the Raft log and the identity.
  */
-import type { Logger } from '../../base/logger.ts';
+import type { AccessWatch } from '../../access/io/access-watch.ts';
 import { CLUSTER_FORMAT } from '../../cluster/cluster-format.ts';
 import type { Announcement } from '../../cluster/member.ts';
 import { advertisedHost, tlsOf } from '../../config/trust.ts';
@@ -21,13 +21,18 @@ import { httpPortOf, type HttpPort } from '../ports/http-port.ts';
 type Context = NodeOptions & {
   readonly local: OpenedLocalParts;
   readonly closer: Closer;
-  readonly logger: Logger;
 };
 
+type OpenedCluster = ClusterParts & { readonly rest: HttpPort; readonly second: SecondCluster };
+
+/** What every part gets that is opened after the cluster. */
+export interface Wiring extends Context {
+  readonly cluster: OpenedCluster;
+  readonly access: AccessWatch;
+}
+
 /** @throws address_in_use, peer_refused, data_corrupt */
-export async function openClusterParts(
-  context: Context,
-): Promise<ClusterParts & { readonly rest: HttpPort; readonly second: SecondCluster }> {
+export async function openClusterParts(context: Context): Promise<OpenedCluster> {
   const { config } = context.loaded;
   const { dataDir, join: joinAddresses } = config.peer;
   const { closer } = context;

@@ -9,19 +9,15 @@ import { wrong } from '../../doctor/check.ts';
 import { checkDisks } from '../../doctor/io/disk-checks.ts';
 import { checkExposure, checkLimits, checkSending } from '../../doctor/peer-checks.ts';
 import { checkMounts } from '../../doctor/mount-checks.ts';
-import type { NodeOptions } from '../node-options.ts';
 import { NodeDoctorService } from '../../doctor/doctor-service.ts';
-import type { ClusterParts } from '../../member/cluster-parts.ts';
 import { whyCopying } from './hot-memories.ts';
-import type { OpenedLocalParts } from './local-parts.ts';
+import type { Wiring } from './cluster-parts.ts';
 
-type Context = Pick<NodeOptions, 'loaded'> & {
-  readonly local: OpenedLocalParts;
-  readonly cluster: ClusterParts;
+interface Context extends Wiring {
   /** Of the access file and the certificate. */
   readonly troubles: () => readonly string[];
   readonly services: { readonly cluster: ClusterService; readonly health: HealthService };
-};
+}
 
 export function openDoctor({ loaded, local, cluster, troubles, services }: Context): DoctorService {
   const { clock, store, stores, health, mounted } = local;

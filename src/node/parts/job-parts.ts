@@ -62,7 +62,7 @@ export function openJobParts(context: Context): {
   readonly isPlacementInOrder: () => boolean;
 } {
   const { local, cluster, config, closer, metrics, logger } = context;
-  const { self, network, calls, state, consensus, ring, proposer } = cluster;
+  const { self, calls, state, proposer } = cluster;
   const { clock } = local;
   const times = new RunTimes(clock);
   times.follow(state.current);
@@ -95,30 +95,18 @@ export function openJobParts(context: Context): {
   });
   link.attach(executor, coordinator);
   const duties = new LeaderDuties({
-    self,
-    consensus,
-    network,
-    calls,
+    ...cluster,
     state: () => state.current,
     commit,
     repairReport: context.repair.report,
-    limits: {
-      suspectAfterMs: config.liveness.suspectAfterMs,
-      downAfterMs: config.liveness.downAfterMs,
-      maxVoters: config.raft.maxVoters,
-      replaceVoterAfterMs: config.raft.replaceVoterAfterMs,
-      jobRetentionMs: config.load.jobRetentionMs,
-    },
+    limits: { ...config.liveness, ...config.raft, jobRetentionMs: config.load.jobRetentionMs },
     clock,
     logger,
   });
   const leadership = new Leadership({
-    consensus,
+    ...cluster,
     coordinator,
     duties,
-    ring,
-    state,
-    network,
     commit,
     clusterId: cluster.membership.clusterId,
     founder: cluster.announcement,
@@ -171,12 +159,8 @@ function openExecutor(
 ): Executor {
   const { state, consensus, endpointOf, frees } = cluster;
   const executor = new Executor({
-    store: local.store,
-    catalog: local.catalog,
-    loader: local.loader,
-    demands: local.demands,
+    ...local,
     leader: link,
-    clock: local.clock,
     logger,
     limits: limits.owner,
     generation: local.identity.generation,

@@ -36,7 +36,6 @@ import { cacheThread } from '../ports/shared-cache.ts';
 import { descriptorShares, type DescriptorShares } from '../ports/descriptor-shares.ts';
 import { allowKernel } from '../../serve/io/kernel.ts';
 import { tlsOf } from '../../config/trust.ts';
-import { DrainAwareLoader } from './draining.ts';
 import { startIdentity } from '../../member/io/identity.ts';
 import type { Identity } from '../../member/membership.ts';
 import { memoryFigures, hotMemories, whyCopying, type HotMemories } from './hot-memories.ts';
@@ -49,6 +48,7 @@ import { openDataPlane, type OpenedDataPlane } from './open-data-plane.ts';
 import { openMounts } from './open-mounts.ts';
 import { openSegment } from './open-segment.ts';
 import { systemClock, systemRandom } from '../system.ts';
+import { SegmentLoader } from '../../data/segment-loader.ts';
 
 export interface LocalParts {
   readonly clock: Clock;
@@ -63,7 +63,7 @@ export interface LocalParts {
   readonly hashSegment: (order: HashOrder, isOwn: boolean) => Promise<HashedBytes>;
   readonly client: PeerSegments;
   readonly mutes: SilentPeers;
-  readonly loader: DrainAwareLoader;
+  readonly loader: SegmentLoader;
   /** Counts the fills that readers of this peer wait for. */
   readonly demands: DemandCount;
   readonly dataServer: SegmentServer;
@@ -188,12 +188,10 @@ export async function openLocalParts(
     ...limits,
   });
   closer.add('data plane', () => plane.close());
-  closer.add('client of peers', () => {
-    client.close();
-  });
+  closer.own('client of peers', client);
   // With a pause of two timeouts, fills spend at most a third of their time waiting.
   const mutes = new SilentPeers(systemClock, 2 * peers.headTimeoutMs);
-  const loader = new DrainAwareLoader({
+  const loader = new SegmentLoader({
     store,
     plane,
     mutes,

@@ -2,34 +2,26 @@
  * Connects the mounts of this peer with the cluster: they follow what the members have agreed on, and
  * the endpoints of the peers are compared.
  */
-import type { Logger } from '../../base/logger.ts';
 import { sharedSettings } from '../../config/load.ts';
 import { allowsAnonymousS3, isWildcard } from '../../config/trust.ts';
-import type { ClusterParts } from '../../member/cluster-parts.ts';
 import type { MountFacts, PeerFacts } from '../../member/peer-calls.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
-import type { AccessWatch } from '../../access/io/access-watch.ts';
 import { agreedStores, EndpointWatch } from '../../mounts/agreed-stores.ts';
 import { followClusterMounts } from '../../mounts/io/cluster-mounts.ts';
-import type { NodeOptions } from '../node-options.ts';
 import { directoryHealth, directoryTrouble } from '../../doctor/io/disk-checks.ts';
-import type { OpenedLocalParts } from './local-parts.ts';
+import type { Wiring } from './cluster-parts.ts';
 
 /** Longest wait for stores that were not used lately. */
 const STORES_WAIT_MS = 3000;
 /** How old the news of a store may be for `mount list`. */
 const NEWS_MAX_AGE_MS = 2000;
 
-type Context = NodeOptions & {
-  readonly local: OpenedLocalParts;
-  readonly cluster: ClusterParts;
-  readonly access: AccessWatch;
+interface Context extends Wiring {
   /** Besides those of disks and stores. */
   readonly troubles: () => readonly string[];
   /** `http://host:port` that the S3 port listens on; undefined while it is closed. */
   readonly s3Endpoint: () => string | undefined;
-  readonly logger: Logger;
-};
+}
 
 /** Returns the under stores for everything that asks which version an object has. */
 export function openMountParts(context: Context): UnderStores {

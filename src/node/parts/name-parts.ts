@@ -1,20 +1,14 @@
 /** Opens the names that the caches know, with the notes of writes that peers exchange. */
-import type { Logger } from '../../base/logger.ts';
 import { KnownNames } from '../../cached/known-names.ts';
 import { openNotesFile } from '../../cached/writes/io/write-files.ts';
 import { WrittenNames } from '../../cached/written-names.ts';
 import type { FileReader } from '../../files/file-reader.ts';
-import type { ClusterParts } from '../../member/cluster-parts.ts';
 import { isAtOrBelow } from '../../ufs/path.ts';
-import type { NodeOptions } from '../node-options.ts';
-import type { LocalParts } from './local-parts.ts';
+import type { Wiring } from './cluster-parts.ts';
 
-interface Context extends Pick<NodeOptions, 'loaded' | 'metrics'> {
-  readonly local: Pick<LocalParts, 'clock' | 'stores'>;
-  readonly cluster: ClusterParts;
+interface Context extends Wiring {
   /** The reader of files is opened after the parts that use the names. */
   readonly files: () => FileReader;
-  readonly logger: Logger;
 }
 
 export function openNames(context: Context): {

@@ -115,8 +115,6 @@ export async function openMounts(
   });
   await mounted.use(await rememberedMounts(peer.dataDir, logger));
   health.watch(mounted);
-  closer.add('watch of under stores', () => {
-    health.close();
-  });
+  closer.own('watch of under stores', health);
   return { mounted, storeThread: thread };
 }

@@ -1,41 +1,33 @@
 /** Opens what reads files on this peer: sources, hot copies, records for serving threads. */
 import { withTimeout } from '../../base/clock.ts';
 import type { PeerId } from '../../base/ids.ts';
-import type { Logger } from '../../base/logger.ts';
+import type { FileCatalog, FileRecord } from '../../cache/file-catalog.ts';
 import type { KnownNames } from '../../cached/known-names.ts';
+import type { ClusterState } from '../../cluster/cluster-state.ts';
+import type { RulesInForce } from '../../cluster/rule-book.ts';
 import type { ThreadCalls } from '../../data/io/store-thread/thread-calls.ts';
 import { FileReader } from '../../files/file-reader.ts';
 import { HotCopies } from '../../files/hot-copies.ts';
 import type { BrowserOptions } from '../../files/names.ts';
+import type { ReadLink } from '../../files/read-link.ts';
 import { fillOf, type SegmentSlice } from '../../files/segment-slice.ts';
 import { SegmentSources, type SourceOptions } from '../../files/segment-sources.ts';
 import { ServedRecords } from '../../files/served-records.ts';
 import { SourceChoice } from '../../files/source-choice.ts';
 import type { WrittenPaths } from '../../files/written-paths.ts';
-import type { ClusterParts } from '../../member/cluster-parts.ts';
-import type { Closer } from '../closer.ts';
-import { drainAwareCatalog } from './draining.ts';
-import type { OpenedLocalParts } from './local-parts.ts';
-import { BROWSE, OPEN } from './store-calls.ts';
-import type { NodeOptions } from '../node-options.ts';
-import type { ReadLink } from '../../files/read-link.ts';
-import type { ClusterState } from '../../cluster/cluster-state.ts';
 import type { ReplicatedState } from '../../member/replicated-state.ts';
 import type { LiveMounts } from '../../mounts/live-mounts.ts';
-import type { RulesInForce } from '../../cluster/rule-book.ts';
+import type { Wiring } from './cluster-parts.ts';
+import { BROWSE, OPEN } from './store-calls.ts';
 
 /** Time to copy one segment. It is long because readers have priority. */
 const HOT_COPY_TIMEOUT_MS = 60_000;
 
-type Context = NodeOptions & {
-  readonly local: OpenedLocalParts;
-  readonly cluster: ClusterParts;
+interface Context extends Wiring {
   readonly readLink: ReadLink;
   readonly names: KnownNames;
   readonly written: WrittenPaths;
-  readonly closer: Closer;
-  readonly logger: Logger;
-};
+}
 
 export interface ReadParts {
   readonly files: FileReader;
@@ -44,13 +36,7 @@ export interface ReadParts {
   readonly noteReads: (entries: Uint32Array, bytes: number) => void;
 }
 
-function openHotCopies({
-  local,
-  cluster,
-  loaded,
-  closer,
-  logger,
-}: Pick<Context, 'local' | 'cluster' | 'loaded' | 'closer' | 'logger'>): HotCopies {
+function openHotCopies({ local, cluster, loaded, closer, logger }: Wiring): HotCopies {
   const { ring, endpointOf, self } = cluster;
   const ownersOf = ({ record, index }: SegmentSlice): readonly PeerId[] => {
     const { path, segmented, replicaCount } = record;
@@ -125,11 +111,9 @@ function browseInThread(thread: ThreadCalls): NonNullable<BrowserOptions['inThre
   };
 }
 
-export function openReadParts(
-  { local, cluster, readLink, names, written, loaded, metrics, closer, logger }: Context,
-  rules: RulesInForce,
-): ReadParts {
-  const { store, loader, stores, openStoreRange } = local;
+export function openReadParts(context: Context, rules: RulesInForce): ReadParts {
+  const { local, cluster, readLink, names, written, loaded, metrics, closer, logger } = context;
+  const { store, stores, openStoreRange } = local;
   const { ring, frees } = cluster;
   const placement = () => ring.readPlacement();
   const choice = new SourceChoice({
@@ -140,7 +124,7 @@ export function openReadParts(
   cluster.network.onLinkChange(({ peerId, connected }) => {
     if (connected) choice.noteAlive(peerId);
   });
-  const hot = openHotCopies({ local, cluster, loaded, closer, logger });
+  const hot = openHotCopies(context);
   const onServed: SourceOptions['onServed'] = (from, bytes, slice, count) => {
     if (from !== 'ufs') hot.served(from, slice, bytes);
     const result = from === 'local' ? 'hit' : from === 'peer' ? 'peer' : 'miss';
@@ -148,16 +132,12 @@ export function openReadParts(
     metrics.count('read_bytes_total', { result }, bytes);
   };
   const sources = new SegmentSources({
-    store,
-    loader,
-    stores,
+    ...local,
     network: readLink,
     choice,
     placement,
-    clock: local.clock,
     logger,
     onServed,
-    openStoreRange,
     onUnreadable: () => {
       metrics.count('cache_requests_total', { result: 'error' });
     },
@@ -218,4 +198,30 @@ export function openReadParts(
     hot.servedHere((key) => (read ??= new Set(entries)).has(store.entryOf(key)));
   };
   return { files, served, noteReads };
+}
+
+type ReadCatalog = Pick<FileCatalog, 'get' | 'scan'>;
+
+/**
+ * A catalogue for readers that also finds records on draining members. These own no keys, but still hold
+ * what has not been moved.
+ */
+export function drainAwareCatalog(options: {
+  readonly catalog: ReadCatalog;
+  readonly drainingPeers: () => readonly PeerId[];
+  readonly recordAt: (peer: PeerId, path: string) => Promise<FileRecord | undefined>;
+}): ReadCatalog {
+  const { catalog, drainingPeers, recordAt } = options;
+  return {
+    scan: (request) => catalog.scan(request),
+    get: async (path) => {
+      const here = await catalog.get(path);
+      if (here) return here;
+      for (const peer of drainingPeers()) {
+        const record = await recordAt(peer, path).catch(() => undefined);
+        if (record) return record;
+      }
+      return undefined;
+    },
+  };
 }

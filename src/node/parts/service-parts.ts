@@ -2,7 +2,6 @@
 import { randomUUID } from 'node:crypto';
 import { linkResolver } from '../../access/link-rights.ts';
 import { jobId as asJobId } from '../../base/ids.ts';
-import type { Logger } from '../../base/logger.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { KnownNames } from '../../cached/known-names.ts';
 import { presentIds } from '../../cluster/member.ts';
@@ -18,17 +17,13 @@ import { HubRepositories } from '../../http/hub/repositories.ts';
 import { overriding } from '../../ufs/wrap-stores.ts';
 import type { WrittenPaths } from '../../files/written-paths.ts';
 import { PlannedTasks } from '../../job/owner/planned-tasks.ts';
-import type { ClusterParts } from '../../member/cluster-parts.ts';
-import type { AccessWatch } from '../../access/io/access-watch.ts';
 import { AuditTrail } from '../../access/io/audit-trail.ts';
 import { NodeCacheService } from '../../services/cache-service.ts';
 import { NodePlanService } from '../../services/plan-service.ts';
-import type { Closer } from '../closer.ts';
 import { NodeClusterService } from '../../services/cluster-service.ts';
 import { runLimits } from '../limits.ts';
 import { restCallers } from './access-parts.ts';
 import { openDoctor } from './doctor-parts.ts';
-import type { SecondCluster } from '../../member/entering/home-calls.ts';
 import {
   NodeHealthService,
   membersSeen,
@@ -42,21 +37,17 @@ import { EventBook } from '../../services/event-book.ts';
 import { NodeHistoryService } from '../../services/history-service.ts';
 import { NodeMountService } from '../../mounts/mount-service.ts';
 import { RetentionKeeper } from '../../cached/retention-keeper.ts';
-import type { OpenedLocalParts } from './local-parts.ts';
-import type { NodeOptions } from '../node-options.ts';
 import type { RepairParts } from './repair-parts.ts';
 import { ownNames } from '../ports/listen.ts';
-import type { HttpPort } from '../ports/http-port.ts';
 import type { ReadLink } from '../../files/read-link.ts';
 import { RulesInForce } from '../../cluster/rule-book.ts';
 import { LocalVerifier } from '../../verify/local-verifier.ts';
 import { VerifyService } from '../../services/verify-service.ts';
 import { openReadParts, type ReadParts } from './read-parts.ts';
 import { pathsOf } from '../../s3/buckets.ts';
+import type { Wiring } from './cluster-parts.ts';
 
-type Context = NodeOptions & {
-  readonly local: OpenedLocalParts;
-  readonly cluster: ClusterParts & { readonly rest: HttpPort; readonly second: SecondCluster };
+interface Context extends Wiring {
   readonly coordinator: Coordinator;
   readonly times: RunTimes;
   readonly caches: Caches | undefined;
@@ -70,10 +61,7 @@ type Context = NodeOptions & {
   readonly troubles: () => readonly string[];
   readonly written: WrittenPaths;
   readonly write: HttpServices['write'];
-  readonly access: AccessWatch;
-  readonly closer: Closer;
-  readonly logger: Logger;
-};
+}
 
 export interface Services extends ReadParts {
   readonly services: HttpServices;

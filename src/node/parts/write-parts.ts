@@ -4,35 +4,27 @@
  */
 import { withTimeout } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
-import type { Logger } from '../../base/logger.ts';
 import type { WrittenNames } from '../../cached/written-names.ts';
 import { isActiveState, type JobRecord } from '../../cluster/job-record.ts';
 import { RootSet } from '../../cluster/root-set.ts';
 import type { FileReader } from '../../files/file-reader.ts';
 import type { WrittenPaths } from '../../files/written-paths.ts';
-import type { ClusterParts } from '../../member/cluster-parts.ts';
-import type { Closer } from '../closer.ts';
-import type { LocalParts } from './local-parts.ts';
 import { openUnsentJournal } from '../../cached/writes/io/write-files.ts';
 import { WriteNotifier } from '../../cached/writes/write-notifier.ts';
+import type { Wiring } from './cluster-parts.ts';
 
 const STAT_TIMEOUT_MS = 20_000;
 
-interface Context {
-  readonly local: LocalParts;
-  readonly cluster: ClusterParts;
+interface Context extends Wiring {
   readonly files: FileReader;
   readonly written: WrittenPaths;
   readonly writtenNames: WrittenNames;
-  readonly dataDir: string;
-  readonly closer: Closer;
-  readonly logger: Logger;
 }
 
 export function openWriteNotifier(context: Context): WriteNotifier {
   const { local, cluster, files, written, closer, logger } = context;
   const { catalog, stores, clock, identity } = local;
-  const { self, network, calls, ring, state } = cluster;
+  const { ring, state } = cluster;
   const versionAtStore = async (path: string): Promise<string | undefined> => {
     try {
       const stat = (signal: AbortSignal) => stores.storeOf(path).stat(path, signal);
@@ -43,14 +35,12 @@ export function openWriteNotifier(context: Context): WriteNotifier {
     }
   };
   const news = new WriteNotifier({
-    self,
-    network,
-    calls,
+    ...cluster,
     written,
     catalog,
     versionAtStore,
     names: context.writtenNames,
-    journal: openUnsentJournal(context.dataDir, logger),
+    journal: openUnsentJournal(context.loaded.config.peer.dataDir, logger),
     clock,
     logger,
     startId: String(identity.generation),

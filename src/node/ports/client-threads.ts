@@ -3,7 +3,7 @@ import { availableParallelism } from 'node:os';
 import { linkResolver } from '../../access/link-rights.ts';
 import { ANYONE } from '../../access/principal.ts';
 import { RingloadError } from '../../base/errors.ts';
-import { silentLogger, type Logger } from '../../base/logger.ts';
+import { silentLogger } from '../../base/logger.ts';
 import { isActiveState } from '../../cluster/job-record.ts';
 import { isLoopback, mayOpenS3, tlsOf } from '../../config/trust.ts';
 import {
@@ -22,10 +22,7 @@ import { S3Service } from '../../s3/service.ts';
 import type { Writes } from '../../s3/writes/object-writes.ts';
 import { RestWrites } from '../../s3/writes/rest-writes.ts';
 import type { WriteService } from '../../http/services.ts';
-import type { AccessWatch } from '../../access/io/access-watch.ts';
 import { s3Clients } from '../parts/access-parts.ts';
-import type { Closer } from '../closer.ts';
-import type { ClusterParts } from '../../member/cluster-parts.ts';
 import type { OpenedLocalParts } from '../parts/local-parts.ts';
 import type { NodeOptions } from '../node-options.ts';
 import type { OthersNews, EngineThreadData } from './engine-thread.ts';
@@ -34,25 +31,18 @@ import { handleLogs } from '../parts/store-calls.ts';
 import { nameHandlers } from './name-calls.ts';
 import { ownNames } from './listen.ts';
 import { cacheThread, type SharedCache } from './shared-cache.ts';
-import type { HttpPort } from './http-port.ts';
+import type { Wiring } from '../parts/cluster-parts.ts';
 
 const DEFAULT_REGION = 'us-east-1';
 /** With a lower limit of open files there are none to spare for a second thread. */
 const THREADS_FROM_FILES = 1024;
 
-type Context = NodeOptions & {
-  readonly local: OpenedLocalParts;
-  readonly cluster: Pick<ClusterParts, 'state' | 'network' | 'ring' | 'endpointOf'> & {
-    readonly rest: HttpPort;
-  };
+interface Context extends Wiring {
   readonly files: FileReader;
   readonly served: ServedRecords;
   readonly noteReads: (entries: Uint32Array, bytes: number) => void;
   readonly news: WriteNotifier;
-  readonly access: AccessWatch;
-  readonly closer: Closer;
-  readonly logger: Logger;
-};
+}
 
 export interface ClientThreads {
   readonly threads: ClientServer;

@@ -140,9 +140,10 @@ export class HttpPort {
         this.#threads?.closeIdle();
         silent.makeRoom();
       }
-      if (verdict !== 'drop') return forms.enter(socket, verdict === 'refuse');
-      readAsHttp(socket);
-      turnAway(socket);
+      if (verdict === 'drop') {
+        readAsHttp(socket);
+        turnAway(socket);
+      } else forms.enter(socket, verdict === 'refuse');
     });
     server.on('timeout', (socket: Socket) => {
       if (gate.admits(socket) || socket.bytesRead > 0) socket.destroy();
@@ -207,8 +208,10 @@ export class HttpPort {
   }
 
   async #respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const gate = this.#gate;
-    if (!gate.admits(request.socket)) return answerTooMany(request, response, gate.reason);
+    if (!this.#gate.admits(request.socket)) {
+      answerTooMany(request, response, this.#gate.reason);
+      return;
+    }
     // This connection could not move later. A serving thread accepts the client's next one.
     if (!descriptorCopier()) response.shouldKeepAlive = false;
     const isPage = this.#options.role === 'rest' && isForConsole(request);

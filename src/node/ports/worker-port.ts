@@ -1,31 +1,23 @@
 /** Opens the port for Alluxio's Python clients. */
 import { readFile } from 'node:fs/promises';
-import type { Logger } from '../../base/logger.ts';
 import { createHttpApp } from '../../http/app.ts';
 import type { HttpServices } from '../../http/services.ts';
 import type { UfsInfo, WorkerServices } from '../../http/alluxio/worker/directory.ts';
 import { pathsOf } from '../../s3/buckets.ts';
 import type { ClientServer } from '../../serve/io/client-server.ts';
 import type { MountConfig } from '../../ufs/mounts.ts';
-import type { AccessWatch } from '../../access/io/access-watch.ts';
-import type { Closer } from '../closer.ts';
 import { restCallers } from '../parts/access-parts.ts';
 import { httpPortOf } from './http-port.ts';
 import { ownNames } from './listen.ts';
-import type { OpenedLocalParts } from '../parts/local-parts.ts';
-import type { NodeOptions } from '../node-options.ts';
 import type { LiveMounts } from '../../mounts/live-mounts.ts';
 import { S3 } from '../../stores/s3/kind.ts';
 import { kindOf } from '../../stores/table.ts';
+import type { Wiring } from '../parts/cluster-parts.ts';
 
-type Context = NodeOptions & {
-  readonly local: OpenedLocalParts;
+interface Context extends Wiring {
   readonly threads: ClientServer;
   readonly services: HttpServices;
-  readonly access: AccessWatch;
-  readonly closer: Closer;
-  readonly logger: Logger;
-};
+}
 
 /** Returns `http://host:port`, or undefined when the port stays closed. @throws address_in_use */
 export async function openWorkerPort(context: Context): Promise<string | undefined> {

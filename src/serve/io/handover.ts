@@ -84,13 +84,17 @@ export class Handover {
     };
     const onData = (bytes: Buffer): void => {
       const isNew = unreadBytes === 0;
-      if (isNew && isResponding) return socket.pause().unshift(bytes);
+      if (isNew && isResponding) {
+        socket.pause().unshift(bytes);
+        return;
+      }
       if (isNew) unreadBytes = stayingBytes(bytes, this.port.rules);
       if (unreadBytes === 0) {
         socket.off('data', onData);
         if (!isLink(bytes, this.port.rules) && this.#move(socket, bytes, parse)) return;
         socket.on('data', parse);
-        return parse(bytes);
+        parse(bytes);
+        return;
       }
       const request = bytes.subarray(0, unreadBytes);
       unreadBytes -= request.length;

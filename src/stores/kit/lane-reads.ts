@@ -2,6 +2,10 @@
  * Reads the ranges of a store over HTTP through lanes: prepares each request and judges its response,
  * while a lane thread receives the bytes. A body that breaks off is requested again from the first
  * missing block. What a lane cannot read, such as a chunked body, is left to the stream.
+ *
+ * A stream resumes a range in a loop of its own (`store-calls.ts`), with the same retries. Its reader has
+ * used every byte, so it continues at the next one and keeps its checksum. A lane owns its target, so it
+ * goes back to the border of a block, or to the start if a checksum covers the whole body.
  */
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';

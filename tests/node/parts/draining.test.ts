@@ -4,9 +4,9 @@ import { silentLogger } from '../../../src/base/logger.ts';
 import { nativeCrc32c } from '../../../src/cache/io/native-crc32c.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
 import { MemorySegmentStore } from '../../support/memory/memory-segment-store.ts';
-import type { LoadRequest } from '../../../src/data/segment-loader.ts';
+import { SegmentLoader, type LoadRequest } from '../../../src/data/segment-loader.ts';
 import { newMutes } from '../../data/support.ts';
-import { drainAwareCatalog, DrainAwareLoader } from '../../../src/node/parts/draining.ts';
+import { drainAwareCatalog } from '../../../src/node/parts/read-parts.ts';
 import { recordOf } from '../../repair/support/world.ts';
 import { idOf } from '../support/fakes.ts';
 
@@ -24,7 +24,7 @@ function loaderWith(holders: readonly string[]) {
   const store = new MemorySegmentStore({ capacityBytes: 1_000_000, crc32c: nativeCrc32c });
   const tried: string[] = [];
   const crc32c = nativeCrc32c(BYTES);
-  const loader = new DrainAwareLoader({
+  const loader = new SegmentLoader({
     store,
     mutes: newMutes(),
     logger: silentLogger,

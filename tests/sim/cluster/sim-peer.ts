@@ -17,7 +17,6 @@ import type { ClusterParts } from '../../../src/member/cluster-parts.ts';
 import type { Identity } from '../../../src/member/membership.ts';
 import { Closer } from '../../../src/node/closer.ts';
 import { NodeClusterService } from '../../../src/services/cluster-service.ts';
-import { DrainAwareLoader } from '../../../src/node/parts/draining.ts';
 import { formCluster, type LinkRules } from '../../../src/node/parts/form-cluster.ts';
 import { openJobParts, releaseEndedJobLeases } from '../../../src/node/parts/job-parts.ts';
 import { NodeJobService } from '../../../src/services/job-service.ts';
@@ -39,6 +38,7 @@ import { CACHE_DIRECTORY, REGION_BYTES, type SimConfig } from './sim-config.ts';
 import { DurableCatalog, SimCatalog } from './sim-catalog.ts';
 import { openReading, type Reading } from './sim-reader.ts';
 import type { World } from './world.ts';
+import { SegmentLoader } from '../../../src/data/segment-loader.ts';
 
 /** A started process, as far as it has got. */
 export interface Running {
@@ -201,7 +201,7 @@ export class SimPeer {
     const client = this.#dataClient(life);
     const plane = tellingOfFills(new StreamDataPlane({ stores, peers: client, writer: store }));
     const mutes = new SilentPeers(clock, 2 * config.config.liveness.downAfterMs);
-    const loader = new DrainAwareLoader({ store, plane, mutes, logger });
+    const loader = new SegmentLoader({ store, plane, mutes, logger });
     running.endpoint = {
       address: this.address,
       life,

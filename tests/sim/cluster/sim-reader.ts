@@ -1,7 +1,7 @@
 /** The reading side of a simulated peer, and its part in rules and frees, wired as production does. */
 import { silentLogger } from '../../../src/base/logger.ts';
 import type { ClusterParts } from '../../../src/member/cluster-parts.ts';
-import { drainAwareCatalog } from '../../../src/node/parts/draining.ts';
+import { drainAwareCatalog } from '../../../src/node/parts/read-parts.ts';
 import type { Closer } from '../../../src/node/closer.ts';
 import { RetentionKeeper } from '../../../src/cached/retention-keeper.ts';
 import type { LocalParts } from '../../../src/node/parts/local-parts.ts';

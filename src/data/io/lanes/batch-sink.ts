@@ -10,13 +10,7 @@ import { FRAME_HEAD_BYTES, readFrameHead } from '../../../base/http/frames.ts';
 import { CHECKSUM_BLOCK_BYTES } from '../../../cache/segment-store.ts';
 import { checksumsOf } from '../checksummer.ts';
 import { PART, type BatchReport, type LaneTarget } from './lane-orders.ts';
-import {
-  copyInto,
-  TargetSink,
-  type BodySink,
-  type SinkFacts,
-  type SinkParts,
-} from './target-sink.ts';
+import { TargetSink, type BodySink, type SinkFacts, type SinkParts } from './target-sink.ts';
 
 const UNWRITTEN_MAX_BYTES = 2 * 1024 * 1024;
 const SKIPPED_MAX_BYTES = 64 * 1024;
@@ -90,10 +84,6 @@ export class BatchSink implements BodySink {
       if (this.#headBytes === FRAME_HEAD_BYTES) this.#begin();
     }
     return this.#unwrittenBytes < UNWRITTEN_MAX_BYTES ? undefined : this.#untilWritten();
-  }
-
-  copy(bytes: Uint8Array): Promise<void> | undefined {
-    return copyInto(this, bytes);
   }
 
   async finish(): Promise<void> {

@@ -21,7 +21,7 @@ import type { BandwidthBuckets, BucketShare } from '../../bandwidth-buckets.ts';
 import type { DemandPause } from './demand-pause.ts';
 import type { LaneNews, LaneOrder, LaneReport } from './lane-orders.ts';
 import { BatchSink } from './batch-sink.ts';
-import { TargetSink, type BodySink, type SinkParts } from './target-sink.ts';
+import { copyInto, TargetSink, type BodySink, type SinkParts } from './target-sink.ts';
 
 /** `other`: the response does not have the range. */
 type State = 'connect' | 'head' | 'body' | 'tail' | 'other' | 'over';
@@ -207,7 +207,7 @@ export class Exchange implements ResponseHandler, BodyTaker {
     if (this.order.tellsBegin === true) this.#parts.tell({ kind: 'begun', id: this.order.id });
     const isWanted =
       (bodyBytes > 0 && body.length === 0) ||
-      this.#tookBody(body.length, this.#sink.copy(body), rest.subarray(bodyBytes));
+      this.#tookBody(body.length, copyInto(this.#sink, body), rest.subarray(bodyBytes));
     if (!this.isOver) this.#connection.flow(this, isWanted);
   }
 

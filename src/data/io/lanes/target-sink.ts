@@ -44,8 +44,6 @@ export interface BodySink {
    * @returns a promise when all buffers are busy: receive nothing before it resolves
    */
   received(byteCount: number): Promise<void> | undefined;
-  /** Takes bytes that arrived together with the head. @returns as {@link received} */
-  copy(bytes: Uint8Array): Promise<void> | undefined;
   /** Resolves when everything is written. @throws the error of a failed write */
   finish(): Promise<void>;
   /**
@@ -57,10 +55,8 @@ export interface BodySink {
   facts(keptBytes?: number): SinkFacts;
 }
 
-export function copyInto(
-  sink: Pick<BodySink, 'room' | 'received'>,
-  bytes: Uint8Array,
-): Promise<void> | undefined {
+/** For bytes that arrived together with the head. @returns as {@link BodySink.received} */
+export function copyInto(sink: BodySink, bytes: Uint8Array): Promise<void> | undefined {
   let wait: Promise<void> | undefined;
   for (let at = 0; at < bytes.length;) {
     const { room } = sink;
@@ -76,7 +72,8 @@ export class TargetSink implements BodySink {
   readonly #target: LaneTarget;
   readonly #start: number;
   readonly #parts: SinkParts;
-  readonly #checksums: BlockChecksums;
+  /** CRC32C of the blocks from the start on, which is the border of a block. */
+  readonly #checksums: number[] = [];
   readonly #isDirect: boolean;
   isAhead = false;
   /** A second checksum of the whole body, to compare with that of the under store. */
@@ -104,7 +101,6 @@ export class TargetSink implements BodySink {
     this.#bufferStart = start;
     this.#writtenTo = start;
     this.#otherStart = start;
-    this.#checksums = new BlockChecksums(start);
     this.#isDirect = parts.files.canGoDirect(target.offset, target.isDirect);
   }
 
@@ -163,10 +159,6 @@ export class TargetSink implements BodySink {
     return this.isFull || used === this.#current?.length ? this.#flush(used) : undefined;
   }
 
-  copy(bytes: Uint8Array): Promise<void> | undefined {
-    return copyInto(this, bytes);
-  }
-
   async finish(): Promise<void> {
     await this.#writing;
     this.#giveBack();
@@ -193,16 +185,18 @@ export class TargetSink implements BodySink {
 
   /** Checksums of the blocks up to `keptBytes` of the target. */
   blocks(keptBytes = this.#position): BlockRun {
-    return this.#checksums.run(keptBytes - this.#start);
+    const count = Math.ceil((keptBytes - this.#start) / CHECKSUM_BLOCK_BYTES);
+    return { first: wholeBlocks(this.#start), crc32c: this.#checksums.slice(0, count) };
   }
 
   /** Checksums the blocks that are complete by now. A block never spans two buffers. */
   #checkBlocks(): void {
-    const from = this.#start + this.#checksums.doneBytes;
     const to = this.isFull ? this.#position : wholeBlocks(this.#position) * CHECKSUM_BLOCK_BYTES;
-    if (to <= from) return;
-    const blocks = this.#current?.subarray(from - this.#bufferStart, to - this.#bufferStart);
-    if (blocks) this.#checksums.update(blocks);
+    const from = this.#start + this.#checksums.length * CHECKSUM_BLOCK_BYTES;
+    for (let at = from; at < to; at += CHECKSUM_BLOCK_BYTES) {
+      const block = this.#bytesOf(at / CHECKSUM_BLOCK_BYTES);
+      if (block) this.#checksums.push(crc32cOf(block));
+    }
   }
 
   /** Gives the blocks that are complete by now to followers. */
@@ -211,7 +205,8 @@ export class TargetSink implements BodySink {
     const first = wholeBlocks(from);
     const end = to === length ? Math.ceil(to / CHECKSUM_BLOCK_BYTES) : wholeBlocks(to);
     for (let block = first; block < end; block++) {
-      this.#trail?.put(block, this.#checksums.of(block), this.#bytesOf(block));
+      const crc32c = this.#checksums[block - wholeBlocks(this.#start)] ?? 0;
+      this.#trail?.put(block, crc32c, this.#bytesOf(block));
     }
     if (end > first) this.#trail?.received(end);
   }
@@ -282,43 +277,4 @@ export class TargetSink implements BodySink {
 
 function wholeBlocks(bytes: number): number {
   return Math.floor(bytes / CHECKSUM_BLOCK_BYTES);
-}
-
-/**
- * CRC32C of the 64 KiB blocks of a segment that arrives in order, from the border of a block on.
- */
-class BlockChecksums {
-  readonly #first: number;
-  readonly #blocks: number[] = [];
-
-  /** @param start a multiple of the block size. */
-  constructor(start: number) {
-    this.#first = start / CHECKSUM_BLOCK_BYTES;
-  }
-
-  /**
-   * Bytes since the start whose blocks have a checksum. Only a short last block makes it larger
-   * than what was received.
-   */
-  get doneBytes(): number {
-    return this.#blocks.length * CHECKSUM_BLOCK_BYTES;
-  }
-
-  /** The next blocks. Only the last block of the segment may be short. */
-  update(bytes: Buffer): void {
-    for (let at = 0; at < bytes.length; at += CHECKSUM_BLOCK_BYTES) {
-      this.#blocks.push(crc32cOf(bytes.subarray(at, at + CHECKSUM_BLOCK_BYTES)));
-    }
-  }
-
-  /** @param block its index in the segment */
-  of(block: number): number {
-    return this.#blocks[block - this.#first] ?? 0;
-  }
-
-  /** The checksums of the first `keptBytes` bytes since the start. */
-  run(keptBytes: number): BlockRun {
-    const count = Math.ceil(keptBytes / CHECKSUM_BLOCK_BYTES);
-    return { first: this.#first, crc32c: this.#blocks.slice(0, count) };
-  }
 }

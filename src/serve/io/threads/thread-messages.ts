@@ -18,6 +18,7 @@ import type { HotMemory } from '../../hot-memory.ts';
 import type { PeerConnectionsOptions, PeerOrder } from '../../../data/io/peer-connections.ts';
 import type { GuestClient, ThreadReport, PortRules, ServedRange } from '../../read-plan.ts';
 import type { ThreadPlace } from '../../thread-loads.ts';
+import type { SendEnd } from './sending/sender.ts';
 
 /** What every thread that serves is started with. */
 export interface ThreadOptions {
@@ -184,9 +185,7 @@ export interface PieceEnd {
   readonly sentBytes: number;
   /** Absent: all of it was sent. */
   readonly fault?:
-    | { readonly kind: 'damaged' }
-    | { readonly kind: 'unread'; readonly systemCode: string; readonly message: string }
-    | { readonly kind: 'broken'; readonly error: WireError };
+    Exclude<SendEnd, { kind: 'sent' }> | { readonly kind: 'broken'; readonly error: WireError };
 }
 
 /** The port that a message takes along. Whoever drops the message has to close it. */

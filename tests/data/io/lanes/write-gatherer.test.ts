@@ -1,5 +1,5 @@
 import test from 'ava';
-import { WriteGatherer } from '../../../../src/data/io/lanes/write-gatherer.ts';
+import { WriteGatherer } from '../../../../src/data/io/lanes/target-files.ts';
 
 /** A disk that writes nothing before it is told to. */
 class SlowDisk {

@@ -18,7 +18,7 @@ import {
   type UnreadClient,
 } from '../../../../base/http/closing.ts';
 import { ConnectionForms, LinkHandshakes } from '../../../../tls/connection-forms.ts';
-import type { GuestClient, PortRules, RequestHead } from '../../../read-plan.ts';
+import type { GuestClient, PortRules } from '../../../read-plan.ts';
 import { ThreadLoads } from '../../../thread-loads.ts';
 import { httpReaderOf, isLink } from '../../handover.ts';
 import { relay, RelayedSocket } from '../../relayed-socket.ts';
@@ -30,19 +30,15 @@ import {
 import { KEEP_ALIVE_S, type ClientResponse } from '../http/plain-response.ts';
 import { PlainConnection } from '../http/plain-connection.ts';
 import { listenBeside } from './own-listener.ts';
+import type { ForwardedRequest } from './forwarded-exchange.ts';
 
 /** Longest time between two checks for requests that take too long. */
 const CHECK_MAX_MS = 1000;
 /** Not 0, which would mean that the thread has never been ready. */
 const NO_PORT = -1;
 
-export interface ClientRequest {
-  readonly head: RequestHead;
-  readonly body?: IncomingMessage | undefined;
+export interface ClientRequest extends ForwardedRequest {
   readonly response: ClientResponse & { readonly isOver?: boolean; readonly closed?: boolean };
-  /** Whether the client waits for `100 Continue`. */
-  readonly isAsked?: boolean;
-  readonly guest: GuestClient | undefined;
   readonly rules: PortRules;
 }
 
@@ -259,10 +255,12 @@ export class ClientPorts {
       },
       onOther: (bytes) => {
         this.#plain.delete(connection);
-        if (guest && isLink(bytes, rules)) {
-          if (!('encrypted' in socket)) return this.#relay(socket);
-          this.#links.noteLinkFrom(guest.remoteAddress);
+        const isForMain = isLink(bytes, rules);
+        if (isForMain && !('encrypted' in socket)) {
+          this.#relay(socket);
+          return;
         }
+        if (isForMain && guest) this.#links.noteLinkFrom(guest.remoteAddress);
         readAsHttp(socket);
       },
       onClose: () => {

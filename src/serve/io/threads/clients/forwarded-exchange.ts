@@ -12,7 +12,7 @@ import {
   INTERRUPTED,
 } from '../../../../data/io/store-thread/chunk-port.ts';
 import type { Resumed } from '../../../../data/pieces.ts';
-import type { GuestClient, ProducedBody, RequestHead } from '../../../read-plan.ts';
+import type { GuestClient, ProducedBody, RequestHead, ServedRange } from '../../../read-plan.ts';
 import {
   portOf,
   tellMainThread as tell,
@@ -21,10 +21,8 @@ import {
   type SentPiece,
   type ToThread,
 } from '../thread-messages.ts';
-import type { FileBytes } from '../sending/memory-file.ts';
-import type { SendOutlet } from '../sending/sender.ts';
 import type { PeerRead } from '../../../../data/io/peer-read.ts';
-import type { ClientResponse } from '../http/plain-response.ts';
+import { BodyWriter, type ClientResponse } from '../http/plain-response.ts';
 import { RangeSender, type SenderParts } from '../sending/range-sender.ts';
 
 export interface ExchangeParts extends SenderParts {
@@ -55,16 +53,16 @@ const UNWANTED_MAX_BYTES = 64 * 1024 * 1024;
 const BLANK = Buffer.from(' ');
 const BLANK_INTERVAL_MS = 1_000;
 
-type RangeHead = WholeResponse & { readonly length: number };
+type Chunks = (Iterable<Uint8Array> | AsyncIterable<Uint8Array>) &
+  Partial<Pick<ProducedBody, 'recycle'>>;
 
-export class ForwardedExchange implements SendOutlet {
+export class ForwardedExchange {
   readonly id: number;
   /** The request, where it has a body. */
   readonly #body: IncomingMessage | undefined;
   readonly #response: ClientResponse;
   readonly #parts: ExchangeParts;
-  #head: RangeHead | undefined;
-  #sentBytes = 0;
+  #writer: BodyWriter | undefined;
   /** Ends what is being sent. */
   #stop: (() => void) | undefined;
   /** Passes the body on to the thread that reads it. */
@@ -112,12 +110,12 @@ export class ForwardedExchange implements SendOutlet {
         this.#response.end(message.bytes);
         break;
       case 'piece':
-        if (message.head) this.#head = message.head;
-        this.#send(message.piece);
+        if (message.head) this.#writer = this.#writerOf(message.head, message.head.length);
+        if (this.#writer) this.#send(message.piece, this.#writer);
         break;
       case 'produce':
-        this.#head = { ...message.head, length: Infinity };
-        void this.#sendAll(() => this.#parts.produce(message.order, this.id));
+        this.#writer = this.#writerOf(message.head, Infinity);
+        void this.#sendAll(() => this.#parts.produce(message.order, this.id), this.#writer);
         break;
       case 'cut':
         this.#response.destroy();
@@ -127,19 +125,8 @@ export class ForwardedExchange implements SendOutlet {
     }
   }
 
-  get takesFiles(): boolean | undefined {
-    return this.#response.takesFiles;
-  }
-
-  write(bytes: Buffer | FileBytes, done: (error?: Error | null) => void, room?: Buffer): void {
-    const response = this.#response;
-    const head = this.#head;
-    if (!head || this.#isOver) return;
-    if (room && !response.headersSent) response.useRoom?.(room);
-    if (!response.headersSent) response.writeHead(head.status, head.headers as string[]);
-    this.#sentBytes += bytes.length;
-    if (this.#sentBytes === head.length) response.end(bytes, done);
-    else response.write(bytes, done);
+  #writerOf(head: WholeResponse, length: number): BodyWriter {
+    return new BodyWriter(this.#response, head, length, this.#parts.writeStallMs);
   }
 
   /** The body waits until a reader is connected. */
@@ -223,78 +210,57 @@ export class ForwardedExchange implements SendOutlet {
     };
   }
 
-  #send(piece: SentPiece): void {
+  #send(piece: SentPiece, writer: BodyWriter): void {
     this.#watch();
-    if (piece.kind === 'place') this.#sendPlace(piece.range);
-    else if (piece.kind === 'held') this.#sendHeld(piece.heldId);
-    else if (piece.kind === 'chunk') this.#sendChunk(piece.bytes);
-    else void this.#sendAll(() => new ChunkReceiver(piece.port, INTERRUPTED));
+    if (piece.kind === 'place') this.#sendPlace(piece.range, writer);
+    else if (piece.kind === 'held') this.#sendHeld(piece.heldId, writer);
+    else if (piece.kind === 'chunk') void this.#sendAll(() => [piece.bytes], writer);
+    else void this.#sendAll(() => new ChunkReceiver(piece.port, INTERRUPTED), writer);
   }
 
-  #sendPlace(range: Extract<SentPiece, { kind: 'place' }>['range']): void {
-    const sender = new RangeSender(this, { range }, this.#parts, (end) => {
+  #sendPlace(range: ServedRange, writer: BodyWriter): void {
+    const sender = new RangeSender(writer, { range }, this.#parts, (end) => {
       const { sentBytes } = sender;
       this.#ended(end.kind === 'sent' ? { sentBytes } : { sentBytes, fault: end });
     });
-    this.#stop = () => {
-      sender.stop();
-    };
+    this.#stop = () => sender.stop();
     sender.start();
   }
 
-  #sendHeld(heldId: number): void {
+  #sendHeld(heldId: number, writer: BodyWriter): void {
     const held = this.#parts.heldOf(heldId);
-    if (!held) {
-      const gone = new RingloadError('peer_unreachable', 'the answer of the peer is gone');
-      this.#ended({ sentBytes: 0, fault: { kind: 'broken', error: toWireError(gone) } });
-      return;
-    }
-    this.#stop = () => {
-      held.drop();
-    };
-    held.sendTo(this, (failure) => {
-      const { sentBytes } = held;
-      const fault = failure && ({ kind: 'broken', error: toWireError(failure) } as const);
-      this.#ended({ sentBytes, ...(fault && { fault }) });
-    });
-  }
-
-  #sendChunk(bytes: Uint8Array): void {
-    const chunk = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-    this.write(chunk, (error) => {
-      if (!error) this.#ended({ sentBytes: chunk.length });
-    });
+    this.#stop = () => held?.drop();
+    if (held) held.sendTo(writer, (failure) => this.#ended(endOf(held.sentBytes, failure)));
+    else
+      this.#ended(
+        endOf(0, new RingloadError('peer_unreachable', 'the answer of the peer is gone')),
+      );
   }
 
   /** Sends chunks as one piece. Never rejects. */
-  async #sendAll(
-    open: () => AsyncIterable<Uint8Array> & Partial<Pick<ProducedBody, 'recycle'>>,
-  ): Promise<void> {
+  async #sendAll(open: () => Chunks, writer: BodyWriter): Promise<void> {
     let sentBytes = 0;
     try {
       const body = open();
       for await (const chunk of body) {
-        if (!(await this.#sendProduced(chunk, sentBytes))) return;
+        if (!(await this.#sendChunk(chunk, sentBytes, writer))) return;
         sentBytes += chunk.length;
         body.recycle?.(chunk);
       }
       this.#ended({ sentBytes });
     } catch (thrown) {
-      const error = toWireError(toRingloadError(thrown));
-      this.#ended({ sentBytes, fault: { kind: 'broken', error } });
+      this.#ended(endOf(sentBytes, toRingloadError(thrown)));
     }
   }
 
   /** False: the client is gone. */
-  #sendProduced(chunk: Uint8Array, earlierBytes: number): Promise<boolean> {
+  #sendChunk(chunk: Uint8Array, earlierBytes: number, writer: BodyWriter): Promise<boolean> {
     if (this.#isOver) return Promise.resolve(false);
     return new Promise((resolve) => {
-      this.#stop = () => {
-        resolve(false);
-      };
+      this.#stop = () => resolve(false);
       this.#watch();
-      this.write(Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length), (error) => {
-        if (this.#sentBytes !== this.#head?.length) this.#response.socket?.setTimeout(0);
+      writer.write(Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length), (error) => {
+        if (!writer.isComplete) this.#response.socket?.setTimeout(0);
         // The response closes next, and the main thread would take that for a client that has left.
         else if (!error) this.#ended({ sentBytes: earlierBytes + chunk.length });
         resolve(!error);
@@ -305,7 +271,7 @@ export class ForwardedExchange implements SendOutlet {
   #ended(end: PieceEnd): void {
     this.#stop = undefined;
     // The wait for the next piece does not count against the client.
-    if (this.#sentBytes !== this.#head?.length) this.#response.socket?.setTimeout(0);
+    if (this.#writer?.isComplete !== true) this.#response.socket?.setTimeout(0);
     tell({ kind: 'ended', id: this.id, end });
   }
 
@@ -335,6 +301,10 @@ export class ForwardedExchange implements SendOutlet {
     tell({ kind: 'over', id: this.id });
     this.#parts.onOver(this);
   }
+}
+
+function endOf(sentBytes: number, failure: RingloadError | undefined): PieceEnd {
+  return { sentBytes, ...(failure && { fault: { kind: 'broken', error: toWireError(failure) } }) };
 }
 
 function ignore(): void {

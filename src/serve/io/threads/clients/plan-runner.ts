@@ -136,6 +136,10 @@ interface PeerUses extends ReadEnds {
  * One request that this thread serves by itself with bytes of another peer. All of them are here
  * before anything leaves, so that until then the request can be given to the main thread, which knows
  * other sources. The peer has checked the bytes. A refusal of the peer is never a response here.
+ *
+ * Longer ranges are relayed by `PeerRead`, which cannot do this job: here the head of the response is made
+ * of the peer's record, which arrives with the bytes, and the bytes leave from the buffer that received
+ * them. A timer, a signal and promises for each request would cost more than such a request.
  */
 class RemoteRead {
   readonly #response: ClientResponse;

@@ -3,6 +3,7 @@
  * request the connection goes to `node:http` for good, with every byte of that request.
  */
 import type { Socket } from 'node:net';
+import type { FileBytes } from '../sending/memory-file.ts';
 import { sendFile, takesFiles } from '../sending/socket-files.ts';
 import { type PlainRequest, PLAIN_HEAD_MAX_BYTES, readPlainRequest } from './plain-request.ts';
 import { KEEP_ALIVE_S, PlainResponse, type ResponseOutlet } from './plain-response.ts';
@@ -23,7 +24,8 @@ interface ConnectionUses {
 
 export const TIMED_OUT = 'HTTP/1.1 408 Request Timeout\r\nConnection: close\r\n\r\n';
 
-export class PlainConnection {
+export class PlainConnection implements ResponseOutlet {
+  readonly takesFiles: boolean;
   readonly #socket: Socket;
   readonly #uses: ConnectionUses;
   /** Not read yet. */
@@ -42,28 +44,13 @@ export class PlainConnection {
   /** Of the response under way: how long the client may take nothing. */
   #stallMs = 0;
   #isTimed = false;
-  /** Of all its responses: there is one at a time. */
-  readonly #outlet: ResponseOutlet;
-  readonly #responseUses = {
-    keepsAlive: () => {
-      if (this.#isDismissed) this.#isLast = true;
-      return this.#keepsAlive;
-    },
-    onEnd: () => {
-      this.#answered();
-    },
-  };
   readonly #listeners = {
-    data: (bytes: Buffer): void => {
-      this.#received(bytes);
-    },
+    data: this.#received.bind(this),
     end: (): void => {
       this.#hasEnded = true;
       if (!this.#response) this.#socket.end();
     },
-    timeout: (): void => {
-      this.#socket.destroy();
-    },
+    timeout: this.destroy.bind(this),
     error: (): void => undefined,
     close: (): void => {
       this.#response?.over();
@@ -75,22 +62,7 @@ export class PlainConnection {
     this.#socket = socket;
     this.#uses = uses;
     this.#sinceMs = uses.nowMs();
-    this.#outlet = {
-      write: (pieces, done) => {
-        this.#write(pieces, done);
-      },
-      takesFiles: takesFiles(socket),
-      sendFile: (head, bytes, done) => {
-        sendFile(socket, head, bytes, done);
-      },
-      setTimeout: (ms) => {
-        this.#stallMs = ms;
-        if (this.#isTimed) this.#time(ms);
-      },
-      destroy: () => {
-        socket.destroy();
-      },
-    };
+    this.takesFiles = takesFiles(socket);
     for (const [event, listener] of Object.entries(this.#listeners)) socket.on(event, listener);
   }
 
@@ -152,7 +124,7 @@ export class PlainConnection {
     this.#isUsed = true;
     this.#isActive = true;
     this.#stallMs = 0;
-    const response = new PlainResponse(this.#outlet, this.#responseUses, method === 'HEAD');
+    const response = new PlainResponse(this, method === 'HEAD');
     this.#response = response;
     this.#uses.onRequest(request, response);
   }
@@ -161,7 +133,25 @@ export class PlainConnection {
     return this.#uses.keepsAlive() && !this.#hasEnded && !this.#isLast;
   }
 
-  #write(pieces: readonly Uint8Array[], done: (error?: Error | null) => void): void {
+  keepsAlive(): boolean {
+    if (this.#isDismissed) this.#isLast = true;
+    return this.#keepsAlive;
+  }
+
+  setTimeout(ms: number): void {
+    this.#stallMs = ms;
+    if (this.#isTimed) this.#time(ms);
+  }
+
+  destroy(): void {
+    this.#socket.destroy();
+  }
+
+  sendFile(head: string, bytes: FileBytes, done: (error?: Error | null) => void): void {
+    sendFile(this.#socket, head, bytes, done);
+  }
+
+  write(pieces: readonly Uint8Array[], done: (error?: Error | null) => void): void {
     const socket = this.#socket;
     const last = pieces.at(-1);
     if (pieces.length > 1) socket.cork();
@@ -173,7 +163,7 @@ export class PlainConnection {
     if (!last) done();
   }
 
-  #answered(): void {
+  onResponded(): void {
     this.#response = undefined;
     this.#sinceMs = this.#uses.nowMs();
     if (this.#isTimed) this.#time(0);

@@ -2,7 +2,12 @@
  * A reader of the requests that clients send most: GET and HEAD in HTTP/1.1, without a body, in the
  * plainest form of RFC 9112. It refuses nothing. Any other request, legal or not, is `other`, and
  * `node:http` reads it from its first byte. So two parsers never share a request. Pure.
+ *
+ * It shares the syntax of fields with the parser of responses, and not the loop over them. That one skips
+ * lines that it has seen before, and the time of such a comparison would tell a client of the token in the
+ * request before. And a signature needs the fields of a request as they were sent.
  */
+import { asksToClose, FIELD_NAME } from '../../../../wire/http-head.ts';
 
 /** A longer head is `other`, too. */
 export const PLAIN_HEAD_MAX_BYTES = 16 * 1024;
@@ -20,7 +25,7 @@ export interface PlainRequest {
 
 const REQUEST_LINE = /^(GET|HEAD) (\/[!"$-~]*) HTTP\/1\.1\r\n/;
 /** Of one line: a token, a colon, and text without control characters. */
-const FIELD = /([!#$%&'*+\-.^_`|~0-9A-Za-z]+):([\t -~]*)\r\n/y;
+const FIELD = new RegExp(String.raw`(${FIELD_NAME}):([\t -~]*)\r\n`, 'y');
 /** Fields that change where a request ends, or what becomes of its connection. */
 const TELLING = new Set([
   'connection',
@@ -62,7 +67,7 @@ export function readPlainRequest(
     else if (TELLING.has(known) && !isKeptAlive(known, value)) {
       const isHarmless = known === 'connection' || (known === 'content-length' && value === '0');
       if (!isOnlyParser || !isHarmless) return 'other';
-      isLast ||= /(?:^|,)\s*close\s*(?:,|$)/i.test(value);
+      isLast ||= asksToClose(value);
     }
     headers.push(name, value);
   }

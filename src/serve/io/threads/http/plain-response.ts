@@ -3,6 +3,7 @@
  * head promises, or its connection ends. One that begins without a length is sent in chunks.
  */
 import { STATUS_CODES } from 'node:http';
+import type { PlannedHead } from '../../../read-plan.ts';
 import { FileBytes } from '../sending/memory-file.ts';
 
 /** What responses are written to: a response of `node:http`, or one of our own. */
@@ -26,6 +27,43 @@ export interface ClientResponse {
   once(event: 'close', listener: () => void): unknown;
 }
 
+/** Sends a body. Its head waits for the first bytes, so that until then an error can be the response. */
+export class BodyWriter {
+  sentBytes = 0;
+  protected readonly response: ClientResponse;
+  readonly #head: PlannedHead;
+  readonly #length: number;
+  readonly #stallMs: number;
+
+  /** @param stallMs a client that takes no bytes for this time is cut off */
+  constructor(response: ClientResponse, head: PlannedHead, length: number, stallMs: number) {
+    this.response = response;
+    this.#head = head;
+    this.#length = length;
+    this.#stallMs = stallMs;
+  }
+
+  get takesFiles(): boolean | undefined {
+    return this.response.takesFiles;
+  }
+
+  get isComplete(): boolean {
+    return this.sentBytes === this.#length;
+  }
+
+  write(bytes: Buffer | FileBytes, done: (error?: Error | null) => void, room?: Buffer): void {
+    const { response } = this;
+    if (!response.headersSent) {
+      response.socket?.setTimeout(this.#stallMs);
+      response.writeHead(this.#head.status, this.#head.headers as string[]);
+      if (room) response.useRoom?.(room);
+    }
+    this.sentBytes += bytes.length;
+    if (this.isComplete) response.end(bytes, done);
+    else response.write(bytes, done);
+  }
+}
+
 /** What is needed of a connection. */
 export interface ResponseOutlet {
   write(pieces: readonly Uint8Array[], done: (error?: Error | null) => void): void;
@@ -33,13 +71,10 @@ export interface ResponseOutlet {
   sendFile(head: string, bytes: FileBytes, done: (error?: Error | null) => void): void;
   setTimeout(ms: number): void;
   destroy(): void;
-}
-
-interface ResponseUses {
   /** Whether the connection takes another request. */
-  readonly keepsAlive: () => boolean;
+  keepsAlive(): boolean;
   /** All of it was given to the system. */
-  readonly onEnd: () => void;
+  onResponded(): void;
 }
 
 /** Told to clients. */
@@ -51,7 +86,6 @@ const DATE_MS = 1000;
 
 export class PlainResponse implements ClientResponse {
   readonly socket: ResponseOutlet;
-  readonly #uses: ResponseUses;
   readonly #isHead: boolean;
   #head: { readonly status: number; readonly headers: readonly string[] } | undefined;
   #isHeadSent = false;
@@ -61,9 +95,8 @@ export class PlainResponse implements ClientResponse {
   #onClose: (() => void)[] = [];
   #isOver = false;
 
-  constructor(outlet: ResponseOutlet, uses: ResponseUses, isHead: boolean) {
+  constructor(outlet: ResponseOutlet, isHead: boolean) {
     this.socket = outlet;
-    this.#uses = uses;
     this.#isHead = isHead;
   }
 
@@ -94,7 +127,7 @@ export class PlainResponse implements ClientResponse {
       done?.();
       if (this.#isOver) return;
       this.over();
-      this.#uses.onEnd();
+      this.socket.onResponded();
     });
   }
 
@@ -187,7 +220,7 @@ export class PlainResponse implements ClientResponse {
     this.#isHeadSent = true;
     const rest = isClosed
       ? ''
-      : this.#uses.keepsAlive()
+      : this.socket.keepsAlive()
         ? KEEP_ALIVE_LINES
         : 'Connection: close\r\n';
     return `${text}Date: ${dateLine()}\r\n${rest}\r\n`;

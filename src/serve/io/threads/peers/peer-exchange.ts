@@ -14,10 +14,9 @@ import {
   TAIL_BYTES,
 } from '../../../../data/segment-request.ts';
 import type { RequestHead, ServedRange } from '../../../read-plan.ts';
-import { type PlainResponse, statusLine } from '../http/plain-response.ts';
-import type { FileBytes } from '../sending/memory-file.ts';
+import { BodyWriter, type PlainResponse, statusLine } from '../http/plain-response.ts';
 import { RangeSender } from '../sending/range-sender.ts';
-import type { SendEnd, Sender, SendOutlet } from '../sending/sender.ts';
+import type { SendEnd, Sender } from '../sending/sender.ts';
 import type { ServingTurns, Turns } from '../sending/serving-turns.ts';
 import { BatchSender, framesBytes } from './batch-sender.ts';
 import { FillFollower, type FollowedFill, type FollowerParts } from './fill-follower.ts';
@@ -74,7 +73,7 @@ export function refuseConnection(socket: Socket, error: RingloadError): void {
   refuse();
 }
 
-export class PeerExchange implements SendOutlet {
+export class PeerExchange {
   readonly #request: PeerRequest;
   readonly #response: PlainResponse;
   readonly #parts: PeerExchangeParts;
@@ -83,18 +82,11 @@ export class PeerExchange implements SendOutlet {
   #sender: Sender | undefined;
   /** Gives back what this thread found by itself. */
   #release: (() => void) | undefined;
-  /** The head waits for the first bytes, so that until then an error can be the response. */
-  #headers: readonly string[] = [];
-  #unsentBytes = 0;
 
   constructor(request: PeerRequest, response: PlainResponse, parts: PeerExchangeParts) {
     this.#request = request;
     this.#response = response;
     this.#parts = parts;
-  }
-
-  get takesFiles(): boolean {
-    return this.#response.takesFiles;
   }
 
   start(): void {
@@ -121,18 +113,6 @@ export class PeerExchange implements SendOutlet {
     } else if (message.kind === 'finish' && this.#sender instanceof FillFollower) {
       this.#sender.judged(Buffer.from(message.bytes).toString('latin1'));
     } else if (message.kind === 'answer') this.#refuse(message.answer.status, message.answer.body);
-  }
-
-  write(bytes: Buffer | FileBytes, done: (error?: Error | null) => void, room?: Buffer): void {
-    const response = this.#response;
-    if (!response.headersSent) {
-      response.socket.setTimeout(this.#parts.writeStallMs);
-      response.writeHead(200, this.#headers);
-      if (room) response.useRoom(room);
-    }
-    this.#unsentBytes -= bytes.length;
-    if (this.#unsentBytes === 0) response.end(bytes, done);
-    else response.write(bytes, done);
   }
 
   /** A fill may take as long as it has to: the main thread has its deadlines. */
@@ -179,10 +159,15 @@ export class PeerExchange implements SendOutlet {
       for (const segment of segments) segment?.close();
     };
     const batch = { segments, turns: this.#turns };
-    const sender = new BatchSender(this, batch, this.#parts, ({ kind }) => {
-      if (kind !== 'sent') this.#response.destroy();
-    });
-    this.#send(sender, framesBytes(segments), []);
+    this.#sender = new BatchSender(
+      this.#writerOf(framesBytes(segments)),
+      batch,
+      this.#parts,
+      ({ kind }) => {
+        if (kind !== 'sent') this.#response.destroy();
+      },
+    );
+    this.#sender.start();
   }
 
   #serve(id: number, range: ServedRange, headers: readonly string[]): void {
@@ -195,11 +180,13 @@ export class PeerExchange implements SendOutlet {
 
   #follow(fill: FollowedFill, headers: readonly string[]): void {
     const turns = this.#parts.turns.copies;
-    const follower = new FillFollower(this, { fill, turns }, this.#parts, ({ kind }) => {
+    const writer = this.#writerOf(fill.lengthBytes + TAIL_BYTES, headers);
+    const follower = new FillFollower(writer, { fill, turns }, this.#parts, ({ kind }) => {
       if (kind === 'sent') this.#parts.tell({ kind: 'followed', ...follower.counts });
       else this.#response.destroy();
     });
-    this.#send(follower, fill.lengthBytes + TAIL_BYTES, headers);
+    this.#sender = follower;
+    follower.start();
   }
 
   /** Readers go before copies. */
@@ -209,14 +196,18 @@ export class PeerExchange implements SendOutlet {
 
   #sendRange(range: ServedRange, headers: readonly string[], onEnd: (end: SendEnd) => void): void {
     const wanted = { range, turns: this.#turns, isCopy: this.#request.isCopy };
-    this.#send(new RangeSender(this, wanted, this.#parts, onEnd), range.length, headers);
+    this.#sender = new RangeSender(
+      this.#writerOf(range.length, headers),
+      wanted,
+      this.#parts,
+      onEnd,
+    );
+    this.#sender.start();
   }
 
-  #send(sender: Sender, lengthBytes: number, headers: readonly string[]): void {
-    this.#headers = ['content-length', String(lengthBytes), ...headers];
-    this.#unsentBytes = lengthBytes;
-    this.#sender = sender;
-    sender.start();
+  #writerOf(length: number, others: readonly string[] = []): BodyWriter {
+    const head = { status: 200, headers: ['content-length', String(length), ...others] };
+    return new BodyWriter(this.#response, head, length, this.#parts.writeStallMs);
   }
 
   #refuseUnknown(headers: readonly string[]): void {
