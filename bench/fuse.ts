@@ -253,5 +253,5 @@ function report(set: DataSet, rows: readonly Row[], all: readonly Sample[], note
 }
 
 function shown(value: number, digits: number): string {
-  return Number.isFinite(value) ? value.toFixed(digits) : '-';
+  return Number.isFinite(value) ? Math.max(0, value).toFixed(digits) : '-';
 }
