@@ -146,6 +146,7 @@ const GROUPS = {
       ...FORMS,
       'cache/segment-store.ts',
       'job/spec/canonical-path.ts',
+      'job/spec/parse-schedule.ts',
       'job/spec/parse-spec.ts',
       'files/door.ts',
       'files/gatherer.ts',
@@ -217,6 +218,10 @@ const GROUPS = {
   services: {
     imports: [
       'base',
+      'access/principal.ts',
+      'config/cluster-mount.ts',
+      'config/nearest.ts',
+      'config/schema/list-items.ts',
       'cache',
       'ufs',
       'cluster',
@@ -302,6 +307,7 @@ const GROUPS = {
       'http/schemas/cluster.ts',
       'http/schemas/files.ts',
       'http/schemas/jobs.ts',
+      'http/schemas/setup.ts',
       'job/spec/glob.ts',
       'obs/logger.ts',
       's3/buckets.ts',

@@ -16,6 +16,8 @@ export interface OriginOptions {
   readonly sizeBytes: number;
   /** Each object has memory of its own, as in a cache. Default: all are links to one file. */
   readonly areSeparate?: boolean;
+  /** The sample store serves also where nginx is installed: it needs no file for an object. */
+  readonly isSampleStore?: boolean;
   /** Over TLS; needs nginx. */
   readonly tls?: boolean;
   /** MB/s of each connection at most; with nginx only. */
@@ -48,12 +50,12 @@ const DIGITS = 10;
 const MODIFIED_S = Date.UTC(2026, 0, 1) / 1000;
 
 export async function startOrigin(options: OriginOptions): Promise<Origin> {
-  if (isNginxInstalled()) return nginxOrigin(options);
+  if (isNginxInstalled() && !options.isSampleStore) return nginxOrigin(options);
   if (options.tls === true) throw new Error('an origin with TLS needs nginx, which is missing');
   const store = await startStore(options);
   return {
     ...originOf(options, store.endpoint),
-    server: 'the sample store (nginx is not installed)',
+    server: `the sample store${options.isSampleStore ? '' : ' (nginx is not installed)'}`,
     pids: [store.child.pid],
     [Symbol.asyncDispose]: async () => {
       await store.child.stop();

@@ -19,6 +19,9 @@ tests:
       - { series: 'ringload_load_files_total{instance="a",state="loaded"}', values: '0+9x60' }
       - { series: 'ringload_tls_certificate_expiry_seconds{instance="a"}', values: '0x60' }
       - { series: 'ringload_tls_certificate_expiry_seconds{instance="b"}', values: '2000000x60' }
+      - { series: 'ringload_schedule_behind{instance="a",path="s3://b/late"}', values: '0x46 1x14' }
+      - { series: 'ringload_schedule_behind{instance="a",path="s3://b/d"}', values: '0x60' }
+      - { series: 'ringload_schedule_behind{instance="cut",path="s3://b/d"}', values: '1x60' }
     promql_expr_test:
       - { expr: 'ALERTS{alertstate="firing"}', eval_time: 50m, exp_samples: [] }
 
@@ -34,6 +37,8 @@ tests:
       - { series: 'ringload_mount_reachable{instance="a",mount="s3://b"}', values: '0x60' }
       - { series: 'ringload_load_files_total{instance="a",state="failed"}', values: '0x45 3x15' }
       - { series: 'ringload_tls_certificate_expiry_seconds{instance="b"}', values: '1000000x60' }
+      - { series: 'ringload_schedule_behind{instance="a",path="s3://b/d"}', values: '1x60' }
+      - { series: 'ringload_schedule_behind{instance="b",path="s3://b/d"}', values: '1x60' }
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 50m
@@ -45,6 +50,7 @@ tests:
           - { labels: '{alertname="RingloadDirectoryFull"}', value: 1 }
           - { labels: '{alertname="RingloadStoreUnreachable"}', value: 1 }
           - { labels: '{alertname="RingloadFilesFail"}', value: 1 }
+          - { labels: '{alertname="RingloadPathBehind"}', value: 1 }
           - { labels: '{alertname="RingloadCertificateEnds"}', value: 1 }
 
   - name: files fail before the first scrape of a peer

@@ -58,6 +58,15 @@ groups:
           summary: Files could not be loaded, as {{ $labels.instance }} tells.
           description: ringload job list --job-state FAILED shows the loads and their reasons.
 
+      - alert: RingloadPathBehind
+        # Every peer reports every schedule, and one that is cut off has old news.
+        expr: min by (job, schedule, path) (ringload_schedule_behind) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The schedule of {{ $labels.path }} is behind.
+          description: Readers may get old files. ringload job list shows why its last run failed.
+
       - alert: RingloadCertificateEnds
         expr: >-
           ringload_tls_certificate_expiry_seconds > 0

@@ -41,6 +41,18 @@ def test_load_shows_its_progress_and_tells_why_it_failed(
         ringload.load(f"{BUCKET}/small", skipp=True)
 
 
+def test_a_schedule_is_set_shown_and_ended() -> None:
+    job = ringload.load(f"{BUCKET}/small/3", replicas=2, every="1h")
+    ended_ms = job.wait(timeout=60, progress=False)["endedAtMs"]
+    (schedule,) = ringload.schedules()
+    assert (schedule.path, schedule.behind) == (f"{BUCKET}/small/3", False)
+    assert schedule.every.total_seconds() == 3600
+    assert schedule.last_success is not None
+    assert round(schedule.last_success.timestamp() * 1000) == ended_ms
+    assert [schedule.end(), schedule.end()] == [True, False]
+    assert ringload.schedules() == []
+
+
 def test_batches_keep_the_order(expected: Expected) -> None:
     order = random.Random(7).sample(PATHS, 650)
     found = list(ringload.batches(iter(order), size=200))

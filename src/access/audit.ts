@@ -4,6 +4,7 @@ export const AUDIT_ACTIONS = [
   'submit',
   'stop',
   'retry',
+  'schedule',
   'free',
   'rule',
   'mount',

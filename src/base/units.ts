@@ -67,6 +67,23 @@ export function formatBytes(bytes: number): string {
   return `${(value / 1024).toFixed(2)}EB`;
 }
 
+/** In the largest unit in which the number is whole, so that parsing gives the same value: `90s`. */
+export function formatExactDuration(durationMs: number): string {
+  return inWholeUnit(durationMs, { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000, ms: 1 });
+}
+
+/** In the largest unit in which the number is whole, so that parsing gives the same value: `1536MiB`. */
+export function formatExactSize(bytes: number): string {
+  return bytes === 0
+    ? '0'
+    : inWholeUnit(bytes, { TiB: 1024 * GIB, GiB: GIB, MiB: MIB, KiB: KIB, B: 1 });
+}
+
+function inWholeUnit(value: number, units: Readonly<Record<string, number>>): string {
+  const [name, size] = Object.entries(units).find(([, each]) => value % each === 0) ?? ['', 1];
+  return `${value / size}${name}`;
+}
+
 /** `250ms`, `1.5m`, `2 hours`, `1h30m`, `7d`, `1w`, or a plain number of milliseconds. */
 export function parseDurationMs(text: string): number {
   const parts = [...text.matchAll(/(\d+(?:\.\d+)?) ?([a-z]*) ?/gy)];

@@ -34,7 +34,9 @@ export function recordDigest(record: FileRecord): bigint {
 }
 
 /** {@link recordDigest} as 16 lower-case hex digits. */
-export function recordDigestText(record: FileRecord): string {
+export function recordDigestText(
+  record: Pick<FileRecord, 'path' | 'version' | 'sizeBytes' | 'segmentSizeBytes' | 'segmented'>,
+): string {
   const { sizeBytes, segmentSizeBytes, segmented } = record;
   return digestOf(`record\0${nameOf(record)}${sizeBytes}\0${segmentSizeBytes}\0${segmented}\0`);
 }

@@ -199,6 +199,11 @@ export interface CacheUsage {
   }[];
 }
 
+/** For `inventory`: names the segments that the job had leased and that are still resident. */
+export function endedLease(job: JobId): JobId {
+  return `~${job}` as JobId;
+}
+
 export interface SegmentStore {
   /** Looks the segment up in memory. Undefined when it is not resident. */
   lookup(key: SegmentKey): Promise<ResidentSegment | undefined>;
@@ -248,7 +253,7 @@ export interface SegmentStore {
   expire(): Promise<number>;
   /**
    * The segments that `job` leases on this peer. Computed from the index, not from separate
-   * counters.
+   * counters. For an {@link endedLease} it may miss segments, and does so after a restart.
    */
   inventory(job: JobId): Promise<Inventory>;
   /** Every resident segment, in no particular order. The cache may change during the iteration. */

@@ -14,7 +14,8 @@ const PEER_ARGUMENT = {
 
 const cluster: CommandSpec = {
   name: 'cluster',
-  summary: 'members, leadership, changes: status, peers, leader, transfer, remove, audit',
+  summary:
+    'members, leadership, changes: status, peers, leader, transfer, remove, audit, export, apply',
   examples: [
     { line: 'cluster status', does: 'leader, epoch, members' },
     { line: 'cluster transfer 10.0.0.7:19999', does: 'make that peer the leader' },
@@ -65,6 +66,36 @@ const cluster: CommandSpec = {
       summary: 'list the last 1,000 changes: who submitted, stopped, freed, pinned, removed',
       examples: [{ line: 'cluster audit --json', does: 'for programs' }],
       run: async (context) => (await import('./commands/cluster.ts')).runClusterAudit(context),
+    },
+    {
+      name: 'export',
+      summary: 'print the mounts, rules and schedules as YAML, without secrets',
+      examples: [{ line: 'cluster export > cluster.yaml', does: 'a backup, or a file for git' }],
+      run: async (context) => (await import('./commands/setup.ts')).runClusterExport(context),
+    },
+    {
+      name: 'apply',
+      summary: 'add and change the mounts, rules and schedules of a YAML file',
+      examples: [
+        { line: 'cluster apply cluster.yaml --dry-run', does: 'check it, and list the changes' },
+        { line: 'cluster apply cluster.yaml --prune', does: 'also remove all that it lacks' },
+      ],
+      arguments: [
+        {
+          name: '<file>',
+          description: 'as cluster export writes it; - for stdin',
+          completes: 'file',
+        },
+      ],
+      options: [
+        { flags: '--dry-run', description: 'check the file and list the changes, but make none' },
+        {
+          flags: '--prune',
+          description: 'remove the mounts, rules and schedules that the file does not have',
+        },
+      ],
+      run: async (context, input) =>
+        (await import('./commands/setup.ts')).runClusterApply(context, input),
     },
   ],
 };

@@ -1,12 +1,20 @@
 /** Commands about load jobs. The table of states is in docs/LOAD.md. */
 import { term } from '../base/ids.ts';
-import { done, refuse, type Applied, newestJobOf, type ClusterState } from './cluster-state.ts';
+import {
+  done,
+  isScheduled,
+  refuse,
+  type Applied,
+  newestJobOf,
+  type ClusterState,
+} from './cluster-state.ts';
 import type { CommandOf, SubmitResult } from './commands.ts';
 import {
   isActiveState,
   NO_EPOCH,
   rootsOf,
   runElapsedOf,
+  sameSpec,
   type JobCheckpoint,
   type JobRecord,
   type RecordedSpec,
@@ -19,9 +27,13 @@ export const ENDED_JOB_MAX_COUNT = 1000;
 
 /**
  * While a job of the same path is active, answers with that job. Resumes a stopped job of the path.
- * Otherwise starts a new job.
+ * Otherwise starts a new job. A schedule resumes no job, and no submit resumes the job of a schedule.
  */
-export function submit(state: ClusterState, command: CommandOf<'job.submit'>): Applied {
+export function submit(
+  state: ClusterState,
+  command: CommandOf<'job.submit'>,
+  scheduleId?: string,
+): Applied {
   const known = state.jobs.get(command.jobId) ?? newestJobOf(state, command.spec);
   if (known && isActiveState(known.state)) {
     return done(state, { jobId: known.id, outcome: 'already-running' } satisfies SubmitResult);
@@ -30,7 +42,7 @@ export function submit(state: ClusterState, command: CommandOf<'job.submit'>): A
     return done(state, { jobId: known.id, outcome: 'created' } satisfies SubmitResult);
   const refusal = refuseSubmission(state, command);
   if (refusal) return refusal;
-  if (known?.state === 'STOPPED') {
+  if (known?.state === 'STOPPED' && (scheduleId ?? known.scheduleId) === undefined) {
     const resumed = startRun(withSpec(known, command.spec), command.atMs);
     return done(withJob(state, resumed), {
       jobId: known.id,
@@ -46,8 +58,10 @@ export function submit(state: ClusterState, command: CommandOf<'job.submit'>): A
     createdAtMs: command.atMs,
     runStartedAtMs: command.atMs,
     elapsedBeforeMs: 0,
+    ...(scheduleId !== undefined && { scheduleId }),
+    ...(state.lastRun > 0 && { afterRun: state.lastRun }),
   };
-  return done(withJob(forgetOldest(state), created), {
+  return done(withJob(scheduleId === undefined ? forgetOldest(state) : state, created), {
     jobId: created.id,
     outcome: 'created',
   } satisfies SubmitResult);
@@ -60,15 +74,11 @@ function withSpec(job: JobRecord, spec: RecordedSpec): JobRecord {
   return { ...rest, spec, ...(checkpoint && { checkpoint: restartPass(checkpoint) }) };
 }
 
-function sameSpec(a: RecordedSpec, b: RecordedSpec): boolean {
-  const canonical = (spec: RecordedSpec): string =>
-    JSON.stringify(Object.entries(spec).sort(([left], [right]) => (left < right ? -1 : 1)));
-  return canonical(a) === canonical(b);
-}
-
 /** Makes room for one more job: the number of jobs is bounded even when the retention is long. */
 function forgetOldest(state: ClusterState): ClusterState {
-  const ended = [...state.jobs.values()].filter((job) => !isActiveState(job.state));
+  const ended = [...state.jobs.values()].filter(
+    (job) => !isActiveState(job.state) && !isScheduled(state, job),
+  );
   if (ended.length < ENDED_JOB_MAX_COUNT) return state;
   const jobs = new Map(state.jobs);
   // Why by order of submission and not by time: a clock may have been wrong.

@@ -34,7 +34,7 @@ export function setMount(state: ClusterState, { path, changes }: CommandOf<'moun
 }
 
 /**
- * Ends the loads below the mount, and frees what is cached of it, pinned data as well: another store
+ * Ends the loads and schedules below the mount, and frees what is cached of it, pinned data as well: another store
  * may be mounted at the same path later, and nothing of this one may be taken for its data. Mounts
  * inside this one keep their loads and their data.
  */
@@ -65,7 +65,8 @@ function withEndedLoads(
     if (!isActiveState(job.state) || job.spec.index !== undefined) continue;
     if (rootsOf(job.spec).every(isGone)) jobs.set(job.id, ended(job, path, atMs));
   }
-  return { ...state, jobs };
+  const schedules = [...state.schedules].filter(([, { spec }]) => !rootsOf(spec).every(isGone));
+  return { ...state, jobs, schedules: new Map(schedules) };
 }
 
 function ended(job: JobRecord, mount: string, atMs: number): JobRecord {

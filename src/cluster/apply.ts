@@ -15,6 +15,7 @@ import {
 } from './apply-member.ts';
 import { addMount, removeMount, setMount } from './apply-mount.ts';
 import { keepPath, setRule } from './apply-rule.ts';
+import { removeSchedule, runSchedule, setSchedule, withEndedRuns } from './apply-schedule.ts';
 import type { ClusterState, Applied } from './cluster-state.ts';
 import type { Command } from './commands.ts';
 
@@ -39,13 +40,19 @@ export function apply(state: ClusterState, command: Command): Applied {
     case 'job.retry':
       return followedBy(withOvertakenFrees, retry(state, command));
     case 'job.stop':
-      return stop(state, command);
+      return followedBy(withEndedRuns, stop(state, command));
     case 'job.checkpoint':
       return checkpoint(state, command);
     case 'job.finish':
-      return finish(state, command);
+      return followedBy(withEndedRuns, finish(state, command));
     case 'job.prune':
       return prune(state, command);
+    case 'schedule.set':
+      return followedBy(withOvertakenFrees, setSchedule(state, command));
+    case 'schedule.run':
+      return followedBy(withOvertakenFrees, runSchedule(state, command));
+    case 'schedule.remove':
+      return removeSchedule(state, command);
     case 'rule.set':
       return setRule(state, command);
     case 'rule.keep':
@@ -55,7 +62,7 @@ export function apply(state: ClusterState, command: Command): Applied {
     case 'mount.set':
       return setMount(state, command);
     case 'mount.remove':
-      return removeMount(state, command);
+      return followedBy(withEndedRuns, removeMount(state, command));
     case 'cache.free':
       return free(state, command);
     case 'cache.freed':

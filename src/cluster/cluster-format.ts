@@ -24,13 +24,16 @@ import type { MountChanges } from './mount-record.ts';
 export const FIRST_FORMAT = 1;
 
 /** The newest format that this version reads and writes. */
-export const CLUSTER_FORMAT = 3;
+export const CLUSTER_FORMAT = 4;
 
 /** The format in which a kind of command was added; kinds that are not listed are in the first one. */
 const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
   'cluster.useFormat': 2,
   'rule.keep': 2,
   'mount.remove': 2,
+  'schedule.set': 4,
+  'schedule.run': 4,
+  'schedule.remove': 4,
 };
 
 /** The format that the cluster has to use before the command may be written to the log. */

@@ -1,5 +1,5 @@
 /**
- * The state that the cluster agrees on: members, ring epoch, jobs, path rules, frees, mounts.
+ * The state that the cluster agrees on: members, ring epoch, jobs, schedules, path rules, frees, mounts.
  *
  * States are immutable: `apply` returns a new one, so a reader may keep the state that it has. Equal
  * states are serialised to equal bytes on every peer.
@@ -20,6 +20,7 @@ import {
 } from './job-record.ts';
 import type { Member } from './member.ts';
 import type { MountRecord } from './mount-record.ts';
+import type { ScheduleRecord } from './schedule-record.ts';
 
 export interface ClusterState {
   /** The cluster format in use; see `cluster-format.ts`. */
@@ -39,6 +40,10 @@ export interface ClusterState {
   readonly frees: readonly FreeRecord[];
   /** By path. Mounts of the peers' own configurations are not among them. */
   readonly mounts: ReadonlyMap<string, MountRecord>;
+  /** By id. */
+  readonly schedules: ReadonlyMap<string, ScheduleRecord>;
+  /** Number of the newest job that a schedule has started; 0 before the first. */
+  readonly lastRun: number;
 }
 
 export const EMPTY_STATE: ClusterState = {
@@ -52,6 +57,8 @@ export const EMPTY_STATE: ClusterState = {
   lastFree: 0,
   frees: [],
   mounts: new Map(),
+  schedules: new Map(),
+  lastRun: 0,
 };
 
 /** The active job that loads the same; if there is none, the job of it that was created last. */
@@ -82,6 +89,14 @@ function newestWhere(
   return newest;
 }
 
+/** Whether the job is one of the last two of a schedule. These take no room in the history of jobs. */
+export function isScheduled(
+  { schedules }: Pick<ClusterState, 'schedules'>,
+  job: JobRecord,
+): boolean {
+  return job.scheduleId !== undefined && schedules.has(job.scheduleId);
+}
+
 export function serializeState(state: ClusterState): string {
   return JSON.stringify({
     format: state.format,
@@ -95,6 +110,8 @@ export function serializeState(state: ClusterState): string {
     frees: state.frees,
     // Absent where there is none: states of the first format have the bytes that its versions write.
     ...(state.mounts.size > 0 && { mounts: [...state.mounts.values()] }),
+    ...(state.schedules.size > 0 && { schedules: [...state.schedules.values()] }),
+    ...(state.lastRun > 0 && { lastRun: state.lastRun }),
   });
 }
 
@@ -113,6 +130,8 @@ export function parseState(serialized: string): ClusterState {
     lastFree?: number;
     frees?: FreeRecord[];
     mounts?: MountRecord[];
+    schedules?: ScheduleRecord[];
+    lastRun?: number;
   };
   if (!(raw.format >= FIRST_FORMAT && raw.format <= CLUSTER_FORMAT)) {
     throw newerFormat(raw.format);
@@ -128,6 +147,8 @@ export function parseState(serialized: string): ClusterState {
     lastFree: raw.lastFree ?? 0,
     frees: raw.frees ?? [],
     mounts: new Map((raw.mounts ?? []).map((mount) => [mount.path, mount])),
+    schedules: new Map((raw.schedules ?? []).map((schedule) => [schedule.id, schedule])),
+    lastRun: raw.lastRun ?? 0,
   };
 }
 

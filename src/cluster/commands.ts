@@ -9,6 +9,7 @@ import type { RuleChanges } from '../base/path-rule.ts';
 import type { JobCheckpoint, RecordedSpec, RecordedState } from './job-record.ts';
 import type { Announcement } from './member.ts';
 import type { MountChanges, MountRecord } from './mount-record.ts';
+import type { RunFailure, ScheduleRecord, ScheduleSettings } from './schedule-record.ts';
 
 export type Command =
   | {
@@ -86,6 +87,28 @@ export type Command =
     }
   /** Drops those of the jobs that have ended. */
   | { readonly kind: 'job.prune'; readonly jobIds: readonly JobId[] }
+  | {
+      readonly kind: 'schedule.set';
+      /** Used if no schedule loads the same. */
+      readonly id: string;
+      readonly settings: ScheduleSettings;
+      /** Starts a run at once. If its job is refused, so is the command. */
+      readonly start?: RunStart;
+      readonly atMs: number;
+    }
+  /** A run needs a job, has failed before it got one, or has found no change in so much time. */
+  | {
+      readonly kind: 'schedule.run';
+      readonly id: string;
+      /** Of the schedule when the run began. */
+      readonly revision: number;
+      readonly outcome:
+        | { readonly start: RunStart }
+        | { readonly failure: RunFailure }
+        | { readonly elapsedMs: number };
+      readonly atMs: number;
+    }
+  | { readonly kind: 'schedule.remove'; readonly id: string }
   | { readonly kind: 'rule.set'; readonly path: string; readonly changes: RuleChanges }
   /** Pins the path until a time. Null: takes back the pin whose time is over. */
   | {
@@ -113,6 +136,19 @@ export type SubmitResult = {
   readonly jobId: JobId;
   readonly outcome: 'created' | 'already-running' | 'resumed';
 };
+
+/** The job of a run. Its id is made from this random one: see `runIdOf`. */
+export interface RunStart {
+  readonly jobId: JobId;
+  readonly spec: RecordedSpec;
+  readonly activeMaxCount: number;
+}
+
+export interface ScheduleResult {
+  readonly schedule: ScheduleRecord;
+  /** Only for a command that starts a run. */
+  readonly job?: SubmitResult;
+}
 
 /** What `apply` answers to the proposer. A refusal is the same on every peer, too. */
 export type CommandResult =

@@ -108,6 +108,10 @@ export interface JobRecord<Spec extends RecordedSpec = RecordedSpec> {
   readonly run: number;
   /** Term of the last leader that ran the job. Commands of a lower term change nothing. */
   readonly term: Term;
+  /** The schedule that has started the job. */
+  readonly scheduleId?: string;
+  /** `lastRun` of the state when the job was created; see `schedule-record.ts`. Absent: 0. */
+  readonly afterRun?: number;
   readonly createdAtMs: number;
   /** Wall-clock milliseconds at the start of this run. */
   readonly runStartedAtMs: number;
@@ -167,6 +171,12 @@ export function isSameLoad(left: Loaded, right: Loaded): boolean {
     return isSameList(left.paths, right.paths);
   }
   return left.path === right.path && (left.index !== undefined || left.paths === right.paths);
+}
+
+export function sameSpec(a: RecordedSpec, b: RecordedSpec): boolean {
+  const canonical = (spec: RecordedSpec): string =>
+    JSON.stringify(Object.entries(spec).sort(([left], [right]) => (left < right ? -1 : 1)));
+  return canonical(a) === canonical(b);
 }
 
 /** Whether the reference names a job with that spec. */

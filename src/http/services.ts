@@ -16,6 +16,7 @@ import type { PathRule, RuleChanges } from '../base/path-rule.ts';
 import type { CheckEvent, CheckList, FreeEvent, FreeStatus } from '../cached/report.ts';
 import type { LinkLimit } from '../ufs/under-store.ts';
 import type { VerifyEvent } from '../verify/report.ts';
+import type { ScheduleService, SetupService } from './setup-services.ts';
 import type * as schemas from './schemas/cluster.ts';
 import type { ValueOf } from './schemas/json-schema.ts';
 
@@ -318,6 +319,7 @@ export type WriteService = (
 export interface HttpServices {
   readonly write: WriteService;
   readonly jobs: JobService;
+  readonly schedules: ScheduleService;
   readonly plans: PlanService;
   readonly waits: JobWaitService;
   readonly cluster: ClusterService;
@@ -330,6 +332,7 @@ export interface HttpServices {
   readonly doctor: DoctorService;
   readonly support: SupportService;
   readonly mounts: MountService;
+  readonly setup: SetupService;
   readonly resolveLinks: ResolveLinks;
   /** The path in a store for `/bucket/key` of the S3 port; undefined without such a bucket. */
   readonly pathOfBucket?: (name: string) => string | undefined;

@@ -133,6 +133,8 @@ export interface InventoryRequest extends PassRef {
   readonly path?: string;
   /** The owner counts only after it has deleted what frees up to this number cover. Default 0. */
   readonly afterFree?: number;
+  /** The job has ended: the owner counts what is left of it. Since cluster format 4. */
+  readonly hasEnded?: true;
 }
 
 export interface InventoryReply {

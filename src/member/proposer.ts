@@ -84,6 +84,11 @@ export class Proposer {
     unwrap(await this.#propose(command, formatNeededBy(command)));
   }
 
+  /** @throws conflict while some member is too old for commands of that format */
+  requireFormat(format: number): void {
+    if (!mayUseFormat(this.#options.state(), format)) throw this.#tooOld(format);
+  }
+
   #attempt(command: Command, leftMs: number): Promise<CommandResult> {
     const { leader, self, calls } = this.#options;
     const to = leader();
@@ -111,7 +116,7 @@ export class Proposer {
     const { state } = this.#options;
     // A refusal means that the members changed meanwhile: they are looked at again.
     while (state().format < format) {
-      if (!mayUseFormat(state(), format)) throw this.#tooOld(format);
+      this.requireFormat(format);
       const starts = startsOf(state());
       await this.#append({ kind: 'cluster.useFormat', format, starts, advice: ADVICE }, deadlineMs);
     }

@@ -7,7 +7,7 @@
  */
 import type { JobId } from '../base/ids.ts';
 import { MIB } from '../base/units.ts';
-import type { ClusterState } from '../cluster/cluster-state.ts';
+import { isScheduled, type ClusterState } from '../cluster/cluster-state.ts';
 import { isActiveState, type JobRecord } from '../cluster/job-record.ts';
 import { jobSize } from '../cluster/state-limits.ts';
 
@@ -47,16 +47,18 @@ export class StatePruning {
   }
 
   /** The jobs to drop now. Call it often: a job counts as ended from the first call that sees it so. */
-  due({ jobs }: Pick<ClusterState, 'jobs'>, nowMs: number): JobId[] {
+  due(state: Pick<ClusterState, 'jobs' | 'schedules'>, nowMs: number): JobId[] {
+    const { jobs } = state;
+    const sizeOf = (job: JobRecord): number => (isScheduled(state, job) ? 0 : jobSize(job));
     if (jobs !== this.#jobs) this.#note(jobs, nowMs);
     const ended = [...this.#ended.values()];
-    let sizeBytes = ended.reduce((sum, { job }) => sum + jobSize(job), 0);
+    let sizeBytes = ended.reduce((sum, { job }) => sum + sizeOf(job), 0);
     const aimBytes =
       sizeBytes > this.#maxBytes ? this.#maxBytes * (1 - ROOM_SHARE) : this.#maxBytes;
     const due: JobId[] = [];
     for (const { job, sinceMs } of ended) {
       if (sizeBytes <= aimBytes && nowMs - sinceMs < this.#retentionMs) break;
-      sizeBytes -= jobSize(job);
+      sizeBytes -= sizeOf(job);
       due.push(job.id);
     }
     return due;

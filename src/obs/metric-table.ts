@@ -3,7 +3,7 @@
  * and the reference page is generated from it.
  *
  * Metrics use base units; names of counters end in `_total`. Label values come from fixed lists or
- * from the configuration, never from the path of a file, a key or an id.
+ * from the configuration and the schedules, never from the path of a file, a key or a job.
  */
 
 interface MetricRow {
@@ -15,6 +15,7 @@ interface MetricRow {
   readonly bucketsSeconds?: readonly number[];
 }
 
+const SCHEDULE = { schedule: 'id of the schedule', path: 'its first path, or its index file' };
 const CODES = 'ok or an error code';
 
 export const METRIC_TABLE = {
@@ -132,6 +133,16 @@ export const METRIC_TABLE = {
     type: 'counter',
     help: 'Batches of tasks that this peer refused because their leader had been replaced or their run had ended.',
   },
+  schedule_behind: {
+    type: 'gauge',
+    help: '1 if two runs of the schedule should have succeeded since its last success, else 0.',
+    labels: SCHEDULE,
+  },
+  schedule_last_success_seconds: {
+    type: 'gauge',
+    help: 'End of the last run of the schedule that succeeded, in seconds since 1970; 0 before the first.',
+    labels: SCHEDULE,
+  },
   load_jobs: {
     type: 'gauge',
     help: 'Load jobs of the cluster, by state.',
@@ -247,3 +258,37 @@ export type LabelsOf<Name extends MetricName> = MetricTable[Name] extends {
 export function metricRow(name: MetricName): MetricRow {
   return METRIC_TABLE[name];
 }
+
+/** Counters of events. The other counters are totals that another part keeps. */
+export const COUNTED = [
+  'cache_requests_total',
+  'read_bytes_total',
+  'ufs_requests_total',
+  'ufs_bytes_total',
+  'load_files_total',
+  'fill_fallbacks_total',
+  'fills_followed_bytes_total',
+  'read_troubles_total',
+  'load_bytes_total',
+  'load_batches_refused_total',
+  's3_cached_listings_total',
+  'connections_refused_total',
+  'raft_elections_total',
+  'http_requests_total',
+] as const satisfies readonly NameOf<'counter'>[];
+export type Counted = (typeof COUNTED)[number];
+
+/**
+ * Series that exist with 0 from the start, by the values of their only label. Prometheus sees no
+ * increase in a series that appears with its first count.
+ */
+export const FROM_ZERO: Partial<Record<Counted, readonly string[]>> = {
+  cache_requests_total: ['hit', 'peer', 'miss', 'error'],
+  read_bytes_total: ['hit', 'peer', 'miss'],
+  load_files_total: ['loaded', 'skipped', 'failed', 'filtered'],
+  fill_fallbacks_total: ['ufs', 'peer'],
+  fills_followed_bytes_total: ['memory', 'disk'],
+  read_troubles_total: ['hedge', 'stall', 'failure'],
+  load_bytes_total: ['ufs', 'peer'],
+  connections_refused_total: ['rest', 'data', 's3', 'worker'],
+};

@@ -12,46 +12,15 @@ import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import type { DiskShortage } from '../base/disk-shortage.ts';
 import type { ErrorCode } from '../base/errors.ts';
 import {
+  type Counted,
+  COUNTED,
+  FROM_ZERO,
   type LabelsOf,
   METRIC_PREFIX,
   type MetricName,
   metricRow,
   type NameOf,
 } from './metric-table.ts';
-
-/** Counters of events. The other counters are totals that another part keeps. */
-const COUNTED = [
-  'cache_requests_total',
-  'read_bytes_total',
-  'ufs_requests_total',
-  'ufs_bytes_total',
-  'load_files_total',
-  'fill_fallbacks_total',
-  'fills_followed_bytes_total',
-  'read_troubles_total',
-  'load_bytes_total',
-  'load_batches_refused_total',
-  's3_cached_listings_total',
-  'connections_refused_total',
-  'raft_elections_total',
-  'http_requests_total',
-] as const satisfies readonly NameOf<'counter'>[];
-type Counted = (typeof COUNTED)[number];
-
-/**
- * Series that exist with 0 from the start, by the values of their only label. Prometheus sees no
- * increase in a series that appears with its first count.
- */
-const FROM_ZERO: Partial<Record<Counted, readonly string[]>> = {
-  cache_requests_total: ['hit', 'peer', 'miss', 'error'],
-  read_bytes_total: ['hit', 'peer', 'miss'],
-  load_files_total: ['loaded', 'skipped', 'failed', 'filtered'],
-  fill_fallbacks_total: ['ufs', 'peer'],
-  fills_followed_bytes_total: ['memory', 'disk'],
-  read_troubles_total: ['hedge', 'stall', 'failure'],
-  load_bytes_total: ['ufs', 'peer'],
-  connections_refused_total: ['rest', 'data', 's3', 'worker'],
-};
 
 export type UfsOperation = 'list' | 'stat' | 'read' | 'write' | 'delete';
 
@@ -91,6 +60,12 @@ export interface MetricSources {
   readonly links: () => readonly { readonly connected: boolean; readonly usesTls?: boolean }[];
   readonly certificate: () => { readonly expiresMs: number };
   readonly jobs: () => readonly { readonly state: string }[];
+  readonly schedules: () => readonly {
+    readonly id: string;
+    readonly spec: { readonly path: string };
+    readonly behind: boolean;
+    readonly lastSuccessAtMs?: number;
+  }[];
   readonly ring: () => { readonly epoch: number; readonly share: number };
   readonly repair: () => { readonly copiedSegmentCount: number };
   readonly isRestOpen: () => boolean;
@@ -260,6 +235,12 @@ export class Metrics {
   #declareCluster(): void {
     const sources = this.#sources;
     this.#gauge('load_jobs', (gauge) => setCounts(gauge, JOB_STATES, sources.jobs?.() ?? []));
+    this.#gauge('schedule_behind', (gauge) =>
+      this.#setSchedules(gauge, ({ behind }) => Number(behind)),
+    );
+    this.#gauge('schedule_last_success_seconds', (gauge) =>
+      this.#setSchedules(gauge, ({ lastSuccessAtMs = 0 }) => lastSuccessAtMs / 1000),
+    );
     this.#gauge('peers', (gauge) => setCounts(gauge, MEMBER_STATES, sources.members?.() ?? []));
     this.#gauge('peer_links', (gauge) =>
       gauge.set((sources.links?.() ?? []).filter(({ connected }) => connected).length),
@@ -276,6 +257,15 @@ export class Metrics {
     this.#gauge('ring_share', (gauge) => gauge.set(sources.ring?.().share ?? 0));
     this.#total('repair_copied_segments_total', () => sources.repair?.().copiedSegmentCount ?? 0);
     this.#total('log_lines_dropped_total', () => sources.log?.().droppedLineCount ?? 0);
+  }
+
+  #setSchedules(
+    gauge: Gauge,
+    of: (schedule: ReturnType<MetricSources['schedules']>[number]) => number,
+  ): void {
+    gauge.reset();
+    for (const each of this.#sources.schedules?.() ?? [])
+      gauge.set({ schedule: each.id, path: each.spec.path }, of(each));
   }
 
   #declareProcess(): void {

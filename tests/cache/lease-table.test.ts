@@ -3,6 +3,7 @@ import test from 'ava';
 import { jobId, type JobId } from '../../src/base/ids.ts';
 import { SeededRandom, randomInt } from '../../src/base/random.ts';
 import { NO_LEASE_SET, LeaseTable } from '../../src/cache/index/lease-table.ts';
+import { endedLease } from '../../src/cache/segment-store.ts';
 import { seedOf } from '../support/seed.ts';
 
 const jobs = ['a', 'b', 'c', 'd'].map(jobId);
@@ -18,6 +19,20 @@ test('lease sets: equal ones share a number, and end with their last segment', (
   t.is(table.leasedBytes, 0);
   t.deepEqual([...table.holders()], [a], 'the unused one of nobody and a is still there');
   t.is(table.of(undefined, new Set()), NO_LEASE_SET);
+});
+
+test('lease sets: an ended lease protects nothing, and still counts its own segments', (t) => {
+  const table = new LeaseTable();
+  const [a, b] = jobs as [JobId, JobId];
+  const first = table.of(a, new Set([a]));
+  table.enter(first, 10);
+  table.release(a);
+  t.deepEqual([table.leasedBytes, table.isCountedFor(first, a)], [0, false]);
+  const later = [table.withLease(first, b), table.inGroup(first, 'g'), table.of(a, new Set())];
+  t.deepEqual(
+    later.map((number) => table.isCountedFor(number, endedLease(a))),
+    [true, true, false],
+  );
 });
 
 test('lease sets: random leases and releases agree with sets per segment', (t) => {

@@ -84,6 +84,20 @@ declare('console: a late refusal of a request without a token does not ask again
   t.is(await page.getByLabel('Token').count(), 0);
 });
 
+declare('console: a schedule is shown with its last success, and ended', async (t) => {
+  const { api } = stage.cluster.peers[0]!;
+  const { path } = stage.addFiles({ count: 1, sizeBytes: 10 });
+  await api.json('POST', '/v1/schedules', { path, every: '1h' });
+  const page = await enter(api.url);
+  await page.getByRole('link', { name: 'Loads', exact: true }).click();
+  const row = page.locator('.schedule-row', { hasText: path });
+  await row.getByText('last success just now').waitFor();
+  await page.evaluate('window.confirm = () => true');
+  await row.getByRole('button', { name: 'End schedule' }).click();
+  await row.waitFor({ state: 'detached' });
+  t.deepEqual(await api.json('GET', '/v1/schedules'), { schedules: [], stale: false });
+});
+
 declare('console: a load is started by hand and watched until it is done', async (t) => {
   const data = stage.addFiles({ count: 12 });
   stage.slowReads(120);

@@ -6,6 +6,7 @@ import { hashOf } from '../../src/access/access-list.ts';
 import { CONSOLE_ROUTES } from '../../src/http/console.ts';
 import { tableOf } from '../http/route-table.ts';
 import type { AuditView } from '../../src/http/services.ts';
+import type { ScheduleStatus } from '../../src/http/setup-services.ts';
 import type { JobStatus } from '../../src/job/report/job-status.ts';
 import { signed } from '../s3/support.ts';
 import { STEADY } from '../support/cluster.ts';
@@ -128,6 +129,41 @@ test.serial(
     }
   },
 );
+
+test.serial('access: a schedule has the rights of a load, also in its later runs', async (t) => {
+  const own = stage.addFiles({ count: 1, below: 'train/' });
+  const other = stage.addFiles({ count: 1 });
+  const [peer] = stage.cluster.peers;
+  const set = (name: string, load: object): Promise<{ schedule: ScheduleStatus }> =>
+    as(name, peer).json('POST', '/v1/schedules', { every: '1s', ...load });
+  const seen = async (): Promise<ScheduleStatus[]> =>
+    (await as('trainer', peer).json<{ schedules: ScheduleStatus[] }>('GET', '/v1/schedules'))
+      .schedules;
+  const end = (name: string, { id }: ScheduleStatus): Promise<number> =>
+    statusOf(as(name, peer).json('DELETE', `/v1/schedules/${id}`));
+  t.is(await statusOf(set('viewer', { path: own.path })), 403);
+  t.is(await statusOf(set('trainer', { path: other.path })), 403);
+  t.is(await statusOf(set('trainer', { path: own.path, evenPinned: true })), 403);
+  t.is(await statusOf(as('trainer', peer).json('POST', '/v1/cluster/setup', { rules: [] })), 403);
+
+  const list = join(folder.path, 'lists', 'scheduled.txt');
+  await writeFile(list, `${own.path}\n`);
+  const mine = (await set('trainer', { index: `file://${list}` })).schedule;
+  const theirs = (await set('ops', { path: stage.addFiles({ count: 1 }).path })).schedule;
+  t.deepEqual(
+    (await seen()).map(({ id }) => id),
+    [mine.id],
+  );
+  await stage.cluster.waitForState(mine.jobId ?? '', 'SUCCEEDED');
+  await writeFile(list, `${own.path}\n${other.path}\n`);
+  await stage.cluster.waitFor(
+    async () => (await seen())[0]?.failure?.code === 'forbidden',
+    'a run to be refused',
+  );
+  t.deepEqual(stage.origin.getsBelow(other.prefix), []);
+  t.deepEqual([await end('trainer', theirs), await end('viewer', mine)], [404, 403]);
+  t.deepEqual([await end('trainer', mine), await end('ops', theirs)], [200, 200]);
+});
 
 async function readOverS3(peer: Peer, key: string): Promise<{ status: number; sum: string }> {
   const target = `/origin/${key}`;

@@ -254,7 +254,7 @@ test.serial('bad input: 250 drawn requests leave real peers up and without a fau
   const isHarmless = (method: string, target: string): boolean =>
     method !== 'delete' &&
     !target.endsWith('/transfer') &&
-    (method === 'get' || target !== '/v1/mounts');
+    (method === 'get' || !['/v1/mounts', '/v1/schedules', '/v1/cluster/setup'].includes(target));
   const requests = fc.sample(requestsOf(document ?? { paths: {} }, isHarmless), {
     seed,
     numRuns: 250,

@@ -40,6 +40,7 @@ import { fakeDoctor, fakeSupport } from './fake-doctor.ts';
 import { fakeHistory } from './fake-history.ts';
 import { FakeCache } from './fake-cache.ts';
 import { type FakeMounts, fakeMounts } from './fake-mounts.ts';
+import { FAKE_SETUP, fakeSchedules } from './fake-setup.ts';
 import { systemClock } from '../../src/node/system.ts';
 import { leaveFilesToThread, piecesOf } from '../support/threads.ts';
 
@@ -302,6 +303,8 @@ export function fakeServices(): FakeServices {
     events: new EventBook(replicated),
     changes: { follow: (root) => Readable.from([{ changed: [root] }]) },
     jobs,
+    schedules: fakeSchedules(),
+    setup: FAKE_SETUP,
     plans: new FakePlans(),
     waits: new FakeWaits(() => jobs.jobs),
     files,

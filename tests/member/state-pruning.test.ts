@@ -1,5 +1,6 @@
 import test from 'ava';
-import { jobId, type JobId } from '../../src/base/ids.ts';
+import { jobId } from '../../src/base/ids.ts';
+import { EMPTY_STATE, type ClusterState } from '../../src/cluster/cluster-state.ts';
 import type { JobRecord } from '../../src/cluster/job-record.ts';
 import { jobsSize } from '../../src/cluster/state-limits.ts';
 import { StatePruning } from '../../src/member/state-pruning.ts';
@@ -7,8 +8,8 @@ import { jobOf } from '../node/support/fakes.ts';
 
 const LONG_MS = 1e9;
 
-function jobs(...given: readonly JobRecord[]): { readonly jobs: ReadonlyMap<JobId, JobRecord> } {
-  return { jobs: new Map(given.map((job) => [job.id, job])) };
+function jobs(...given: readonly JobRecord[]): ClusterState {
+  return { ...EMPTY_STATE, jobs: new Map(given.map((job) => [job.id, job])) };
 }
 
 const large = (id: string, given: Partial<JobRecord> = {}): JobRecord =>

@@ -160,3 +160,39 @@ requires(missingFor(SECOND))(
     for (const peer of [old, a, b]) await peer.stop();
   },
 );
+
+requires(missingFor(SECOND))(
+  'cluster format: a schedule waits for the last peer that reads less than format 4',
+  async (t) => {
+    const world = new MixedCluster();
+    const old = await world.add('old', await releasedParts(SECOND));
+    const three = await world.add('three', { ...CURRENT, clusterFormat: 3 });
+    const a = await world.add('a', CURRENT);
+    const settings = { spec: { path: 's3://b/live', replicaCount: 1 }, everyMs: 60_000 };
+    const command: Command = { kind: 'schedule.set', id: 's', settings, atMs: 0 };
+    const propose = (): Promise<unknown> =>
+      world.settle(a.cluster.proposer.commit(command, 10_000));
+    await world.until('a to be known', () => membersWithout(a.state, 4).length === 2);
+    for (const [peer, names] of [
+      [old, 'old, three'],
+      [three, 'three'],
+    ] as const) {
+      const { code, message } = await errorOf(propose());
+      t.deepEqual(
+        [code, message],
+        ['conflict', `this needs a newer version of Ringload on ${names}`],
+      );
+      t.is(a.state.format, 1);
+      const count = membersWithout(a.state, 4).length;
+      await peer.restart(CURRENT);
+      await world.until('all to know of the upgrade', () =>
+        [old, three, a].every(({ state }) => membersWithout(state, 4).length < count),
+      );
+    }
+    await propose();
+    await world.until('the schedule', () => old.state.schedules.size === 1);
+    t.is(old.state.format, 4);
+    await t.throwsAsync(world.add('d', { ...CURRENT, clusterFormat: 3 }), { message: /too old/ });
+    for (const peer of [old, three, a]) await peer.stop();
+  },
+);

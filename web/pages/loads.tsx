@@ -1,10 +1,11 @@
-/** Loads: those that run, those that wait, and those that have ended. */
+/** Loads: those that run, those that wait, those that are repeated, and those that have ended. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { formatCount, formatSize, plural } from '../../src/cli/format.ts';
 import type { JobState } from '../../src/job/report/job-status.ts';
 import { Icon } from '../parts/icon.tsx';
 import { nameOf, RunningLoads } from '../parts/running-loads.tsx';
+import { Schedules } from '../parts/schedules.tsx';
 import { StateMark } from '../parts/state-mark.tsx';
 import { Waiting } from '../parts/waiting.tsx';
 import { book, type BookJob } from '../state/book.ts';
@@ -57,6 +58,7 @@ export function LoadsPage(): JSX.Element {
           </ol>
         </section>
       )}
+      <Schedules />
       <History jobs={ended} isRead={isRead} />
     </>
   );

@@ -1,5 +1,6 @@
 /** Answers that are asked for again and again, while a component watches them and the page is visible. */
 import type { ClusterView, MountList } from '../../src/http/services.ts';
+import type { ScheduleStatus } from '../../src/http/setup-services.ts';
 import type { JobStatus } from '../../src/job/report/job-status.ts';
 import { ask, Refusal } from './api.ts';
 import { onEvent } from './book.ts';
@@ -76,6 +77,11 @@ export const mounts = new Polled(
   () => 15_000,
 );
 
+export const schedules = new Polled(
+  () => ask<{ readonly schedules: readonly ScheduleStatus[] }>('v1/schedules'),
+  () => 5000,
+);
+
 /** Of more jobs the list alone is asked, which does not tell what each peer does. */
 const DETAILED_MAX_COUNT = 4;
 
@@ -94,6 +100,7 @@ export const active = new Polled(
 
 onEvent((kind) => {
   if (kind === 'job') active.refresh();
+  if (kind === 'job') schedules.refresh();
   if (kind === 'member') cluster.refresh();
   if (kind === 'mount') mounts.refresh();
 });

@@ -7,7 +7,17 @@ authorities of ``https`` peers. All three are arguments, too.
 
 from ringload.batch import batches, read_many
 from ringload.errors import ChangedError, LoadError, RingloadError
-from ringload.jobs import Job, load
+from ringload.jobs import Job, Schedule, load, schedules
 
-__all__ = ["ChangedError", "Job", "LoadError", "RingloadError", "batches", "load", "read_many"]
+__all__ = [
+    "ChangedError",
+    "Job",
+    "LoadError",
+    "RingloadError",
+    "Schedule",
+    "batches",
+    "load",
+    "read_many",
+    "schedules",
+]
 __version__ = "0.2.0"

@@ -1,10 +1,11 @@
-"""Loads, and waiting for them."""
+"""Loads, waiting for them, and schedules that repeat them."""
 
 from __future__ import annotations
 
 import os
 import time
 from collections.abc import Mapping, Sequence
+from datetime import datetime, timedelta, timezone
 from typing import Any
 
 from ringload.errors import LoadError
@@ -63,6 +64,7 @@ def load(
     path: str | Sequence[str],
     *,
     replicas: int = 1,
+    every: str | None = None,
     peer: str | Sequence[str] | Peers | None = None,
     token: str | None = None,
     ca_file: str | os.PathLike[str] | None = None,
@@ -72,6 +74,8 @@ def load(
 
     If they are being loaded already, that load is returned.
 
+    :param every: such as ``10m``: the cluster loads again so long after each run, until
+        :meth:`Schedule.end`. The first run is returned
     :param options: more fields of JobRequest in docs/REST.md, also as ``skip_if_exists``
     """
     peers = Peers.of(peer, token, ca_file)
@@ -83,7 +87,50 @@ def load(
     for name, value in options.items():
         first, *others = name.split("_")
         request[first + "".join(word.capitalize() for word in others)] = value
-    return Job(peers, peers.call("POST", "/v1/jobs", body=request)["jobId"])
+    if every is not None:
+        request["every"] = every
+    target = "/v1/jobs" if every is None else "/v1/schedules"
+    return Job(peers, peers.call("POST", target, body=request)["jobId"])
+
+
+class Schedule:
+    """A load that the cluster repeats, as it was when :func:`schedules` returned it."""
+
+    def __init__(self, peers: Peers, status: dict[str, Any]) -> None:
+        #: Schedule in docs/REST.md.
+        self.status = status
+        self.id: str = status["id"]
+        self.path: str = status["spec"]["path"]
+        self.every = timedelta(milliseconds=status["everyMs"])
+        self.behind: bool = status["behind"]
+        at_ms = status.get("lastSuccessAtMs")
+        #: The end of the last run that succeeded; None before the first.
+        self.last_success = (
+            None if at_ms is None else datetime.fromtimestamp(at_ms / 1000, timezone.utc)
+        )
+        self._peers = peers
+
+    def end(self) -> bool:
+        """Ends the schedule. A job that runs goes on. False: it has ended already."""
+        try:
+            self._peers.call("DELETE", f"/v1/schedules/{self.id}")
+        except FileNotFoundError:
+            return False
+        return True
+
+    def __repr__(self) -> str:
+        return f"Schedule({self.path!r}, every={self.every}, last_success={self.last_success})"
+
+
+def schedules(
+    *,
+    peer: str | Sequence[str] | Peers | None = None,
+    token: str | None = None,
+    ca_file: str | os.PathLike[str] | None = None,
+) -> list[Schedule]:
+    """The schedules that the caller may see, oldest first."""
+    peers = Peers.of(peer, token, ca_file)
+    return [Schedule(peers, each) for each in peers.call("GET", "/v1/schedules")["schedules"]]
 
 
 def _failure_of(status: Mapping[str, Any]) -> LoadError:

@@ -2,27 +2,36 @@
  * Lease sets: which job loaded a segment, which jobs lease it, and to which group of paths it
  * belongs. Segments for which all three are equal share one lease set, which has a number. So the
  * index needs four bytes a segment for any number of leases, and ending the leases of a job changes
- * a few lease sets and not every segment.
+ * a few lease sets and not every segment. A lease set also remembers the last leases that ended, which
+ * protect nothing: so a peer can tell which segments of a finished load it still has.
  *
  * Invariant: a lease set exists exactly while segments have it. Lease set 0 (no loader, no leases,
  * no group) always exists.
  */
 import type { JobId } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
+import { endedLease } from '../segment-store.ts';
 
 export const NO_LEASE_SET = 0;
+const ENDED_MAX_COUNT = 8;
+const NONE: readonly JobId[] = [];
 
 interface LeaseSet {
   readonly loadedBy: JobId | undefined;
   readonly group: string;
   leases: ReadonlySet<JobId>;
+  /** As `endedLease` names them, oldest first. */
+  ended: readonly JobId[];
   segmentCount: number;
   spaceBytes: number;
 }
 
+type Content = Pick<LeaseSet, 'loadedBy' | 'group' | 'leases' | 'ended'>;
+const EMPTY: Content = { loadedBy: undefined, group: '', leases: new Set(), ended: NONE };
+
 export class LeaseTable {
-  readonly #leaseSets: (LeaseSet | undefined)[] = [newLeaseSet(undefined, new Set(), '')];
-  readonly #byName = new Map<string, number>([[nameOf(undefined, new Set(), ''), NO_LEASE_SET]]);
+  readonly #leaseSets: (LeaseSet | undefined)[] = [newLeaseSet(EMPTY)];
+  readonly #byName = new Map<string, number>([[nameOf(EMPTY), NO_LEASE_SET]]);
   readonly #freeNumbers: number[] = [];
   /** The last result of {@link withLease}: leasing all segments of a job repeats it. */
   #lastStep: { readonly from: number; readonly job: JobId; readonly to: number } | undefined;
@@ -43,14 +52,19 @@ export class LeaseTable {
       loadedBy === undefined ? leases.size === 0 : leases.size === 1 && leases.has(loadedBy);
     const last = this.#lastOwn;
     if (isOwn && last?.loadedBy === loadedBy && last?.group === group) return last.number;
-    const name = nameOf(loadedBy, leases, group);
+    const number = this.#numberOf({ loadedBy, group, leases, ended: NONE });
+    if (isOwn) this.#lastOwn = { loadedBy, group, number };
+    return number;
+  }
+
+  #numberOf(content: Content): number {
+    const name = nameOf(content);
     let number = this.#byName.get(name);
     if (number === undefined) {
       number = this.#freeNumbers.pop() ?? this.#leaseSets.length;
-      this.#leaseSets[number] = newLeaseSet(loadedBy, new Set(leases), group);
+      this.#leaseSets[number] = newLeaseSet(content);
       this.#byName.set(name, number);
     }
-    if (isOwn) this.#lastOwn = { loadedBy, group, number };
     return number;
   }
 
@@ -63,7 +77,7 @@ export class LeaseTable {
     if (last?.from === number && last.job === job) return last.to;
     const leaseSet = this.#get(number);
     if (leaseSet.leases.has(job)) return number;
-    const to = this.of(leaseSet.loadedBy, new Set([...leaseSet.leases, job]), leaseSet.group);
+    const to = this.#numberOf({ ...leaseSet, leases: new Set([...leaseSet.leases, job]) });
     this.#lastStep = { from: number, job, to };
     return to;
   }
@@ -96,9 +110,10 @@ export class LeaseTable {
       const leases = new Set(leaseSet.leases);
       leases.delete(job);
       leaseSet.leases = leases;
+      leaseSet.ended = [...leaseSet.ended, endedLease(job)].slice(-ENDED_MAX_COUNT);
       if (leases.size === 0) this.#leasedBytes -= leaseSet.spaceBytes;
       // An equal lease set may exist already. Then both stay, and the older one keeps the name.
-      const name = nameOf(leaseSet.loadedBy, leases, leaseSet.group);
+      const name = nameOf(leaseSet);
       if (!this.#byName.has(name)) this.#byName.set(name, number);
     });
     this.#lastStep = undefined;
@@ -111,6 +126,11 @@ export class LeaseTable {
   }
   isLeasedBy(number: number, job: JobId): boolean {
     return this.#get(number).leases.has(job);
+  }
+  /** @param job may be an ended lease */
+  isCountedFor(number: number, job: JobId): boolean {
+    const { leases, ended } = this.#get(number);
+    return leases.has(job) || ended.includes(job);
   }
   leasesOf(number: number): ReadonlySet<JobId> {
     return this.#get(number).leases;
@@ -126,7 +146,7 @@ export class LeaseTable {
   /** The number of the lease set of a segment that had lease set `number` and is now in `group`. */
   inGroup(number: number, group: string): number {
     const leaseSet = this.#get(number);
-    return leaseSet.group === group ? number : this.of(leaseSet.loadedBy, leaseSet.leases, group);
+    return leaseSet.group === group ? number : this.#numberOf({ ...leaseSet, group });
   }
 
   /** Bytes by group, padding included. */
@@ -161,19 +181,15 @@ export class LeaseTable {
   }
 
   #forgetName(number: number, leaseSet: LeaseSet): void {
-    const name = nameOf(leaseSet.loadedBy, leaseSet.leases, leaseSet.group);
+    const name = nameOf(leaseSet);
     if (this.#byName.get(name) === number) this.#byName.delete(name);
   }
 }
 
-function newLeaseSet(
-  loadedBy: JobId | undefined,
-  leases: ReadonlySet<JobId>,
-  group: string,
-): LeaseSet {
-  return { loadedBy, group, leases, segmentCount: 0, spaceBytes: 0 };
+function newLeaseSet({ loadedBy, group, leases, ended }: Content): LeaseSet {
+  return { loadedBy, group, leases: new Set(leases), ended, segmentCount: 0, spaceBytes: 0 };
 }
 
-function nameOf(loadedBy: JobId | undefined, leases: ReadonlySet<JobId>, group: string): string {
-  return JSON.stringify([group, loadedBy ?? null, ...[...leases].sort()]);
+function nameOf({ loadedBy, group, leases, ended }: Content): string {
+  return JSON.stringify([group, loadedBy ?? null, ended, ...[...leases].sort()]);
 }

@@ -345,7 +345,7 @@ export class SegmentTable {
     const index = this.index;
     const end = Math.min(until, index.highestId + 1);
     for (let id = from; id < end; id++) {
-      if (!index.isLive(id) || !this.isLeasedBy(id, job)) continue;
+      if (!index.isLive(id) || !this.#leaseSets.isCountedFor(index.leaseSetOf(id), job)) continue;
       sum.add(index.lengthOf(id), index.digestLowOf(id), index.digestHighOf(id));
     }
   }

@@ -9,7 +9,7 @@ import type { CheckedFile, CheckReport, FreeReport, FreeStatus } from '../../cac
 import * as cluster from '../../http/schemas/cluster.ts';
 import * as files from '../../http/schemas/files.ts';
 import * as jobs from '../../http/schemas/jobs.ts';
-import type { Schema, ValueOf } from '../../http/schemas/json-schema.ts';
+import type { ValueOf } from '../../http/schemas/json-schema.ts';
 import type {
   AuditView,
   ChildrenPage,
@@ -28,14 +28,9 @@ import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { VerifyProgress, VerifyReport } from '../../verify/report.ts';
 import type { RuleAnswer, RuleRequest, SubmitAnswer } from './answers.ts';
 import type { PeerReply } from './exchange.ts';
-import {
-  type Answered,
-  type ClientOptions,
-  type CallOptions,
-  PeerCaller,
-  wasRepeated,
-} from './peer-caller.ts';
-import { call, readReport, type Call, type Routes } from './route-calls.ts';
+import { type ClientOptions, type CallOptions, PeerCaller, wasRepeated } from './peer-caller.ts';
+import { call, readReport, send, type Call, type Routes } from './route-calls.ts';
+import { ScheduleCalls, SetupCalls } from './setup-calls.ts';
 
 /** Time for the peers to tell what would be evicted, after the listing has ended. */
 const PLAN_EXTRA_MS = 60_000;
@@ -73,6 +68,8 @@ export class RingloadClient implements AsyncDisposable {
   /** False once a peer has refused the parameter `wait`, as peers of older versions do. */
   #areWaitsKnown = true;
 
+  readonly schedules: ScheduleCalls;
+  readonly setup: SetupCalls;
   readonly mounts = {
     list: (): Promise<MountList> => this.#value(call('GET /v1/mounts', cluster.mountList, {})),
     add: (body: MountRequest): Promise<MountAnswer> =>
@@ -81,7 +78,7 @@ export class RingloadClient implements AsyncDisposable {
       this.#value(call('PATCH /v1/mounts', cluster.mountAnswer, {}, body)),
     remove: async (path: string): Promise<RemovedMount> => {
       const request = call('DELETE /v1/mounts', cluster.mountRemoved, { path });
-      const { value, repeated } = await this.#send(request);
+      const { value, repeated } = await send(this.#caller, request);
       // The first attempt may have removed the mount although its response was lost.
       return repeated ? { ...value, removed: true } : value;
     },
@@ -89,6 +86,8 @@ export class RingloadClient implements AsyncDisposable {
 
   constructor(options: ClientOptions) {
     this.#caller = new PeerCaller(options);
+    this.schedules = new ScheduleCalls(this.#caller);
+    this.setup = new SetupCalls(this.#caller);
   }
 
   /** @throws the refusal that a write of this path would get */
@@ -146,7 +145,8 @@ export class RingloadClient implements AsyncDisposable {
 
   /** Stops a job. Returns false when it was not running. */
   async stop(id: string): Promise<boolean> {
-    const { value, repeated } = await this.#send(
+    const { value, repeated } = await send(
+      this.#caller,
       call('POST /v1/jobs/:id/stop', jobs.stopped, { id }),
     );
     if (value.stopped || !repeated) return value.stopped;
@@ -209,13 +209,16 @@ export class RingloadClient implements AsyncDisposable {
   }
 
   async transferLeadership(to: PeerId): Promise<void> {
-    await this.#send(call('POST /v1/cluster/transfer', cluster.transferred, {}, { to }));
+    await send(this.#caller, call('POST /v1/cluster/transfer', cluster.transferred, {}, { to }));
   }
 
   async removeMember(id: PeerId, options: { readonly force: boolean }): Promise<void> {
     const force = options.force ? 'true' : undefined;
     try {
-      await this.#send(call('DELETE /v1/cluster/members/:id', cluster.removed, { id, force }));
+      await send(
+        this.#caller,
+        call('DELETE /v1/cluster/members/:id', cluster.removed, { id, force }),
+      );
     } catch (error) {
       if (!(wasRepeated(error) && toRingloadError(error).code === 'not_found')) throw error;
     }
@@ -373,18 +376,11 @@ export class RingloadClient implements AsyncDisposable {
     await this.close();
   }
 
-  #send<Name extends keyof Routes>(
-    request: Call<Name>,
-    options?: CallOptions,
-  ): Promise<Answered<Routes[Name]['response']>> {
-    return this.#caller.call(request, request.schema as Schema<Routes[Name]['response']>, options);
-  }
-
   async #value<Name extends keyof Routes>(
     request: Call<Name>,
     options?: CallOptions,
   ): Promise<Routes[Name]['response']> {
-    return (await this.#send(request, options)).value;
+    return (await send(this.#caller, request, options)).value;
   }
 
   async #runningAfterRepeatedRetry(id: string, thrown: unknown): Promise<JobId | undefined> {

@@ -6,7 +6,7 @@ import * as files from '../../http/schemas/files.ts';
 import type { Schema } from '../../http/schemas/json-schema.ts';
 import { checked } from './answers.ts';
 import { discard, linesOf, type PeerRequest } from './exchange.ts';
-import type { PeerCaller } from './peer-caller.ts';
+import type { Answered, CallOptions, PeerCaller } from './peer-caller.ts';
 import { addressOf } from './peer-list.ts';
 
 /** The types of each route of the table, by its name. */
@@ -52,6 +52,14 @@ export function call<Name extends keyof Routes>(
   if (query.length > 0) target += `?${query.join('&')}`;
   const hasBody = method === 'POST' || method === 'PATCH';
   return { name, method, target, schema, ...(hasBody && { body: body ?? {} }) };
+}
+
+export function send<Name extends keyof Routes>(
+  caller: PeerCaller,
+  request: Call<Name>,
+  options?: CallOptions,
+): Promise<Answered<Routes[Name]['response']>> {
+  return caller.call(request, request.schema as Schema<Routes[Name]['response']>, options);
 }
 
 /** Reads lines until one contains a report. */

@@ -27,6 +27,7 @@ import type { CliContext } from '../context.ts';
 import { jobReportLines, loadedText } from '../job-report.ts';
 import { didYouMean } from '../../config/nearest.ts';
 import { waitAndReport } from './load-run.ts';
+import { scheduleLines, schedulesNamed } from './schedule.ts';
 
 const ANY_STATE = 'ALL';
 const PROGRESS_INTERVAL_MS = 5000;
@@ -37,12 +38,14 @@ export async function runJobList(context: CliContext, input: CommandInput): Prom
   const path = input.text('path');
   const client = await context.connect();
   const jobs = await client.jobs({ state, path });
+  const all = state === undefined && !input.flag('ids') ? await client.schedules.list() : [];
+  const schedules = path === undefined ? all : schedulesNamed(all, path);
   if (jobs.length === 0 && !context.json && !input.flag('ids')) context.terminal.message('no jobs');
-  else {
-    await context.print({ jobs }, () =>
-      input.flag('ids') ? jobs.map((job) => job.id) : tableLines(LIST_COLUMNS, jobs.map(listRow)),
-    );
-  }
+  await context.print({ jobs, ...(schedules.length > 0 && { schedules }) }, () => {
+    if (input.flag('ids')) return jobs.map((job) => job.id);
+    const lines = jobs.length > 0 ? tableLines(LIST_COLUMNS, jobs.map(listRow)) : [];
+    return schedules.length > 0 ? [...lines, '', ...scheduleLines(schedules)] : lines;
+  });
   return 0;
 }
 
@@ -63,6 +66,11 @@ export async function runJobStop(context: CliContext, input: CommandInput): Prom
   if (context.json) await context.terminal.writeJson({ jobId: status.id, stopped });
   else if (stopped) await context.terminal.writeLine(`stopped ${status.id}`);
   else context.terminal.error(`ringload: job ${status.id} is not running: ${status.state}`);
+  const { scheduleId } = status;
+  if (scheduleId && (await client.schedules.list()).some(({ id }) => id === scheduleId)) {
+    const end = `'ringload job unschedule ${scheduleId}${context.peerFlag}' ends it`;
+    context.terminal.message(`ringload: its schedule goes on: ${end}`);
+  }
   return stopped ? 0 : 1;
 }
 

@@ -28,6 +28,8 @@ export interface LoadRequest {
   readonly waitMaxMs: number | undefined;
   readonly format: 'TEXT' | 'JSON';
   readonly verbose: boolean;
+  /** Repeat the load with this interval. */
+  readonly every?: string | undefined;
   /** Only tell what the load would do. */
   readonly isPlan?: boolean;
   /** Print the whole report also on a terminal. */
@@ -86,6 +88,10 @@ export const OWN_LOAD_OPTIONS: readonly OptionSpec[] = [
     description: 'evict nothing below the paths for this long, such as 3d',
   },
   {
+    flags: '--every <duration>',
+    description: 'keep the paths current: load again this long after each run, such as 10m',
+  },
+  {
     flags: '--details',
     description: 'on a terminal, end with the whole report, not with a few lines',
   },
@@ -117,6 +123,10 @@ export async function parseOwnLoad(input: CommandInput): Promise<LoadRequest> {
     throw invalidArgument("missing required argument 'paths', or --index-file");
   }
   const keep = input.text('keep');
+  const every = input.text('every');
+  if (every !== undefined && input.flag('plan')) {
+    throw invalidArgument('--plan and --every cannot be used together: a plan changes nothing');
+  }
   const submit = { ...submitRequest(input), ...(keep !== undefined && { keep }) };
   const { source, name, warning } = await sourceOf(input, input.args);
   return {
@@ -129,6 +139,7 @@ export async function parseOwnLoad(input: CommandInput): Promise<LoadRequest> {
     waitMaxMs: waitMaxMsOf(input),
     format: 'TEXT',
     verbose: false,
+    every,
     isPlan: input.flag('plan'),
     hasDetails: input.flag('details'),
   };

@@ -9,6 +9,8 @@ import {
   ERROR_TABLE,
   type ErrorCode,
 } from '../../base/errors.ts';
+import { formatExactDuration } from '../../base/units.ts';
+import type { ScheduleStatus } from '../../http/setup-services.ts';
 import { isActive, type JobStatus } from '../../job/report/job-status.ts';
 import { jsonReport, longReport, reportHeader, shortReport } from '../../job/report/report.ts';
 import { ifNotFound, type SubmitAnswer } from '../client/answers.ts';
@@ -64,6 +66,11 @@ export async function runOwnLoad(context: CliContext, request: LoadRequest): Pro
   if (request.isPlan) return printPlan(context, client, request);
   const answer = await submitAfterWait(context, client, request);
   const path = printable(request.path);
+  if (answer.schedule) {
+    const { id, everyMs } = answer.schedule;
+    const hint = `'ringload job unschedule ${id}${context.peerFlag}' ends that`;
+    context.terminal.message(`${path} is loaded every ${formatExactDuration(everyMs)}: ${hint}`);
+  }
   if (!request.wait) {
     await context.print({ path: request.path, ...answer }, () => [answer.jobId]);
     return 0;
@@ -77,17 +84,19 @@ export async function runOwnLoad(context: CliContext, request: LoadRequest): Pro
 async function submitAfterWait(
   context: CliContext,
   client: RingloadClient,
-  { submit: load, waitMaxMs = Infinity }: LoadRequest,
-): Promise<SubmitAnswer> {
+  { submit: load, every, waitMaxMs = Infinity }: LoadRequest,
+): Promise<SubmitAnswer & { readonly schedule?: ScheduleStatus }> {
+  const send = (): Promise<SubmitAnswer> =>
+    every === undefined ? client.submit(load) : client.schedules.set({ ...load, every });
   try {
-    return await client.submit(load);
+    return await send();
   } catch (thrown) {
     const error = toRingloadError(thrown);
     const waitMs = announcedWaitMs(error);
     if (waitMs === undefined || !error.retryable || waitMs > waitMaxMs) throw thrown;
     context.terminal.message(`waiting: ${printable(error.message)}`);
     await pause(waitMs, context.interrupt());
-    return client.submit(load);
+    return send();
   }
 }
 

@@ -41,6 +41,7 @@ export const load: CommandSpec = {
     { line: 'load s3://bucket/data', does: 'load, show progress, report' },
     { line: 'load s3://bucket/data --replicas 2 --verify', does: 'two copies, checked' },
     { line: 'load s3://bucket/data -d', does: 'print the id of the job, do not wait' },
+    { line: 'load s3://bucket/data --every 10m', does: 'and keep it current' },
     { line: 'load s3://bucket/data --plan', does: 'only tell what it would do' },
     { line: "load s3://b/a s3://b/c --exclude '*.tmp'", does: 'several paths, not all files' },
     { line: 'load --index-file s3://b/list.txt', does: 'paths in a list, one per line' },
@@ -78,7 +79,7 @@ const jobFree: CommandSpec = {
 
 export const job: CommandSpec = {
   name: 'job',
-  summary: 'load jobs: load, list, status, stop, retry, verify, free',
+  summary: 'load jobs: load, list, status, stop, retry, verify, free, unschedule',
   examples: [
     { line: 'job list', does: 'all jobs, newest first' },
     { line: 'job status s3://bucket/data', does: 'report on the newest load of a path' },
@@ -87,7 +88,7 @@ export const job: CommandSpec = {
     alluxioLoad,
     {
       name: 'list',
-      summary: 'list jobs, newest first',
+      summary: 'list jobs, newest first, and schedules',
       examples: [
         { line: 'job list', does: 'all stored jobs' },
         { line: 'job list --job-state RUNNING', does: 'only running jobs' },
@@ -157,6 +158,14 @@ export const job: CommandSpec = {
         (await import('../commands/job.ts')).runJobVerify(context, input),
     },
     jobFree,
+    {
+      name: 'unschedule',
+      summary: 'end a schedule that load --every has set; what is cached stays',
+      examples: [{ line: 'job unschedule s3://bucket/data', does: 'load it no more' }],
+      arguments: [{ name: '<schedule>', description: 'id, alias or path of a schedule' }],
+      run: async (context, input) =>
+        (await import('../commands/schedule.ts')).runJobUnschedule(context, input),
+    },
   ],
 };
 

@@ -5,6 +5,7 @@
  */
 import { mayUse, messageFor, textFor } from '../../access/principal.ts';
 import { RingloadError } from '../../base/errors.ts';
+import { formatExactDuration } from '../../base/units.ts';
 import { refText, type JobRef } from '../../cluster/job-record.ts';
 import {
   isActive,
@@ -15,6 +16,7 @@ import {
 import type { LoadPlan, PlannedEviction } from '../../job/report/load-plan.ts';
 import type { JobSpec } from '../../job/spec/spec.ts';
 import type { VerifyEvent } from '../../verify/report.ts';
+import type { ScheduleService, ScheduleStatus } from '../setup-services.ts';
 import type { JobService, PlanService } from '../services.ts';
 import { requireAdmin, requirePath, type Use } from './use.ts';
 
@@ -147,6 +149,46 @@ export class CallerJobs implements JobService {
     else if ('index' in ref) requirePath(this.#use, ref.index);
     else if ('paths' in ref) for (const path of ref.paths) requirePath(this.#use, path);
   }
+}
+
+/** A caller sets, sees and ends a schedule if it may submit, see and stop its jobs. */
+export function schedulesFor(schedules: ScheduleService, use: Use): ScheduleService {
+  const { caller, note } = use;
+  const shown = ({ failure, ...schedule }: ScheduleStatus): ScheduleStatus => ({
+    ...schedule,
+    spec: shownSpec(schedule.spec),
+    ...(failure && { failure: messageFor(caller, failure) }),
+  });
+  const list: ScheduleService['list'] = async () => {
+    const all = await schedules.list();
+    const own = all.schedules.filter(({ spec }) =>
+      rootsOf(spec).every((path) => mayUse(caller, path)),
+    );
+    return { ...all, schedules: own.map(shown) };
+  };
+  return {
+    list,
+    set: async ({ spec, everyMs }) => {
+      const limit = spec.index && caller.paths && { indexWithin: caller.paths };
+      const answer = await schedules.set({ spec: await specFor(use, spec), everyMs, ...limit });
+      const details = `every ${formatExactDuration(everyMs)}`;
+      note({ action: 'schedule', subject: spec.path, details });
+      return { ...answer, schedule: shown(answer.schedule) };
+    },
+    remove: async (id) => {
+      const { schedules: own, stale } = await list();
+      const schedule = own.find((each) => each.id === id);
+      if (!schedule && stale) {
+        throw new RingloadError(
+          'no_leader',
+          'no leader could be asked, and this peer does not know the schedule',
+        );
+      }
+      if (!schedule || !(await schedules.remove(id))) return false;
+      note({ action: 'schedule', subject: schedule.spec.path, details: 'ended' });
+      return true;
+    },
+  };
 }
 
 /** Plans of the loads that the caller may submit. Evictions of other paths are shown without names. */

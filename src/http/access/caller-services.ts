@@ -19,8 +19,9 @@ import type {
   MountService,
   SupportService,
 } from '../services.ts';
+import type { SetupService } from '../setup-services.ts';
 import { CallerCache } from './caller-cache.ts';
-import { CallerJobs, plansFor } from './caller-jobs.ts';
+import { CallerJobs, plansFor, schedulesFor } from './caller-jobs.ts';
 import { requirePath, type Use } from './use.ts';
 
 /** The services that rights apply to. */
@@ -39,11 +40,13 @@ export function servicesFor(
   const use: Use = { caller: files.principal, links: files.links, note };
   return {
     jobs: new CallerJobs(services.jobs, use),
+    schedules: schedulesFor(services.schedules, use),
     plans: plansFor(services.plans, use),
     files,
     cache: new CallerCache(services.cache, use),
     cluster: notedCluster(services.cluster, use),
     mounts: mountsFor(services.mounts, use),
+    setup: setupFor(services.setup, use),
     audit: auditFor(services.audit, use),
     events: eventsFor(services.events, use),
     changes: changesFor(services.changes, use),
@@ -146,6 +149,23 @@ function supportFor(support: SupportService, { caller }: Use): SupportService {
   if (caller.paths === undefined) return support;
   const message = `${caller.name} may not see logs, because it has paths of its own`;
   return { report: () => Promise.reject(new RingloadError('forbidden', message)) };
+}
+
+/** A setup is about all paths. */
+function setupFor(setup: SetupService, { caller, note }: Use): SetupService {
+  const message = `${caller.name} may not export or apply a setup, because it has paths of its own`;
+  const refuse = (): Promise<never> => Promise.reject(new RingloadError('forbidden', message));
+  if (caller.paths !== undefined) return { export: refuse, apply: refuse };
+  return {
+    export: () => setup.export(),
+    apply: (given, options) =>
+      setup.apply(given, {
+        ...options,
+        onChange: ({ action, kind, path, fields }) => {
+          note({ action: kind, subject: path, details: ['apply:', action, ...fields].join(' ') });
+        },
+      }),
+  };
 }
 
 function notedCluster(cluster: ClusterService, { caller, note }: Use): ClusterService {

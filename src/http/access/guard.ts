@@ -1,4 +1,5 @@
 /** Finds out who sent a request, and refuses it if the caller's role is too small for the route. */
+import type { Socket } from 'node:net';
 import type { Middleware } from 'koa';
 import { ANYONE, includesRole, NOBODY, type Principal, type Role } from '../../access/principal.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -74,6 +75,21 @@ export function requireRole(ctx: HttpContext, role: Role): void {
     'forbidden',
     `${caller.name} has the role ${caller.role}: this request needs the role ${role}`,
   );
+}
+
+/**
+ * For a route of the role admin that open REST does not offer to the network.
+ * @throws forbidden if the peer has no access file, and the request comes from another host
+ */
+export function requireAdminOrHost(
+  caller: Principal | undefined,
+  { remoteAddress = '', localAddress }: Pick<Socket, 'remoteAddress' | 'localAddress'>,
+): void {
+  const isHost =
+    remoteAddress === localAddress || /^(?:::1$|(?:::ffff:)?127\.)/.test(remoteAddress);
+  if (caller !== ANYONE || isHost) return;
+  const message = `this peer has no access file, so it takes this request only from its own host, not from ${remoteAddress}: run the command there, or set up a token with the role admin`;
+  throw new RingloadError('forbidden', message);
 }
 
 /**

@@ -21,6 +21,7 @@ import { EVENT_ROUTES } from './events.ts';
 import { FILE_ROUTES } from './files.ts';
 import { HEALTH_ROUTES } from './health.ts';
 import { JOB_ROUTES } from './jobs.ts';
+import { SETUP_ROUTES } from './setup.ts';
 import { WRITE_ROUTES } from './writes.ts';
 
 type Json = Readonly<Record<string, unknown>>;
@@ -30,6 +31,7 @@ const TOKEN = 'token';
 
 export const API_ROUTES = [
   ...JOB_ROUTES,
+  ...SETUP_ROUTES,
   ...FILE_ROUTES,
   ...WRITE_ROUTES,
   ...CACHE_ROUTES,

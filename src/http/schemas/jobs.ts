@@ -24,7 +24,7 @@ import {
   type Schema,
 } from './json-schema.ts';
 
-const jobId = uuid<JobId>();
+export const jobId = uuid<JobId>();
 
 export const problem = named(
   'Problem',
@@ -56,50 +56,55 @@ const globs = {
   maxItems: JOB_LIMITS.globMaxCount,
 };
 const off = { ...flag, default: false };
-const ONE_SOURCE = {
+export const ONE_SOURCE = {
   oneOf: [{ required: ['path'] }, { required: ['paths'] }, { required: ['index'] }],
+};
+
+/** What a load and a schedule both take. */
+export const LOAD_FIELDS = {
+  path: optional({ ...path, maxLength: JOB_LIMITS.pathMaxBytes }),
+  paths: optional({ ...listOf(path), minItems: 1, maxItems: JOB_LIMITS.pathsMaxCount }),
+  index: optional(path, 'a file in the under store that contains one path per line'),
+  alias: optional({ ...text, minLength: 1, maxLength: JOB_LIMITS.aliasMaxLength }),
+  replicas: optional({ ...count, minimum: 1, maximum: JOB_LIMITS.replicaMaxCount, default: 1 }),
+  segmentSize: optional(size),
+  segmented: optional({ ...flag, default: true }),
+  skipIfExists: optional(
+    { ...flag, default: true },
+    'false fetches files again that are already cached, as `reload` does',
+  ),
+  reload: optional(off),
+  metadataOnly: optional(off),
+  verify: optional(off),
+  partialListing: optional(off),
+  fileFilterRegex: optional(
+    { ...text, maxLength: JOB_LIMITS.regexMaxLength },
+    'an RE2 expression; only files are loaded whose last path component matches completely',
+  ),
+  include: optional(globs),
+  exclude: optional(globs),
+  minSize: optional(size),
+  maxSize: optional(size),
+  modifiedAfter: optional(time),
+  modifiedBefore: optional(time),
+  priority: optional({ ...choice<string>(JOB_PRIORITIES), default: 'medium' }),
+  keepDeleted: optional(off, 'files that the store has deleted stay in the caches'),
+  evenPinned: optional(
+    off,
+    'removes deleted files that an admin has pinned, too; needs the role admin',
+  ),
+  bandwidth: optional(size, 'bytes per second per peer; 0 is unlimited'),
+  batchSize: optional({ ...count, minimum: 1, maximum: JOB_LIMITS.batchMaxSize, default: 200 }),
 };
 
 export const jobRequest = named(
   'JobRequest',
   {
-    path: optional({ ...path, maxLength: JOB_LIMITS.pathMaxBytes }),
-    paths: optional({ ...listOf(path), minItems: 1, maxItems: JOB_LIMITS.pathsMaxCount }),
-    index: optional(path, 'a file in the under store that contains one path per line'),
-    alias: optional({ ...text, minLength: 1, maxLength: JOB_LIMITS.aliasMaxLength }),
-    replicas: optional({ ...count, minimum: 1, maximum: JOB_LIMITS.replicaMaxCount, default: 1 }),
-    segmentSize: optional(size),
-    segmented: optional({ ...flag, default: true }),
-    skipIfExists: optional(
-      { ...flag, default: true },
-      'false fetches files again that are already cached, as `reload` does',
-    ),
-    reload: optional(off),
-    metadataOnly: optional(off),
-    verify: optional(off),
-    partialListing: optional(off),
-    fileFilterRegex: optional(
-      { ...text, maxLength: JOB_LIMITS.regexMaxLength },
-      'an RE2 expression; only files are loaded whose last path component matches completely',
-    ),
-    include: optional(globs),
-    exclude: optional(globs),
-    minSize: optional(size),
-    maxSize: optional(size),
-    modifiedAfter: optional(time),
-    modifiedBefore: optional(time),
-    priority: optional({ ...choice<string>(JOB_PRIORITIES), default: 'medium' }),
+    ...LOAD_FIELDS,
     keep: optional(
       text,
       'how long the paths are not evicted, from now on, such as 3d; not with `index`',
     ),
-    keepDeleted: optional(off, 'files that the store has deleted stay in the caches'),
-    evenPinned: optional(
-      off,
-      'removes deleted files that an admin has pinned, too; needs the role admin',
-    ),
-    bandwidth: optional(size, 'bytes per second per peer; 0 is unlimited'),
-    batchSize: optional({ ...count, minimum: 1, maximum: JOB_LIMITS.batchMaxSize, default: 200 }),
   },
   ONE_SOURCE,
 );
@@ -110,16 +115,18 @@ export const jobName = named(
   ONE_SOURCE,
 );
 
+export const outcome = choice(['created', 'already-running', 'resumed']);
+
 export const jobAccepted = named('JobAccepted', {
   jobId,
-  outcome: optional(choice(['created', 'already-running', 'resumed'])),
+  outcome: optional(outcome),
 });
 
 export const stopped = named('Stopped', {
   stopped: described(flag, 'false if the job was not running'),
 });
 
-const jobSpec = named('JobSpec', {
+export const jobSpec = named('JobSpec', {
   path: described(
     path,
     'the path; with several paths the first one, with an index file the path of the index file',
@@ -182,6 +189,7 @@ const incidents = listOf(object({ task: text, reason: text, message: text }));
 export const jobStatus = named('JobStatus', {
   id: jobId,
   spec: jobSpec,
+  scheduleId: optional(uuid(), 'the schedule that has started the job'),
   state: choice(JOB_STATES),
   queuePlace: optional(count, 'place in the queue while the job waits to run; 1 is next'),
   failure: optional(object({ code: text, message: text })),

@@ -62,6 +62,7 @@ export function viewJob(
   return {
     id: record.id,
     spec: brief ? briefly(record.spec as JobSpec) : (record.spec as JobSpec),
+    ...(record.scheduleId !== undefined && { scheduleId: record.scheduleId }),
     state:
       run && record.state !== 'STOPPED' && isActiveState(record.state) ? run.state : record.state,
     ...(context.queuePlace !== undefined && { queuePlace: context.queuePlace }),

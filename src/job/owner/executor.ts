@@ -10,7 +10,7 @@ import type { Clock, Timer } from '../../base/clock.ts';
 import type { JobId, PeerId, Term } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { FileCatalog } from '../../cache/file-catalog.ts';
-import type { SegmentStore } from '../../cache/segment-store.ts';
+import { endedLease, type SegmentStore } from '../../cache/segment-store.ts';
 import {
   leaseOf,
   type BatchAck,
@@ -128,9 +128,10 @@ export class Executor {
       const message = `this peer has not yet deleted what free ${String(afterFree)} covers`;
       throw new RingloadError('overloaded', message);
     }
-    return await this.#inventories.take(leaseOf(request), async () => {
+    const lease = request.hasEnded ? endedLease(leaseOf(request)) : leaseOf(request);
+    return await this.#inventories.take(lease, async () => {
       const { store, catalog, generation } = this.#options;
-      const inventory = await store.inventory(leaseOf(request));
+      const inventory = await store.inventory(lease);
       const records = await catalog.heldInventory(leaseOf(request), request.path ?? '');
       return { inventory, records, generation };
     });

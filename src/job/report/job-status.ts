@@ -146,6 +146,8 @@ export interface TaskIncident {
 export interface JobStatus {
   readonly id: JobId;
   readonly spec: JobSpec;
+  /** The schedule that has started the job. */
+  readonly scheduleId?: string;
   readonly state: JobState;
   /** Place in the queue while the job waits: 1 is the next job to run. */
   readonly queuePlace?: number;

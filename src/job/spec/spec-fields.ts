@@ -264,7 +264,8 @@ function unknownField(name: string): RingloadError {
   return invalidArgument(`field ${quoted(name)} is unknown: use ${SPEC_FIELDS.join(', ')}`);
 }
 
-function durationOf(text: string): number {
+/** NaN for other text. */
+export function durationOf(text: string): number {
   try {
     return parseDurationMs(text);
   } catch {

@@ -58,6 +58,7 @@ export function openJobParts(context: Context): {
   readonly coordinator: Coordinator;
   readonly times: RunTimes;
   readonly caches: RemovalLink | undefined;
+  readonly owners: OwnerLink;
   /** Whether every segment lies on its owners. Only the leader knows it. */
   readonly isPlacementInOrder: () => boolean;
 } {
@@ -117,7 +118,13 @@ export function openJobParts(context: Context): {
     },
   });
   closer.add('leadership', () => leadership.close());
-  return { coordinator, times, caches, isPlacementInOrder: () => duties.isPlacementInOrder() };
+  return {
+    coordinator,
+    times,
+    caches,
+    owners: link,
+    isPlacementInOrder: () => duties.isPlacementInOrder(),
+  };
 }
 
 function openRemoval({

@@ -1,10 +1,10 @@
 /** Opens repair on this peer, and answers the repair requests of other peers. */
 import { RingloadError } from '../../base/errors.ts';
-import type { JobId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { ClusterState } from '../../cluster/cluster-state.ts';
 import { isActiveState } from '../../cluster/job-record.ts';
+import { jobPositions } from '../../cluster/schedule-record.ts';
 import type { ClusterParts } from '../../member/cluster-parts.ts';
 import type { RepairReport } from '../../member/peer-calls.ts';
 import { DamageWatch } from '../../repair/damage-watch.ts';
@@ -126,13 +126,13 @@ function watchDamage({ local, cluster, closer, logger }: Context): void {
  */
 function jobOrderOf(state: () => ClusterState): JobOrder {
   let seen: ClusterState['jobs'] | undefined;
-  let positions = new Map<JobId, number>();
+  let positionOf: JobOrder = () => undefined;
   return (job) => {
     const { jobs } = state();
     if (jobs !== seen) {
       seen = jobs;
-      positions = new Map([...jobs.keys()].map((id, position) => [id, position]));
+      positionOf = jobPositions(jobs);
     }
-    return positions.get(job);
+    return positionOf(job);
   };
 }

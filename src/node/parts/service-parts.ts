@@ -10,6 +10,10 @@ import { createHttpApp } from '../../http/app.ts';
 import type { HttpServices } from '../../http/services.ts';
 import type { Coordinator } from '../../job/leader/coordinator.ts';
 import type { Caches } from '../../job/leader/deleted-files.ts';
+import type { OwnerTransport } from '../../job/protocol.ts';
+import type { JobSpec } from '../../job/spec/spec.ts';
+import { NodeScheduleService } from '../../services/schedule-service.ts';
+import { NodeSetupService } from '../../services/setup/setup-service.ts';
 import type { RunTimes } from '../../job/leader/run-times.ts';
 import { failureListPath } from '../../job/leader/io/failure-file.ts';
 import { Revisions } from '../../files/revisions.ts';
@@ -51,6 +55,7 @@ interface Context extends Wiring {
   readonly coordinator: Coordinator;
   readonly times: RunTimes;
   readonly caches: Caches | undefined;
+  readonly owners: OwnerTransport;
   readonly isPlacementInOrder: () => boolean;
   readonly repair: RepairParts;
   readonly readLink: ReadLink;
@@ -97,6 +102,8 @@ export function openServices(context: Context): Services {
     segmentMaxBytes: cache.regionSizeBytes,
     limits: runLimits(load),
     random: local.random(),
+    newJobId: () => asJobId(randomUUID()),
+    activeMaxCount: load.maxActiveJobs,
   };
   const waits = closer.own('waits for jobs', new JobWaits({ state, clock }));
   const events = closer.own('events', new EventBook(state));
@@ -112,8 +119,6 @@ export function openServices(context: Context): Services {
   const jobs = new NodeJobService({
     ...parts,
     verifier: new VerifyService({ ...parts, here: new LocalVerifier(parts) }),
-    newJobId: () => asJobId(randomUUID()),
-    activeMaxCount: load.maxActiveJobs,
     failureListOf: (jobId) => failureListPath(dataDir, jobId),
   });
   calls.placementInOrder.handle(context.isPlacementInOrder);
@@ -142,14 +147,24 @@ export function openServices(context: Context): Services {
     ...local,
     revisions,
   });
+  const onJob = ({ path, paths }: JobSpec): void =>
+    void repositories.keepIndexes(services.files, paths ?? [path]);
+  const schedules = new NodeScheduleService({
+    ...parts,
+    isLeading: () => context.coordinator.isLeading,
+    onChange: (listener) => state.onChange(listener),
+    onJob,
+  });
+  const mounts = new NodeMountService(parts);
   const services: HttpServices = {
     jobs: overriding<HttpServices['jobs']>(jobs, (inner) => ({
       submit: async (spec, mayLoad) => {
         const submitted = await inner.submit(spec, mayLoad);
-        void repositories.keepIndexes(services.files, spec.paths ?? [spec.path]);
+        onJob(spec);
         return submitted;
       },
     })),
+    schedules: closer.own('schedules', schedules),
     plans,
     waits,
     cluster: clusterService,
@@ -161,7 +176,14 @@ export function openServices(context: Context): Services {
     history,
     doctor: openDoctor({ ...context, services: { cluster: clusterService, health } }),
     support: new NodeSupportService({ ...parts, state, usage: () => store.usage() }),
-    mounts: new NodeMountService(parts),
+    mounts,
+    setup: new NodeSetupService({
+      ...parts,
+      mounts,
+      configured: () => local.mounted.inForce.filter(({ source }) => source === 'configuration'),
+      defaultSegmentSizeBytes: load.segmentSizeBytes,
+      newId: randomUUID,
+    }),
     write: context.write,
     pathOfBucket: pathsOf(local.stores).pathOf,
     resolveLinks: linkResolver(local.stores, local.clock),
@@ -201,6 +223,7 @@ export function openServices(context: Context): Services {
     members: () => membersSeen(sight()),
     links: () => network.links(),
     jobs: () => [...state.current.jobs.values()],
+    schedules: () => schedules.known(),
     ring: () => ({ epoch: state.current.epoch, share: share() }),
     repair: () => ({ copiedSegmentCount: repair.copiedSegmentCount() }),
     isRestOpen: () => repair.report().isRestOpen === true,

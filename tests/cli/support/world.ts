@@ -31,6 +31,7 @@ import { FakeWaits } from '../../http/fake-waits.ts';
 import { FakeCache } from '../../http/fake-cache.ts';
 import { fakeDoctor, fakeSupport } from '../../http/fake-doctor.ts';
 import { fakeHistory } from '../../http/fake-history.ts';
+import { FAKE_SETUP, fakeSchedules } from '../../http/fake-setup.ts';
 import { fakeMounts } from '../../http/fake-mounts.ts';
 import { piecesOf } from '../../support/threads.ts';
 
@@ -146,6 +147,8 @@ export class World {
       open: async (found, range) => answer(() => this.#open(found, range)),
     };
     return {
+      schedules: fakeSchedules(),
+      setup: FAKE_SETUP,
       jobs: {
         submit: async (spec) => answer(() => this.#submit(spec)),
         status: async (ref) => answer(() => this.#find(ref)),

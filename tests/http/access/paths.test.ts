@@ -132,7 +132,11 @@ test('paths: every documented request that names a path refuses one of others', 
         .filter(({ name, required }) => name === named || required === true)
         .map(({ name }) => `${name}=${other.path}`);
       const target = named === undefined ? route : `${route}?${query.join('&')}`;
-      const body = { ...other, ...('pinned' in fields && { pinned: true }) };
+      const body = {
+        ...other,
+        ...('pinned' in fields && { pinned: true }),
+        ...('every' in fields && { every: '1m' }),
+      };
       const { status, text } = await owner.call(
         method.toUpperCase(),
         target,

@@ -12,7 +12,6 @@ import { RingloadError } from '../../../base/errors.ts';
 import { failpoint } from '../../../base/failpoint.ts';
 import { silentLogger, type Logger } from '../../../base/logger.ts';
 import type { JobId } from '../../../base/ids.ts';
-import { DigestSum, recordDigestText } from '../../digest.ts';
 import {
   catalogRange,
   endOfPrefix,
@@ -37,10 +36,9 @@ import {
   openEntry,
   sealEntry,
 } from './catalogue-format.ts';
+import { HeldSummaries } from './held-summaries.ts';
 import { isCorruption, lockLevel, writeBatch, type Level, type Operation } from './open-level.ts';
 
-/** Number of entries that an inventory reads at once. */
-const INVENTORY_PAGE_COUNT = 1000;
 /** Bytes of entries that one call of the database reads. Its default is room for 50 entries. */
 const READ_BYTES = 512 * 1024;
 const MEND_INTERVAL_MS = 1_000;
@@ -87,6 +85,7 @@ export class LevelFileCatalog implements FileCatalog {
   readonly #listeners: CatalogListeners | undefined;
   /** The last entries that were read, as stored: often they are read again or changed next. */
   #lastRead: ReadEntries | undefined;
+  readonly #held = new HeldSummaries((request) => this.#scan(request));
   #isClosed = false;
 
   private constructor(parts: {
@@ -146,21 +145,7 @@ export class LevelFileCatalog implements FileCatalog {
 
   async heldInventory(holder: JobId, root: string): Promise<RecordInventory> {
     await this.#lastChange;
-    let recordCount = 0;
-    const digest = new DigestSum();
-    let after: string | undefined;
-    for (;;) {
-      const request = { root, limit: INVENTORY_PAGE_COUNT };
-      const page = await this.#scan(after === undefined ? request : { ...request, after });
-      for (const entry of page) {
-        if (!entry.heldBy?.includes(holder)) continue;
-        recordCount++;
-        digest.add(recordDigestText(entry));
-      }
-      if (page.length < INVENTORY_PAGE_COUNT) break;
-      after = page.at(-1)?.path;
-    }
-    return { recordCount, digest: digest.toString() };
+    return this.#held.inventory(holder, root);
   }
 
   async delete(path: string): Promise<void> {
@@ -183,6 +168,7 @@ export class LevelFileCatalog implements FileCatalog {
   }
 
   async scan(request: ScanRequest): Promise<readonly FileRecord[]> {
+    if (request.notHeldBy && this.#held.holdsAll(request.notHeldBy, request.root)) return [];
     return (await this.#scan(request)).map(recordOf);
   }
 
@@ -338,6 +324,7 @@ export class LevelFileCatalog implements FileCatalog {
   }
 
   #forget(paths: readonly string[]): void {
+    this.#held.forget(paths);
     for (const path of paths) this.#listeners?.shared.forget(path);
   }
 
@@ -383,6 +370,7 @@ export class LevelFileCatalog implements FileCatalog {
       this.#logger.warn('reopening the file catalogue after an error', { reason });
       this.#mended.atMs = performance.now();
       this.#changeCount += 2;
+      this.#held.forgetAll();
       this.#listeners?.shared.forgetAll();
       await this.#level.close();
       const { level, count } = await openDatabase(this.#directoryPath, this.#logger);

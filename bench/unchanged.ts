@@ -1,0 +1,114 @@
+/** What a run of a schedule costs when nothing has changed, beside the listing and a second load. */
+import { parseArgs } from 'node:util';
+import type { ScheduleStatus } from '../src/http/setup-services.ts';
+import { Cluster, STEADY } from '../tests/support/cluster.ts';
+import { median } from './support/pairs.ts';
+import { startOrigin } from './support/origin.ts';
+import { hostLine, printTable } from './support/report.ts';
+import { cpuSeconds } from './support/usage.ts';
+
+export const question = 'What does a run of a schedule cost in which nothing has changed?';
+
+const DEADLINE_MS = 3_600_000;
+
+interface Cost {
+  readonly seconds: number;
+  readonly cpuSeconds: number;
+  readonly requestCount: number;
+}
+
+export async function run(args: readonly string[]): Promise<void> {
+  const { values } = parseArgs({
+    args: [...args],
+    options: {
+      objects: { type: 'string', default: '100000' },
+      peers: { type: 'string', default: '3' },
+      runs: { type: 'string', default: '3' },
+    },
+  });
+  const count = Number(values.objects);
+  await using origin = await startOrigin({ count, sizeBytes: 64, isSampleStore: true });
+  await using cluster = await Cluster.start({
+    peers: Number(values.peers),
+    mounts: [origin.mount],
+    env: STEADY,
+    cacheCapacity: `${Math.ceil(1 + count / 100_000)}GiB`,
+  });
+  const { api } = await cluster.waitForLeader();
+  const { path } = origin;
+  const pids = cluster.peers.map(({ pid }) => pid);
+
+  const requestCount = async (): Promise<number> => {
+    const texts = await Promise.all(
+      cluster.peers.map(async (peer) => (await fetch(`${peer.api.url}/metrics`)).text()),
+    );
+    const counts = texts.join('').matchAll(/^ringload_ufs_requests_total\S* (\d+)$/gm);
+    return [...counts].reduce((sum, [, each]) => sum + Number(each), 0);
+  };
+  /** @param work resolves with its milliseconds, as the leader has measured them */
+  const measure = async (work: () => Promise<number>): Promise<Cost> => {
+    const [requests, cpu] = [await requestCount(), await cpuSeconds(pids)];
+    const seconds = (await work()) / 1000;
+    const used = (await cpuSeconds(pids)) - cpu;
+    return { seconds, cpuSeconds: used, requestCount: (await requestCount()) - requests };
+  };
+  const ended = async ({ jobId }: { readonly jobId: string }): Promise<number> => {
+    for (;;) {
+      const job = await api.json<{ state: string; elapsedMs: number }>(
+        'GET',
+        `/v1/jobs/${jobId}?wait=5s`,
+      );
+      if (job.state === 'SUCCEEDED') return job.elapsedMs;
+      if (job.state === 'FAILED') throw new Error(JSON.stringify(job));
+    }
+  };
+  const schedule = async (): Promise<ScheduleStatus> =>
+    (await api.json<{ schedules: [ScheduleStatus] }>('GET', '/v1/schedules')).schedules[0];
+  const nextRun = async (): Promise<number> => {
+    const before = await schedule();
+    const until = performance.now() + DEADLINE_MS;
+    while (performance.now() < until) {
+      await new Promise((resolve) => setTimeout(resolve, 200));
+      const now = await schedule();
+      if (now.jobId !== before.jobId || now.failure) throw new Error(JSON.stringify(now));
+      if (now.lastRunAtMs !== before.lastRunAtMs) return now.lastSuccessElapsedMs ?? 0;
+    }
+    throw new Error('no run has ended');
+  };
+  const several = async (work: () => Promise<number>): Promise<Cost> => {
+    const costs: Cost[] = [];
+    while (costs.length < Number(values.runs)) costs.push(await measure(work));
+    const middle = (name: keyof Cost): number => median(costs.map((cost) => cost[name]));
+    return {
+      seconds: middle('seconds'),
+      cpuSeconds: middle('cpuSeconds'),
+      requestCount: middle('requestCount'),
+    };
+  };
+
+  // A filter that takes no file leaves the listing. The caches are empty, so nothing else is done.
+  const listing = await several(async () => ended(await api.submit({ path, minSize: '1GiB' })));
+  const first = await measure(async () => ended(await api.submit({ path })));
+  const second = await measure(async () =>
+    ended(await api.json('POST', '/v1/schedules', { path, every: '1s' })),
+  );
+  const unchanged = await several(nextRun);
+  const rows = {
+    'first load': first,
+    'second load': second,
+    'listing alone': listing,
+    'run without a change': unchanged,
+  };
+  printTable([
+    ['', 'seconds', 'CPU seconds', 'CPU us/object', 'store requests'],
+    ...Object.entries(rows).map(([name, cost]) => [
+      name,
+      cost.seconds.toFixed(2),
+      cost.cpuSeconds.toFixed(2),
+      ((1e6 * cost.cpuSeconds) / count).toFixed(1),
+      String(cost.requestCount),
+    ]),
+  ]);
+  console.log(`\n${hostLine()}\n${count} objects in the sample store, ${values.peers} peers`);
+  console.log(`unchanged cpu_ratio=${(unchanged.cpuSeconds / listing.cpuSeconds).toFixed(2)}`);
+}

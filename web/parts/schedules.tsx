@@ -1,0 +1,60 @@
+/** The loads that the cluster repeats, each with its last success and a button that ends it. */
+import type { JSX } from 'preact';
+import { plural } from '../../src/cli/format.ts';
+import type { ScheduleStatus } from '../../src/http/setup-services.ts';
+import { ask } from '../state/api.ts';
+import { useCell } from '../state/cell.ts';
+import { schedules } from '../state/polled.ts';
+import { to } from '../state/route.ts';
+import { useDeed } from '../state/use-answer.ts';
+import { ago, lasting } from '../words/time.ts';
+import { Problem } from './problem.tsx';
+
+export function Schedules(): JSX.Element | null {
+  const all = useCell(schedules).value?.schedules ?? [];
+  if (all.length === 0) return null;
+  return (
+    <section aria-labelledby="schedules-title">
+      <h2 id="schedules-title">Kept current</h2>
+      <ul class="card rows">
+        {all.map((schedule) => (
+          <Row key={schedule.id} schedule={schedule} />
+        ))}
+      </ul>
+    </section>
+  );
+}
+
+function Row({ schedule }: { readonly schedule: ScheduleStatus }): JSX.Element {
+  const { id, spec, everyMs, jobId, behind, failure, lastSuccessAtMs } = schedule;
+  const { run, isBusy, error } = useDeed();
+  const more = spec.paths ? ` and ${plural(spec.paths.length - 1, 'more path')}` : '';
+  const end = (): void => {
+    if (!confirm(`Load ${spec.path}${more} no more? What is cached stays.`)) return;
+    run(async () => {
+      await ask(`v1/schedules/${id}`, { method: 'DELETE' });
+      schedules.refresh(0);
+    });
+  };
+  return (
+    <li class="schedule-row">
+      <a class="path" href={jobId && to(`loads/${jobId}`)} title={spec.path}>
+        {spec.path}
+        {more}
+      </a>
+      <span class="soft">every {lasting(everyMs)}</span>
+      <span
+        class={behind ? 'is-bad' : 'soft'}
+        title={lastSuccessAtMs === undefined ? '' : new Date(lastSuccessAtMs).toLocaleString()}
+      >
+        {behind && 'behind: '}
+        {lastSuccessAtMs === undefined ? 'no success yet' : `last success ${ago(lastSuccessAtMs)}`}
+      </span>
+      <button type="button" disabled={isBusy} onClick={end}>
+        End schedule
+      </button>
+      {failure && <span class="schedule-failure is-bad">{failure.message}</span>}
+      {error && <Problem error={error} />}
+    </li>
+  );
+}
