@@ -55,7 +55,7 @@ const OTHER_PROGRAMS = {
   'what operators install': {
     seconds: 300,
     programs: ['nftables', 'disk-tools', 'deploy-tools'],
-    files: ['containers', 'operations-page', 'system-calls'],
+    files: ['containers', 'chart-setup', 'operations-page', 'system-calls'],
   },
   'volumes in Kubernetes': { seconds: 200, programs: ['kubernetes'], files: ['kubernetes'] },
   'disks, memory and clocks that fail': {

@@ -53,6 +53,13 @@ resources:
   requests: { cpu: '1', memory: 2Gi }
   limits: { memory: 4Gi }
 
+# Mounts, rules and schedules, as `ringload cluster export` writes them: `--set-file setup=cluster.yaml`,
+# or the sections of that file here. The chart adds and changes them, and removes none: docs/EXPORT.md.
+setup:
+
+# Secret with the key `token`, of an admin; needed for `setup` with `secrets.access`.
+setupToken: ''
+
 # Paths to load, each by a job of its own: { name, path, options }.
 loads: []
 #  - { name: train, path: s3://datasets/train, options: [--replicas, '2'] }

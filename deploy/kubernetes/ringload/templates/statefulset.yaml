@@ -89,7 +89,41 @@ spec:
             {{- if .Values.secrets.tls }}
             - { name: tls, mountPath: /etc/ringload/tls }
             {{- end }}
+        {{- if .Values.setup }}
+        {{- $isSecure := eq (include "ringload.scheme" .) "HTTPS" }}
+        - name: setup
+          image: {{ include "ringload.image" . }}
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          command: [sh, /etc/ringload/setup/apply.sh]
+          env:
+            - name: POD_NAME
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            {{- if $isSecure }}
+            - { name: RINGLOAD_PEER, value: 'https://$(POD_NAME).{{ include "ringload.peerDomain" . }}:19999' }
+            - { name: RINGLOAD_CA_FILE, value: /etc/ringload/tls/ca.crt }
+            {{- end }}
+            {{- with .Values.setupToken }}
+            - name: RINGLOAD_TOKEN
+              valueFrom: { secretKeyRef: { name: {{ . }}, key: token } }
+            {{- end }}
+          resources:
+            requests: { cpu: 10m, memory: 16Mi }
+            limits: { memory: 256Mi }
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: setup, mountPath: /etc/ringload/setup }
+            {{- if $isSecure }}
+            - { name: tls, mountPath: /etc/ringload/tls }
+            {{- end }}
+        {{- end }}
       volumes:
+        {{- if .Values.setup }}
+        - name: setup
+          configMap: { name: {{ .Release.Name }}-setup }
+        {{- end }}
         # For the files of web servers that ignore Range.
         - name: spool
           emptyDir: {}

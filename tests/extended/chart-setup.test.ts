@@ -1,0 +1,84 @@
+/** The chart's container for `setup`, run from the rendered manifests beside a real peer. */
+import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { parseAllDocuments } from 'yaml';
+import { runInside } from '../cli/support/run-inside.ts';
+import { Child, cleanEnvironment } from '../support/child.ts';
+import { Cluster, DEFAULT_PROGRAM } from '../support/cluster.ts';
+import { requires } from '../support/requires.ts';
+import { SUITE_CLIENT } from '../support/suite-token.ts';
+import { tempFolder } from '../support/temp-folder.ts';
+
+const HELM = '.cache/deploy-tools/helm';
+const VALIDATE = '.cache/deploy-tools/python/bin/kubernetes-validate';
+const missing = [HELM, VALIDATE].every(existsSync)
+  ? undefined
+  : 'tests/extended/install-deploy-tools.sh';
+const run = promisify(execFile);
+
+async function rendered(...flags: string[]): Promise<string> {
+  return (await run(HELM, ['template', 'ringload', 'deploy/kubernetes/ringload', ...flags])).stdout;
+}
+
+function setupFiles(manifests: string): { readonly script: string; readonly setup: Buffer } {
+  const { data, binaryData } = parseAllDocuments(manifests)
+    .find((each) => each.getIn(['metadata', 'name']) === 'ringload-setup')
+    ?.toJS() as Record<'data' | 'binaryData', Record<string, string>>;
+  return { script: data['apply.sh']!, setup: Buffer.from(binaryData['cluster.yaml']!, 'base64') };
+}
+
+requires(missing)(
+  'chart: it applies the file of cluster export, and removes nothing',
+  async (t) => {
+    await using folder = await tempFolder('chart');
+    await using cluster = await Cluster.start({ peers: 1, mounts: [] });
+    const env = { ...SUITE_CLIENT, RINGLOAD_PEER: new URL(cluster.peers[0]!.restUrl).host };
+    const store = `endpoint=${cluster.peers[0]!.s3Url}`;
+    await runInside(['mount', 'add', 's3://by-hand', store, 'credentials=anonymous'], { env });
+
+    const file = join(folder.path, 'given.yaml');
+    const text = 'rules:\r\n  - { path: s3://by-hand/a, pinned: true }\r\n';
+    await writeFile(file, text);
+    const given = ['--set-file', `setup=${file}`];
+    const secure = ['--set', 'secrets.access=a,secrets.tls=t,settings.tls.required=true'];
+    await t.throwsAsync(rendered(...given, ...secure), { message: /setup needs setupToken/ });
+    for (const flags of [given, [...given, ...secure, '--set', 'setupToken=ops']]) {
+      await writeFile(join(folder.path, 'all.yaml'), await rendered(...flags));
+      await t.notThrowsAsync(run(VALIDATE, ['--strict', join(folder.path, 'all.yaml')]));
+      t.regex(await readFile(join(folder.path, 'all.yaml'), 'utf8'), /setup\/apply\.sh/);
+    }
+    t.regex(
+      String(setupFiles(await rendered('--set', 'setup.rules[0].path=x')).setup),
+      /^rules:\n- path: x/,
+    );
+
+    const { script, setup } = setupFiles(await rendered(...given));
+    t.is(String(setup), text);
+    await writeFile(join(folder.path, 'cluster.yaml'), setup);
+    await writeFile(join(folder.path, 'apply.sh'), script);
+    const program = `#!/bin/sh\nexec '${process.execPath}' '${DEFAULT_PROGRAM}' "$@"\n`;
+    await writeFile(join(folder.path, 'ringload'), program, { mode: 0o755 });
+    const child = await Child.start({
+      command: 'sh',
+      args: [join(folder.path, 'apply.sh')],
+      env: {
+        ...cleanEnvironment(),
+        ...env,
+        POD_NAME: 'ringload-0',
+        PATH: `${folder.path}:/usr/bin:/bin`,
+      },
+    });
+    try {
+      await cluster.waitFor(() => child.logs().includes('add     rule'), 'the file to be applied');
+      await writeFile(join(folder.path, 'cluster.yaml'), text.replace('/a', '/b'));
+      await cluster.waitFor(() => child.logs().includes('by-hand/b'), 'the change to be applied');
+    } finally {
+      await child.stop();
+    }
+    const { stdout } = await runInside(['cluster', 'export'], { env });
+    t.regex(stdout, /path: s3:\/\/by-hand\n[^]*by-hand\/a\n[^]*by-hand\/b\n/);
+  },
+);
