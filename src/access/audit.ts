@@ -10,6 +10,7 @@ export const AUDIT_ACTIONS = [
   'mount',
   'transfer',
   'remove',
+  'recover',
 ] as const;
 export type AuditAction = (typeof AUDIT_ACTIONS)[number];
 

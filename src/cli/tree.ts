@@ -15,7 +15,7 @@ const PEER_ARGUMENT = {
 const cluster: CommandSpec = {
   name: 'cluster',
   summary:
-    'members, leadership, changes: status, peers, leader, transfer, remove, audit, export, apply',
+    'members, leadership, changes: status, peers, leader, transfer, remove, recover, audit, export, apply',
   examples: [
     { line: 'cluster status', does: 'leader, epoch, members' },
     { line: 'cluster transfer 10.0.0.7:19999', does: 'make that peer the leader' },
@@ -60,6 +60,20 @@ const cluster: CommandSpec = {
       options: [{ flags: '--force', description: 'remove a dead member without moving its data' }],
       run: async (context, input) =>
         (await import('./commands/cluster.ts')).runClusterRemove(context, input),
+    },
+    {
+      name: 'recover',
+      summary: 'make a cluster of the survivors after the quorum is lost for good',
+      examples: [
+        { line: 'cluster recover', does: 'says what may be lost, then asks' },
+        { line: 'cluster recover --dry-run', does: 'which members would stay' },
+      ],
+      options: [
+        { flags: '--dry-run', description: 'only say what would be kept and lost' },
+        { flags: '--yes', description: 'do not ask' },
+      ],
+      run: async (context, input) =>
+        (await import('./commands/recover.ts')).runClusterRecover(context, input),
     },
     {
       name: 'audit',

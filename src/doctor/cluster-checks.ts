@@ -59,7 +59,8 @@ function withoutLeader(
 ): readonly [text: string, remedy: string] {
   if (lost.length > 0 && 2 * lost.length >= voterCount) {
     const names = lost.map(({ address }) => address).join(', ');
-    return ['no quorum', `start peers ${names}; if they run, check the network to them`];
+    const recovery = 'if they or their disks are lost for good: ringload cluster recover';
+    return ['no quorum', `start peers ${names}, or check the network to them; ${recovery}`];
   }
   if (!leader || leader.reachable === false) {
     const remedy = 'an election takes some seconds; if this lasts, see the logs of the voters';

@@ -79,6 +79,10 @@ export class NodeDoctorService implements DoctorService {
 
   async #check(): Promise<DoctorReport> {
     const { self, state, network, clock, groups, leader } = this.#options;
+    // A learner remembers a leader that is gone until it hears of another one.
+    const leaderId = leader();
+    const reachesLeader =
+      leaderId !== undefined && (leaderId === self || network.linkTo(leaderId)?.connected === true);
     const reach: Group = [
       'network',
       () =>
@@ -86,7 +90,7 @@ export class NodeDoctorService implements DoctorService {
           [...state.current.members.values()].filter(isPresent),
           self,
           network,
-          leader() !== undefined,
+          reachesLeader,
         ),
     ];
     const results = await Promise.all(

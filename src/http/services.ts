@@ -85,6 +85,8 @@ export type RepairView = ClusterView['repair'][number];
 export type FullDiskView = NonNullable<ClusterView['fullDisks']>[number];
 export type DifferenceView = NonNullable<ClusterView['differences']>[number];
 
+export type RecoveryPlan = ValueOf<typeof schemas.recoveryPlan>;
+
 export interface ClusterService {
   view(): Promise<ClusterView>;
   /** Facts about this peer. Needs no quorum. */
@@ -97,6 +99,8 @@ export interface ClusterService {
   transferLeadership(to: PeerId): Promise<void>;
   /** Drains and removes a member. `force` removes a dead member without a drain. */
   remove(id: PeerId, options: { readonly force: boolean }): Promise<void>;
+  /** Makes a cluster of the survivors. Without `lost` it only returns the plan. @throws conflict */
+  recover(lost?: readonly PeerId[]): Promise<RecoveryPlan>;
 }
 
 export interface FileStat extends FileRecord {

@@ -9,6 +9,7 @@ import type { FreesInForce } from './frees-in-force.ts';
 import type { Membership } from './membership.ts';
 import type { PeerCalls } from './peer-calls.ts';
 import type { Proposer } from './proposer.ts';
+import type { Recovery } from './recovery.ts';
 import type { ReplicatedState } from './replicated-state.ts';
 import type { RingView } from './ring-view.ts';
 
@@ -21,6 +22,7 @@ export interface ClusterParts {
   readonly state: ReplicatedState;
   readonly consensus: Consensus;
   readonly proposer: Proposer;
+  readonly recovery: Pick<Recovery, 'run'>;
   readonly ring: RingView;
   readonly frees: FreesInForce;
   /** The leader that this peer knows; undefined: none. */

@@ -16,7 +16,7 @@
  */
 import { sleep, type Clock, type Timer, repeat } from '../base/clock.ts';
 import { RingloadError } from '../base/errors.ts';
-import type { PeerId } from '../base/ids.ts';
+import type { PeerId, RaftId } from '../base/ids.ts';
 import { gather } from '../base/peer-call.ts';
 import type { PeerAddress, PeerNetwork } from '../peer/peer-network.ts';
 import type { AliveReply, PeerCalls } from './peer-calls.ts';
@@ -26,19 +26,20 @@ const WATCH_MS = 2000;
 
 /** Answers callers with the process to which this peer has a link under the caller's id. */
 export function answerAlive(
-  { network, calls, linkTimeoutMs, clock }: Omit<DuplicateIdOptions, 'self' | 'others'>,
-  hasLeft: (id: PeerId) => boolean,
+  { network, calls, linkTimeoutMs, clock }: Omit<DuplicateIdOptions, 'self' | 'raftId' | 'others'>,
+  hasLeft: (id: PeerId, raftId: RaftId | undefined) => boolean,
 ): void {
-  calls.alive.handle((_, from) => {
+  calls.alive.handle((caller, from) => {
     const link = network.linkTo(from);
     // On a busy host a silent link stays open beyond its timeout.
     const isLive = clock.nowMs() - (link?.lastHeardMs ?? -Infinity) <= linkTimeoutMs;
-    return { instance: isLive ? link?.instance : undefined, left: hasLeft(from) };
+    return { instance: isLive ? link?.instance : undefined, left: hasLeft(from, caller?.raftId) };
   });
 }
 
 export interface DuplicateIdOptions {
   readonly self: PeerId;
+  readonly raftId: RaftId;
   readonly network: PeerNetwork;
   readonly calls: PeerCalls;
   /** The other members, as this peer knows them. */
@@ -129,10 +130,11 @@ function showsTwin(
 
 /** The answers of the members that have no link to this process; without those that cannot be reached. */
 async function askUnlinked(options: DuplicateIdOptions): Promise<ReadonlyMap<PeerId, AliveReply>> {
-  const { network, calls, others } = options;
+  const { network, calls, others, raftId } = options;
   const unlinked = others().filter(({ id }) => network.linkTo(id)?.connected !== true);
   const addresses = new Map(unlinked.map(({ id, address }) => [id, address]));
-  const ask = (id: PeerId): Promise<AliveReply> => calls.alive.askAt(addresses.get(id) ?? '', null);
+  const ask = (id: PeerId): Promise<AliveReply> =>
+    calls.alive.askAt(addresses.get(id) ?? '', { raftId });
   return (await gather([...addresses.keys()], ask)).responses;
 }
 

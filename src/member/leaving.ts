@@ -37,6 +37,19 @@ export function checkLeave(
   throw new RingloadError('conflict', message, { details: { ownerCount, replicaCount } });
 }
 
+/**
+ * Whether the peer was a member and is none any more. A peer that the state lacks although its Raft id
+ * is used up had joined in a part of the log that a recovery has lost.
+ */
+export function hasLeft(
+  { members, nextRaftId }: ClusterState,
+  id: PeerId,
+  raftId?: RaftId,
+): boolean {
+  const member = members.get(id);
+  return member ? !isPresent(member) : raftId !== undefined && raftId < nextRaftId;
+}
+
 /** The highest number of copies that any known load asked for; at least 1. */
 function mostReplicas({ jobs }: ClusterState): number {
   let most = 1;

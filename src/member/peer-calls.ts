@@ -27,6 +27,7 @@ import type { PlannedAnswers, PlannedOutcome } from '../job/plan/planned-owners.
 import type * as task from '../job/protocol.ts';
 import type { JobState, JobStatus } from '../job/report/job-status.ts';
 import type { PeerAddress } from '../peer/peer-network.ts';
+import type { LogEnd } from '../raft/forced-snapshot.ts';
 import type { CopyOrder } from '../repair/repair-network.ts';
 import type { RepairStatus } from '../repair/repairer.ts';
 import type { Restored, RestoreOrder, SegmentList } from '../verify/verify-network.ts';
@@ -63,10 +64,14 @@ export const PEER_CALLS = {
   meet: call<Proposal | null, MeetReply>('cluster.meet', 2000),
   join: call<Announcement, JoinReply>('cluster.join', 5000),
   belong: call<Home>('cluster.belong', 2000),
-  alive: call<null, AliveReply>('cluster.alive', 1000),
+  /** The request has the caller's Raft id; older peers send null. */
+  alive: call<{ raftId: RaftId } | null, AliveReply>('cluster.alive', 1000),
   places: call<readonly Place[], readonly Place[]>('cluster.places', 2000),
   announceAgain: call<null>('cluster.announceAgain', 2000),
   forceOut: call<{ id: PeerId }>('cluster.forceOut', 5000),
+  logReport: call<null, LogReport>('cluster.logReport', 3000),
+  /** Without `lost` it changes nothing. */
+  recover: call<{ lost: readonly PeerId[] | undefined }, RecoveryPlan>('cluster.recover', 10_000),
 
   // Loads
   jobStatus: call<JobRef, JobStatus | undefined>('job.status', 3000),
@@ -190,6 +195,26 @@ export interface AliveReply {
   readonly instance: string | undefined;
   /** The cluster has removed the caller. */
   readonly left: boolean;
+}
+
+/** What a member reports for a recovery. */
+export interface LogReport extends LogEnd {
+  readonly id: PeerId;
+  readonly term: number;
+  readonly appliedIndex: number;
+  /** As of `appliedIndex`. */
+  readonly voters: readonly RaftId[];
+  readonly isLeader: boolean;
+  /** The peers to which it has a link. */
+  readonly linked: readonly PeerId[];
+}
+
+export interface RecoveryPlan {
+  /** The survivor whose state the cluster takes. */
+  readonly sourceId: PeerId;
+  readonly survivors: readonly (PeerAddress & { readonly lastIndex: number })[];
+  readonly lost: readonly (PeerAddress & { readonly reason: string })[];
+  readonly kept: Readonly<Record<'mounts' | 'rules' | 'schedules' | 'jobs', number>>;
 }
 
 export interface RepairReport extends RepairStatus {

@@ -11,6 +11,8 @@ import type { NodeOptions } from './node-options.ts';
 import { Reloads } from './reloads.ts';
 
 const REMOVED = 'removed from the cluster';
+const AFTER_REMOVAL =
+  'the cluster goes on without this peer, after `cluster remove` or `cluster recover`. To join it again, delete the data directory and start the peer with peer.join';
 /** Time for the last log output after all parts are closed. */
 const LINGER_MS = 500;
 
@@ -101,7 +103,9 @@ async function runPeer(
       return (await node.leaveCluster()) ? end : 'again';
     }
     logger.info('stopping', { reason: end });
-    if (end !== REMOVED) await node.drain();
+    if (end === REMOVED)
+      logger.warn(AFTER_REMOVAL, { dataDir: options.loaded.config.peer.dataDir });
+    else await node.drain();
     return 0;
   } finally {
     metrics.close();

@@ -10,6 +10,7 @@ import { logIndex, term } from '../base/ids.ts';
 import { invariant } from '../base/invariant.ts';
 import type { Consensus } from './consensus.ts';
 import { RaftDriver } from './driver.ts';
+import type { StoredLog } from './forced-snapshot.ts';
 import { RaftCore, type RaftCoreOptions } from './raft-core.ts';
 import {
   EMPTY_CONFIGURATION,
@@ -30,7 +31,7 @@ import { type ConsensusOptions, tuningOf } from './options.ts';
 export async function createConsensus(
   options: ConsensusOptions,
   createCore: (options: RaftCoreOptions) => RaftCore = (given) => new RaftCore(given),
-): Promise<Consensus> {
+): Promise<Consensus & { readonly log: StoredLog }> {
   const tuning = tuningOf(options);
   const image = (await loadImage(options)) ?? (await startImage(options));
   if (image.snapshot.index > 0)
@@ -44,7 +45,7 @@ export async function createConsensus(
   });
   const driver = new RaftDriver({ options, tuning, core, tail, hardState: image.hardState });
   await driver.start();
-  return driver;
+  return Object.assign(driver, { log: tail });
 }
 
 async function loadImage({ id, start, storage }: ConsensusOptions): Promise<LogImage | undefined> {

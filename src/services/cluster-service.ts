@@ -13,6 +13,7 @@ import type {
   ClusterService,
   ClusterView,
   MemberView,
+  RecoveryPlan,
   RepairView,
   DifferenceView,
 } from '../http/services.ts';
@@ -24,7 +25,7 @@ const REPORT_DEADLINE_MS = 500;
 
 export interface ClusterServiceOptions extends Pick<
   ClusterParts,
-  'self' | 'network' | 'calls' | 'consensus' | 'proposer' | 'ring' | 'leader'
+  'self' | 'network' | 'calls' | 'consensus' | 'proposer' | 'recovery' | 'ring' | 'leader'
 > {
   readonly state: () => ClusterState;
   readonly store: SegmentStore;
@@ -120,6 +121,10 @@ export class NodeClusterService implements ClusterService {
       return;
     }
     await proposer.commit({ kind: 'member.drain', id, atMs: clock.wallMs() });
+  }
+
+  recover(lost?: readonly PeerId[]): Promise<RecoveryPlan> {
+    return this.#options.recovery.run(lost);
   }
 
   #memberOf(id: PeerId): Member {

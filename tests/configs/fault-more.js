@@ -14,6 +14,7 @@ export default {
     'doors',
     'owner',
     'leaving',
+    'recovery',
     'failpoint',
     'fencing',
     'cache',

@@ -48,7 +48,7 @@ test('cluster checks: each trouble names the peers and what mends it', (t) => {
   );
   const told = checks.map(({ level, text, remedy = '' }) => `${level}: ${text} -> ${remedy}`);
   const expected = [
-    /^wrong: no quorum: 1 of 3 voters are reachable.*start peers b:19999, c:19999/,
+    /^wrong: no quorum: 1 of 3 voters are reachable.*start peers b:19999, c:19999.*ringload cluster recover/,
     /^wrong: peer c:19999 is down -> start it$/,
     /^wrong: the clock of peer b:19999 is 70\.0 s ahead/,
     /^note: the clock of peer c:19999 is 3\.0 s behind/,

@@ -359,6 +359,12 @@ export function fakeServices(): FakeServices {
         removed.push(`${member} ${force}`);
         return Promise.resolve();
       },
+      recover: (lost = []) => {
+        removed.push(...lost);
+        const survivors = [{ id, address: '127.0.0.1:1', lastIndex: 9 }];
+        const kept = { mounts: 0, rules: 0, schedules: 0, jobs: 0 };
+        return Promise.resolve({ sourceId: id, survivors, lost: [], kept });
+      },
     },
     resolveLinks: (path) => Promise.resolve(path),
     write: () => Promise.resolve({}),
@@ -413,6 +419,13 @@ export class TestServer implements AsyncDisposable {
     const started = new TestServer(services, server);
     started.#endThread = endThread;
     return started;
+  }
+
+  /** New connections, which come over loopback, show this address to the app. */
+  pretendClientsAt(address: string): void {
+    this.#server.on('connection', (socket) => {
+      Object.defineProperty(socket, 'remoteAddress', { value: address });
+    });
   }
 
   /** Sends raw text and gives back everything until the server closes or `until` matches. */

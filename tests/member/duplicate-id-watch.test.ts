@@ -5,7 +5,7 @@ import {
   refuseDuplicateId,
   DuplicateIdWatch,
 } from '../../src/member/duplicate-id-watch.ts';
-import { errorOf, FakeNetwork, idOf, pass } from '../node/support/fakes.ts';
+import { errorOf, FakeNetwork, idOf, numberOf, pass } from '../node/support/fakes.ts';
 import { peerCalls } from '../../src/member/peer-calls.ts';
 
 const LINK_TIMEOUT_MS = 3000;
@@ -18,6 +18,7 @@ function world(linkedTo: string | undefined) {
   network.answerAt = () => ({ instance: told.linkedTo, left: false });
   const options = {
     self: idOf('a'),
+    raftId: numberOf('a'),
     network,
     calls: peerCalls(idOf('a'), network),
     others: () => [{ id: idOf('b'), address: 'b:1' }],

@@ -60,6 +60,7 @@ async function world() {
       network,
       calls,
       proposer: proposer as Proposer,
+      recovery: { run: () => Promise.reject(new Error('not used')) },
       ring: new RingView(id, () => shared.state, {
         isConnected: () => true,
         wasHeardLately: () => true,

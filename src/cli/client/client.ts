@@ -70,6 +70,11 @@ export class RingloadClient implements AsyncDisposable {
 
   readonly schedules: ScheduleCalls;
   readonly setup: SetupCalls;
+  readonly recovery = {
+    plan: () => this.#value(call('GET /v1/cluster/recovery', cluster.recoveryPlan, {})),
+    run: (lost: readonly PeerId[]) =>
+      this.#value(call('POST /v1/cluster/recovery', cluster.recoveryPlan, {}, { lost })),
+  };
   readonly mounts = {
     list: (): Promise<MountList> => this.#value(call('GET /v1/mounts', cluster.mountList, {})),
     add: (body: MountRequest): Promise<MountAnswer> =>

@@ -118,6 +118,7 @@ function auditFor(audit: AuditService, { caller }: Use): AuditService {
           who === caller.name ||
           action === 'transfer' ||
           action === 'remove' ||
+          action === 'recover' ||
           mayUse(caller, subject),
       );
       return { ...view, entries };
@@ -183,6 +184,12 @@ function notedCluster(cluster: ClusterService, { caller, note }: Use): ClusterSe
     remove: async (id, options) => {
       await cluster.remove(id, options);
       note({ action: 'remove', subject: id, ...(options.force && { details: 'force' }) });
+    },
+    recover: async (lost) => {
+      const plan = await cluster.recover(lost);
+      if (lost)
+        note({ action: 'recover', subject: plan.sourceId, details: `without ${lost.join(' ')}` });
+      return plan;
     },
   };
 }

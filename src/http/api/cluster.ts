@@ -3,6 +3,7 @@ import * as z from 'zod';
 import { invalidArgument, RingloadError } from '../../base/errors.ts';
 import { isUuid, peerId, type PeerId } from '../../base/ids.ts';
 import { quoted } from '../../job/spec/canonical-path.ts';
+import { requireAdminOrHost } from '../access/guard.ts';
 import { boolean, fields, json, route, whole, type Route } from '../route.ts';
 import * as schemas from '../schemas/cluster.ts';
 import { HISTORY_MAX_COUNT, type SentSettings } from '../services.ts';
@@ -10,6 +11,7 @@ import type { JsonObject } from '../strict-json.ts';
 
 const member = z.string().transform(memberOf);
 const MEMBER_RULE = "must be a member's id";
+const memberId = z.string(MEMBER_RULE).toLowerCase().refine(isUuid, MEMBER_RULE).transform(peerId);
 
 export const CLUSTER_ROUTES = [
   route('GET /v1/cluster', {
@@ -33,9 +35,7 @@ export const CLUSTER_ROUTES = [
   route('POST /v1/cluster/transfer', {
     role: 'admin',
     summary: 'Make another member the leader',
-    body: fields(schemas.transferRequest, {
-      to: z.string(MEMBER_RULE).toLowerCase().refine(isUuid, MEMBER_RULE).transform(peerId),
-    }),
+    body: fields(schemas.transferRequest, { to: memberId }),
     output: { 200: json(schemas.transferred, 'the new leader') },
     run: async ({ body: { to } }, { services }) => {
       await services.cluster.transferLeadership(to);
@@ -54,6 +54,29 @@ export const CLUSTER_ROUTES = [
     run: async ({ id, force }, { services }) => {
       await services.cluster.remove(id, { force });
       return { removed: id };
+    },
+  }),
+
+  route('GET /v1/cluster/recovery', {
+    role: 'admin',
+    summary:
+      'Show which members a recovery would keep and remove. Fails with `conflict` while a quorum is reachable',
+    output: { 200: json(schemas.recoveryPlan, 'the plan') },
+    run: (_, { services, ctx }) => {
+      requireAdminOrHost(ctx.state.caller, ctx.req.socket);
+      return services.cluster.recover();
+    },
+  }),
+
+  route('POST /v1/cluster/recovery', {
+    role: 'admin',
+    summary:
+      'Make a cluster of the survivors after the quorum is lost. Acknowledged changes may be lost. Without an access file, only from the host of the peer',
+    body: fields(schemas.recoveryRequest, { lost: z.array(memberId, 'must be a list of ids') }),
+    output: { 200: json(schemas.recoveryPlan, 'the recovery is durable; a leader follows') },
+    run: ({ body }, { services, ctx }) => {
+      requireAdminOrHost(ctx.state.caller, ctx.req.socket);
+      return services.cluster.recover(body.lost);
     },
   }),
 

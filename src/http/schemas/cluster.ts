@@ -116,6 +116,21 @@ export const transferRequest = named('TransferRequest', { to: peerId });
 export const transferred = named('Transferred', { to: peerId });
 export const removed = named('Removed', { removed: peerId });
 
+export const recoveryRequest = named('RecoveryRequest', {
+  lost: listOf(peerId, 'the ids of all lost members of the plan'),
+});
+export const recoveryPlan = named('RecoveryPlan', {
+  sourceId: described(peerId, 'the survivor whose state the cluster takes'),
+  survivors: listOf(
+    object({ id: peerId, address: text, lastIndex: described(count, 'last entry of its log') }),
+  ),
+  lost: listOf(
+    object({ id: peerId, address: text, reason: described(text, 'why it counts as lost') }),
+    'members that are removed for good',
+  ),
+  kept: described(object(counts('mounts', 'rules', 'schedules', 'jobs')), 'what that state has'),
+});
+
 export const audit = named('Audit', {
   entries: listOf(
     object({

@@ -25,6 +25,8 @@ import type { LocalParts } from './local-parts.ts';
 import { OPEN_CALLS, peerCalls } from '../../member/peer-calls.ts';
 import { HomeListener, HomeCalls } from '../../member/entering/home-calls.ts';
 import { Proposer } from '../../member/proposer.ts';
+import { hasLeft } from '../../member/leaving.ts';
+import { Recovery } from '../../member/recovery.ts';
 import { RaftLink } from '../../member/raft-link.ts';
 import type { ReplicatedState } from '../../member/replicated-state.ts';
 import { RingView, linkView } from '../../member/ring-view.ts';
@@ -74,9 +76,8 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
   const calls = peerCalls(self, network);
   const homes = new HomeListener(calls);
   const { linkTimeoutMs } = config.liveness;
-  answerAlive(
-    { network, calls, linkTimeoutMs, clock },
-    (id) => state.current.members.get(id)?.state === 'left',
+  answerAlive({ network, calls, linkTimeoutMs, clock }, (id, raftId) =>
+    hasLeft(state.current, id, raftId),
   );
   const known = local.identity.membership;
   let membership = known;
@@ -114,7 +115,8 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
   closer.add('consensus', () => consensus.stop());
   if (membership.isEntering) await ground.remember(settled(local.identity, membership));
   raftLink.attach(consensus);
-  const duplicateIdOptions = { self, network, calls, others, linkTimeoutMs, clock };
+  const { raftId } = membership;
+  const duplicateIdOptions = { self, raftId, network, calls, others, linkTimeoutMs, clock };
   await refuseDuplicateId(duplicateIdOptions, giveUp);
   const followMembers = (): void => {
     network.setPeers(others());
@@ -166,6 +168,7 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
     state,
     consensus,
     proposer,
+    recovery: new Recovery({ ...shared, consensus, self }),
     frees: new FreesInForce(self, state),
     ring: new RingView(self, () => state.current, linkView(network, config.liveness, clock)),
     leader,

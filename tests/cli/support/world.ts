@@ -173,6 +173,7 @@ export class World {
           answer(() => {
             this.removed.push(`${id} ${force ? 'forced' : 'drained'}`);
           }),
+        recover: () => Promise.reject(new RingloadError('conflict', 'it has a quorum')),
       },
       cache: this.cache,
       files,

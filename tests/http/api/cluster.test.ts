@@ -22,6 +22,34 @@ test('cluster: leadership goes to a named member', async (t) => {
   }
 });
 
+test('cluster: a recovery takes the ids of the lost members, and its plan removes none', async (t) => {
+  await using server = await TestServer.start();
+  const url = `${server.url}/v1/cluster/recovery`;
+  const headers = { 'Content-Type': 'application/json' };
+  const recover = (body: string): Promise<Response> =>
+    fetch(url, { method: 'POST', body, headers });
+  t.is((await fetch(url)).status, 200);
+  for (const body of ['{}', '{"lost":true}', '{"lost":["x"]}', '{"lost":[],"force":true}']) {
+    t.is((await recover(body)).status, 400, body);
+  }
+  t.deepEqual(server.services.removed, []);
+  t.is((await recover(`{"lost":["${PEER_ID}"]}`)).status, 200);
+  t.deepEqual(server.services.removed, [PEER_ID]);
+});
+
+test('cluster: without an access file, another host may not recover', async (t) => {
+  await using server = await TestServer.start();
+  server.pretendClientsAt('192.0.2.7');
+  const url = `${server.url}/v1/cluster/recovery`;
+  const headers = { 'Content-Type': 'application/json' };
+  t.is((await fetch(url)).status, 403);
+  t.is(
+    (await fetch(url, { method: 'POST', body: `{"lost":["${PEER_ID}"]}`, headers })).status,
+    403,
+  );
+  t.deepEqual(server.services.removed, []);
+});
+
 test('cluster: a member is removed, by force only when asked', async (t) => {
   await using server = await TestServer.start();
   const remove = (target: string): Promise<Response> =>

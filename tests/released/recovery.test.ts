@@ -1,0 +1,41 @@
+/** A recovery beside members of a release. */
+import { presentIds } from '../../src/cluster/member.ts';
+import { pass } from '../node/support/fakes.ts';
+import { requires } from '../support/requires.ts';
+import { CURRENT, MixedCluster } from './mixed-cluster.ts';
+import { missingFor, nameOf, releasedParts, RELEASES } from './releases.ts';
+
+for (const release of RELEASES) {
+  requires(missingFor(release))(
+    `recovery beside ${nameOf(release)}: its members cannot take part, and end when they come back`,
+    async (t) => {
+      const released = await releasedParts(release);
+      const world = new MixedCluster();
+      const survivor = await world.add('a', CURRENT);
+      const old = [];
+      for (const name of ['b', 'c', 'd']) old.push(await world.add(name, released));
+      const recover = () =>
+        world.settle(survivor.cluster.recovery.run(world.peers.slice(1).map(({ id }) => id)));
+      for (const peer of old.slice(1)) await peer.stop();
+      await pass(world.clock, 10_000);
+      await t.throwsAsync(recover, { message: /peer b .* too old/ });
+      await old[0]?.stop();
+      await recover();
+
+      for (const peer of old) await peer.start(released);
+      for (const { cluster } of old) {
+        // The first release has another name for it.
+        const { twins = cluster.duplicateId } = cluster as { twins?: typeof cluster.duplicateId };
+        await world.settle(twins.left);
+      }
+      await pass(world.clock, 10_000);
+      t.true(survivor.isLeading);
+      t.deepEqual(survivor.cluster.network.links(), []);
+      t.deepEqual(presentIds(survivor.state.members), [survivor.id]);
+      // A peer of the release reads the recovered state, and can join.
+      for (const peer of world.peers.splice(1)) await peer.stop();
+      await world.add('e', released);
+      for (const peer of world.peers) await peer.stop();
+    },
+  );
+}
