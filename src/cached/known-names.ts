@@ -155,6 +155,8 @@ export class KnownNames {
     for (const job of this.#options.state().jobs.values()) {
       // Skip running loads. The count of records detects their changes.
       if (job.spec.index !== undefined || isActiveState(job.state)) continue;
+      // A load that has failed before its first name, as without the store, says nothing of the names.
+      if (job.state !== 'SUCCEEDED' && !mayHaveBroughtNames(job)) continue;
       const roots = rootsOf(job.spec);
       const root =
         roots.find((each) => isAtOrBelow(each, path)) ??

@@ -20,6 +20,7 @@ const CALL_MAX_MS = 120_000;
 /** Of a call's time, this part is spent waiting for a load. The rest is for the mount. */
 const LOAD_SHARE = 0.8;
 const PEER_TIMEOUT_MS = 20_000;
+const EXIT_GRACE_MS = 2000;
 
 export interface DriverOptions {
   readonly places: Places;
@@ -71,6 +72,8 @@ export async function runDriver(options: DriverOptions, stopped: AbortSignal): P
     registration.forceShutdown();
   } finally {
     driver.forceShutdown();
+    // A connection that both sides close at once can stay open, and would keep the container running.
+    setTimeout(() => process.exit(), EXIT_GRACE_MS).unref();
   }
   if (!refusal.signal.aborted) return;
   const message = `kubelet has refused the driver: ${String(refusal.signal.reason)}`;
@@ -83,6 +86,8 @@ class Volumes {
   readonly #queue = new TargetQueue();
   readonly #events = new TargetQueue();
   readonly #loads = new Loads();
+  /** By target, the last token that a peer has accepted. */
+  readonly #tokens = new Map<string, string>();
   /** The calls that publish. An unpublish ends those of its target, and does not wait for their load. */
   readonly #calls = new Map<AbortController, string>();
 
@@ -103,10 +108,13 @@ class Volumes {
       await this.#queue.run(target, () => this.#publish(volume, untilMs, call.signal));
       return {};
     } catch (thrown) {
-      const { code, message } = toRingloadError(thrown);
+      const { code } = toRingloadError(thrown);
       this.#options.logger.warn('a volume is not published', { target, ...errorFields(thrown) });
       if (code !== 'unauthenticated' || Object.keys(request.secrets).length > 0) throw thrown;
-      throw new RingloadError(code, `${message}: name a Secret in nodePublishSecretRef`);
+      throw new RingloadError(
+        code,
+        'the cluster needs a token: name a Secret in nodePublishSecretRef',
+      );
     } finally {
       this.#calls.delete(call);
     }
@@ -121,6 +129,7 @@ class Volumes {
     }
     await this.#queue.run(target, async () => {
       this.#loads.forget(target);
+      this.#tokens.delete(target);
       await askMounter(places.mounterSocket, 'unmount', { target }, gone);
     });
     logger.info('unpublished', { target });
@@ -128,20 +137,49 @@ class Volumes {
   }
 
   async #publish(volume: Volume, untilMs: number, signal: AbortSignal): Promise<void> {
-    const { places, peers, ca, logger } = this.#options;
+    const { places, logger } = this.#options;
     const { order, load, pod } = volume;
     const { target, path, token } = order;
-    if (await askMounter(places.mounterSocket, 'refresh', order, signal)) return;
+    const keepsToken = this.#tokens.get(target) !== token;
+    if (await askMounter(places.mounterSocket, 'refresh', { ...order, keepsToken }, signal)) {
+      if (keepsToken && (await this.#isAccepted(volume, signal))) {
+        this.#tokens.set(target, token);
+        await askMounter(places.mounterSocket, 'refresh', order, signal);
+      }
+      return;
+    }
     if (!volume.isInline) await this.#checkSecret(volume);
     if (load) {
-      const access = { peers, ca, token: token === '' ? undefined : token };
-      await using client = new RingloadClient({ ...access, timeoutMs: PEER_TIMEOUT_MS, signal });
+      await using client = this.#clientOf(volume, signal);
       const report = (event: PodEvent): void => this.#record(volume, event);
       await this.#loads.wait({ target, load, client, untilMs, report });
     }
     await askMounter(places.mounterSocket, 'mount', order, signal);
     this.#loads.forget(target);
+    this.#tokens.set(target, token);
     logger.info('published', { target, path, pod: pod && `${pod.namespace}/${pod.name}` });
+  }
+
+  /** A wrong token must not break a volume that works. It fails no call: kubelet would remove the target. */
+  async #isAccepted(volume: Volume, signal: AbortSignal): Promise<boolean> {
+    await using client = this.#clientOf(volume, signal);
+    try {
+      await client.listFiles({ root: volume.order.path, limit: 1 });
+      return true;
+    } catch (thrown) {
+      const { code, details } = toRingloadError(thrown);
+      if (code !== 'unauthenticated') return 'httpStatus' in details;
+      const message =
+        'the cluster does not know the token of the Secret: the volume keeps its last one';
+      this.#record(volume, { type: 'Warning', reason: 'TokenRefused', message });
+      return false;
+    }
+  }
+
+  #clientOf({ order: { token } }: Volume, signal: AbortSignal): RingloadClient {
+    const { peers, ca } = this.#options;
+    const access = { peers, ca, token: token === '' ? undefined : token };
+    return new RingloadClient({ ...access, timeoutMs: PEER_TIMEOUT_MS, signal });
   }
 
   /** The Secret that a persistent volume names cannot be changed, so it is checked before the mount only. */

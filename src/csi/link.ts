@@ -46,7 +46,7 @@ export interface MountOrder {
 
 export interface MounterCalls {
   /** Checks the order, and brings a mount that is at the target up to date. It makes no first mount. */
-  refresh: MountOrder;
+  refresh: MountOrder & { readonly keepsToken?: boolean };
   mount: MountOrder;
   unmount: { readonly target: string };
 }

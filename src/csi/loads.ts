@@ -20,6 +20,7 @@ const RESUBMIT_MS = 5 * 60_000;
 const FORGET_MS = 60 * 60_000;
 
 interface Wait {
+  readonly path: string;
   jobId: string;
   askedAtMs: number;
   failedAtMs?: number;
@@ -72,13 +73,16 @@ export class Loads {
 
   /** Undefined: the load has to be submitted again. */
   async #job({ target, load, client }: LoadCall, waitMs: number): Promise<JobStatus | undefined> {
-    const wait = this.#waits.get(target) ?? { jobId: await submit(client, load), askedAtMs: 0 };
+    const known = this.#waits.get(target);
+    const { path } = load;
+    const wait: Wait =
+      known?.path === path ? known : { path, jobId: await submit(client, load), askedAtMs: 0 };
     wait.askedAtMs = performance.now();
     this.#waits.set(target, wait);
     try {
       let job = await client.job(wait.jobId, { waitMs: Math.min(waitMs, PROGRESS_MS) });
       // Somebody may have loaded the path since.
-      if (job.state === 'FAILED') job = await client.jobOf({ path: load.path });
+      if (job.state === 'FAILED') job = await client.jobOf({ path });
       wait.jobId = job.id;
       if (job.state !== 'FAILED') {
         delete wait.failedAtMs;

@@ -24,7 +24,13 @@ import {
 import type { Logger } from '../base/logger.ts';
 import { statusOfMounts } from '../fuse/control.ts';
 import { listMounts, system, unmountDevice } from '../fuse/system.ts';
-import { type MounterResponse, type MountOrder, type Places, TargetQueue } from './link.ts';
+import {
+  type MounterCalls,
+  type MounterResponse,
+  type MountOrder,
+  type Places,
+  TargetQueue,
+} from './link.ts';
 
 /** After an unmount, a daemon may still have to submit the load of written files. */
 const END_WAIT_MS = 10_000;
@@ -110,7 +116,7 @@ class Mounter {
   }
 
   /** @returns false if nothing is mounted at the target */
-  async #refresh(order: MountOrder): Promise<boolean> {
+  async #refresh(order: MounterCalls['refresh']): Promise<boolean> {
     const { target, path, write, token } = order;
     const { allowsWrite, logger } = this.#options;
     if (write && !allowsWrite) {
@@ -118,7 +124,7 @@ class Mounter {
         'this node has no writable volumes: the mounter needs the process ids of the host. Set csi.write=true in the chart, and restart the pod of the mounter';
       throw new RingloadError('config_invalid', message);
     }
-    const mount = (await statusOfMounts(target)).at(-1);
+    const [mount] = await statusOfMounts(target);
     if (!mount) return false;
     if (mount.path !== path || mount.readOnly === write) {
       const how = mount.readOnly ? 'read-only' : 'writable';
@@ -128,7 +134,11 @@ class Mounter {
       logger.warn('a mount has died: another one covers it', { target });
       // The dead one stays: only a mount on top of it propagates into running containers.
       await this.#start(order);
-    } else if ('pid' in mount && mount.pid === this.#keepers.get(target)?.pid) {
+    } else if (
+      order.keepsToken !== true &&
+      'pid' in mount &&
+      mount.pid === this.#keepers.get(target)?.pid
+    ) {
       const known = await readFile(this.#tokenFile(target), 'utf8').catch(() => undefined);
       if (known === token || (write && (await hasSpooled(target)))) return true;
       logger.info('the token has changed: the daemon starts again', { target });
@@ -160,7 +170,7 @@ class Mounter {
     await this.#storeToken(order);
     const words = [
       ...['fuse', 'mount', ...flags, '--foreground', '--json', '--allow-other', '--cover'],
-      ...(write ? ['--write', '--any-writer', ...writeFlags] : []),
+      ...(write ? ['--write', '--any-writer', ...writeFlags] : ['--needs-files']),
       ...(write && keepWritten ? ['--keep-written'] : []),
       ...['--token-file', this.#tokenFile(target), '--', path, target],
     ];

@@ -29,6 +29,7 @@ export interface FuseRequest {
   readonly nodeId: number;
   /** The thread that caused it; 0 if that is in another namespace. */
   readonly pid: number;
+  readonly uid: number;
   /** By `performance.now()`. An operation may move it. */
   deadlineMs: number;
   /** The bytes are free again when this returns. Only the first response or failure counts. */
@@ -204,6 +205,7 @@ export class Channel {
       opcode,
       nodeId: readU64(buffer, 16),
       pid: buffer.readUInt32LE(32),
+      uid: buffer.readUInt32LE(24),
       deadlineMs: performance.now() + timeoutMs,
       respond: (...parts) => {
         if (!this.#pending.delete(request)) return;

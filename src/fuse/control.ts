@@ -89,8 +89,10 @@ export function statusOfMounts(mountpoint?: string): Promise<MountStatus[]> {
   const entries = listMounts().filter(
     (entry) => entry.root === '/' && entry.mountpoint === (mountpoint ?? entry.mountpoint),
   );
+  // Of mounts at one folder, only the last can be reached.
+  const reachable = new Map(entries.map((entry) => [entry.mountpoint, entry]));
   return Promise.all(
-    entries.map(async ({ root: _root, ...entry }) => ({
+    [...reachable.values()].map(async ({ root: _root, ...entry }) => ({
       ...entry,
       ...(await daemonStatus(entry.mountpoint)),
     })),

@@ -192,17 +192,14 @@ export class Tree {
     let timer: NodeJS.Timeout | undefined;
     return new Promise<Entry | undefined>((resolve, reject) => {
       const askCaches = async (): Promise<void> => {
-        if (await this.#hasCachedFiles(path)) resolve(this.#directoryEntry(parent, path, false));
+        if (await hasCachedBelow(this.#options.client, path))
+          resolve(this.#directoryEntry(parent, path, false));
       };
       timer = setTimeout(() => void askCaches().catch(() => undefined), STORE_SILENCE_MS);
       this.#find(parent, path).then(resolve, reject);
     }).finally(() => {
       clearTimeout(timer);
     });
-  }
-
-  async #hasCachedFiles(path: string): Promise<boolean> {
-    return (await this.#options.client.listFiles({ root: `${path}/`, limit: 1 })).files.length > 0;
   }
 
   async #isDirectory(parent: Node, path: string): Promise<boolean> {
@@ -215,7 +212,7 @@ export class Tree {
       if (MISSING.includes(error.code)) return false;
       if (!error.code.startsWith('ufs_')) throw error;
       // Without the store, the way to loaded directories is still known.
-      if (await this.#hasCachedFiles(path)) return true;
+      if (await hasCachedBelow(this.#options.client, path)) return true;
       throw error;
     }
     // An empty directory shows only in its parent. A dot is the last character before a slash.
@@ -343,6 +340,15 @@ export class Tree {
     }
     return { node, name, isLoaded };
   }
+}
+
+/** A file of that very path does not count. */
+export async function hasCachedBelow(
+  client: TreeOptions['client'],
+  path: string,
+): Promise<boolean> {
+  const { files } = await client.listFiles({ root: path, limit: 2 });
+  return files.some((file) => file.path !== path);
 }
 
 /** What a listing is ordered by. */

@@ -22,10 +22,19 @@ import {
 const FATTR_SIZE = 1 << 3;
 const WRITE_HEAD_BYTES = 40;
 
-export function writingOperations(parts: WritingParts): Operations {
+export function writingOperations(given: WritingParts): Operations {
+  const settings = { ...given.settings };
+  const parts = { ...given, settings };
+  /** The kernel lets only the owner set an ACL, as `cp -p` does, even where modes stop no user. */
+  const owning =
+    (operation: Operation): Operation =>
+    (request, body) => {
+      if (settings.write?.isForAll === true && request.uid !== 0) settings.uid = request.uid;
+      return operation(request, body);
+    };
   const folder = new WrittenFolder(parts);
   const reading = readingOperations({ ...parts, overlay: folder });
-  const { settings, spool } = parts;
+  const { spool } = parts;
   /** For requests that name a file. The deadline is left to the requests to peers. */
   const ofDraft =
     (
@@ -81,7 +90,7 @@ export function writingOperations(parts: WritingParts): Operations {
       (request, body) => folder.openStored(request, body.readUInt32LE(0)),
       ERRNO.ESTALE,
     ),
-    [OP.CREATE]: (request, body) => folder.create(request, body),
+    [OP.CREATE]: owning((request, body) => folder.create(request, body)),
     [OP.READ]: ofDraft(async (draft, request, body) => {
       request.respond(await draft.read(readU64(body, 8), body.readUInt32LE(16)));
     }, reading[OP.READ]),
@@ -106,7 +115,9 @@ export function writingOperations(parts: WritingParts): Operations {
       request.respond();
       return folder.release(request.nodeId);
     },
-    [OP.MKDIR]: (request, body) => folder.makeDirectory(request, body),
+    [OP.MKDIR]: owning((request, body) => {
+      folder.makeDirectory(request, body);
+    }),
     [OP.RMDIR]: (request, body) => folder.removeDirectory(request, readName(body)),
     [OP.UNLINK]: (request, body) => folder.unlink(request, readName(body)),
     [OP.RENAME]: (request, body) => folder.rename(request, body),

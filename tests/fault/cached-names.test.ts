@@ -110,6 +110,8 @@ test.serial(
     const unknown = await cluster.submit({ path: `${path}/new` });
     const { failure } = await cluster.waitForState(unknown, 'FAILED');
     t.is(failure?.code, 'ufs_unavailable');
+    await cluster.waitForState(await cluster.submit({ path: 's3://origin' }), 'FAILED');
+    await expectKnown(t, cluster.peers[0]!, 'prefix=again/', keys);
     origin.script();
     const later = await cluster.waitForState(
       await cluster.submit({ path, replicas: 2 }),

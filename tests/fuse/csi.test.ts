@@ -176,6 +176,10 @@ test('csi: a pod without privileges reads its inline volume, with its own token'
   t.notRegex(commands + JSON.stringify(await statusOf(trainer)), /token-of/);
 
   // Kubelet publishes again while the pod runs, with what the Secret has then.
+  t.is(await node.publish({ ...guest, token: 'mistyped' }), 'OK');
+  await eventOf('guest', 'TokenRefused', /keeps its last one/);
+  t.is(await read(guest, 'cat "$M/own/2"'), '2');
+  t.is((await statusOf(guest)).restarts, 0);
   t.is(await node.publish({ ...guest, token: 'token-of-trainer' }), 'OK');
   await waitFor(async () => (await read(guest, 'cat "$M/other/2"')) === '2', {
     what: 'the new token',
@@ -197,6 +201,8 @@ test('csi: a volume that asks for more than a path is refused, and leaves nothin
     [{ attributes: {} }, /^INVALID.*path must be a path of a store/],
     [{ attributes: { path: folder.path } }, /^INVALID.*path must be a path of a store/],
     [{ attributes: { path: `file://${folder.path}` } }, /^INVALID.*mount/],
+    [{ attributes: { path: `${path}/mistyped` } }, /mistyped has no files/],
+    [{ attributes: { path: `${path}/own/1`, load: 'true' } }, /^INVALID.*is a file/],
     [{ attributes: { path, load: 'yes' } }, /^INVALID.*load must be "true" or "false"/],
     [{ attributes: { path, replicas: '2' } }, /^INVALID.*replicas needs load/],
     [{ attributes: { path, keepWritten: 'true' } }, /^INVALID.*keepWritten needs write/],
@@ -315,7 +321,8 @@ test('csi: a pod of any user writes, and a new token waits for its open files', 
   const volume = volumeOf('writer', { attributes });
   t.is(await node.publish(volume), 'OK');
   const stored = (name: string) => readFile(join(folder.path, 'store/runs', name), 'utf8');
-  const save = 'cd "$M"; mkdir 7; echo weights >7/new; chmod 600 7/new; mv 7/new 7/last; rm 1';
+  const save =
+    'cd "$M"; mkdir 7; echo weights >7/new; chmod 600 7/new; mv 7/new 7/last; rm 1; cp -a 7 8';
   t.is(await read(volume, save), '');
   t.is(await stored('7/last'), 'weights\n');
 

@@ -330,7 +330,7 @@ test('writes need the role, the path and writes=through, and right bytes', async
     (await refused.tryMount(cluster.peers[0]!.restUrl, rootOf(name), [flag], env(token))).stderr;
   t.regex(await attempt('open', 'reader'), /needs the role load/);
   t.regex(await attempt('closed', 'admin'), /writes=through/);
-  t.regex(await attempt('open', 'trainer'), /--write: [^~]+$/);
+  t.regex(await attempt('open', 'trainer'), /cannot write: [^~]+$/);
   t.regex(await attempt('open', 'admin', '--keep-written'), /need --write/);
   const [own, other] = ['open/own/rest', 'open/rest'].map((name) => `path=${rootOf(name)}`);
   const copy = `/v1/writes/copy?${own}&source=${rootOf('open/rest')}`;

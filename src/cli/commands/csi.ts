@@ -8,7 +8,6 @@ import type { CommandInput } from '../input.ts';
 import { packageVersion } from './version.ts';
 
 const ACCOUNT_DIR = '/var/run/secrets/kubernetes.io/serviceaccount';
-const EXIT_GRACE_MS = 2000;
 
 export async function runDriver(context: CliContext, input: CommandInput): Promise<number> {
   const { places, peers, caFile } = await sharedOptions(context, input);
@@ -66,7 +65,5 @@ async function logged(run: (logger: ReturnType<typeof createLogger>) => Promise<
     return 0;
   } finally {
     logger.close();
-    // A connection that both sides close at once can stay open, and would keep the container running.
-    setTimeout(() => process.exit(), EXIT_GRACE_MS).unref();
   }
 }

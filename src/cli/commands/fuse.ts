@@ -26,7 +26,7 @@ export async function runMount(context: CliContext, input: CommandInput): Promis
   const settings = await settingsOf(context, input, mountpointOf(input.argument(1)));
   const { path, mountpoint } = settings;
   if (!input.flag('cover')) await prepareMountpoint(mountpoint);
-  await checkDirectory(context, path);
+  await checkDirectory(context, path, input.flag('needsFiles'));
   if (settings.write) await checkWritable(context, path);
   // From here on, signals are the keeper's.
   context.release();
@@ -88,15 +88,20 @@ function writeSettingsOf(input: CommandInput, stateDir: string): WriteSettings |
 }
 
 /** A mistake in the path or the token is reported here, and not as an error of every later request. */
-async function checkDirectory(context: CliContext, path: string): Promise<void> {
+async function checkDirectory(
+  context: CliContext,
+  path: string,
+  needsFiles: boolean,
+): Promise<void> {
   const client = await context.connect();
   // Loaded directories below it can be read while the store is away.
-  const cached = await client.listFiles({ root: `${path}/`, limit: 1 }).catch(() => undefined);
-  if (cached && cached.files.length > 0) return;
+  const { hasCachedBelow } = await import('../../fuse/tree.ts');
+  const cached = await hasCachedBelow(client, path).catch(() => undefined);
+  if (cached === true) return;
   const { files, directories } = await client
     .children({ path, limit: 2 })
     .catch((cause: unknown) => {
-      if (!cached || 'httpStatus' in toRingloadError(cause).details) throw cause;
+      if (cached === undefined || 'httpStatus' in toRingloadError(cause).details) throw cause;
       const message = `the store of ${path} is silent, and nothing of it is cached: see ringload mount list`;
       throw new RingloadError('ufs_unavailable', message, { cause });
     });
@@ -104,6 +109,7 @@ async function checkDirectory(context: CliContext, path: string): Promise<void> 
   if (await client.stat(path).catch(() => undefined)) {
     throw invalidArgument(`${path} is a file: mount the directory above it`);
   }
+  if (needsFiles) throw new RingloadError('ufs_not_found', `${path} has no files`);
   context.terminal.message(printable(`ringload: ${path} has no files`));
 }
 
@@ -111,7 +117,7 @@ async function checkWritable(context: CliContext, path: string): Promise<void> {
   const probe = `${path}/~ringload-check`;
   await (await context.connect()).checkWrite(probe).catch((cause: unknown) => {
     const { code, message, details } = toRingloadError(cause);
-    throw new RingloadError(code, `--write: ${message.replaceAll(probe, path)}`, {
+    throw new RingloadError(code, `cannot write: ${message.replaceAll(probe, path)}`, {
       cause,
       details,
     });

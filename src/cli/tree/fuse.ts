@@ -34,8 +34,9 @@ const MOUNT_OPTIONS: readonly OptionSpec[] = [
     flags: '--log-file <file>',
     description: 'default: ~/.local/state/ringload/fuse.log; with --foreground stderr',
   },
-  // These two are for `csi mounter`.
+  // These are for `csi mounter`.
   { flags: '--cover', description: 'mount on top of what is at the folder', hidden: true },
+  { flags: '--needs-files', description: 'refuse a path without files', hidden: true },
   { flags: '--any-writer', description: 'with --write: modes stop no user', hidden: true },
 ];
 

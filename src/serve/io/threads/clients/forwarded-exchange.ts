@@ -50,6 +50,9 @@ export interface ForwardedRequest {
 /** Most bytes of an unwanted body that are thrown away before the client is cut off. */
 const UNWANTED_MAX_BYTES = 64 * 1024 * 1024;
 
+/** How long a response that closes its connection waits for the rest of the request. */
+const CLOSING_MAX_MS = 1_000;
+
 const BLANK = Buffer.from(' ');
 const BLANK_INTERVAL_MS = 1_000;
 
@@ -197,6 +200,12 @@ export class ForwardedExchange {
     if (body) response.write(body, ignore);
     request.once('end', () => response.end());
     request.resume();
+    if (!headers.some((name, at) => /^connection$/i.test(name) && headers[at + 1] === 'close'))
+      return;
+    const timer = setTimeout(() => response.end(), CLOSING_MAX_MS);
+    this.#stop = () => {
+      clearTimeout(timer);
+    };
   }
 
   #begin({ status, headers, body = BLANK }: WholeResponse): void {
