@@ -38,7 +38,7 @@ function Row({ schedule }: { readonly schedule: ScheduleStatus }): JSX.Element {
   };
   return (
     <li class="schedule-row">
-      <a class="path" href={jobId && to(`loads/${jobId}`)} title={spec.path}>
+      <a class="path" href={to(jobId ? `loads/${jobId}` : 'loads')} title={spec.path}>
         {spec.path}
         {more}
       </a>
