@@ -121,7 +121,7 @@ test.serial('mounts: a peer that lacks the keys of one names what is missing', a
     ids.map((id) => team?.peers.find((peer) => peer.id === id)?.reachable),
     [true, true, false],
   );
-  t.regex(team?.peers.find(({ id }) => id === ids[2])?.reason ?? '', /variable TEAM_ID is missing/);
+  t.regex(team?.peers.find(({ id }) => id === ids[2])?.reason ?? '', /variable TEAM_ID is not set/);
   const { troubles = [] } = await first.api.cluster();
   t.true(troubles.some(({ id, text }) => id === ids[2] && text.includes('TEAM_ID')));
   t.regex(await third.api.metrics(), /mount_reachable\{mount="s3:\/\/origin\/team"\} 0/);

@@ -198,8 +198,9 @@ export function send(url: string, fuzz: FuzzRequest, agent: Agent): Promise<Fuzz
         resolve({ status: response.statusCode ?? 0, type, body });
       };
       response.on('end', answered);
-      // Events have no end.
-      if (type === 'text/event-stream') {
+      // Events and changes have no end.
+      const isChanges = response.statusCode === 200 && path.startsWith('/v1/files/changes');
+      if (type === 'text/event-stream' || isChanges) {
         answered();
         response.destroy();
       }
