@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import test from 'ava';
 import { DEFAULT_TIMERS } from '../../bench/support/default-timers.ts';
 import { MIB } from '../../src/base/units.ts';
+import { HUB_INDEX_FILE } from '../../src/stores/hub/kind.ts';
 import { Cluster } from '../support/cluster.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { requires } from '../support/requires.ts';
@@ -91,8 +92,13 @@ test('store thread: it follows the mounts, and shares listings, limits and metri
   );
   t.deepEqual(copied.toSorted(), [0, MIB]);
   const listings = hub.requests.filter(({ url }) => url.includes('/tree/'));
-  // The leader lists. The peer that fetches has to, if it is another one.
-  t.is(listings.length, copied[peer.index] === 0 ? 1 : 2);
+  // The leader lists. The other peer has to, if it fetches the file or makes the index.
+  const { segments } = await peer.api.json<{ segments: { owners: string[] }[] }>(
+    'GET',
+    `/v1/files/placement?path=hf://org/model/${HUB_INDEX_FILE}`,
+  );
+  const makesIndex = segments[0]?.owners[0] === (await peer.api.self()).id;
+  t.is(listings.length, copied[peer.index] === 0 && makesIndex ? 1 : 2);
 
   await mount('s3://later', { writes: 'through' });
   t.is(await put('later/a'), 200);
