@@ -6,8 +6,8 @@
  *
  * npm sets `npm_package_resolved` on the first occasion only.
  */
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 
 const FONT = 'node_modules/@fontsource-variable/geist';
 
@@ -24,7 +24,17 @@ function bundledPackages() {
   const folders = sources.map((path) =>
     /node_modules\/(?:@[^/]+\/)?[^/]+(?!.*node_modules)/.exec(path),
   );
-  return [...new Set([...folders.flatMap((found) => found ?? []), FONT])].sort();
+  return [
+    ...new Set([...folders.flatMap((found) => (found ? packagesAt(found[0]) : [])), FONT]),
+  ].sort();
+}
+
+/** The map of a package may name sources beside its folder: then all packages of its scope count. */
+function packagesAt(folder) {
+  if (existsSync(join(folder, 'package.json'))) return [folder];
+  const scope = dirname(folder);
+  if (!scope.includes('@')) throw new Error(`${folder} is bundled, and is no package`);
+  return readdirSync(scope).map((name) => join(scope, name));
 }
 
 /** Each text once, below the packages that it is for. */

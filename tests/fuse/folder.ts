@@ -121,7 +121,7 @@ export class Folder implements AsyncDisposable {
   /** Runs a script of bash. */
   try(script: string, options?: RunOptions): Promise<Result> {
     const env = { M: this.path, T: this.scratch, ...options?.env };
-    return run(['bash', '-o', 'pipefail', '-ec', script], { ...options, env });
+    return run(['bash', '--norc', '-o', 'pipefail', '-ec', script], { ...options, env });
   }
 
   /** The output of a script that has to succeed. */

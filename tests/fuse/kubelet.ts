@@ -177,7 +177,7 @@ export class Kubelet implements AsyncDisposable {
 
   #pod(volume: PodVolume, script: string): string[] {
     const words = ['env', `M=${this.dir}/data`, `TARGET=${this.targetOf(volume)}`, `S=${script}`];
-    const start = `mount --rbind "$TARGET" "$M" && exec ${NOBODY} bash -o pipefail -ec "$S"`;
+    const start = `mount --rbind "$TARGET" "$M" && exec ${NOBODY} bash --norc -o pipefail -ec "$S"`;
     return [...words, 'unshare', '--mount', '--propagation', 'slave', 'sh', '-c', start];
   }
 

@@ -36,7 +36,7 @@ export interface Schema<T = unknown> {
 export type ValueOf<S> = S extends Schema<infer T> ? T : never;
 
 type Members = Readonly<Record<string, Schema>>;
-interface Optional {
+export interface Optional {
   readonly $optional: true;
 }
 type Flat<T> = { [Key in keyof T]: T[Key] } & {};
