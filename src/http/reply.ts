@@ -104,6 +104,8 @@ async function stream(ctx: HttpContext, deps: HttpDeps, begin: Lines<unknown>): 
   try {
     for await (const value of values) {
       line = `${JSON.stringify(value)}\n`;
+      timer.cancel();
+      timer = deps.clock.setTimer(REPEAT_MS, repeat);
       if (!res.write(line)) await once(res, 'drain', { signal: gone });
     }
   } catch (thrown) {

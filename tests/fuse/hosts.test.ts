@@ -144,13 +144,12 @@ requires(NO_FUSE)('a mount shows what its token may read, over TLS', async (t) =
   }
   t.notRegex(JSON.stringify(await folder.status()) + folder.log(), /token-of/);
 
-  const before = (await folder.status()).counters.changes;
   // Of a load above its paths it learns, and of one beside them it does not.
   await load(cluster, `${store.root}/sets/other`);
   await store.put('sets/own/1', Buffer.from('new'));
   await load(cluster, store.root);
   await folder.until('grep new "$M/sets/own/1"');
-  t.is((await folder.status()).counters.changes - before, 1);
+  t.is((await folder.status()).counters.changes, 1);
 
   await writeFile(access, principal('admin', 'role: admin'));
   await folder.until('cat "$M/sets/own/none" || grep disconnected "$M/~ringload-status"');
