@@ -1,6 +1,6 @@
 /**
  * `--files N` (1,000,000): one directory of a store is listed through a mount, and the daemon is killed.
- * `--table N` (10,000,000): the table of nodes alone, because a store lists too slowly for so many.
+ * `--table N` (10,000,000): the table of nodes alone, which takes seconds where a listing takes a quarter of an hour.
  */
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
