@@ -184,11 +184,12 @@ export function writeResponse(length: number): Buffer {
   return bytes;
 }
 
-/** A store has no size to report. A mount that writes reports its spool. */
-export function statfsResponse(totalBytes = 0, freeBytes = 0): Buffer {
+/** A store has no size to report. A mount that writes reports its spool, in which a single byte shows. */
+export function statfsResponse(totalBytes = 0, usedBytes = 0): Buffer {
   const bytes = Buffer.alloc(80);
-  writeU64(bytes, 0, Math.floor(totalBytes / 4096));
-  for (const at of [8, 16]) writeU64(bytes, at, Math.floor(freeBytes / 4096));
+  const [totalCount, usedCount] = [Math.ceil(totalBytes / 4096), Math.ceil(usedBytes / 4096)];
+  writeU64(bytes, 0, totalCount);
+  for (const at of [8, 16]) writeU64(bytes, at, totalCount - usedCount);
   bytes.writeUInt32LE(4096, 40);
   bytes.writeUInt32LE(NAME_MAX_BYTES, 44);
   bytes.writeUInt32LE(4096, 48);

@@ -124,8 +124,7 @@ export function writingOperations(given: WritingParts): Operations {
     [OP.LINK]: refuse,
     [OP.SYMLINK]: refuse,
     [OP.MKNOD]: refuse,
-    [OP.STATFS]: (request) =>
-      request.respond(statfsResponse(spool.maxBytes, spool.maxBytes - spool.usedBytes)),
+    [OP.STATFS]: (request) => request.respond(statfsResponse(spool.maxBytes, spool.usedBytes)),
   };
 }
 

@@ -10,6 +10,7 @@ import { silentLogger } from '../../src/base/logger.ts';
 import { BatchBody } from '../../src/fuse/batch-body.ts';
 import { directoryFacts, type NodeFacts, NodeTable } from '../../src/fuse/node-table.ts';
 import { Peers } from '../../src/fuse/peers.ts';
+import { readU64, statfsResponse } from '../../src/fuse/protocol.ts';
 import { Counters, type MountSettings } from '../../src/fuse/settings.ts';
 import { FRAMES } from '../../src/http/doors/batch-formats.ts';
 import { segmentKey } from '../../src/ring/hash-points.ts';
@@ -134,4 +135,13 @@ test('a batch fills only files of the wanted version, however its bytes are cut'
   t.like(read(frames.subarray(0, -13), frames.length, 9), { isComplete: false, leftCount: 1 });
   t.throws(() => read(frames, Infinity, 9), { message: 'a chunk has no size' });
   t.throws(() => read(frames, frames.length - 1, 9), { message: /follow the end/ });
+});
+
+test('one spooled byte is a used block, whatever the size of the spool', (t) => {
+  for (const totalBytes of [1, 8192, 8192 + 2048]) {
+    const usedCounts = [0, 1]
+      .map((usedBytes) => statfsResponse(totalBytes, usedBytes))
+      .map((bytes) => readU64(bytes, 0) - readU64(bytes, 8));
+    t.deepEqual(usedCounts, [0, 1]);
+  }
 });
