@@ -24,7 +24,7 @@ import type { MountChanges } from './mount-record.ts';
 export const FIRST_FORMAT = 1;
 
 /** The newest format that this version reads and writes. */
-export const CLUSTER_FORMAT = 4;
+export const CLUSTER_FORMAT = 5;
 
 /** The format in which a kind of command was added; kinds that are not listed are in the first one. */
 const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {

@@ -14,6 +14,8 @@ export interface Placement extends Pick<Owners, 'ownersOf'> {
   readonly reachableCount: number;
   /** Bytes that all caches together can hold. */
   readonly capacityBytes: number;
+  /** The zone of a member; empty if it has none. Absent: no member has one. */
+  readonly zoneOf?: (peer: PeerId) => string;
   /** Whether the peer is on the ring. It may be alive or suspect. */
   isOnRing(peer: PeerId): boolean;
   /**

@@ -51,7 +51,8 @@ export class RingView {
   /** A snapshot of ring and reachability for the scheduler; it does not change later. */
   placement(isInOrder: boolean): Placement {
     const ring = this.ring();
-    const owners = [...this.#state().members.values()].filter(isOnRing);
+    const { members } = this.#state();
+    const owners = [...members.values()].filter(isOnRing);
     const ids = new Set(owners.map(({ id }) => id));
     const reachable = new Set(
       [...ids, ...this.#draining()].filter(
@@ -65,6 +66,7 @@ export class RingView {
       reachableCount: [...ids].filter((id) => reachable.has(id)).length,
       capacityBytes: owners.reduce((sum, { capacityBytes }) => sum + capacityBytes, 0),
       ownersOf: (segment, count) => ring.ownersOf(placementKey(segment), count),
+      zoneOf: (peer) => members.get(peer)?.zone ?? '',
       isOnRing: (peer) => ids.has(peer),
       isReachable: (peer) => reachable.has(peer),
     };
