@@ -96,7 +96,7 @@ function ringOf(peerCount: number): RingView {
     }),
   );
   const isThere = (): boolean => true;
-  const links = { isConnected: isThere, wasHeardLately: isThere };
+  const links = { isReachable: isThere, wasHeardLately: isThere };
   const state = { ...EMPTY_STATE, members };
   return new RingView(peerId(idOf(0)), () => state, links);
 }

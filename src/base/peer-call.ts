@@ -34,6 +34,8 @@ export interface CallTransport {
 interface LinkState {
   readonly peerId: PeerId;
   readonly connected: boolean;
+  /** A link is open, or a request will open one. */
+  readonly reachable: boolean;
 }
 
 /** For parts that react when a link opens or closes. */

@@ -13,8 +13,8 @@ import { Ring } from '../ring/ring.ts';
 
 /** Which peers can be reached, according to the links. */
 export interface LinkView {
-  isConnected(peer: PeerId): boolean;
-  /** The peer has a link, or had one until a moment ago. */
+  isReachable(peer: PeerId): boolean;
+  /** The peer was heard a moment ago, or is up and needs no link. */
   wasHeardLately(peer: PeerId): boolean;
 }
 
@@ -77,7 +77,7 @@ export class RingView {
     const former = this.#formerRing;
     const draining = this.#draining();
     const isReachable = (peer: PeerId): boolean =>
-      peer === this.#self || this.#links.isConnected(peer);
+      peer === this.#self || this.#links.isReachable(peer);
     const isExpected = (peer: PeerId): boolean => isReachable(peer) || ring.has(peer);
     return {
       epoch: ring.epoch,
@@ -92,9 +92,9 @@ export class RingView {
     };
   }
 
-  /** Other members that are draining and have a link to this peer. */
+  /** Other members that are draining and can be reached. */
   drainingPeers(): PeerId[] {
-    return this.#draining().filter((peer) => peer !== this.#self && this.#links.isConnected(peer));
+    return this.#draining().filter((peer) => peer !== this.#self && this.#links.isReachable(peer));
   }
 
   #present(): PeerId[] {
@@ -109,7 +109,7 @@ export class RingView {
   /** @param endpointOf the data endpoint of a peer */
   firstOwners(endpointOf: (peer: PeerId) => string | undefined): FirstOwners {
     const { table, members } = this.ring();
-    const isAsked = (peer: PeerId): boolean => peer !== this.#self && this.#links.isConnected(peer);
+    const isAsked = (peer: PeerId): boolean => peer !== this.#self && this.#links.isReachable(peer);
     const endpoints = members.map(({ id }) => (isAsked(id) && endpointOf(id)) || null);
     return { table, endpoints };
   }
@@ -126,7 +126,7 @@ export class RingView {
       self: this.#self,
       members: this.#present(),
       ownersOf: (segment, count) => ring.ownersOf(placementKey(segment), count),
-      isReachable: (peer) => peer === this.#self || this.#links.isConnected(peer),
+      isReachable: (peer) => peer === this.#self || this.#links.isReachable(peer),
     };
   }
 }
@@ -137,9 +137,10 @@ export function linkView(
   clock: Clock,
 ): LinkView {
   return {
-    isConnected: (peer) => network.linkTo(peer)?.connected === true,
+    isReachable: (peer) => network.linkTo(peer)?.reachable === true,
     wasHeardLately: (peer) => {
       const link = network.linkTo(peer);
+      if (link?.reachable === true && !link.connected) return true;
       if (link?.lastHeardMs === undefined) return false;
       // Without a link there is no grace: a stall of this process must not bring a dead peer back.
       const graceMs = link.connected ? (link.graceMs ?? 0) : 0;

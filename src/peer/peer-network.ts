@@ -14,7 +14,10 @@ export interface PeerAddress {
 
 export interface LinkStatus {
   readonly peerId: PeerId;
+  /** A link is open. */
   readonly connected: boolean;
+  /** A link is open, or a request will open one: the peer is up, and nothing has failed since. */
+  readonly reachable: boolean;
   /** Monotonic time of the last frame or pong from the peer; undefined before the first. */
   readonly lastHeardMs: number | undefined;
   /**

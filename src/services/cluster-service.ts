@@ -165,7 +165,7 @@ export class NodeClusterService implements ClusterService {
       zone: member.zone,
       share,
       self: member.id === self,
-      reachable: member.id === self || network.linkTo(member.id)?.connected === true,
+      reachable: member.id === self || network.linkTo(member.id)?.reachable === true,
     };
   }
 }

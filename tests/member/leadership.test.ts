@@ -57,7 +57,7 @@ function world(options: { members?: readonly Member[]; isFounded?: boolean } = {
     coordinator: coordinator as Coordinator,
     duties: duties as LeaderDuties,
     ring: new RingView(idOf('a'), () => state.current, {
-      isConnected: () => true,
+      isReachable: () => true,
       wasHeardLately: () => true,
     }),
     state,

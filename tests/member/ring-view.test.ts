@@ -12,9 +12,10 @@ function viewOf(members: readonly Member[]) {
   let state = stateOf(members);
   return {
     connected,
+    reachable: connected,
     heard,
     view: new RingView(idOf('a'), () => state, {
-      isConnected: (peer) => connected.has(peer),
+      isReachable: (peer) => connected.has(peer),
       wasHeardLately: (peer) => heard.has(peer),
     }),
     change(next: readonly Member[], nextEpoch: number): void {

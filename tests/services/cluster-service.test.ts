@@ -62,7 +62,7 @@ async function world() {
       proposer: proposer as Proposer,
       recovery: { run: () => Promise.reject(new Error('not used')) },
       ring: new RingView(id, () => shared.state, {
-        isConnected: () => true,
+        isReachable: () => true,
         wasHeardLately: () => true,
       }),
       state: () => shared.state,

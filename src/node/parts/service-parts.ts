@@ -212,7 +212,7 @@ export function openServices(context: Context): Services {
     self,
     members: [...state.current.members.values()],
     voters: consensus.status().voters,
-    isLinked: (peer) => network.linkTo(peer)?.connected === true,
+    isLinked: (peer) => network.linkTo(peer)?.reachable === true,
   });
   metrics.watch({
     cache: () => local.store.usage(),

@@ -86,6 +86,7 @@ export function statusOf(slot: PeerSlot): LinkStatus {
   return {
     peerId: slot.id,
     connected: slot.current !== undefined,
+    reachable: slot.current !== undefined,
     lastHeardMs: known.length === 0 ? undefined : Math.max(...known),
     generation: slot.current?.remote.generation ?? slot.generation,
     instance: slot.current?.remote.instance,

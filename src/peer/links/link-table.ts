@@ -246,7 +246,8 @@ export class LinkTable {
     const lasted = lastedMs >= this.#options.context.limits.dialBackoffMaxMs;
     slot.failuresCount = lasted ? 0 : slot.failuresCount + 1;
     this.#options.logger.info('link closed', { peerId: slot.id, reason, lastedMs });
-    this.#emit({ ...statusOf(slot), connected: false, generation: session.remote.generation });
+    const { generation } = session.remote;
+    this.#emit({ ...statusOf(slot), connected: false, reachable: false, generation });
   }
 
   #sessionEnded(session: LinkSession, reason: WireEnd): void {

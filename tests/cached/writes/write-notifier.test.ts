@@ -61,6 +61,7 @@ class World {
         const status = {
           peerId: other,
           connected: !isAway,
+          reachable: !isAway,
           lastHeardMs: 0,
           generation: 1,
           instance: undefined,

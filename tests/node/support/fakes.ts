@@ -157,6 +157,7 @@ export class FakeNetwork implements PeerNetwork {
     const status = {
       peerId: idOf(name),
       connected: true,
+      reachable: given.connected ?? true,
       lastHeardMs,
       generation: 1,
       instance: `process of ${name}`,
