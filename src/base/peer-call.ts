@@ -6,9 +6,12 @@
  * - A peer that calls itself runs its handler directly: nothing is copied, and no deadline applies.
  * - A peer of an older version ignores a message that it does not know, and responds to such a call
  *   with `method_not_allowed`: see {@link ifUnknown}.
+ * - The same request to many peers travels through a tree, see `relay-tree.ts`. Its handler has to
+ *   be safe to run twice.
  */
 import { RingloadError, toRingloadError } from './errors.ts';
 import type { PeerId } from './ids.ts';
+import { RelayTree, type TreeOptions } from './relay-tree.ts';
 
 export type RequestHandler = (from: PeerId, payload: unknown) => Promise<unknown>;
 export type MessageHandler = (from: PeerId, payload: unknown) => void;
@@ -55,7 +58,12 @@ export interface Call<Request, Response = void> {
   handle(handler: (request: Request, from: PeerId) => Response | Promise<Response>): void;
   /** @throws peer_unreachable, deadline_exceeded, or the error that the handler threw */
   readonly ask: (to: PeerId, request: Request, deadlineMs?: number) => Promise<Response>;
-  /** Asks the peers at the same time. Never rejects. */
+  /**
+   * As {@link ask}, for code that asks many peers at once and follows each by itself: equal requests
+   * that are made before the next microtask share one tree.
+   */
+  readonly askTogether: (to: PeerId, request: Request) => Promise<Response>;
+  /** Asks the peers at the same time, through a tree if they are many. Never rejects. */
   askAll(to: readonly PeerId[], request: Request, deadlineMs?: number): Promise<Gathered<Response>>;
   /** As {@link CallTransport.requestAt}. */
   askAt(address: string, request: Request): Promise<Response>;
@@ -67,7 +75,7 @@ export interface Message<Payload> {
   handle(handler: (payload: Payload, from: PeerId) => void): void;
   /** Returns false when nothing was sent. */
   readonly send: (to: PeerId, payload: Payload) => boolean;
-  /** Sends it to every other peer that has a link to this one. */
+  /** Sends it to the peers that have an open link to this one. Only the leader has one to all. */
   broadcast(payload: Payload): void;
 }
 
@@ -75,7 +83,7 @@ export interface Message<Payload> {
 interface Row<Bound> {
   /** On the wire. It never changes after a release. */
   readonly name: string;
-  bind(self: PeerId, transport: CallTransport): Bound;
+  bind(self: PeerId, transport: CallTransport, tree: RelayTree | undefined): Bound;
 }
 
 export type BoundCalls<Table> = {
@@ -87,26 +95,56 @@ export function call<Request, Response = void>(
   deadlineMs: number,
 ): Row<Call<Request, Response>> {
   const decode = (response: unknown): Response => (response ?? undefined) as Response;
-  const bind = (self: PeerId, transport: CallTransport): Call<Request, Response> => {
+  const bind: Row<Call<Request, Response>>['bind'] = (self, transport, tree) => {
     let own: (request: Request, from: PeerId) => Response | Promise<Response> = () => {
       throw new RingloadError('peer_unreachable', 'this peer is still starting');
     };
     const ask = async (to: PeerId, request: Request, ms = deadlineMs): Promise<Response> =>
       to === self ? own(request, self) : decode(await transport.request(to, name, request, ms));
+    /** Sends the request, and returns how to get the response of each of the peers. */
+    const spread = (to: readonly PeerId[], request: Request, ms = deadlineMs) => {
+      const others = [...new Set(to)].filter((peer) => peer !== self);
+      const responses = tree?.spread(others, { name, request, deadlineMs: ms });
+      return (peer: PeerId): Promise<Response> =>
+        responses?.get(peer)?.then(decode) ?? ask(peer, request, ms);
+    };
     return {
       deadlineMs,
       handle: (handler) => {
         own = handler;
+        tree?.handlers.set(name, (sent, from) => own(sent as Request, from));
         transport.onRequest(name, async (from, sent) => (await own(sent as Request, from)) ?? null);
       },
       ask,
-      askAll: (to, request, ms) => gather(to, (peer) => ask(peer, request, ms)),
+      askTogether: together(spread),
+      askAll: (to, request, ms) => gather(to, spread(to, request, ms)),
       askAt: (at, request) => transport.requestAt(at, name, request, deadlineMs).then(decode),
       askOutside: (at, request) =>
         transport.requestOutside(at, name, request, deadlineMs).then(decode),
     };
   };
   return { name, bind };
+}
+
+/** Collects the peers that get equal requests before the next microtask. */
+function together<Request, Response>(
+  spread: (to: readonly PeerId[], request: Request) => (peer: PeerId) => Promise<Response>,
+): (to: PeerId, request: Request) => Promise<Response> {
+  const batches = new Map<string, { peers: PeerId[]; sent: Promise<ReturnType<typeof spread>> }>();
+  return async (to, request) => {
+    const key = JSON.stringify(request);
+    let batch = batches.get(key);
+    if (!batch) {
+      const peers: PeerId[] = [];
+      const sent = Promise.resolve().then(() => {
+        batches.delete(key);
+        return spread(peers, request);
+      });
+      batches.set(key, (batch = { peers, sent }));
+    }
+    batch.peers.push(to);
+    return (await batch.sent)(to);
+  };
 }
 
 export function message<Payload>(name: string): Row<Message<Payload>> {
@@ -132,13 +170,18 @@ export function message<Payload>(name: string): Row<Message<Payload>> {
   return { name, bind };
 }
 
-/** The calls of a table for one peer. Each peer binds it once: the handlers are kept here. */
+/**
+ * The calls of a table for one peer. Each peer binds it once: the handlers are kept here.
+ * @param options without them this peer asks all others directly, and relays nothing
+ */
 export function bindCalls<Table extends Record<string, Row<unknown>>>(
   table: Table,
   self: PeerId,
   transport: CallTransport,
+  options?: TreeOptions,
 ): BoundCalls<Table> {
-  const bound = Object.entries(table).map(([key, row]) => [key, row.bind(self, transport)]);
+  const tree = options && new RelayTree(self, transport, options);
+  const bound = Object.entries(table).map(([key, row]) => [key, row.bind(self, transport, tree)]);
   return Object.fromEntries(bound) as BoundCalls<Table>;
 }
 

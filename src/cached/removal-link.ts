@@ -46,7 +46,7 @@ export class RemovalLink implements Caches {
     // Peers of version 0.1.0 know only the slower calls, here and in `remove`.
     const scan = (peer: PeerId, request: ScanRequest): Promise<readonly FileRecord[]> =>
       calls.deletedCandidates
-        .ask(peer, { ...request, ...(notHeldBy !== undefined && { notHeldBy }) })
+        .askTogether(peer, { ...request, ...(notHeldBy !== undefined && { notHeldBy }) })
         .catch(ifUnknown(() => calls.scan.ask(peer, request)));
     const merged = new MergedCatalogue(roots, { scan }, ring.readPlacement());
     yield* merged.files();
@@ -56,7 +56,7 @@ export class RemovalLink implements Caches {
   async remove(records: readonly FileRecord[], unreached: Set<PeerId>): Promise<void> {
     const { calls, ring } = this.#options;
     const removeAt = (peer: PeerId): Promise<void> =>
-      calls.deletedRemove.ask(peer, records).catch(
+      calls.deletedRemove.askTogether(peer, records).catch(
         ifUnknown(async () => {
           for (const record of records) await calls.taskDiscard.ask(peer, record);
         }),

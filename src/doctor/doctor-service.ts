@@ -51,7 +51,7 @@ export class NodeDoctorService implements DoctorService {
     const offsets = new Map<string, number>();
     const checksOf = async (peer: PeerId): Promise<readonly CheckResult[]> => {
       const sentMs = clock.nowMs();
-      const { atMs, heldMs = 0, checks } = await calls.doctor.ask(peer, null);
+      const { atMs, heldMs = 0, checks } = await calls.doctor.askTogether(peer, null);
       const travelMs = clock.nowMs() - sentMs - heldMs;
       offsets.set(
         addressOf(peer),

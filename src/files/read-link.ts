@@ -69,14 +69,17 @@ export class ReadLink implements ReadNetwork {
   }
 
   listAt(peer: PeerId, request: ScanRequest): Promise<readonly FileRecord[]> {
-    return this.#options.calls.scan.ask(peer, request);
+    return this.#options.calls.scan.askTogether(peer, request);
   }
 
   async holds(peer: PeerId, keys: readonly SegmentKey[]): Promise<readonly boolean[]> {
     const held: boolean[] = [];
     for (let at = 0; at < keys.length; at += HOLDS_MAX_COUNT) {
       held.push(
-        ...(await this.#options.calls.holds.ask(peer, keys.slice(at, at + HOLDS_MAX_COUNT))),
+        ...(await this.#options.calls.holds.askTogether(
+          peer,
+          keys.slice(at, at + HOLDS_MAX_COUNT),
+        )),
       );
     }
     return held;

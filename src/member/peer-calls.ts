@@ -14,6 +14,7 @@ import {
   type BoundCalls,
   type CallTransport,
 } from '../base/peer-call.ts';
+import type { TreeOptions } from '../base/relay-tree.ts';
 import type { FileRecord, ScanRequest } from '../cache/file-catalog.ts';
 import type { CacheUsage, SegmentCheck, SegmentKey } from '../cache/segment-store.ts';
 import type { FreedAmounts, FreeStatus } from '../cached/report.ts';
@@ -126,6 +127,9 @@ export const PEER_CALLS = {
   mountInForce: call<{ path: string; mount: MountRecord | null }, boolean>('mounts.inForce', 2000),
   /** The sender's endpoint of each mount. */
   mountEndpoints: message<Readonly<Record<string, string>>>('mounts.endpoints'),
+  /** For each other endpoint that the sender has met on its links, one peer that uses it. */
+  otherEndpoints:
+    message<Readonly<Record<PeerId, Readonly<Record<string, string>>>>>('mounts.otherEndpoints'),
   /** The response has no version if the store has no such object. */
   objectVersion: call<{ path: string }, { version?: string }>('mounts.version', 5000),
   /** Versions by path of the objects after `after` up to `last`; nothing if the digest is the same. */
@@ -156,8 +160,11 @@ export const OPEN_CALLS: readonly string[] = (['join', 'alive', 'meet', 'belong'
 
 export type PeerCalls = BoundCalls<typeof PEER_CALLS>;
 
-export function peerCalls(self: PeerId, network: CallTransport): PeerCalls {
-  return bindCalls(PEER_CALLS, self, network);
+/** The first cluster format whose peers relay calls. */
+export const RELAY_FORMAT = 5;
+
+export function peerCalls(self: PeerId, network: CallTransport, tree?: TreeOptions): PeerCalls {
+  return bindCalls(PEER_CALLS, self, network, tree);
 }
 
 /** The response is the number of characters that the receiver has without a gap. */

@@ -154,9 +154,10 @@ export class NodeCacheService implements CacheService {
   #asNetwork(): CheckOptions['network'] & FreeParts['network'] {
     const { readLink, calls } = this.#options;
     return {
-      scan: calls.scan.ask,
+      scan: calls.scan.askTogether,
       holds: (peer, keys) => readLink.holds(peer, keys),
-      freed: (peer, number, signal) => unlessAborted(calls.freed.ask(peer, { number }), signal),
+      freed: (peer, number, signal) =>
+        unlessAborted(calls.freed.askTogether(peer, { number }), signal),
     };
   }
 

@@ -60,7 +60,7 @@ export class VerifyService {
     const verifier = new JobVerifier({
       job: verifiedJobOf(status, scope),
       network: {
-        scan: calls.scan.ask,
+        scan: calls.scan.askTogether,
         check: calls.verifyCheck.ask,
         restore: calls.verifyRestore.ask,
         restoreRecord: calls.verifyRecord.ask,

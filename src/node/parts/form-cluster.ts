@@ -3,6 +3,7 @@
  * storage.
  */
 import type { ClusterId, PeerId } from '../../base/ids.ts';
+import { readsFormat } from '../../cluster/cluster-format.ts';
 import { isPresent, type Announcement, presentIds } from '../../cluster/member.ts';
 import type { RingloadConfig } from '../../config/schema/schema.ts';
 import { admitJoiners } from '../../member/entering/entrance.ts';
@@ -22,7 +23,7 @@ import {
 } from '../../member/membership.ts';
 import { answerAsMember, enterCluster, type EnterOptions } from './enter-cluster.ts';
 import type { LocalParts } from './local-parts.ts';
-import { OPEN_CALLS, peerCalls } from '../../member/peer-calls.ts';
+import { OPEN_CALLS, peerCalls, RELAY_FORMAT } from '../../member/peer-calls.ts';
 import { HomeListener, HomeCalls } from '../../member/entering/home-calls.ts';
 import { Proposer } from '../../member/proposer.ts';
 import { hasLeft } from '../../member/leaving.ts';
@@ -73,7 +74,14 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
   const self = local.identity.peerId;
   const book = new AddressBook(self);
   const { network, announcement } = await ground.openLinks(linkRules(local, state, book));
-  const calls = peerCalls(self, network);
+  const calls = peerCalls(self, network, {
+    clock,
+    isReachable: (peer) => ring.readPlacement().isReachable(peer),
+    canRelay: (peer) => {
+      const member = state.current.members.get(peer);
+      return member !== undefined && readsFormat(member, RELAY_FORMAT);
+    },
+  });
   const homes = new HomeListener(calls);
   const { linkTimeoutMs } = config.liveness;
   answerAlive({ network, calls, linkTimeoutMs, clock }, (id, raftId) =>
@@ -155,6 +163,7 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
     onFound: followMembers,
   });
   closer.own('search for members', search);
+  const ring = new RingView(self, () => state.current, linkView(network, config.liveness, clock));
   const { clusterId } = membership;
   const { address } = announcement;
   closer.own('calls to lost peers', new HomeCalls({ ...shared, clusterId, address }));
@@ -170,7 +179,7 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
     proposer,
     recovery: new Recovery({ ...shared, consensus, self }),
     frees: new FreesInForce(self, state),
-    ring: new RingView(self, () => state.current, linkView(network, config.liveness, clock)),
+    ring,
     leader,
     endpointOf: (peer) => {
       const endpoint = state.current.members.get(peer)?.dataEndpoint;
