@@ -21,6 +21,8 @@ export interface WriteBegin {
   /** Id of the write. */
   readonly write: string;
   readonly paths: readonly string[];
+  /** The write counts as ended unless the request is repeated in this time. Absent from older peers. */
+  readonly leaseMs?: number;
 }
 
 export interface WriteEnd extends WriteBegin {

@@ -68,18 +68,6 @@ export class WrittenPaths {
     else this.#touch(path, note);
   }
 
-  /**
-   * Writes whose names match `isBy`. Used for the writes of an unreachable peer, whose results are
-   * unknown.
-   */
-  openOf(isBy: (write: string) => boolean): { readonly path: string; readonly write: string }[] {
-    const found: { path: string; write: string }[] = [];
-    for (const [path, { writes }] of this.#notes) {
-      for (const write of writes) if (isBy(write)) found.push({ path, write });
-    }
-    return found;
-  }
-
   /** Paths without a write under way, and without one that ended in the last `ms`. */
   restingFor(ms: number): string[] {
     const untilMs = this.#clock.nowMs() - ms;

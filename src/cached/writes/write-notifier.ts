@@ -3,15 +3,20 @@
  * version. Peers are told before the under store changes, in case the writing peer dies, and again
  * after the write. So a client that has got its answer can read the new version through any peer.
  *
- * A member that cannot be reached is told when its link is back; until then it serves what it has.
- * Then all other peers forget the written paths once more, because the member may have sent them
- * old records. The waiting messages outlive a restart of the writing peer.
+ * A member that cannot be reached is told when it counts as reachable again; until then it serves what
+ * it has. Then all other peers forget the written paths once more, because the member may have sent
+ * them old records. The waiting messages outlive a restart of the writing peer.
+ *
+ * Most peers have no link to the writing peer. They take an open write as ended, and its files as
+ * changed, when the writer counts as unreachable, has started again, or has let the lease of the write
+ * run out. Requests may arrive twice and late, so the start of a write that has ended is ignored.
  */
+import { BoundedMap } from '../../base/bounded-map.ts';
 import { type Clock, type Timer, repeat } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
-import { type Call, gather, type LinkEvents } from '../../base/peer-call.ts';
+import { type Call, type LinkEvents } from '../../base/peer-call.ts';
 import type { FileCatalog } from '../../cache/file-catalog.ts';
 import type { WrittenPaths } from '../../files/written-paths.ts';
 import type { WrittenNames, WriteBegin, WriteEnd } from '../written-names.ts';
@@ -19,6 +24,11 @@ import type { WrittenNames, WriteBegin, WriteEnd } from '../written-names.ts';
 /** Paths in one message. With this limit a message stays far below the largest size. */
 const PATHS_MAX_COUNT = 200;
 const SWEEP_MS = 20_000;
+/** Renewed as often as sweeps run. */
+const LEASE_MS = 3 * SWEEP_MS;
+/** How often reachability is checked while writes of others are open, or members wait to be told. */
+const WATCH_MS = 500;
+const ENDED_MAX_COUNT = 10_000;
 /** Shortest time that a written path stays noted. */
 const NOTE_MS = 60_000;
 const SETTLED_MAX_COUNT = 200;
@@ -27,11 +37,14 @@ const ALL_WRITES = '';
 
 export interface WriteNotifierOptions {
   readonly self: PeerId;
-  /** Different for each start of this peer. */
-  readonly startId: string;
+  /** Start generation of this process. */
+  readonly generation: number;
   readonly network: LinkEvents;
   readonly calls: { readonly writeBegin: Call<WriteBegin>; readonly writeEnd: Call<WriteEnd> };
   readonly members: () => readonly PeerId[];
+  readonly isReachable: (peer: PeerId) => boolean;
+  /** The latest start generation of the peer that the cluster knows. */
+  readonly generationOf: (peer: PeerId) => number;
   readonly written: WrittenPaths;
   readonly names: Pick<WrittenNames, 'written'>;
   readonly journal: UnsentJournal;
@@ -47,29 +60,44 @@ export interface WriteNotifierOptions {
   readonly logger: Logger;
 }
 
+/** A write of another peer. */
+interface OpenWrite {
+  readonly writer: PeerId;
+  readonly paths: Set<string>;
+  readonly untilMs: number;
+}
+
 export class WriteNotifier {
   readonly #options: WriteNotifierOptions;
   readonly #untold: UnsentWrites;
   readonly #forgetters: ((path: string) => void)[] = [];
+  readonly #ownWrites = new Set<WriteBegin>();
+  /** By the ids of the writes. */
+  readonly #openWrites = new Map<string, OpenWrite>();
+  readonly #endedWrites = new BoundedMap<string, true>(ENDED_MAX_COUNT);
   #count = 0;
   readonly #sweep: Timer;
+  readonly #renewal: Timer;
+  #watch: Timer | undefined;
   #isClosed = false;
 
   constructor(options: WriteNotifierOptions) {
     const { network, calls, logger } = options;
     this.#options = options;
     this.#untold = new UnsentWrites(options.journal, logger);
-    calls.writeBegin.handle((begun) => this.#begun(begun));
-    calls.writeEnd.handle((ended, from) => {
-      if (ended.write === ALL_WRITES) this.#closeWritesOf(from, ended.paths);
-      return this.#ended(ended);
-    });
+    calls.writeBegin.handle((begun, from) => this.#begunBy(from, begun));
+    calls.writeEnd.handle((ended, from) => this.#endedBy(from, ended));
     network.onLinkChange(({ peerId, connected }) => {
       if (connected) void this.#tellUntold(peerId);
-      else void this.#lost(peerId);
+      else this.#endLostWrites();
     });
     // Links may be open already, and the journal may have writes for them.
-    for (const peer of options.members()) void this.#tellUntold(peer);
+    for (const peer of this.#untold.peers) void this.#tellUntold(peer);
+    this.#watchSoon();
+    // Its own timer, because a sweep may wait long for the store.
+    this.#renewal = repeat(options.clock, SWEEP_MS, () => {
+      for (const begun of this.#ownWrites) void this.#tellAll(calls.writeBegin, begun);
+    });
     this.#sweep = repeat(options.clock, SWEEP_MS, () =>
       this.#settle().catch((thrown: unknown) => {
         this.#warn('could not check the records of written files', thrown);
@@ -78,12 +106,18 @@ export class WriteNotifier {
   }
 
   async begin(paths: readonly string[]): Promise<{ end(mayHaveChanged: boolean): Promise<void> }> {
-    const { self, startId, calls } = this.#options;
-    const write = `${self} ${startId} ${++this.#count}`;
-    const begun = { write, paths };
+    const { self, generation, calls } = this.#options;
+    const write = `${self} ${generation} ${++this.#count}`;
+    const begun = { write, paths, leaseMs: LEASE_MS };
     this.#begun(begun);
+    this.#ownWrites.add(begun);
     const untold = await this.#tellAll(calls.writeBegin, begun);
-    return { end: (mayHaveChanged) => this.#end({ ...begun, mayHaveChanged }, untold) };
+    return {
+      end: (mayHaveChanged) => {
+        this.#ownWrites.delete(begun);
+        return this.#end({ write, paths, mayHaveChanged }, untold);
+      },
+    };
   }
 
   /**
@@ -96,19 +130,17 @@ export class WriteNotifier {
 
   close(): void {
     this.#isClosed = true;
-    this.#sweep.cancel();
+    for (const timer of [this.#sweep, this.#renewal, this.#watch]) timer?.cancel();
   }
 
   /** @param untold members that were not told of the start of the write. */
   async #end(ended: WriteEnd, untold: readonly PeerId[] = []): Promise<void> {
-    const here = this.#ended(ended).catch((thrown: unknown) => {
-      this.#warn('could not forget what was written', thrown);
-    });
+    const here = this.#endedOrWarn(ended);
     const missed = await this.#tellAll(this.#options.calls.writeEnd, ended);
     await here;
-    for (const peer of missed) {
-      if (ended.mayHaveChanged || !untold.includes(peer)) await this.#untold.add(peer, ended.paths);
-    }
+    const waiting = missed.filter((peer) => ended.mayHaveChanged || !untold.includes(peer));
+    await Promise.all(waiting.map((peer) => this.#untold.add(peer, ended.paths)));
+    this.#watchSoon();
   }
 
   /** @returns the members that did not answer */
@@ -118,7 +150,35 @@ export class WriteNotifier {
   ): Promise<readonly PeerId[]> {
     const { self, members } = this.#options;
     const others = members().filter((peer) => peer !== self);
-    return (await gather(others, (peer) => tell(peer, call, news))).failed;
+    const parts: Promise<{ readonly failed: readonly PeerId[] }>[] = [];
+    for (let at = 0; at < news.paths.length; at += PATHS_MAX_COUNT) {
+      const paths = news.paths.slice(at, at + PATHS_MAX_COUNT);
+      parts.push(call.askAll(others, { ...news, paths }));
+    }
+    return [...new Set((await Promise.all(parts)).flatMap(({ failed }) => failed))];
+  }
+
+  #begunBy(writer: PeerId, begun: WriteBegin): void {
+    const { write, leaseMs = Infinity } = begun;
+    if (this.#endedWrites.has(write)) return;
+    const paths = new Set([...(this.#openWrites.get(write)?.paths ?? []), ...begun.paths]);
+    this.#openWrites.set(write, { writer, paths, untilMs: this.#options.clock.nowMs() + leaseMs });
+    this.#begun(begun);
+    this.#watchSoon();
+  }
+
+  #endedBy(writer: PeerId, ended: WriteEnd): Promise<void> {
+    const isAll = ended.write === ALL_WRITES;
+    if (!isAll) this.#endedWrites.set(ended.write, true);
+    for (const write of isAll ? [...this.#openWrites.keys()] : [ended.write]) {
+      const open = this.#openWrites.get(write);
+      if (open?.writer !== writer) continue;
+      for (const path of ended.paths) {
+        if (open.paths.delete(path) && isAll) this.#options.written.end(path, write, true);
+      }
+      if (open.paths.size === 0) this.#openWrites.delete(write);
+    }
+    return this.#ended(ended);
   }
 
   #begun({ write, paths }: WriteBegin): void {
@@ -139,6 +199,12 @@ export class WriteNotifier {
     await Promise.all([names.written(paths), this.#deleteRecords(unused)]);
   }
 
+  #endedOrWarn(ended: WriteEnd): Promise<void> {
+    return this.#ended(ended).catch((thrown: unknown) => {
+      this.#warn('could not forget what was written', thrown);
+    });
+  }
+
   #forget(path: string): void {
     for (const forget of this.#forgetters) forget(path);
   }
@@ -150,31 +216,36 @@ export class WriteNotifier {
     if (there.length > 0) await catalog.deleteAll(there);
   }
 
-  /** Ends the open writes of a peer whose link was lost. They may have changed the files. */
-  async #lost(peer: PeerId): Promise<void> {
-    const open = this.#options.written.openOf((write) => write.startsWith(`${peer} `));
-    for (const { path, write } of open) {
-      await this.#ended({ write, paths: [path], mayHaveChanged: true }).catch((thrown: unknown) => {
-        this.#warn('could not forget what was written', thrown);
-      });
+  /** Runs only while there is something to wait for, so an idle peer is not woken. */
+  #watchSoon(): void {
+    if (this.#isClosed || this.#openWrites.size + this.#untold.peers.length === 0) return;
+    const { clock, isReachable } = this.#options;
+    this.#watch ??= clock.setTimer(WATCH_MS, () => {
+      this.#watch = undefined;
+      this.#endLostWrites();
+      for (const peer of this.#untold.peers) if (isReachable(peer)) void this.#tellUntold(peer);
+      this.#watchSoon();
+    });
+  }
+
+  /** Ends the open writes whose end may never arrive. They may have changed the files. */
+  #endLostWrites(): void {
+    const { clock, isReachable, generationOf } = this.#options;
+    for (const [write, { writer, paths, untilMs }] of this.#openWrites) {
+      const hasRestarted = generationOf(writer) > Number(write.split(' ')[1]);
+      if (isReachable(writer) && !hasRestarted && clock.nowMs() < untilMs) continue;
+      this.#openWrites.delete(write);
+      void this.#endedOrWarn({ write, paths: [...paths], mayHaveChanged: true });
     }
   }
 
   #tellUntold(peer: PeerId): Promise<void> {
     return this.#untold.send(peer, PATHS_MAX_COUNT, async (paths) => {
       const ended = { write: ALL_WRITES, paths, mayHaveChanged: true };
-      await tell(peer, this.#options.calls.writeEnd, ended);
+      await this.#options.calls.writeEnd.ask(peer, ended);
       // Why: the member may have sent its old records to other peers.
       await this.#end(ended);
     });
-  }
-
-  #closeWritesOf(peer: PeerId, paths: readonly string[]): void {
-    const { written } = this.#options;
-    const about = new Set(paths);
-    for (const { path, write } of written.openOf((one) => one.startsWith(`${peer} `))) {
-      if (about.has(path)) written.end(path, write, true);
-    }
   }
 
   /**
@@ -186,7 +257,7 @@ export class WriteNotifier {
     const present = new Set(members());
     // A peer that has not read its log yet knows no member.
     if (present.size > 0) await this.#untold.keepOnly(present);
-    for (const peer of present) await this.#tellUntold(peer);
+    await Promise.all(this.#untold.peers.map((peer) => this.#tellUntold(peer)));
     const resting = written.restingFor(NOTE_MS).filter((path) => !isInUse(path));
     for (const path of resting.slice(0, SETTLED_MAX_COUNT)) {
       if (this.#isClosed) return;
@@ -205,18 +276,6 @@ export class WriteNotifier {
     const { code, message: error } = toRingloadError(thrown);
     this.#options.logger.warn(message, { code, error });
   }
-}
-
-async function tell<News extends WriteBegin>(
-  peer: PeerId,
-  call: Call<News>,
-  news: News,
-): Promise<void> {
-  const parts: Promise<void>[] = [];
-  for (let at = 0; at < news.paths.length; at += PATHS_MAX_COUNT) {
-    parts.push(call.ask(peer, { ...news, paths: news.paths.slice(at, at + PATHS_MAX_COUNT) }));
-  }
-  await Promise.all(parts);
 }
 
 export type UnsentEntry = readonly [peer: PeerId, paths: readonly string[]];
@@ -247,6 +306,11 @@ class UnsentWrites {
     this.#journal = journal;
     this.#logger = logger;
     for (const [peer, paths] of journal.stored) this.#remember(peer, paths);
+  }
+
+  /** The members for which paths wait. */
+  get peers(): readonly PeerId[] {
+    return [...this.#paths.keys()];
   }
 
   /** Resolves when a restart would not lose the paths. */

@@ -43,8 +43,10 @@ export function openWriteNotifier(context: Context): WriteNotifier {
     journal: openUnsentJournal(context.loaded.config.peer.dataDir, logger),
     clock,
     logger,
-    startId: String(identity.generation),
+    generation: identity.generation,
     members: () => ring.readPlacement().members,
+    isReachable: (peer) => ring.readPlacement().isReachable(peer),
+    generationOf: (peer) => state.current.members.get(peer)?.generation ?? 0,
     isInUse: (path) => [...state.current.jobs.values()].some((job) => mayLoad(job, path)),
   });
   news.onForget((path) => {

@@ -36,6 +36,7 @@ class World {
   readonly under = new MemoryUnderStore();
   readonly peers: Peer[] = [];
   readonly away = new Set<PeerId>();
+  readonly generations = new Map<PeerId, number>();
   /** Paths that a running job loads. */
   readonly loaded = new Set<string>();
   readonly #handlers = new Map<PeerId, Map<string, RequestHandler>>();
@@ -52,6 +53,14 @@ class World {
   setAway(id: PeerId, isAway: boolean): void {
     if (isAway) this.away.add(id);
     else this.away.delete(id);
+    this.#changeLinks(id, isAway);
+  }
+
+  closeIdleLinks(id: PeerId): void {
+    this.#changeLinks(id, true);
+  }
+
+  #changeLinks(id: PeerId, isClosed: boolean): void {
     for (const from of NAMES) {
       if (from === id) continue;
       for (const [to, other] of [
@@ -60,8 +69,8 @@ class World {
       ] as const) {
         const status = {
           peerId: other,
-          connected: !isAway,
-          reachable: !isAway,
+          reachable: !this.away.has(id),
+          connected: !isClosed,
           lastHeardMs: 0,
           generation: 1,
           instance: undefined,
@@ -69,6 +78,22 @@ class World {
         for (const tell of this.#listeners.get(to) ?? []) tell(status);
       }
     }
+  }
+
+  /** Delivers a request, as a relay does that has held it back. */
+  deliver(from: PeerId, to: PeerId, type: string, payload: unknown): Promise<unknown> {
+    return this.#handlers.get(to)!.get(type)!(from, payload);
+  }
+
+  async pass(ms: number): Promise<void> {
+    for (let left = ms; left > 0; left -= 1000) {
+      this.clock.advance(Math.min(left, 1000));
+      await settle(2);
+    }
+  }
+
+  close(): void {
+    for (const { news } of this.peers) news.close();
   }
 
   #peer(id: PeerId): Peer {
@@ -97,8 +122,10 @@ class World {
     const network = this.#network(id);
     const news = new WriteNotifier({
       calls: peerCalls(id, network),
-      ...{ self: id, startId: '1', network, written, catalog, clock },
+      ...{ self: id, generation: 1, network, written, catalog, clock },
       members: () => NAMES,
+      isReachable: (peer) => !away.has(peer) && !away.has(id),
+      generationOf: (peer) => this.generations.get(peer) ?? 1,
       journal: { stored: [], append: () => Promise.resolve(), replace: () => Promise.resolve() },
       names: { written: () => Promise.resolve() },
       isInUse: (path) => this.loaded.has(path),
@@ -296,4 +323,50 @@ test('writes: notes are bounded, and end when nothing old can be recorded any mo
   t.is(few.stateOf('a'), undefined);
   t.is(few.stateOf('c'), 'noted');
   for (const { news } of world.peers) news.close();
+});
+
+test('writes: a member without a link is told when it counts as reachable again', async (t) => {
+  const world = new World();
+  const [writer, home, path] = [world.peer(2), world.peer(0), PATHS[0]!];
+  await home.catalog.putAll([recordOf(path, 'old')]);
+  world.away.add(home.id);
+  await write(world, writer, path, 'new');
+  await world.pass(2000);
+  t.is(await home.catalog.count(), 1);
+  world.away.delete(home.id);
+  await world.pass(1000);
+  t.is(await home.catalog.count(), 0);
+  world.close();
+});
+
+const LOSSES: Record<string, (world: World, writer: Peer) => Promise<void>> = {
+  'counts as unreachable': (world, { id }) => (world.away.add(id), world.pass(1000)),
+  'has started again': (world, { id }) => (world.generations.set(id, 2), world.pass(1000)),
+  'stops renewing it': (world, { news }) => (news.close(), world.pass(MINUTE_MS + 1000)),
+};
+
+for (const [loss, lose] of Object.entries(LOSSES)) {
+  test(`writes: without a link, a long write stays open until its writer ${loss}`, async (t) => {
+    const world = new World();
+    const [writer, home, path] = [world.peer(2), world.peer(0), PATHS[0]!];
+    await home.catalog.putAll([recordOf(path, 'old')]);
+    await writer.news.begin([path]);
+    await world.pass(3 * MINUTE_MS);
+    world.closeIdleLinks(writer.id);
+    t.is(home.written.stateOf(path), 'open');
+    await lose(world, writer);
+    t.is(home.written.stateOf(path), 'noted');
+    t.is(await home.catalog.count(), 0);
+    world.close();
+  });
+}
+
+test('writes: a start that arrives after the end opens nothing', async (t) => {
+  const world = new World();
+  const [writer, other, path] = [world.peer(2), world.peer(0), PATHS[0]!];
+  await write(world, writer, path, 'new');
+  const begun = { write: `${writer.id} 1 1`, paths: [path], leaseMs: MINUTE_MS };
+  await world.deliver(writer.id, other.id, 'write.begin', begun);
+  t.is(other.written.stateOf(path), 'noted');
+  world.close();
 });
