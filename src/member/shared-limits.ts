@@ -178,11 +178,17 @@ function hostOf(address: string): string {
 }
 
 /**
- * Slows this peer down together with the other members.
+ * Slows this peer down together with the other members. A complaint goes over the open links, and the
+ * leader, which has a link to everybody, passes on at most two in a second.
  * @returns a function to call when an under store asks this peer to slow down
  */
-export function shareSlowDown(slowDown: SlowDown, calls: PeerCalls): () => void {
-  calls.slowDown.handle(() => slowDown.complain());
+export function shareSlowDown(
+  slowDown: SlowDown,
+  { self, calls, leader }: Omit<Parts, 'state'> & Pick<BandwidthLeaseOptions, 'leader'>,
+): () => void {
+  calls.slowDown.handle(() => {
+    if (slowDown.complain() && leader() === self) calls.slowDown.broadcast(null);
+  });
   return () => {
     if (slowDown.complain()) calls.slowDown.broadcast(null);
   };

@@ -136,7 +136,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
   const workerAddress = await openWorkerPort({ ...wiring, threads, services });
   obstacle.text = undefined;
   const { announcement, state, membership, consensus } = cluster;
-  local.throttled.tell = shareSlowDown(local.slowDown, cluster.calls);
+  local.throttled.tell = shareSlowDown(local.slowDown, cluster);
   shareDemands(local.demands, local.clock, cluster);
   local.batches.areKnownAt = (endpoint) => knowsBatches(cluster.state.current, endpoint);
   const leases = new BandwidthLeases({
