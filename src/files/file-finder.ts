@@ -203,7 +203,9 @@ export class FileFinder {
     if (cached && isWhole) return cached;
     try {
       const absentMaxAgeMs = this.#options.metadataMaxAgeMs ?? 0;
-      return this.#fromStore(await this.#heads.get(path, cached ? 0 : maxAgeMs, absentMaxAgeMs));
+      return this.#fromStore(
+        await this.#heads.get(path, cached ? 0 : maxAgeMs, { absentMaxAgeMs }),
+      );
     } catch (thrown) {
       // The cached part can still be read while the store cannot be asked.
       if (cached) return cached;
@@ -236,7 +238,7 @@ export class FileFinder {
     record: FileRecord | undefined,
     maxAgeMs: number,
   ): Promise<FoundFile> {
-    const object = await this.#heads.get(path, maxAgeMs);
+    const object = await this.#heads.get(path, maxAgeMs, { loadedVersion: record?.version });
     if (record?.version === object.version && record.sizeBytes === object.sizeBytes)
       return {
         ...withLinkTarget(record, object.linkTarget),

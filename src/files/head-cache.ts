@@ -21,8 +21,17 @@ interface Entry {
   readonly askedMs: number;
   /** Absent: the file did not exist. */
   readonly object?: UfsObject;
+  /** The version of the file's record at the time of the request. */
+  readonly loadedVersion?: string | undefined;
   /** The file was forgotten. Answers to earlier questions are ignored. */
   readonly isForgotten?: true;
+}
+
+interface Limits {
+  /** Greatest age of an answer that the file does not exist, if that is less. */
+  readonly absentMaxAgeMs?: number;
+  /** The version of the file's record. An answer from before that load cannot contradict it. */
+  readonly loadedVersion?: string | undefined;
 }
 
 export class HeadCache {
@@ -38,16 +47,13 @@ export class HeadCache {
     this.#ask = ask;
   }
 
-  /**
-   * @param absentMaxAgeMs greatest age of an answer that the file does not exist; at most
-   * `maxAgeMs`
-   * @throws ufs_not_found, also from memory; ufs_*
-   */
-  async get(path: string, maxAgeMs: number, absentMaxAgeMs = maxAgeMs): Promise<UfsObject> {
+  /** @throws ufs_not_found, also from memory; ufs_* */
+  async get(path: string, maxAgeMs: number, limits: Limits = {}): Promise<UfsObject> {
+    const { absentMaxAgeMs = maxAgeMs, loadedVersion } = limits;
     const nowMs = this.#clock.nowMs();
     const entry = this.#entries.get(path);
     const entryMaxAgeMs = entry?.object ? maxAgeMs : Math.min(maxAgeMs, absentMaxAgeMs);
-    if (entry && entry.isForgotten !== true && nowMs - entry.askedMs < entryMaxAgeMs) {
+    if (entry && !isOutdated(entry, loadedVersion) && nowMs - entry.askedMs < entryMaxAgeMs) {
       this.#entries.use(path);
       if (entry.object) return entry.object;
       throw new RingloadError(
@@ -57,11 +63,11 @@ export class HeadCache {
     }
     try {
       const object = await this.#requests.run(path, () => this.#ask(path));
-      this.#remember(path, { askedMs: nowMs, object });
+      this.#remember(path, { askedMs: nowMs, loadedVersion, object });
       return object;
     } catch (thrown) {
       const error = toRingloadError(thrown);
-      if (error.code === 'ufs_not_found') this.#remember(path, { askedMs: nowMs });
+      if (error.code === 'ufs_not_found') this.#remember(path, { askedMs: nowMs, loadedVersion });
       throw error;
     }
   }
@@ -99,6 +105,11 @@ export class HeadCache {
     if (known?.isForgotten === true && known.askedMs === entry.askedMs) return;
     this.#entries.set(path, entry);
   }
+}
+
+function isOutdated(entry: Entry, loadedVersion: string | undefined): boolean {
+  if (entry.isForgotten === true) return true;
+  return ![undefined, entry.loadedVersion, entry.object?.version].includes(loadedVersion);
 }
 
 interface Line<T> {

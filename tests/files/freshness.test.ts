@@ -83,6 +83,24 @@ test('freshness: after the time of the rule, and not before, the store is asked 
   t.is(world.statCount, 2);
 });
 
+test('freshness: a load outdates what the store has said of another version, or of none', async (t) => {
+  for (const isThere of [true, false]) {
+    const world = new FreshWorld({ revalidateAfterMs: 1000 });
+    if (isThere) world.under.put(PATH, OLD);
+    await world.reader.stat(PATH).catch(() => undefined);
+    const { version } = await world.load(NEW);
+    t.like(await world.reader.stat(PATH), { version, source: 'catalog' });
+    t.deepEqual(await world.bytes(), NEW);
+    t.is(world.statCount, 2);
+
+    world.under.put(PATH, bytesOf(25, 3));
+    world.clock.advance(1000);
+    t.deepEqual(await world.bytes(), bytesOf(25, 3));
+    t.deepEqual(await world.bytes(), bytesOf(25, 3));
+    t.is(world.statCount, 3, 'a response that is newer than the record is remembered');
+  }
+});
+
 test('freshness: what cannot be validated is not served, unless it is immutable', async (t) => {
   for (const freshness of ['immutable', { revalidateAfterMs: 1000 }] as const) {
     const world = new FreshWorld(freshness);
