@@ -10,10 +10,19 @@ export interface FileSegment {
   readonly segmented: boolean;
 }
 
+/** A member of the ring that a selector matches: see `copies.ts`. */
+export interface SelectedPeer {
+  readonly id: PeerId;
+  readonly address: string;
+  readonly capacityBytes: number;
+}
+
 export interface Owners {
   /** Peers that may hold data, reachable or not. Their catalogues together list every cached file. */
   readonly members: readonly PeerId[];
   /** The first `count` distinct owners of a segment; fewer if the ring has fewer peers. */
   readonly ownersOf: (segment: FileSegment, count: number) => readonly PeerId[];
+  /** The members of the ring that match one of the selectors, in order of ids. Absent: none. */
+  readonly selected?: (on: readonly string[]) => readonly SelectedPeer[];
   readonly isReachable: (peer: PeerId) => boolean;
 }

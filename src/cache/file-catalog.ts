@@ -2,10 +2,12 @@
  * The file catalogue: one record for each file whose home is this peer. A record says which version
  * was loaded and how the file is cut into segments.
  */
+import type { Copies } from '../base/copies.ts';
 import type { JobId } from '../base/ids.ts';
 import type { ObjectAttributes } from '../base/object-attributes.ts';
 
-export interface FileRecord {
+/** Its copies are all that loads of this content have asked for. */
+export interface FileRecord extends Copies {
   readonly path: string;
   readonly sizeBytes: number;
   readonly version: string;
@@ -18,8 +20,6 @@ export interface FileRecord {
   readonly segmentSizeBytes: number;
   /** False: all segments are placed with the file's metadata. */
   readonly segmented: boolean;
-  /** Number of copies that the load asked for. */
-  readonly replicaCount: number;
   /** The job that wrote the record; absent when a reader caused it. */
   readonly loadedBy?: JobId;
   /**

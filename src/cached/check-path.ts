@@ -6,6 +6,8 @@
  * Memory is bounded: one page of the listing, one page of each catalogue, and the segments of one
  * request.
  */
+import { copiesOf } from '../base/copies.ts';
+import type { Owners, SelectedPeer } from '../base/placement.ts';
 import { errorText } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
 import { compareUtf8 } from '../base/text/utf8-order.ts';
@@ -31,7 +33,7 @@ export interface CheckOptions extends LinkLimit {
     /** The response is in the order of `keys`. @throws peer_unreachable, … */
     holds(peer: PeerId, keys: readonly SegmentKey[]): Promise<readonly boolean[]>;
   };
-  readonly placement: CataloguePlacement;
+  readonly placement: CataloguePlacement & Pick<Owners, 'selected'>;
   /** Segment size of files that no load has stored. */
   readonly segmentSizeBytes: number;
   /** The record that is in force, if homes have different ones. */
@@ -137,7 +139,7 @@ function foundObject(
   const { path, sizeBytes, version, mtimeMs } = object;
   const plain = { path, sizeBytes, version, mtimeMs, segmentSizeBytes };
   return {
-    record: { ...plain, segmented: true, replicaCount: record?.replicaCount ?? 1 },
+    record: { ...plain, segmented: true, ...copiesOf(record ?? { replicaCount: 1 }) },
     state: record ? 'outdated' : 'not-loaded',
   };
 }
@@ -146,6 +148,8 @@ function foundObject(
 interface FileSum extends Omit<CheckedFile, 'peerBytes'> {
   readonly replicaBytes: number[];
   readonly peerBytes: Map<PeerId, number>;
+  /** Undefined: its copies are on the ring only. */
+  readonly selected: readonly SelectedPeer[] | undefined;
 }
 
 /** Collects segments for one request to all peers, and adds up the answers by file. */
@@ -164,9 +168,18 @@ class CopyQuery {
 
   /** Adds a file. Returns the files that are complete now. */
   async add({ record, state }: FoundFile): Promise<readonly CheckedFile[]> {
-    const { path, sizeBytes, replicaCount } = record;
-    const replicaBytes = Array.from({ length: replicaCount }, () => 0);
-    const file = { path, sizeBytes, state, replicaBytes, peerBytes: new Map<PeerId, number>() };
+    const { path, sizeBytes, replicaCount, on } = record;
+    const selected = on && this.#options.placement.selected?.(on);
+    const length = Math.max(replicaCount, selected?.length ?? 0);
+    const replicaBytes = Array.from({ length }, () => 0);
+    const file = {
+      path,
+      sizeBytes,
+      state,
+      replicaBytes,
+      peerBytes: new Map<PeerId, number>(),
+      selected,
+    };
     this.#files.push(file);
     for (let index = 0; index * record.segmentSizeBytes < record.sizeBytes; index += 1) {
       const lengthBytes = segmentLengthOf(record, index);
@@ -185,9 +198,12 @@ class CopyQuery {
   }
 
   #take(count: number): readonly CheckedFile[] {
-    return this.#files
-      .splice(0, count)
-      .map((file) => ({ ...file, peerBytes: Object.fromEntries(file.peerBytes) }));
+    return this.#files.splice(0, count).map(({ selected = [], ...file }) => {
+      const lacking = selected
+        .map(({ id }) => [id, file.sizeBytes - (file.peerBytes.get(id) ?? 0)] as const)
+        .filter(([id, bytes]) => bytes > 0 && !this.unanswered.has(id));
+      return { ...file, peerBytes: Object.fromEntries(file.peerBytes), ...lackingOf(lacking) };
+    });
   }
 
   async #ask(): Promise<void> {
@@ -208,10 +224,26 @@ class CopyQuery {
     };
     await Promise.all(placement.members.filter((peer) => placement.isReachable(peer)).map(ask));
     for (const [position, { file, lengthBytes }] of segments.entries()) {
-      for (let copy = 0; copy < (copies[position] ?? 0); copy += 1)
+      // Some segments have one copy more than there are selected peers: that of the ring.
+      const count = Math.min(
+        copies[position] ?? 0,
+        file.selected ? file.replicaBytes.length : Infinity,
+      );
+      for (let copy = 0; copy < count; copy += 1)
         file.replicaBytes[copy] = (file.replicaBytes[copy] ?? 0) + lengthBytes;
     }
   }
+}
+
+function lackingOf(
+  lacking: readonly (readonly [PeerId, number])[],
+): Pick<CheckedFile, 'lackingBytes'> {
+  return lacking.length > 0 ? { lackingBytes: Object.fromEntries(lacking) } : {};
+}
+
+function addByPeer(sums: Map<PeerId, number>, more: Readonly<Record<PeerId, number>>): void {
+  for (const [peer, bytes] of Object.entries(more) as [PeerId, number][])
+    sums.set(peer, (sums.get(peer) ?? 0) + bytes);
 }
 
 /** The sums of a large directory are told each time when so many files were added. */
@@ -258,20 +290,21 @@ class CheckTotals {
   readonly #states = { loaded: 0, outdated: 0, 'not-loaded': 0, gone: 0, unchecked: 0 };
   readonly #replicaBytes: number[] = [];
   readonly #peerBytes = new Map<PeerId, number>();
+  readonly #lackingBytes = new Map<PeerId, number>();
 
   constructor(path: string) {
     this.#path = path;
   }
 
-  add({ sizeBytes, state, replicaBytes, peerBytes }: CheckedFile): void {
+  add({ sizeBytes, state, replicaBytes, peerBytes, lackingBytes }: CheckedFile): void {
     this.#files += 1;
     this.#sizeBytes += sizeBytes;
     this.#states[state] += 1;
     if ((replicaBytes[0] ?? 0) === sizeBytes) this.#residentFiles += 1;
     for (const [copy, bytes] of replicaBytes.entries())
       this.#replicaBytes[copy] = (this.#replicaBytes[copy] ?? 0) + bytes;
-    for (const [peer, bytes] of Object.entries(peerBytes) as [PeerId, number][])
-      this.#peerBytes.set(peer, (this.#peerBytes.get(peer) ?? 0) + bytes);
+    addByPeer(this.#peerBytes, peerBytes);
+    if (lackingBytes) addByPeer(this.#lackingBytes, lackingBytes);
   }
 
   sums(): CheckedDirectory {
@@ -284,6 +317,7 @@ class CheckTotals {
       states: { ...this.#states },
       replicaBytes: [...this.#replicaBytes],
       peerBytes: Object.fromEntries(this.#peerBytes),
+      ...lackingOf([...this.#lackingBytes]),
     };
   }
 }

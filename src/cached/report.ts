@@ -86,6 +86,8 @@ export interface CheckedFile {
   /** Bytes that at least 1, 2, … peers hold, of the version that readers get. */
   readonly replicaBytes: readonly number[];
   readonly peerBytes: Readonly<Record<PeerId, number>>;
+  /** Bytes that selected peers should hold and do not. Absent: none. */
+  readonly lackingBytes?: Readonly<Record<PeerId, number>>;
 }
 
 /** Sums over the files below a path. */
@@ -100,6 +102,8 @@ export interface CheckedDirectory {
   /** As in {@link CheckedFile}. */
   readonly replicaBytes: readonly number[];
   readonly peerBytes: Readonly<Record<PeerId, number>>;
+  /** Bytes that selected peers should hold and do not. Absent: none. */
+  readonly lackingBytes?: Readonly<Record<PeerId, number>>;
 }
 
 export interface CheckReport extends CheckedDirectory {

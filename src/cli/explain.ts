@@ -2,12 +2,20 @@
  * Explains why a file is, or is not, cached. Combines the placement of the file, the state of the
  * cluster, and the results of loads. Pure: the caller provides the data.
  */
+import { unmatchedText, type Copies } from '../base/copies.ts';
 import type { PeerId } from '../base/ids.ts';
 import { isCorrupt } from '../cache/file-catalog.ts';
 import type { ClusterView, FilePlacement, SegmentPlacement } from '../http/services.ts';
 import { isActive, type JobStatus } from '../job/report/job-status.ts';
 import type { RuleAnswer } from './client/answers.ts';
-import { formatCount, formatDuration, formatSize, formatTime, plural } from './format.ts';
+import {
+  formatCopies,
+  formatCount,
+  formatDuration,
+  formatSize,
+  formatTime,
+  plural,
+} from './format.ts';
 
 /**
  * `fully`: every segment is on all its owners; `readable`: every segment is on some peer;
@@ -53,6 +61,7 @@ export function explainFile(
   const reasons = [
     ...(isCorrupt(placement?.record) ? [CORRUPT_REASON] : []),
     ...ruleReasons(rules),
+    ...(placement ? selectionReasons(placement.record, cluster) : []),
     ...(placement ? [] : ['no peer has a record of this file']),
     ...(placement && segments.length === 0 ? [noSegmentsReason(placement)] : []),
     ...(segments.length < segmentCount
@@ -151,6 +160,15 @@ function ruleReasons(rules: readonly RuleAnswer[]): string[] {
             `all files below ${path} together may use ${formatSize(quotaBytes)} of the caches, including copies`,
           ],
     ),
+  ];
+}
+
+function selectionReasons(record: Copies, { members }: ClusterView): string[] {
+  if (!record.on) return [];
+  const live = members.filter(({ state }) => state === 'up' || state === 'suspect');
+  return [
+    `it was loaded with ${formatCopies(record)}`,
+    ...[unmatchedText(record.on, live) ?? []].flat(),
   ];
 }
 

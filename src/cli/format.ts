@@ -3,6 +3,7 @@
  * that a report never shows `undefined`, `NaN` or `Infinity`.
  */
 
+import { selectionText, type Copies } from '../base/copies.ts';
 import type { PeerId } from '../base/ids.ts';
 import { formatSize } from '../base/units.ts';
 
@@ -20,6 +21,13 @@ export function formatCount(count: number): string {
 
 export function plural(count: number, noun: string, nouns = `${noun}s`): string {
   return `${formatCount(count)} ${count === 1 ? noun : nouns}`;
+}
+
+/** `2 copies`, `a copy on every peer`, `2 copies and one on every peer with team=a` */
+export function formatCopies({ replicaCount, on }: Copies): string {
+  const counted = plural(replicaCount, 'copy', 'copies');
+  if (!on) return counted;
+  return `${replicaCount > 1 ? `${counted} and one` : 'a copy'} on ${printable(selectionText(on))}`;
 }
 
 /** `950ms`, `42s`, `3m07s`, `2h05m`, `3d04h`; `-` for an invalid duration. */

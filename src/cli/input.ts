@@ -29,13 +29,13 @@ export class CommandInput {
   }
 
   /** @throws invalid_argument with the option, the value and the range. */
-  integer(name: string, bounds: { min: number; max: number }): number | undefined {
+  integer(name: string, bounds: { min: number; max: number; or?: string }): number | undefined {
     const text = this.text(name);
     if (text === undefined) return undefined;
     const value = /^\d{1,15}$/.test(text) ? Number(text) : Number.NaN;
     if (value >= bounds.min && value <= bounds.max) return value;
     throw invalidArgument(
-      `${flagName(name)} takes a whole number from ${bounds.min} to ${bounds.max}, not '${text}'`,
+      `${flagName(name)} takes a whole number from ${bounds.min} to ${bounds.max}${bounds.or ? ` or ${bounds.or}` : ''}, not '${text}'`,
     );
   }
 

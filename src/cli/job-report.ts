@@ -1,4 +1,5 @@
 /** The report of one job for people, in Ringload's own layout: figures, peers, failures. */
+import { selectionText } from '../base/copies.ts';
 import type {
   Certificate,
   FailedFile,
@@ -9,6 +10,7 @@ import type {
 import {
   type Field,
   fieldLines,
+  formatCopies,
   formatCount,
   formatDuration,
   formatRate,
@@ -34,7 +36,7 @@ export function jobReportLines(status: JobStatus): string[] {
 function fields(status: JobStatus): (Field | false)[] {
   const { certificate, counters, spec } = status;
   const { bytesPerSecond: speed } = averageRates(status);
-  const copies = plural(spec.replicaCount, 'copy', 'copies');
+  const copies = formatCopies(spec);
   return [
     pathField(spec),
     spec.alias !== undefined && ['alias', printable(spec.alias)],
@@ -86,6 +88,7 @@ function optionsText({ spec }: JobStatus): string {
   const bandwidth = spec.bandwidthBps;
   return [
     `replicas ${spec.replicaCount}`,
+    ...(spec.on ? [`on ${printable(selectionText(spec.on))}`] : []),
     spec.segmented ? `segments of ${formatSize(spec.segmentSizeBytes)}` : 'files not segmented',
     ...(spec.skipIfExists ? ['skip if exists'] : []),
     ...(spec.reload ? ['reload'] : []),

@@ -1,10 +1,12 @@
 /** The end of a load that succeeded, for a terminal: what is there, how long it took, how to read it. */
+import { hasSeveralCopies } from '../base/copies.ts';
 import type { JobStatus } from '../job/report/job-status.ts';
 import { bucketsOf } from '../s3/buckets.ts';
 import type { RingloadClient } from './client/client.ts';
 import {
   type Field,
   fieldLines,
+  formatCopies,
   formatDuration,
   formatRate,
   formatSize,
@@ -45,7 +47,7 @@ function headline({ spec, counters }: JobStatus, files: number): string {
   if (files === 0) return `Nothing was loaded from ${name}`;
   if (spec.metadataOnly) return `The metadata of ${name} is cached: ${plural(files, 'file')}`;
   const size = formatSize(counters.loadedBytes + counters.skippedBytes);
-  const copies = spec.replicaCount > 1 ? `, ${plural(spec.replicaCount, 'copy', 'copies')}` : '';
+  const copies = hasSeveralCopies(spec) ? `, ${formatCopies(spec)}` : '';
   return `${name} ${spec.paths ? 'are' : 'is'} cached: ${plural(files, 'file')}, ${size}${copies}`;
 }
 

@@ -3,6 +3,7 @@ import type { LoadPlan, PlannedEviction, PlannedPeer } from '../job/report/load-
 import {
   type Field,
   fieldLines,
+  formatCopies,
   formatCount,
   formatDurationRange,
   formatSize,
@@ -26,7 +27,7 @@ export function planReportLines(plan: LoadPlan): string[] {
 function fields(plan: LoadPlan): (Field | false)[] {
   const { spec, counters, storeRequests, time, warnings, fits } = plan;
   const filtered = plan.filtered.filter(({ files }) => files > 0);
-  const copies = plural(spec.replicaCount, 'copy', 'copies');
+  const copies = formatCopies(spec);
   return [
     pathField(spec),
     ['fits', fits ? 'yes' : 'no'],

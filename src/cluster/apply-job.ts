@@ -1,4 +1,5 @@
 /** Commands about load jobs. The table of states is in docs/LOAD.md. */
+import { unmatchedText } from '../base/copies.ts';
 import { term } from '../base/ids.ts';
 import {
   done,
@@ -95,7 +96,8 @@ function refuseSubmission(
     const message = `Too many jobs running, please submit later. ${String(active)} run or wait, the limit is ${String(command.activeMaxCount)}.`;
     return refuse(state, 'overloaded', message);
   }
-  const owners = [...state.members.values()].filter(isOnRing).length;
+  const live = [...state.members.values()].filter(isOnRing);
+  const owners = live.length;
   if (command.spec.replicaCount > owners) {
     return refuse(
       state,
@@ -103,6 +105,8 @@ function refuseSubmission(
       `replicas ${String(command.spec.replicaCount)}: the cluster has ${String(owners)} live peer${owners === 1 ? '' : 's'}, and each copy needs its own`,
     );
   }
+  const unmatched = unmatchedText(command.spec.on ?? [], live);
+  if (unmatched !== undefined) return refuse(state, 'invalid_argument', unmatched);
   const rival = rivalOf(state, command.spec);
   if (rival) return refuse(state, 'conflict', rivalText(rival));
   return undefined;

@@ -1,4 +1,5 @@
 /** Commands about members: admission, announcements, liveness, departure, and the ring's epoch. */
+import { LABEL_FORM, LABEL_MAX_COUNT, LABEL_PATTERN } from '../base/copies.ts';
 import { epoch, raftId, type PeerId } from '../base/ids.ts';
 import { done, refuse, type Applied, type ClusterState } from './cluster-state.ts';
 import { WEIGHT_MAX, WEIGHT_MIN } from '../ring/hash-points.ts';
@@ -6,19 +7,26 @@ import type { CommandOf } from './commands.ts';
 import {
   announcedFormat,
   CLUSTER_FORMAT,
+  COPIES_FORMAT,
   FIRST_FORMAT,
   newerFormat,
   readsFormat,
   startsOf,
 } from './cluster-format.ts';
-import { isOnRing, type Announcement, type Member, type MemberState } from './member.ts';
+import {
+  hasSameLabels,
+  isOnRing,
+  type Announcement,
+  type Member,
+  type MemberState,
+} from './member.ts';
 
 /** Longest text in an announcement, in characters. */
 const TEXT_MAX_LENGTH = 512;
 
 export function createCluster(state: ClusterState, command: CommandOf<'cluster.create'>): Applied {
   if (state.clusterId !== undefined) return done(state, { clusterId: state.clusterId });
-  const founder = pickAnnouncement(command.founder);
+  const founder = pickAnnouncement(state, command.founder);
   if (typeof founder === 'string') return refuse(state, 'invalid_argument', founder);
   return admit({ ...state, clusterId: command.clusterId }, founder, command.atMs);
 }
@@ -41,7 +49,7 @@ export function admitJoiner(state: ClusterState, command: CommandOf<'member.admi
   if (state.clusterId === undefined) {
     return refuse(state, 'no_leader', 'the cluster is still being founded');
   }
-  const member = pickAnnouncement(command.member);
+  const member = pickAnnouncement(state, command.member);
   if (typeof member === 'string') return refuse(state, 'invalid_argument', member);
   return admit(state, member, command.atMs);
 }
@@ -69,7 +77,7 @@ function admit(state: ClusterState, announced: Announcement, atMs: number): Appl
 }
 
 export function announce(state: ClusterState, command: CommandOf<'member.announce'>): Applied {
-  const announced = pickAnnouncement(command.member);
+  const announced = pickAnnouncement(state, command.member);
   if (typeof announced === 'string') return refuse(state, 'invalid_argument', announced);
   const known = state.members.get(announced.id);
   if (!known || known.state === 'left') {
@@ -120,12 +128,13 @@ export function changeState(
   return done(next, { epoch: next.epoch });
 }
 
-/** Stores the member. The epoch grows if, and only if, the set of owners or a weight changes. */
+/** Stores the member. The epoch grows if, and only if, the set of owners, a weight or a label changes. */
 function withMember(state: ClusterState, member: Member): ClusterState {
   const before = state.members.get(member.id);
   const wasOwner = before !== undefined && isOnRing(before);
   const isOwner = isOnRing(member);
-  const moved = wasOwner !== isOwner || (isOwner && before?.weight !== member.weight);
+  const isSame = before?.weight === member.weight && hasSameLabels(before, member);
+  const moved = wasOwner !== isOwner || (isOwner && !isSame);
   const members = new Map(state.members);
   members.set(member.id, member);
   return { ...state, members, epoch: moved ? epoch(state.epoch + 1) : state.epoch };
@@ -135,7 +144,7 @@ function withMember(state: ClusterState, member: Member): ClusterState {
  * The known fields of a valid announcement, or why it is invalid. Why this is checked: the announcement
  * comes from another process, and a ring with a bad weight would stop every peer.
  */
-function pickAnnouncement(announced: Announcement): Announcement | string {
+function pickAnnouncement(state: ClusterState, announced: Announcement): Announcement | string {
   const { id, address, dataEndpoint, weight, zone, capacityBytes, generation, reads } = announced;
   for (const [name, text] of Object.entries({ id, address, dataEndpoint, zone })) {
     if (typeof text !== 'string' || text.length > TEXT_MAX_LENGTH) {
@@ -151,10 +160,22 @@ function pickAnnouncement(announced: Announcement): Announcement | string {
       return `${name} ${String(count)} of peer ${id} is not a count`;
     }
   }
-  const known = { id, address, dataEndpoint, weight, zone, capacityBytes, generation };
+  // Versions without labels leave them out of their state, and all states have to be equal.
+  const labels: unknown = state.format >= COPIES_FORMAT ? announced.labels : undefined;
+  if (labels !== undefined && !areLabels(labels)) {
+    return `peer ${id} may have up to ${String(LABEL_MAX_COUNT)} labels, each ${LABEL_FORM}`;
+  }
+  const basic = { id, address, dataEndpoint, weight, zone, capacityBytes, generation };
+  const known = labels ? { ...basic, labels } : basic;
   if (reads === undefined) return known;
   if (!Number.isSafeInteger(reads.format) || reads.format < FIRST_FORMAT) {
     return `peer ${id} announces the cluster format ${String(reads.format)}, which is not a format`;
   }
   return { ...known, reads: { format: reads.format, generation } };
+}
+
+function areLabels(value: unknown): value is readonly string[] {
+  const isLabel = (label: unknown): boolean =>
+    typeof label === 'string' && LABEL_PATTERN.test(label);
+  return Array.isArray(value) && value.length <= LABEL_MAX_COUNT && value.every(isLabel);
 }

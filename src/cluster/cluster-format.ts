@@ -26,6 +26,9 @@ export const FIRST_FORMAT = 1;
 /** The newest format that this version reads and writes. */
 export const CLUSTER_FORMAT = 5;
 
+/** The first format with labels of members, and with copies on selected peers. */
+export const COPIES_FORMAT = 5;
+
 /** The format in which a kind of command was added; kinds that are not listed are in the first one. */
 const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
   'cluster.useFormat': 2,
@@ -40,7 +43,14 @@ const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
 export function formatNeededBy(command: Command): number {
   if (command.kind === 'mount.add') return formatOfMount(command.mount.path, command.mount);
   if (command.kind === 'mount.set') return formatOfMount(command.path, command.changes);
+  if (selectsPeers(command)) return COPIES_FORMAT;
   return FORMAT_OF_KIND[command.kind] ?? FIRST_FORMAT;
+}
+
+function selectsPeers(command: Command): boolean {
+  if (command.kind === 'member.announce') return command.member.labels !== undefined;
+  if (command.kind === 'schedule.set') return command.settings.spec.on !== undefined;
+  return command.kind === 'job.submit' && command.spec.on !== undefined;
 }
 
 const FORMAT_2_PATH = /^(?:s3|hf):\/\/[^/]/;

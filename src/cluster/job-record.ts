@@ -2,6 +2,7 @@
  * A load job in the cluster state: what was asked for, the last checkpoint and the verdict; which loads
  * count as the same job, and how a request names a job.
  */
+import type { Copies } from '../base/copies.ts';
 import type { ErrorCode } from '../base/errors.ts';
 import type { JobId, PeerId, Term } from '../base/ids.ts';
 
@@ -9,7 +10,7 @@ import type { JobId, PeerId, Term } from '../base/ids.ts';
  * What a job has to load. The cluster state only stores it; `src/job/spec/spec.ts` defines what it
  * means. This type has the fields that `apply` looks at.
  */
-export interface RecordedSpec {
+export interface RecordedSpec extends Copies {
   readonly path: string;
   /** All paths of a load of several; `path` is the first one. */
   readonly paths?: readonly string[];
@@ -18,7 +19,6 @@ export interface RecordedSpec {
   readonly alias?: string;
   /** Waiting jobs start in this order. Default medium. */
   readonly priority?: 'high' | 'medium' | 'low';
-  readonly replicaCount: number;
   /** Size of the segments that files are cut into; the same for all active jobs of a path. */
   readonly segmentSizeBytes?: number;
   /** False: all segments of a file are placed together. */
@@ -53,6 +53,17 @@ export interface ExpectedInventory {
   /** Count and digest sum of the files' records. Absent: none, or written by a version without them. */
   readonly recordCount?: number;
   readonly recordDigest?: string;
+}
+
+/**
+ * One copy of all that a job with selected peers has loaded: each of them holds that, and no peer more.
+ * Undefined if there is no inventory.
+ */
+export function wholeCopyAmong<T extends ExpectedInventory>(
+  inventories: readonly T[],
+): T | undefined {
+  const size = ({ segmentCount, recordCount = 0 }: T): number => segmentCount + recordCount;
+  return inventories.toSorted((a, b) => size(b) - size(a))[0];
 }
 
 export interface RecordedFailure {

@@ -18,6 +18,8 @@ export interface Announcement {
   /** Share of the ring, relative to the weights of the other members; above 0. */
   readonly weight: number;
   readonly zone: string;
+  /** `LABEL=VALUE`, sorted. Absent: none. The state holds them from cluster format 5 on. */
+  readonly labels?: readonly string[];
   /** Bytes that the peer's cache can hold. */
   readonly capacityBytes: number;
   /** Start generation of the last process of this peer that announced itself. */
@@ -43,6 +45,10 @@ export interface ReadableFormat {
 /** Whether the member owns keys of the ring. */
 export function isOnRing(member: Member): boolean {
   return member.state === 'up' || member.state === 'suspect';
+}
+
+export function hasSameLabels(a: Announcement, b: Announcement): boolean {
+  return a.labels?.join(',') === b.labels?.join(',');
 }
 
 /** Whether the member belongs to the cluster, alive or not. */

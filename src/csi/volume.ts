@@ -1,10 +1,12 @@
 /** Reads a request of kubelet. Whoever may create a pod writes its attributes, so all others are refused. */
+import { isSelector, LABEL_FORM } from '../base/copies.ts';
+import type { SubmitRequest } from '../cli/client/client.ts';
 import { invalidArgument } from '../base/errors.ts';
 import { canonicalRoot, quoted } from '../job/spec/canonical-path.ts';
 import type { PublishRequest, UnpublishRequest } from './grpc.ts';
 import type { MountOrder } from './link.ts';
 
-const ATTRIBUTES = ['path', 'load', 'replicas', 'write', 'keepWritten'];
+const ATTRIBUTES = ['path', 'load', 'replicas', 'on', 'write', 'keepWritten'];
 /** Kubelet sets these itself, and overwrites what a volume has under their names. */
 const POD_INFO = 'csi.storage.k8s.io/';
 /** SINGLE_NODE_READER_ONLY and MULTI_NODE_READER_ONLY. */
@@ -19,7 +21,7 @@ export interface Pod {
 export interface Volume {
   readonly id: string;
   readonly order: MountOrder;
-  readonly load: { readonly path: string; readonly replicas?: number } | undefined;
+  readonly load: (Pick<SubmitRequest, 'replicas' | 'on'> & { readonly path: string }) | undefined;
   /** Undefined: the caller has named none. */
   readonly pod: Pod | undefined;
   readonly isInline: boolean;
@@ -48,24 +50,28 @@ export function volumeOf(request: PublishRequest): Volume {
     if (value === 'true' || value === 'false') return value === 'true';
     throw invalidArgument(`the attribute ${name} must be "true" or "false", not ${quoted(value)}`);
   };
-  const { path: typed = '', replicas } = attributes;
+  const { path: typed = '', replicas, on } = attributes;
   if (!/^[a-z][a-z\d+]*:\/\//i.test(typed)) {
     throw invalidArgument('the attribute path must be a path of a store, such as s3://bucket/data');
   }
   const path = canonicalRoot(typed);
   const [loads, writes, keepWritten] = [flag('load'), flag('write'), flag('keepWritten')];
   if (keepWritten && !writes) throw invalidArgument('the attribute keepWritten needs write');
-  if (replicas !== undefined && !(loads && /^[1-9]\d{0,2}$/.test(replicas))) {
+  if (replicas !== undefined && !(loads && /^(?:[1-9]\d{0,2}|all)$/.test(replicas))) {
     throw invalidArgument(
-      'the attribute replicas needs load, and must be a whole number from 1 on',
+      'the attribute replicas needs load, and must be a whole number from 1 on, or all',
     );
   }
+  if (on !== undefined && !(loads && isSelector(on))) {
+    throw invalidArgument(`the attribute on needs load, and must be ${LABEL_FORM}`);
+  }
+  const count = replicas === 'all' ? replicas : Number(replicas);
   const info = (field: string): string | undefined => attributes[POD_INFO + field];
   const [namespace, name, uid] = [info('pod.namespace'), info('pod.name'), info('pod.uid')];
   return {
     id,
     order: { target, path, token: tokenOf(request), write: writes && !isReadOnly, keepWritten },
-    load: loads ? { path, ...(replicas && { replicas: Number(replicas) }) } : undefined,
+    load: loads ? { path, ...(replicas && { replicas: count }), ...(on && { on }) } : undefined,
     pod: namespace && name && uid ? { namespace, name, uid } : undefined,
     isInline: info('ephemeral') === 'true',
   };

@@ -4,6 +4,7 @@
  *
  * A range belongs to exactly one version of its file.
  */
+import { ownersOfCopies } from '../base/copies.ts';
 import { ByteRoom } from '../base/byte-room.ts';
 import { toRingloadError } from '../base/errors.ts';
 import type { ByteRange } from '../base/http/byte-range.ts';
@@ -117,7 +118,7 @@ export class FileReader extends FileFinder implements FileService {
     const segments = keys.map(({ index }, position) => ({
       index,
       lengthBytes: segmentLengthOf(record, index),
-      owners: placement.ownersOf({ path, index, segmented: record.segmented }, record.replicaCount),
+      owners: ownersOfCopies(placement, { path, index, segmented: record.segmented }, record),
       residentOn: members.filter((peer) => held.get(peer)?.[position] === true),
     }));
     return {

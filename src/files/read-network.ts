@@ -1,4 +1,5 @@
 /** How readers reach the other peers. The node implements it over links and data endpoints. */
+import { homesOf } from '../base/copies.ts';
 import type { PeerId } from '../base/ids.ts';
 import type { Owners } from '../base/placement.ts';
 import type { FileRecord, ScanRequest } from '../cache/file-catalog.ts';
@@ -67,10 +68,6 @@ export async function recordAtHomes(
 }
 
 /** Whether `peer` is a home of the file. Homes learn of every change of its record. */
-export function isHome(
-  placement: ReadPlacement,
-  { path, replicaCount }: FileRecord,
-  peer: PeerId,
-): boolean {
-  return placement.ownersOf({ path, index: 0, segmented: true }, replicaCount).includes(peer);
+export function isHome(placement: ReadPlacement, record: FileRecord, peer: PeerId): boolean {
+  return homesOf(placement, record.path, record).includes(peer);
 }

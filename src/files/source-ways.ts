@@ -6,6 +6,8 @@
  * 4. this peer's own fill,
  * 5. the under store, past all caches.
  */
+import { ownersOfCopies } from '../base/copies.ts';
+import type { FileSegment } from '../base/placement.ts';
 import { BoundedMap } from '../base/bounded-map.ts';
 import type { Clock } from '../base/clock.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
@@ -31,6 +33,8 @@ const LINKED_MAX_COUNT = 2;
  * owners are among them.
  */
 const FORMER_OWNER_COUNT = 2;
+/** Selected peers that are asked in turn. The other ones are asked as any member is. */
+const SELECTED_MAX_COUNT = 3;
 const MISSED_FILE_MAX_COUNT = 1000;
 
 export interface WaysOptions extends StoreRanges {
@@ -101,9 +105,13 @@ export class SourceWays {
     const { choice } = this.#options;
     const { record } = slice;
     const near = ownersAndNext(slice, placement);
-    const owners = near.slice(0, record.replicaCount).filter((peer) => isOther(placement, peer));
-    const awake = choice.among(owners);
-    const quiet = owners.filter((peer) => !awake.includes(peer));
+    const all = ownersOfCopies(placement, placeOf(slice), record).filter((peer) =>
+      isOther(placement, peer),
+    );
+    const maxCount = record.replicaCount + SELECTED_MAX_COUNT;
+    const awake = choice.among(all).slice(0, maxCount);
+    const quiet = all.filter((peer) => !awake.includes(peer)).slice(0, maxCount - awake.length);
+    const owners = [...awake, ...quiet];
     // A file that no job loaded can only be on its owners or, after a ring change, on their
     // successors.
     const others = (record.loadedBy === undefined ? near : placement.members).filter(
@@ -294,12 +302,12 @@ function rest({ slice, done, hints: { via } }: ReadProgress) {
 }
 
 /** The owners of the segment, and the next peers on the ring. */
-function ownersAndNext(
-  { record, index }: SegmentSlice,
-  placement: ReadPlacement,
-): readonly PeerId[] {
-  const place = { path: record.path, index, segmented: record.segmented };
-  return placement.ownersOf(place, record.replicaCount + FORMER_OWNER_COUNT);
+function ownersAndNext(slice: SegmentSlice, placement: ReadPlacement): readonly PeerId[] {
+  return placement.ownersOf(placeOf(slice), slice.record.replicaCount + FORMER_OWNER_COUNT);
+}
+
+function placeOf({ record, index }: SegmentSlice): FileSegment {
+  return { path: record.path, index, segmented: record.segmented };
 }
 
 /** Whether it is another peer that can be reached. */

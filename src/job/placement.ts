@@ -2,7 +2,7 @@
 import type { Epoch, PeerId } from '../base/ids.ts';
 import type { Owners } from '../base/placement.ts';
 
-export interface Placement extends Pick<Owners, 'ownersOf'> {
+export interface Placement extends Pick<Owners, 'ownersOf' | 'selected'> {
   readonly epoch: Epoch;
   /** Peers on the ring for which the next peers on the ring stand in. Absent: none. */
   readonly missed?: ReadonlySet<PeerId>;
@@ -41,6 +41,7 @@ export function withoutPeers(placement: Placement, missed: ReadonlySet<PeerId>):
         .ownersOf(segment, count + missed.size)
         .filter((peer) => !missed.has(peer))
         .slice(0, count),
+    selected: (on) => placement.selected?.(on).filter(({ id }) => !missed.has(id)) ?? [],
     isOnRing: (peer) => placement.isOnRing(peer) && !missed.has(peer),
   };
 }

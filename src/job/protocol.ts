@@ -5,6 +5,7 @@
  * Every order carries (job, run, term, epoch). An owner refuses an order that is older than what it
  * knows.
  */
+import type { Copies } from '../base/copies.ts';
 import type { CombinableSum, HashAlgorithm } from '../base/checksums/crc-combine.ts';
 import type { WireError } from '../base/errors.ts';
 import type { Epoch, JobId, PeerId, Term } from '../base/ids.ts';
@@ -74,10 +75,9 @@ export interface TaskBatch extends PassRef {
 }
 
 /** The part of the job's spec that owners need. */
-export interface TaskOptions {
+export interface TaskOptions extends Copies {
   readonly segmentSizeBytes: number;
   readonly segmented: boolean;
-  readonly replicaCount: number;
   readonly metadataOnly: boolean;
   /** Fetch resident segments again, unless this job loaded them. */
   readonly reload: boolean;

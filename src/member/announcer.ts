@@ -15,8 +15,8 @@ import type { Clock, Timer } from '../base/clock.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
-import { announcedFormat } from '../cluster/cluster-format.ts';
-import { isPresent, type Announcement, type Member } from '../cluster/member.ts';
+import { announcedFormat, COPIES_FORMAT, mayUseFormat } from '../cluster/cluster-format.ts';
+import { hasSameLabels, isPresent, type Announcement, type Member } from '../cluster/member.ts';
 import type { PeerNetwork } from '../peer/peer-network.ts';
 import type { PeerCalls } from './peer-calls.ts';
 import type { Proposer } from './proposer.ts';
@@ -111,8 +111,16 @@ export class Announcer {
     return this.#askOthers();
   }
 
+  /** Labels wait until every member reads them. */
+  #announcement(): Announcement {
+    const { announcement, state } = this.#options;
+    if (!announcement.labels || mayUseFormat(state.current, COPIES_FORMAT)) return announcement;
+    const { labels: _, ...plain } = announcement;
+    return plain;
+  }
+
   #mustAnnounce(known: Member): boolean {
-    const { announcement } = this.#options;
+    const announcement = this.#announcement();
     const isLocated =
       known.generation === announcement.generation &&
       known.address === announcement.address &&
@@ -120,11 +128,13 @@ export class Announcer {
     if (!isLocated) return true;
     // An announcement would take back the leader's verdict that this peer is down.
     if (known.state === 'down') return false;
-    return this.#isAsked || announcedFormat(known) !== announcedFormat(announcement);
+    if (this.#isAsked || !hasSameLabels(known, announcement)) return true;
+    return announcedFormat(known) !== announcedFormat(announcement);
   }
 
   async #announce(): Promise<number | undefined> {
-    const { announcement, proposer, clock, logger } = this.#options;
+    const { proposer, clock, logger } = this.#options;
+    const announcement = this.#announcement();
     const wasAsked = this.#isAsked;
     this.#isAsked = false;
     try {

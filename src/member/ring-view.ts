@@ -1,4 +1,6 @@
 /** The current ring and which of its members can be reached, as schedulers, readers and repair need it. */
+import { isSelected, ownersOfCopies } from '../base/copies.ts';
+import type { FileSegment, Owners, SelectedPeer } from '../base/placement.ts';
 import type { Clock } from '../base/clock.ts';
 import type { PeerId } from '../base/ids.ts';
 import { isOnRing, presentIds } from '../cluster/member.ts';
@@ -24,6 +26,9 @@ export class RingView {
   readonly #links: LinkView;
   #ring: Ring | undefined;
   #formerRing: Ring | undefined;
+  /** The members from which the two rings were built. */
+  #ringMembers: Members = new Map();
+  #formerMembers: Members = new Map();
   /** Asked for with every file that is read or stored. */
   #forReads: { readonly state: ClusterState; readonly placement: ReadPlacement } | undefined;
 
@@ -43,6 +48,7 @@ export class RingView {
         members: owners.map(({ id, weight, zone }) => ({ id, weight, zone })),
       };
       this.#formerRing = this.#ring;
+      [this.#formerMembers, this.#ringMembers] = [this.#ringMembers, members];
       this.#ring = Ring.from(spec, this.#ring);
     }
     return this.#ring;
@@ -66,6 +72,7 @@ export class RingView {
       reachableCount: [...ids].filter((id) => reachable.has(id)).length,
       capacityBytes: owners.reduce((sum, { capacityBytes }) => sum + capacityBytes, 0),
       ownersOf: (segment, count) => ring.ownersOf(placementKey(segment), count),
+      selected: selectionAmong(members),
       zoneOf: (peer) => members.get(peer)?.zone ?? '',
       isOnRing: (peer) => ids.has(peer),
       isReachable: (peer) => reachable.has(peer),
@@ -75,6 +82,11 @@ export class RingView {
   repairPlacement(): RepairPlacement {
     const ring = this.ring();
     const former = this.#formerRing;
+    const before = former && {
+      ownersOf: (segment: FileSegment, count: number) =>
+        former.ownersOf(placementKey(segment), count),
+      selected: selectionAmong(this.#formerMembers),
+    };
     const draining = this.#draining();
     const isReachable = (peer: PeerId): boolean =>
       peer === this.#self || this.#links.isReachable(peer);
@@ -83,9 +95,10 @@ export class RingView {
       epoch: ring.epoch,
       members: this.#present(),
       ownersOf: (segment, count) => ring.ownersOf(placementKey(segment), count),
-      ownersBefore: (segment, count) => former?.ownersOf(placementKey(segment), count),
+      selected: selectionAmong(this.#state().members),
+      ownersBefore: (segment, copies) => before && ownersOfCopies(before, segment, copies),
       formerOwnersOf: (segment, count) => [
-        ...(former?.ownersOf(placementKey(segment), count) ?? []).filter(isExpected),
+        ...(before?.ownersOf(segment, count) ?? []).filter(isExpected),
         ...draining,
       ],
       isReachable,
@@ -124,11 +137,32 @@ export class RingView {
     const ring = this.ring();
     return {
       self: this.#self,
+      selected: selectionAmong(this.#state().members),
       members: this.#present(),
       ownersOf: (segment, count) => ring.ownersOf(placementKey(segment), count),
       isReachable: (peer) => peer === this.#self || this.#links.isReachable(peer),
     };
   }
+}
+
+type Members = ClusterState['members'];
+
+/** By the members of a state, and by selectors: owners are asked for with every segment. */
+const selections = new WeakMap<Members, Map<string, readonly SelectedPeer[]>>();
+
+function selectionAmong(members: Members): NonNullable<Owners['selected']> {
+  const known = selections.get(members) ?? new Map<string, readonly SelectedPeer[]>();
+  selections.set(members, known);
+  return (on) => {
+    const name = on.join(' ');
+    const peers =
+      known.get(name) ??
+      [...members.values()]
+        .filter((member) => isOnRing(member) && isSelected(member.labels, on))
+        .sort((a, b) => (a.id < b.id ? -1 : 1));
+    known.set(name, peers);
+    return peers;
+  };
 }
 
 export function linkView(

@@ -2,6 +2,7 @@
  * Copy orders. The first home of a file finds the segments that owners lack and the peers that have
  * them; each owner then copies its segments.
  */
+import { homesOf, ownersOfCopies } from '../base/copies.ts';
 import { withTimeout, type Clock } from '../base/clock.ts';
 import { errorFields } from '../base/errors.ts';
 import { groupBy } from '../base/group-by.ts';
@@ -54,9 +55,7 @@ export async function placedAmong(
   network: RepairNetwork,
 ): Promise<ReadonlySet<FileRecord>> {
   const placed = new Set(records.filter((record) => segmentCountOf(record) === 1));
-  const byOwner = groupBy(placed, ({ path, segmented, replicaCount }) =>
-    placement.ownersOf({ path, index: 0, segmented }, replicaCount),
-  );
+  const byOwner = groupBy(placed, (record) => homesOf(placement, record.path, record));
   await Promise.all(
     [...byOwner].map(async ([owner, owned]) => {
       const keys = owned.map((record) => segmentKeyOf(record, 0));
@@ -115,11 +114,8 @@ function wantedSegment(
   const segment = { path, index, segmented };
   const near = placement.ownersOf(segment, replicaCount + NEIGHBOUR_COUNT);
   const former = placement.formerOwnersOf(segment, replicaCount);
-  return {
-    index,
-    owners: near.slice(0, replicaCount),
-    candidates: [...new Set([...near, ...former])],
-  };
+  const owners = ownersOfCopies(placement, segment, record);
+  return { index, owners, candidates: [...new Set([...owners, ...near, ...former])] };
 }
 
 /**

@@ -6,6 +6,7 @@
  * jobs do not decide, because an object may be replaced by an older one, or twice within a second.
  * The order is total: all homes choose the same record, whichever peer offers first.
  */
+import { isSameCopies, withCopiesOf } from '../base/copies.ts';
 import type { JobId } from '../base/ids.ts';
 import { withAttributes } from '../base/object-attributes.ts';
 import {
@@ -44,7 +45,7 @@ export function mergeRecords(
       .flatMap((each) => each.linkTarget ?? [])
       .sort()
       .at(-1);
-    const told = withLinkTarget(withAttributesOf(wider, other), linkTarget);
+    const told = withLinkTarget(withAttributesOf(withCopiesOf(wider, other), other), linkTarget);
     const afterFree = Math.max(known.afterFree ?? 0, offered.afterFree ?? 0);
     return (told.afterFree ?? 0) < afterFree ? { ...told, afterFree } : told;
   }
@@ -116,7 +117,7 @@ export async function storeOffered(
     if (merged !== known) taken.push(merged);
     const isStale =
       !isSameContent(merged, offered) ||
-      merged.replicaCount !== offered.replicaCount ||
+      !isSameCopies(merged, offered) ||
       isCorrupt(merged) !== isCorrupt(offered) ||
       merged.afterFree !== offered.afterFree;
     if (isStale) kept.push(merged);

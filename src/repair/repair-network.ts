@@ -1,4 +1,5 @@
 /** How a repairing peer reaches the other peers, and the rings that it compares. */
+import type { Copies } from '../base/copies.ts';
 import type { Epoch, PeerId } from '../base/ids.ts';
 import type { FileSegment, Owners } from '../base/placement.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
@@ -28,7 +29,7 @@ export interface RepairNetwork {
 export interface RepairPlacement extends Owners {
   readonly epoch: Epoch;
   /** The owners before the last ring change. Undefined when no earlier ring is known. */
-  ownersBefore(segment: FileSegment, count: number): readonly PeerId[] | undefined;
+  ownersBefore(segment: FileSegment, copies: Copies): readonly PeerId[] | undefined;
   /**
    * Other peers that may hold a segment: its owners before the last ring change, and draining
    * members. Only peers that are reachable or expected back.

@@ -7,6 +7,7 @@
  * checks where the segments are. A peer that is not a home any more offers the record to all homes,
  * and deletes it when all of them have it.
  */
+import { homesOf } from '../base/copies.ts';
 import { errorFields } from '../base/errors.ts';
 import { groupBy } from '../base/group-by.ts';
 import type { JobId, PeerId } from '../base/ids.ts';
@@ -105,8 +106,8 @@ export class PageRepair {
   }
 
   #place(record: FileRecord): PagedFile {
-    const { path, replicaCount } = record;
-    const homes = this.#ring.ownersOf({ path, index: 0, segmented: true }, replicaCount);
+    const { path } = record;
+    const homes = homesOf(this.#ring, path, record);
     const { self } = this.#options;
     if (!homes.includes(self)) {
       // The ring has no members, so the record stays here.

@@ -6,6 +6,7 @@
  * its forecast. Work begins when there is something to do after an idle time. Its figures stay
  * until the next work begins.
  */
+import { homesOf, ownersOfCopies } from '../base/copies.ts';
 import type { PeerId } from '../base/ids.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import { segmentLengthOf } from '../cache/segment-store.ts';
@@ -125,8 +126,7 @@ export function expectedCopies(
   placement: RepairPlacement,
   self: PeerId,
 ): Amount {
-  const { path, replicaCount } = record;
-  const homes = placement.ownersOf({ path, index: 0, segmented: true }, replicaCount);
+  const homes = homesOf(placement, record.path, record);
   if (homes.find((home) => home === self || placement.isReachable(home)) !== self) return NOTHING;
   const count = segmentCountOf(record);
   const sampleCount = Math.min(count, SAMPLE_MAX_COUNT);
@@ -141,10 +141,10 @@ export function expectedCopies(
 }
 
 function gainedCount(record: FileRecord, index: number, placement: RepairPlacement): number {
-  const { path, segmented, replicaCount } = record;
+  const { path, segmented } = record;
   const segment = { path, index, segmented };
-  const before = placement.ownersBefore(segment, replicaCount);
+  const before = placement.ownersBefore(segment, record);
   if (before === undefined) return 0;
-  return placement.ownersOf(segment, replicaCount).filter((owner) => !before.includes(owner))
-    .length;
+  const former = new Set(before);
+  return ownersOfCopies(placement, segment, record).filter((owner) => !former.has(owner)).length;
 }

@@ -163,6 +163,7 @@ export class NodeClusterService implements ClusterService {
       role,
       weight: member.weight,
       zone: member.zone,
+      ...(member.labels && { labels: member.labels }),
       share,
       self: member.id === self,
       reachable: member.id === self || network.linkTo(member.id)?.reachable === true,

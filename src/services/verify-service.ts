@@ -2,11 +2,13 @@
  * Verifies jobs, on any peer: reads the certificate from the replicated state and lets the owners
  * check their disks.
  */
+import { copiesOf } from '../base/copies.ts';
+import { wholeCopyAmong } from '../cluster/job-record.ts';
 import { RingloadError } from '../base/errors.ts';
 import type { FileCatalog, FileRecord } from '../cache/file-catalog.ts';
 import { Attempts, type AttemptsOptions } from '../job/leader/attempts.ts';
 import { compileFilters } from '../job/spec/file-filter.ts';
-import type { Certificate, JobStatus } from '../job/report/job-status.ts';
+import type { JobStatus } from '../job/report/job-status.ts';
 import type { ClusterParts } from '../member/cluster-parts.ts';
 import { type JobOrder, storeOffered } from '../repair/record-order.ts';
 import { objectsOf, scopeOf, type JobScope } from '../job/listing/roots.ts';
@@ -113,12 +115,12 @@ function verifiedJobOf(
       `verify job ${id}: it is ${state}; only a job that SUCCEEDED has a certificate`,
     );
   }
-  const { path, replicaCount, metadataOnly, segmentSizeBytes, segmented } = spec;
+  const { path, on, metadataOnly, segmentSizeBytes, segmented } = spec;
   const isKept = compileFilters(spec);
   return {
     id,
     path,
-    replicaCount,
+    ...copiesOf(spec),
     metadataOnly,
     segmentSizeBytes,
     segmented,
@@ -126,11 +128,11 @@ function verifiedJobOf(
     caveats,
     accepts: (file) => scope.holds(file.path) && isKept(file),
     endedAtMs: endedAtMs ?? Infinity,
-    certified: sumsOf(certificate),
+    certified: sumsOf((on && wholeCopyAmong(certificate.peers)) ?? certificate),
   };
 }
 
-function sumsOf(certificate: Certificate): VerifiedJob['certified'] {
+function sumsOf(certificate: VerifiedJob['certified']): VerifiedJob['certified'] {
   const { segmentCount, bytes, digest, recordCount, recordDigest } = certificate;
   return { segmentCount, bytes, digest, recordCount, recordDigest };
 }

@@ -36,6 +36,7 @@ export class CheckedSegment {
   readonly checks = new Map<PeerId, CopyCheck>();
   readonly repairs = new Map<PeerId, Repair>();
   readonly #scope: FileGroup;
+  readonly #sound: { readonly lengthBytes: number; readonly crc32c: number }[] = [];
 
   constructor(record: FileRecord, index: number, owners: readonly PeerId[], scope: FileGroup) {
     this.record = record;
@@ -81,16 +82,22 @@ export class CheckedSegment {
     return state === 'missing' || state === 'damaged';
   }
 
-  /** Adds the result of every copy to the findings. */
-  settle(): void {
+  /**
+   * Adds the result of every copy to the findings.
+   * @param summed how many of the sound copies count in the sums
+   */
+  settle(summed: (soundCount: number) => number): void {
     for (const owner of this.owners) this.#settleCopy(owner);
+    for (const { lengthBytes, crc32c } of this.#sound.slice(0, summed(this.#sound.length))) {
+      this.#scope.findings.addSegment(this.key, lengthBytes, crc32c);
+    }
   }
 
   #settleCopy(owner: PeerId): void {
     const { findings } = this.#scope;
     const check = this.checks.get(owner) ?? { state: 'unreachable' };
     if (check.state === 'sound' && this.#isAsExpected(owner)) {
-      findings.addSegment(this.key, check.lengthBytes, check.crc32c);
+      this.#sound.push(check);
       return;
     }
     const repair = this.repairs.get(owner);
@@ -114,7 +121,7 @@ export class CheckedSegment {
 
   /** Counts a copy that was restored and read again. */
   addRestored(lengthBytes: number, crc32c: number): void {
-    this.#scope.findings.addSegment(this.key, lengthBytes, crc32c);
+    this.#sound.push({ lengthBytes, crc32c });
   }
 }
 

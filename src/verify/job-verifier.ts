@@ -9,6 +9,7 @@
  *
  * Invariant: only copies that were just read and found sound are included in the sums.
  */
+import { copiesOf, homesOf, ownersOfCopies, selectionText, type Copies } from '../base/copies.ts';
 import type { Clock } from '../base/clock.ts';
 import { toRingloadError } from '../base/errors.ts';
 import type { Epoch, JobId, PeerId } from '../base/ids.ts';
@@ -33,13 +34,12 @@ const WINDOW_MAX_BYTES = 256 * 1024 * 1024;
 const PROGRESS_INTERVAL_MS = 500;
 
 /** The data about a job that its verification needs. */
-export interface VerifiedJob {
+export interface VerifiedJob extends Copies {
   readonly id: JobId;
   /** The path that the report shows. */
   readonly path: string;
   /** Roots of the job's files in the catalogues, sorted, none below another. */
   readonly roots: readonly string[];
-  readonly replicaCount: number;
   readonly metadataOnly: boolean;
   readonly segmentSizeBytes: number;
   readonly segmented: boolean;
@@ -47,6 +47,7 @@ export interface VerifiedJob {
   readonly accepts: (file: Pick<FileRecord, 'path' | 'sizeBytes' | 'mtimeMs'>) => boolean;
   /** Wall-clock milliseconds since 1970. Later objects do not belong to the job. */
   readonly endedAtMs: number;
+  /** Of all copies; with selected peers, which come and go, of one copy. */
   readonly certified: CopySums;
   /** What the stores of the job cannot promise, such as whole listings. Default: nothing. */
   readonly caveats?: readonly string[];
@@ -129,22 +130,36 @@ export class JobVerifier {
   async #checkRecord(file: KnownFile, record: FileRecord, scope: FileGroup): Promise<void> {
     const { placement, job } = this.#options;
     const { path } = record;
-    const homes = placement.ownersOf({ path, index: 0, segmented: true }, job.replicaCount);
+    const homes = homesOf(placement, path, job);
+    let soundCount = 0;
     for (const home of homes) {
       const known = file.records.get(home);
       if (known && isSameContent(known, record)) {
-        scope.findings.addRecord(record);
+        soundCount += 1;
         continue;
       }
       const isUnread = this.#catalogue.unread.has(home);
       const kind = known ? 'other-version' : isUnread ? 'unreachable' : 'missing';
       const repaired = await this.#restoreRecord(home, file, record);
-      if (repaired !== undefined && repaired !== 'no') scope.findings.addRecord(record);
+      if (repaired !== undefined && repaired !== 'no') soundCount += 1;
       scope.findings.differ({ path, peerId: home, kind, ...(repaired && { repaired }) });
     }
+    for (let copy = this.#summed(soundCount, homes); copy > 0; copy -= 1)
+      scope.findings.addRecord(record);
     for (let rank = homes.length; rank < job.replicaCount; rank += 1) {
       scope.findings.differ({ path, kind: 'missing', message: TOO_FEW_PEERS });
     }
+  }
+
+  /** How often something counts in the sums. With selected peers: once, if all its copies are sound. */
+  #summed(soundCount: number, owners: readonly PeerId[]): number {
+    return this.#options.job.on ? Number(soundCount === owners.length) : soundCount;
+  }
+
+  /** Records of each file in the certified sums. */
+  get #certifiedCopyCount(): number {
+    const { on, replicaCount } = this.#options.job;
+    return on ? 1 : replicaCount;
   }
 
   async #restoreRecord(
@@ -171,7 +186,7 @@ export class JobVerifier {
     const { placement, job } = this.#options;
     const { path, segmented, sizeBytes, segmentSizeBytes } = record;
     for (let index = 0; index * segmentSizeBytes < sizeBytes; index += 1) {
-      const owners = placement.ownersOf({ path, index, segmented }, job.replicaCount);
+      const owners = ownersOfCopies(placement, { path, index, segmented }, job);
       const segment = new CheckedSegment(record, index, owners, scope);
       this.#window.push(segment);
       this.#windowBytes += segment.lengthBytes;
@@ -193,7 +208,7 @@ export class JobVerifier {
     await checkSegments(segments, network, placement);
     if (repair) await restoreSegments(segments, network, placement, signal);
     for (const segment of segments) {
-      segment.settle();
+      segment.settle((soundCount) => this.#summed(soundCount, segment.owners));
       this.#copyCount += segment.owners.length;
       this.#checkedBytes += segment.soundCount * segment.lengthBytes;
     }
@@ -204,9 +219,8 @@ export class JobVerifier {
 
   /** Whether the certificate counts more files than the catalogues have. */
   #missesFiles(): boolean {
-    const { certified, replicaCount } = this.#options.job;
     return (
-      (this.#jobFiles.fileCount + this.#laterFiles.fileCount) * replicaCount < certified.recordCount
+      this.#progress.fileCount * this.#certifiedCopyCount < this.#options.job.certified.recordCount
     );
   }
 
@@ -231,9 +245,10 @@ export class JobVerifier {
 
   #report(): VerifyReport {
     const { job, placement, currentEpoch } = this.#options;
-    const { certified, replicaCount } = job;
+    const { certified, on = [] } = job;
     const total = this.#jobFiles.findings;
-    const isLaterPart = this.#jobFiles.fileCount * replicaCount !== certified.recordCount;
+    const isLaterPart =
+      this.#jobFiles.fileCount * this.#certifiedCopyCount !== certified.recordCount;
     if (this.#laterFiles.fileCount > 0 && isLaterPart) {
       total.addAll(this.#laterFiles.findings);
       if (!isSameSums(total.sums(), certified)) this.#blameLater(total);
@@ -250,11 +265,15 @@ export class JobVerifier {
       const where = caveats.length > 0 ? 'the listing of the under store' : 'the under store';
       this.#notes.push(`certified files are missing on all peers and in ${where}`, ...caveats);
     }
+    const unmatched = on.filter((selector) => !placement.selected?.([selector]).length);
+    for (const each of unmatched) this.#notes.push(`on ${each}: no live peer has this label`);
+    if (job.on)
+      this.#notes.push(`the sums are of one copy; it was checked on ${selectionText(on)}`);
     const isRepaired = total.differenceCount === total.repaired.fromPeer + total.repaired.fromUfs;
     return {
       jobId: job.id,
       path: job.path,
-      equal: isSameSums(found, certified) && isRepaired && !ringChanged,
+      equal: isSameSums(found, certified) && isRepaired && !ringChanged && unmatched.length === 0,
       epoch: placement.epoch,
       ringChanged,
       certified,
@@ -298,8 +317,8 @@ async function* lostFiles(
     while (!next.done && compareUtf8(next.value.path, object.path) < 0) next = await known.next();
     if (!next.done && next.value.path === object.path) continue;
     if (object.mtimeMs > job.endedAtMs || !job.accepts(object)) continue;
-    const { segmentSizeBytes, segmented, replicaCount, id: loadedBy } = job;
+    const { segmentSizeBytes, segmented, id: loadedBy } = job;
     const { hash: _, ...file } = object;
-    yield { ...file, segmentSizeBytes, segmented, replicaCount, loadedBy };
+    yield { ...file, segmentSizeBytes, segmented, ...copiesOf(job), loadedBy };
   }
 }

@@ -65,12 +65,12 @@ const ALLUXIO: readonly BadInput[] = [
   {
     words: ['s3://b/p', '--submit', '--replicas', '0'],
     exitCode: 1,
-    says: "--replicas takes a whole number from 1 to 64, not '0'",
+    says: "--replicas takes a whole number from 1 to 64 or all, not '0'",
   },
   {
     words: ['s3://b/p', '--submit', '--replicas', '65'],
     exitCode: 1,
-    says: "--replicas takes a whole number from 1 to 64, not '65'",
+    says: "--replicas takes a whole number from 1 to 64 or all, not '65'",
   },
   {
     words: ['s3://b/p', '--submit', '--batch-size', '1e3'],

@@ -17,7 +17,7 @@ const READY_DEADLINE_MS = 1_000;
 
 export interface SubmitRequest {
   readonly path?: string;
-  readonly replicas?: number;
+  readonly replicas?: number | 'all';
   readonly segmentSize?: number | string;
   readonly [option: string]: unknown;
 }

@@ -1,7 +1,7 @@
 /** One load: its figures, its peers, what failed and why, and what can be done with it. */
 import type { JSX } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
-import { formatCount, formatSize, plural } from '../../src/cli/format.ts';
+import { formatCopies, formatCount, formatSize, plural } from '../../src/cli/format.ts';
 import { isActive, type JobStatus } from '../../src/job/report/job-status.ts';
 import { Failures } from '../parts/failures.tsx';
 import { Icon } from '../parts/icon.tsx';
@@ -93,9 +93,9 @@ export function LoadPage({ id }: { readonly id: string }): JSX.Element {
 
 /** What the caller asked for, as far as it is not the default. */
 function wishesOf({ spec }: JobStatus): string {
-  const { replicaCount, include = [], exclude = [], fileFilterRegex, metadataOnly } = spec;
+  const { include = [], exclude = [], fileFilterRegex, metadataOnly } = spec;
   const wishes = [
-    replicaCount === 1 ? 'One copy' : `${replicaCount} copies`,
+    formatCopies(spec).replace(/^(?:1|a) copy/, 'One copy'),
     ...(metadataOnly ? ['metadata only'] : []),
     ...(include.length > 0 ? [`only ${include.join(', ')}`] : []),
     ...(exclude.length > 0 ? [`without ${exclude.join(', ')}`] : []),

@@ -15,6 +15,7 @@ import { useDeed } from '../state/use-answer.ts';
 interface Wish {
   readonly path: string;
   readonly replicas: string;
+  readonly on: string;
   readonly include: string;
   readonly exclude: string;
   readonly minSize: string;
@@ -26,6 +27,7 @@ interface Wish {
 const NOTHING: Wish = {
   path: '',
   replicas: '1',
+  on: '',
   include: '',
   exclude: '',
   minSize: '',
@@ -66,6 +68,7 @@ export function NewLoadPage(): JSX.Element {
             }}
           />
           <Copies value={wish.replicas} onInput={set('replicas')} />
+          <Label value={wish.on} onInput={set('on')} />
           <details open={wish.include !== '' || wish.exclude !== ''}>
             <summary>Only some files</summary>
             <div class="pair">
@@ -120,18 +123,44 @@ export function NewLoadPage(): JSX.Element {
 }
 
 /** As many copies as there are peers to keep them. */
-function Copies({
-  value,
-  onInput,
-}: {
+interface Choice {
   readonly value: string;
   readonly onInput: (event: { readonly currentTarget: { value: string } }) => void;
-}): JSX.Element {
+}
+
+/** Nothing while no peer has a label. */
+function Label({ value, onInput }: Choice): JSX.Element | null {
+  const members = useCell(cluster).value?.members ?? [];
+  const labels = [...new Set(members.flatMap((member) => member.labels ?? []))].sort();
+  if (labels.length === 0) return null;
+  return (
+    <label>
+      A copy on every peer with the label
+      <select value={value} onInput={onInput}>
+        <option value="">none</option>
+        {labels.map((label) => (
+          <option key={label} value={label}>
+            {label}
+          </option>
+        ))}
+      </select>
+    </label>
+  );
+}
+
+function copiesHint(value: string): string {
+  if (value === 'all') return 'Peers that join later get their copies from the other peers.';
+  if (value === '1') return 'If the disk of a copy is lost, the store is read again.';
+  return `It stays readable without the store when ${value === '2' ? 'a peer' : `${Number(value) - 1} peers`} fail.`;
+}
+
+function Copies({ value, onInput }: Choice): JSX.Element {
   const count = useCell(cluster).value?.members.length ?? 3;
+  const counts = Array.from({ length: Math.min(count, 5) }, (_, place) => String(place + 1));
   return (
     <fieldset class="copies">
       <legend>Copies, each on another peer</legend>
-      {Array.from({ length: Math.min(count, 5) }, (_, place) => String(place + 1)).map((copies) => (
+      {[...counts, 'all'].map((copies) => (
         <label key={copies}>
           <input
             type="radio"
@@ -143,11 +172,7 @@ function Copies({
           <span>{copies}</span>
         </label>
       ))}
-      <p class="soft">
-        {value === '1'
-          ? 'If the disk of a copy is lost, the store is read again.'
-          : `It stays readable without the store when ${value === '2' ? 'a peer' : `${Number(value) - 1} peers`} fail.`}
-      </p>
+      <p class="soft">{copiesHint(value)}</p>
     </fieldset>
   );
 }
@@ -163,7 +188,8 @@ function requestOf(wish: Wish): object {
   const exclude = globs(wish.exclude);
   return {
     path: path.trim(),
-    replicas: Number(replicas),
+    replicas: replicas === 'all' ? replicas : Number(replicas),
+    ...(wish.on !== '' && { on: wish.on }),
     ...(include.length > 0 && { include }),
     ...(exclude.length > 0 && { exclude }),
     ...(wish.minSize.trim() !== '' && { minSize: wish.minSize.trim() }),

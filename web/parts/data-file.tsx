@@ -3,7 +3,7 @@ import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import type { RuleAnswer } from '../../src/cli/client/answers.ts';
 import { explainFile, type CachedExtent } from '../../src/cli/explain.ts';
-import { formatSize, plural } from '../../src/cli/format.ts';
+import { formatCopies, formatSize, plural } from '../../src/cli/format.ts';
 import type { ClusterView, FilePlacement } from '../../src/http/services.ts';
 import type { JobStatus } from '../../src/job/report/job-status.ts';
 import { sentenceOf } from '../words/sentence.ts';
@@ -71,8 +71,8 @@ function Explained({ path }: { readonly path: string }): JSX.Element {
       </div>
       {record && (
         <p class="soft">
-          {formatSize(record.sizeBytes)}, {plural(segmentCount, 'segment')},{' '}
-          {plural(record.replicaCount, 'copy', 'copies')} wanted
+          {formatSize(record.sizeBytes)}, {plural(segmentCount, 'segment')}, {formatCopies(record)}{' '}
+          wanted
           {record.mtimeMs > 0 && `, changed ${new Date(record.mtimeMs).toLocaleString()}`}
         </p>
       )}

@@ -105,9 +105,20 @@ export async function runCacheCheck(context: CliContext, input: CommandInput): P
   return report.residentFiles === report.files && report.files > 0 ? 0 : 1;
 }
 
+const COPIES_SHOWN_COUNT = 4;
+
+/** Numbers of copies with their bytes: the first few, and of the others each last one with these bytes. */
+function shownCopies(replicaBytes: readonly number[]): (readonly [number, number])[] {
+  return replicaBytes
+    .map((bytes, copy) => [copy + 1, bytes] as const)
+    .filter(([count, bytes]) => count <= COPIES_SHOWN_COUNT || bytes !== replicaBytes[count]);
+}
+
 function checkedFileLine({ path, sizeBytes, state, replicaBytes }: CheckedFile): string {
   const shares =
-    sizeBytes === 0 ? ['100%'] : replicaBytes.map((part) => formatPercent(part, sizeBytes));
+    sizeBytes === 0
+      ? ['100%']
+      : shownCopies(replicaBytes).map(([, part]) => formatPercent(part, sizeBytes));
   const note = state === 'loaded' || state === 'unchecked' ? '' : `  (${state})`;
   return `${shares.join('/')}  ${formatSize(sizeBytes)}  ${printable(path)}${note}`;
 }
@@ -123,10 +134,10 @@ function checkLines(report: CheckReport, nameOf: NameOf): string[] {
       ['files', `${formatCount(residentFiles)} of ${formatCount(files)} fully cached`],
       ['bytes', `${formatSize(residentBytes)} of ${formatSize(sizeBytes)}`],
       ['cached', cachedText(report)],
-      ...replicaBytes
+      ...shownCopies(replicaBytes)
         .slice(1)
-        .map((bytes, copy): Field => [
-          `${String(copy + 2)} copies`,
+        .map(([count, bytes]): Field => [
+          `${String(count)} copies`,
           formatPercent(bytes, sizeBytes),
         ]),
       others.length > 0 && ['of these', others.join(', ')],
@@ -138,6 +149,10 @@ function checkLines(report: CheckReport, nameOf: NameOf): string[] {
     ...Object.entries(report.peerBytes).map(
       ([peer, bytes]) =>
         `  ${printable(nameOf(peer as PeerId))} holds ${formatSize(bytes)}, ${formatPercent(bytes, sizeBytes)}`,
+    ),
+    ...Object.entries(report.lackingBytes ?? {}).map(
+      ([peer, bytes]) =>
+        `  ${printable(nameOf(peer as PeerId))} lacks ${formatSize(bytes)} of its copy`,
     ),
     ...report.unanswered.map((peer) => `  ${printable(nameOf(peer))} could not be asked`),
   ];

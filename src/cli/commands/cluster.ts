@@ -175,8 +175,20 @@ function membersText(view: ClusterView): string {
 }
 
 function peerTable(view: ClusterView): string[] {
+  const hasLabels = view.members.some(({ labels }) => labels);
   return tableLines(
-    ['PEER', 'ID', 'STATE', 'ROLE', '>SHARE', '>WEIGHT', 'ZONE', 'VERSION', 'STARTED'],
+    [
+      'PEER',
+      'ID',
+      'STATE',
+      'ROLE',
+      '>SHARE',
+      '>WEIGHT',
+      'ZONE',
+      'VERSION',
+      'STARTED',
+      ...(hasLabels ? ['LABELS'] : []),
+    ],
     view.members.map((member) => [
       printable(member.address),
       member.id,
@@ -187,6 +199,7 @@ function peerTable(view: ClusterView): string[] {
       printable(member.zone === '' ? '-' : member.zone),
       printable(member.version ?? '-'),
       formatTime(member.startedAtMs ?? 0),
+      ...(hasLabels ? [printable(member.labels?.join(',') ?? '-')] : []),
     ]),
   );
 }

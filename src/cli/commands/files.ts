@@ -1,6 +1,7 @@
 /** `ls`, `stat`, `cat`, `get`, `explain`: show and read the files of the cluster. */
 import { stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { EVERY_PEER } from '../../base/copies.ts';
 import { invalidArgument, toRingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
@@ -21,6 +22,7 @@ import { explainFile } from '../explain.ts';
 import {
   type Field,
   fieldLines,
+  formatCopies,
   formatCount,
   formatSize,
   formatTime,
@@ -66,7 +68,7 @@ export async function runStat(context: CliContext, input: CommandInput): Promise
     ['modified', formatTime(file.mtimeMs)],
     ['version', printable(file.version)],
     ['known from', isCached ? 'the catalogue of the cluster' : 'the under store, asked now'],
-    isCached && ['copies', formatCount(file.replicaCount)],
+    isCached && ['copies', file.on ? formatCopies(file) : formatCount(file.replicaCount)],
     isCached && [
       'segments',
       file.segmented
@@ -178,7 +180,9 @@ async function* cachedFiles(
 }
 
 function longLine(file: FileRecord): string {
-  const copies = plural(file.replicaCount, 'copy', 'copies');
+  const copies = file.on
+    ? `on ${printable(file.on.join(' ').replace(EVERY_PEER, 'all'))}`
+    : formatCopies(file);
   return `${formatSize(file.sizeBytes).padStart(9)}  ${formatTime(file.mtimeMs).padEnd(24)}  ${copies.padStart(8)}  ${printable(file.path)}`;
 }
 

@@ -3,6 +3,7 @@
  * cluster. There are two forms: Alluxio's (`job load`, `fs load`), where `--submit`, `--progress`
  * or `--stop` selects the operation, and Ringload's own (`load`), which always submits.
  */
+import { parseSelectors } from '../../base/copies.ts';
 import { invalidArgument } from '../../base/errors.ts';
 import { refuseWildcard } from '../../job/spec/canonical-path.ts';
 import { JOB_LIMITS } from '../../job/spec/spec.ts';
@@ -39,7 +40,12 @@ export interface LoadRequest {
 const SUBMIT_OPTIONS: readonly OptionSpec[] = [
   {
     flags: '--replicas <count>',
-    description: 'number of copies, each on a different peer (default 1)',
+    description: 'number of copies, each on a different peer; all: one on every peer (default 1)',
+  },
+  {
+    flags: '--on <label=value>',
+    description: 'a copy also on every peer with this label; a=1,b=2: with both (repeatable)',
+    repeatable: true,
   },
   {
     flags: '--bandwidth <size>',
@@ -210,7 +216,8 @@ function formatOf(input: CommandInput): 'TEXT' | 'JSON' {
 }
 
 function submitRequest(input: CommandInput): SubmitRequest {
-  const replicas = input.integer('replicas', { min: 1, max: JOB_LIMITS.replicaMaxCount });
+  const replicas = replicasOf(input);
+  const on = input.list('on');
   const batchSize = input.integer('batchSize', { min: 1, max: JOB_LIMITS.batchMaxSize });
   const bandwidth = sizeOf(input, 'bandwidth');
   const segmentSize = segmentSizeOf(input);
@@ -221,6 +228,7 @@ function submitRequest(input: CommandInput): SubmitRequest {
   return {
     ...filtersOf(input),
     ...(replicas !== undefined && { replicas }),
+    ...(on.length > 0 && { on: parseSelectors('--on', on) }),
     ...(segmentSize !== undefined && { segmentSize }),
     ...(fileFilterRegex !== undefined && { fileFilterRegex }),
     ...(bandwidth !== undefined && { bandwidth }),
@@ -234,6 +242,11 @@ function submitRequest(input: CommandInput): SubmitRequest {
     ...(input.flag('keepDeleted') && { keepDeleted: true }),
     ...(input.flag('evenPinned') && { evenPinned: true }),
   };
+}
+
+function replicasOf(input: CommandInput): number | 'all' | undefined {
+  if (input.text('replicas')?.toLowerCase() === 'all') return 'all';
+  return input.integer('replicas', { min: 1, max: JOB_LIMITS.replicaMaxCount, or: 'all' });
 }
 
 /** Alluxio's scripts give an empty value for none. */

@@ -3,6 +3,7 @@
  * `schema.ts` has the whole schema and its conventions.
  */
 import * as z from 'zod';
+import { LABEL_FORM, LABEL_MAX_COUNT, LABEL_PATTERN } from '../../base/copies.ts';
 import { GIB, KIB, MIB } from '../../base/units.ts';
 import {
   bytes,
@@ -122,6 +123,18 @@ export const peer = z.strictObject({
     placeholder: 'name',
     schema: z.string().regex(/^[A-Za-z0-9._-]{0,63}$/, 'expected up to 63 of A-Z a-z 0-9 . _ -'),
     range: 'up to 63 of A-Z a-z 0-9 . _ -',
+  }),
+  labels: list({
+    description: 'Labels by which `load --on` selects this peer, such as `team=vision`.',
+    flag: 'label',
+    item: z.string().regex(LABEL_PATTERN, `expected ${LABEL_FORM}`),
+    maxCount: LABEL_MAX_COUNT,
+    placeholder: 'label=value',
+    range: `up to ${LABEL_MAX_COUNT} ${LABEL_FORM}`,
+    defaultText: 'none',
+    splitCommas: true,
+    parseItem: (item) => item,
+    formatItem: String,
   }),
 });
 

@@ -2,6 +2,7 @@
  * The APIs of Alluxio Enterprise: `/api/v1/master/*` of 3.3 to 3.5, and `/api/v1/load` of 3.6 and later.
  * Every HTTP method may have a JSON body, and option values may be strings or typed.
  */
+import { bytesOfAllCopies } from '../../job/report/report.ts';
 import { invalidArgument, RingloadError } from '../../base/errors.ts';
 import { isUuid, jobId, type JobId } from '../../base/ids.ts';
 import type { JobRef } from '../../cluster/job-record.ts';
@@ -263,7 +264,7 @@ function progressObject(status: JobStatus): object {
     timeElapsedMilliseconds: Math.floor(status.elapsedMs),
     loadedBytes: counters.replicaBytes,
     skippedBytes: counters.skippedBytes,
-    ...(status.listingDone ? { totalBytes: counters.listedBytes * spec.replicaCount } : {}),
+    ...(status.listingDone ? { totalBytes: bytesOfAllCopies(status) } : {}),
     loadedNonEmptyFiles: counters.replicaFiles,
     failedFiles: counters.failedFiles,
     scannedFiles: counters.listedFiles,

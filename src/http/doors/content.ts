@@ -2,6 +2,7 @@
  * The response with the bytes of a file at the REST port and at the port for Alluxio's clients. Pure: the
  * serving threads and the routes both call it.
  */
+import { copiesOf } from '../../base/copies.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { parseRange, resolveRange, type ByteRange } from '../../base/http/byte-range.ts';
 import { checkPreconditions, entityTagOf, ifRangeHolds, lastModifiedOf } from '../conditions.ts';
@@ -73,6 +74,15 @@ export function prefersMinimal(headers: ContentRequest['headers']): boolean {
 
 /** The metadata of a file without its optional fields. */
 export function minimalStat(record: FileRecord, source: FileStat['source']): FileStat {
-  const { path, sizeBytes, version, mtimeMs, segmentSizeBytes, segmented, replicaCount } = record;
-  return { path, sizeBytes, version, mtimeMs, segmentSizeBytes, segmented, replicaCount, source };
+  const { path, sizeBytes, version, mtimeMs, segmentSizeBytes, segmented } = record;
+  return {
+    path,
+    sizeBytes,
+    version,
+    mtimeMs,
+    segmentSizeBytes,
+    segmented,
+    ...copiesOf(record),
+    source,
+  };
 }

@@ -40,6 +40,7 @@ const member = object({
   role: choice(['leader', 'voter', 'learner']),
   weight: number,
   zone: text,
+  labels: optional(listOf(text), '`LABEL=VALUE`; absent if it has none'),
   /** Share of the ring. A member that is not an owner has 0. */
   share: { ...number, minimum: 0, maximum: 1 },
   self: flag,

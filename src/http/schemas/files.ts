@@ -32,6 +32,7 @@ const record = {
   segmentSizeBytes: count,
   segmented: flag,
   replicaCount: count,
+  on: optional(listOf(text), 'the peers that have a copy too: labels, or `*` for all'),
   loadedBy: optional(uuid()),
   afterFree: optional(count, 'number of the newest free at the time of the load'),
   attributes: optional(
@@ -134,6 +135,7 @@ const peerBytes: Schema<Readonly<Record<string, number>>> = {
 const shares = {
   replicaBytes: listOf(count, 'bytes that are on at least 1, 2, … peers'),
   peerBytes,
+  lackingBytes: optional(peerBytes, 'bytes that peers which `on` selects should hold and do not'),
 };
 const sums = {
   path,

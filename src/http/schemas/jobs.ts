@@ -66,7 +66,17 @@ export const LOAD_FIELDS = {
   paths: optional({ ...listOf(path), minItems: 1, maxItems: JOB_LIMITS.pathsMaxCount }),
   index: optional(path, 'a file in the under store that contains one path per line'),
   alias: optional({ ...text, minLength: 1, maxLength: JOB_LIMITS.aliasMaxLength }),
-  replicas: optional({ ...count, minimum: 1, maximum: JOB_LIMITS.replicaMaxCount, default: 1 }),
+  replicas: optional(
+    {
+      ...either({ ...count, minimum: 1, maximum: JOB_LIMITS.replicaMaxCount }, choice(['all'])),
+      default: 1,
+    },
+    '`all`: a copy on every peer, also on those that join later',
+  ),
+  on: optional(
+    either(text, listOf(text)),
+    'a copy also on every peer with this label: `LABEL=VALUE`. Of labels joined by commas a peer needs all, of a list one',
+  ),
   segmentSize: optional(size),
   segmented: optional({ ...flag, default: true }),
   skipIfExists: optional(
@@ -135,6 +145,7 @@ export const jobSpec = named('JobSpec', {
   index: optional(object({ version: text, sizeBytes: count })),
   alias: optional(text),
   ...counts('replicaCount', 'segmentSizeBytes'),
+  on: optional(listOf(text), 'the peers that get a copy too: labels, or `*` for all'),
   segmented: flag,
   skipIfExists: flag,
   reload: flag,

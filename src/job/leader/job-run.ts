@@ -26,7 +26,7 @@ import {
   withWorkOf,
   ZERO_TALLY,
 } from './counters.ts';
-import { lackOfCapacity, lackOfPeers } from './feasibility.ts';
+import { lackOfCapacity, lackOfPeers, lackOfSelected } from './feasibility.ts';
 import { FileWindow } from './file-window.ts';
 import { IncidentLog } from './incident-log.ts';
 import type { FailedFile, JobCounters, TaskIncident } from '../report/job-status.ts';
@@ -394,8 +394,12 @@ export class JobRun implements RunView {
   #succeedOrFail(round: InventoryRound): void {
     this.#lastPassCounters = undefined;
     const { failedFiles } = this.#pass.window.settled;
-    if (failedFiles > 0) {
-      this.#fail({ code: 'partially_failed', message: 'Job partially failed.' });
+    const error: WireError | undefined =
+      failedFiles > 0
+        ? { code: 'partially_failed', message: 'Job partially failed.' }
+        : lackOfSelected(this.#start.spec, this.#ring.placement);
+    if (error) {
+      this.#fail(error);
       return;
     }
     const combined = new InventorySum();

@@ -7,6 +7,7 @@
  * that marks this version as corrupt, so that no reader fetches the same bytes again. Only a load that
  * finds the file sound replaces the mark.
  */
+import { copiesOf, homesOf } from '../../base/copies.ts';
 import { mismatchOf } from '../../stores/table.ts';
 import type { WireError } from '../../base/errors.ts';
 import type { JobId, PeerId } from '../../base/ids.ts';
@@ -125,7 +126,7 @@ export class OriginChecks {
     const { path, version, sizeBytes } = file.object;
     const discarded = { path, version, sizeBytes, segmentSizeBytes: spec.segmentSizeBytes };
     const ring = placement.ownersOf({ path, index: 0, segmented: true }, placement.memberCount);
-    const homes = ring.slice(0, spec.replicaCount);
+    const homes = homesOf(placement, path, spec);
     const peers = new Set<PeerId>(ring.filter((peer) => placement.isReachable(peer)));
     for (const { owner } of file.acknowledged) peers.add(owner);
     const mark = this.#recordOf(file, CORRUPT);
@@ -143,8 +144,8 @@ export class OriginChecks {
 
   #recordOf({ object }: PassFile, comparison: string): FileRecord {
     const { path, version, sizeBytes, mtimeMs, linkTarget } = object;
-    const { segmentSizeBytes, segmented, replicaCount } = this.#options.spec;
-    const layout = { segmentSizeBytes, segmented, replicaCount };
+    const { segmentSizeBytes, segmented } = this.#options.spec;
+    const layout = { segmentSizeBytes, segmented, ...copiesOf(this.#options.spec) };
     const record = { path, version, sizeBytes, mtimeMs, ...layout, comparison };
     const loadedBy = this.#options.jobId;
     return { ...record, loadedBy, ...(linkTarget !== undefined && { linkTarget }) };

@@ -64,7 +64,6 @@ export class Pass {
 
   constructor(options: PassOptions) {
     const { limits, spec, placement, random, firstTaskId, askPeersFirst } = options;
-    const { replicaCount, segmented, batchSize } = spec;
     this.#options = options;
     this.#placement = placement;
     [this.#hashes, this.#checks] = this.#openChecks();
@@ -82,7 +81,7 @@ export class Pass {
       random,
       firstTaskId,
       askPeersFirst,
-      shape: { replicaCount, segmented, batchSize },
+      shape: spec,
       onSettled: (unit) => {
         this.#hashes.unitSettled(unit);
         this.#account.unitSettled(unit);

@@ -13,7 +13,12 @@
 import type { PeerId } from '../../base/ids.ts';
 import { DigestSum, recordDigestText } from '../../cache/digest.ts';
 import type { ClusterState } from '../../cluster/cluster-state.ts';
-import { sameSpec, type JobCheckpoint, type JobRecord } from '../../cluster/job-record.ts';
+import {
+  sameSpec,
+  wholeCopyAmong,
+  type JobCheckpoint,
+  type JobRecord,
+} from '../../cluster/job-record.ts';
 import { leaseOf, type OwnerTransport, type PassRef } from '../protocol.ts';
 import { hasOneRoot } from '../listing/roots.ts';
 import { compileFilters } from '../spec/file-filter.ts';
@@ -69,9 +74,13 @@ async function listsTheSame(
   spec: JobSpec,
   { expected }: JobCheckpoint,
 ): Promise<boolean> {
-  const { replicaCount, segmentSizeBytes, segmented } = spec;
+  const { on, segmentSizeBytes, segmented } = spec;
+  // With selected peers the number of homes differs from file to file, so one copy is compared.
+  const whole = on && wholeCopyAmong(Object.values(expected));
+  const replicaCount = whole ? 1 : spec.replicaCount;
   const certified = new InventorySum();
-  for (const sum of Object.values(expected)) certified.addAll(new InventorySum(sum));
+  for (const sum of whole ? [whole] : Object.values(expected))
+    certified.addAll(new InventorySum(sum));
   const { recordCount, recordDigest } = certified.toJSON();
   const accepts = compileFilters(spec);
   const listed = new DigestSum();

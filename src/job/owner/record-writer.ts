@@ -2,6 +2,7 @@
  * Writes file records in groups. Records that arrive during a write share the next write, so a
  * million small files do not need a million syncs.
  */
+import { withCopiesOf } from '../../base/copies.ts';
 import type { JobId } from '../../base/ids.ts';
 import { withAttributes } from '../../base/object-attributes.ts';
 import {
@@ -35,8 +36,8 @@ export class RecordWriter {
    * Stores each record unless an equal one exists, and holds it for `holder`. Resolves with the
    * stored records once they are durable.
    *
-   * If another job has stored an equal record, the name of that job stays in it, and the number of
-   * replicas is never reduced. The attributes of both records are kept, and the known
+   * If another job has stored an equal record, the name of that job stays in it, and its copies
+   * are never reduced. The attributes of both records are kept, and the known
    * comparison unless the record has one.
    */
   put(records: readonly FileRecord[], reload: boolean, holder: JobId): Promise<FileRecord[]> {
@@ -87,8 +88,7 @@ function changed(known: FileRecord | undefined, record: FileRecord, reload: bool
   if (!known || !isSameContent(known, record)) return record;
   const { attributes = known.attributes } = record;
   if (reload || isCorrupt(known)) return attributed(record, attributes);
-  const { replicaCount } = record;
-  const more = known.replicaCount < replicaCount ? withReplicas(known, record) : known;
+  const more = withCopiesOf(known, record) === known ? known : widened(known, record);
   return withLinkTarget(attributed(more, attributes), record.linkTarget);
 }
 
@@ -104,9 +104,9 @@ function compared(record: FileRecord, comparison: string | undefined): FileRecor
   return isKnown ? record : { ...record, comparison };
 }
 
-/** The wanted record, with the job that loaded the file as it is known. */
-function withReplicas(known: FileRecord, wanted: FileRecord): FileRecord {
-  const { loadedBy: _, ...rest } = wanted;
+/** The wanted record, with the known copies too, and the job that loaded the file as it is known. */
+function widened(known: FileRecord, wanted: FileRecord): FileRecord {
+  const { loadedBy: _, ...rest } = withCopiesOf(wanted, known);
   return known.loadedBy === undefined ? rest : { loadedBy: known.loadedBy, ...rest };
 }
 

@@ -6,6 +6,7 @@
  * Invariant: a segment or record that is reported as stored is durable and leased, so it is not
  * evicted before the verdict.
  */
+import { hasSeveralCopies } from '../../base/copies.ts';
 import { BoundedMap } from '../../base/bounded-map.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import { formatSum, type CombinableSum } from '../../base/checksums/crc-combine.ts';
@@ -345,7 +346,7 @@ function digestOf({ digest, segment: { key, lengthBytes, crc32c } }: LoadOutcome
 /** Whether the leader did not send the object's attributes, and other homes need them. */
 function areAttributesNews(batch: TaskBatch, task: Task): boolean {
   if (task.index > 0 || batch.files[task.file]?.attributes) return false;
-  return batch.options.replicaCount > 1 || !task.record;
+  return hasSeveralCopies(batch.options) || !task.record;
 }
 
 /**
@@ -367,7 +368,7 @@ export function recordOf(batch: TaskBatch, task: Task): FileRecord {
       `task ${String(task.id)} names file ${String(task.file)} of ${String(batch.files.length)}`,
     );
   }
-  const { segmentSizeBytes, segmented, replicaCount } = batch.options;
+  const { segmentSizeBytes, segmented, replicaCount, on } = batch.options;
   const { afterFree = 0, jobId } = batch;
   const { path, version, sizeBytes, mtimeMs, linkTarget, attributes } = file;
   const record: Mutable<FileRecord> = {
@@ -380,6 +381,7 @@ export function recordOf(batch: TaskBatch, task: Task): FileRecord {
     sizeBytes,
     mtimeMs,
   };
+  if (on) record.on = on;
   if (linkTarget !== undefined) record.linkTarget = linkTarget;
   if (attributes) record.attributes = attributes;
   if (afterFree > 0) record.afterFree = afterFree;

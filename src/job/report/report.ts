@@ -255,7 +255,14 @@ function throughputBps(status: JobStatus): number | undefined {
 
 /** The value of {@link JobCounters.replicaBytes} when everything is loaded, with all copies. */
 function totalBytes(status: JobStatus): number {
-  return status.spec.metadataOnly ? 0 : status.counters.listedBytes * status.spec.replicaCount;
+  return status.spec.metadataOnly ? 0 : bytesOfAllCopies(status);
+}
+
+/** With selected peers the number of copies is that of the bytes that were loaded so far. */
+export function bytesOfAllCopies({ spec, counters }: JobStatus): number {
+  const { listedBytes, loadedBytes, replicaBytes } = counters;
+  const seen = spec.on && loadedBytes > 0 ? replicaBytes / loadedBytes : 0;
+  return Math.round(listedBytes * Math.max(spec.replicaCount, seen));
 }
 
 /**

@@ -33,11 +33,7 @@ export function parseJobSpec(
   return {
     ...fields.roots(),
     ...given('alias', fields.alias()),
-    replicaCount: fields.integer('replicas', {
-      fallback: JOB_DEFAULTS.replicaCount,
-      min: 1,
-      max: JOB_LIMITS.replicaMaxCount,
-    }),
+    ...fields.copies(),
     segmentSizeBytes: fields.segmentSizeBytes(bounds.defaultSegmentSizeBytes),
     segmented: fields.boolean('segmented') ?? JOB_DEFAULTS.segmented,
     ...skipOptions(fields, dialect),

@@ -1,4 +1,5 @@
 /** The fields of a load request, with one reader for each kind of value. */
+import { EVERY_PEER, parseSelectors, type Copies } from '../../base/copies.ts';
 import { utf8Length } from '../../ufs/path.ts';
 import { invalidArgument, type RingloadError } from '../../base/errors.ts';
 import { isUuid } from '../../base/ids.ts';
@@ -9,6 +10,7 @@ import { canonicalLoadPath, canonicalRoot, quoted, refuseWildcard } from './cano
 import { compileGlobs, compileNameFilter } from './file-filter.ts';
 import { canonicalPaths } from './path-list.ts';
 import {
+  JOB_DEFAULTS,
   JOB_LIMITS,
   JOB_PRIORITIES,
   UNPINNED_INDEX,
@@ -160,6 +162,20 @@ export class SpecFields {
     }
     if (isUuid(alias.toLowerCase())) throw refused(given, "must not look like a job's id");
     return alias;
+  }
+
+  /** `replicas: all` selects every peer, unless `on` selects some. */
+  copies(): Copies {
+    const replicas = this.#given.get('replicas');
+    const isAll = typeof replicas?.value === 'string' && replicas.value.toLowerCase() === 'all';
+    if (replicas && !isAll && wholeNumber(replicas.value) === undefined) {
+      throw refused(replicas, 'must be a whole number, or all');
+    }
+    const rule = { fallback: JOB_DEFAULTS.replicaCount, min: 1, max: JOB_LIMITS.replicaMaxCount };
+    const replicaCount = isAll ? rule.fallback : this.integer('replicas', rule);
+    const given = this.#given.get('on');
+    if (!given) return isAll ? { replicaCount, on: [EVERY_PEER] } : { replicaCount };
+    return { replicaCount, on: parseSelectors(given.name, texts(given)) };
   }
 
   priority(): JobPriority | undefined {

@@ -1,7 +1,8 @@
 /** The options of a load job. Validated once, by the peer that receives the request. */
+import type { Copies } from '../../base/copies.ts';
 import { PATH_MAX_BYTES } from '../../ufs/path.ts';
 
-export interface JobSpec {
+export interface JobSpec extends Copies {
   /**
    * Canonical path in the under store, without trailing slash. It identifies the job, together with
    * the job's type. For several paths this is the first one; for an index file it is the path of
@@ -19,8 +20,6 @@ export interface JobSpec {
   readonly linksWithin?: readonly string[] | undefined;
   /** An alias for look-ups of the job. */
   readonly alias?: string;
-  /** Copies on so many distinct peers. At least 1. */
-  readonly replicaCount: number;
   readonly segmentSizeBytes: number;
   /** False: all segments of a file are placed on the owners of its metadata. */
   readonly segmented: boolean;
@@ -111,6 +110,7 @@ const SPELLINGS = {
   path: ['path'],
   paths: ['paths'],
   replicas: ['replicas', 'replicaCount'],
+  on: ['on'],
   segmentSize: ['segmentSize', 'segmentSizeBytes', 'segment-size'],
   segmented: ['segmented', 'segmentEnabled', 'segmentationEnabled'],
   skipIfExists: ['skipIfExists', 'skip-if-exists'],

@@ -2,6 +2,7 @@
  * Connects this peer to its cluster in production: opens the REST port and the links, and the files
  * for the Raft log and the identity.
  */
+import { sortedSet } from '../../base/copies.ts';
 import type { AccessWatch } from '../../access/io/access-watch.ts';
 import { CLUSTER_FORMAT } from '../../cluster/cluster-format.ts';
 import type { Announcement } from '../../cluster/member.ts';
@@ -105,6 +106,7 @@ function announcementOf({ local, loaded }: Context, restPort: number): Announcem
     dataEndpoint: `http://${host}:${String(local.dataServer.port)}`,
     weight: peer.weight,
     zone: peer.zone,
+    ...(peer.labels.length > 0 && { labels: sortedSet(peer.labels) }),
     capacityBytes: local.store.configuredBytes,
     generation: local.identity.generation,
     reads: { format: CLUSTER_FORMAT, generation: local.identity.generation },

@@ -1,4 +1,5 @@
 /** Opens what reads files on this peer: sources, hot copies, records for serving threads. */
+import { ownersOfCopies } from '../../base/copies.ts';
 import { withTimeout } from '../../base/clock.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { FileCatalog, FileRecord } from '../../cache/file-catalog.ts';
@@ -39,8 +40,8 @@ export interface ReadParts {
 function openHotCopies({ local, cluster, loaded, closer, logger }: Wiring): HotCopies {
   const { ring, endpointOf, self } = cluster;
   const ownersOf = ({ record, index }: SegmentSlice): readonly PeerId[] => {
-    const { path, segmented, replicaCount } = record;
-    return ring.readPlacement().ownersOf({ path, index, segmented }, replicaCount);
+    const { path, segmented } = record;
+    return ownersOfCopies(ring.readPlacement(), { path, index, segmented }, record);
   };
   const hot = new HotCopies({
     store: local.store,

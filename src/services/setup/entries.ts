@@ -2,6 +2,7 @@
  * The entries of a setup (docs/EXPORT.md), in both directions: from a record of the state to the names
  * and texts that people write, and back. Reading what was written gives the same record.
  */
+import { EVERY_PEER, isSameCopies } from '../../base/copies.ts';
 import { invalidArgument, toRingloadError } from '../../base/errors.ts';
 import {
   formatFreshness,
@@ -109,7 +110,8 @@ export function parseRuleEntry(entry: SetupEntry): PathRule {
 
 /** Leaves out what has its default, but for the segment size, whose default is a setting of each peer. */
 export function scheduleEntry({ spec, everyMs, indexWithin }: ScheduleRequest): SetupEntry {
-  const { path, paths, index, linksWithin, skipIfExists, reload, ...options } = spec;
+  const { path, paths, index, linksWithin, skipIfExists, reload, on, ...options } = spec;
+  const isAll = isSameCopies(spec, { replicaCount: 1, on: [EVERY_PEER] });
   const defaults: SetupEntry = { ...JOB_DEFAULTS, segmentSizeBytes: undefined };
   const written = Object.entries(options)
     .filter(([name, value]) => value !== defaults[name])
@@ -122,6 +124,7 @@ export function scheduleEntry({ spec, everyMs, indexWithin }: ScheduleRequest): 
   return {
     ...(index ? { index: path } : paths ? { paths } : { path }),
     every: formatExactDuration(everyMs),
+    ...(isAll ? { replicas: 'all' } : on && { on }),
     ...Object.fromEntries(written),
     ...(reload ? { reload } : !skipIfExists && { skipIfExists, reload }),
     ...(linksWithin && { linksWithin }),

@@ -148,7 +148,9 @@ export class RepairWorld {
       epoch: epoch(this.#epoch),
       members: [...this.peers.keys()],
       ownersOf: (segment, count) => ring.ownersOf(placementKey(segment), count),
-      ownersBefore: (segment, count) => former?.ownersOf(placementKey(segment), count),
+      selected: () => ring.members.map(({ id }) => ({ id, address: id, capacityBytes: Infinity })),
+      ownersBefore: (segment, { replicaCount }) =>
+        former?.ownersOf(placementKey(segment), replicaCount),
       formerOwnersOf: (segment, count) => [
         ...(former?.ownersOf(placementKey(segment), count) ?? []).filter(
           (peer) => isReachable(peer) || ring.has(peer),

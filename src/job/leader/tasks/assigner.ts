@@ -7,6 +7,7 @@
  * batches from it. Invariant: a unit without holders has at most one task that may read the under
  * store, so each segment is fetched from there once.
  */
+import type { Copies } from '../../../base/copies.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { Random } from '../../../base/random.ts';
 import type { PassFile } from '../file-window.ts';
@@ -35,8 +36,7 @@ export interface AssignerLimits extends PaceLimits, RetryDelays {
   readonly answerTimeoutMs: number;
 }
 
-export interface AssignerShape {
-  readonly replicaCount: number;
+export interface AssignerShape extends Copies {
   readonly segmented: boolean;
   /** Maximum number of tasks in one batch, if the job asks for less than the limits allow. */
   readonly batchSize: number;

@@ -2,21 +2,26 @@
  * Finds the owners of a unit and the peers that may hold it, by the current ring, and tells which
  * peers are reachable.
  */
+import { ownersOfCopies, type Copies } from '../../../base/copies.ts';
+import type { FileSegment } from '../../../base/placement.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { hasSameOwners, type Placement } from '../../placement.ts';
 import { taskFor, type Unit } from './unit.ts';
 
+interface Shape extends Copies {
+  readonly segmented: boolean;
+}
+
+/** Peers after the owners of the ring that may hold a segment, or may fetch it for them. */
+const NEAR_COUNT = 2;
+
 export class OwnerLookup {
-  readonly #shape: { readonly replicaCount: number; readonly segmented: boolean };
+  readonly #shape: Shape;
   #placement: Placement;
   /** Segments may be on non-owners, because of an earlier ring or an earlier run. */
   #askPeersFirst: boolean;
 
-  constructor(options: {
-    shape: { readonly replicaCount: number; readonly segmented: boolean };
-    placement: Placement;
-    askPeersFirst: boolean;
-  }) {
+  constructor(options: { shape: Shape; placement: Placement; askPeersFirst: boolean }) {
     this.#shape = options.shape;
     this.#placement = options.placement;
     this.#askPeersFirst = options.askPeersFirst;
@@ -40,12 +45,12 @@ export class OwnerLookup {
   }
 
   ownersOf(unit: Unit): readonly PeerId[] {
-    return this.#firstOf(unit, this.#shape.replicaCount);
+    return ownersOfCopies(this.#placement, this.#segmentOf(unit), this.#shape);
   }
 
-  /** The owners of the unit, and the next peers on the ring: former or future owners. */
+  /** The owners of the unit by the ring, and the next peers on it: former or future owners. */
   nearOf(unit: Unit): readonly PeerId[] {
-    return this.#firstOf(unit, this.#shape.replicaCount + 2);
+    return this.#placement.ownersOf(this.#segmentOf(unit), this.#shape.replicaCount + NEAR_COUNT);
   }
 
   /** Reachable owners that neither hold the unit nor have a task for it. */
@@ -67,12 +72,14 @@ export class OwnerLookup {
   }
 
   /**
-   * Peers that may already hold the unit: peers that never answered a task for it, its owners, and
-   * the next peers on the ring.
+   * Peers that may already hold the unit: peers that never answered a task for it, its first owners,
+   * and the next peers on the ring.
    */
   likelyHoldersOf(unit: Unit, except: PeerId): PeerId[] {
     if (!this.#askPeersFirst && unit.tried.length === 0) return [];
-    const near = this.#askPeersFirst ? this.nearOf(unit) : [];
+    const near = this.#askPeersFirst
+      ? [...this.nearOf(unit), ...unit.owners.slice(0, this.#shape.replicaCount + NEAR_COUNT)]
+      : [];
     return this.reachable(new Set([...unit.tried, ...near])).filter((peer) => peer !== except);
   }
 
@@ -80,9 +87,9 @@ export class OwnerLookup {
     return [...peers].filter((peer) => this.#placement.isReachable(peer));
   }
 
-  #firstOf(unit: Unit, count: number): readonly PeerId[] {
+  #segmentOf(unit: Unit): FileSegment {
     const { path } = unit.file.object;
     const { segmented } = this.#shape;
-    return this.#placement.ownersOf({ path, index: Math.max(0, unit.index), segmented }, count);
+    return { path, index: Math.max(0, unit.index), segmented };
   }
 }

@@ -1,4 +1,5 @@
 /** Builds the message that carries a batch of tasks to an owner. */
+import { copiesOf, hasSeveralCopies } from '../../../base/copies.ts';
 import type { Epoch } from '../../../base/ids.ts';
 import { withAttributes } from '../../../base/object-attributes.ts';
 import type { OwnerBatch } from './assigner.ts';
@@ -64,7 +65,7 @@ export function buildBatch(context: BatchContext, { tasks }: OwnerBatch): TaskBa
     options: {
       segmentSizeBytes: spec.segmentSizeBytes,
       segmented: spec.segmented,
-      replicaCount: spec.replicaCount,
+      ...copiesOf(spec),
       metadataOnly: spec.metadataOnly,
       reload: spec.reload,
       deepVerify: spec.verify && pass.pass > 1,
@@ -72,7 +73,7 @@ export function buildBatch(context: BatchContext, { tasks }: OwnerBatch): TaskBa
       patientAttemptCount: Math.min(PATIENT_ATTEMPT_COUNT, context.taskRetryMaxCount),
       // Fetches of a reload are not followed: a follower would copy the old segment that the source
       // still has.
-      ...(spec.replicaCount > 1 && !spec.reload && { followMinBytes: context.followMinBytes }),
+      ...(hasSeveralCopies(spec) && !spec.reload && { followMinBytes: context.followMinBytes }),
       ...(spec.bandwidthBps !== undefined && { bandwidthBps: spec.bandwidthBps }),
     },
   };
