@@ -99,7 +99,8 @@ export class LeaderDuties {
   /** Ticks go on while a round waits, so that a stop of this process is noticed at any time. */
   #tick(): void {
     const nowMs = this.#options.clock.nowMs();
-    if (nowMs - this.#tickMs > ROUND_MS + STALL_MS) this.#judge.restart(nowMs);
+    const lengthMs = nowMs - this.#tickMs;
+    if (lengthMs > ROUND_MS + STALL_MS) this.#judge.noteStall({ endMs: nowMs, lengthMs });
     this.#tickMs = nowMs;
     if (this.#busy) return;
     this.#busy = true;
@@ -139,10 +140,9 @@ export class LeaderDuties {
       now,
       (id) => network.linkTo(id)?.graceMs ?? 0,
     );
-    for (const command of commands) {
-      logger.info('member judged', { member: command.id, verdict: command.verdict });
-      await commit(command);
-    }
+    for (const { id, verdict } of commands) logger.info('member judged', { member: id, verdict });
+    // Together: a verdict that waited for its turn could be out of date.
+    await Promise.all(commands.map(commit));
   }
 
   /** A leader that leaves the cluster hands over first: the next leader then takes its vote. */

@@ -3,11 +3,12 @@
  * gives commands.
  *
  * The silence of a member is counted from its last frame or from the start of this leadership, whichever
- * was later, so a new leader gives every member the full time. When the leader's own process was stopped
- * for a while, it has to call `restart` before it judges: it could not hear any member meanwhile.
+ * was later, so a new leader gives every member the full time. Time in which the leader's own process stood
+ * still does not count: it could not hear any member meanwhile. It has to call `noteStall` before it judges.
  * The grace of a link delays a worse verdict, and never leads to a better one.
  */
 import type { PeerId } from '../base/ids.ts';
+import type { Stall } from '../base/stall-watch.ts';
 import type { CommandOf } from '../cluster/commands.ts';
 import type { Member } from '../cluster/member.ts';
 
@@ -17,10 +18,14 @@ export interface LivenessLimits {
   readonly downAfterMs: number;
 }
 
+/** A member that was silent through more stalls than this gets no credit for the older ones. */
+const STALL_MAX_COUNT = 64;
+
 export class LivenessJudge {
   readonly #limits: LivenessLimits;
   readonly #self: PeerId;
   #sinceMs = 0;
+  #stalls: readonly Stall[] = [];
 
   constructor(self: PeerId, limits: LivenessLimits) {
     this.#self = self;
@@ -30,12 +35,22 @@ export class LivenessJudge {
   /** Counts silence from now on only. */
   restart(nowMs: number): void {
     this.#sinceMs = nowMs;
+    this.#stalls = [];
+  }
+
+  noteStall(stall: Stall): void {
+    this.#stalls = [...this.#stalls, stall].slice(-STALL_MAX_COUNT);
   }
 
   /** Milliseconds for which the member has been silent; 0 for the leader itself. */
   silenceMs(member: PeerId, lastHeardMs: number | undefined, nowMs: number): number {
     if (member === this.#self) return 0;
-    return nowMs - Math.max(this.#sinceMs, lastHeardMs ?? this.#sinceMs);
+    const fromMs = Math.max(this.#sinceMs, lastHeardMs ?? this.#sinceMs);
+    let silentMs = nowMs - fromMs;
+    for (const { endMs, lengthMs } of this.#stalls) {
+      if (endMs > fromMs) silentMs -= Math.min(lengthMs, endMs - fromMs);
+    }
+    return silentMs;
   }
 
   /** A command for each member whose state in the cluster has to change. */

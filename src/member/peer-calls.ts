@@ -40,7 +40,7 @@ const WHOLE_CACHE_MS = 600_000;
 
 export const PEER_CALLS = {
   // Raft
-  raft: message<{ from: number; message: string }>('raft'),
+  raft: message<RaftFrame>('raft'),
   snapshotPiece: call<SnapshotPiece, { next: number }>('raft.snapshotPiece', 10_000),
   /** The whole snapshot in one request: the only form that the first release reads. */
   snapshot: call<{ from: number; message: string }>('raft.snapshot', 30_000),
@@ -183,6 +183,13 @@ export interface SnapshotPiece {
 export type MeetReply =
   | { readonly isMember: true }
   | { readonly isMember: false; readonly id: PeerId; readonly agreed: Founding | null };
+
+export interface RaftFrame {
+  readonly from: number;
+  readonly message: string;
+  /** How long the sender is likely to stall. Absent on a calm host. */
+  readonly delayMs?: number;
+}
 
 export interface JoinReply {
   readonly clusterId: ClusterId;

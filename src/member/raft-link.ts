@@ -1,6 +1,9 @@
 /**
  * Carries Raft messages over peer links. It finds the peer of a Raft number in the cluster state, or
  * remembers it from the messages that this peer received.
+ *
+ * A peer on a crowded host adds to each message the delay that it expects of itself. Both ends then wait
+ * longer for each other, before an election and before they close their link.
  */
 import type { Clock, Timer } from '../base/clock.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
@@ -10,7 +13,7 @@ import { ifUnknown } from '../base/peer-call.ts';
 import type { ClusterState } from '../cluster/cluster-state.ts';
 import type { Consensus, RaftTransport, SnapshotSend } from '../raft/consensus.ts';
 import { withSnapshotData } from '../raft/wire-message.ts';
-import type { PeerCalls, SnapshotPiece } from './peer-calls.ts';
+import type { PeerCalls, RaftFrame, SnapshotPiece } from './peer-calls.ts';
 
 export interface RaftLinkOptions {
   readonly self: RaftId;
@@ -18,6 +21,10 @@ export interface RaftLinkOptions {
   readonly state: () => ClusterState;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** How long this process is likely to stall. Default 0. */
+  readonly ownDelayMs?: () => number;
+  /** Called with each message while that peer or this one is likely to stall. */
+  readonly onDelayExpected?: (peer: PeerId, delayMs: number) => void;
   /** As in {@link SnapshotLink}. */
   readonly pieceMaxChars?: number;
 }
@@ -36,8 +43,14 @@ export class RaftLink implements RaftTransport {
 
   constructor(options: RaftLinkOptions) {
     this.#options = options;
-    options.calls.raft.handle((frame: { from?: unknown; message?: unknown } | null, from) => {
+    options.calls.raft.handle((frame: Partial<Record<keyof RaftFrame, unknown>> | null, from) => {
       if (typeof frame?.from !== 'number' || typeof frame.message !== 'string') return;
+      const toldMs = typeof frame.delayMs === 'number' ? frame.delayMs : 0;
+      const delayMs = Math.max(toldMs, options.ownDelayMs?.() ?? 0);
+      if (delayMs > 0) {
+        this.#consensus?.expectDelay(asRaftId(frame.from), delayMs);
+        options.onDelayExpected?.(from, delayMs);
+      }
       this.#receive(from, frame.from, frame.message);
     });
     this.#snapshots = new SnapshotLink({
@@ -59,7 +72,9 @@ export class RaftLink implements RaftTransport {
 
   send(to: RaftId, message: string, snapshot?: SnapshotSend): void {
     const peer = this.peerOf(to);
-    const frame = { from: this.#options.self, message };
+    const { self: from, ownDelayMs } = this.#options;
+    const delayMs = ownDelayMs?.() ?? 0;
+    const frame = delayMs > 0 ? { from, message, delayMs } : { from, message };
     if (peer === undefined) snapshot?.onOutcome(false);
     else if (snapshot) this.#snapshots.send(peer, message, snapshot);
     else if (!this.#options.calls.raft.send(peer, frame)) {

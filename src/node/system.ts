@@ -2,9 +2,11 @@
  * The system clock and random numbers of the system, for the layers that may not use them directly.
  */
 import { randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { performance } from 'node:perf_hooks';
 import type { Clock } from '../base/clock.ts';
 import { SeededRandom, type Random } from '../base/random.ts';
+import type { ProcessorTimes } from '../base/stall-watch.ts';
 
 export const systemClock: Clock = {
   nowMs: () => performance.now(),
@@ -21,4 +23,19 @@ export const systemClock: Clock = {
 
 export function systemRandom(): Random {
   return new SeededRandom(randomBytes(4).readUInt32LE());
+}
+
+let hasProcessorTimes = true;
+
+/** Of the main thread. Only Linux tells them. */
+export function processorTimes(): ProcessorTimes | undefined {
+  if (!hasProcessorTimes) return undefined;
+  try {
+    const [runNs, waitNs] = readFileSync('/proc/self/schedstat', 'latin1').split(' ');
+    return { runMs: Number(runNs) / 1e6, waitMs: Number(waitNs) / 1e6 };
+  } catch (error) {
+    // Other errors pass, such as a lack of descriptors.
+    hasProcessorTimes = (error as NodeJS.ErrnoException).code !== 'ENOENT';
+    return undefined;
+  }
 }

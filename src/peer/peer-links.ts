@@ -195,6 +195,10 @@ export class PeerLinks implements PeerNetwork, Admission {
     return this.#links.slots().map((slot) => this.#links.statusOf(slot));
   }
 
+  expectDelay(peer: PeerId, delayMs: number): void {
+    this.#links.expectDelay(peer, delayMs);
+  }
+
   linkTo(peer: PeerId): LinkStatus | undefined {
     const slot = this.#links.get(peer);
     return slot && this.#links.statusOf(slot);

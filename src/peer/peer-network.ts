@@ -52,5 +52,7 @@ export interface PeerNetwork extends CallTransport {
   links(): readonly LinkStatus[];
   /** The link to one of the wanted peers. */
   linkTo(peer: PeerId): LinkStatus | undefined;
+  /** The peer or this one is on a crowded host: their link gets the grace for such a delay. */
+  expectDelay?(peer: PeerId, delayMs: number): void;
   close(): Promise<void>;
 }

@@ -97,6 +97,8 @@ export interface Consensus {
    * @param snapshotData the state that was sent beside the message
    */
   receive(message: string, snapshotData?: string): void;
+  /** Call it while that member or this one is likely to stall for so long: elections wait longer. */
+  expectDelay(member: RaftId, delayMs: number): void;
   /** Call it when the transport cannot reach `to`. */
   reportUnreachable(to: RaftId): void;
   /**

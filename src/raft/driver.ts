@@ -100,7 +100,8 @@ export class RaftDriver implements Consensus {
       },
     });
     this.#published = new PublishedStatus(this.#statusNow(), options.logger);
-    this.#ticker = new Ticker(options.clock, tuning.tickMs, (count) => {
+    this.#ticker = new Ticker(options.clock, tuning.tickMs, (count, lateMs) => {
+      this.#electionTimeout.onDelay(lateMs, options.clock.nowMs());
       this.#onTicks(count);
     });
   }
@@ -167,6 +168,11 @@ export class RaftDriver implements Consensus {
       logger.debug('dropped a raft message: too many are waiting', { from: decoded.from });
     }
     this.#wake();
+  }
+
+  expectDelay(member: RaftId, delayMs: number): void {
+    if (!this.#applier.configuration.voters.includes(member)) return;
+    this.#electionTimeout.onDelay(delayMs, this.#options.clock.nowMs());
   }
 
   reportUnreachable(to: RaftId): void {

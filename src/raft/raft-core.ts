@@ -218,7 +218,11 @@ export class RaftCore {
     raft.electionTimeout = ticks;
   }
 
-  /** Number of ticks (>= 1) until the first one that causes a heartbeat or an election. */
+  /**
+   * Number of ticks (>= 1) that this member may sleep: until a heartbeat or an election is due. A sleep
+   * counts in full even if the process was stopped during it, so a voter sleeps for a part of its
+   * timeout only. The rest is left to a leader that was stopped with it.
+   */
   quietTicks(): number {
     const { raft } = this.rawNode;
     if (this.isLeader) {
@@ -226,7 +230,8 @@ export class RaftCore {
       return Math.max(1, Math.min(untilHeartbeat, raft.electionTimeout - raft.electionElapsed));
     }
     if (!raft.promotable()) return raft.electionTimeout;
-    return Math.max(1, raft.randomizedElectionTimeout - raft.electionElapsed);
+    const untilElection = raft.randomizedElectionTimeout - raft.electionElapsed;
+    return Math.max(1, Math.min(untilElection, Math.floor(raft.electionTimeout / 2)));
   }
 
   /** Starts an election without waiting for the timeout. */

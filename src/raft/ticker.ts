@@ -20,7 +20,7 @@ const EARLY_MS = 1;
 export class Ticker {
   readonly #clock: Clock;
   readonly #tickMs: number;
-  readonly #onTicks: (count: number) => void;
+  readonly #onTicks: (count: number, lateMs: number) => void;
   #timer: Timer | undefined;
   #timerDueMs = 0;
   /** Time at which the last counted tick was due. */
@@ -31,8 +31,8 @@ export class Ticker {
   #isAwake = true;
   #isStopped = false;
 
-  /** @param onTicks called at the end of a sleep with the number of its ticks. */
-  constructor(clock: Clock, tickMs: number, onTicks: (count: number) => void) {
+  /** @param onTicks called at the end of a sleep with the number of its ticks, and how late it is. */
+  constructor(clock: Clock, tickMs: number, onTicks: (count: number, lateMs: number) => void) {
     this.#clock = clock;
     this.#tickMs = tickMs;
     this.#onTicks = onTicks;
@@ -106,14 +106,15 @@ export class Ticker {
   }
 
   #end(): void {
-    const isOver = this.#clock.nowMs() - this.#dueMs >= -EARLY_MS;
+    const lateMs = this.#clock.nowMs() - this.#dueMs;
+    const isOver = lateMs >= -EARLY_MS;
     const ticks = this.#sleepTicks;
     if (isOver) {
       this.#count(ticks);
       this.#isAwake = true;
     }
     this.#schedule();
-    if (isOver) this.#onTicks(ticks);
+    if (isOver) this.#onTicks(ticks, lateMs);
   }
 
   #count(ticks: number): void {
@@ -153,6 +154,11 @@ export class ElectionTimeout {
       hasLeader ? this.#lateBeats.extraMs(nowMs) : 0,
     );
     return electionTicks + Math.floor(extraMs / tickMs);
+  }
+
+  /** This process has stalled for so long, or a voter is likely to. */
+  onDelay(delayMs: number, nowMs: number): void {
+    this.#lateBeats.note(delayMs, nowMs);
   }
 
   onMessage({ type }: WireMessage, nowMs: number): void {

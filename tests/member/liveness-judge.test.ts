@@ -33,6 +33,19 @@ test('judge: silence makes a member suspect, then down, at exactly its limits', 
   t.deepEqual(judgeAt(9000, [memberOf('b', { state: 'down' })], { b: 1000 }), []);
 });
 
+test('judge: its own stalls do not count, and do not keep a dead member up for ever', (t) => {
+  const judge = new LivenessJudge(idOf('a'), LIMITS);
+  const verdicts: (string | undefined)[] = [];
+  // It runs for 50 ms of each 5 s.
+  for (let endMs = 5000; endMs <= 100_000; endMs += 5000) {
+    judge.noteStall({ endMs, lengthMs: 4950 });
+    verdicts.push(judge.judge([memberOf('b')], () => 0, { nowMs: endMs, wallMs: 0 })[0]?.verdict);
+  }
+  t.deepEqual([verdicts[0], verdicts[1], verdicts[18]], [undefined, 'suspect', 'suspect']);
+  t.is(verdicts[19], 'down');
+  t.is(judge.silenceMs(idOf('b'), 99_000, 100_020), 20, 'heard just as a stall ended');
+});
+
 test('judge: grace delays a verdict, and brings no silent member back', (t) => {
   const judge = new LivenessJudge(idOf('a'), LIMITS);
   const members = [

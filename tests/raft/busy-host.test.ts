@@ -1,6 +1,7 @@
 /** Members whose processes stand still again and again, or whose disks are slow. */
 import test from 'ava';
 import { sleep } from '../../src/base/clock.ts';
+import { raftId } from '../../src/base/ids.ts';
 import type { MemoryLogStorage } from '../support/memory/memory-log-storage.ts';
 import { LocalCluster } from './local-cluster.ts';
 
@@ -22,6 +23,34 @@ test('busy host: after short stalls, a leader outlasts stalls of two election ti
   for (const ticks of [7, 22, 25, 30, 25, 30]) await stallLeader(cluster, ticks);
   t.is(await termOf(cluster), term);
   await cluster.stop();
+});
+
+test('busy host: members that stall together hold no election, however long', async (t) => {
+  const cluster = await LocalCluster.of(3);
+  const term = await termOf(cluster);
+  for (const stallMs of [60_000, 2_500, 30_000]) {
+    await cluster.ticks(25);
+    cluster.clock.stall(stallMs);
+    // The followers run again a moment before the leader.
+    await stallLeader(cluster, 2);
+  }
+  t.is(await termOf(cluster), term);
+  await cluster.stop();
+});
+
+test('busy host: a delay that is expected of a voter is waited for, that of a stranger is not', async (t) => {
+  const electsAfterStall = async (isLeader: boolean): Promise<boolean> => {
+    const cluster = await LocalCluster.of(3);
+    const term = await termOf(cluster);
+    const id = isLeader ? (await cluster.leader()).id : raftId(9);
+    for (const { consensus } of cluster.members.values()) consensus.expectDelay(id, 1000);
+    await stallLeader(cluster, 35);
+    const hasElected = (await termOf(cluster)) > term;
+    await cluster.stop();
+    return hasElected;
+  };
+  t.false(await electsAfterStall(true));
+  t.true(await electsAfterStall(false));
 });
 
 test('busy host: long stalls without a warning cause one election', async (t) => {

@@ -57,7 +57,7 @@ export interface ClusterBackend {
 
 export interface FormOptions extends EnterOptions {
   readonly config: Pick<RingloadConfig, 'raft' | 'liveness' | 'tls'>;
-  readonly local: Pick<LocalParts, 'clock' | 'random' | 'identity' | 'cluster'>;
+  readonly local: Pick<LocalParts, 'clock' | 'random' | 'identity' | 'cluster' | 'stalls'>;
   readonly ground: ClusterBackend;
   /** Must be new. */
   readonly state: ReplicatedState;
@@ -105,6 +105,8 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
     state: () => state.current,
     clock,
     logger,
+    ownDelayMs: () => local.stalls?.expectedDelayMs() ?? 0,
+    onDelayExpected: (peer, delayMs) => network.expectDelay?.(peer, delayMs),
     ...(pieceMaxChars !== undefined && { pieceMaxChars }),
   });
   closer.add('raft link', () => raftLink.close());

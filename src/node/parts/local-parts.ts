@@ -47,12 +47,15 @@ import type { NodeOptions } from '../node-options.ts';
 import { openDataPlane, type OpenedDataPlane } from './open-data-plane.ts';
 import { openMounts } from './open-mounts.ts';
 import { openSegment } from './open-segment.ts';
-import { systemClock, systemRandom } from '../system.ts';
+import { StallWatch } from '../../base/stall-watch.ts';
+import { processorTimes, systemClock, systemRandom } from '../system.ts';
 import { SegmentLoader } from '../../data/segment-loader.ts';
 
 export interface LocalParts {
   readonly clock: Clock;
   readonly random: () => Random;
+  /** Absent: this peer takes its host for calm. */
+  readonly stalls?: StallWatch;
   readonly identity: Identity;
   readonly catalog: FileCatalog;
   readonly store: FileSegmentStore;
@@ -75,6 +78,7 @@ export interface LocalParts {
 
 /** Adds the parts that exist once per process. */
 export interface OpenedLocalParts extends LocalParts {
+  readonly stalls: StallWatch;
   readonly descriptors: DescriptorShares;
   /** The mounts behind `stores`. */
   readonly mounted: LiveMounts;
@@ -237,6 +241,7 @@ export async function openLocalParts(
   return {
     clock: systemClock,
     random: systemRandom,
+    stalls: closer.own('stall watch', new StallWatch(systemClock, processorTimes)),
     identity,
     catalog,
     store,

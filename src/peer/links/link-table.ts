@@ -55,6 +55,10 @@ export class LinkTable {
     return graceMs > 0 ? { ...statusOf(slot), graceMs } : statusOf(slot);
   }
 
+  expectDelay(id: PeerId, delayMs: number): void {
+    this.#slots.get(id)?.patience.note(delayMs, this.#options.context.clock.nowMs());
+  }
+
   #graceMs(slot: PeerSlot | undefined): number {
     const nowMs = this.#options.context.clock.nowMs();
     return Math.max(this.#heartbeat.graceMs(nowMs), slot?.patience.extraMs(nowMs) ?? 0);

@@ -124,6 +124,8 @@ export class FakeConsensus implements Consensus {
     throw new Error('not faked');
   }
 
+  expectDelay(): void {}
+
   reportUnreachable(): void {
     throw new Error('not faked');
   }
