@@ -4,6 +4,17 @@ import { toRingloadError } from '../base/errors.ts';
 import { unlessAborted } from '../base/stop-signal.ts';
 import type { CheckResult } from '../http/services.ts';
 
+export const BUSY_REMEDY =
+  'give the peer more processor time: CPUWeight= in its systemd unit, a CPU request in its pod';
+
+/** A result, before the peer has compared it with its own stalls. */
+export type Finding = CheckResult & { readonly isTimed?: true };
+
+/** Marks a result that rests on a duration or a timeout: a busy host gives it too. */
+export function timed(result: CheckResult): Finding {
+  return { ...result, isTimed: true };
+}
+
 export function ok(subject: string, text: string): CheckResult {
   return { level: 'ok', subject, text };
 }
@@ -36,6 +47,7 @@ export async function inTime(
     const { code, message } = toRingloadError(thrown);
     const isLate = code === 'deadline_exceeded';
     const text = isLate ? `no result within ${String(maxMs / 1000)} s` : message;
-    return [wrong(subject, text, `see the log of the peer`)];
+    const result = wrong(subject, text, 'see the log of the peer');
+    return [isLate ? timed(result) : result];
   }
 }

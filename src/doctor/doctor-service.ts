@@ -1,6 +1,7 @@
 /** Runs the checks of `ringload doctor`: each peer checks itself, and the one that is asked gathers. */
 import type { Clock } from '../base/clock.ts';
 import type { PeerId } from '../base/ids.ts';
+import type { StallWatch } from '../base/stall-watch.ts';
 import { isPresent, presentIds } from '../cluster/member.ts';
 import type {
   CheckResult,
@@ -10,6 +11,7 @@ import type {
 } from '../http/services.ts';
 import { inTime } from './check.ts';
 import { checkCluster, leastOffset } from './cluster-checks.ts';
+import { withHostCheck } from './host-checks.ts';
 import { checkReach } from './peer-checks.ts';
 import type { ClusterParts } from '../member/cluster-parts.ts';
 import { gather } from '../base/peer-call.ts';
@@ -27,6 +29,7 @@ export interface DoctorOptions extends Pick<
   readonly cluster: Pick<ClusterService, 'view'>;
   /** Checks of this peer's own surroundings; the network is looked at besides. */
   readonly groups: readonly Group[];
+  readonly stalls: StallWatch;
   readonly clock: Clock;
 }
 
@@ -78,7 +81,8 @@ export class NodeDoctorService implements DoctorService {
   }
 
   async #check(): Promise<DoctorReport> {
-    const { self, state, network, clock, groups, leader } = this.#options;
+    const { self, state, network, clock, groups, leader, stalls } = this.#options;
+    const startedMs = clock.nowMs();
     // A learner remembers a leader that is gone until it hears of another one.
     const leaderId = leader();
     const reachesLeader =
@@ -96,6 +100,6 @@ export class NodeDoctorService implements DoctorService {
     const results = await Promise.all(
       [reach, ...groups].map(([subject, check]) => inTime(clock, GROUP_MAX_MS, subject, check)),
     );
-    return { atMs: clock.wallMs(), checks: results.flat() };
+    return { atMs: clock.wallMs(), checks: withHostCheck(results.flat(), stalls, startedMs) };
   }
 }

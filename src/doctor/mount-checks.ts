@@ -5,7 +5,7 @@ import { formatSize, MIB } from '../base/units.ts';
 import { forEachAtOnce } from '../base/work-limit.ts';
 import type { CheckResult } from '../http/services.ts';
 import type { UfsObject, UnderStore, UnderStores } from '../ufs/under-store.ts';
-import { note, ok, wrong } from './check.ts';
+import { note, ok, timed, wrong } from './check.ts';
 import { settingNamesOf } from '../stores/settings.ts';
 import { kindOf } from '../stores/table.ts';
 
@@ -53,15 +53,11 @@ async function checkMount(path: string, options: MountOptions): Promise<readonly
   } catch (thrown) {
     const error = toRingloadError(thrown);
     const isLate = error.code === 'deadline_exceeded';
-    const reason = (isLate ? knownReason(path) : undefined) ?? error.message;
-    const text = `${path}: cannot ${progress.step} it: ${reason}`;
-    return [
-      wrong(
-        MOUNT,
-        text,
-        remedyOf(error, { path, step: progress.step, isOfCluster: isOfCluster(path) }),
-      ),
-    ];
+    const known = isLate ? knownReason(path) : undefined;
+    const text = `${path}: cannot ${progress.step} it: ${known ?? error.message}`;
+    const remedy = remedyOf(error, { path, step: progress.step, isOfCluster: isOfCluster(path) });
+    const result = wrong(MOUNT, text, remedy);
+    return [isLate && known === undefined ? timed(result) : result];
   }
 }
 

@@ -10,11 +10,13 @@ import { memoryLimit, openFileLimit } from '../config/system-limits.ts';
 import { allowsAnonymousS3, isLoopback, isRestOpen, mayOpenS3 } from '../config/trust.ts';
 import type { CheckResult } from '../http/services.ts';
 import { REFUSALS, type RefusalReason } from '../peer/handshake/refusal.ts';
-import type { PeerNetwork } from '../peer/peer-network.ts';
-import { ok, startOrRemove, wrong, note } from './check.ts';
+import type { LinkStatus, PeerNetwork } from '../peer/peer-network.ts';
+import { BUSY_REMEDY, ok, startOrRemove, timed, wrong, note } from './check.ts';
 
 const NETWORK = 'network';
-const CONNECT_MAX_MS = 2000;
+/** A connection gets 2 s, counted in steps: a stall of this process takes one step only. */
+const CONNECT_STEP_MS = 100;
+const CONNECT_STEP_COUNT = 20;
 /** Peers that are tried at the same time. */
 const TURN_COUNT = 32;
 const NAME_REMEDY = 'add the name to DNS, or set peer.advertiseHost there';
@@ -67,6 +69,7 @@ async function checkMember(
 ): Promise<CheckResult[]> {
   const unheard = await troubleAt(address);
   if (unheard !== undefined) {
+    if (isStalled(unheard, network.linkTo(id))) return [stalledPeer('REST', address)];
     const [reason, remedy = 'see the log of this peer'] = TROUBLES[unheard] ?? [unheard];
     const text = `cannot reach the REST port of peer ${address}: ${reason}`;
     const isStopped = unheard === 'ECONNREFUSED';
@@ -77,12 +80,24 @@ async function checkMember(
     const reason = link?.refusal && `: ${REFUSALS[link.refusal].meaning}`;
     const text = `has no link to peer ${address}${reason ?? ''}`;
     const remedy = link?.refusal && REFUSAL_REMEDIES[link.refusal];
-    return [wrong(NETWORK, text, remedy ?? 'if this lasts, see the logs of both peers')];
+    const result = wrong(NETWORK, text, remedy ?? 'if this lasts, see the logs of both peers');
+    return [link?.refusal ? result : timed(result)];
   }
   const mute = dataEndpoint === '' ? undefined : await troubleAt(new URL(dataEndpoint).host);
   if (mute === undefined) return [];
+  if (isStalled(mute, network.linkTo(id))) return [stalledPeer('data', address)];
   const text = `cannot reach the data port of peer ${address} at ${dataEndpoint}: ${TROUBLES[mute]?.[0] ?? mute}`;
   return [wrong(NETWORK, text, 'open it in the firewall; peer.dataPort gives it a fixed number')];
+}
+
+/** A process that stalls accepts no connections, and its system drops new ones when too many wait. */
+function isStalled(trouble: string, link: LinkStatus | undefined): boolean {
+  return trouble === 'ETIMEDOUT' && link?.connected === true && (link.graceMs ?? 0) > 0;
+}
+
+function stalledPeer(port: 'REST' | 'data', address: string): CheckResult {
+  const text = `the ${port} port of peer ${address} did not respond in time, and that peer or this one has stalled lately`;
+  return note(NETWORK, text, `${BUSY_REMEDY}; then check again`);
 }
 
 /** The error code of a connection to `host:port`; undefined if it succeeds. */
@@ -91,13 +106,14 @@ function troubleAt(address: string): Promise<string | undefined> {
   return new Promise((resolve) => {
     const socket = connect({ host: hostname.replace(/^\[|\]$/g, ''), port: Number(port || 80) });
     const end = (trouble?: string): void => {
-      clearTimeout(timer);
+      clearInterval(timer);
       socket.destroy();
       resolve(trouble);
     };
-    const timer = setTimeout(() => {
-      end('ETIMEDOUT');
-    }, CONNECT_MAX_MS);
+    let stepCount = 0;
+    const timer = setInterval(() => {
+      if (++stepCount >= CONNECT_STEP_COUNT) end('ETIMEDOUT');
+    }, CONNECT_STEP_MS);
     socket.once('connect', () => {
       end();
     });

@@ -1,17 +1,11 @@
 /** Peers with the default timeouts stand still again and again, as on a crowded host. */
 import { setTimeout as delay } from 'node:timers/promises';
 import test from 'ava';
-import { expectLoaded } from './expect.ts';
-import { currentView, waitForRoles } from './members.ts';
+import type { ClusterChecks } from '../../src/http/services.ts';
+import { expectFewFetches, expectLoaded } from './expect.ts';
+import { currentView, DEFAULT_TIMERS, suspicionsOf, waitForRoles } from './members.ts';
 import { Stage } from './stage.ts';
 
-const DEFAULT_TIMERS = {
-  RINGLOAD_RAFT_TICK_MS: 100,
-  RINGLOAD_LIVENESS_PING_INTERVAL_MS: 500,
-  RINGLOAD_LIVENESS_LINK_TIMEOUT_MS: 2_500,
-  RINGLOAD_LIVENESS_SUSPECT_AFTER_MS: 3_000,
-  RINGLOAD_LIVENESS_DOWN_AFTER_MS: 30_000,
-};
 /** The first ones are a warning; each of the last ones is longer than any election timeout. */
 const WARNINGS_MS = [700, 1_500];
 const STALLS_MS = [2_200, 2_500, 2_500, 2_500];
@@ -38,4 +32,33 @@ test('busy host: a leader that stalls again and again leads a load to its end', 
   await load.succeeds();
   t.is((await currentView(stage)).term, term, stage.cluster.logs());
   await expectLoaded(t, load);
+});
+
+test('busy host: peers that stall together blame nobody, and doctor names the stall', async (t) => {
+  await using stage = await Stage.open({ env: DEFAULT_TIMERS });
+  await waitForRoles(stage, ['voter', 'voter', 'voter']);
+  const { peers } = stage.cluster;
+  const leader = await stage.cluster.waitForLeader();
+  const { term } = await currentView(stage);
+  const data = stage.addFiles({ count: 12 });
+  const release = stage.holdReadsAfter(30);
+  const load = await stage.load(data, { replicas: 2 });
+  await load.isUnderWay();
+  for (const peer of peers) peer.pause();
+  // Longer than the timeouts of elections, links and suspicion.
+  await delay(5000);
+  for (const peer of peers) if (peer !== leader) peer.resume();
+  await delay(200);
+  leader.resume();
+  release();
+  await load.succeeds();
+  t.is((await currentView(stage)).term, term, stage.cluster.logs());
+  t.is(suspicionsOf(stage), 0);
+  expectFewFetches(t, load, { repeatedMaxCount: 0 });
+  const found = await leader.api.json<ClusterChecks>('POST', '/v1/doctor');
+  t.is(found.peers.length, 3);
+  for (const { checks } of found.peers) {
+    t.regex(checks.find(({ subject }) => subject === 'host')?.text ?? '', /^this peer stalled /);
+  }
+  t.notRegex(JSON.stringify(found), /firewall/);
 });

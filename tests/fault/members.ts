@@ -8,6 +8,15 @@ import type { FileSet, Stage } from './stage.ts';
 /** Settings under which who is away for a short while keeps its place on the ring. */
 export const PATIENT = { RINGLOAD_LIVENESS_DOWN_AFTER_MS: 60_000 };
 
+/** The timeouts of a peer without settings. */
+export const DEFAULT_TIMERS = {
+  RINGLOAD_RAFT_TICK_MS: 100,
+  RINGLOAD_LIVENESS_PING_INTERVAL_MS: 500,
+  RINGLOAD_LIVENESS_LINK_TIMEOUT_MS: 2_500,
+  RINGLOAD_LIVENESS_SUSPECT_AFTER_MS: 3_000,
+  RINGLOAD_LIVENESS_DOWN_AFTER_MS: 30_000,
+};
+
 /** A running peer that does not lead. */
 export async function followerOf(stage: Stage): Promise<Peer> {
   const leader = await stage.cluster.waitForLeader();

@@ -8,7 +8,7 @@ import { formatSize, MIB } from '../../base/units.ts';
 import type { CacheUsage } from '../../cache/segment-store.ts';
 import { LARGE_BUFFER_BYTES, PageBuffers } from '../../data/io/lanes/page-buffers.ts';
 import type { CheckResult } from '../../http/services.ts';
-import { note, ok, wrong } from '../check.ts';
+import { note, ok, timed, wrong } from '../check.ts';
 
 export interface DiskOptions {
   readonly dataDir: string;
@@ -104,7 +104,7 @@ async function checkDevice(
   const hasCache = usage().directories.some((directory) => paths.includes(directory.path));
   return [
     ...results,
-    ...slowness(names, speed, { hasLog: paths.includes(dataDir), hasCache }),
+    ...slowness(names, speed, { hasLog: paths.includes(dataDir), hasCache }).map(timed),
     ok(DISK, `${facts}, ${speedText(speed)}`),
   ];
 }

@@ -33,6 +33,7 @@ export function openDoctor({ loaded, local, cluster, troubles, services }: Conte
   return new NodeDoctorService({
     ...cluster,
     cluster: services.cluster,
+    stalls: local.stalls,
     clock,
     groups: [
       ['ready', () => Promise.resolve(checkReadiness())],

@@ -1,0 +1,53 @@
+/** Peers with the default timeouts share two cores with processes that never rest. */
+import { spawn } from 'node:child_process';
+import { availableParallelism } from 'node:os';
+import test from 'ava';
+import { MIB } from '../../src/base/units.ts';
+import type { ClusterChecks } from '../../src/http/services.ts';
+import { expectLoaded } from '../fault/expect.ts';
+import { currentView, DEFAULT_TIMERS, suspicionsOf, waitForRoles } from '../fault/members.ts';
+import { Stage } from '../fault/stage.ts';
+
+const LOOP_COUNT = 30;
+
+/** The loops also end when this process is killed. */
+function startBusyLoops(): Disposable {
+  const loops = Array.from({ length: LOOP_COUNT }, () =>
+    spawn('sh', ['-c', `while kill -0 ${process.pid}; do :; done`], { stdio: 'ignore' }),
+  );
+  return {
+    [Symbol.dispose]: () => {
+      for (const loop of loops) loop.kill('SIGKILL');
+    },
+  };
+}
+
+test('busy loops: three peers beside thirty keep their leader through a load', async (t) => {
+  await using stage = await Stage.open({
+    env: { ...DEFAULT_TIMERS, RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: MIB, RINGLOAD_LOAD_CONCURRENCY: 8 },
+  });
+  await waitForRoles(stage, ['voter', 'voter', 'voter']);
+  const leader = await stage.cluster.waitForLeader();
+  const { term } = await currentView(stage);
+  const data = stage.addFiles({ count: 24, sizeBytes: MIB });
+  const startedMs = performance.now();
+  using loops = startBusyLoops();
+  const load = await stage.load(data, { replicas: 2 });
+  await load.succeeds(120_000);
+  t.log(`loaded in ${((performance.now() - startedMs) / 1000).toFixed(1)} s`);
+  // One request for each file but the empty one.
+  t.is(stage.origin.getsBelow(data.prefix).length, data.keys.length - 1);
+  const found = await leader.api.json<ClusterChecks>('POST', '/v1/doctor');
+  loops[Symbol.dispose]();
+  const checks = [...found.cluster, ...found.peers.flatMap((peer) => peer.checks)];
+  for (const { level, text } of checks) if (level !== 'ok') t.log(`${level}: ${text}`);
+  t.deepEqual(
+    checks.filter(({ level }) => level === 'wrong'),
+    [],
+  );
+  // Thirty loops crowd a machine of up to three cores.
+  if (availableParallelism() <= 3) t.true(checks.some(({ subject }) => subject === 'host'));
+  t.is((await currentView(stage)).term, term, stage.cluster.logs());
+  t.is(suspicionsOf(stage), 0);
+  await expectLoaded(t, load);
+});
