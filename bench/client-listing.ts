@@ -1,22 +1,11 @@
 /** `--files N` (100,000): a client lists so many names page by page, at the S3 port and at the REST port. */
 import { parseArgs } from 'node:util';
-import { EPOCH_MS, type VirtualObject } from '../src/sample/object-set.ts';
-import { startSampleStore } from '../src/sample/sample-store.ts';
 import { Cluster, STEADY } from '../tests/support/cluster.ts';
 import { usageOf } from '../tests/support/store-transfers.ts';
+import { IMAGES_ROOT as ROOT, startImages } from './support/many-images.ts';
 import { hostLine, printTable } from './support/report.ts';
 
 export const question = "What does a client's listing cost, and how much of it the main thread?";
-
-const ROOT = 's3://bench/data';
-const keyOf = (index: number): string => `data/image-${String(index).padStart(9, '0')}.jpg`;
-const indexOf = (key: string): number => Number(/(\d{9})\.jpg$/.exec(key)?.[1] ?? Number.NaN);
-const objectOf = (key: string): VirtualObject => ({
-  key,
-  sizeBytes: 0,
-  version: 1,
-  mtimeMs: EPOCH_MS,
-});
 
 export async function run(args: readonly string[]): Promise<void> {
   const options = {
@@ -25,18 +14,8 @@ export async function run(args: readonly string[]): Promise<void> {
   } as const;
   const { files, ...program } = parseArgs({ args: [...args], options }).values;
   const count = Number(files);
-  await using store = await startSampleStore({
-    bucket: 'bench',
-    port: 0,
-    objects: {
-      find: (key) => (indexOf(key) < count ? objectOf(key) : undefined),
-      *following(after) {
-        const first = after < keyOf(0) ? 0 : indexOf(after) + 1;
-        for (let index = first; index < count; index++) yield objectOf(keyOf(index));
-      },
-    },
-  });
-  const mounts = [`s3://bench,endpoint=${store.endpoint},region=us-east-1,credentials=anonymous`];
+  await using store = await startImages(count, 0);
+  const mounts = [store.mount];
   await using cluster = await Cluster.start({ peers: 1, mounts, env: STEADY, ...program });
   const { s3Url, restUrl, pid } = cluster.peers[0] ?? { pid: 0 };
   await cluster.waitForState(await cluster.submit({ path: ROOT, metadataOnly: true }), 'SUCCEEDED');

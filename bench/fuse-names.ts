@@ -6,16 +6,14 @@ import { closeSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { directoryFacts, NodeTable } from '../src/fuse/node-table.ts';
-import { EPOCH_MS, type VirtualObject } from '../src/sample/object-set.ts';
-import { startSampleStore } from '../src/sample/sample-store.ts';
 import { Folder } from '../tests/fuse/folder.ts';
 import { Cluster, STEADY } from '../tests/support/cluster.ts';
 import { tempFolder } from '../tests/support/temp-folder.ts';
+import { imageKey, IMAGES_ROOT, startImages } from './support/many-images.ts';
 import { hostLine, printTable } from './support/report.ts';
 
 export const question = 'How much memory does a mount need for millions of names?';
 
-const keyOf = (index: number): string => `data/image-${String(index).padStart(9, '0')}.jpg`;
 const megabytes = (bytes: number): string => `${(bytes / 1e6).toFixed(0)} MB`;
 
 export async function run(args: readonly string[]): Promise<void> {
@@ -34,27 +32,9 @@ function peakBytes(pid: number): number {
 }
 
 async function throughMount(count: number): Promise<string[][]> {
-  const indexOf = (key: string): number => Number(/(\d{9})\.jpg$/.exec(key)?.[1] ?? Number.NaN);
-  const objectOf = (key: string): VirtualObject => ({
-    key,
-    sizeBytes: 100,
-    version: 1,
-    mtimeMs: EPOCH_MS,
-  });
-  await using store = await startSampleStore({
-    bucket: 'bench',
-    port: 0,
-    objects: {
-      find: (key) => (indexOf(key) < count ? objectOf(key) : undefined),
-      *following(after) {
-        const first = after < keyOf(0) ? 0 : indexOf(after) + 1;
-        for (let index = first; index < count; index++) yield objectOf(keyOf(index));
-      },
-    },
-  });
-  const mount = `s3://bench,endpoint=${store.endpoint},region=us-east-1,credentials=anonymous`;
-  await using cluster = await Cluster.start({ peers: 1, mounts: [mount], env: STEADY });
-  await using folder = await Folder.mount(cluster.peers[0]?.restUrl ?? '', 's3://bench/data');
+  await using store = await startImages(count, 100);
+  await using cluster = await Cluster.start({ peers: 1, mounts: [store.mount], env: STEADY });
+  await using folder = await Folder.mount(cluster.peers[0]?.restUrl ?? '', IMAGES_ROOT);
   const idle = await folder.status();
   const idleBytes = peakBytes(idle.daemonPid);
   const listed = await folder.sh('ls -f "$M" | wc -l', { deadlineS: 3600 });
@@ -70,7 +50,7 @@ async function throughMount(count: number): Promise<string[][]> {
   ];
   const killedMs = performance.now();
   await folder.sh(
-    `exec 3<"$M/${keyOf(0).slice(5)}"; kill -9 ${full.daemonPid}; wc -c <&3; cat <&3`,
+    `exec 3<"$M/${imageKey(0).slice(5)}"; kill -9 ${full.daemonPid}; wc -c <&3; cat <&3`,
   );
   return [...rows, ['a read after kill -9', `${(performance.now() - killedMs).toFixed(0)} ms`]];
 }
@@ -84,7 +64,7 @@ async function tableAlone(count: number): Promise<string[][]> {
   const file = { ...directoryFacts(1, '', false, 0), isDirectory: false, version: 'e'.repeat(34) };
   const startMs = cpuMs();
   for (let index = 0; index < count; index++) {
-    table.intern({ ...file, path: `s3://bench/${keyOf(index)}` });
+    table.intern({ ...file, path: `s3://bench/${imageKey(index)}` });
   }
   table.flush();
   const filledMs = cpuMs();
