@@ -1,18 +1,27 @@
 from __future__ import annotations
 
 import json
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
+from threading import Thread
 
+import pytest
+
+from ringload.peers import Peers
 from ringload.ring import Member, Ring
 
-GOLDEN = Path(__file__).parents[2] / "tests/ring/golden/placement.json"
+GOLDEN = Path(__file__).parents[2] / "tests/ring/golden"
 
 
-def test_owners_are_those_that_peers_compute() -> None:
+@pytest.mark.parametrize("table", ["placement.json", "zones.json"])
+def test_owners_are_those_that_peers_compute(table: str) -> None:
     count = 0
-    for cluster in json.loads(GOLDEN.read_text()).values():
+    for cluster in json.loads((GOLDEN / table).read_text()).values():
         ids = [member["id"] for member in cluster["members"]]
-        ring = Ring(Member(each["id"], each["weight"], "") for each in cluster["members"])
+        ring = Ring(
+            Member(each["id"], each["weight"], "", each.get("zone", ""))
+            for each in cluster["members"]
+        )
         for placed in cluster["owners"]:
             if placed["index"] != 0:
                 continue
@@ -20,3 +29,25 @@ def test_owners_are_those_that_peers_compute() -> None:
             assert [owner.id for owner in ring.owners_of(placed["path"], len(owners))] == owners
             count += 1
     assert count > 20
+
+
+def test_a_client_with_a_zone_asks_the_owner_in_that_zone(monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster = json.loads((GOLDEN / "zones.json").read_text())["two equal zones"]
+    members = [
+        {**each, "address": f"peer:{at}", "share": 0.25}
+        for at, each in enumerate(cluster["members"])
+    ]
+
+    class View(BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            self.send_response(200)
+            self.end_headers()
+            self.wfile.write(json.dumps({"placement": "zones", "members": members}).encode())
+
+    monkeypatch.setenv("RINGLOAD_PEER_ZONE", "b")
+    with HTTPServer(("127.0.0.1", 0), View) as server:
+        Thread(target=server.handle_request, daemon=True).start()
+        peers = Peers(f"http://127.0.0.1:{server.server_port}")
+        for placed in (each for each in cluster["owners"] if each["index"] == 0):
+            (owner,) = (at for at in placed["owners"].split()[:2] if at in "23")
+            assert peers.owners_of(placed["path"], 1) == [f"http://peer:{owner}"]

@@ -11,6 +11,7 @@ export const AUDIT_ACTIONS = [
   'transfer',
   'remove',
   'recover',
+  'placement',
 ] as const;
 export type AuditAction = (typeof AUDIT_ACTIONS)[number];
 

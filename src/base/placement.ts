@@ -24,5 +24,26 @@ export interface Owners {
   readonly ownersOf: (segment: FileSegment, count: number) => readonly PeerId[];
   /** The members of the ring that match one of the selectors, in order of ids. Absent: none. */
   readonly selected?: (on: readonly string[]) => readonly SelectedPeer[];
+  /** The first `count` peers from the segment's point on. Absent: these are its owners. */
+  readonly clockwiseOf?: ((segment: FileSegment, count: number) => readonly PeerId[]) | undefined;
   readonly isReachable: (peer: PeerId) => boolean;
+}
+
+/**
+ * The first `count` owners, and the peers that were the first owner before others joined. In a ring by
+ * zone these may come late among the owners: after one peer of every zone.
+ */
+export function peersNear(
+  placement: Pick<Owners, 'ownersOf' | 'clockwiseOf'>,
+  segment: FileSegment,
+  count: number,
+): readonly PeerId[] {
+  const owners = placement.ownersOf(segment, count);
+  const clockwise = placement.clockwiseOf?.(segment, count);
+  return clockwise ? [...new Set([...owners, ...clockwise])] : owners;
+}
+
+/** Whether bytes between peers of these zones are known to leave a zone. Empty: no zone. */
+export function crossesZones(one = '', other = ''): boolean {
+  return one !== other && one !== '' && other !== '';
 }

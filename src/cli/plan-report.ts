@@ -48,6 +48,7 @@ function fields(plan: LoadPlan): (Field | false)[] {
     ['to store', `${formatSize(counters.replicaBytes)} in ${copies}`],
     ['from ufs', `${formatSize(counters.ufsBytes)} in ${plural(storeRequests.get, 'read')}`],
     ['from peers', formatSize(counters.copiedBytes)],
+    plan.crossZoneBytes !== undefined && ['between zones', formatSize(plan.crossZoneBytes)],
     ['requests', requestsText(plan)],
     time !== undefined && ['time', timeText(time)],
   ];

@@ -15,7 +15,7 @@ const PEER_ARGUMENT = {
 const cluster: CommandSpec = {
   name: 'cluster',
   summary:
-    'members, leadership, changes: status, peers, leader, transfer, remove, recover, audit, export, apply',
+    'members, leadership, changes: status, peers, leader, transfer, remove, placement, recover, audit, export, apply',
   examples: [
     { line: 'cluster status', does: 'leader, epoch, members' },
     { line: 'cluster transfer 10.0.0.7:19999', does: 'make that peer the leader' },
@@ -60,6 +60,18 @@ const cluster: CommandSpec = {
       options: [{ flags: '--force', description: 'remove a dead member without moving its data' }],
       run: async (context, input) =>
         (await import('./commands/cluster.ts')).runClusterRemove(context, input),
+    },
+    {
+      name: 'placement',
+      summary: 'spread copies over zones, or stop doing so; data moves from peer to peer',
+      examples: [
+        { line: 'cluster placement zones --dry-run', does: 'says what would move' },
+        { line: 'cluster placement zones', does: 'for a cluster that an older version founded' },
+      ],
+      arguments: [{ name: '<kind>', description: 'zones or ring', completes: ['zones', 'ring'] }],
+      options: [{ flags: '--dry-run', description: 'only say what would move' }],
+      run: async (context, input) =>
+        (await import('./commands/cluster.ts')).runClusterPlacement(context, input),
     },
     {
       name: 'recover',

@@ -9,6 +9,8 @@ import {
   CLUSTER_FORMAT,
   COPIES_FORMAT,
   FIRST_FORMAT,
+  formatNeededBy,
+  mayUseFormat,
   newerFormat,
   readsFormat,
   startsOf,
@@ -16,6 +18,7 @@ import {
 import {
   hasSameLabels,
   isOnRing,
+  isPresent,
   type Announcement,
   type Member,
   type MemberState,
@@ -28,7 +31,26 @@ export function createCluster(state: ClusterState, command: CommandOf<'cluster.c
   if (state.clusterId !== undefined) return done(state, { clusterId: state.clusterId });
   const founder = pickAnnouncement(state, command.founder);
   if (typeof founder === 'string') return refuse(state, 'invalid_argument', founder);
-  return admit({ ...state, clusterId: command.clusterId }, founder, command.atMs);
+  const { clusterId, placement = 'ring', atMs } = command;
+  return admit({ ...state, clusterId, placement }, founder, atMs);
+}
+
+export function place(state: ClusterState, { placement }: CommandOf<'cluster.place'>): Applied {
+  const moved = (state.placement === 'zones') !== (placement === 'zones');
+  const next = { ...state, placement, epoch: moved ? epoch(state.epoch + 1) : state.epoch };
+  return done(next, { epoch: next.epoch });
+}
+
+/**
+ * Whether a new cluster has to change to placement by zone now. It waits for two zones, so that peers of
+ * older versions can join a cluster that has no use for the newer format. It also waits until every
+ * member has a zone: the first peers that get one would be given a copy of almost everything.
+ */
+export function areZonesDue(state: ClusterState): boolean {
+  if (state.placement !== 'new') return false;
+  const zones = new Set([...state.members.values()].filter(isPresent).map(({ zone }) => zone));
+  const format = formatNeededBy({ kind: 'cluster.place', placement: 'zones' });
+  return zones.size > 1 && !zones.has('') && mayUseFormat(state, format);
 }
 
 export function useFormat(state: ClusterState, command: CommandOf<'cluster.useFormat'>): Applied {
@@ -128,13 +150,17 @@ export function changeState(
   return done(next, { epoch: next.epoch });
 }
 
-/** Stores the member. The epoch grows if, and only if, the set of owners, a weight or a label changes. */
+/**
+ * Stores the member. The epoch grows if, and only if, the set of owners, a weight, a label, or a zone that
+ * placement depends on changes.
+ */
 function withMember(state: ClusterState, member: Member): ClusterState {
   const before = state.members.get(member.id);
   const wasOwner = before !== undefined && isOnRing(before);
   const isOwner = isOnRing(member);
+  const isRezoned = state.placement === 'zones' && before?.zone !== member.zone;
   const isSame = before?.weight === member.weight && hasSameLabels(before, member);
-  const moved = wasOwner !== isOwner || (isOwner && !isSame);
+  const moved = wasOwner !== isOwner || (isOwner && (!isSame || isRezoned));
   const members = new Map(state.members);
   members.set(member.id, member);
   return { ...state, members, epoch: moved ? epoch(state.epoch + 1) : state.epoch };

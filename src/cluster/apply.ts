@@ -11,6 +11,7 @@ import {
   changeState,
   createCluster,
   judge,
+  place,
   useFormat,
 } from './apply-member.ts';
 import { addMount, removeMount, setMount } from './apply-mount.ts';
@@ -25,6 +26,8 @@ export function apply(state: ClusterState, command: Command): Applied {
       return createCluster(state, command);
     case 'cluster.useFormat':
       return useFormat(state, command);
+    case 'cluster.place':
+      return place(state, command);
     case 'member.admit':
       return admitJoiner(state, command);
     case 'member.announce':

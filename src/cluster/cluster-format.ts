@@ -37,6 +37,7 @@ const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
   'schedule.set': 4,
   'schedule.run': 4,
   'schedule.remove': 4,
+  'cluster.place': 5,
 };
 
 /** The format that the cluster has to use before the command may be written to the log. */

@@ -22,6 +22,10 @@ import type { Member } from './member.ts';
 import type { MountRecord } from './mount-record.ts';
 import type { ScheduleRecord } from './schedule-record.ts';
 
+/** How owners are chosen: clockwise on the ring, or spread over zones. */
+export const PLACEMENTS = ['ring', 'zones'] as const;
+export type PlacementKind = (typeof PLACEMENTS)[number];
+
 export interface ClusterState {
   /** The cluster format in use; see `cluster-format.ts`. */
   readonly format: number;
@@ -30,6 +34,11 @@ export interface ClusterState {
   /** Raft number of the next member. */
   readonly nextRaftId: number;
   readonly epoch: Epoch;
+  /**
+   * `new` is `ring` in a cluster that changes to `zones` by itself: see `areZonesDue`. Older versions
+   * drop that value, so `apply` must treat it as `ring`.
+   */
+  readonly placement: PlacementKind | 'new';
   readonly members: ReadonlyMap<PeerId, Member>;
   readonly jobs: ReadonlyMap<JobId, JobRecord>;
   /** By path; the rule that was changed last is the last one. */
@@ -51,6 +60,7 @@ export const EMPTY_STATE: ClusterState = {
   clusterId: undefined,
   nextRaftId: 1,
   epoch: epoch(0),
+  placement: 'ring',
   members: new Map(),
   jobs: new Map(),
   rules: new Map(),
@@ -109,6 +119,7 @@ export function serializeState(state: ClusterState): string {
     lastFree: state.lastFree,
     frees: state.frees,
     // Absent where there is none: states of the first format have the bytes that its versions write.
+    ...(state.placement !== 'ring' && { placement: state.placement }),
     ...(state.mounts.size > 0 && { mounts: [...state.mounts.values()] }),
     ...(state.schedules.size > 0 && { schedules: [...state.schedules.values()] }),
     ...(state.lastRun > 0 && { lastRun: state.lastRun }),
@@ -122,6 +133,7 @@ export function parseState(serialized: string): ClusterState {
     clusterId?: ClusterId;
     nextRaftId: number;
     epoch: Epoch;
+    placement?: ClusterState['placement'];
     members: Member[];
     jobs: JobRecord[];
     /** Absent in states of versions without rules. */
@@ -141,6 +153,7 @@ export function parseState(serialized: string): ClusterState {
     clusterId: raw.clusterId,
     nextRaftId: raw.nextRaftId,
     epoch: raw.epoch,
+    placement: raw.placement ?? 'ring',
     members: new Map(raw.members.map((member) => [member.id, member])),
     jobs: new Map(raw.jobs.map((job) => [job.id, job])),
     rules: new Map((raw.rules ?? []).map((rule) => [rule.path, rule])),

@@ -6,6 +6,7 @@
 import type { WireError } from '../base/errors.ts';
 import type { ClusterId, JobId, PeerId, Term } from '../base/ids.ts';
 import type { RuleChanges } from '../base/path-rule.ts';
+import type { PlacementKind } from './cluster-state.ts';
 import type { JobCheckpoint, RecordedSpec, RecordedState } from './job-record.ts';
 import type { Announcement } from './member.ts';
 import type { MountChanges, MountRecord } from './mount-record.ts';
@@ -16,8 +17,11 @@ export type Command =
       readonly kind: 'cluster.create';
       readonly clusterId: ClusterId;
       readonly founder: Announcement;
+      /** Set by versions that know zones. Older versions ignore it. */
+      readonly placement?: 'new';
       readonly atMs: number;
     }
+  | { readonly kind: 'cluster.place'; readonly placement: PlacementKind }
   /**
    * From now on the log and the state may hold what was added up to that format. Refused when a
    * member was admitted or started again since the proposer looked at what the members read.

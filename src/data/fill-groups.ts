@@ -32,6 +32,7 @@ export interface FillGroupsOptions {
   readonly plane: DataPlane;
   readonly mutes: SilentPeers;
   readonly observe: FillObserver;
+  readonly onCopied: (endpoint: string, bytes: number) => void;
   /** Whether the segment with that name is being loaded alone. */
   readonly isLoadedAlone: (name: string) => boolean;
   /** Called when segments have become resident. */
@@ -179,6 +180,7 @@ export class FillGroups {
         ? Number(result.details['receivedBytes'] ?? 0)
         : result.receivedBytes;
       claim.request.meter?.(source.kind, receivedBytes);
+      if (source.kind === 'peer') this.#options.onCopied(source.endpoint, receivedBytes);
       if (commit?.status === 'fulfilled' && !isFailure) {
         storedBytes += receivedBytes;
         ended.push(this.#end(claim, outcomeOf(claim.request, result, commit.value)));

@@ -52,6 +52,8 @@ export class SegmentLoader {
   twins: Twins | undefined;
   /** Of draining members that can be reached. They own no keys, but are asked before the under store. */
   drainingEndpoints: () => readonly string[] = () => [];
+  /** Called with the bytes that a copy has received, also if it has failed. */
+  onCopied: (endpoint: string, bytes: number) => void = () => undefined;
   readonly #store: SegmentStore;
   readonly #plane: DataPlane;
   readonly #mutes: SilentPeers;
@@ -87,6 +89,7 @@ export class SegmentLoader {
     this.#groups = new FillGroups({
       ...options,
       observe: this.#observe,
+      onCopied: (endpoint, bytes) => this.onCopied(endpoint, bytes),
       isLoadedAlone: (name) => this.#urgencies.has(name),
       onCommitted: () => {
         this.#commitCount++;
@@ -334,6 +337,7 @@ export class SegmentLoader {
       this.#observe({ from: source.kind, receivedBytes, error });
       throw error;
     } finally {
+      if (source.kind === 'peer') this.onCopied(source.endpoint, receivedBytes);
       if (trail) this.#trails.delete(name);
     }
   }

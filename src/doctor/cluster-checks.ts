@@ -1,4 +1,5 @@
 /** Checks the cluster as a whole: leader, members, and what differs between them. */
+import { groupBy } from '../base/group-by.ts';
 import type { CheckResult, ClusterView, MemberView } from '../http/services.ts';
 import { note, ok, startOrRemove, wrong } from './check.ts';
 import { kindOf } from '../stores/table.ts';
@@ -9,6 +10,9 @@ export type ClockOffsets = ReadonlyMap<string, number>;
 const CLUSTER = 'cluster';
 const CLOCK = 'clock';
 const CONFIG = 'config';
+const ZONES = 'zones';
+/** Five peers in three zones differ by this factor, and cannot do better. */
+const UNEVEN_FACTOR = 2;
 /** Certificates, and the signatures of S3 requests, allow a difference of minutes. */
 const CLOCK_WRONG_MS = 60_000;
 const CLOCK_NOTE_MS = 2000;
@@ -26,6 +30,7 @@ export function checkCluster(view: ClusterView, offsets: ClockOffsets): readonly
   return [
     ...checkLeader(view),
     ...checkMembers(view),
+    ...checkZones(view),
     ...checkClocks(offsets),
     ...checkVersions(view.members),
     ...checkSettings(view),
@@ -86,6 +91,33 @@ function checkMembers({ members, repair, stale }: ClusterView): readonly CheckRe
   if (missingCount === 0) return results;
   const text = `${String(missingCount)} segments have no copy any more; reads get them from the store`;
   return [...results, note(CLUSTER, text, 'ringload job verify PATH --repair')];
+}
+
+function checkZones({ placement, members }: ClusterView): readonly CheckResult[] {
+  const zones = [...groupBy(members, ({ zone }) => (zone === '' ? [] : [zone]))].sort(([a], [b]) =>
+    a.localeCompare(b),
+  );
+  const names = zones.map(([zone]) => zone).join(', ');
+  const without = members.filter(({ zone }) => zone === '').map(({ address }) => address);
+  const results: CheckResult[] = [];
+  if (zones.length > 0 && without.length > 0) {
+    const effect = placement === 'zones' ? ', and count as a zone of their own' : '';
+    const text = `peers ${without.join(', ')} have no zone${effect}`;
+    results.push(note(ZONES, text, 'give every peer its peer.zone'));
+  }
+  if (zones.length < 2) return results;
+  if (placement !== 'zones') {
+    const text = `the zones ${names} have no effect on placement: all copies of a file may lie in one`;
+    return [...results, note(ZONES, text, 'ringload cluster placement zones')];
+  }
+  const weights = zones.map(([, peers]) => peers.reduce((sum, { weight }) => sum + weight, 0));
+  const [least, most] = [Math.min(...weights), Math.max(...weights)];
+  if (most <= UNEVEN_FACTOR * least) {
+    return [...results, ok(ZONES, `copies are spread over the zones ${names}`)];
+  }
+  const smallest = zones[weights.indexOf(least)]?.[0] ?? '';
+  const text = `the largest zone has ${(most / least).toFixed(1)} times the weight of zone ${smallest}: with a copy for each zone, the caches there fill first`;
+  return [...results, note(ZONES, text, `add peers to zone ${smallest}`)];
 }
 
 function checkClocks(offsets: ClockOffsets): readonly CheckResult[] {

@@ -1,7 +1,7 @@
 /** How readers reach the other peers. The node implements it over links and data endpoints. */
 import { homesOf } from '../base/copies.ts';
 import type { PeerId } from '../base/ids.ts';
-import type { Owners } from '../base/placement.ts';
+import { peersNear, type Owners } from '../base/placement.ts';
 import type { FileRecord, ScanRequest } from '../cache/file-catalog.ts';
 import type { SegmentKey } from '../cache/segment-store.ts';
 import type { Piece, PieceWatch } from '../data/pieces.ts';
@@ -53,9 +53,9 @@ export async function recordAtHomes(
   { network, placement, isFreed, isUnlikely = false }: HomeSearch,
   path: string,
 ): Promise<FileRecord | undefined> {
-  const homes = placement
-    .ownersOf({ path, index: 0, segmented: true }, HOME_MAX_COUNT)
-    .filter((peer) => peer !== placement.self);
+  const homes = peersNear(placement, { path, index: 0, segmented: true }, HOME_MAX_COUNT).filter(
+    (peer) => peer !== placement.self,
+  );
   const ask = (peer: PeerId): Promise<FileRecord | undefined> =>
     network.recordAt(peer, path).catch(() => undefined);
   const reachable = homes.filter((peer) => placement.isReachable(peer));

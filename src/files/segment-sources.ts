@@ -25,6 +25,8 @@ export interface SourceOptions extends WaysOptions {
   readonly logger: Logger;
   /** Called for each range, for metrics: where its bytes came from. */
   readonly onServed?: (from: ServedFrom, bytes: number, slice: SegmentSlice, count: number) => void;
+  /** Called with the bytes that were given out from another peer, for metrics. */
+  readonly onRelayed?: (peer: PeerId, bytes: number) => void;
   /** Called when no source could provide the segment, for metrics. */
   readonly onUnreadable?: () => void;
 }
@@ -93,6 +95,7 @@ export class SegmentSources {
       const report = yield source;
       const isWhole = report.sentBytes === source.length && !report.failure;
       if (source.from !== 'ufs') this.#ways.noteHit(slice.record.path);
+      if (source.peer) this.#options.onRelayed?.(source.peer, report.sentBytes);
       if (isWhole) this.#options.onServed?.(source.from, source.length, slice, 1);
       return report;
     } finally {

@@ -5,7 +5,7 @@
  *
  * Of two owners drawn at random, the one with fewer open requests is asked. This is nearly as good
  * as asking the least busy of all, and readers that choose at the same moment do not all choose the
- * same peer. A peer that was silent for too long is *quiet*: it is asked last until it answers
+ * same peer. Owners in other zones come after those in this zone. A peer that was silent for too long is *quiet*: it is asked last until it answers
  * again. Every 5 s one reader tests whether it does.
  */
 import type { Clock } from '../base/clock.ts';
@@ -65,11 +65,14 @@ export interface SourceChoiceOptions<Peer> {
   readonly random: Random;
   /** When the peer last sent anything over its link. Default: never. */
   readonly lastHeardMs?: (peer: Peer) => number | undefined;
+  /** Whether the peer is in another zone. Default: none is. */
+  readonly isFar?: (peer: Peer) => boolean;
   /** The pause of {@link SilentPeers}. */
   readonly pauseMs?: number | undefined;
 }
 
 export class SourceChoice<Peer extends string = PeerId> {
+  readonly isFar: (peer: Peer) => boolean;
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #lastHeardMs: (peer: Peer) => number | undefined;
@@ -82,10 +85,12 @@ export class SourceChoice<Peer extends string = PeerId> {
     clock,
     random,
     lastHeardMs = () => undefined,
+    isFar = () => false,
     pauseMs,
   }: SourceChoiceOptions<Peer>) {
     this.#clock = clock;
     this.#random = random;
+    this.isFar = isFar;
     this.#silent = new SilentPeers(clock, pauseMs);
     this.#lastHeardMs = lastHeardMs;
   }
@@ -95,8 +100,15 @@ export class SourceChoice<Peer extends string = PeerId> {
     return this.order(owners.filter((peer) => !this.isPassedOver(peer)));
   }
 
-  /** All peers: first the better of two drawn at random, then the others in their order. */
+  /** All peers, those of this zone first. */
   order(peers: readonly Peer[]): Peer[] {
+    if (!peers.some(this.isFar)) return this.#bestFirst(peers);
+    const near = peers.filter((peer) => !this.isFar(peer));
+    return [...this.#bestFirst(near), ...this.#bestFirst(peers.filter(this.isFar))];
+  }
+
+  /** First the better of two drawn at random, then the others in their order. */
+  #bestFirst(peers: readonly Peer[]): Peer[] {
     const first = this.#betterOfTwo(peers);
     return first === undefined ? [] : [first, ...peers.filter((peer) => peer !== first)];
   }

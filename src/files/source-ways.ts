@@ -7,7 +7,7 @@
  * 5. the under store, past all caches.
  */
 import { ownersOfCopies } from '../base/copies.ts';
-import type { FileSegment } from '../base/placement.ts';
+import { peersNear, type FileSegment } from '../base/placement.ts';
 import { BoundedMap } from '../base/bounded-map.ts';
 import type { Clock } from '../base/clock.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
@@ -303,7 +303,7 @@ function rest({ slice, done, hints: { via } }: ReadProgress) {
 
 /** The owners of the segment, and the next peers on the ring. */
 function ownersAndNext(slice: SegmentSlice, placement: ReadPlacement): readonly PeerId[] {
-  return placement.ownersOf(placeOf(slice), slice.record.replicaCount + FORMER_OWNER_COUNT);
+  return peersNear(placement, placeOf(slice), slice.record.replicaCount + FORMER_OWNER_COUNT);
 }
 
 function placeOf({ record, index }: SegmentSlice): FileSegment {

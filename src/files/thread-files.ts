@@ -6,6 +6,8 @@
  *   segment that is not in this cache is requested from the owner that `source-choice.ts` picks.
  * - Otherwise the first home of the file is asked for the record and the bytes at once. If it sends only
  *   the record, the response is planned as at a home.
+ * - If that home is in another zone, the home in this zone is asked before it. Only the record tells how
+ *   many homes a file has, so the thread goes by the last file of the same directory.
  *
  * Rights are checked here for all doors. Every error, and every file that is not found like this, is left
  * to the main thread, which knows more sources and may ask the under store.
@@ -42,6 +44,8 @@ interface OtherPeers {
   readonly token: string | undefined;
   /** What this peer knows of the cluster: see `SharedRecords`. */
   readonly view: string;
+  /** Zones over which owners are spread. Absent: they are not. */
+  readonly zoneCount?: number | undefined;
 }
 
 export interface ThreadFilesOptions {
@@ -73,6 +77,7 @@ const BUSY_MS = 300;
 /** A peer that did not have the bytes is not asked for them again for this time. */
 const MISSED_MS = 500;
 const MISSED_MAX_COUNT = 10_000;
+const DIRECTORY_MAX_COUNT = 10_000;
 /** Ranges of a file that begin in the same piece of this size are missed together. */
 const MISSED_BYTES = 1024 * 1024;
 
@@ -83,6 +88,9 @@ export class ThreadFiles {
   #reads = new Map<string, Counted>();
   /** Bytes that the peer did not have, and the time until which it is not asked for them. */
   readonly #missed = new BoundedMap<string, number>(MISSED_MAX_COUNT);
+  /** By directory, the replicas of the last file whose first home was in another zone. */
+  readonly #replicaCounts = new BoundedMap<string, number>(DIRECTORY_MAX_COUNT);
+  #crossZoneBytes = 0;
 
   constructor(options: ThreadFilesOptions) {
     this.#options = options;
@@ -104,11 +112,12 @@ export class ThreadFiles {
   takeReads(): CountedReads {
     const entries = Uint32Array.from(this.#entries);
     const entryBytes = this.#entryBytes;
+    const crossZoneBytes = this.#crossZoneBytes;
     const distant = [...this.#reads.values()];
     this.#entries = [];
-    this.#entryBytes = 0;
+    this.#entryBytes = this.#crossZoneBytes = 0;
     this.#reads = new Map();
-    return { entries, entryBytes, distant };
+    return { entries, entryBytes, distant, crossZoneBytes };
   }
 
   #fromRecord(record: DescribedFile, request: FileRequest): ReadPlan | undefined {
@@ -175,10 +184,37 @@ export class ThreadFiles {
   }
 
   #fromHome(request: FileRequest): RemotePlan | undefined {
+    const { ownersOf, choice } = this.#options;
+    const { path } = request;
+    const file = { path, index: 0, segmented: true };
+    const first = ownersOf(file, 1);
+    if (!first) return undefined;
+    const [endpoint] = first.endpoints;
+    const isDirect = endpoint === undefined ? !first.zoneCount : !choice.isFar(endpoint);
+    if (isDirect) return this.#fromPeers(request, first);
+    const directory = path.slice(0, path.lastIndexOf('/'));
+    const learn = (replicaCount: number): void => {
+      this.#replicaCounts.set(directory, replicaCount);
+    };
+    const fromFirst = (): RemotePlan | undefined => this.#fromPeers(request, first, learn);
+    const homes = ownersOf(file, this.#replicaCounts.get(directory) ?? first.zoneCount ?? 1);
+    const endpoints = homes?.endpoints.filter((each) => !choice.isFar(each)) ?? [];
+    return this.#fromPeers(request, { ...first, endpoints }, learn, fromFirst) ?? fromFirst();
+  }
+
+  /**
+   * @param learn gets the number of replicas of the file
+   * @param orElse plans the response if the peer does not know the file
+   */
+  #fromPeers(
+    request: FileRequest,
+    homes: OtherPeers,
+    learn?: (replicaCount: number) => void,
+    orElse?: () => RemotePlan | undefined,
+  ): RemotePlan | undefined {
     const { path, range, isHead } = request;
-    const homes = this.#options.ownersOf({ path, index: 0, segmented: true }, 1);
     const position = range?.kind === 'from' ? Math.floor(range.first / MISSED_BYTES) : range?.kind;
-    const peer = homes && this.#choose(homes, `${path}\0${position ?? ''}`);
+    const peer = this.#choose(homes, `${path}\0${position ?? ''}`);
     if (!peer) return undefined;
     const { endpoint } = peer;
     let sent: { readonly record: DescribedFile; readonly within: Within } | undefined;
@@ -188,6 +224,7 @@ export class ThreadFiles {
       headOf: ({ [RECORD_HEADER]: text = '' }, bodyBytes) => {
         const record = recordIn(path, text);
         if (!record) return undefined;
+        learn?.(record.replicaCount);
         const { head, within } = headOf(record, request);
         if ((within?.length ?? 0) !== bodyBytes) return undefined;
         if (within) sent = { record, within };
@@ -196,7 +233,9 @@ export class ThreadFiles {
       insteadOf: ({ [RECORD_HEADER]: text }) => {
         this.#options.choice.noteAlive(endpoint);
         const record = text === undefined ? undefined : recordIn(path, text);
-        return record && this.#fromRecord(record, request);
+        if (!record) return orElse?.();
+        learn?.(record.replicaCount);
+        return this.#fromRecord(record, request);
       },
       onSent: () => {
         if (sent) this.#count(endpoint, sent.record, sent.within);
@@ -227,6 +266,7 @@ export class ThreadFiles {
     const name = `${record.path}\0${index}`;
     let read = this.#reads.get(name);
     if (!read) this.#reads.set(name, (read = { record, index, count: 0, bytes: 0 }));
+    if (this.#options.choice.isFar(endpoint)) this.#crossZoneBytes += length;
     read.count++;
     read.bytes += length;
   }

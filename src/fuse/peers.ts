@@ -2,7 +2,8 @@
  * Fetches bytes from the peers over the project's own HTTP client: a range of one version, or many small
  * files as batches.
  *
- * A request goes to an owner of its segment, first to one on this host. Any peer serves any range, so
+ * A request goes to an owner of its segment, first to one on this host, then to one in the zone of a peer on
+ * this host. Any peer serves any range, so
  * after the owners come the peers on this host, the named ones, and all others. A peer that fails is
  * asked last until it responds to a probe.
  */
@@ -45,6 +46,8 @@ interface Peer {
   readonly fields: string;
   readonly isLocal: boolean;
   isSuspect: boolean;
+  /** Known while owners are spread over zones. */
+  zone?: string | undefined;
   isReachable: boolean;
   fetchedBytes: number;
 }
@@ -96,6 +99,7 @@ export class Peers {
   #peers = new Map<string, Peer>();
   #members = new Map<string, Peer>();
   #ring: Ring | undefined;
+  #zone: string | undefined;
 
   constructor(options: PeersOptions) {
     this.#options = options;
@@ -123,10 +127,12 @@ export class Peers {
     };
     for (const origin of named) enter(origin).isSuspect = false;
     this.#members = new Map();
-    for (const { id, address, isSuspect } of members) {
-      this.#members.set(id, Object.assign(enter(`${scheme}//${address}`), { isSuspect }));
+    for (const { id, address, isSuspect, zone } of members) {
+      this.#members.set(id, Object.assign(enter(`${scheme}//${address}`), { isSuspect, zone }));
     }
-    const spec = { epoch: 0 as Epoch, members: members.map((member) => ({ ...member, zone: '' })) };
+    this.#zone = [...peers.values()].find((peer) => peer.isLocal && peer.zone)?.zone;
+    const zoned = members.map(({ id, weight, zone = '' }) => ({ id, weight, zone }));
+    const spec = { epoch: 0 as Epoch, members: zoned, byZone: true };
     this.#ring = members.length > 0 ? Ring.from(spec, this.#ring) : undefined;
   }
 
@@ -179,11 +185,19 @@ export class Peers {
     const key = placementKey({ path, index, segmented: true });
     const ids = this.#ring?.ownersOf(key, Math.max(1, replicaCount)) ?? [];
     const owners = ids.flatMap((id) => this.#members.get(id) ?? []).filter(isUsable);
-    const best = owners.find(isLocal) ?? owners[Math.floor(Math.random() * owners.length)];
+    const near = owners.filter(({ zone }) => zone === this.#zone);
+    const preferred = near.length > 0 ? near : owners;
+    const best = preferred.find(isLocal) ?? preferred[Math.floor(Math.random() * preferred.length)];
     if (best) yield best;
     const all = [...this.#peers.values()];
     const usable = all.filter(isUsable);
-    for (const peer of new Set([...owners, ...usable.filter(isLocal), ...usable, ...all])) {
+    for (const peer of new Set([
+      ...near,
+      ...owners,
+      ...usable.filter(isLocal),
+      ...usable,
+      ...all,
+    ])) {
       if (peer !== best) yield peer;
     }
   }

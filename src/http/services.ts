@@ -85,6 +85,7 @@ export type RepairView = ClusterView['repair'][number];
 export type FullDiskView = NonNullable<ClusterView['fullDisks']>[number];
 export type DifferenceView = NonNullable<ClusterView['differences']>[number];
 
+export type PlacementChange = ValueOf<typeof schemas.placementChange>;
 export type RecoveryPlan = ValueOf<typeof schemas.recoveryPlan>;
 
 export interface ClusterService {
@@ -99,6 +100,8 @@ export interface ClusterService {
   transferLeadership(to: PeerId): Promise<void>;
   /** Drains and removes a member. `force` removes a dead member without a drain. */
   remove(id: PeerId, options: { readonly force: boolean }): Promise<void>;
+  /** Changes how owners are chosen, and tells what will move. @throws conflict, no_leader */
+  place(placement: PlacementChange['placement'], dryRun: boolean): Promise<PlacementChange>;
   /** Makes a cluster of the survivors. Without `lost` it only returns the plan. @throws conflict */
   recover(lost?: readonly PeerId[]): Promise<RecoveryPlan>;
 }
@@ -171,6 +174,8 @@ export interface RingPeer {
   readonly address: string;
   readonly weight: number;
   readonly isSuspect: boolean;
+  /** Present while owners are spread over zones. */
+  readonly zone?: string;
 }
 
 /** The first line has `ring` and `freshness`; later ones have what has changed, or nothing. */

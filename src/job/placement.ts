@@ -2,7 +2,7 @@
 import type { Epoch, PeerId } from '../base/ids.ts';
 import type { Owners } from '../base/placement.ts';
 
-export interface Placement extends Pick<Owners, 'ownersOf' | 'selected'> {
+export interface Placement extends Pick<Owners, 'ownersOf' | 'selected' | 'clockwiseOf'> {
   readonly epoch: Epoch;
   /** Peers on the ring for which the next peers on the ring stand in. Absent: none. */
   readonly missed?: ReadonlySet<PeerId>;

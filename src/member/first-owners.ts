@@ -10,11 +10,13 @@ export interface FirstOwners {
   readonly table: PointTable;
   /** By the number of the member in the table; null: this peer, or one without a link. */
   readonly endpoints: readonly (string | null)[];
+  /** Those of the endpoints that are in other zones. */
+  readonly far: ReadonlySet<string>;
 }
 
 /** The data endpoints of those of the first `count` owners that can be asked. */
 export function otherOwnersOf(
-  { table, endpoints }: FirstOwners,
+  { table, endpoints }: Omit<FirstOwners, 'far'>,
   segment: FileSegment,
   count: number,
 ): string[] {

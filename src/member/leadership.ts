@@ -152,7 +152,13 @@ export class Leadership {
 
   async #found(): Promise<void> {
     const { clusterId, founder, clock, commit } = this.#options;
-    await commit({ kind: 'cluster.create', clusterId, founder, atMs: clock.wallMs() });
+    await commit({
+      kind: 'cluster.create',
+      clusterId,
+      founder,
+      placement: 'new',
+      atMs: clock.wallMs(),
+    });
   }
 
   async #handOver(): Promise<void> {

@@ -19,6 +19,7 @@ import type { FileRecord, ScanRequest } from '../cache/file-catalog.ts';
 import type { CacheUsage, SegmentCheck, SegmentKey } from '../cache/segment-store.ts';
 import type { FreedAmounts, FreeStatus } from '../cached/report.ts';
 import type { WriteBegin, WriteEnd, WriteNote } from '../cached/written-names.ts';
+import type { PlacementKind } from '../cluster/cluster-state.ts';
 import type { Command, CommandResult } from '../cluster/commands.ts';
 import type { JobRef } from '../cluster/job-record.ts';
 import type { Announcement } from '../cluster/member.ts';
@@ -30,6 +31,7 @@ import type { JobState, JobStatus } from '../job/report/job-status.ts';
 import type { PeerAddress } from '../peer/peer-network.ts';
 import type { LogEnd } from '../raft/forced-snapshot.ts';
 import type { CopyOrder } from '../repair/repair-network.ts';
+import type { Amount } from '../repair/repair-progress.ts';
 import type { RepairStatus } from '../repair/repairer.ts';
 import type { Restored, RestoreOrder, SegmentList } from '../verify/verify-network.ts';
 import type { Founding, Proposal } from './entering/founding.ts';
@@ -114,6 +116,7 @@ export const PEER_CALLS = {
 
   // Repair and verification
   repairStatus: call<null, RepairReport>('repair.status', 2000),
+  placementMoves: call<PlacementKind, Amount>('repair.moves', 20_000),
   repairPaths: call<readonly string[]>('repair.look', 10_000),
   repairCopy: call<CopyOrder, number>('repair.copy', 300_000),
   repairHandOver: call<Records, Records>('repair.handOver', 10_000),

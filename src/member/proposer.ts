@@ -8,6 +8,7 @@
 import { sleep, type Clock } from '../base/clock.ts';
 import { fromWireError, RingloadError, toRingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
+import { areZonesDue } from '../cluster/apply-member.ts';
 import {
   FIRST_FORMAT,
   formatNeededBy,
@@ -38,6 +39,7 @@ export interface ProposerOptions {
 
 export class Proposer {
   readonly #options: ProposerOptions;
+  #placing: Promise<unknown> | undefined;
 
   constructor(options: ProposerOptions) {
     this.#options = options;
@@ -107,8 +109,23 @@ export class Proposer {
     format: number,
     deadlineMs = this.#options.calls.propose.deadlineMs,
   ): Promise<CommandResult> {
+    const { state } = this.#options;
+    // First, so that no peer of a second zone comes up, and no load begins, under the old placement.
+    if (areZonesDue(state())) await this.#placeByZone();
     await this.#useFormat(format, deadlineMs);
-    return this.#append(command, deadlineMs);
+    const result = await this.#append(command, deadlineMs);
+    if (areZonesDue(state())) void this.#placeByZone();
+    return result;
+  }
+
+  /** Never rejects: the next command makes another attempt. */
+  #placeByZone(): Promise<unknown> {
+    const command = { kind: 'cluster.place', placement: 'zones' } as const;
+    const { deadlineMs } = this.#options.calls.propose;
+    return (this.#placing ??= this.#useFormat(formatNeededBy(command), deadlineMs)
+      .then(() => this.#append(command, deadlineMs))
+      .catch(() => undefined)
+      .finally(() => (this.#placing = undefined)));
   }
 
   /** Resolves when the cluster uses that format. @throws conflict while some member is too old */

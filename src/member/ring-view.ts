@@ -1,10 +1,15 @@
 /** The current ring and which of its members can be reached, as schedulers, readers and repair need it. */
 import { isSelected, ownersOfCopies } from '../base/copies.ts';
-import type { FileSegment, Owners, SelectedPeer } from '../base/placement.ts';
+import {
+  crossesZones,
+  type FileSegment,
+  type Owners,
+  type SelectedPeer,
+} from '../base/placement.ts';
 import type { Clock } from '../base/clock.ts';
 import type { PeerId } from '../base/ids.ts';
-import { isOnRing, presentIds } from '../cluster/member.ts';
-import type { ClusterState } from '../cluster/cluster-state.ts';
+import { isOnRing, isPresent, presentIds } from '../cluster/member.ts';
+import type { ClusterState, PlacementKind } from '../cluster/cluster-state.ts';
 import type { Placement } from '../job/placement.ts';
 import type { PeerNetwork } from '../peer/peer-network.ts';
 import type { FirstOwners } from './first-owners.ts';
@@ -31,6 +36,7 @@ export class RingView {
   #formerMembers: Members = new Map();
   /** Asked for with every file that is read or stored. */
   #forReads: { readonly state: ClusterState; readonly placement: ReadPlacement } | undefined;
+  #far: { readonly members: Members; readonly endpoints: ReadonlySet<string> } | undefined;
 
   constructor(self: PeerId, state: () => ClusterState, links: LinkView) {
     this.#self = self;
@@ -40,11 +46,12 @@ export class RingView {
 
   /** The ring of the current epoch. It is built again only when the epoch has changed. */
   ring(): Ring {
-    const { epoch, members } = this.#state();
+    const { epoch, members, placement } = this.#state();
     if (this.#ring?.epoch !== epoch) {
       const owners = [...members.values()].filter(isOnRing);
       const spec = {
         epoch,
+        byZone: placement === 'zones',
         members: owners.map(({ id, weight, zone }) => ({ id, weight, zone })),
       };
       this.#formerRing = this.#ring;
@@ -73,6 +80,7 @@ export class RingView {
       capacityBytes: owners.reduce((sum, { capacityBytes }) => sum + capacityBytes, 0),
       ownersOf: (segment, count) => ring.ownersOf(placementKey(segment), count),
       selected: selectionAmong(members),
+      clockwiseOf: clockwiseIn(ring),
       zoneOf: (peer) => members.get(peer)?.zone ?? '',
       isOnRing: (peer) => ids.has(peer),
       isReachable: (peer) => reachable.has(peer),
@@ -97,11 +105,26 @@ export class RingView {
       ownersOf: (segment, count) => ring.ownersOf(placementKey(segment), count),
       selected: selectionAmong(this.#state().members),
       ownersBefore: (segment, copies) => before && ownersOfCopies(before, segment, copies),
+      zoneOf: (peer) => this.#state().members.get(peer)?.zone ?? '',
       formerOwnersOf: (segment, count) => [
         ...(before?.ownersOf(segment, count) ?? []).filter(isExpected),
         ...draining,
       ],
       isReachable,
+    };
+  }
+
+  /** As if the cluster had just changed to that placement. */
+  repairPlacementUnder(placement: PlacementKind): RepairPlacement {
+    const now = this.repairPlacement();
+    const ring = this.ring();
+    // Under placement by ring a change of zone makes no new ring, so its zones may be outdated.
+    const members = ring.members.map((each) => ({ ...each, zone: now.zoneOf?.(each.id) ?? '' }));
+    const next = Ring.from({ epoch: ring.epoch, members, byZone: placement === 'zones' }, ring);
+    return {
+      ...now,
+      ownersOf: (segment, count) => next.ownersOf(placementKey(segment), count),
+      ownersBefore: (segment, copies) => ownersOfCopies(now, segment, copies),
     };
   }
 
@@ -124,7 +147,24 @@ export class RingView {
     const { table, members } = this.ring();
     const isAsked = (peer: PeerId): boolean => peer !== this.#self && this.#links.isReachable(peer);
     const endpoints = members.map(({ id }) => (isAsked(id) && endpointOf(id)) || null);
-    return { table, endpoints };
+    const far = members.flatMap(({ id }, at) => (this.isFar(id) && endpoints[at]) || []);
+    return { table, endpoints, far: new Set(far) };
+  }
+
+  /** Whether the peer is in another zone than this one. */
+  isFar(peer: PeerId): boolean {
+    const { members } = this.#state();
+    return crossesZones(members.get(this.#self)?.zone, members.get(peer)?.zone);
+  }
+
+  /** As {@link isFar}, for a data endpoint with `http:` or `https:`. */
+  isFarEndpoint(endpoint: string): boolean {
+    const { members } = this.#state();
+    if (this.#far?.members !== members) {
+      const far = [...members.values()].filter((each) => isPresent(each) && this.isFar(each.id));
+      this.#far = { members, endpoints: new Set(far.map(({ dataEndpoint }) => dataEndpoint)) };
+    }
+    return this.#far.endpoints.has(endpoint.replace(/^https:/, 'http:'));
   }
 
   readPlacement(): ReadPlacement {
@@ -138,6 +178,7 @@ export class RingView {
     return {
       self: this.#self,
       selected: selectionAmong(this.#state().members),
+      clockwiseOf: clockwiseIn(ring),
       members: this.#present(),
       ownersOf: (segment, count) => ring.ownersOf(placementKey(segment), count),
       isReachable: (peer) => peer === this.#self || this.#links.isReachable(peer),
@@ -163,6 +204,10 @@ function selectionAmong(members: Members): NonNullable<Owners['selected']> {
     known.set(name, peers);
     return peers;
   };
+}
+
+function clockwiseIn(ring: Ring): Owners['clockwiseOf'] {
+  return ring.table.zones && ((segment, count) => ring.clockwiseOf(placementKey(segment), count));
 }
 
 export function linkView(

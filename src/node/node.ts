@@ -89,6 +89,10 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
   const readLink = new ReadLink({ ...local, ...cluster, written });
   local.loader.drainingEndpoints = () =>
     cluster.ring.drainingPeers().flatMap((peer) => cluster.endpointOf(peer) ?? []);
+  local.loader.onCopied = (endpoint, bytes) => {
+    if (!cluster.ring.isFarEndpoint(endpoint)) return;
+    wiring.metrics.count('cross_zone_bytes_total', { kind: 'copy' }, bytes);
+  };
   const repair = openRepairParts({ ...wiring, readLink, isRestOpen: isRestOpen(config, secrets) });
   const jobs = openJobParts({
     ...wiring,

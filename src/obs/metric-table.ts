@@ -40,6 +40,13 @@ export const METRIC_TABLE = {
     type: 'gauge',
     help: 'Bytes that are protected from eviction because a running job loaded them.',
   },
+  cross_zone_bytes_total: {
+    type: 'counter',
+    help: 'Bytes of files that this peer received from peers of other zones.',
+    labels: {
+      kind: 'read (for clients of this peer), copy (into its cache: loads, repair, hot copies), hash (to compare a file with its hash)',
+    },
+  },
   cache_segments: { type: 'gauge', help: 'Segments in the cache of this peer.' },
   cache_directories: {
     type: 'gauge',
@@ -263,6 +270,7 @@ export function metricRow(name: MetricName): MetricRow {
 export const COUNTED = [
   'cache_requests_total',
   'read_bytes_total',
+  'cross_zone_bytes_total',
   'ufs_requests_total',
   'ufs_bytes_total',
   'load_files_total',
@@ -285,6 +293,7 @@ export type Counted = (typeof COUNTED)[number];
 export const FROM_ZERO: Partial<Record<Counted, readonly string[]>> = {
   cache_requests_total: ['hit', 'peer', 'miss', 'error'],
   read_bytes_total: ['hit', 'peer', 'miss'],
+  cross_zone_bytes_total: ['read', 'copy', 'hash'],
   load_files_total: ['loaded', 'skipped', 'failed', 'filtered'],
   fill_fallbacks_total: ['ufs', 'peer'],
   fills_followed_bytes_total: ['memory', 'disk'],

@@ -8,6 +8,7 @@ import { errorFields } from '../base/errors.ts';
 import { groupBy } from '../base/group-by.ts';
 import type { PeerId } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
+import { crossesZones } from '../base/placement.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import { segmentKeyOf, segmentLengthOf } from '../cache/segment-store.ts';
 import type { SegmentLoader } from '../data/segment-loader.ts';
@@ -91,10 +92,11 @@ export async function planCopies(
       missingCount += 1;
       continue;
     }
-    for (const to of owners) {
-      if (holders.includes(to) || !answers.has(to)) continue;
-      const name = `${to} ${holders.join(' ')}`;
-      const group = grouped.get(name) ?? { to, sources: holders, indexes: [] };
+    const lacking = owners.filter((to) => !holders.includes(to) && answers.has(to));
+    for (const to of lacking) {
+      const sources = sourcesFor(to, holders, lacking, placement);
+      const name = `${to} ${sources.join(' ')}`;
+      const group = grouped.get(name) ?? { to, sources, indexes: [] };
       group.indexes.push(index);
       grouped.set(name, group);
     }
@@ -103,6 +105,22 @@ export async function planCopies(
     chunks(all, ORDER_MAX_COUNT).map((part) => ({ to, record, sources, indexes: part })),
   );
   return { orders, missingCount, isWaiting };
+}
+
+/**
+ * The holders, those in the zone of `to` first. A segment crosses into a zone without a holder once:
+ * orders run one after the other, so the first owner there is the source of the others.
+ */
+function sourcesFor(
+  to: PeerId,
+  holders: readonly PeerId[],
+  lacking: readonly PeerId[],
+  { zoneOf }: RepairPlacement,
+): readonly PeerId[] {
+  const isNear = (peer: PeerId): boolean => !crossesZones(zoneOf?.(to), zoneOf?.(peer));
+  const near = holders.filter(isNear);
+  const first = near.length > 0 ? near : lacking.filter(isNear).slice(0, 1);
+  return [...new Set([...first, ...holders])].filter((peer) => peer !== to);
 }
 
 function wantedSegment(

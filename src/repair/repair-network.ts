@@ -28,6 +28,8 @@ export interface RepairNetwork {
 
 export interface RepairPlacement extends Owners {
   readonly epoch: Epoch;
+  /** The zone of a member; empty if it has none. Absent: no member has one. */
+  readonly zoneOf?: (peer: PeerId) => string;
   /** The owners before the last ring change. Undefined when no earlier ring is known. */
   ownersBefore(segment: FileSegment, copies: Copies): readonly PeerId[] | undefined;
   /**

@@ -278,7 +278,7 @@ async function* pagesOfFiles(catalog: FileCatalog, paths: readonly string[]): Pa
 }
 
 /** @param root empty: the whole catalogue */
-async function* pagesOf(catalog: FileCatalog, root = ''): Pages {
+export async function* pagesOf(catalog: FileCatalog, root = ''): Pages {
   for (let after: string | undefined; ;) {
     const request = { root, limit: PAGE_LIMIT, ...(after !== undefined && { after }) };
     const page = await catalog.scan(request);

@@ -20,6 +20,37 @@ export interface PointTable {
   readonly values: Uint32Array;
   /** `owners[i]` is the index of the member that `values[i]` belongs to. */
   readonly owners: Uint16Array;
+  /** Present if owners are spread over zones, of which there are then at least two. */
+  readonly zones?: ZoneTable;
+}
+
+/**
+ * Owners by zone come in rounds: the first member of each zone from the key's point on, then the
+ * second one of each zone that has two, and so on. Within a round they keep the order of the ring.
+ */
+interface ZoneTable {
+  readonly count: number;
+  /** The number of each member's zone. */
+  readonly ofMember: Uint16Array;
+  /** The position in a list of owners at which each round begins, and at last the number of members. */
+  readonly roundStarts: readonly number[];
+}
+
+/** @param zones of the members, in their order. Members without a zone count as one zone. */
+export function withZones(table: PointTable, zones: readonly string[]): PointTable {
+  const numbers = new Map([...new Set(zones)].map((zone, number) => [zone, number]));
+  if (numbers.size < 2) return table;
+  const ofMember = Uint16Array.from(zones, (zone) => numbers.get(zone) ?? 0);
+  const sizes = new Uint16Array(numbers.size);
+  const roundSizes: number[] = [];
+  for (const zone of ofMember) {
+    const round = sizes[zone] ?? 0;
+    sizes[zone] = round + 1;
+    roundSizes[round] = (roundSizes[round] ?? 0) + 1;
+  }
+  let start = 0;
+  const roundStarts = [0, ...roundSizes.map((size) => (start += size))];
+  return { ...table, zones: { count: numbers.size, ofMember, roundStarts } };
 }
 
 /**
@@ -80,12 +111,17 @@ export function firstIndexAt(table: PointTable, point: number): number {
 }
 
 /**
- * Writes the first distinct owners from position `start` on into `into` and returns their number.
- * The search continues at the start of the table when it reaches the end. `into` must not be longer
- * than the number of members of the table.
+ * Writes the first owners from position `start` on into `into` and returns their number. The search
+ * continues at the start of the table when it reaches the end. `into` must not be longer than the
+ * number of members of the table.
  */
 export function collectOwners(table: PointTable, start: number, into: Int32Array): number {
-  const { owners } = table;
+  if (!table.zones || into.length < 2) return collectClockwise(table, start, into);
+  return collectByZone(table.owners, table.zones, start, into);
+}
+
+/** As {@link collectOwners}, whatever the zones are: the first distinct members. */
+export function collectClockwise({ owners }: PointTable, start: number, into: Int32Array): number {
   const total = owners.length;
   // For a few replicas a search through the found owners is faster than a set.
   const seen = into.length > SCAN_MAX_COUNT ? new Set<number>() : undefined;
@@ -98,6 +134,41 @@ export function collectOwners(table: PointTable, start: number, into: Int32Array
     }
     if (++index === total) index = 0;
   }
+  return found;
+}
+
+/** Owners found so far in each zone. All zero between searches, so that a search allocates little. */
+const foundInZone = new Uint16Array(MEMBER_MAX_COUNT);
+
+/**
+ * The size of each round is known, so a member gets its final position when the search meets it. The
+ * search ends with the last wanted owner: in zones of similar size that takes a few points.
+ */
+function collectByZone(
+  owners: Uint16Array,
+  { ofMember, roundStarts }: ZoneTable,
+  start: number,
+  into: Int32Array,
+): number {
+  const [total, wanted] = [owners.length, into.length];
+  const nextPositions = roundStarts.slice(0, wanted + 1);
+  const seen = wanted > SCAN_MAX_COUNT ? new Set<number>() : undefined;
+  into.fill(-1);
+  let found = 0;
+  for (let step = 0, index = start; step < total && found < wanted; step++) {
+    const owner = owners[index] ?? 0;
+    if (++index === total) index = 0;
+    const zone = ofMember[owner] ?? 0;
+    const round = foundInZone[zone] ?? 0;
+    const position = nextPositions[round] ?? wanted;
+    if (position >= wanted || (seen ? seen.has(owner) : includes(into, wanted, owner))) continue;
+    into[position] = owner;
+    seen?.add(owner);
+    nextPositions[round] = position + 1;
+    foundInZone[zone] = round + 1;
+    found++;
+  }
+  for (let index = 0; index < wanted; index++) foundInZone[ofMember[into[index] ?? 0] ?? 0] = 0;
   return found;
 }
 

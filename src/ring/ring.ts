@@ -4,8 +4,9 @@
  *
  * A ring depends on its members only. It does not know which peers are alive: the cluster state
  * decides which members are on it. The owners of a key are the first distinct members from the
- * key's point on, so a longer list of owners always starts with the shorter one. Zones do not
- * influence the owners; they are kept here for the choice of a source.
+ * key's point on, so a longer list of owners always starts with the shorter one. A ring by zone
+ * takes the first member of each zone, then the second of each, and so on. Its first owner is the
+ * same, and with fewer than two zones all its owners are.
  *
  * Invariant: owners are distinct members, and there are min(count, members) of them.
  */
@@ -13,6 +14,7 @@ import type { Epoch, PeerId } from '../base/ids.ts';
 import { invariant } from '../base/invariant.ts';
 import { memberPoints, POINT_COUNT, pointOf, WEIGHT_MAX, WEIGHT_MIN } from './hash-points.ts';
 import {
+  collectClockwise,
   collectOwners,
   firstIndexAt,
   keptPoints,
@@ -20,6 +22,7 @@ import {
   mergePacked,
   packedPoint,
   type PointTable,
+  withZones,
 } from './point-table.ts';
 
 export interface RingMember {
@@ -34,6 +37,8 @@ export interface RingSpec {
   readonly epoch: Epoch;
   /** In any order, without duplicates, at most 65,535. */
   readonly members: readonly RingMember[];
+  /** Whether the owners of a key are spread over zones. Default: false. */
+  readonly byZone?: boolean;
 }
 
 export class Ring {
@@ -70,7 +75,8 @@ export class Ring {
     const isKept = new Uint8Array(members.length);
     for (const index of renumbered) if (index >= 0) isKept[index] = 1;
     const added = sortedPoints(members, isKept);
-    return new Ring(spec.epoch, members, mergePacked(kept, added));
+    const zones = spec.byZone === true ? members.map(({ zone }) => zone) : [];
+    return new Ring(spec.epoch, members, withZones(mergePacked(kept, added), zones));
   }
 
   /** The points of the ring; owners are numbered as in {@link members}. */
@@ -87,9 +93,18 @@ export class Ring {
 
   /** The same as {@link ownersOf}, for a point that is already computed (see `pointOf`). */
   ownersAt(point: number, count: number): PeerId[] {
+    return this.#collect(collectOwners, point, count);
+  }
+
+  /** The first `count` distinct members from the point of a key on, whatever their zones are. */
+  clockwiseOf(key: string, count: number): PeerId[] {
+    return this.#collect(collectClockwise, pointOf(key), count);
+  }
+
+  #collect(collect: typeof collectOwners, point: number, count: number): PeerId[] {
     const wanted = Math.min(count, this.members.length);
     const into = this.#scratch.subarray(0, Math.max(0, wanted));
-    const found = collectOwners(this.#table, firstIndexAt(this.#table, point), into);
+    const found = collect(this.#table, firstIndexAt(this.#table, point), into);
     const owners: PeerId[] = [];
     for (let index = 0; index < found; index++) owners.push(this.#memberAt(into[index] ?? 0).id);
     return owners;

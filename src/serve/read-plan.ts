@@ -97,6 +97,8 @@ export interface CountedReads {
   /** The bytes of all these reads. */
   readonly entryBytes: number;
   readonly distant: readonly RemoteReads[];
+  /** Those bytes of `distant` that came from other zones. */
+  readonly crossZoneBytes: number;
 }
 
 /** Reads of one segment of another peer. */

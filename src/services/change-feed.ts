@@ -44,7 +44,8 @@ export class ChangeFeed implements ChangeService {
         for (const path of isSnapshot ? [undefined] : pathsBetween(before, after)) {
           this.changed(path);
         }
-        if (before.members !== after.members || before.rules !== after.rules) this.#wakeAll();
+        const isSameRing = before.members === after.members && before.epoch === after.epoch;
+        if (!isSameRing || before.rules !== after.rules) this.#wakeAll();
       }
       before = after;
     });
@@ -69,23 +70,24 @@ export class ChangeFeed implements ChangeService {
       follower.wake();
     };
     let sentMembers: ClusterState['members'] | undefined;
+    let sentEpoch: number | undefined;
     let sentRules: string | undefined;
     this.#followers.add(follower);
     signal.addEventListener('abort', wake);
     try {
       while (!signal.aborted && !this.#isClosed) {
         const woken = new Promise<void>((resolve) => (follower.wake = resolve));
-        const { members } = state.current;
+        const { members, epoch } = state.current;
         const freshness = freshnessAt(root, book());
         const rules = JSON.stringify(freshness);
         // Names that a client trusts for ever may have come under a rule.
         if (sentRules !== undefined && rules !== sentRules) follower.changed.add(root);
         const line: FileChanges = {
-          ...(members !== sentMembers && { ring: ringOf(members) }),
+          ...((members !== sentMembers || epoch !== sentEpoch) && { ring: ringOf(state.current) }),
           ...(rules !== sentRules && { freshness }),
           ...(follower.changed.size > 0 && { changed: [...follower.changed] }),
         };
-        [sentMembers, sentRules] = [members, rules];
+        [sentMembers, sentEpoch, sentRules] = [members, epoch, rules];
         follower.changed.clear();
         yield line;
         const timer = clock.setTimer(HEARTBEAT_MS, wake);
@@ -130,10 +132,14 @@ function pathsBetween(before: ClusterState, after: ClusterState): (string | unde
   return paths;
 }
 
-function ringOf(members: ClusterState['members']): NonNullable<FileChanges['ring']> {
-  return [...members.values()]
-    .filter(isOnRing)
-    .map(({ id, address, weight, state }) => ({ id, address, weight, isSuspect: state !== 'up' }));
+function ringOf({ members, placement }: ClusterState): NonNullable<FileChanges['ring']> {
+  return [...members.values()].filter(isOnRing).map(({ id, address, weight, state, zone }) => ({
+    id,
+    address,
+    weight,
+    isSuspect: state !== 'up',
+    ...(placement === 'zones' && { zone }),
+  }));
 }
 
 /** What is in force at the root, and the rules below it. */

@@ -7,18 +7,20 @@ import { RingloadError } from '../base/errors.ts';
 import { clusterId, type PeerId } from '../base/ids.ts';
 import type { FileCatalog } from '../cache/file-catalog.ts';
 import type { CacheUsage, SegmentStore } from '../cache/segment-store.ts';
-import type { ClusterState } from '../cluster/cluster-state.ts';
+import type { ClusterState, PlacementKind } from '../cluster/cluster-state.ts';
 import { isPresent, type Member } from '../cluster/member.ts';
 import type {
   ClusterService,
   ClusterView,
   MemberView,
+  PlacementChange,
   RecoveryPlan,
   RepairView,
   DifferenceView,
 } from '../http/services.ts';
 import { forceOut, checkLeave } from '../member/leaving.ts';
 import { COMMIT_DEADLINE_MS } from '../member/proposer.ts';
+import { changePlacement, expectedMoves } from './placement-change.ts';
 
 /** Short, because reports are only displayed: an unreachable member must not delay the answer. */
 const REPORT_DEADLINE_MS = 500;
@@ -44,6 +46,7 @@ export class NodeClusterService implements ClusterService {
       await consensus.readBarrier(calls.readIndex.deadlineMs);
       return consensus.status().appliedIndex;
     });
+    calls.placementMoves.handle((placement) => expectedMoves(options, placement));
     calls.transferLeadership.handle(async ({ to }) => {
       // Why the request is not forwarded: two peers that each believe the other is the leader would
       // forward it forever.
@@ -72,6 +75,7 @@ export class NodeClusterService implements ClusterService {
       ...(leaderId !== undefined && { leaderId }),
       term: status.term,
       epoch: current.epoch,
+      placement: current.placement === 'zones' ? 'zones' : 'ring',
       commitIndex: status.commitIndex,
       appliedIndex: status.appliedIndex,
       members: present.map((member) => ({
@@ -121,6 +125,11 @@ export class NodeClusterService implements ClusterService {
       return;
     }
     await proposer.commit({ kind: 'member.drain', id, atMs: clock.wallMs() });
+  }
+
+  async place(placement: PlacementKind, dryRun: boolean): Promise<PlacementChange> {
+    await this.#isCurrent();
+    return changePlacement(this.#options, placement, dryRun);
   }
 
   recover(lost?: readonly PeerId[]): Promise<RecoveryPlan> {

@@ -3,10 +3,12 @@ import test from 'ava';
 import { ANYONE } from '../../src/access/principal.ts';
 import { SeededRandom } from '../../src/base/random.ts';
 import { MIB } from '../../src/base/units.ts';
+import { encodeRecord } from '../../src/cache/index/record-text.ts';
+import { RECORD_HEADER } from '../../src/data/file-request.ts';
 import { SourceChoice } from '../../src/files/source-choice.ts';
 import { ThreadFiles } from '../../src/files/thread-files.ts';
 import { otherOwnersOf } from '../../src/member/first-owners.ts';
-import type { ChosenPeer } from '../../src/serve/read-plan.ts';
+import type { ChosenPeer, RemotePlan } from '../../src/serve/read-plan.ts';
 import { ManualClock } from '../support/memory/manual-clock.ts';
 
 const RECORD = {
@@ -46,6 +48,39 @@ function chooser(length: number): () => ChosenPeer | undefined {
     return first && 'peer' in first ? first.peer : undefined;
   };
 }
+
+test('thread files: the home in this zone is asked first, unless the directory has too few replicas', (t) => {
+  const clock = new ManualClock();
+  const isFar = (endpoint: string): boolean => endpoint === 'far';
+  const files = new ThreadFiles({
+    findRecord: () => undefined,
+    openSegment: () => undefined,
+    ownersOf: (_segment, count) => ({
+      ...{ endpoints: ['far', 'near'].slice(0, count), token: undefined, view: '', zoneCount: 2 },
+    }),
+    choice: new SourceChoice({ clock, random: new SeededRandom(1), isFar }),
+    nowMs: () => clock.nowMs(),
+  });
+  const respond = () => ({ status: 200, headers: [], range: { offset: 0, length: 9 } });
+  const plan = (path: string) =>
+    files.plan({ path, principal: ANYONE, range: undefined, isHead: false, respond }) as RemotePlan;
+  const respondTo = (asked: RemotePlan, replicaCount: number): void => {
+    const record = Buffer.from(encodeRecord({ ...RECORD, replicaCount })).toString('base64url');
+    asked.headOf({ [RECORD_HEADER]: record }, 9);
+    asked.onSent();
+  };
+  const first = plan('s3://b/one/1');
+  const instead = first.insteadOf?.({}) as RemotePlan;
+  t.deepEqual([first.peer.endpoint, instead.peer.endpoint], ['near', 'far']);
+  respondTo(instead, 1);
+  respondTo(plan('s3://b/two/1'), 2);
+  t.is(files.takeReads().crossZoneBytes, 9);
+  t.is(plan('s3://b/two/2').peer.endpoint, 'near');
+  const next = plan('s3://b/one/2');
+  t.is(next.peer.endpoint, 'far');
+  respondTo(next, 2);
+  t.is(plan('s3://b/one/3').peer.endpoint, 'near');
+});
 
 for (const length of [1, MIB]) {
   test(`thread files: ${length} bytes come from the owner with fewer open requests`, (t) => {

@@ -93,6 +93,15 @@ test.serial(
       const owners: string[] = ring.ownersOf(segmentKey(node.path, index), replicaCount);
       t.true((owners.includes('0') ? ['0'] : owners).includes(String(byte)));
     }
+    peers.setMembers(members.map((member, at) => ({ ...member, zone: at < 2 ? 'here' : 'far' })));
+    const asked = new Set<string>();
+    for (let index = 0; index < 30; index++) {
+      const node = { ...fileFacts(1, 's3://b/f'), id: 8, segmentSizeBytes: 3, replicaCount: 2 };
+      const byte = Buffer.alloc(1);
+      await peers.read(node, 3 * index, byte, performance.now() + 30_000);
+      asked.add(String(byte));
+    }
+    t.deepEqual([...asked].sort(), ['0', '1'], 'then to the owner in the zone of this host');
   },
 );
 

@@ -359,6 +359,10 @@ export function fakeServices(): FakeServices {
         removed.push(`${member} ${force}`);
         return Promise.resolve();
       },
+      place: (placement) => {
+        const moves = { segments: 19, bytes: 19 * 2 ** 20, unanswered: [] };
+        return Promise.resolve({ before: 'ring', placement, zones: ['a', 'b'], ...moves });
+      },
       recover: (lost = []) => {
         removed.push(...lost);
         const survivors = [{ id, address: '127.0.0.1:1', lastIndex: 9 }];

@@ -28,3 +28,10 @@ export function keysOf(count: number): string[] {
     (_, number) => `s3://bucket/data/train/part-${String(number).padStart(8, '0')}.parquet`,
   );
 }
+
+/** @param sizes the number of members of each zone */
+export function zonedMembers(sizes: Readonly<Record<string, number>>): RingMember[] {
+  return Object.entries(sizes)
+    .flatMap(([zone, size]) => Array.from({ length: size }, () => zone))
+    .map((zone, number) => ({ ...memberOf(number), zone }));
+}

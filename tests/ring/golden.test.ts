@@ -4,13 +4,19 @@
  */
 import { readFile, writeFile } from 'node:fs/promises';
 import test from 'ava';
+import { epoch } from '../../src/base/ids.ts';
 import { pointOf, placementKey } from '../../src/ring/hash-points.ts';
-import type { RingMember } from '../../src/ring/ring.ts';
-import { membersOf, ringOf } from './fixtures.ts';
+import { Ring, type RingMember } from '../../src/ring/ring.ts';
+import { membersOf, zonedMembers } from './fixtures.ts';
 
-const FILE = new URL('../../../tests/ring/golden/placement.json', import.meta.url);
+type Clusters = Readonly<Record<string, readonly RingMember[]>>;
 
-const CLUSTERS: Readonly<Record<string, readonly RingMember[]>> = {
+const BY_ZONE: Clusters = {
+  'two equal zones': zonedMembers({ a: 2, b: 2 }),
+  'unequal zones, and peers without one': zonedMembers({ a: 1, b: 3, c: 5, '': 2 }),
+};
+
+const CLUSTERS: Clusters = {
   'one peer': membersOf(1),
   'three equal peers': membersOf(3),
   'ten equal peers': membersOf(10),
@@ -37,8 +43,8 @@ const PATHS = [
   'file:///mnt/data/model.safetensors',
 ];
 
-function placements(members: readonly RingMember[]) {
-  const ring = ringOf(members);
+function placements(members: readonly RingMember[], byZone: boolean) {
+  const ring = Ring.from({ epoch: epoch(1), members, byZone });
   return PATHS.flatMap((path) =>
     [0, 1, 7, 1_000_000].map((index) => {
       const key = placementKey({ path, index, segmented: true });
@@ -51,17 +57,29 @@ function placements(members: readonly RingMember[]) {
 }
 
 /** One line per key, so that a difference reads well. */
-function print(): string {
-  const clusters = Object.entries(CLUSTERS).map(([name, members]) => {
-    const described = members.map(({ id, weight }) => JSON.stringify({ id, weight })).join(',\n');
-    const lines = placements(members).map((line) => JSON.stringify(line));
+function print(all: Clusters, byZone: boolean): string {
+  const clusters = Object.entries(all).map(([name, members]) => {
+    const described = members
+      .map(({ id, weight, zone }) => JSON.stringify({ id, weight, ...(byZone && { zone }) }))
+      .join(',\n');
+    const lines = placements(members, byZone).map((line) => JSON.stringify(line));
     return `${JSON.stringify(name)}: {"members": [\n${described}\n],\n"owners": [\n${lines.join(',\n')}\n]}`;
   });
   return `{\n${clusters.join(',\n')}\n}\n`;
 }
 
-test('golden: owners of the pinned keys are where they always were', async (t) => {
-  if (process.env['REWRITE'] === '1') await writeFile(FILE, print());
-  const pinned: unknown = JSON.parse(await readFile(FILE, 'utf8'));
-  t.deepEqual(JSON.parse(print()), pinned);
+const golden = test.macro(async (t, name: string, clusters: Clusters, byZone: boolean) => {
+  const file = new URL(`../../../tests/ring/golden/${name}.json`, import.meta.url);
+  if (process.env['REWRITE'] === '1') await writeFile(file, print(clusters, byZone));
+  const pinned: unknown = JSON.parse(await readFile(file, 'utf8'));
+  t.deepEqual(JSON.parse(print(clusters, byZone)), pinned);
 });
+
+test(
+  'golden: owners of the pinned keys are where they always were',
+  golden,
+  'placement',
+  CLUSTERS,
+  false,
+);
+test('golden: so are their owners by zone', golden, 'zones', BY_ZONE, true);

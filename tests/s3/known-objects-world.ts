@@ -217,7 +217,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
   /** All files have their first home at that endpoint. */
   tellHome(endpoint: string): void {
     const table = { values: Uint32Array.of(0), owners: Uint16Array.of(0) };
-    const owners = { table, endpoints: [endpoint] };
+    const owners = { table, far: new Set<string>(), endpoints: [endpoint] };
     const mounts = ['s3://b'];
     const news: OthersNews = { mounts, owners, token: TOKEN, view: this.shared.view };
     this.#server?.tell(news);

@@ -38,6 +38,8 @@ PAUSE_S = 0.2
 class Peers:
     """The peers of one cluster. Threads and forked processes may share it.
 
+    If the cluster spreads copies over zones, files are read in the zone ``RINGLOAD_PEER_ZONE``.
+
     :param peer: ``host``, ``host:port`` or ``http(s)://host:port`` of one peer or several;
         default ``RINGLOAD_PEER``, else ``127.0.0.1:19999``
     :param token: bearer token; default ``RINGLOAD_TOKEN``, else none
@@ -208,11 +210,21 @@ class Peers:
         self.body_max_bytes = int(response.headers.get("Ringload-Body-Max-Bytes", BODY_MAX_BYTES))
         # Others are asked in the same way, with TLS or without.
         scheme = peer.partition("://")[0]
-        self._ring = Ring(
-            Member(member["id"], member["weight"], f"{scheme}://{member['address']}")
+        by_zone = cluster.get("placement") == "zones"
+        members = [
+            Member(
+                member["id"],
+                member["weight"],
+                f"{scheme}://{member['address']}",
+                member["zone"] if by_zone else "",
+            )
             for member in cluster["members"]
             if member["share"] > 0
-        )
+        ]
+        # The first of a zone's own ring is the owner of that zone's copy. The variable is read
+        # here, because a process on another host may get this object.
+        zone = os.environ.get("RINGLOAD_PEER_ZONE")
+        self._ring = Ring([each for each in members if zone and each.zone == zone] or members)
         return self._ring
 
     def _in_order(self, preferred: Sequence[str]) -> Iterator[str]:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import struct
 from bisect import bisect_left
+from collections import Counter
 from collections.abc import Iterable
 from hashlib import md5
 from typing import NamedTuple
@@ -20,6 +21,8 @@ class Member(NamedTuple):
     id: str
     weight: float
     url: str
+    #: Empty unless the cluster spreads owners over zones.
+    zone: str = ""
 
 
 class Ring:
@@ -34,16 +37,30 @@ class Ring:
         )
         self._points = [point for point, _ in points]
         self._owners = [index for _, index in points]
+        # Owners come in rounds: the first member of each zone, then the second of each, and so on.
+        sizes = Counter(member.zone for member in self.members).values()
+        self._round_starts = [
+            sum(min(size, turn) for size in sizes) for turn in range(max(sizes, default=0) + 1)
+        ]
 
     def owners_of(self, path: str, count: int) -> list[Member]:
         """The first ``count`` owners of a file's metadata and first segment, or all members."""
         start = bisect_left(self._points, _point_of(path))
-        found: dict[int, None] = {}
+        count = min(count, len(self.members))
+        next_positions = self._round_starts[: count + 1]
+        rounds: dict[str, int] = {}
+        positions: dict[int, int] = {}
         for step in range(len(self._points)):
-            if len(found) == min(count, len(self.members)):
+            if len(positions) == count:
                 break
-            found.setdefault(self._owners[(start + step) % len(self._owners)])
-        return [self.members[index] for index in found]
+            index = self._owners[(start + step) % len(self._owners)]
+            zone = self.members[index].zone
+            turn = rounds.get(zone, 0)
+            if index not in positions and next_positions[turn] < count:
+                positions[index] = next_positions[turn]
+                next_positions[turn] += 1
+                rounds[zone] = turn + 1
+        return [self.members[index] for index in sorted(positions, key=positions.__getitem__)]
 
 
 def _point_of(path: str) -> int:

@@ -1,6 +1,7 @@
-/** `cluster status|peers|leader|transfer|remove|audit`. */
+/** `cluster status|peers|leader|transfer|remove|placement|audit`. */
 import { shortageText } from '../../base/disk-shortage.ts';
 import { invalidArgument, RingloadError } from '../../base/errors.ts';
+import { groupBy } from '../../base/group-by.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { ClusterView, MemberView, RepairView } from '../../http/services.ts';
 import {
@@ -33,6 +34,7 @@ export async function runClusterStatus(context: CliContext): Promise<number> {
       `${formatCount(view.appliedIndex)} applied of ${formatCount(view.commitIndex)} committed`,
     ],
     ['members', membersText(view)],
+    view.placement !== undefined && ['placement', placementText(view)],
     ['repair', repairText(view)],
     ...warningFields(view),
     view.stale && ['note', quorumText(view.members)],
@@ -85,6 +87,46 @@ export async function runClusterRemove(context: CliContext, input: CommandInput)
     force ? `removed ${text}` : `draining ${text}: it leaves after its data has moved`,
   ]);
   return 0;
+}
+
+export async function runClusterPlacement(
+  context: CliContext,
+  input: CommandInput,
+): Promise<number> {
+  const wanted = input.argument(0);
+  if (wanted !== 'zones' && wanted !== 'ring') {
+    throw invalidArgument(`the placement must be zones or ring, not '${printable(wanted)}'`);
+  }
+  const isDry = input.flag('dryRun');
+  const client = await context.connect();
+  const change = await client.place(wanted, isDry);
+  const { before, zones, segments, bytes, unanswered } = change;
+  const changed = `${isDry ? 'would change' : 'changed'} from ${before} to ${wanted}`;
+  const moves = `${formatSize(bytes)} in ${plural(segments, 'copy', 'copies')}, from peer to peer`;
+  const silent = plural(unanswered.length, 'member');
+  await context.print({ ...change, dryRun: isDry }, () =>
+    fieldLines([
+      ['placement', before === wanted ? `${wanted}, unchanged` : changed],
+      ['zones', zones.map(zoneName).join(', ')],
+      ['to move', moves],
+      unanswered.length > 0 && ['note', `${silent} did not respond: more may move`],
+      !isDry && segments > 0 && ['progress', 'ringload cluster status'],
+    ]),
+  );
+  return 0;
+}
+
+function zoneName(zone: string): string {
+  return zone === '' ? 'no zone' : printable(zone);
+}
+
+function placementText({ placement, members }: ClusterView): string {
+  if (placement !== 'zones') return 'ring';
+  const owners = members.filter(({ share }) => share > 0);
+  const zones = [...groupBy(owners, ({ zone }) => [zone])].map(
+    ([zone, peers]) => `${zoneName(zone)} (${plural(peers.length, 'peer')})`,
+  );
+  return `zones: ${zones.sort().join(', ')}`;
 }
 
 /**

@@ -116,7 +116,8 @@ export const peer = z.strictObject({
     max: 100,
   }),
   zone: text({
-    description: 'Failure domain or rack; the other peers are told.',
+    description:
+      'Failure domain or rack. Copies and votes are spread over zones, and reads prefer their own.',
     flag: 'zone',
     default: '',
     defaultText: 'none',

@@ -119,6 +119,7 @@ function auditFor(audit: AuditService, { caller }: Use): AuditService {
           action === 'transfer' ||
           action === 'remove' ||
           action === 'recover' ||
+          action === 'placement' ||
           mayUse(caller, subject),
       );
       return { ...view, entries };
@@ -184,6 +185,11 @@ function notedCluster(cluster: ClusterService, { caller, note }: Use): ClusterSe
     remove: async (id, options) => {
       await cluster.remove(id, options);
       note({ action: 'remove', subject: id, ...(options.force && { details: 'force' }) });
+    },
+    place: async (placement, dryRun) => {
+      const change = await cluster.place(placement, dryRun);
+      if (!dryRun) note({ action: 'placement', subject: placement });
+      return change;
     },
     recover: async (lost) => {
       const plan = await cluster.recover(lost);

@@ -2,6 +2,7 @@
 import * as z from 'zod';
 import { invalidArgument, RingloadError } from '../../base/errors.ts';
 import { isUuid, peerId, type PeerId } from '../../base/ids.ts';
+import { PLACEMENTS } from '../../cluster/cluster-state.ts';
 import { quoted } from '../../job/spec/canonical-path.ts';
 import { requireAdminOrHost } from '../access/guard.ts';
 import { boolean, fields, json, route, whole, type Route } from '../route.ts';
@@ -55,6 +56,18 @@ export const CLUSTER_ROUTES = [
       await services.cluster.remove(id, { force });
       return { removed: id };
     },
+  }),
+
+  route('POST /v1/cluster/placement', {
+    role: 'admin',
+    summary:
+      'Spread copies over zones, or stop doing so. Data moves from peer to peer. Fails with `conflict` while a member is too old',
+    body: fields(schemas.placementRequest, {
+      placement: z.enum(PLACEMENTS, `must be ${PLACEMENTS.join(' or ')}`),
+      dryRun: z.boolean('must be true or false').default(false),
+    }),
+    output: { 200: json(schemas.placementChange, 'what moves') },
+    run: ({ body }, { services }) => services.cluster.place(body.placement, body.dryRun),
   }),
 
   route('GET /v1/cluster/recovery', {

@@ -2,6 +2,7 @@
 import { AUDIT_ACTIONS, type AuditAction } from '../../access/audit.ts';
 import type { ClusterId, Epoch, Term } from '../../base/ids.ts';
 import { freshness } from './files.ts';
+import { PLACEMENTS } from '../../cluster/cluster-state.ts';
 import type { MountRecord } from '../../cluster/mount-record.ts';
 import type { StoreKind } from '../../stores/kind.ts';
 import { inOrder, settingNamesOf, settingsNamed } from '../../stores/settings.ts';
@@ -29,6 +30,7 @@ import {
 /** Members that did not respond. What only they know is missing. */
 const unanswered = listOf(peerId);
 const epoch = count as Schema<Epoch>;
+const placement = choice(PLACEMENTS);
 const shortage = counts('freeBytes', 'neededBytes');
 
 /** Optional members are absent if the member or the responding peer is too old to report them. */
@@ -76,6 +78,10 @@ export const cluster = named('Cluster', {
   leaderId: optional(peerId),
   term: count as Schema<Term>,
   epoch,
+  placement: optional(
+    placement,
+    'whether owners are the next peers on the ring, or spread over zones',
+  ),
   ...counts('commitIndex', 'appliedIndex'),
   members: listOf(member),
   repair: listOf(repair),
@@ -116,6 +122,19 @@ export const self = named('Self', {
 export const transferRequest = named('TransferRequest', { to: peerId });
 export const transferred = named('Transferred', { to: peerId });
 export const removed = named('Removed', { removed: peerId });
+
+export const placementRequest = named('PlacementRequest', {
+  placement,
+  dryRun: optional(flag, 'true only tells what would move'),
+});
+export const placementChange = named('PlacementChange', {
+  before: placement,
+  placement,
+  zones: listOf(text, 'of the members on the ring; empty text for those without one'),
+  segments: described(count, 'copies that peers make from other peers, estimated from the records'),
+  bytes: described(count, 'bytes of these copies'),
+  unanswered,
+});
 
 export const recoveryRequest = named('RecoveryRequest', {
   lost: listOf(peerId, 'the ids of all lost members of the plan'),

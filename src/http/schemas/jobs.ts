@@ -285,6 +285,10 @@ export const loadPlan = named('LoadPlan', {
     object({ ...listed, ...counts('ufsBytes', 'copiedBytes'), removedFiles: newerCount }),
     'what the counters of the job will be',
   ),
+  crossZoneBytes: optional(
+    count,
+    'the part of copiedBytes that goes from one zone to another; absent with fewer than two zones',
+  ),
   filtered: listOf(
     object({ filter: text, ...counts('files', 'bytes') }),
     'what each filter leaves out',

@@ -57,6 +57,8 @@ export function describePlan(found: Findings, options: PlannedCluster): LoadPlan
   for (const told of peers.values()) told?.evictions.forEach((each) => evictions.add(each));
   // A verification lists again, and asks for checksums again.
   const passCount = spec.verify ? 2 : 1;
+  const zones = new Set(rows.map(({ peerId }) => state.members.get(peerId)?.zone ?? ''));
+  zones.delete('');
   const time = expectedTime(state.jobs.values(), spec, counters);
   return {
     spec,
@@ -66,6 +68,7 @@ export function describePlan(found: Findings, options: PlannedCluster): LoadPlan
     warnings: [...obstacles, ...remarksOf(found, options)],
     ...(caveats.length > 0 && { caveats }),
     counters,
+    ...(zones.size > 1 && { crossZoneBytes: owners.crossZoneBytes }),
     filtered: filters.counts(),
     storeRequests: {
       list: passCount * listing.requestCount,

@@ -39,7 +39,7 @@ export async function planLoad(
   const { placement, limits, random, clock } = options;
   const listing = new CountedListing(spec, options);
   const filters = new FilterCount(spec);
-  const owners = new PlannedOwners(options.owners);
+  const owners = new PlannedOwners(options.owners, placement.zoneOf);
   const removal = new PlannedRemoval(spec, listing, options);
   const pass = new PlannedPass({
     // With too few peers the rest of the figures is still worth knowing.

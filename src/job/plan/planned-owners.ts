@@ -1,8 +1,10 @@
 /** What a plan asks the owners, and the sums of their responses. */
 import { toRingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
+import { crossesZones } from '../../base/placement.ts';
 import { segmentKeyOf, type SegmentKey } from '../../cache/segment-store.ts';
 import { recordOf, sourcesOf } from '../owner/task-performer.ts';
+import type { Placement } from '../placement.ts';
 import { METADATA_ONLY_INDEX, type Task, type TaskBatch } from '../protocol.ts';
 import type { PlannedEviction } from '../report/load-plan.ts';
 import type { PlannedTask } from './planned-pass.ts';
@@ -57,9 +59,13 @@ export class PlannedOwners {
   readBytes = 0;
   readCount = 0;
   copiedBytes = 0;
+  /** Copied bytes whose first source is in another zone. */
+  crossZoneBytes = 0;
   readonly #transport: PlanTransport;
+  readonly #zoneOf: Placement['zoneOf'];
 
-  constructor(transport: PlanTransport) {
+  constructor(transport: PlanTransport, zoneOf?: Placement['zoneOf']) {
+    this.#zoneOf = zoneOf;
     this.#transport = transport;
   }
 
@@ -79,7 +85,7 @@ export class PlannedOwners {
       if (task.index !== METADATA_ONLY_INDEX) missing.push(task);
       return 'stored';
     });
-    await this.#countSources(batch, missing);
+    await this.#countSources(to, batch, missing);
     return planned;
   }
 
@@ -99,9 +105,11 @@ export class PlannedOwners {
   }
 
   /** Where the bytes of these tasks come from: a peer that has them, or the store. */
-  async #countSources(batch: TaskBatch, missing: readonly Task[]): Promise<void> {
+  async #countSources(to: PeerId, batch: TaskBatch, missing: readonly Task[]): Promise<void> {
     const asked = new Map<PeerId, Task[]>();
-    const found = new Set(missing.filter(({ copy }) => copy));
+    const found = new Map(
+      missing.filter(({ copy }) => copy).map((task) => [task, task.sources[0]]),
+    );
     for (const task of missing) {
       if (task.copy) continue;
       for (const peer of sourcesOf(task, batch.options)) {
@@ -116,11 +124,14 @@ export class PlannedOwners {
         batch,
         tasks.filter((task) => !found.has(task)),
       );
-      for (const task of held) found.add(task);
+      for (const task of held) found.set(task, peer);
     }
     for (const task of missing) {
       if (found.has(task)) {
         this.copiedBytes += task.length;
+        const from = found.get(task) ?? to;
+        if (crossesZones(this.#zoneOf?.(from), this.#zoneOf?.(to)))
+          this.crossZoneBytes += task.length;
       } else {
         this.readBytes += task.length;
         this.readCount += 1;

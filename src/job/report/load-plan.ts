@@ -73,6 +73,8 @@ export interface LoadPlan {
   /** As in the status of the job. */
   readonly caveats?: readonly string[];
   readonly counters: PlannedCounters;
+  /** The part of `copiedBytes` that goes from one zone to another. Absent with fewer than two zones. */
+  readonly crossZoneBytes?: number;
   readonly filtered: readonly FilteredFiles[];
   /** Requests to the store: pages of the listing, questions for checksums, and reads. */
   readonly storeRequests: { readonly list: number; readonly head: number; readonly get: number };

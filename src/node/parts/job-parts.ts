@@ -2,6 +2,7 @@
  * Runs load jobs on this peer: the executor for its tasks as an owner, and the coordinator for when
  * it is the leader.
  */
+import { segmentLengthOf } from '../../cache/segment-store.ts';
 import type { JobId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { ClusterState } from '../../cluster/cluster-state.ts';
@@ -184,7 +185,15 @@ function openExecutor(
       return cluster.calls.attributes.ask(peer, key);
     },
     sumOf,
-    hashSegment: (order) => local.hashSegment(order, order.endpoint === endpointOf(cluster.self)),
+    hashSegment: async (order) => {
+      const { endpoint, key, fileSizeBytes: sizeBytes } = order;
+      const hashed = await local.hashSegment(order, endpoint === endpointOf(cluster.self));
+      if (cluster.ring.isFarEndpoint(endpoint)) {
+        const bytes = segmentLengthOf({ ...key, sizeBytes }, key.index);
+        metrics.count('cross_zone_bytes_total', { kind: 'hash' }, bytes);
+      }
+      return hashed;
+    },
     runOf: (jobId) => {
       const record = state.current.jobs.get(jobId);
       return record && { run: record.run, active: isActiveState(record.state) };

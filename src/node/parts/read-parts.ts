@@ -37,7 +37,10 @@ export interface ReadParts {
   readonly noteReads: (entries: Uint32Array, bytes: number) => void;
 }
 
-function openHotCopies({ local, cluster, loaded, closer, logger }: Wiring): HotCopies {
+function openHotCopies(
+  { local, cluster, loaded, closer, logger }: Wiring,
+  choice: SourceChoice,
+): HotCopies {
   const { ring, endpointOf, self } = cluster;
   const ownersOf = ({ record, index }: SegmentSlice): readonly PeerId[] => {
     const { path, segmented } = record;
@@ -48,7 +51,7 @@ function openHotCopies({ local, cluster, loaded, closer, logger }: Wiring): HotC
     copy: async (slice) => {
       const request = {
         ...fillOf(slice),
-        peerEndpoints: ownersOf(slice).flatMap((peer) => endpointOf(peer) ?? []),
+        peerEndpoints: choice.order(ownersOf(slice)).flatMap((peer) => endpointOf(peer) ?? []),
         allowUfs: false,
       };
       const load = (signal: AbortSignal) => local.loader.load(request, signal);
@@ -120,12 +123,13 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
   const choice = new SourceChoice({
     clock: local.clock,
     random: local.random(),
+    isFar: (peer) => ring.isFar(peer),
     lastHeardMs: (peer) => cluster.network.linkTo(peer)?.lastHeardMs,
   });
   cluster.network.onLinkChange(({ peerId, connected }) => {
     if (connected) choice.noteAlive(peerId);
   });
-  const hot = openHotCopies(context);
+  const hot = openHotCopies(context, choice);
   const onServed: SourceOptions['onServed'] = (from, bytes, slice, count) => {
     if (from !== 'ufs') hot.served(from, slice, bytes);
     const result = from === 'local' ? 'hit' : from === 'peer' ? 'peer' : 'miss';
@@ -139,6 +143,9 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
     placement,
     logger,
     onServed,
+    onRelayed: (peer, bytes) => {
+      if (ring.isFar(peer)) metrics.count('cross_zone_bytes_total', { kind: 'read' }, bytes);
+    },
     onUnreadable: () => {
       metrics.count('cache_requests_total', { result: 'error' });
     },

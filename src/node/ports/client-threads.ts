@@ -106,12 +106,14 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
       handleNames(thread);
       handleLogs(thread, logger);
     },
-    onReport: ({ entries, entryBytes, distant, requests, warmUpCount }) => {
+    onReport: ({ entries, entryBytes, distant, crossZoneBytes, requests, warmUpCount }) => {
       if (warmUpCount) logger.debug('a serving thread is warmed up', { readCount: warmUpCount });
       for (const { seconds: all, ...request } of requests) {
         for (const seconds of all) metrics.httpRequest({ ...request, seconds });
       }
       context.noteReads(entries, entryBytes);
+      if (crossZoneBytes > 0)
+        metrics.count('cross_zone_bytes_total', { kind: 'read' }, crossZoneBytes);
       for (const read of distant) context.files.noteRead(read);
     },
   });

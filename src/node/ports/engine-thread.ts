@@ -88,9 +88,19 @@ const files = new ThreadFiles({
     if (!others || others.view !== records.view || !records.mayAskOthers(path)) return undefined;
     if (!mounts.some((mount) => isAtOrBelow(mount, path))) return undefined;
     const { owners, token, view } = others;
-    return { endpoints: otherOwnersOf(owners, segment, count), token, view };
+    return {
+      endpoints: otherOwnersOf(owners, segment, count),
+      token,
+      view,
+      zoneCount: owners.table.zones?.count,
+    };
   },
-  choice: new SourceChoice({ clock: systemClock, random: systemRandom(), pauseMs: data.silentMs }),
+  choice: new SourceChoice({
+    clock: systemClock,
+    random: systemRandom(),
+    isFar: (endpoint) => others?.owners.far.has(endpoint) === true,
+    pauseMs: data.silentMs,
+  }),
   nowMs,
 });
 

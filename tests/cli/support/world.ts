@@ -173,6 +173,7 @@ export class World {
           answer(() => {
             this.removed.push(`${id} ${force ? 'forced' : 'drained'}`);
           }),
+        place: () => Promise.reject(new Error('tests/fault/zones.test.ts has this command')),
         recover: () => Promise.reject(new RingloadError('conflict', 'it has a quorum')),
       },
       cache: this.cache,

@@ -3,7 +3,7 @@
  * peers are reachable.
  */
 import { ownersOfCopies, type Copies } from '../../../base/copies.ts';
-import type { FileSegment } from '../../../base/placement.ts';
+import { peersNear, type FileSegment } from '../../../base/placement.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { hasSameOwners, type Placement } from '../../placement.ts';
 import { taskFor, type Unit } from './unit.ts';
@@ -50,7 +50,7 @@ export class OwnerLookup {
 
   /** The owners of the unit by the ring, and the next peers on it: former or future owners. */
   nearOf(unit: Unit): readonly PeerId[] {
-    return this.#placement.ownersOf(this.#segmentOf(unit), this.#shape.replicaCount + NEAR_COUNT);
+    return peersNear(this.#placement, this.#segmentOf(unit), this.#shape.replicaCount + NEAR_COUNT);
   }
 
   /** Reachable owners that neither hold the unit nor have a task for it. */

@@ -155,7 +155,13 @@ export class Dispatcher {
     };
     const warmUpCount = await warmUp({ targets, respond, signal });
     running.abort();
-    const none = { entries: new Uint32Array(), entryBytes: 0, distant: [], requests: [] };
+    const none = {
+      entries: new Uint32Array(),
+      entryBytes: 0,
+      crossZoneBytes: 0,
+      distant: [],
+      requests: [],
+    };
     tell({ kind: 'report', report: { ...none, warmUpCount } });
     return isRead;
   }
