@@ -97,3 +97,17 @@ test('cluster checks: a slow response is not taken for a clock that is behind', 
   t.is(leastOffset(-70_000, 200), -69_800);
   t.is(leastOffset(3000, 5200), 3000);
 });
+
+test('cluster checks: zones without effect, peers without a zone and a small zone are noted', (t) => {
+  const found = (placement: 'ring' | 'zones', ...zones: string[]): string => {
+    const members = zones.map((zone, at) => member('abcdef'.charAt(at), { zone }));
+    const checks = checkCluster(view({ placement, members }), clocks({}));
+    const ofZones = checks.filter(({ subject }) => subject === 'zones');
+    return ofZones.map(({ level, text, remedy = '' }) => `${level} ${text} ${remedy}`).join();
+  };
+  t.is(found('ring', 'x', 'x'), '');
+  t.regex(found('ring', 'x', 'y'), /^note .*no effect.*ringload cluster placement zones$/);
+  t.regex(found('zones', 'x', 'y', 'y'), /^ok /);
+  t.regex(found('zones', 'x', 'y', ''), /^note peers c:19999 have no zone/);
+  t.regex(found('zones', 'x', 'x', 'x', 'y'), /^note .*3\.0 times.*add peers to zone y$/);
+});

@@ -196,3 +196,38 @@ requires(missingFor(SECOND))(
     for (const peer of [old, three, a]) await peer.stop();
   },
 );
+
+for (const release of RELEASES) {
+  requires(missingFor(release))(
+    `cluster format: zones wait for the last peer of ${release.commit.slice(0, 7)}, and in its clusters for the command`,
+    async (t) => {
+      const released = await releasedParts(release);
+      for (const isNew of [true, false]) {
+        const world = new MixedCluster();
+        world.zones.set('a', 'east').set('old', 'west').set('b', 'west');
+        const first = await (isNew ? world.add('a', CURRENT) : world.add('old', released));
+        const second = await (isNew ? world.add('old', released) : world.add('a', CURRENT));
+        const [a, old] = isNew ? [first, second] : [second, first];
+        const b = await world.add('b', CURRENT);
+        const place = (): Promise<unknown> =>
+          world.settle(a.cluster.proposer.commit({ kind: 'cluster.place', placement: 'zones' }));
+        t.is((await errorOf(place())).code, 'conflict');
+        t.deepEqual([a.state.format, a.state.epoch], [1, old.state.epoch]);
+        await old.restart(CURRENT);
+        await world.until('the upgrade', () =>
+          [a, b, old].every(({ state }) => mayUseFormat(state, 5)),
+        );
+        if (!isNew) {
+          await world.settle(a.cluster.proposer.commit({ kind: 'job.prune', jobIds: [] }));
+          t.like(a.state, { format: 1, placement: 'ring' });
+          await place();
+        }
+        await world.until('zones', () =>
+          [a, b, old].every(({ state }) => state.placement === 'zones'),
+        );
+        t.is(old.state.epoch, a.state.epoch);
+        for (const peer of [a, b, old]) await peer.stop();
+      }
+    },
+  );
+}

@@ -43,6 +43,8 @@ export class MixedCluster {
   readonly clock = new ManualClock();
   readonly hub = new MemoryPeerHub({ clock: this.clock, random: new SeededRandom(1) });
   readonly peers: MixedPeer[] = [];
+  /** By the name of the peer. */
+  readonly zones = new Map<string, string>();
 
   /** Starts a peer that is new to the cluster; the first one founds it. */
   async add(name: string, parts: PeerParts): Promise<MixedPeer> {
@@ -55,7 +57,8 @@ export class MixedCluster {
     } else {
       const { clusterId } = peer.cluster.membership;
       const founder = peer.cluster.announcement;
-      const create = { kind: 'cluster.create', clusterId, founder, atMs: 0 } as const;
+      const known = parts === CURRENT ? ({ placement: 'new' } as const) : {};
+      const create = { kind: 'cluster.create', clusterId, founder, ...known, atMs: 0 } as const;
       await this.leader();
       await this.settle(peer.cluster.proposer.commit(create, PATIENCE_MS));
     }
@@ -145,8 +148,8 @@ export class MixedPeer {
     const address = this.name;
     const identity = this.#identity;
     const announcement: Announcement = {
-      ...{ id: this.id, address, dataEndpoint: `http://${address}`, weight: 1, zone: '' },
-      ...{ capacityBytes: 1, generation },
+      ...{ id: this.id, address, dataEndpoint: `http://${address}`, weight: 1 },
+      ...{ zone: this.#world.zones.get(this.name) ?? '', capacityBytes: 1, generation },
       ...(parts.clusterFormat > FIRST_FORMAT && {
         reads: { format: parts.clusterFormat, generation },
       }),
