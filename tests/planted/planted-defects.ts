@@ -587,8 +587,8 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     name: 'read: an answer of the store is as young as its end',
     breaks: 'rules',
     file: 'files/head-cache.ts',
-    find: 'this.#remember(path, { askedMs: nowMs, object });',
-    replace: 'this.#remember(path, { askedMs: this.#clock.nowMs(), object });',
+    find: 'this.#remember(path, { askedMs: nowMs, loadedVersion, object });',
+    replace: 'this.#remember(path, { askedMs: this.#clock.nowMs(), loadedVersion, object });',
     tests: ['files/freshness.test.js'],
   },
   {
