@@ -1,0 +1,260 @@
+/**
+ * One process of a fleet: the parts and the wiring of production with the default configuration, over
+ * a simulated network and time. Cache, catalogue and log are in memory, and nothing is observed but
+ * the packets, so that a thousand of them fit into one process.
+ */
+import { peerId, type PeerId } from '../../../src/base/ids.ts';
+import { nativeCrc32c } from '../../../src/cache/io/native-crc32c.ts';
+import { silentLogger as logger } from '../../../src/base/logger.ts';
+import type { FileSegmentStore } from '../../../src/cache/io/file-segment-store.ts';
+import { WriteNotifier } from '../../../src/cached/writes/write-notifier.ts';
+import { CLUSTER_FORMAT } from '../../../src/cluster/cluster-format.ts';
+import type { Announcement } from '../../../src/cluster/member.ts';
+import { loadConfig } from '../../../src/config/load.ts';
+import { DemandCount } from '../../../src/data/demand-count.ts';
+import { StreamDataPlane } from '../../../src/data/io/stream-data-plane.ts';
+import { SegmentLoader } from '../../../src/data/segment-loader.ts';
+import { SilentPeers } from '../../../src/data/silent-peers.ts';
+import { ReadLink } from '../../../src/files/read-link.ts';
+import { WrittenPaths } from '../../../src/files/written-paths.ts';
+import { Announcer } from '../../../src/member/announcer.ts';
+import type { ClusterParts } from '../../../src/member/cluster-parts.ts';
+import type { Identity } from '../../../src/member/membership.ts';
+import { ReplicatedState } from '../../../src/member/replicated-state.ts';
+import { Closer } from '../../../src/node/closer.ts';
+import { ownerLimits, runLimits } from '../../../src/node/limits.ts';
+import { formCluster, type LinkRules } from '../../../src/node/parts/form-cluster.ts';
+import { openJobParts } from '../../../src/node/parts/job-parts.ts';
+import type { LocalParts } from '../../../src/node/parts/local-parts.ts';
+import { openSegment } from '../../../src/node/parts/open-segment.ts';
+import { openRepairParts } from '../../../src/node/parts/repair-parts.ts';
+import { NodeClusterService } from '../../../src/services/cluster-service.ts';
+import { NodeJobService } from '../../../src/services/job-service.ts';
+import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
+import { MemoryLogStorage } from '../../support/memory/memory-log-storage.ts';
+import type { MemoryPeerHub } from '../../support/memory/memory-peer-network.ts';
+import { MemorySegmentStore } from '../../support/memory/memory-segment-store.ts';
+import { SimDataClient, type DataEndpoint } from '../cluster/data-network.ts';
+import { Life } from '../cluster/life.ts';
+import { newIds } from '../cluster/sim-peer.ts';
+import { openReading, type Reading } from '../cluster/sim-reader.ts';
+import type { World } from '../cluster/world.ts';
+import { Chance } from '../raft/chance.ts';
+
+export const { config: CONFIG } = await loadConfig({ searchPaths: [] });
+
+const CAPACITY_BYTES = 2 ** 30;
+/** 50 points on the ring instead of 1,000. */
+const WEIGHT = 0.05;
+const SYNC_MS = 2;
+
+export interface Surroundings {
+  readonly world: World;
+  readonly hub: MemoryPeerHub;
+  readonly peerAt: (address: string) => FleetPeer | undefined;
+}
+
+interface Services extends Reading {
+  readonly cluster: ClusterParts;
+  readonly jobs: NodeJobService;
+  readonly admin: NodeClusterService;
+  readonly writes: WriteNotifier;
+  readonly written: WrittenPaths;
+}
+
+/** A log whose syncs take time, so that entries are appended together as on a disk. */
+class SlowLog extends MemoryLogStorage {
+  life: Life | undefined;
+
+  override async persist(batch: Parameters<MemoryLogStorage['persist']>[0]): Promise<void> {
+    await super.persist(batch);
+    if (batch.mustSync) await new Promise<void>((done) => this.life?.clock.setTimer(SYNC_MS, done));
+  }
+}
+
+export class FleetPeer {
+  readonly id: PeerId;
+  readonly address: string;
+  readonly log = new SlowLog();
+  readonly catalog = new MemoryFileCatalog();
+  readonly store = new MemorySegmentStore({ capacityBytes: CAPACITY_BYTES, crc32c: nativeCrc32c });
+  identity: Identity;
+  life: Life | undefined;
+  endpoint: DataEndpoint | undefined;
+  services: Services | undefined;
+  readonly #around: Surroundings;
+  readonly #chance: Chance;
+
+  constructor(index: number, around: Surroundings) {
+    this.#around = around;
+    this.#chance = new Chance(around.world.seed, 100 + index);
+    // As real ids, these have another order than the joins.
+    const head = this.#chance.whole(2 ** 28, 2 ** 31).toString(16);
+    this.id = peerId(`${head}-0000-4000-8000-${index.toString(16).padStart(12, '0')}`);
+    this.address = `p${index}`;
+    this.identity = { peerId: this.id, generation: 0 };
+  }
+
+  announcement(generation: number): Announcement {
+    const { id, address } = this;
+    const reads = { format: CLUSTER_FORMAT, generation };
+    const place = { id, address, dataEndpoint: `http://${address}`, zone: '' };
+    return { ...place, weight: WEIGHT, capacityBytes: CAPACITY_BYTES, generation, reads };
+  }
+
+  start(join: readonly string[]): void {
+    const { world } = this.#around;
+    const life = new Life({
+      time: world.time,
+      clockRate: this.#chance.between(0.999, 1.001),
+      wallOffsetMs: () => 0,
+      onFuse: () => undefined,
+    });
+    this.life = this.log.life = life;
+    this.identity = { ...this.identity, generation: this.identity.generation + 1 };
+    this.#open(life, join).catch((thrown: unknown) => this.#failed(life, thrown));
+  }
+
+  /** Others notice only its silence. */
+  powerOff(): void {
+    this.life?.end();
+    this.life = this.services = this.endpoint = undefined;
+    this.#around.hub.powerCut(this.address);
+  }
+
+  #failed(life: Life, thrown: unknown): void {
+    if (!life.isOver) this.#around.world.violated('health', `${this.address}: ${String(thrown)}`);
+  }
+
+  async #open(life: Life, join: readonly string[]): Promise<void> {
+    const { clock } = life;
+    const closer = new Closer(logger);
+    const local = this.#openLocal(life);
+    const cluster = await this.#formCluster(life, local, join, closer);
+    const { state, ring, calls } = cluster;
+    const readLink = new ReadLink({ ...local, ...cluster });
+    const repair = openRepairParts({ local, cluster, readLink, closer, logger });
+    const reading = openReading({ local, cluster, readLink, repair, config: CONFIG, closer });
+    const parts = { local, cluster, repair, closer, logger };
+    const { coordinator, times } = openJobParts({
+      ...parts,
+      readers: reading.reader,
+      config: CONFIG,
+      limits: { run: runLimits(CONFIG.load), owner: ownerLimits(CONFIG.load) },
+      failuresOf: () => ({ append: () => undefined }),
+      metrics: { count: () => undefined },
+    });
+    const announcer = new Announcer({ ...cluster, clock, logger });
+    announcer.start();
+    calls.facts.handle(() => {
+      return { version: 'simulated', startedAtMs: 0, settings: {}, mounts: [], troubles: [] };
+    });
+    const written = new WrittenPaths(clock);
+    const shared = { ...local, ...cluster, state: () => state.current, logger };
+    this.services = {
+      ...reading,
+      cluster,
+      written,
+      admin: new NodeClusterService(shared),
+      jobs: new NodeJobService({
+        ...shared,
+        coordinator,
+        times,
+        verifier: { verify: () => Promise.reject(new Error('no certificate is asked for')) },
+        newJobId: newIds(),
+        activeMaxCount: CONFIG.load.maxActiveJobs,
+        segmentMaxBytes: CAPACITY_BYTES,
+        failureListOf: (job) => job,
+      }),
+      writes: new WriteNotifier({
+        ...shared,
+        written,
+        generation: this.identity.generation,
+        members: () => ring.readPlacement().members,
+        isReachable: (peer) => ring.readPlacement().isReachable(peer),
+        generationOf: (peer) => state.current.members.get(peer)?.generation ?? 0,
+        names: { written: () => Promise.resolve() },
+        journal: { stored: [], append: () => Promise.resolve(), replace: () => Promise.resolve() },
+        isInUse: () => false,
+        versionAtStore: (path) => Promise.resolve(this.#around.world.ufs.current(path)?.version),
+      }),
+    };
+    const ends = [cluster.consensus.failed, announcer.overtaken, cluster.duplicateId.found];
+    this.#failed(life, await Promise.race(ends));
+  }
+
+  #openLocal(life: Life): LocalParts {
+    const { world, peerAt } = this.#around;
+    const { address, store, catalog, identity } = this;
+    const { clock } = life;
+    const { downAfterMs } = CONFIG.liveness;
+    const stores = world.ufs.storesFor(this.id, life);
+    const client = new SimDataClient({
+      world,
+      address,
+      life,
+      endpointAt: (endpoint) => peerAt(endpoint.slice('http://'.length))?.endpoint,
+      headTimeoutMs: 3000,
+      stallTimeoutMs: 3000,
+    });
+    const plane = new StreamDataPlane({ stores, peers: client, writer: store });
+    const mutes = new SilentPeers(clock, 2 * downAfterMs);
+    const loader = new SegmentLoader({ store, plane, mutes, logger });
+    this.endpoint = {
+      address,
+      life,
+      open: (request, signal) => openSegment(store, loader, request, signal),
+    };
+    return {
+      hashSegment: () => Promise.reject(new Error('no object here has a hash')),
+      clock,
+      random: () => this.#chance.random,
+      identity,
+      catalog,
+      store: store as unknown as FileSegmentStore,
+      stores,
+      client,
+      mutes,
+      loader,
+      demands: new DemandCount(),
+      dataServer: { port: 1, close: () => Promise.resolve() },
+      cluster: { id: identity.membership?.clusterId },
+    };
+  }
+
+  #formCluster(
+    life: Life,
+    local: LocalParts,
+    joinAddresses: readonly string[],
+    closer: Closer,
+  ): Promise<ClusterParts> {
+    const { generation } = this.identity;
+    const { pingIntervalMs, linkTimeoutMs } = CONFIG.liveness;
+    const openLinks = (rules: LinkRules) => {
+      const network = this.#around.hub.createNetwork({
+        ...rules,
+        identity: { id: this.id, generation },
+        address: this.address,
+        clock: life.clock,
+        deliver: (arrive) => life.deliver(arrive),
+        limits: { pingIntervalMs, deadAfterMs: linkTimeoutMs },
+      });
+      return Promise.resolve({ network, announcement: this.announcement(generation) });
+    };
+    return formCluster({
+      config: CONFIG,
+      joinAddresses,
+      expect: 0,
+      local,
+      ground: {
+        openLinks,
+        openLog: () => Promise.resolve(this.log),
+        remember: (identity) => Promise.resolve(void (this.identity = identity)),
+      },
+      state: new ReplicatedState(),
+      closer,
+      logger,
+      giveUp: new AbortController().signal,
+    });
+  }
+}
