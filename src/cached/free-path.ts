@@ -6,6 +6,7 @@
 import type { Clock } from '../base/clock.ts';
 import { errorText } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
+import { unlessAborted } from '../base/stop-signal.ts';
 import {
   MergedCatalogue,
   type CatalogueNetwork,
@@ -30,7 +31,7 @@ export interface FreeRequest {
 export interface FreeParts {
   readonly network: CatalogueNetwork & {
     /** Resolves with what the peer deleted for this free, once it has. @throws peer_unreachable, … */
-    freed(peer: PeerId, number: number, signal: AbortSignal): Promise<FreedAmounts>;
+    freed(peer: PeerId, number: number): Promise<FreedAmounts>;
   };
   readonly placement: CataloguePlacement;
   /**
@@ -59,17 +60,21 @@ export async function* freePath(
   }
   signal.throwIfAborted();
   const number = await agree(request);
-  const pending = new Map(members.map((id) => [id, freedAt(id, number, parts, signal)]));
-  const peers: FreedAtPeer[] = [];
-  while (pending.size > 0) {
-    const answer = await Promise.race(pending.values());
-    pending.delete(answer.id);
-    peers.push(answer);
-    signal.throwIfAborted();
-    yield { progress: { files, peersDone: peers.length, peersAsked: members.length } };
+  let peersDone = 0;
+  let wake = (): void => undefined;
+  const asked = members.map((id) =>
+    freedAt(id, number, parts).finally(() => {
+      peersDone += 1;
+      wake();
+    }),
+  );
+  for (let reported = 0; reported < members.length;) {
+    if (reported === peersDone)
+      await unlessAborted(new Promise<void>((done) => (wake = done)), signal);
+    reported = peersDone;
+    yield { progress: { files, peersDone, peersAsked: members.length } };
   }
-  peers.sort((a, b) => members.indexOf(a.id) - members.indexOf(b.id));
-  yield { report: reportOf(request.path, files, peers) };
+  yield { report: reportOf(request.path, files, await Promise.all(asked)) };
 }
 
 /** Never rejects. */
@@ -77,11 +82,10 @@ async function freedAt(
   id: PeerId,
   number: number,
   { network, placement }: FreeParts,
-  signal: AbortSignal,
 ): Promise<FreedAtPeer> {
   if (!placement.isReachable(id)) return { id, ...NOTHING_FREED, error: 'not linked' };
   try {
-    return { id, ...(await network.freed(id, number, signal)) };
+    return { id, ...(await network.freed(id, number)) };
   } catch (thrown) {
     return { id, ...NOTHING_FREED, error: errorText(thrown) };
   }

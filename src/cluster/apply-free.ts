@@ -49,11 +49,12 @@ export function free(
   return done({ ...state, jobs, lastFree: number, frees }, { number });
 }
 
-export function freed(state: ClusterState, { peer, number }: CommandOf<'cache.freed'>): Applied {
+export function freed(state: ClusterState, command: CommandOf<'cache.freed'>): Applied {
+  const peers = new Set([command.peer, ...(command.others ?? [])]);
   const isMeant = (each: FreeRecord): boolean =>
-    each.number <= number && each.waitsFor.includes(peer);
+    each.number <= command.number && each.waitsFor.some((peer) => peers.has(peer));
   if (!state.frees.some(isMeant)) return done(state, {});
-  const frees = state.frees.map((each) => (isMeant(each) ? without(each, peer) : each));
+  const frees = state.frees.map((each) => (isMeant(each) ? without(each, peers) : each));
   return done({ ...state, frees: bounded(frees) }, {});
 }
 
@@ -65,9 +66,7 @@ export function withoutGoneMembers(state: ClusterState): ClusterState {
   };
   const gone = new Set(state.frees.flatMap(({ waitsFor }) => waitsFor.filter(isGone)));
   if (gone.size === 0) return state;
-  let { frees } = state;
-  for (const peer of gone) frees = frees.map((each) => without(each, peer));
-  return { ...state, frees: bounded(frees) };
+  return { ...state, frees: bounded(state.frees.map((each) => without(each, gone))) };
 }
 
 /**
@@ -104,8 +103,8 @@ function isOpen({ waitsFor }: FreeRecord): boolean {
   return waitsFor.length > 0;
 }
 
-function without(free: FreeRecord, peer: PeerId): FreeRecord {
-  return { ...free, waitsFor: free.waitsFor.filter((each) => each !== peer) };
+function without(free: FreeRecord, peers: ReadonlySet<PeerId>): FreeRecord {
+  return { ...free, waitsFor: free.waitsFor.filter((each) => !peers.has(each)) };
 }
 
 /** Without the oldest finished frees above the limit. */

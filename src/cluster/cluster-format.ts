@@ -45,6 +45,7 @@ export function formatNeededBy(command: Command): number {
   if (command.kind === 'mount.add') return formatOfMount(command.mount.path, command.mount);
   if (command.kind === 'mount.set') return formatOfMount(command.path, command.changes);
   if (selectsPeers(command)) return COPIES_FORMAT;
+  if (command.kind === 'cache.freed' && command.others) return 5;
   return FORMAT_OF_KIND[command.kind] ?? FIRST_FORMAT;
 }
 

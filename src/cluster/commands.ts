@@ -132,7 +132,13 @@ export type Command =
     }
   | { readonly kind: 'cache.free'; readonly path: string; readonly evenPinned: boolean }
   /** The peer has dropped everything that the frees up to that number cover. */
-  | { readonly kind: 'cache.freed'; readonly peer: PeerId; readonly number: number };
+  | {
+      readonly kind: 'cache.freed';
+      readonly peer: PeerId;
+      readonly number: number;
+      /** Further peers that have done the same. From format 5 on. */
+      readonly others?: readonly PeerId[];
+    };
 
 export type CommandOf<Kind extends Command['kind']> = Extract<Command, { kind: Kind }>;
 

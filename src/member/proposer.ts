@@ -9,6 +9,7 @@ import { sleep, type Clock } from '../base/clock.ts';
 import { fromWireError, RingloadError, toRingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
 import { areZonesDue } from '../cluster/apply-member.ts';
+import { FAN_OUT } from '../base/relay-tree.ts';
 import {
   FIRST_FORMAT,
   formatNeededBy,
@@ -17,13 +18,15 @@ import {
   startsOf,
 } from '../cluster/cluster-format.ts';
 import type { ClusterState } from '../cluster/cluster-state.ts';
-import type { Command, CommandResult } from '../cluster/commands.ts';
+import type { Command, CommandOf, CommandResult } from '../cluster/commands.ts';
 import { checkRoom } from '../cluster/state-limits.ts';
 import type { Consensus } from '../raft/consensus.ts';
 import type { PeerCalls } from './peer-calls.ts';
 
 const ADVICE = 'this version of Ringload is too old: install the one that the other peers run';
 const RETRY_DELAY_MS = 100;
+/** How long the leader of a large cluster collects the peers that have carried out a free. */
+const FREED_WAIT_MS = 200;
 /** Deadline of a change that a client asks for. */
 export const COMMIT_DEADLINE_MS = 15_000;
 
@@ -40,6 +43,8 @@ export interface ProposerOptions {
 export class Proposer {
   readonly #options: ProposerOptions;
   #placing: Promise<unknown> | undefined;
+  /** By the number of the free. */
+  readonly #freed = new Map<number, { others: PeerId[]; result: Promise<CommandResult> }>();
 
   constructor(options: ProposerOptions) {
     this.#options = options;
@@ -113,6 +118,7 @@ export class Proposer {
     // First, so that no peer of a second zone comes up, and no load begins, under the old placement.
     if (areZonesDue(state())) await this.#placeByZone();
     await this.#useFormat(format, deadlineMs);
+    if (command.kind === 'cache.freed') return this.#appendFreed(command, deadlineMs);
     const result = await this.#append(command, deadlineMs);
     if (areZonesDue(state())) void this.#placeByZone();
     return result;
@@ -126,6 +132,28 @@ export class Proposer {
       .then(() => this.#append(command, deadlineMs))
       .catch(() => undefined)
       .finally(() => (this.#placing = undefined)));
+  }
+
+  /** Every member reports each free, and every member applies each entry: so many share one entry. */
+  #appendFreed(command: CommandOf<'cache.freed'>, deadlineMs: number): Promise<CommandResult> {
+    const { state, clock } = this.#options;
+    const waiting = this.#freed.get(command.number);
+    if (waiting) {
+      waiting.others.push(command.peer);
+      return waiting.result;
+    }
+    const others: PeerId[] = [];
+    const shared = { ...command, others };
+    const { members, format } = state();
+    if (members.size <= FAN_OUT || format < formatNeededBy(shared)) {
+      return this.#append(command, deadlineMs);
+    }
+    const result = sleep(clock, FREED_WAIT_MS).then(() => {
+      this.#freed.delete(command.number);
+      return this.#append(shared, deadlineMs);
+    });
+    this.#freed.set(command.number, { others, result });
+    return result;
   }
 
   /** Resolves when the cluster uses that format. @throws conflict while some member is too old */

@@ -2,7 +2,6 @@
  * Frees paths, checks what is cached of them and sets their rules, on any peer. Also does this peer's
  * part of the frees that other peers started.
  */
-import { unlessAborted } from '../base/stop-signal.ts';
 import { type Clock, pollUntil } from '../base/clock.ts';
 import type { FileCatalog } from '../cache/file-catalog.ts';
 import type { SegmentStore } from '../cache/segment-store.ts';
@@ -156,8 +155,7 @@ export class NodeCacheService implements CacheService {
     return {
       scan: calls.scan.askTogether,
       holds: (peer, keys) => readLink.holds(peer, keys),
-      freed: (peer, number, signal) =>
-        unlessAborted(calls.freed.askTogether(peer, { number }), signal),
+      freed: (peer, number) => calls.freed.askTogether(peer, { number }),
     };
   }
 

@@ -188,7 +188,7 @@ export class CacheWorld {
         const found = await Promise.all(keys.map((key) => at(peer).store.lookup(key)));
         return found.map((segment) => segment !== undefined);
       },
-      freed: async (peer, number, signal) => at(peer).duty.freed(number, signal),
+      freed: async (peer, number) => at(peer).duty.freed(number, new AbortController().signal),
     };
   }
 
