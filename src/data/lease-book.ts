@@ -62,12 +62,29 @@ interface Holder {
   given: Given[];
 }
 
+/** The division of the limit. It takes time for each member, so it serves several grants. */
+interface Division {
+  readonly members: readonly PeerId[];
+  /** The most that each member may be using, and the sum of it. */
+  readonly taken: Map<PeerId, number>;
+  takenBps: number;
+  /** Larger demands are cut to this. */
+  readonly levelBps: number;
+  /** What each member gets besides. */
+  readonly extraBps: number;
+  grantsLeft: number;
+}
+
+/** Divisions in the time in which each member asks once. Up to so many members, each grant has its own. */
+const DIVISION_COUNT = 16;
+
 export class LeaseBook {
   readonly #limitBps: number;
   readonly #holders = new Map<PeerId, Holder>();
   readonly #settledMs: number;
   readonly #term: Term;
   #nextNumber = 1;
+  #division: Division | undefined;
 
   /** A book serves one term. */
   constructor(limitBps: number, term: Term, nowMs: number) {
@@ -78,23 +95,30 @@ export class LeaseBook {
 
   grant(peer: PeerId, request: LeaseRequest, members: readonly PeerId[], nowMs: number): Lease {
     const shareBps = this.#limitBps / Math.max(1, members.length);
-    this.#forget(nowMs);
+    const known = this.#division;
+    const kept = known?.members === members && --known.grantsLeft > 0 ? known : undefined;
+    if (!kept) this.#forget(nowMs);
     const holder = this.#holderOf(peer);
     holder.demandBps = Math.min(this.#limitBps, request.demandBps);
     // Earlier leases are void: the member has replaced them by the one that it names.
     const { last } = request;
     const lastNumber = last?.term === this.#term ? last.number : 0;
     holder.given = holder.given.filter(({ number }) => number >= lastNumber);
+    const division = (this.#division = kept ?? this.#divide(members));
+    const othersBps = division.takenBps - (division.taken.get(peer) ?? 0);
+    const fairBps = Math.min(holder.demandBps, division.levelBps) + division.extraBps;
     const rateBps =
       nowMs < this.#settledMs
         ? Math.min(request.heldBps, shareBps)
-        : Math.max(0, Math.min(this.#fairRate(peer, members), this.#freeFor(peer, members)));
+        : Math.max(0, Math.min(fairBps, this.#limitBps - othersBps));
     const untilMs = nowMs + LEASE_MS + LEASE_SLACK_MS;
     // The answer may be lost: then the member goes on with the rate that it announced for this
     // case.
     holder.given.push({ number: this.#nextNumber++, rateBps: request.unansweredBps, untilMs });
     const number = this.#nextNumber++;
     holder.given.push({ number, rateBps, untilMs });
+    division.taken.set(peer, mostOf(holder));
+    division.takenBps = othersBps + mostOf(holder);
     return { id: { term: this.#term, number }, rateBps, forMs: LEASE_MS, shareBps };
   }
 
@@ -111,36 +135,37 @@ export class LeaseBook {
     }
   }
 
-  /** The part of the limit that no other member may be using. */
-  #freeFor(peer: PeerId, members: readonly PeerId[]): number {
-    const shareBps = this.#limitBps / members.length;
-    let free = this.#limitBps;
-    for (const other of new Set([...members, ...this.#holders.keys()])) {
-      if (other === peer) continue;
-      const holder = this.#holders.get(other);
-      free -= holder ? Math.max(...holder.given.map(({ rateBps }) => rateBps)) : shareBps;
-    }
-    return free;
-  }
-
   /**
    * Members get what they ask for; where the limit is too small for all, the largest demands are
    * cut to equal rates. What is left over is divided evenly, so that a member whose demand begins
    * can start at once.
    */
-  #fairRate(peer: PeerId, members: readonly PeerId[]): number {
+  #divide(members: readonly PeerId[]): Division {
     const shareBps = this.#limitBps / members.length;
-    const silentCount = members.filter((member) => !this.#holders.has(member)).length;
-    let left = this.#limitBps - silentCount * shareBps;
-    const byDemand = [...this.#holders].sort(([, a], [, b]) => a.demandBps - b.demandBps);
-    let rateBps = 0;
-    for (const [index, [holderId, { demandBps }]] of byDemand.entries()) {
-      const given = Math.min(demandBps, left / (byDemand.length - index));
-      if (holderId === peer) rateBps = given;
-      left -= given;
+    const silent = members.filter((member) => !this.#holders.has(member));
+    const taken = new Map(silent.map((member) => [member, shareBps]));
+    for (const [peer, holder] of this.#holders) taken.set(peer, mostOf(holder));
+    const demands = [...this.#holders.values()].map(({ demandBps }) => demandBps);
+    let left = this.#limitBps - silent.length * shareBps;
+    let levelBps = Infinity;
+    for (const [index, demandBps] of demands.sort((a, b) => a - b).entries()) {
+      const evenBps = left / (demands.length - index);
+      if (demandBps > evenBps) levelBps = Math.min(levelBps, evenBps);
+      left -= Math.min(demandBps, evenBps);
     }
-    return rateBps + Math.max(0, left) / byDemand.length;
+    return {
+      members,
+      taken,
+      takenBps: [...taken.values()].reduce((sum, rateBps) => sum + rateBps, 0),
+      levelBps,
+      extraBps: Math.max(0, left) / demands.length,
+      grantsLeft: Math.ceil(members.length / DIVISION_COUNT),
+    };
   }
+}
+
+function mostOf({ given }: Holder): number {
+  return Math.max(0, ...given.map(({ rateBps }) => rateBps));
 }
 
 /**

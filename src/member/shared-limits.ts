@@ -6,6 +6,7 @@ import { repeat, type Clock, type Timer } from '../base/clock.ts';
 import { RingloadError } from '../base/errors.ts';
 import type { PeerId, Term } from '../base/ids.ts';
 import type { ClusterState } from '../cluster/cluster-state.ts';
+import { presentIds } from '../cluster/member.ts';
 import type { Bandwidth } from '../data/bandwidth.ts';
 import type { DemandCount } from '../data/demand-count.ts';
 import {
@@ -51,6 +52,7 @@ export class BandwidthLeases {
   readonly #ownBps: number;
   #book: { readonly book: LeaseBook; readonly term: Term } | undefined;
   #last: LeaseId | undefined;
+  #present: { readonly of: unknown; readonly ids: readonly PeerId[] } | undefined;
   readonly #timer: Timer | undefined;
   #isAsking = false;
   #askedMs = -Infinity;
@@ -133,9 +135,10 @@ export class BandwidthLeases {
     return this.#book.book.grant(peer, request, this.#members(), clock.nowMs());
   }
 
-  #members(): PeerId[] {
+  #members(): readonly PeerId[] {
     const { members } = this.#options.state();
-    return [...members.values()].filter(({ state }) => state !== 'left').map(({ id }) => id);
+    if (this.#present?.of !== members) this.#present = { of: members, ids: presentIds(members) };
+    return this.#present.ids;
   }
 }
 

@@ -243,3 +243,14 @@ test('leases: over any ten seconds the sum keeps to the limit, whoever leads, is
     t.true(most <= 1.05 && allowed <= 1.001, `${most}, ${allowed}, SEED=${seed}`);
   }
 });
+
+test('leases: 100 members, whose grants share divisions, use the limit and no more', async (t) => {
+  const members = membersOf(100);
+  for (const id of members.ids.slice(0, 2)) members.hungry.add(id);
+  await members.run(8000);
+  for (const id of members.ids.slice(2, 10)) members.hungry.add(id);
+  await members.run(10_000);
+  members.close();
+  t.true(members.allowedMostBps <= LIMIT_BPS * 1.001, `${members.allowedMostBps}`);
+  t.true(members.windows(8000).least >= 0.85, `${members.windows(8000).least}`);
+});
