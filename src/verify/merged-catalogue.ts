@@ -35,24 +35,35 @@ export class MergedCatalogue {
   }
 
   async *#filesBelow(root: string): AsyncGenerator<KnownFile> {
-    const heads = this.#placement.members.map((peer): Head => ({
+    const heads = this.#placement.members.map((peer, rank): Head => ({
       peer,
+      rank,
       rest: this.#recordsOf(peer, root),
-      record: undefined,
     }));
+    /** By path, the last one first. So a file costs a search for each of its records, not each peer. */
+    const waiting: { readonly record: FileRecord; readonly head: Head }[] = [];
     for (let taken = heads; ;) {
-      await Promise.all(taken.map(async (head) => (head.record = (await head.rest.next()).value)));
-      let path: string | undefined;
-      for (const { record } of heads) {
-        if (record && (path === undefined || compareUtf8(record.path, path) < 0)) {
-          path = record.path;
+      const nexts = await Promise.all(taken.map(({ rest }) => rest.next()));
+      for (const [at, head] of taken.entries()) {
+        const record = nexts[at]?.value;
+        if (!record) continue;
+        let [low, high] = [0, waiting.length];
+        while (low < high) {
+          const middle = (low + high) >> 1;
+          const other = waiting[middle];
+          const order =
+            other && (compareUtf8(other.record.path, record.path) || other.head.rank - head.rank);
+          if (order !== undefined && order > 0) low = middle + 1;
+          else high = middle;
         }
+        waiting.splice(low, 0, { record, head });
       }
+      const path = waiting.at(-1)?.record.path;
       if (path === undefined) return;
-      const records = new Map<PeerId, FileRecord>();
-      for (const { peer, record } of heads) if (record?.path === path) records.set(peer, record);
-      taken = heads.filter(({ peer }) => records.has(peer));
-      yield { path, records };
+      const first = waiting.findLastIndex(({ record }) => record.path !== path) + 1;
+      const found = waiting.splice(first).reverse();
+      taken = found.map(({ head }) => head);
+      yield { path, records: new Map(found.map(({ head, record }) => [head.peer, record])) };
     }
   }
 
@@ -80,6 +91,6 @@ export class MergedCatalogue {
 interface Head {
   readonly peer: PeerId;
   readonly rest: AsyncGenerator<FileRecord, undefined>;
-  /** Undefined at the end. */
-  record: FileRecord | undefined;
+  /** Its place among the members: the records of a file keep that order. */
+  readonly rank: number;
 }
