@@ -55,7 +55,7 @@ export class Leadership {
         this.#follow(status);
       }),
       state.onChange((current) => {
-        coordinator.setPlacement(this.#placement());
+        this.#updatePlacement();
         coordinator.reconcile(current);
         this.#watchReachability();
       }),
@@ -71,6 +71,11 @@ export class Leadership {
     return ring.placement(duties.isPlacementInOrder());
   }
 
+  /** Only while this peer leads: a placement takes time for each member, and starts with the term. */
+  #updatePlacement(): void {
+    if (this.#term !== undefined) this.#options.coordinator.setPlacement(this.#placement());
+  }
+
   /**
    * A peer with a new process has lost the tasks that it was working on. Why links that close are looked at
    * as well: a link may have opened before this object listened for links.
@@ -82,7 +87,8 @@ export class Leadership {
       this.#generations.set(peerId, generation);
       if (before !== undefined && before !== generation) coordinator.losePeer(peerId);
     }
-    coordinator.setPlacement(this.#placement());
+    // A job that begins gets its placement with the change of the state.
+    if (coordinator.isBusy) this.#updatePlacement();
   }
 
   /** No event tells that a peer falls silent, so this looks four times a second while jobs run here. */
@@ -91,7 +97,7 @@ export class Leadership {
     if (this.#watch || this.#term === undefined || !coordinator.isBusy) return;
     this.#watch = clock.setTimer(REACHABILITY_MS, () => {
       this.#watch = undefined;
-      coordinator.setPlacement(this.#placement());
+      this.#updatePlacement();
       this.#watchReachability();
     });
   }

@@ -19,6 +19,7 @@ export class RepairCauses {
   readonly #repair: Repair;
   readonly #active = new Map<JobId, ActiveJob>();
   #walkCauses = '';
+  #seen: ClusterState | undefined;
 
   constructor(repair: Repair) {
     this.#repair = repair;
@@ -32,9 +33,18 @@ export class RepairCauses {
       const roots = spec.index === undefined ? rootsOf(spec) : [''];
       this.#active.set(id, { roots, requestCount: repair.status.requestCount });
     }
-    const walkCauses = walkCausesOf(state);
-    if (walkCauses !== this.#walkCauses) repair.request();
-    this.#walkCauses = walkCauses;
+    const seen = this.#seen;
+    this.#seen = state;
+    // Most changes are the progress of jobs, and the causes take time for each member.
+    if (
+      state.members !== seen?.members ||
+      state.frees !== seen.frees ||
+      state.epoch !== seen.epoch
+    ) {
+      const walkCauses = walkCausesOf(state);
+      if (walkCauses !== this.#walkCauses) repair.request();
+      this.#walkCauses = walkCauses;
+    }
     for (const [id, { roots, requestCount }] of this.#active) {
       const job = state.jobs.get(id);
       if (job && isActiveState(job.state)) continue;
