@@ -60,6 +60,7 @@ interface Services extends Reading {
   readonly admin: NodeClusterService;
   readonly writes: WriteNotifier;
   readonly written: WrittenPaths;
+  readonly isPlacementInOrder: () => boolean;
 }
 
 /** A log whose syncs take time, so that entries are appended together as on a disk. */
@@ -136,7 +137,7 @@ export class FleetPeer {
     const repair = openRepairParts({ local, cluster, readLink, closer, logger });
     const reading = openReading({ local, cluster, readLink, repair, config: CONFIG, closer });
     const parts = { local, cluster, repair, closer, logger };
-    const { coordinator, times } = openJobParts({
+    const { coordinator, times, isPlacementInOrder } = openJobParts({
       ...parts,
       readers: reading.reader,
       config: CONFIG,
@@ -155,6 +156,7 @@ export class FleetPeer {
       ...reading,
       cluster,
       written,
+      isPlacementInOrder,
       admin: new NodeClusterService(shared),
       jobs: new NodeJobService({
         ...shared,

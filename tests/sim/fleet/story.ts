@@ -3,6 +3,7 @@
  * and restart and the leader is lost, frees the load, and idles again. Each step checks its result.
  */
 import assert from 'node:assert/strict';
+import { FAN_OUT } from '../../../src/base/relay-tree.ts';
 import { isActiveState } from '../../../src/cluster/job-record.ts';
 import { JOB_DEFAULTS } from '../../../src/job/spec/spec.ts';
 import { Ring, type RingSpec } from '../../../src/ring/ring.ts';
@@ -77,8 +78,15 @@ const STEPS: Record<string, (fleet: Fleet, peerCount: number) => Promise<void>> 
     assert.deepEqual(states(), new Set(['noted']));
   },
   'load and churn': loadWithChurn,
+  repair: async (fleet) => {
+    await fleet.pass(100);
+    await fleet.until('placement is in order', () => fleet.leader!.services!.isPlacementInOrder());
+    const held = fleet.peers.reduce((sum, { store }) => sum + store.usage().segmentCount, 0);
+    assert(held >= 2 * fleet.world.ufs.versions.size, `${held} copies`);
+  },
   free: async (fleet) => {
-    const { cache } = client(fleet);
+    const { cache, cluster } = client(fleet);
+    const firstIndex = cluster.consensus.status().appliedIndex;
     cache.submitFree({ path: ROOT, evenPinned: false });
     await fleet.until('all have freed', () => {
       const { lastFree, frees } = client(fleet).cluster.state.current;
@@ -87,6 +95,8 @@ const STEPS: Record<string, (fleet: Fleet, peerCount: number) => Promise<void>> 
     await fleet.pass(500);
     const status = await fleet.settle('the status of the free', cache.freeStatus(ROOT));
     assert.equal(status?.state, 'SUCCEEDED');
+    const entryCount = cluster.consensus.status().appliedIndex - firstIndex;
+    assert(entryCount <= 1 + FAN_OUT, `a free has taken ${entryCount} log entries`);
     assert(fleet.peers.every(({ store }) => store.usage().usedBytes === 0));
   },
   rest: (fleet) => fleet.pass(REST_MS),
@@ -121,8 +131,6 @@ async function loadWithChurn(fleet: Fleet, peerCount: number): Promise<void> {
   await fleet.until('the load has ended', () => !isActiveState(job()!.state));
   assert.equal(job()!.state, 'SUCCEEDED');
   await untilAgreed(fleet);
-  const held = fleet.peers.reduce((sum, { store }) => sum + store.usage().segmentCount, 0);
-  assert(held >= 2 * fileCount, `${held} copies of ${fileCount} files`);
 }
 
 /** Until all peers run, follow one leader, and count as up. */
