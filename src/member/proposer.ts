@@ -9,7 +9,6 @@ import { sleep, type Clock } from '../base/clock.ts';
 import { fromWireError, RingloadError, toRingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
 import { areZonesDue } from '../cluster/apply-member.ts';
-import { FAN_OUT } from '../base/relay-tree.ts';
 import {
   FIRST_FORMAT,
   formatNeededBy,
@@ -19,6 +18,7 @@ import {
 } from '../cluster/cluster-format.ts';
 import type { ClusterState } from '../cluster/cluster-state.ts';
 import type { Command, CommandOf, CommandResult } from '../cluster/commands.ts';
+import { presentIds } from '../cluster/member.ts';
 import { checkRoom } from '../cluster/state-limits.ts';
 import type { Consensus } from '../raft/consensus.ts';
 import type { PeerCalls } from './peer-calls.ts';
@@ -27,6 +27,8 @@ const ADVICE = 'this version of Ringload is too old: install the one that the ot
 const RETRY_DELAY_MS = 100;
 /** How long the leader of a large cluster collects the peers that have carried out a free. */
 const FREED_WAIT_MS = 200;
+/** Up to this size a free changes no cluster format, so that peers can go back to an older version. */
+const FREED_ALONE_MAX_COUNT = 50;
 /** Deadline of a change that a client asks for. */
 export const COMMIT_DEADLINE_MS = 15_000;
 
@@ -144,12 +146,16 @@ export class Proposer {
     }
     const others: PeerId[] = [];
     const shared = { ...command, others };
-    const { members, format } = state();
-    if (members.size <= FAN_OUT || format < formatNeededBy(shared)) {
+    const format = formatNeededBy(shared);
+    if (
+      presentIds(state().members).length <= FREED_ALONE_MAX_COUNT ||
+      !mayUseFormat(state(), format)
+    ) {
       return this.#append(command, deadlineMs);
     }
-    const result = sleep(clock, FREED_WAIT_MS).then(() => {
+    const result = sleep(clock, FREED_WAIT_MS).then(async () => {
       this.#freed.delete(command.number);
+      await this.#useFormat(format, deadlineMs);
       return this.#append(shared, deadlineMs);
     });
     this.#freed.set(command.number, { others, result });

@@ -1,6 +1,5 @@
 /** A cluster of any size on virtual time, and the count of the packets that each peer sends and gets. */
 import { clusterId, logIndex, raftId, term } from '../../../src/base/ids.ts';
-import { CLUSTER_FORMAT, startsOf } from '../../../src/cluster/cluster-format.ts';
 import type { Command } from '../../../src/cluster/commands.ts';
 import { ReplicatedState } from '../../../src/member/replicated-state.ts';
 import { EMPTY_CONFIGURATION } from '../../../src/raft/log/log-storage.ts';
@@ -77,8 +76,6 @@ export class Fleet {
       apply({ kind: 'member.admit', member, atMs: 0 });
       apply({ kind: 'member.announce', member, atMs: 0 });
     }
-    const starts = startsOf(state.current);
-    apply({ kind: 'cluster.useFormat', format: CLUSTER_FORMAT, starts, advice: '' });
     const ids = peers.map((_peer, at) => raftId(at + 1));
     const voters = ids.slice(0, targetVoterCount(count, CONFIG.raft.maxVoters));
     const configuration = { ...EMPTY_CONFIGURATION, voters, learners: ids.slice(voters.length) };

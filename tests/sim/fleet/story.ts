@@ -3,7 +3,6 @@
  * and restart and the leader is lost, frees the load, and idles again. Each step checks its result.
  */
 import assert from 'node:assert/strict';
-import { FAN_OUT } from '../../../src/base/relay-tree.ts';
 import { isActiveState } from '../../../src/cluster/job-record.ts';
 import { JOB_DEFAULTS } from '../../../src/job/spec/spec.ts';
 import { Ring, type RingSpec } from '../../../src/ring/ring.ts';
@@ -96,7 +95,7 @@ const STEPS: Record<string, (fleet: Fleet, peerCount: number) => Promise<void>> 
     const status = await fleet.settle('the status of the free', cache.freeStatus(ROOT));
     assert.equal(status?.state, 'SUCCEEDED');
     const entryCount = cluster.consensus.status().appliedIndex - firstIndex;
-    assert(entryCount <= 1 + FAN_OUT, `a free has taken ${entryCount} log entries`);
+    assert(entryCount <= 51, `a free has taken ${entryCount} log entries`);
     assert(fleet.peers.every(({ store }) => store.usage().usedBytes === 0));
   },
   rest: (fleet) => fleet.pass(REST_MS),
