@@ -1,16 +1,23 @@
-/** What a peer costs that has nothing to do. */
+/** What a peer costs that has nothing to do, and whether a cluster of that size comes up and loads. */
 import { parseArgs } from 'node:util';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Cluster } from '../tests/support/cluster.ts';
+import type { Peer } from '../tests/support/peer-process.ts';
+import { metricOf } from '../tests/fault/expect.ts';
 import { DEFAULT_TIMERS } from './support/default-timers.ts';
+import { startOrigin, type Origin } from './support/origin.ts';
 import { median } from './support/pairs.ts';
 import { hostLine, printTable } from './support/report.ts';
 import { cpuSeconds, residentBytes } from './support/usage.ts';
 
 export const question = 'What do the peers of an idle cluster cost?';
 
-/** Elections, joins and the compiler are over by then. */
-const SETTLE_MS = 10_000;
+/** Elections, joins and the compiler are over by then, and links that opened on demand have closed. */
+const SETTLE_MS = 20_000;
+/** Peers that start at the same time. */
+const WAVE_COUNT = 10;
+const OBJECT_BYTES = 64 * 1024;
+const DEADLINE_MS = 300_000;
 
 export async function run(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({
@@ -18,29 +25,82 @@ export async function run(args: readonly string[]): Promise<void> {
     options: {
       seconds: { type: 'string', default: '30' },
       peers: { type: 'string', default: '3' },
+      /** Objects that are loaded at the end, with two copies. */
+      count: { type: 'string', default: '1000' },
+      /** Every peer keeps all links, for comparison. */
+      mesh: { type: 'boolean', default: false },
     },
   });
   const seconds = Number(values.seconds);
   const peers = Number(values.peers);
-  await using cluster = await Cluster.start({ peers, mounts: [], env: DEFAULT_TIMERS });
-  const leader = await cluster.waitForLeader();
+  const count = Number(values.count);
+  await using origin = await startOrigin({ count, sizeBytes: OBJECT_BYTES });
+  const env = {
+    ...DEFAULT_TIMERS,
+    ...(values.mesh && { RINGLOAD_LIVENESS_MESH_MAX_PEERS: peers }),
+  };
+  const startMs = performance.now();
+  await using cluster = await Cluster.start({ peers: 1, mounts: [origin.mount], env });
+  while (cluster.peers.length < peers) {
+    await cluster.addPeers(Math.min(WAVE_COUNT, peers - cluster.peers.length));
+  }
+  const first = cluster.peers[0]!;
+  const view = await cluster.waitFor(
+    async () => {
+      const seen = await first.api.cluster();
+      const upCount = seen.members.filter(({ state }) => state === 'up').length;
+      return !seen.stale && upCount === peers && seen;
+    },
+    'all members to be up',
+    DEADLINE_MS,
+  );
+  const upSeconds = (performance.now() - startMs) / 1000;
+  console.log(`${peers} peers up after ${upSeconds.toFixed(0)} s, in term ${view.term}`);
+
   await delay(SETTLE_MS);
-  const pids = cluster.peers.map((peer) => peer.pid);
-  const usage = (): Promise<number[]> => Promise.all(pids.map((pid) => cpuSeconds([pid])));
+  const usage = (): Promise<number[]> =>
+    Promise.all(cluster.peers.map(({ pid }) => cpuSeconds([pid])));
   const before = await usage();
   await delay(seconds * 1_000);
   const after = await usage();
-  const resident = await Promise.all(pids.map(residentBytes));
-  const shares = after.map((cpu, index) => (cpu - (before[index] ?? 0)) / seconds);
-  printTable([
-    ['', 'CPU % of a core', 'resident MB'],
-    ...cluster.peers.map((peer, index) => [
-      peer === leader ? `peer ${index}, leader` : `peer ${index}`,
-      (100 * (shares[index] ?? 0)).toFixed(2),
-      ((resident[index] ?? 0) / 1e6).toFixed(0),
-    ]),
-  ]);
-  console.log(`\n${hostLine()}\n${seconds} s, default settings, no mounts, no requests`);
-  const cpu = (100 * median(shares)).toFixed(2);
-  console.log(`idle cpu_percent=${cpu} resident_mb=${(median(resident) / 1e6).toFixed(0)}`);
+  const samples = await Promise.all(
+    cluster.peers.map(async (peer, at) => ({
+      peer,
+      cpu: (100 * (after[at]! - before[at]!)) / seconds,
+      megabytes: (await residentBytes(peer.pid)) / 1e6,
+      links: await metricOf(peer, 'ringload_peer_links'),
+    })),
+  );
+  const { members } = await first.api.cluster();
+  const roleOf = ({ advertisedAddress }: Peer) =>
+    members.find(({ address }) => address === advertisedAddress)?.role;
+  const rows = (['leader', 'voter', 'learner'] as const).flatMap((role) => {
+    const own = samples.filter(({ peer }) => roleOf(peer) === role);
+    if (own.length === 0) return [];
+    // The kernel counts in hundredths of a second, so a mean is finer than a median.
+    const cpu = own.reduce((sum, each) => sum + each.cpu, 0) / own.length;
+    const links = median(own.map((each) => each.links));
+    const megabytes = median(own.map((each) => each.megabytes));
+    return [[role, String(own.length), cpu.toFixed(2), String(links), megabytes.toFixed(0)]];
+  });
+  printTable([['', 'peers', 'CPU % of a core', 'links', 'resident MB'], ...rows]);
+  await load(cluster, origin);
+  console.log(`\n${hostLine()}\n${seconds} s, default settings, one mount, no requests`);
+  const cpu = median(samples.map((each) => each.cpu)).toFixed(2);
+  const megabytes = median(samples.map((each) => each.megabytes)).toFixed(0);
+  console.log(`idle cpu_percent=${cpu} resident_mb=${megabytes}`);
+}
+
+async function load(cluster: Cluster, origin: Origin): Promise<void> {
+  const startMs = performance.now();
+  const id = await cluster.submit({
+    path: origin.path,
+    replicas: Math.min(2, cluster.peers.length),
+  });
+  const { amplification } = await cluster.waitForState(id, 'SUCCEEDED', DEADLINE_MS);
+  const seconds = ((performance.now() - startMs) / 1000).toFixed(1);
+  const { term } = await cluster.peers[0]!.api.cluster();
+  console.log(
+    `\n${origin.count} objects loaded in ${seconds} s, amplification ${String(amplification)}, in term ${term}`,
+  );
 }

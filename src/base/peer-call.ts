@@ -43,7 +43,8 @@ interface LinkState {
 
 /** For parts that react when a link opens or closes. */
 export interface LinkEvents {
-  onLinkChange(listener: (link: LinkState) => void): unknown;
+  /** `wasExpected`: a link has opened on demand, to a peer that was reachable before. */
+  onLinkChange(listener: (link: LinkState & { readonly wasExpected?: boolean }) => void): unknown;
 }
 
 export interface Gathered<Response> {

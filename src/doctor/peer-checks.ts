@@ -76,7 +76,7 @@ async function checkMember(
     return [wrong(NETWORK, text, isStopped ? startOrRemove(address, hasLeader) : remedy)];
   }
   const link = network.linkTo(id);
-  if (link?.connected !== true) {
+  if (link?.reachable !== true) {
     const reason = link?.refusal && `: ${REFUSALS[link.refusal].meaning}`;
     const text = `has no link to peer ${address}${reason ?? ''}`;
     const remedy = link?.refusal && REFUSAL_REMEDIES[link.refusal];

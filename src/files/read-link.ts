@@ -16,7 +16,7 @@ const SCAN_MAX_COUNT = 1000;
 const HOLDS_MAX_COUNT = 1000;
 
 export interface ReadLinkOptions {
-  readonly network: LinkEvents;
+  readonly network: LinkEvents & { touch(peer: PeerId): void };
   readonly calls: {
     readonly record: Call<{ path: string }, FileRecord | undefined>;
     readonly scan: Call<ScanRequest, readonly FileRecord[]>;
@@ -43,10 +43,10 @@ export class ReadLink implements ReadNetwork {
   constructor(options: ReadLinkOptions) {
     const { network, calls, catalog, store, loader, mutes, endpointOf } = options;
     this.#options = options;
-    // A new link shows that the peer works again.
-    network.onLinkChange(({ peerId, connected }) => {
+    // The peer works again.
+    network.onLinkChange(({ peerId, reachable, wasExpected }) => {
       const endpoint = endpointOf(peerId);
-      if (connected && endpoint !== undefined) mutes.responded(endpoint);
+      if (reachable && wasExpected !== true && endpoint !== undefined) mutes.responded(endpoint);
     });
     calls.record.handle(async ({ path }) => {
       const record = await catalog.get(path);
@@ -98,6 +98,8 @@ export class ReadLink implements ReadNetwork {
     const endpoint = this.#options.endpointOf(peer);
     if (endpoint === undefined)
       throw new RingloadError('peer_unreachable', `peer ${peer} has no data endpoint`);
+    // The link tells a busy peer from a dead or cut-off one, if the data port is slow to respond.
+    this.#options.network.touch(peer);
     // Why an endpoint is used even if it did not answer lately: a segment that only this peer holds
     // would otherwise be read from the under store.
     const opened = await (via ?? this.#options.client).open(endpoint, request, signal, watch);

@@ -23,6 +23,8 @@ import type { AliveReply, PeerCalls } from './peer-calls.ts';
 
 const POLL_MS = 250;
 const WATCH_MS = 2000;
+/** Each question needs a connection of its own, so few members are asked at a time. */
+const ASKED_MAX_COUNT = 12;
 
 /** Answers callers with the process to which this peer has a link under the caller's id. */
 export function answerAlive(
@@ -42,7 +44,7 @@ export interface DuplicateIdOptions {
   readonly raftId: RaftId;
   readonly network: PeerNetwork;
   readonly calls: PeerCalls;
-  /** The other members, as this peer knows them. */
+  /** The members to which this peer keeps links, as a twin would. */
   readonly others: () => readonly PeerAddress[];
   /** Silence after which a link is closed. */
   readonly linkTimeoutMs: number;
@@ -132,7 +134,9 @@ function showsTwin(
 async function askUnlinked(options: DuplicateIdOptions): Promise<ReadonlyMap<PeerId, AliveReply>> {
   const { network, calls, others, raftId } = options;
   const unlinked = others().filter(({ id }) => network.linkTo(id)?.connected !== true);
-  const addresses = new Map(unlinked.map(({ id, address }) => [id, address]));
+  const addresses = new Map(
+    unlinked.slice(0, ASKED_MAX_COUNT).map(({ id, address }) => [id, address]),
+  );
   const ask = (id: PeerId): Promise<AliveReply> =>
     calls.alive.askAt(addresses.get(id) ?? '', { raftId });
   return (await gather([...addresses.keys()], ask)).responses;

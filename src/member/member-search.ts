@@ -119,11 +119,17 @@ export class AddressBook {
     return [...this.#places.values()];
   }
 
-  /** The peers to keep links to: the members of the state, or while it has none, those it was told. */
+  /** The member, at the address of a later start of it if one is known. */
+  locate<Known extends Place>(member: Known): Known {
+    const place = this.#places.get(member.id);
+    const hasMoved = place !== undefined && place.generation > member.generation;
+    return hasMoved ? { ...member, address: place.address } : member;
+  }
+
+  /** The other members of the state, or while it has none, those that this peer was told. */
   peers(members: Iterable<Place>): PeerAddress[] {
     const known = [...members].map((member): PeerAddress => {
-      const place = this.#places.get(member.id);
-      const { id, address } = place && place.generation > member.generation ? place : member;
+      const { id, address } = this.locate(member);
       return { id, address };
     });
     const peers = known.length > 0 ? known : this.#told;

@@ -35,6 +35,8 @@ export class RaftLink implements RaftTransport {
   /** Senders of messages, by Raft number: the state of a new member does not name the others yet. */
   readonly #heard = new Map<RaftId, PeerId>();
   #consensus: Consensus | undefined;
+  /** When the last message arrived. */
+  lastReceivedMs = -Infinity;
   /** Members by Raft number. Made again when the members change, because each message needs it. */
   #peers: { readonly of: ClusterState['members']; readonly byId: ReadonlyMap<RaftId, PeerId> } = {
     of: new Map(),
@@ -92,6 +94,7 @@ export class RaftLink implements RaftTransport {
   }
 
   #receive(from: PeerId, sender: number, message: string, snapshotData?: string): void {
+    this.lastReceivedMs = this.#options.clock.nowMs();
     this.#heard.set(asRaftId(sender), from);
     this.#consensus?.receive(message, snapshotData);
   }

@@ -19,10 +19,12 @@ export function createPeerCounters() {
     dialFailures: 0,
     linksOpened: 0,
     linksClosed: 0,
-    /** Links opened to a peer that was linked earlier. */
+    /** Links opened to a peer whose earlier link was lost. */
     reconnects: 0,
     /** Links closed because the other side was silent for too long. */
     silentLinks: 0,
+    /** Requests and messages that were sent through a third peer. */
+    sendsRelayed: 0,
     /** Frames that broke the protocol; each closes its link. */
     badFrames: 0,
     requestsSent: 0,

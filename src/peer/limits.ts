@@ -55,7 +55,15 @@ export interface PeerLimits {
    * peers dials.
    */
   readonly dialCourtesyMs: number;
-  /** How long the surplus link of a pair may take to finish its open requests. */
+  /** Most first dials at a time, and as many retries; further ones wait for their turn. */
+  readonly dialsMax: number;
+  /** Most requests and messages that wait for the dial of one peer. */
+  readonly queuedMax: number;
+  /** Time without requests and messages after which a link that neither side keeps is closed. */
+  readonly idleAfterMs: number;
+  /** Most silent peers that are probed through others at a time. */
+  readonly probesMax: number;
+  /** How long a retired link without open requests waits for the other side to retire it too. */
   readonly drainMaxMs: number;
   /** How long a challenge is valid after its issue. */
   readonly challengeMaxMs: number;
@@ -77,6 +85,10 @@ export const DEFAULT_PEER_LIMITS: PeerLimits = {
   dialBackoffMinMs: 50,
   dialBackoffMaxMs: 2_000,
   dialCourtesyMs: 200,
+  dialsMax: 32,
+  queuedMax: 16_384,
+  idleAfterMs: 15_000,
+  probesMax: 32,
   drainMaxMs: 5_000,
   challengeMaxMs: 10_000,
 };

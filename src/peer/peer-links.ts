@@ -2,7 +2,7 @@
  * The links of one peer to all others: sends requests and messages, and decides which callers may
  * connect. Works without sockets, so the same code runs in memory and in virtual time.
  *
- * Invariant: for each wanted peer without a link, a dial is under way or planned.
+ * Invariant: for each peer that needs a dial (`peer-slot.ts`), one is under way or planned.
  */
 import type { Clock } from '../base/clock.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
@@ -14,12 +14,21 @@ import { CallLinks, type Reach } from './links/call-links.ts';
 import { countRefusal, type PeerCounters } from './counters.ts';
 import { isFrameType } from './frames/frame.ts';
 import type { PeerLimits } from './limits.ts';
-import { LinkDialler, diagnosisOf, type LinkDiagnosis } from './links/link-dialler.ts';
+import { LinkDialler } from './links/link-dialler.ts';
+import { IDLE_OFFER, offerIdleLinks, takeOffer } from './links/idle-links.ts';
 import { LinkTable } from './links/link-table.ts';
-import type { LinkStatus, PeerAddress, PeerIdentity, PeerNetwork } from './peer-network.ts';
+import { diagnosisOf, isReachable, type LinkDiagnosis, type PeerSlot } from './links/peer-slot.ts';
+import { RELAY, Relays } from './links/relays.ts';
+import type {
+  LinkChange,
+  LinkStatus,
+  LinkTarget,
+  PeerIdentity,
+  PeerNetwork,
+} from './peer-network.ts';
 import type { MessageHandler, RequestHandler } from '../base/peer-call.ts';
 import { refusalOf, unreachable, type RefusalReason } from './handshake/refusal.ts';
-import { type LinkSession, type SessionContext } from './links/session.ts';
+import { overloaded, type SessionContext } from './links/session-context.ts';
 import type { Admission, Dialler, Hello, Wire } from './frames/wire.ts';
 
 export interface PeerLinksOptions {
@@ -38,6 +47,8 @@ export interface PeerLinksOptions {
   readonly limits: PeerLimits;
   readonly counters: PeerCounters;
   readonly dialler: Dialler;
+  /** Whether a peer takes TLS, as long as no link has shown it. Default false. */
+  readonly expectsTls?: boolean;
 }
 
 export class PeerLinks implements PeerNetwork, Admission {
@@ -50,6 +61,7 @@ export class PeerLinks implements PeerNetwork, Admission {
   readonly #links: LinkTable;
   readonly #dialling: LinkDialler;
   readonly #calls: CallLinks;
+  readonly #relays: Relays;
   /** Peers and types of messages that were too large, as far as they are logged. */
   readonly #tooLarge = new Set<string>();
   #dialCount = 0;
@@ -77,6 +89,11 @@ export class PeerLinks implements PeerNetwork, Admission {
       self: this.#self,
       context: this.#context,
       logger: options.logger,
+      expectsTls: options.expectsTls ?? false,
+      onBeat: (nowMs) => {
+        offerIdleLinks(this.#links, this.#context, nowMs);
+        this.#relays.probeSilent(nowMs);
+      },
       onLinkless: (slot) => {
         this.#dialling.plan(slot);
       },
@@ -89,6 +106,18 @@ export class PeerLinks implements PeerNetwork, Admission {
       self: this.#self,
       hello: (to) => this.#hello('link', to),
       open: (slot, remote, wire, dialNumber) => this.#links.open(slot, remote, wire, dialNumber),
+      onLost: (slot) => {
+        this.#links.lose(slot);
+      },
+    });
+    this.#relays = new Relays(this.#self, this.#context, this.#links, {
+      request: (to, type, payload, ms) => this.#requestDirectly(to, type, payload, ms),
+      send: (to, type, payload) => this.#sendDirectly(to, type, payload),
+    });
+    this.onRequest(IDLE_OFFER, async (from) => takeOffer(this.#links, this.#context, from));
+    this.onRequest(RELAY, (from, payload) => this.#relays.onRequest(from, payload));
+    this.onMessage(RELAY, (from, payload) => {
+      this.#relays.onMessage(from, payload);
     });
     this.#calls = new CallLinks({
       ...options,
@@ -103,28 +132,91 @@ export class PeerLinks implements PeerNetwork, Admission {
     });
   }
 
-  setPeers(peers: readonly PeerAddress[]): void {
+  setPeers(peers: readonly LinkTarget[]): void {
     if (this.#closed) return;
-    const wanted = new Map(peers.map((peer) => [peer.id, peer.address]));
-    wanted.delete(this.#self);
+    const others = peers.filter(({ id }) => id !== this.#self);
+    const wanted = new Set(others.map(({ id }) => id));
     for (const slot of this.#links.slots()) {
       if (!wanted.has(slot.id)) this.#links.drop(slot);
     }
-    for (const [id, address] of wanted) {
-      this.#dialling.want(this.#links.get(id) ?? this.#links.add(id, address), address);
-    }
+    for (const target of others) this.#dialling.plan(this.#links.want(target));
+    this.#relays.watch(others);
   }
 
   async request(to: PeerId, type: string, payload: unknown, deadlineMs: number): Promise<unknown> {
     checkRequest(type, deadlineMs);
-    const session = this.#sessionTo(to);
-    if (!session) throw this.#noLink(to);
+    const via = this.#routeTo(to);
+    return via === undefined
+      ? this.#requestDirectly(to, type, payload, deadlineMs)
+      : this.#relays.request(via, { to, type, payload, deadlineMs });
+  }
+
+  async #requestDirectly(
+    to: PeerId,
+    type: string,
+    payload: unknown,
+    deadlineMs: number,
+  ): Promise<unknown> {
+    const slot = this.#use(to);
+    if (!slot) throw this.#noLink(to);
+    if (!slot.current) return this.#requestAfterDial(slot, type, payload, deadlineMs);
     try {
-      return await session.request(type, payload, deadlineMs);
+      return await slot.current.request(type, payload, deadlineMs);
     } catch (error) {
       this.#noteSize(to, type, toRingloadError(error));
       throw error;
     }
+  }
+
+  #requestAfterDial(
+    slot: PeerSlot,
+    type: string,
+    payload: unknown,
+    deadlineMs: number,
+  ): Promise<unknown> {
+    const { clock } = this.#options;
+    const dueMs = clock.nowMs() + deadlineMs;
+    return new Promise((resolve, reject) => {
+      const resume = (): void => {
+        timer.cancel();
+        resolve(this.#requestDirectly(slot.id, type, payload, Math.max(0, dueMs - clock.nowMs())));
+      };
+      if (!this.#enqueue(slot, resume)) throw overloaded(slot.id, 'too much waits for its link');
+      const timer = clock.setTimer(deadlineMs, () => {
+        slot.queued.delete(resume);
+        const message = `wait for ${type} from peer ${slot.id}: no link within ${deadlineMs} ms`;
+        reject(new RingloadError('deadline_exceeded', message));
+      });
+    });
+  }
+
+  touch(peer: PeerId): void {
+    const slot = this.#use(peer);
+    if (slot && !slot.current && slot.queued.size === 0) this.#enqueue(slot, () => undefined);
+  }
+
+  /** The slot of a reachable peer, whose link then counts as used. */
+  #use(to: PeerId): PeerSlot | undefined {
+    const slot = this.#links.get(to);
+    if (this.#closed || !slot || !isReachable(slot)) return undefined;
+    slot.lastUsedMs = this.#options.clock.nowMs();
+    return slot;
+  }
+
+  /** Opens the link on demand. Returns false if the queue is full. */
+  #enqueue(slot: PeerSlot, resume: () => void): boolean {
+    if (slot.queued.size >= this.#options.limits.queuedMax) {
+      this.#options.counters.sendsDropped++;
+      return false;
+    }
+    slot.queued.add(resume);
+    this.#dialling.hurry(slot);
+    return true;
+  }
+
+  #routeTo(to: PeerId): PeerId | undefined {
+    const slot = this.#links.get(to);
+    return slot && this.#relays.routeTo(slot);
   }
 
   async requestAt(
@@ -150,8 +242,18 @@ export class PeerLinks implements PeerNetwork, Admission {
 
   send(to: PeerId, type: string, payload: unknown): boolean {
     invariant(isFrameType(type), `'${type}' is no message type`);
+    const via = this.#routeTo(to);
+    return via === undefined
+      ? this.#sendDirectly(to, type, payload)
+      : this.#relays.send(via, { to, type, payload });
+  }
+
+  #sendDirectly(to: PeerId, type: string, payload: unknown): boolean {
+    const slot = this.#use(to);
+    if (!slot) return false;
+    if (!slot.current) return this.#enqueue(slot, () => void this.#sendDirectly(to, type, payload));
     try {
-      return this.#sessionTo(to)?.send(type, payload) ?? false;
+      return slot.current.send(type, payload);
     } catch (error) {
       if (toRingloadError(error).code !== 'payload_too_large') throw error;
       this.#options.counters.sendsDropped++;
@@ -187,7 +289,7 @@ export class PeerLinks implements PeerNetwork, Admission {
     this.#messageHandlers.set(type, handler);
   }
 
-  onLinkChange(listener: (status: LinkStatus) => void): () => void {
+  onLinkChange(listener: (status: LinkChange) => void): () => void {
     return this.#links.onChange(listener);
   }
 
@@ -251,10 +353,6 @@ export class PeerLinks implements PeerNetwork, Admission {
     const { identity, instance, clusterId } = this.#options;
     const dialNumber = ++this.#dialCount;
     return { ...identity, instance, purpose, dialNumber, clusterId: clusterId(), targetId };
-  }
-
-  #sessionTo(to: PeerId): LinkSession | undefined {
-    return this.#closed ? undefined : this.#links.get(to)?.current;
   }
 
   #noLink(to: PeerId): RingloadError {

@@ -1,6 +1,6 @@
 /**
- * The interface to other peers for the rest of Ringload: one authenticated WebSocket per pair of
- * peers. Requests have deadlines; messages are best effort. File contents take another way.
+ * The interface to other peers for the rest of Ringload: at most one authenticated WebSocket per
+ * pair of peers. Requests have deadlines; messages are best effort. File contents take another way.
  */
 import type { PeerId } from '../base/ids.ts';
 import type { CallTransport } from '../base/peer-call.ts';
@@ -12,13 +12,25 @@ export interface PeerAddress {
   readonly address: string;
 }
 
+/** Another member, and how this peer links to it. */
+export interface LinkTarget extends PeerAddress {
+  /** The link opens for a request or message, and closes when idle. Absent: it is kept open. */
+  readonly isOnDemand?: boolean;
+  /** The cluster takes the peer for dead, so no link to it is opened on demand. */
+  readonly isSuspected?: boolean;
+  /** Start generation in the cluster state: it shows a restart of a peer that has no link. */
+  readonly generation?: number;
+  /** Peers that probe this one when it falls silent, and relay its traffic if they reach it. */
+  readonly helpers?: readonly PeerId[];
+}
+
 export interface LinkStatus {
   readonly peerId: PeerId;
   /** A link is open. */
   readonly connected: boolean;
   /** A link is open, or a request will open one: the peer is up, and nothing has failed since. */
   readonly reachable: boolean;
-  /** Monotonic time of the last frame or pong from the peer; undefined before the first. */
+  /** Monotonic time of the last frame from the peer, direct or relayed; undefined before the first. */
   readonly lastHeardMs: number | undefined;
   /**
    * Silence that does not count against the peer, because this process or that one has stalled lately.
@@ -35,6 +47,11 @@ export interface LinkStatus {
   readonly refusal?: RefusalReason;
 }
 
+export interface LinkChange extends LinkStatus {
+  /** A link has opened to a peer that counted as reachable without one. */
+  readonly wasExpected?: boolean;
+}
+
 /** The identity that a peer sends in its handshake. */
 export interface PeerIdentity {
   readonly id: PeerId;
@@ -45,10 +62,15 @@ export interface PeerIdentity {
 export interface PeerNetwork extends CallTransport {
   /** Identifies this process: a random value, drawn at each start and sent in handshakes. */
   readonly instance: string;
-  /** Sets the wanted peers: links to them are kept open, links to all others are closed. */
-  setPeers(peers: readonly PeerAddress[]): void;
-  /** Called when a link opens or closes; returns the unsubscribe function. */
-  onLinkChange(listener: (status: LinkStatus) => void): () => void;
+  /** Sets the wanted peers. Links to all others are closed. */
+  setPeers(peers: readonly LinkTarget[]): void;
+  /** Counts as a use of the link: opens it if the peer is reachable, and postpones its idle close. */
+  touch(peer: PeerId): void;
+  /**
+   * Called when a link opens or `reachable` changes, but not when an idle link closes. Returns the
+   * unsubscribe function.
+   */
+  onLinkChange(listener: (status: LinkChange) => void): () => void;
   links(): readonly LinkStatus[];
   /** The link to one of the wanted peers. */
   linkTo(peer: PeerId): LinkStatus | undefined;

@@ -50,6 +50,7 @@ export function createPeerNetwork(options: PeerNetworkOptions): WsPeerNetwork {
       limits,
       counters,
       dialler: new WsDialler(shared),
+      expectsTls: tls?.isRequired === true,
     },
     sockets,
     (admission) => new WsAcceptor({ ...shared, self: { ...identity, instance }, admission }),

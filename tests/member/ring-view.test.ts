@@ -12,7 +12,6 @@ function viewOf(members: readonly Member[]) {
   let state = stateOf(members);
   return {
     connected,
-    reachable: connected,
     heard,
     view: new RingView(idOf('a'), () => state, {
       isReachable: (peer) => connected.has(peer),

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { chooseLink, type LinkChoice, type LinkFacts } from '../../src/peer/links/link-table.ts';
+import { chooseLink, type LinkChoice, type LinkFacts } from '../../src/peer/links/choose-link.ts';
 import { idOf } from './support/world.ts';
 
 const SMALL = idOf('a');

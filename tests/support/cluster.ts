@@ -13,7 +13,7 @@ import { cp, mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { JobState, JobStatus } from '../../src/job/report/job-status.ts';
 import { CertificateFiles, LOOPBACK_NAMES } from './certificate-files.ts';
-import { freePort } from './free-port.ts';
+import { freePort, PortPart } from './free-port.ts';
 import { PeerFailpoints } from './peer-failpoints.ts';
 import { Peer, type PeerPlace, WITH_TLS } from './peer-process.ts';
 import type { SubmitRequest } from './peer-api.ts';
@@ -96,6 +96,7 @@ export class Cluster implements AsyncDisposable {
   readonly #muteDataPorts = new Set<Peer>();
   readonly #faults = new PairFaults();
   readonly #clones: Peer[] = [];
+  readonly #portParts: PortPart[] = [];
   #startedCount = 0;
   #certificates: Promise<CertificateFiles> | undefined;
 
@@ -155,6 +156,20 @@ export class Cluster implements AsyncDisposable {
     return peer;
   }
 
+  /** Starts up to 33 more peers at the same time, and resolves when they are ready. Not `proxied`. */
+  async addPeers(count: number): Promise<void> {
+    const members = this.peers.slice(0, 3).map((member) => member.advertisedAddress);
+    const added: Peer[] = [];
+    // The ports of this process are too few for a large cluster.
+    const part = await PortPart.take(process.pid);
+    this.#portParts.push(part);
+    const takePort = (): Promise<number> => part.freePort();
+    while (added.length < count) added.push((await this.#createPeer(members, [], takePort)).peer);
+    this.peers.push(...added);
+    await Promise.all(added.map((peer) => peer.start()));
+    for (const peer of added) await peer.waitReady();
+  }
+
   /**
    * A peer on a copy of another one's data, not started and not one of {@link peers}. Whoever
    * clones one that runs gets what is on the disk at that moment.
@@ -170,6 +185,7 @@ export class Cluster implements AsyncDisposable {
   async #createPeer(
     members: readonly string[] = this.peers.map((member) => member.advertisedAddress),
     moreArgs: readonly string[] = [],
+    takePort: () => Promise<number> = freePort,
   ): Promise<{ peer: Peer; advertiseHost: string | undefined }> {
     const index = this.#startedCount++;
     const { mounts, env = {}, args = [], program = DEFAULT_PROGRAM, onLine } = this.#options;
@@ -202,9 +218,9 @@ export class Cluster implements AsyncDisposable {
       }),
       ...(place && { place }),
       ...(token !== undefined && { token }),
-      restPort: await freePort(),
-      dataPort: await freePort(),
-      s3Port: await freePort(),
+      restPort: await takePort(),
+      dataPort: await takePort(),
+      s3Port: await takePort(),
       ...(advertiseHost !== undefined && { advertiseHost }),
       ...((ownSources ?? proxied) && { sourceHost: `127.0.2.${index + 1}` }),
       join: members,
@@ -381,6 +397,7 @@ export class Cluster implements AsyncDisposable {
   async stop(): Promise<void> {
     await Promise.all([...this.peers, ...this.#clones].map((peer) => peer.stop(5_000)));
     await Promise.all(this.#proxies.map((proxy) => proxy.close()));
+    for (const part of this.#portParts) part[Symbol.dispose]();
     await this.#folder[Symbol.asyncDispose]();
   }
 

@@ -87,8 +87,8 @@ export class WriteNotifier {
     this.#untold = new UnsentWrites(options.journal, logger);
     calls.writeBegin.handle((begun, from) => this.#begunBy(from, begun));
     calls.writeEnd.handle((ended, from) => this.#endedBy(from, ended));
-    network.onLinkChange(({ peerId, connected }) => {
-      if (connected) void this.#tellUntold(peerId);
+    network.onLinkChange(({ peerId, reachable }) => {
+      if (reachable) void this.#tellUntold(peerId);
       else this.#endLostWrites();
     });
     // Links may be open already, and the journal may have writes for them.

@@ -290,6 +290,19 @@ export const liveness = z.strictObject({
     min: SECOND_MS,
     max: DAY_MS,
   }),
+  meshMaxPeers: integer({
+    description:
+      'Largest cluster in which every peer keeps a link to every other one. In a larger cluster most links open on demand.',
+    default: 8,
+    min: 1,
+    max: 10_000,
+  }),
+  linkIdleMs: durationMs({
+    description: 'Time without use after which a link that was opened on demand is closed.',
+    default: 15 * SECOND_MS,
+    min: 100,
+    max: DAY_MS,
+  }),
 });
 
 export const http = z.strictObject({

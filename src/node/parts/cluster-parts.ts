@@ -91,6 +91,7 @@ function openLinks(context: Context, rules: LinkRules): WsPeerNetwork {
     limits: {
       pingIntervalMs: config.liveness.pingIntervalMs,
       deadAfterMs: config.liveness.linkTimeoutMs,
+      idleAfterMs: config.liveness.linkIdleMs,
     },
   });
   closer.add('peer links', () => network.close());

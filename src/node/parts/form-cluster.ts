@@ -25,6 +25,7 @@ import { answerAsMember, enterCluster, type EnterOptions } from './enter-cluster
 import type { LocalParts } from './local-parts.ts';
 import { OPEN_CALLS, peerCalls, RELAY_FORMAT } from '../../member/peer-calls.ts';
 import { HomeListener, HomeCalls } from '../../member/entering/home-calls.ts';
+import { LinkKeeper } from '../../member/link-keeper.ts';
 import { Proposer } from '../../member/proposer.ts';
 import { hasLeft } from '../../member/leaving.ts';
 import { Recovery } from '../../member/recovery.ts';
@@ -126,23 +127,34 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
   if (membership.isEntering) await ground.remember(settled(local.identity, membership));
   raftLink.attach(consensus);
   const { raftId } = membership;
-  const duplicateIdOptions = { self, raftId, network, calls, others, linkTimeoutMs, clock };
-  await refuseDuplicateId(duplicateIdOptions, giveUp);
-  const followMembers = (): void => {
-    network.setPeers(others());
-  };
-  followMembers();
-  state.onChange(followMembers);
-  const duplicateId = closer.own(
-    'watch for a duplicate id',
-    new DuplicateIdWatch(duplicateIdOptions),
-  );
-
   const leader = (): PeerId | undefined => {
     const { leaderId } = consensus.status();
     if (leaderId === undefined) return undefined;
     return leaderId === membership.raftId ? self : raftLink.peerOf(leaderId);
   };
+  // While TLS is optional, only a link shows whether the data port of a peer takes it.
+  const isTlsOptional = config.tls.certFile !== '' && !config.tls.required;
+  const keeper = new LinkKeeper({
+    self,
+    network,
+    state,
+    consensus,
+    book,
+    leader,
+    lastRaftMessageMs: () => raftLink.lastReceivedMs,
+    limits: isTlsOptional ? { ...config.liveness, meshMaxPeers: Infinity } : config.liveness,
+    clock,
+  });
+  closer.own('kept links', keeper);
+  const kept = () => keeper.kept();
+  const duplicateIdOptions = { self, raftId, network, calls, others: kept, linkTimeoutMs, clock };
+  await refuseDuplicateId(duplicateIdOptions, giveUp);
+  keeper.start();
+  const duplicateId = closer.own(
+    'watch for a duplicate id',
+    new DuplicateIdWatch(duplicateIdOptions),
+  );
+
   const shared = {
     network,
     calls,
@@ -162,13 +174,15 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
     addresses: joinAddresses,
     isMember: (id) => presentIds(state.current.members).includes(id),
     hasLeader: () => leader() !== undefined,
-    onFound: followMembers,
+    onFound: () => {
+      keeper.refresh();
+    },
   });
   closer.own('search for members', search);
   const ring = new RingView(self, () => state.current, linkView(network, config.liveness, clock));
   const { clusterId } = membership;
   const { address } = announcement;
-  closer.own('calls to lost peers', new HomeCalls({ ...shared, clusterId, address }));
+  closer.own('calls to lost peers', new HomeCalls({ ...shared, others: kept, clusterId, address }));
   closer.own('replacement', new Replacement({ ...shared, self: announcement, members: book.told }));
   return {
     self,

@@ -126,8 +126,8 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
     isFar: (peer) => ring.isFar(peer),
     lastHeardMs: (peer) => cluster.network.linkTo(peer)?.lastHeardMs,
   });
-  cluster.network.onLinkChange(({ peerId, connected }) => {
-    if (connected) choice.noteAlive(peerId);
+  cluster.network.onLinkChange(({ peerId, reachable, wasExpected }) => {
+    if (reachable && wasExpected !== true) choice.noteAlive(peerId);
   });
   const hot = openHotCopies(context, choice);
   const onServed: SourceOptions['onServed'] = (from, bytes, slice, count) => {

@@ -211,7 +211,9 @@ function tellThreads(
     if (told?.members !== members || told.view !== local.shared.view) tell();
     warmUpIfIdle();
   });
-  network.onLinkChange(tell);
+  network.onLinkChange(({ wasExpected }) => {
+    if (wasExpected !== true) tell();
+  });
   access.onChange(() => {
     clients = clientsOf(clients.number + 1);
     authenticator.replace(clients);

@@ -6,7 +6,8 @@
 import { RingloadError } from '../../base/errors.ts';
 import { countDialFailure } from '../counters.ts';
 import { unreachable } from '../handshake/refusal.ts';
-import type { LinkSession, SessionContext, SessionRole } from './session.ts';
+import type { LinkSession } from './session.ts';
+import type { SessionContext, SessionRole } from './session-context.ts';
 import type { Dialler, Hello, RemotePeer, Wire } from '../frames/wire.ts';
 
 /** Peers of other clusters refuse a caller that names its own. */

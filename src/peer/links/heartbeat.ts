@@ -9,7 +9,8 @@ import type { Clock, Timer } from '../../base/clock.ts';
 import { Patience } from '../../base/patience.ts';
 import type { PeerCounters } from '../counters.ts';
 import type { PeerLimits } from '../limits.ts';
-import type { LinkSession, SessionContext } from './session.ts';
+import type { LinkSession } from './session.ts';
+import type { SessionContext } from './session-context.ts';
 
 export class Heartbeat {
   readonly #clock: Clock;
@@ -18,16 +19,22 @@ export class Heartbeat {
   readonly #sessions = new Set<LinkSession>();
   readonly #stalls: Patience;
   readonly #graceMsOf: (session: LinkSession) => number;
+  readonly #onBeat: (nowMs: number) => void;
   #timer: Timer | undefined;
   #dueMs = 0;
   /** How late the last check was. Until the next one, frames of that time may still be unread. */
   #lateMs = 0;
 
-  /** @param graceMsOf time that a link gets beyond its timeout. */
+  /**
+   * @param graceMsOf time that a link gets beyond its timeout.
+   * @param onBeat called after each check.
+   */
   constructor(
     options: Pick<SessionContext, 'clock' | 'limits' | 'counters'>,
     graceMsOf: (session: LinkSession) => number,
+    onBeat: (nowMs: number) => void,
   ) {
+    this.#onBeat = onBeat;
     this.#stalls = new Patience(options.limits.deadAfterMs);
     this.#graceMsOf = graceMsOf;
     this.#clock = options.clock;
@@ -82,5 +89,6 @@ export class Heartbeat {
         session.close(overdue);
       }
     }
+    this.#onBeat(nowMs);
   }
 }

@@ -1,110 +1,21 @@
 /**
- * What this peer keeps about each other peer, and the dials to those that are wanted and have no link.
- * The delay between dials grows with each failure.
+ * Dials the peers that need a link. The delay between two dials of a peer grows with each failure.
+ *
+ * Only so many dials run at a time, so a peer or a network that is slow to accept links gets fewer
+ * of them. First dials and retries are limited apart: dials to dead hosts, which last until their
+ * timeout, must not delay a link to a live one.
  */
-import { backoff, type Timer } from '../../base/clock.ts';
+import { backoff } from '../../base/clock.ts';
 import type { RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
-import { Patience } from '../../base/patience.ts';
 import { jitter, type Random } from '../../base/random.ts';
 import { countDialFailure } from '../counters.ts';
-import type { Dialler, Hello, RemotePeer, Wire, Dial } from '../frames/wire.ts';
+import type { Dialler, Hello, RemotePeer, Wire } from '../frames/wire.ts';
 import { refusalOf, REFUSALS, refusedError, type RefusalReason } from '../handshake/refusal.ts';
 import type { PeerLimits } from '../limits.ts';
-import type { LinkStatus } from '../peer-network.ts';
-import type { SessionContext, LinkSession } from './session.ts';
-
-/** More details of a link than {@link LinkStatus}, for `doctor` and logs. */
-export interface LinkDiagnosis extends LinkStatus {
-  readonly address: string | undefined;
-  readonly dialledBySelf: boolean | undefined;
-  /** Round trip of the latest ping; only the side that dialled measures it. */
-  readonly roundTripMs: number | undefined;
-  readonly failuresCount: number;
-  /** Why the last dial failed; undefined when the last one succeeded. */
-  readonly lastFailure: string | undefined;
-}
-
-/**
- * The state that this peer keeps about one other peer: its address, its links, and the results of
- * dialling it.
- */
-export interface PeerSlot {
-  readonly id: PeerId;
-  /**
-   * Undefined when the peer is not in `setPeers` and is linked only because it dialled this one.
-   */
-  address: string | undefined;
-  current: LinkSession | undefined;
-  /** An accepted link whose dialler has not sent a frame yet: the dialler may have given it up. */
-  unconfirmed: LinkSession | undefined;
-  /** The surplus link of a pair; it only finishes its open requests. */
-  draining: LinkSession | undefined;
-  dial: Dial | undefined;
-  redial: Timer | undefined;
-  /** Failed dials and short-lived links since the last link that lasted. */
-  failuresCount: number;
-  lastFailure: RingloadError | undefined;
-  lastHeardMs: number | undefined;
-  /** Grows with each silence after which the same process was heard again. */
-  readonly patience: Patience;
-  generation: number | undefined;
-  usesTls: boolean;
-}
-
-export function createSlot(id: PeerId, address: string | undefined, timeoutMs: number): PeerSlot {
-  return {
-    id,
-    address,
-    current: undefined,
-    unconfirmed: undefined,
-    draining: undefined,
-    dial: undefined,
-    redial: undefined,
-    failuresCount: 0,
-    lastFailure: undefined,
-    lastHeardMs: undefined,
-    patience: new Patience(timeoutMs),
-    generation: undefined,
-    usesTls: false,
-  };
-}
-
-/** Cancels the planned dial and the dial under way. */
-export function stopDialling(slot: PeerSlot): void {
-  slot.redial?.cancel();
-  slot.redial = undefined;
-  slot.dial?.abort();
-  slot.dial = undefined;
-}
-
-export function statusOf(slot: PeerSlot): LinkStatus {
-  const heardMs = [slot.lastHeardMs, slot.current?.lastHeardMs, slot.draining?.lastHeardMs];
-  const known = heardMs.filter((value) => value !== undefined);
-  const refusal = slot.lastFailure && refusalOf(slot.lastFailure);
-  return {
-    peerId: slot.id,
-    connected: slot.current !== undefined,
-    reachable: slot.current !== undefined,
-    lastHeardMs: known.length === 0 ? undefined : Math.max(...known),
-    generation: slot.current?.remote.generation ?? slot.generation,
-    instance: slot.current?.remote.instance,
-    usesTls: slot.usesTls,
-    ...(refusal !== undefined && { refusal }),
-  };
-}
-
-export function diagnosisOf(slot: PeerSlot): LinkDiagnosis {
-  return {
-    ...statusOf(slot),
-    address: slot.address,
-    dialledBySelf: slot.current?.dialledBySelf,
-    roundTripMs: slot.current?.roundTripMs,
-    failuresCount: slot.failuresCount,
-    lastFailure: slot.lastFailure?.message,
-  };
-}
+import { needsDial, stopDialling, type PeerSlot } from './peer-slot.ts';
+import type { SessionContext } from './session-context.ts';
 
 export interface LinkDiallerOptions extends Pick<SessionContext, 'clock' | 'limits' | 'counters'> {
   readonly self: PeerId;
@@ -120,25 +31,34 @@ export interface LinkDiallerOptions extends Pick<SessionContext, 'clock' | 'limi
     wire: Wire,
     dialNumber: number,
   ) => RefusalReason | undefined;
+  /** Called when a dial has shown that the peer cannot be reached. */
+  readonly onLost: (slot: PeerSlot) => void;
+}
+
+interface Lane {
+  runningCount: number;
+  readonly waiting: Set<PeerSlot>;
 }
 
 export class LinkDialler {
   readonly #options: LinkDiallerOptions;
+  readonly #first: Lane = { runningCount: 0, waiting: new Set() };
+  readonly #retries: Lane = { runningCount: 0, waiting: new Set() };
   #isClosed = false;
 
   constructor(options: LinkDiallerOptions) {
     this.#options = options;
   }
 
-  /** Adds a peer to the wanted peers, or changes its address. */
-  want(slot: PeerSlot, address: string): void {
-    const moved = slot.address !== address;
-    slot.address = address;
-    if (moved && !slot.current) {
-      slot.failuresCount = 0;
-      stopDialling(slot);
+  /** Dials at once for a request or message, unless dials to the peer have failed. */
+  hurry(slot: PeerSlot): void {
+    if (slot.dial || slot.failuresCount > 0) {
+      this.plan(slot);
+      return;
     }
-    this.plan(slot);
+    if (this.#first.waiting.has(slot)) return;
+    stopDialling(slot);
+    this.#dial(slot);
   }
 
   /** Starts no more dials. */
@@ -146,10 +66,9 @@ export class LinkDialler {
     this.#isClosed = true;
   }
 
-  /** Plans the next dial, unless the peer has a link or a dial is already under way or planned. */
+  /** Plans the next dial, unless the peer needs none or a dial is already under way or planned. */
   plan(slot: PeerSlot): void {
-    const idle = !slot.current && !slot.dial && !slot.redial;
-    if (this.#isClosed || slot.address === undefined || !idle) return;
+    if (this.#isClosed || slot.dial || slot.redial || !needsDial(slot)) return;
     const refusal = slot.lastFailure && refusalOf(slot.lastFailure);
     const delayMs = nextDialDelayMs(
       {
@@ -168,23 +87,49 @@ export class LinkDialler {
 
   #dial(slot: PeerSlot): void {
     const { address } = slot;
-    if (this.#isClosed || address === undefined || slot.current) return;
+    if (this.#isClosed || address === undefined || !needsDial(slot)) return;
+    const lane = slot.failuresCount === 0 ? this.#first : this.#retries;
+    if (lane.runningCount >= this.#options.limits.dialsMax) {
+      lane.waiting.add(slot);
+      slot.redial = { cancel: () => void lane.waiting.delete(slot) };
+      return;
+    }
+    lane.runningCount++;
     this.#options.counters.dials++;
     const hello = this.#options.hello(slot.id);
-    slot.dial = this.#options.dialler.dial(
+    const end = (): void => {
+      slot.dial = undefined;
+      lane.runningCount--;
+      this.#next(lane);
+    };
+    const dial = this.#options.dialler.dial(
       { address, hello },
       {
         onOpen: (remote, wire) => {
-          slot.dial = undefined;
+          end();
           const refusal = this.#options.open(slot, remote, wire, hello.dialNumber);
           if (refusal !== undefined) this.#failed(slot, refusedError(refusal, address));
         },
         onFailure: (error) => {
-          slot.dial = undefined;
+          end();
           this.#failed(slot, error);
         },
       },
     );
+    slot.dial = {
+      abort: () => {
+        dial.abort();
+        end();
+      },
+    };
+  }
+
+  #next(lane: Lane): void {
+    for (const slot of lane.waiting) {
+      if (lane.runningCount >= this.#options.limits.dialsMax) return;
+      stopDialling(slot);
+      this.#dial(slot);
+    }
   }
 
   #failed(slot: PeerSlot, error: RingloadError): void {
@@ -202,6 +147,8 @@ export class LinkDialler {
     }
     slot.lastFailure = error;
     slot.failuresCount++;
+    // The other side may still be closing the last link.
+    if (refusal !== 'duplicate_link') this.#options.onLost(slot);
     this.plan(slot);
   }
 }

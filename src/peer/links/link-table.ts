@@ -10,17 +10,30 @@ import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { PeerCounters } from '../counters.ts';
 import { Heartbeat } from './heartbeat.ts';
-import type { LinkStatus } from '../peer-network.ts';
-import { createSlot, statusOf, stopDialling, type PeerSlot } from './link-dialler.ts';
+import type { LinkChange, LinkStatus, LinkTarget } from '../peer-network.ts';
+import { chooseLink, type LinkChoice, type LinkFacts } from './choose-link.ts';
+import {
+  createSlot,
+  flush,
+  isReachable,
+  statusOf,
+  stopDialling,
+  type PeerSlot,
+} from './peer-slot.ts';
 import type { RefusalReason } from '../handshake/refusal.ts';
-import { LinkSession, type SessionContext, type SessionRole } from './session.ts';
+import { LinkSession } from './session.ts';
+import type { SessionContext, SessionRole } from './session-context.ts';
 import type { Hello, RemotePeer, Wire, WireEnd } from '../frames/wire.ts';
 
 export interface LinkTableOptions {
   readonly self: PeerId;
   readonly context: SessionContext;
   readonly logger: Logger;
-  /** Called when a wanted peer has lost its link. */
+  /** Whether a peer takes TLS, as long as no link has shown it. */
+  readonly expectsTls: boolean;
+  /** Called once per ping interval while there are links. */
+  readonly onBeat: (nowMs: number) => void;
+  /** Called when a wanted peer has no link any more. */
   readonly onLinkless: (slot: PeerSlot) => void;
   readonly onCallEnded: (session: LinkSession) => void;
 }
@@ -31,14 +44,16 @@ export class LinkTable {
   readonly #counters: PeerCounters;
   readonly #heartbeat: Heartbeat;
   readonly #slots = new Map<PeerId, PeerSlot>();
-  readonly #listeners = new Set<(status: LinkStatus) => void>();
+  readonly #listeners = new Set<(status: LinkChange) => void>();
 
   constructor(options: LinkTableOptions) {
     this.#options = options;
     this.#self = options.self;
     this.#counters = options.context.counters;
-    this.#heartbeat = new Heartbeat(options.context, ({ remote }) =>
-      this.#graceMs(this.#slots.get(remote.id)),
+    this.#heartbeat = new Heartbeat(
+      options.context,
+      ({ remote }) => this.graceMs(this.#slots.get(remote.id)),
+      options.onBeat,
     );
   }
 
@@ -51,7 +66,7 @@ export class LinkTable {
   }
 
   statusOf(slot: PeerSlot): LinkStatus {
-    const graceMs = this.#graceMs(slot);
+    const graceMs = this.graceMs(slot);
     return graceMs > 0 ? { ...statusOf(slot), graceMs } : statusOf(slot);
   }
 
@@ -59,12 +74,12 @@ export class LinkTable {
     this.#slots.get(id)?.patience.note(delayMs, this.#options.context.clock.nowMs());
   }
 
-  #graceMs(slot: PeerSlot | undefined): number {
+  graceMs(slot: PeerSlot | undefined): number {
     const nowMs = this.#options.context.clock.nowMs();
     return Math.max(this.#heartbeat.graceMs(nowMs), slot?.patience.extraMs(nowMs) ?? 0);
   }
 
-  onChange(listener: (status: LinkStatus) => void): () => void {
+  onChange(listener: (status: LinkChange) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
@@ -83,7 +98,7 @@ export class LinkTable {
 
   /** Adds the link of a peer that dialled this one. */
   accept(caller: Hello, wire: Wire): void {
-    const slot = this.#slots.get(caller.id) ?? this.add(caller.id, undefined);
+    const slot = this.#slots.get(caller.id) ?? this.#add(caller.id);
     const { dialNumber } = caller;
     const earlier = slot.unconfirmed;
     slot.unconfirmed = this.#startLink(caller, wire, { dialledBySelf: false, dialNumber });
@@ -115,8 +130,74 @@ export class LinkTable {
     return undefined;
   }
 
-  add(id: PeerId, address: string | undefined): PeerSlot {
-    const slot = createSlot(id, address, this.#options.context.limits.deadAfterMs);
+  /** Adds a wanted peer, or takes over what has changed about it. */
+  want({ id, address, isOnDemand = false, isSuspected = false, generation }: LinkTarget): PeerSlot {
+    const known = this.#slots.get(id);
+    const slot = known ?? this.#add(id);
+    if (isOnDemand && !slot.current && generation !== undefined) this.#noteStart(slot, generation);
+    const wasReachable = isReachable(slot);
+    const isFresh = slot.address !== address || (isOnDemand && slot.isSuspected && !isSuspected);
+    slot.address = address;
+    slot.isKept = !isOnDemand;
+    slot.isSuspected = isSuspected;
+    if (slot.current) return slot;
+    if (isFresh) {
+      slot.failuresCount = 0;
+      slot.lastFailure = undefined;
+      stopDialling(slot);
+    }
+    if (isOnDemand && slot.failuresCount === 0 && (isFresh || slot.lastHeardMs === undefined)) {
+      slot.isLost = false;
+    }
+    if (known && isReachable(slot) !== wasReachable) this.#emit(statusOf(slot));
+    return slot;
+  }
+
+  /** Listeners learn of a restart as if there had been a link: the peer is lost, and comes back. */
+  #noteStart(slot: PeerSlot, generation: number): void {
+    const before = slot.generation;
+    if (before !== undefined && generation <= before) return;
+    slot.generation = generation;
+    if (before === undefined) return;
+    slot.lastHeardMs = undefined;
+    slot.failuresCount = 0;
+    slot.lastFailure = undefined;
+    slot.usesTls = this.#options.expectsTls;
+    if (isReachable(slot)) this.#emit({ ...statusOf(slot), reachable: false });
+    slot.isLost = true;
+  }
+
+  /** A dial has failed: the peer is unreachable until a link opens. */
+  lose(slot: PeerSlot): void {
+    const wasReachable = isReachable(slot);
+    slot.isLost = true;
+    flush(slot);
+    if (wasReachable) this.#emit(statusOf(slot));
+  }
+
+  /** The peers to which this one has dialled the current link. */
+  dialled(): PeerSlot[] {
+    return this.#heartbeat.sessions().flatMap((session) => {
+      const slot = this.#slots.get(session.remote.id);
+      return slot?.current === session && session.dialledBySelf ? [slot] : [];
+    });
+  }
+
+  /** Drains the current link; the peer stays reachable. */
+  release(slot: PeerSlot): void {
+    const session = slot.current;
+    if (!session) return;
+    slot.current = undefined;
+    slot.lastHeardMs = session.lastHeardMs;
+    slot.failuresCount = 0;
+    this.#counters.linksClosed++;
+    this.#options.logger.debug('idle link closed', { peerId: slot.id });
+    this.#drain(slot, session);
+    this.#options.onLinkless(slot);
+  }
+
+  #add(id: PeerId): PeerSlot {
+    const slot = createSlot(id, this.#options.context.limits.deadAfterMs, this.#options.expectsTls);
     this.#slots.set(id, slot);
     return slot;
   }
@@ -127,6 +208,8 @@ export class LinkTable {
     slot.unconfirmed?.close('closed');
     slot.draining?.close('closed');
     slot.current?.close('closed');
+    slot.isLost = true;
+    flush(slot);
     this.#forget(slot);
   }
 
@@ -203,6 +286,8 @@ export class LinkTable {
       this.#drain(slot, session);
       return;
     }
+    // A peer that needed no link may have restarted unnoticed.
+    if (!before && !slot.isLost) this.#noteStart(slot, session.remote.generation);
     slot.redial?.cancel();
     slot.redial = undefined;
     slot.current = session;
@@ -228,23 +313,29 @@ export class LinkTable {
   #linkOpened(slot: PeerSlot, session: LinkSession): void {
     const { logger } = this.#options;
     const counters = this.#counters;
-    if (slot.generation !== undefined) counters.reconnects++;
+    const wasExpected = !slot.isLost && !slot.isSuspected;
+    if (slot.isLost && slot.lastHeardMs !== undefined) counters.reconnects++;
     counters.linksOpened++;
-    if (slot.generation === session.remote.generation && slot.lastHeardMs !== undefined) {
+    const isSameStart = slot.generation === session.remote.generation;
+    if (slot.isLost && isSameStart && slot.lastHeardMs !== undefined) {
       const { openedMs } = session;
       const { pingIntervalMs } = this.#options.context.limits;
       slot.patience.note(openedMs - slot.lastHeardMs - 2 * pingIntervalMs, openedMs);
     }
+    slot.isLost = false;
     slot.lastFailure = undefined;
     slot.generation = session.remote.generation;
     slot.lastHeardMs = session.lastHeardMs;
     const { dialledBySelf, usesTls } = session;
-    logger.info('link opened', { peerId: slot.id, dialledBySelf, usesTls });
-    this.#emit(statusOf(slot));
+    const level = wasExpected && !slot.isKept ? 'debug' : 'info';
+    logger[level]('link opened', { peerId: slot.id, dialledBySelf, usesTls });
+    flush(slot);
+    this.#emit(wasExpected ? { ...statusOf(slot), wasExpected } : statusOf(slot));
   }
 
   #linkClosed(slot: PeerSlot, session: LinkSession, reason: WireEnd): void {
     this.#counters.linksClosed++;
+    slot.isLost = true;
     slot.lastHeardMs = session.lastHeardMs;
     const lastedMs = this.#options.context.clock.nowMs() - session.openedMs;
     const lasted = lastedMs >= this.#options.context.limits.dialBackoffMaxMs;
@@ -273,7 +364,7 @@ export class LinkTable {
     else if (!slot.unconfirmed) this.#forget(slot);
   }
 
-  #emit(status: LinkStatus): void {
+  #emit(status: LinkChange): void {
     for (const listener of [...this.#listeners]) {
       try {
         listener(status);
@@ -282,48 +373,4 @@ export class LinkTable {
       }
     }
   }
-}
-
-export interface LinkFacts {
-  readonly remote: RemotePeer;
-  readonly dialledBySelf: boolean;
-  readonly dialNumber: number;
-}
-
-export type LinkChoice =
-  /** The remote process restarted or lost the existing link: close the existing link. */
-  | { readonly kind: 'replace'; readonly restarted: boolean }
-  /** The candidate wins: the existing link only finishes its open requests. */
-  | { readonly kind: 'switch' }
-  /** The existing link wins. */
-  | { readonly kind: 'keep' }
-  | { readonly kind: 'refuse'; readonly reason: RefusalReason };
-
-/**
- * Decides which link survives when two peers have two links to each other. Pure.
- *
- * Both peers see the same two links, perhaps in a different order, and must reach the same decision
- * without a message. These rules decide: a later start of a process wins over an earlier one; a
- * later dial by the same process wins over its earlier dials; otherwise the link dialled by the
- * peer with the smaller id wins.
- */
-export function chooseLink(existing: LinkFacts, candidate: LinkFacts, self: PeerId): LinkChoice {
-  const from = existing.remote;
-  const to = candidate.remote;
-  if (to.generation < from.generation) return { kind: 'refuse', reason: 'stale_generation' };
-  if (to.generation > from.generation) return { kind: 'replace', restarted: true };
-  if (to.instance !== from.instance) return { kind: 'refuse', reason: 'duplicate_id' };
-  // Why: a peer does not dial while it has a link, so a later dial from the same side means that
-  // the earlier link is lost. If an earlier dial arrives after a later one, the network delayed it
-  // and its dialler has given it up.
-  if (existing.dialledBySelf === candidate.dialledBySelf) {
-    return candidate.dialNumber > existing.dialNumber
-      ? { kind: 'replace', restarted: false }
-      : { kind: 'refuse', reason: 'stale_dial' };
-  }
-  return isPreferred(candidate, self) ? { kind: 'switch' } : { kind: 'keep' };
-}
-
-function isPreferred(link: LinkFacts, self: PeerId): boolean {
-  return link.dialledBySelf === self < link.remote.id;
 }

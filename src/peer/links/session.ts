@@ -5,25 +5,18 @@
  * Invariant: every sent request settles exactly once: by its answer, its deadline, or the end of
  * the link. Both tables of open requests are bounded.
  */
-import type { Clock, Timer } from '../../base/clock.ts';
+import type { Timer } from '../../base/clock.ts';
 import { fromWireError, RingloadError, toWireError } from '../../base/errors.ts';
-import type { PeerId } from '../../base/ids.ts';
-import type { RequestHandler, MessageHandler } from '../../base/peer-call.ts';
-import type { PeerCounters } from '../counters.ts';
+import type { RequestHandler } from '../../base/peer-call.ts';
 import { ERROR_MESSAGE_MAX_CHARS, type Frame } from '../frames/frame.ts';
-import type { PeerLimits } from '../limits.ts';
 import type { LinkPurpose, RemotePeer, Wire, WireEnd } from '../frames/wire.ts';
-
-/** What each side may do on a link. */
-export interface SessionRole {
-  readonly purpose: LinkPurpose;
-  readonly dialledBySelf: boolean;
-  readonly dialNumber: number;
-  /** Whether the other side may send requests of `type`; called for each request. */
-  readonly mayRequest: (type: string) => boolean;
-  /** Whether the other side may send messages. */
-  readonly mayMessage: boolean;
-}
+import {
+  linkEnded,
+  noHandler,
+  overloaded,
+  type SessionContext,
+  type SessionRole,
+} from './session-context.ts';
 
 export interface SessionOptions extends SessionRole {
   readonly wire: Wire;
@@ -36,20 +29,6 @@ export interface SessionOptions extends SessionRole {
   /** Called when the other side is heard `delayMs` later than pings allow on a healthy link. */
   readonly onDelay?: (delayMs: number, nowMs: number) => void;
   readonly onEnd: (session: LinkSession, reason: WireEnd) => void;
-}
-
-/** Shared by all sessions of a peer. */
-export interface SessionContext {
-  readonly clock: Clock;
-  readonly limits: PeerLimits;
-  readonly counters: PeerCounters;
-  readonly requestHandlers: ReadonlyMap<string, RequestHandler>;
-  readonly messageHandlers: ReadonlyMap<string, MessageHandler>;
-  /**
-   * Called when a handler threw something other than a `RingloadError`, which is a fault of this
-   * program.
-   */
-  readonly onHandlerFault: (from: PeerId, type: string, error: unknown) => void;
 }
 
 /**
@@ -131,18 +110,25 @@ export class LinkSession {
     return this.#roundTripMs;
   }
 
+  /** Whether a request of either side is open. */
+  get isBusy(): boolean {
+    return this.#waiting.size + this.#handling.size > 0;
+  }
+
   request(type: string, payload: unknown, deadlineMs: number): Promise<unknown> {
     const { limits, counters, clock } = this.#context;
-    if (this.#ended) return Promise.reject(this.#unreachable('closed'));
+    if (this.#ended) return Promise.reject(linkEnded(this.remote.id, 'closed'));
     if (this.#waiting.size >= limits.outboundRequestsMax) {
       counters.sendsDropped++;
-      return Promise.reject(this.#overloaded(`${this.#waiting.size} requests wait already`));
+      return Promise.reject(
+        overloaded(this.remote.id, `${this.#waiting.size} requests wait already`),
+      );
     }
     const id = this.#nextId;
     return new Promise((resolve, reject) => {
       if (!this.#send({ kind: 'request', id, type, payload })) {
         counters.sendsDropped++;
-        reject(this.#overloaded('the send buffer is full'));
+        reject(overloaded(this.remote.id, 'the send buffer is full'));
         return;
       }
       this.#nextId++;
@@ -202,6 +188,7 @@ export class LinkSession {
     if (silentMs > deadAfterMs && suspectedBefore) return 'silent';
     this.#suspectedMs = silentMs > deadAfterMs - pingIntervalMs ? nowMs : undefined;
     if (this.purpose === 'call' && nowMs - this.openedMs > callMaxMs) return 'closed';
+    if (this.isBusy && this.#retiringSinceMs !== undefined) this.#retiringSinceMs = nowMs;
     if (nowMs - (this.#retiringSinceMs ?? nowMs) > drainMaxMs) return 'drained';
     return undefined;
   }
@@ -406,26 +393,8 @@ export class LinkSession {
     this.#waiting.clear();
     for (const request of waiting) {
       request.timer.cancel();
-      request.reject(this.#unreachable(reason));
+      request.reject(linkEnded(this.remote.id, reason));
     }
     this.#options.onEnd(this, reason);
   }
-
-  #unreachable(reason: WireEnd): RingloadError {
-    return new RingloadError(
-      'peer_unreachable',
-      `reach peer ${this.remote.id}: the link ended (${reason})`,
-      { details: { peerId: this.remote.id, reason } },
-    );
-  }
-
-  #overloaded(why: string): RingloadError {
-    return new RingloadError('overloaded', `ask peer ${this.remote.id}: ${why}`, {
-      details: { peerId: this.remote.id },
-    });
-  }
-}
-
-export function noHandler(type: string): RingloadError {
-  return new RingloadError('method_not_allowed', `no handler takes requests of type ${type}`);
 }

@@ -173,6 +173,8 @@ export class FakeNetwork implements PeerNetwork {
     return [...this.table.values()];
   }
 
+  touch(): void {}
+
   linkTo(peer: PeerId): LinkStatus | undefined {
     return this.table.get(peer);
   }

@@ -30,6 +30,10 @@ export class ObservedNetwork implements PeerNetwork {
     return this.#links.request(to, type, payload, deadlineMs);
   }
 
+  touch(peer: PeerId): void {
+    this.#links.touch(peer);
+  }
+
   requestAt(address: string, type: string, payload: unknown, deadlineMs: number): Promise<unknown> {
     return this.#links.requestAt(address, type, payload, deadlineMs);
   }

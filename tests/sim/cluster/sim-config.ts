@@ -49,6 +49,7 @@ export function simConfig(
         replaceVoterAfterMs: 10_000,
       },
       liveness: {
+        ...config.liveness,
         pingIntervalMs: 500,
         linkTimeoutMs: 2500,
         suspectAfterMs: 3000,
