@@ -21,6 +21,7 @@ import type { Command, CommandOf, CommandResult } from '../cluster/commands.ts';
 import { presentIds } from '../cluster/member.ts';
 import { checkRoom } from '../cluster/state-limits.ts';
 import type { Consensus } from '../raft/consensus.ts';
+import { JoinPace } from './entering/join-pace.ts';
 import type { PeerCalls } from './peer-calls.ts';
 
 const ADVICE = 'this version of Ringload is too old: install the one that the other peers run';
@@ -47,6 +48,7 @@ export class Proposer {
   #placing: Promise<unknown> | undefined;
   /** By the number of the free. */
   readonly #freed = new Map<number, { others: PeerId[]; result: Promise<CommandResult> }>();
+  readonly #joins = new JoinPace();
 
   constructor(options: ProposerOptions) {
     this.#options = options;
@@ -181,9 +183,14 @@ export class Proposer {
   }
 
   async #append(command: Command, deadlineMs: number): Promise<CommandResult> {
-    const { consensus, state } = this.#options;
+    const { consensus, state, clock } = this.#options;
     // The state of another peer may be old.
-    if (consensus.status().role === 'leader') checkRoom(state(), command);
+    if (consensus.status().role === 'leader') {
+      checkRoom(state(), command);
+      if (command.kind === 'member.admit') {
+        this.#joins.takeTurn(command.member.id, state(), clock.nowMs());
+      }
+    }
     return (await consensus.propose(JSON.stringify(command), deadlineMs)) as CommandResult;
   }
 }

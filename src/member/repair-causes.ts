@@ -19,7 +19,7 @@ export class RepairCauses {
   readonly #repair: Repair;
   readonly #active = new Map<JobId, ActiveJob>();
   #walkCauses = '';
-  #seen: ClusterState | undefined;
+  #members: ClusterState['members'] = new Map();
 
   constructor(repair: Repair) {
     this.#repair = repair;
@@ -33,18 +33,12 @@ export class RepairCauses {
       const roots = spec.index === undefined ? rootsOf(spec) : [''];
       this.#active.set(id, { roots, requestCount: repair.status.requestCount });
     }
-    const seen = this.#seen;
-    this.#seen = state;
-    // Most changes are the progress of jobs, and the causes take time for each member.
-    if (
-      state.members !== seen?.members ||
-      state.frees !== seen.frees ||
-      state.epoch !== seen.epoch
-    ) {
-      const walkCauses = walkCausesOf(state);
-      if (walkCauses !== this.#walkCauses) repair.request();
-      this.#walkCauses = walkCauses;
+    const walkCauses = walkCausesOf(state);
+    if (walkCauses !== this.#walkCauses || hasRestart(this.#members, state.members)) {
+      repair.request();
     }
+    this.#members = state.members;
+    this.#walkCauses = walkCauses;
     for (const [id, { roots, requestCount }] of this.#active) {
       const job = state.jobs.get(id);
       if (job && isActiveState(job.state)) continue;
@@ -58,13 +52,21 @@ export class RepairCauses {
 
 /**
  * Returns a text that changes whenever repair must check all files again. This is necessary when
- * the ring changes, a member restarts (it may have lost data because of a new disk or a power cut),
- * or a member heard of a free so late that it may have dropped copies that other peers count on.
+ * the ring changes, or a member heard of a free so late that it may have dropped copies that other
+ * peers count on.
  */
-function walkCausesOf({ epoch, members, frees }: ClusterState): string {
-  const starts = [...members.values()].map(({ id, generation }) => `${id}/${String(generation)}`);
+function walkCausesOf({ epoch, frees }: ClusterState): string {
   const late = frees.filter(({ isOvertaken, waitsFor }) => isOvertaken && waitsFor.length === 0);
-  return [String(epoch), ...starts, `free ${String(late.at(-1)?.number ?? 0)}`].join(' ');
+  return `${epoch} free ${late.at(-1)?.number ?? 0}`;
+}
+
+/** A member that restarts may have lost data, because of a new disk or a power cut. */
+function hasRestart(before: ClusterState['members'], after: ClusterState['members']): boolean {
+  if (before === after) return false;
+  for (const { id, generation } of after.values()) {
+    if ((before.get(id)?.generation ?? generation) !== generation) return true;
+  }
+  return false;
 }
 
 /**

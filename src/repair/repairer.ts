@@ -47,6 +47,8 @@ interface Round {
 
 type Pages = AsyncIterable<readonly FileRecord[]>;
 
+/** A ring that never rests is repaired after so many settle delays. */
+const SETTLE_MAX_COUNT = 30;
 const PAGE_LIMIT = 256;
 /** Number of files that are remembered one by one. More files lead to a walk. */
 const PATHS_MAX_COUNT = 10_000;
@@ -129,14 +131,14 @@ export class Repairer {
   }
 
   async #run(): Promise<void> {
-    const { clock, settleDelayMs, logger } = this.#options;
+    const { clock, logger } = this.#options;
     const { signal } = this.#stop;
     this.#running = true;
     this.#progress.begin(clock.nowMs());
     let failureCount = 0;
     try {
       while (this.#isWanted()) {
-        await sleep(clock, settleDelayMs, signal);
+        await this.#settle();
         if (await this.#tryRound()) {
           failureCount = 0;
         } else {
@@ -154,6 +156,16 @@ export class Repairer {
         logger.error('repair stopped by an error', { reason: toRingloadError(thrown).message });
     } finally {
       this.#running = false;
+    }
+  }
+
+  /** Waits until the ring rests, so that peers which join one after the other cause one walk. */
+  async #settle(): Promise<void> {
+    const { clock, settleDelayMs, placement } = this.#options;
+    for (let count = 0; count < SETTLE_MAX_COUNT; count++) {
+      const { epoch } = placement();
+      await sleep(clock, settleDelayMs, this.#stop.signal);
+      if (placement().epoch === epoch) return;
     }
   }
 

@@ -5,10 +5,11 @@ import type { PeerId } from '../../src/base/ids.ts';
 import type { Command, CommandOf } from '../../src/cluster/commands.ts';
 import { apply } from '../../src/cluster/apply.ts';
 import type { Member } from '../../src/cluster/member.ts';
+import { JOINING_MAX_COUNT } from '../../src/member/entering/join-pace.ts';
 import { Proposer } from '../../src/member/proposer.ts';
 import { logFull } from '../../src/raft/calls/pending-call.ts';
 import { MemoryWorld, mesh } from '../peer/support/world.ts';
-import { errorOf, FakeConsensus, idOf, memberOf, stateOf } from '../node/support/fakes.ts';
+import { announcementOf, errorOf, FakeConsensus, idOf, memberOf, stateOf } from '../node/support/fakes.ts';
 
 const COMMAND: Command = { kind: 'member.drain', id: idOf('x'), atMs: 1 };
 
@@ -192,5 +193,28 @@ test('commit: a member that starts again meanwhile is looked at again', async (t
   t.regex(error.message, /newer version of Ringload on a:1$/);
   t.is(shared.state.format, 1);
   t.is(b.consensus.proposed.length, 1);
+  await world.close();
+});
+
+test('commit: the leader lets a bounded number of peers join at a time', async (t) => {
+  const { world, a, b, shared } = await pair();
+  b.consensus.become({ role: 'leader' });
+  const admit = async (...names: readonly string[]): Promise<string[]> => {
+    const commits = names.map((name) =>
+      a.proposer.commit({ kind: 'member.admit', member: announcementOf(name), atMs: 0 }, 5000).then(
+        () => 'admitted',
+        (error: unknown) => (error as RingloadError).code,
+      ),
+    );
+    return world.settle(Promise.all(commits));
+  };
+  const storm = await admit(...Array.from({ length: 40 }, (_, at) => `p${at}`));
+  t.is(storm.lastIndexOf('admitted'), JOINING_MAX_COUNT - 1);
+  t.is(b.consensus.proposed.length, JOINING_MAX_COUNT);
+  t.deepEqual(await admit('p0', 'p20'), ['admitted', 'overloaded'], 'a retry keeps its turn');
+  shared.state = stateOf([memberOf('p0'), memberOf('p1', { state: 'joining' })]);
+  t.deepEqual(await admit('p20', 'p21'), ['admitted', 'overloaded']);
+  await world.until('turns to end', () => world.clock.nowMs() > 16_000);
+  t.deepEqual(await admit('p21'), ['admitted'], 'dead joiners block nobody for long');
   await world.close();
 });

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { jobId, term } from '../../src/base/ids.ts';
 import { RepairCauses } from '../../src/member/repair-causes.ts';
-import { CHECKPOINT, World } from '../cluster/support.ts';
+import { announcement, CHECKPOINT, World } from '../cluster/support.ts';
 
 interface Story {
   readonly state?: 'SUCCEEDED' | 'FAILED';
@@ -60,4 +60,10 @@ test('repair causes: segments are checked where the verdict does not prove their
   t.deepEqual(requestsOf({ certified: ['a'] }), [segments]);
   const restart = (world: World): unknown => world.announce('b', { generation: 2 });
   t.deepEqual(requestsOf({ meanwhile: restart }), ['all', segments]);
+});
+
+test('repair causes: a peer that is only admitted causes no walk', (t) => {
+  const admit = (world: World): unknown =>
+    world.value({ kind: 'member.admit', member: announcement('c'), atMs: 0 });
+  t.deepEqual(requestsOf({ meanwhile: admit }), ["records below 's3://b/d'"]);
 });

@@ -6,10 +6,11 @@
  *
  * All that this peer promises is durable before another peer hears of it, and written in turn.
  */
-import { sleep, type Clock } from '../../base/clock.ts';
+import { backoff, sleep, type Clock } from '../../base/clock.ts';
 import { toRingloadError, RingloadError } from '../../base/errors.ts';
 import type { ClusterId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
+import { jitter, type Random } from '../../base/random.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import type { ClusterState } from '../../cluster/cluster-state.ts';
 import { type Announcement, isPresent } from '../../cluster/member.ts';
@@ -44,13 +45,15 @@ export interface EntranceOptions {
   /** Told what this peer waits for, whenever that changes. */
   readonly onWait?: (text: string) => void;
   readonly clock: Clock;
+  readonly random: Random;
   readonly logger: Logger;
   readonly signal: StopSignal;
 }
 
 /** Shorter than the deadline of the peer that asks for admission. */
 const COMMIT_DEADLINE_MS = 4000;
-const ADMIT_EVERY_MS = 250;
+const JOIN_RETRY_MIN_MS = 250;
+const JOIN_RETRY_MAX_MS = 4000;
 /** A reason to wait that lasts for so long is logged: hosts that start together wait only moments. */
 const PATIENCE_MS = 3000;
 
@@ -63,6 +66,7 @@ export class Entrance {
   #agreed: Founding | undefined;
   #isMember = false;
   #notAdmitted: string | undefined;
+  #joinCount = 0;
   #enoughSinceMs: number | undefined;
   #writes: Promise<unknown> = Promise.resolve();
   #wake: () => void = () => undefined;
@@ -74,6 +78,7 @@ export class Entrance {
       calls: options.calls,
       ownAddress: options.announcement.address,
       clock: options.clock,
+      random: options.random,
       proposal: () => this.#proposal(),
       onLook: () => {
         this.#wake();
@@ -183,9 +188,12 @@ export class Entrance {
     return { clusterId, raftId: FOUNDER_RAFT_ID, members: [] };
   }
 
-  /** Asks the members in turn for admission. A cluster without a leader cannot admit this peer yet. */
+  /**
+   * Asks the members in turn for admission. A cluster without a leader cannot admit this peer yet, nor can
+   * one that many peers join at once: the retries back off.
+   */
   async #join(): Promise<JoinReply | undefined> {
-    const { calls, announcement, clock, signal } = this.#options;
+    const { calls, announcement, clock, random, signal } = this.#options;
     for (const [address, { kind }] of this.#lookout.sights) {
       if (kind !== 'member') continue;
       try {
@@ -196,9 +204,14 @@ export class Entrance {
         const error = toRingloadError(thrown);
         if (isLastingRefusal(error)) throw error;
         this.#notAdmitted = `${address}: ${error.message}`;
+        // The other members would ask the same leader.
+        if (error.code === 'overloaded') break;
       }
     }
-    await sleep(clock, ADMIT_EVERY_MS, signal);
+    this.#sayWait();
+    const delayMs = backoff(++this.#joinCount, JOIN_RETRY_MIN_MS, JOIN_RETRY_MAX_MS);
+    await sleep(clock, jitter(random, delayMs), signal);
+    this.#wake();
     return undefined;
   }
 

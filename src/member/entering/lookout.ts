@@ -1,8 +1,9 @@
 /**
  * Checks the addresses at which a cluster may be, again and again, and describes what is missing.
  */
-import { sleep, type Clock } from '../../base/clock.ts';
+import { backoff, sleep, type Clock } from '../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import { jitter, type Random } from '../../base/random.ts';
 import { refusalOf, REFUSALS } from '../../peer/handshake/refusal.ts';
 import type { PeerCalls } from '../peer-calls.ts';
 import { emptyPeers, type Proposal, type Sight, type Outlook } from './founding.ts';
@@ -12,6 +13,7 @@ export interface LookoutOptions {
   /** `host:port` of this peer. */
   readonly ownAddress: string;
   readonly clock: Clock;
+  readonly random: Random;
   /** What the other peers are asked to agree to. */
   readonly proposal: () => Proposal | null;
   /** Called after each look. */
@@ -22,6 +24,8 @@ const LOOK_EVERY_MS = 250;
 /** After {@link QUICK_LOOKS} looks at an address. */
 const LOOK_LATER_EVERY_MS = 1000;
 const QUICK_LOOKS = 40;
+/** Once a member is found, looks only serve to find another one in case it fails. */
+const LOOK_BESIDE_MEMBER_MAX_MS = 15_000;
 const ADDRESS_MAX_COUNT = 200;
 
 export class Lookout {
@@ -54,11 +58,16 @@ export class Lookout {
   }
 
   async #lookAgain(address: string): Promise<never> {
-    const { clock } = this.#options;
+    const { clock, random } = this.#options;
+    let besideMemberCount = 0;
     for (let count = 1; ; count += 1) {
       this.#sights.set(address, await this.#look(address));
       this.#options.onLook();
-      const delayMs = count < QUICK_LOOKS ? LOOK_EVERY_MS : LOOK_LATER_EVERY_MS;
+      let delayMs = count < QUICK_LOOKS ? LOOK_EVERY_MS : LOOK_LATER_EVERY_MS;
+      if ([...this.#sights.values()].some(({ kind }) => kind === 'member')) {
+        const slowMs = backoff(++besideMemberCount, LOOK_LATER_EVERY_MS, LOOK_BESIDE_MEMBER_MAX_MS);
+        delayMs = jitter(random, slowMs);
+      }
       await sleep(clock, delayMs, this.#over.signal);
     }
   }

@@ -15,7 +15,7 @@ export interface EnterOptions {
   readonly joinAddresses: readonly string[];
   /** Empty peers that found a cluster together; 0: peers with `joinAddresses` only join one. */
   readonly expect: number;
-  readonly local: Pick<LocalParts, 'clock' | 'identity'>;
+  readonly local: Pick<LocalParts, 'clock' | 'random' | 'identity'>;
   readonly ground: {
     /** Resolves when the identity is durable. */
     remember(identity: Identity): Promise<void>;
@@ -51,6 +51,7 @@ export async function enterCluster(
   }
   const entrance = new Entrance({
     clock: local.clock,
+    random: local.random(),
     calls,
     announcement,
     addresses,

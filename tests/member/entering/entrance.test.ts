@@ -1,6 +1,7 @@
 import test from 'ava';
 import { RingloadError } from '../../../src/base/errors.ts';
 import { clusterId, raftId, type PeerId } from '../../../src/base/ids.ts';
+import { SeededRandom } from '../../../src/base/random.ts';
 import { Entrance } from '../../../src/member/entering/entrance.ts';
 import type { Founding } from '../../../src/member/entering/founding.ts';
 import { type JoinReply, OPEN_CALLS } from '../../../src/member/peer-calls.ts';
@@ -14,6 +15,7 @@ import {
 } from '../../node/support/fakes.ts';
 
 const REPLY = { clusterId: CLUSTER, raftId: raftId(4), members: [] };
+let nextSeed = 1;
 const RULES = { joinRequestTypes: OPEN_CALLS };
 
 interface Entering {
@@ -47,6 +49,7 @@ async function enter(
     rememberEntry: () => Promise.resolve(),
     onWait: (text) => waits.push(text),
     clock: world.clock,
+    random: new SeededRandom(nextSeed++),
     signal: stop.signal,
   });
   calls.meet.handle((proposal) => entrance.answer(proposal));
@@ -151,5 +154,35 @@ test('entrance: a refusal for good ends it', async (t) => {
   );
   const { entered } = await enter(world, 'new', ['m1', 'm2']);
   t.is((await errorOf(world.settle(entered))).message, 'it has left the cluster for good');
+  await world.close();
+});
+
+test('entrance: peers that have to wait for their turn back off, each at its own times', async (t) => {
+  const world = new MemoryWorld();
+  const asked = new Map<PeerId, number[]>();
+  let lookCount = 0;
+  let isOpen = false;
+  for (const address of ['m1', 'm2', 'm3']) {
+    const { network } = await world.start({ name: address, address, ...RULES });
+    network.onRequest('cluster.meet', () => {
+      lookCount++;
+      return Promise.resolve({ isMember: true });
+    });
+    network.onRequest('cluster.join', (from) => {
+      asked.set(from, [...(asked.get(from) ?? []), world.clock.nowMs()]);
+      return isOpen ? Promise.resolve(REPLY) : Promise.reject(new RingloadError('overloaded', 'wait'));
+    });
+  }
+  const peers = [];
+  for (const name of ['a', 'b', 'c', 'd']) peers.push(await enter(world, name, ['m1', 'm2', 'm3']));
+  for (const untilMs of [10_000, 20_000, 30_000]) {
+    await world.until('many attempts', () => world.clock.nowMs() > untilMs);
+  }
+  for (const { length } of asked.values()) t.true(length >= 10 && length <= 20, `${length} joins`);
+  t.true(lookCount <= 4 * 3 * 8, `${lookCount} looks`);
+  t.is(new Set([...asked.values()].map((times) => times[7])).size, 4);
+  isOpen = true;
+  for (const { entered } of peers) t.deepEqual(await world.settle(entered), REPLY);
+  t.true(world.clock.nowMs() < 35_000);
   await world.close();
 });
