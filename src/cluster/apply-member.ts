@@ -137,6 +137,12 @@ export function judge(state: ClusterState, command: CommandOf<'member.judge'>): 
   return changeState(state, command.id, command.verdict, command.atMs);
 }
 
+export function pruneMembers(state: ClusterState, { ids }: CommandOf<'member.prune'>): Applied {
+  const members = new Map(state.members);
+  for (const id of ids) if (members.get(id)?.state === 'left') members.delete(id);
+  return done(members.size === state.members.size ? state : { ...state, members }, null);
+}
+
 export function changeState(
   state: ClusterState,
   id: PeerId,

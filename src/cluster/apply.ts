@@ -12,6 +12,7 @@ import {
   createCluster,
   judge,
   place,
+  pruneMembers,
   useFormat,
 } from './apply-member.ts';
 import { addMount, removeMount, setMount } from './apply-mount.ts';
@@ -38,6 +39,8 @@ export function apply(state: ClusterState, command: Command): Applied {
       return changeState(state, command.id, 'draining', command.atMs);
     case 'member.remove':
       return followedBy(withoutGoneMembers, changeState(state, command.id, 'left', command.atMs));
+    case 'member.prune':
+      return pruneMembers(state, command);
     case 'job.submit':
       return followedBy(withOvertakenFrees, submit(state, command));
     case 'job.retry':

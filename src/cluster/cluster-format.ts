@@ -29,6 +29,9 @@ export const CLUSTER_FORMAT = 5;
 /** The first format with labels of members, and with copies on selected peers. */
 export const COPIES_FORMAT = 5;
 
+/** The format in which members that have left are dropped from the state. */
+export const PRUNE_FORMAT = 5;
+
 /** The format in which a kind of command was added; kinds that are not listed are in the first one. */
 const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
   'cluster.useFormat': 2,
@@ -38,6 +41,7 @@ const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
   'schedule.run': 4,
   'schedule.remove': 4,
   'cluster.place': 5,
+  'member.prune': PRUNE_FORMAT,
 };
 
 /** The format that the cluster has to use before the command may be written to the log. */

@@ -46,6 +46,8 @@ export type Command =
     }
   | { readonly kind: 'member.drain'; readonly id: PeerId; readonly atMs: number }
   | { readonly kind: 'member.remove'; readonly id: PeerId; readonly atMs: number }
+  /** Drops those of the members that have left. Their Raft ids stay used up. */
+  | { readonly kind: 'member.prune'; readonly ids: readonly PeerId[] }
   | {
       readonly kind: 'job.submit';
       readonly jobId: JobId;

@@ -78,7 +78,7 @@ function checkMembers(
 ): void {
   const count = [...members.values()].filter(isPresent).length;
   if (count < memberMaxCount || members.has(member.id)) return;
-  const message = `admit peer ${member.id}: the cluster has ${count} members, the limit is ${memberMaxCount}`;
+  const message = `admit peer ${member.id}: the cluster has ${count} members, the limit is ${memberMaxCount}; remove those that are gone, with ringload cluster remove or liveness.removeAfterMs`;
   throw new RingloadError('conflict', message);
 }
 

@@ -1,7 +1,7 @@
 /**
  * What the leader does besides running jobs. It judges which members are alive, removes members that have
- * drained, finds out when placement is in order, chooses the voters, and drops old jobs. It does so in
- * rounds, five times a second, while this peer leads. When one duty fails, the others are still done.
+ * drained, finds out when placement is in order, chooses the voters, and drops old jobs and members. It
+ * does so in rounds, five times a second, while this peer leads. When one duty fails, the others are still done.
  */
 import type { Clock, Timer } from '../base/clock.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
@@ -15,11 +15,12 @@ import { DEFAULT_TUNING } from '../raft/options.ts';
 import { planMembership, type MemberHealth } from '../raft/membership.ts';
 import { ForcedRemovals, successorOf } from './leaving.ts';
 import { LivenessJudge, type LivenessLimits } from './liveness-judge.ts';
+import { MemberPruning, type MemberLimits } from './member-pruning.ts';
 import type { RepairReport, PeerCalls } from './peer-calls.ts';
 import { PlacementWatch } from './placement-watch.ts';
 import { StatePruning, type PruningLimits } from './state-pruning.ts';
 
-export interface DutyLimits extends LivenessLimits, PruningLimits {
+export interface DutyLimits extends LivenessLimits, PruningLimits, MemberLimits {
   readonly maxVoters: number;
   readonly replaceVoterAfterMs: number;
 }
@@ -41,12 +42,15 @@ const ROUND_MS = 200;
 /** When a tick is so late, this process was stopped, and could not hear the other peers meanwhile. */
 const STALL_MS = 1000;
 const CHANGE_DEADLINE_MS = 10_000;
+/** Removals in one round, so that the other duties do not wait for long. */
+const REMOVE_MAX_COUNT = 8;
 
 export class LeaderDuties {
   readonly #options: LeaderDutiesOptions;
   readonly #judge: LivenessJudge;
   readonly #placement: PlacementWatch;
   readonly #pruning: StatePruning;
+  readonly #memberPruning: MemberPruning;
   readonly #forced: ForcedRemovals;
   #timer: Timer | undefined;
   #tickMs = 0;
@@ -59,6 +63,7 @@ export class LeaderDuties {
     this.#options = options;
     this.#judge = new LivenessJudge(self, limits);
     this.#pruning = new StatePruning(limits);
+    this.#memberPruning = new MemberPruning(limits);
     this.#forced = new ForcedRemovals(options.calls);
     this.#placement = new PlacementWatch({ ...options, report: repairReport });
   }
@@ -70,6 +75,7 @@ export class LeaderDuties {
     this.#tickMs = this.#options.clock.nowMs();
     this.#judge.restart(this.#tickMs);
     this.#pruning.restart();
+    this.#memberPruning.restart();
     this.#next();
   }
 
@@ -114,9 +120,11 @@ export class LeaderDuties {
     await this.#attempt(() => this.#handOverWhenLeaving());
     await this.#attempt(() => this.#forced.perform((id, proposed) => this.#remove(id, proposed)));
     await this.#attempt(() => this.#removeDrained());
+    await this.#removeGone();
     await this.#attempt(() => this.#checkPlacement());
     await this.#attempt(() => this.#keepVoters());
     await this.#attempt(() => this.#prune());
+    await this.#attempt(() => this.#pruneMembers());
     await this.#attempt(() => this.#endKeeping());
   }
 
@@ -182,6 +190,21 @@ export class LeaderDuties {
     }
   }
 
+  /** Removes the members that are gone for too long. One that cannot lose its vote holds up no other. */
+  async #removeGone(): Promise<void> {
+    const { state, clock, logger, network } = this.#options;
+    const nowMs = clock.nowMs();
+    const silenceMs = (id: PeerId): number =>
+      this.#judge.silenceMs(id, network.linkTo(id)?.lastHeardMs, nowMs);
+    const gone = this.#memberPruning.toRemove(state(), nowMs, silenceMs);
+    for (const id of gone.slice(0, REMOVE_MAX_COUNT)) {
+      await this.#attempt(async () => {
+        await this.#remove(id);
+        logger.warn('removed a member that was gone for liveness.removeAfterMs', { member: id });
+      });
+    }
+  }
+
   /** @throws not_leader when `id` is this peer: it has handed over, and the new leader has to remove it */
   async #remove(id: PeerId, proposed: () => void = () => undefined): Promise<void> {
     const { self, commit, clock, consensus, state, network } = this.#options;
@@ -242,6 +265,12 @@ export class LeaderDuties {
     const { clock, state, commit } = this.#options;
     const jobIds = this.#pruning.due(state(), clock.nowMs());
     if (jobIds.length > 0) await commit({ kind: 'job.prune', jobIds });
+  }
+
+  async #pruneMembers(): Promise<void> {
+    const { clock, state, commit, consensus } = this.#options;
+    const ids = this.#memberPruning.toPrune(state(), consensus.status(), clock.nowMs());
+    if (ids.length > 0) await commit({ kind: 'member.prune', ids });
   }
 
   /** Loads pin what they loaded for a time. */

@@ -3,6 +3,7 @@ import { sleep, withTimeout, type Clock } from '../base/clock.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { PeerId, RaftId } from '../base/ids.ts';
 import { unlessAborted } from '../base/stop-signal.ts';
+import { PRUNE_FORMAT } from '../cluster/cluster-format.ts';
 import type { ClusterState } from '../cluster/cluster-state.ts';
 import { isOnRing, isPresent, type Member } from '../cluster/member.ts';
 import type { PeerNetwork } from '../peer/peer-network.ts';
@@ -39,15 +40,17 @@ export function checkLeave(
 
 /**
  * Whether the peer was a member and is none any more. A peer that the state lacks although its Raft id
- * is used up had joined in a part of the log that a recovery has lost.
+ * is used up was pruned, or had joined in a part of the log that a recovery has lost.
+ * @param raftId undefined: the peer's version does not tell it, and reads no format with pruning
  */
 export function hasLeft(
-  { members, nextRaftId }: ClusterState,
+  { members, nextRaftId, format }: ClusterState,
   id: PeerId,
   raftId?: RaftId,
 ): boolean {
   const member = members.get(id);
-  return member ? !isPresent(member) : raftId !== undefined && raftId < nextRaftId;
+  if (member) return !isPresent(member);
+  return raftId === undefined ? format >= PRUNE_FORMAT : raftId < nextRaftId;
 }
 
 /** The highest number of copies that any known load asked for; at least 1. */

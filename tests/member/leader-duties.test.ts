@@ -3,6 +3,7 @@ import { type RepairReport, peerCalls } from '../../src/member/peer-calls.ts';
 import { ManualClock } from '../support/memory/manual-clock.ts';
 import { RingloadError } from '../../src/base/errors.ts';
 import { epoch, jobId, logIndex, raftId, term } from '../../src/base/ids.ts';
+import { apply } from '../../src/cluster/apply.ts';
 import type { ClusterState } from '../../src/cluster/cluster-state.ts';
 import type { Command } from '../../src/cluster/commands.ts';
 import { LeaderDuties } from '../../src/member/leader-duties.ts';
@@ -25,6 +26,8 @@ const LIMITS = {
   maxVoters: 5,
   replaceVoterAfterMs: 8000,
   jobRetentionMs: 60_000,
+  removeAfterMs: 0,
+  pruneAfterMs: 60_000,
 };
 const IDLE: RepairReport = {
   epoch: epoch(1),
@@ -41,7 +44,7 @@ const IDLE: RepairReport = {
   appliedIndex: 10,
 };
 
-function world(state: ClusterState) {
+function world(state: ClusterState, limits = LIMITS) {
   const clock = new ManualClock();
   const consensus = new FakeConsensus();
   const network = new FakeNetwork();
@@ -93,7 +96,7 @@ function world(state: ClusterState) {
       committed.push(command);
       return w.onCommit(command);
     },
-    limits: LIMITS,
+    limits,
     repairReport,
     clock,
     logger,
@@ -484,4 +487,37 @@ test('duties: jobs that ended long ago are forgotten, by the time that passes an
   await w.pass(20_000);
   t.deepEqual(w.committed[0], { kind: 'job.prune', jobIds: [jobId('old')] });
   w.duties.stop();
+});
+
+test('duties: members that are gone are removed if that is wanted, and pruned later', async (t) => {
+  const gone = [memberOf('d', { state: 'down' }), memberOf('e', { state: 'joining' })];
+  const slow = memberOf('f', { state: 'joining' });
+  for (const removeAfterMs of [0, 10_000]) {
+    const w = world(stateOf([...members(), ...gone, slow], { format: 5 }), {
+      ...LIMITS,
+      removeAfterMs,
+      pruneAfterMs: 5000,
+    });
+    w.consensus.current = { ...w.consensus.current, voters: ABC.map(numberOf) };
+    w.alive = new Set(['b', 'c', 'f']);
+    w.onCommit = (command) => {
+      w.state = apply(w.state, command).state;
+      return Promise.resolve();
+    };
+    const statesAfter = async (ms: number): Promise<string> => {
+      await w.pass(ms);
+      return [...w.state.members.values()]
+        .slice(3)
+        .map(({ state }) => state)
+        .join(' ');
+    };
+    w.duties.start();
+    const seen = [await statesAfter(9500), await statesAfter(1500), await statesAfter(5000)];
+    const kept = 'down joining joining';
+    t.deepEqual(
+      seen,
+      removeAfterMs === 0 ? [kept, kept, kept] : [kept, 'left left joining', 'joining'],
+    );
+    w.duties.stop();
+  }
 });

@@ -9,7 +9,14 @@ import { JOINING_MAX_COUNT } from '../../src/member/entering/join-pace.ts';
 import { Proposer } from '../../src/member/proposer.ts';
 import { logFull } from '../../src/raft/calls/pending-call.ts';
 import { MemoryWorld, mesh } from '../peer/support/world.ts';
-import { announcementOf, errorOf, FakeConsensus, idOf, memberOf, stateOf } from '../node/support/fakes.ts';
+import {
+  announcementOf,
+  errorOf,
+  FakeConsensus,
+  idOf,
+  memberOf,
+  stateOf,
+} from '../node/support/fakes.ts';
 
 const COMMAND: Command = { kind: 'member.drain', id: idOf('x'), atMs: 1 };
 

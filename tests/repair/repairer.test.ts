@@ -516,3 +516,26 @@ function sumOf(
   const peers = [...world.peers.values()].filter(({ reachable }) => reachable);
   return peers.reduce((sum, { repairer }) => sum + repairer.status[figure], 0);
 }
+
+test('repair: peers that join one after the other cause one walk', async (t) => {
+  const { world, records } = await loaded(NAMES, 20);
+  const joinMany = async (from: number, count: number): Promise<void> => {
+    for (let at = from; at < from + count; at++) {
+      world.add(`new${at}`);
+      world.changeRing();
+      // Half of the settle delay.
+      world.clock.advance(5);
+      await turn();
+    }
+  };
+  const walkedEpoch = (): number | undefined => world.peer('a').repairer.status.epoch;
+  const before = walkedEpoch();
+  await joinMany(0, 12);
+  t.deepEqual([walkedEpoch(), world.copies], [before, []]);
+  await world.settle();
+  await assertInOrder(t, world, records);
+  world.copies.length = 0;
+  await joinMany(12, 70);
+  t.not(world.copies.length, 0, 'a ring that never rests is repaired too');
+  world.close();
+});

@@ -303,6 +303,20 @@ export const liveness = z.strictObject({
     min: 100,
     max: DAY_MS,
   }),
+  removeAfterMs: durationMs({
+    description:
+      'How long a member may be down, or fail to finish its join, before the leader removes it for good. Set it where hosts come and go, as with autoscaling. 0: never. A new leader starts counting from zero.',
+    default: 0,
+    min: 0,
+    max: 366 * DAY_MS,
+  }),
+  pruneAfterMs: durationMs({
+    description:
+      'How long the cluster state keeps a member that has left, for the reports of jobs. The oldest go earlier when there are more than 100. A new leader starts counting from zero.',
+    default: DAY_MS,
+    min: SECOND_MS,
+    max: 366 * DAY_MS,
+  }),
 });
 
 export const http = z.strictObject({

@@ -6,6 +6,7 @@ import { repeat, type Clock, type Timer } from '../../base/clock.ts';
 import type { ClusterId } from '../../base/ids.ts';
 import type { ClusterState } from '../../cluster/cluster-state.ts';
 import type { PeerAddress, PeerNetwork } from '../../peer/peer-network.ts';
+import { FOUNDER_RAFT_ID } from '../membership.ts';
 import type { Home, PeerCalls } from '../peer-calls.ts';
 
 const CALL_EVERY_MS = 1000;
@@ -137,8 +138,9 @@ export class SecondCluster {
   }
 }
 
-function isAlone({ members }: ClusterState): boolean {
-  return members.size === 1;
+/** Whether the cluster never had another member. Those that were pruned have used up Raft ids. */
+function isAlone({ members, nextRaftId }: ClusterState): boolean {
+  return members.size === 1 && nextRaftId <= FOUNDER_RAFT_ID + 1;
 }
 
 /** Whether nothing is lost when the peer gives its cluster up. */

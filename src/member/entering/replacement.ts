@@ -55,8 +55,10 @@ export class Replacement {
     const { members } = state();
     this.#replaced = this.#replaced.filter((id) => {
       const member = members.get(id);
+      // A state that has this peer and lacks an earlier member has pruned that one.
+      if (!member) return !members.has(self.id);
       // Why the address: the old peer may have come back with its data at another one.
-      return !member || (member.state !== 'left' && member.address === self.address);
+      return member.state !== 'left' && member.address === self.address;
     });
     if (this.#replaced.length === 0) this.close();
     for (const id of this.#replaced) {

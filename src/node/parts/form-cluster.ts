@@ -232,6 +232,8 @@ function linkRules(
     isMember: (id) => {
       const member = state.current.members.get(id);
       if (member) return isPresent(member);
+      // The list of the join counts only until the state has this peer: it may name pruned members.
+      if (state.current.members.has(local.identity.peerId)) return false;
       // Why every peer of the cluster is accepted: a peer that stopped before it knew any member
       // has no list to check.
       const isBlank = state.current.members.size === 0 && local.identity.membership !== undefined;

@@ -170,7 +170,9 @@ test('entrance: peers that have to wait for their turn back off, each at its own
     });
     network.onRequest('cluster.join', (from) => {
       asked.set(from, [...(asked.get(from) ?? []), world.clock.nowMs()]);
-      return isOpen ? Promise.resolve(REPLY) : Promise.reject(new RingloadError('overloaded', 'wait'));
+      return isOpen
+        ? Promise.resolve(REPLY)
+        : Promise.reject(new RingloadError('overloaded', 'wait'));
     });
   }
   const peers = [];

@@ -54,6 +54,8 @@ export function simConfig(
         linkTimeoutMs: 2500,
         suspectAfterMs: 3000,
         downAfterMs: 6000,
+        removeAfterMs: 0,
+        pruneAfterMs: 86_400_000,
       },
       load,
       ufs: { ...config.ufs, listTimeoutMs: 10_000 },

@@ -5,6 +5,7 @@
 import { RingloadError, toRingloadError } from '../../../src/base/errors.ts';
 import { peerId, raftId, type ClusterId, type PeerId } from '../../../src/base/ids.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
+import { SeededRandom } from '../../../src/base/random.ts';
 import type { Announcement } from '../../../src/cluster/member.ts';
 import { HomeListener } from '../../../src/member/entering/home-calls.ts';
 import { FOUNDER_RAFT_ID, type Identity, type Membership } from '../../../src/member/membership.ts';
@@ -104,7 +105,7 @@ export class FoundingPeer {
       const entered = await enterCluster(
         {
           ...{ joinAddresses: join, expect, logger: silentLogger },
-          local: { clock: life.clock, identity },
+          local: { clock: life.clock, random: () => new SeededRandom(generation), identity },
           ground: { remember: (remembered) => this.#remember(life, remembered) },
           giveUp: new AbortController().signal,
         },
