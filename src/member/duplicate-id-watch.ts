@@ -96,6 +96,13 @@ export class DuplicateIdWatch {
     this.#timer.cancel();
   }
 
+  /** Asks the peer at that address whether this one was removed. It may be no member that this one knows. */
+  async askAt(address: string): Promise<void> {
+    const { calls, raftId } = this.#options;
+    const reply = await calls.alive.askAt(address, { raftId }).catch(() => undefined);
+    if (reply?.left === true) this.#leave();
+  }
+
   async #look(): Promise<void> {
     const options = this.#options;
     const replies = await askUnlinked(options);

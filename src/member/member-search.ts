@@ -7,6 +7,7 @@
  * address that leads to a member is enough for all.
  */
 import { repeat, type Clock, type Timer } from '../base/clock.ts';
+import { toRingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
 import type { PeerAddress } from '../peer/peer-network.ts';
 import type { PeerCalls, Place } from './peer-calls.ts';
@@ -25,6 +26,8 @@ export interface SearchOptions {
   readonly hasLeader: () => boolean;
   /** Called when the book has a new place. */
   readonly onFound: () => void;
+  /** Called when the peer at that address belongs to the cluster, and takes this one for no member. */
+  readonly onRefused?: (address: string) => Promise<void>;
   readonly clock: Clock;
 }
 
@@ -47,14 +50,15 @@ export class MemberSearch {
   }
 
   async #search(): Promise<void> {
-    const { calls, addresses, hasLeader } = this.#options;
+    const { calls, addresses, hasLeader, onRefused } = this.#options;
     if (hasLeader()) return;
     await Promise.all(
       addresses.map(async (address) => {
         try {
           this.#note(await calls.places.askAt(address, this.#places()));
-        } catch {
-          // No member is there, or one of an older version: the next search asks again.
+        } catch (thrown) {
+          // Else no member is there, or one of an older version: the next search asks again.
+          if (toRingloadError(thrown).code === 'forbidden') await onRefused?.(address);
         }
       }),
     );

@@ -20,7 +20,7 @@ test('gone members: they are removed and pruned, and end when they come back, al
       return /^ringload_peers\{state="left"\} 0$/m.test(await survivor.api.metrics());
     }, 'the member to be pruned');
   const expectRefused = async (peer: Peer): Promise<void> => {
-    await peer.start();
+    if (!peer.running) await peer.start();
     await cluster.waitFor(() => !peer.running, 'the old member to end');
     t.is(peer.exit?.code, 0, peer.logs());
     t.regex(peer.logs().split('started again').at(-1) ?? '', /removed from the cluster/);
@@ -42,6 +42,12 @@ test('gone members: they are removed and pruned, and end when they come back, al
     'the recovery',
   );
   await waitUntilPruned(firstId);
-  await Promise.all([expectRefused(gone), expectRefused(first)]);
+  await expectRefused(first);
+
+  // No member is at an address that the old one knows; only its `peer.join` leads to the cluster.
+  cluster.drop(first);
+  cluster.drop(second);
+  await cluster.moveAll();
+  await expectRefused(cluster.peers[1]!);
   t.is((await currentView(stage)).members.length, 1);
 });

@@ -173,6 +173,7 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
     self: announcement,
     addresses: joinAddresses,
     isMember: (id) => presentIds(state.current.members).includes(id),
+    onRefused: (at) => duplicateId.askAt(at),
     hasLeader: () => leader() !== undefined,
     onFound: () => {
       keeper.refresh();
