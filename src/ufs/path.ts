@@ -100,6 +100,12 @@ export function isAtOrBelow(root: string, path: string): boolean {
   );
 }
 
+/** The longest of the mounts that contains the path. */
+export function mountOf(path: string, mounts: readonly string[]): string | undefined {
+  const around = mounts.filter((mount) => isAtOrBelow(mount, path));
+  return around.sort((a, b) => b.length - a.length)[0];
+}
+
 const SLASH = 0x2f;
 
 function refused(text: string, rule: string): RingloadError {

@@ -17,6 +17,7 @@ import { ManualClock } from '../support/memory/manual-clock.ts';
 import { World } from './support.ts';
 
 const PATH = 's3://b/live';
+const SILENT = 's3://silent';
 const EVERY_MS = 60_000;
 const SPEC = parseJobSpec({ path: PATH }, { defaultSegmentSizeBytes: 1024 });
 const startOf = (spec = SPEC): RunStart => ({
@@ -156,6 +157,7 @@ class Leaders {
   readonly clock = new ManualClock();
   readonly runs: unknown[] = [];
   wallOffsetMs = 0;
+  silentCount = 0;
   #scheduler: Scheduler | undefined;
 
   elect(): this {
@@ -169,7 +171,11 @@ class Leaders {
       state: () => world.state,
       isLeading: () => true,
       logger: silentLogger,
-      prepare: () => Promise.reject(new RingloadError('ufs_unavailable', 'away')),
+      stores: { mounts: ['s3://b', SILENT] } as unknown as SchedulerOptions['stores'],
+      prepare: ({ spec }) =>
+        spec.path.startsWith(SILENT)
+          ? new Promise(() => this.silentCount++)
+          : Promise.reject(new RingloadError('ufs_unavailable', 'away')),
       commit: (command) => {
         this.runs.push(world.value(command));
         return Promise.resolve();
@@ -214,6 +220,17 @@ test('scheduler: new leaders keep the interval, and missed runs become one', asy
   }
   leaders.clock.stall(100 * EVERY_MS);
   t.is(await leaders.pass(50), 1);
+});
+
+test('scheduler: a silent store holds up only its own schedules', async (t) => {
+  const leaders = new Leaders().elect();
+  const { world } = leaders;
+  for (let number = 0; number < 6; number++) {
+    const spec = { ...SPEC, path: `${SILENT}/${number}` };
+    world.value({ ...world.set({ spec }), id: `silent-${number}` } as Command);
+  }
+  t.is(await leaders.pass(130), 3);
+  t.is(leaders.silentCount, 4);
 });
 
 test('scheduler: a due run waits for a job that a user has submitted', async (t) => {

@@ -7,7 +7,7 @@ import { fromWireError, type RingloadError } from '../../base/errors.ts';
 import { failpoint, pausePoint } from '../../base/failpoint.ts';
 import { invariant } from '../../base/invariant.ts';
 import type { Logger } from '../../base/logger.ts';
-import { isAtOrBelow } from '../../ufs/path.ts';
+import { mountOf } from '../../ufs/path.ts';
 import type { ListPage, ListRequest, UnderStores } from '../../ufs/under-store.ts';
 import { type PageRequest, ListAhead } from '../listing/list-ahead.ts';
 import { MissingPrefixes, nothingAt, RootPages, type PageSource } from '../listing/root-pages.ts';
@@ -131,7 +131,7 @@ export class JobLister {
       isKeyed: (root) => stores.storeOf(root).listsByKey === true,
       listPage: (root, request) => this.#listPage(root, request),
       missing: new MissingPrefixes({
-        mountOf: (path) => mountOf(path, stores),
+        mountOf: (path) => mountOf(path, stores.mounts) ?? '',
         isEmpty: (prefix, path) => this.#hasNoKeys(prefix, path),
       }),
       rest: () => sleep(clock, 0),
@@ -206,10 +206,4 @@ export class JobLister {
       return usesCaches;
     });
   }
-}
-
-/** The longest mount that contains the path. */
-function mountOf(path: string, { mounts }: UnderStores): string {
-  const around = mounts.filter((mount) => isAtOrBelow(mount, path));
-  return around.reduce((longest, mount) => (mount.length > longest.length ? mount : longest), '');
 }

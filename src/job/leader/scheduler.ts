@@ -16,6 +16,7 @@ import { newestJobOf } from '../../cluster/cluster-state.ts';
 import type { Command, CommandOf } from '../../cluster/commands.ts';
 import { isActiveState } from '../../cluster/job-record.ts';
 import type { ScheduleRecord } from '../../cluster/schedule-record.ts';
+import { mountOf } from '../../ufs/path.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import { TaskSignals } from '../task-signals.ts';
 import { isStillCurrent, type RunCheckOptions } from './run-check.ts';
@@ -35,8 +36,17 @@ export interface SchedulerOptions extends RunCheckOptions {
 
 type Schedule = ScheduleRecord<JobSpec>;
 
+interface Check {
+  readonly revision: number;
+  readonly mount: string | undefined;
+  readonly signals: TaskSignals;
+}
+
 const TICK_MS = 250;
-/** Checks at a time. Each has several pages of a listing in memory. */
+/**
+ * Checks at a time in one mount: each has several pages of a listing in memory, and a silent store must
+ * not hold up the schedules of others.
+ */
 const CHECK_MAX_COUNT = 4;
 
 export class Scheduler {
@@ -44,7 +54,7 @@ export class Scheduler {
   /** By schedule: when its last run ended, by the monotonic clock. */
   readonly #ends = new Map<string, { readonly revision: number; readonly atMs: number }>();
   /** By schedule: the runs that have no job yet. */
-  readonly #checks = new Map<string, { readonly revision: number; signals: TaskSignals }>();
+  readonly #checks = new Map<string, Check>();
   #timer: Timer | undefined;
   #isClosed = false;
 
@@ -71,15 +81,17 @@ export class Scheduler {
   }
 
   #tick(): void {
-    const { state, clock, isLeading } = this.#options;
+    const { state, clock, isLeading, stores } = this.#options;
     const schedules = (isLeading() ? state().schedules : new Map()) as Map<string, Schedule>;
     this.#forget(schedules);
     const due = [...schedules.values()]
       .map((schedule) => ({ schedule, dueMs: this.#dueMs(schedule) }))
       .filter(({ schedule, dueMs }) => dueMs <= clock.nowMs() && !this.#isBusy(schedule))
       .sort((a, b) => a.dueMs - b.dueMs);
-    for (const { schedule } of due.slice(0, CHECK_MAX_COUNT - this.#checks.size)) {
-      void this.#run(schedule);
+    for (const { schedule } of due) {
+      const mount = mountOf(schedule.spec.path, stores.mounts);
+      const running = [...this.#checks.values()].filter((check) => check.mount === mount);
+      if (running.length < CHECK_MAX_COUNT) void this.#run(schedule, mount);
     }
   }
 
@@ -112,11 +124,11 @@ export class Scheduler {
     return this.#checks.has(id) || (job !== undefined && isActiveState(job.state));
   }
 
-  async #run(schedule: Schedule): Promise<void> {
+  async #run(schedule: Schedule, mount: string | undefined): Promise<void> {
     const { commit, clock, logger, onJob } = this.#options;
     const { id, revision, spec } = schedule;
     const signals = new TaskSignals();
-    this.#checks.set(id, { revision, signals });
+    this.#checks.set(id, { revision, mount, signals });
     try {
       const outcome = await this.#check(schedule, signals).catch((thrown: unknown) => {
         signals.throwIfAborted();

@@ -4,7 +4,7 @@ import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { Field } from '../../base/http/header-map.ts';
 import { kindOf } from '../../stores/table.ts';
-import { isAtOrBelow } from '../../ufs/path.ts';
+import { mountOf } from '../../ufs/path.ts';
 import type { StoreWriter, WriteAnswer } from '../../ufs/store-writer.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
 import { principalOf, type Call } from '../authenticator.ts';
@@ -67,14 +67,9 @@ export function subjectOf(options: WriteOptions, call: Call, bucket: Bucket, key
   const path = pathOf(bucket, key);
   if (!mayUse(principalOf(call.caller), path)) throw new S3Error('AccessDenied');
   const { writer } = options.stores.storeOf(path);
-  if (!writer) throw refused(mountOf(options, path));
+  if (!writer) throw refused(mountOf(path, options.stores.mounts) ?? path);
   requireWriter(call);
   return { options, call, path, name: { bucket: bucket.name, key }, writer };
-}
-
-function mountOf(options: WriteOptions, path: string): string {
-  const holders = options.stores.mounts.filter((mount) => isAtOrBelow(mount, path));
-  return holders.sort((a, b) => b.length - a.length)[0] ?? path;
 }
 
 /** @throws S3Error */
