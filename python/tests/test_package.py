@@ -49,6 +49,8 @@ def test_a_schedule_is_set_shown_and_ended() -> None:
     assert schedule.every.total_seconds() == 3600
     assert schedule.last_success is not None
     assert round(schedule.last_success.timestamp() * 1000) == ended_ms
+    ringload.load(schedule.path, replicas=2, every=2 * schedule.every).wait(progress=False)
+    assert ringload.schedules()[0].every.total_seconds() == 7200
     assert [schedule.end(), schedule.end()] == [True, False]
     assert ringload.schedules() == []
 

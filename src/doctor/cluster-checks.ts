@@ -1,6 +1,7 @@
 /** Checks the cluster as a whole: leader, members, and what differs between them. */
 import { groupBy } from '../base/group-by.ts';
 import type { CheckResult, ClusterView, MemberView } from '../http/services.ts';
+import type { ScheduleStatus } from '../http/setup-services.ts';
 import { note, ok, startOrRemove, wrong } from './check.ts';
 import { kindOf } from '../stores/table.ts';
 
@@ -10,6 +11,7 @@ export type ClockOffsets = ReadonlyMap<string, number>;
 const CLUSTER = 'cluster';
 const CLOCK = 'clock';
 const CONFIG = 'config';
+const SCHEDULE = 'schedule';
 const ZONES = 'zones';
 /** Five peers in three zones differ by this factor, and cannot do better. */
 const UNEVEN_FACTOR = 2;
@@ -118,6 +120,17 @@ function checkZones({ placement, members }: ClusterView): readonly CheckResult[]
   const smallest = zones[weights.indexOf(least)]?.[0] ?? '';
   const text = `the largest zone has ${(most / least).toFixed(1)} times the weight of zone ${smallest}: with a copy for each zone, the caches there fill first`;
   return [...results, note(ZONES, text, `add peers to zone ${smallest}`)];
+}
+
+export function checkSchedules(schedules: readonly ScheduleStatus[]): readonly CheckResult[] {
+  const results = schedules.flatMap(({ spec: { path }, behind, failure }) => {
+    const reason = failure ? `its last run has failed: ${failure.message}` : 'a run takes long';
+    const remedy = 'ringload job list has its last success';
+    if (behind) return { ...wrong(SCHEDULE, `${path} is behind: ${reason}`, remedy), path };
+    return failure ? { ...note(SCHEDULE, `${path}: ${reason}`, remedy), path } : [];
+  });
+  if (results.length > 0 || schedules.length === 0) return results;
+  return [ok(SCHEDULE, 'no schedule is behind')];
 }
 
 function checkClocks(offsets: ClockOffsets): readonly CheckResult[] {

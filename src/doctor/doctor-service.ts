@@ -9,8 +9,9 @@ import type {
   ClusterService,
   DoctorService,
 } from '../http/services.ts';
+import type { ScheduleStatus } from '../http/setup-services.ts';
 import { inTime } from './check.ts';
-import { checkCluster, leastOffset } from './cluster-checks.ts';
+import { checkCluster, checkSchedules, leastOffset } from './cluster-checks.ts';
 import { withHostCheck } from './host-checks.ts';
 import { checkReach } from './peer-checks.ts';
 import type { ClusterParts } from '../member/cluster-parts.ts';
@@ -29,6 +30,7 @@ export interface DoctorOptions extends Pick<
   readonly cluster: Pick<ClusterService, 'view'>;
   /** Checks of this peer's own surroundings; the network is looked at besides. */
   readonly groups: readonly Group[];
+  readonly schedules: () => readonly ScheduleStatus[];
   readonly stalls: StallWatch;
   readonly clock: Clock;
 }
@@ -68,7 +70,7 @@ export class NodeDoctorService implements DoctorService {
     ]);
     return {
       atMs: clock.wallMs(),
-      cluster: checkCluster(view, offsets),
+      cluster: [...checkCluster(view, offsets), ...checkSchedules(this.#options.schedules())],
       peers: [...responses].map(([id, checks]) => ({ peerId: id, address: addressOf(id), checks })),
       unanswered: failed,
     };

@@ -102,6 +102,9 @@ test.serial('a schedule follows the store, and a run without a change needs no j
   }, 'the path to be behind');
   const listed = (await cli('job', 'list')).stdout;
   t.regex(listed, /BEHIND +1s +\d{4}-\S+Z +s3:\/\/origin\/live\nthe last run of .* failed/);
+  t.regex((await cli('doctor')).stdout, /WRONG .*s3:\/\/origin\/live is behind: its last run/);
+  const aged = await cli('load', path, '--every', '1s', '--modified-before', '5m');
+  t.regex(aged.stderr, /with --every --modified-before must be a date, not '5m'/);
   const metrics = await (await fetch(`${somePeer().restUrl}/metrics`)).text();
   t.regex(metrics, /^ringload_schedule_behind\{.*path="s3:\/\/origin\/live"\} 1$/m);
   stage.calm();

@@ -64,7 +64,7 @@ def load(
     path: str | Sequence[str],
     *,
     replicas: int = 1,
-    every: str | None = None,
+    every: str | timedelta | None = None,
     peer: str | Sequence[str] | Peers | None = None,
     token: str | None = None,
     ca_file: str | os.PathLike[str] | None = None,
@@ -87,6 +87,8 @@ def load(
     for name, value in options.items():
         first, *others = name.split("_")
         request[first + "".join(word.capitalize() for word in others)] = value
+    if isinstance(every, timedelta):
+        every = f"{every // timedelta(milliseconds=1)}ms"
     if every is not None:
         request["every"] = every
     target = "/v1/jobs" if every is None else "/v1/schedules"

@@ -175,6 +175,12 @@ function timeOf(input: CommandInput, name: string): number | string | undefined 
   if (text === undefined || /^\d{4}-/.test(text)) return text;
   const [, year, month, day] = /^((?:19|20)\d\d)(\d\d)(\d\d)$/.exec(text) ?? [];
   if (day !== undefined) return `${String(year)}-${String(month)}-${day}`;
+  if (input.text('every') !== undefined) {
+    const reason = 'an age would stay what it is at the first run';
+    throw invalidArgument(
+      `with --every ${flagName(name)} must be a date, not '${text}': ${reason}`,
+    );
+  }
   try {
     // A number alone may be seconds or milliseconds, since 1970 or ago.
     if (!/^\d+$/.test(text)) return Math.max(0, Date.now() - parseDurationMs(text));

@@ -10,13 +10,18 @@ import { checkDisks } from '../../doctor/io/disk-checks.ts';
 import { checkExposure, checkLimits, checkSending } from '../../doctor/peer-checks.ts';
 import { checkMounts } from '../../doctor/mount-checks.ts';
 import { NodeDoctorService } from '../../doctor/doctor-service.ts';
+import type { NodeScheduleService } from '../../services/schedule-service.ts';
 import { whyCopying } from './hot-memories.ts';
 import type { Wiring } from './cluster-parts.ts';
 
 interface Context extends Wiring {
   /** Of the access file and the certificate. */
   readonly troubles: () => readonly string[];
-  readonly services: { readonly cluster: ClusterService; readonly health: HealthService };
+  readonly services: {
+    readonly cluster: ClusterService;
+    readonly health: HealthService;
+    readonly schedules: Pick<NodeScheduleService, 'known'>;
+  };
 }
 
 export function openDoctor({ loaded, local, cluster, troubles, services }: Context): DoctorService {
@@ -33,6 +38,7 @@ export function openDoctor({ loaded, local, cluster, troubles, services }: Conte
   return new NodeDoctorService({
     ...cluster,
     cluster: services.cluster,
+    schedules: () => services.schedules.known(),
     stalls: local.stalls,
     clock,
     groups: [

@@ -174,7 +174,7 @@ export function openServices(context: Context): Services {
     events,
     changes,
     history,
-    doctor: openDoctor({ ...context, services: { cluster: clusterService, health } }),
+    doctor: openDoctor({ ...context, services: { cluster: clusterService, health, schedules } }),
     support: new NodeSupportService({ ...parts, state, usage: () => store.usage() }),
     mounts,
     setup: new NodeSetupService({
