@@ -169,10 +169,27 @@ export class Namespaces implements AsyncDisposable {
     }
   }
 
+  /** Bounds what a namespace receives, and what it sends, to that rate each. */
+  async limitLink({ index }: Pick<Peer, 'index'>, bitsPerSecond: number): Promise<void> {
+    const { name, cable } = this.#cellOf(index);
+    const tbf = ['root', 'tbf', 'rate', `${bitsPerSecond}bit`, 'burst', '80kb', 'latency', '100ms'];
+    await run('tc', ['qdisc', 'replace', 'dev', cable, ...tbf]);
+    await run('tc', ['-n', name, 'qdisc', 'replace', 'dev', 'eth0', ...tbf]);
+  }
+
   /** All that has come to the peer over its cable since it was laid. */
-  async receivedBytes(peer: Peer): Promise<number> {
-    const { cable } = this.#cellOf(peer.index);
-    return Number(await readFile(`/sys/class/net/${cable}/statistics/tx_bytes`, 'utf8'));
+  receivedBytes(peer: Pick<Peer, 'index'>): Promise<number> {
+    return this.#countAtBridge(peer.index, 'tx_bytes');
+  }
+
+  /** All that the peer has sent over its cable since it was laid. */
+  sentBytes(peer: Pick<Peer, 'index'>): Promise<number> {
+    return this.#countAtBridge(peer.index, 'rx_bytes');
+  }
+
+  async #countAtBridge(index: number, counter: string): Promise<number> {
+    const { cable } = this.#cellOf(index);
+    return Number(await readFile(`/sys/class/net/${cable}/statistics/${counter}`, 'utf8'));
   }
 
   /** Each peer must have ended before; its namespace goes with everything in it. */
