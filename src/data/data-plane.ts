@@ -28,6 +28,13 @@ export type FillSource =
       readonly follows?: boolean;
     };
 
+/** The first blocks of a segment, which earlier sources have sent and which are written. */
+export interface KeptBlocks {
+  blockCount: number;
+  /** Has room for all blocks of the segment. */
+  readonly blockCrc32c: Uint32Array;
+}
+
 export interface FillCommand {
   readonly source: FillSource;
   readonly extent: Extent;
@@ -42,6 +49,8 @@ export interface FillCommand {
   readonly admission?: Admission;
   /** Lets other peers follow the fill while it runs, where the data plane can do that. */
   readonly trail?: FillTrail;
+  /** A data plane that can resume a copy begins behind these blocks, and updates them if it fails. */
+  readonly kept?: KeptBlocks;
 }
 
 export interface FillResult extends SegmentChecksums {

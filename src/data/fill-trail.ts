@@ -6,7 +6,8 @@
  * without that checksum is thrown away.
  */
 import { RingloadError } from '../base/errors.ts';
-import type { SegmentChecksums } from '../cache/segment-store.ts';
+import { CHECKSUM_BLOCK_BYTES, type SegmentChecksums } from '../cache/segment-store.ts';
+import type { KeptBlocks } from './data-plane.ts';
 import { TrailMemory } from './trail-memory.ts';
 
 export interface TrailPlace {
@@ -62,17 +63,13 @@ export class FillTrail {
   /** Undefined when the body has not begun, or when the fill has ended. */
   follow(): Following | undefined {
     if (!this.#place || this.#isOver) return undefined;
-    if (!this.#trail) {
-      this.#trail = new TrailMemory(this.#lengthBytes);
-      if (this.#checksums) this.#trail.complete(this.#checksums.blockCrc32c);
-      else this.#attach?.(this.#trail.memory);
-    }
+    const { memory } = this.#share();
     this.#followerCount++;
     let isClosed = false;
     return {
       ...this.#place,
       lengthBytes: this.#lengthBytes,
-      memory: this.#trail.memory,
+      memory,
       judged: this.#judged,
       close: () => {
         if (isClosed) return;
@@ -83,7 +80,28 @@ export class FillTrail {
     };
   }
 
+  /** The bytes received so far. They are counted in the shared memory, from the first call on. */
+  watch(): number | undefined {
+    if (!this.#place || this.#isOver) return undefined;
+    return Math.min(this.#lengthBytes, this.#share().receivedBlocks * CHECKSUM_BLOCK_BYTES);
+  }
+
+  #share(): TrailMemory {
+    if (this.#trail) return this.#trail;
+    this.#trail = new TrailMemory(this.#lengthBytes);
+    if (this.#checksums) this.#trail.complete(this.#checksums.blockCrc32c);
+    else this.#attach?.(this.#trail.memory);
+    return this.#trail;
+  }
+
   // --- the fill ---
+
+  /** Another source sends the rest. The thread that receives it does not know the kept blocks. */
+  resume({ blockCount, blockCrc32c }: KeptBlocks): void {
+    if (blockCount === 0 || this.#isOver) return;
+    const trail = this.#share();
+    if (trail.receivedBlocks < blockCount) trail.complete(blockCrc32c.subarray(0, blockCount));
+  }
 
   /**
    * The body has begun, with the promised length. `attach` tells the receiving thread of followers.

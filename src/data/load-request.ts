@@ -20,10 +20,9 @@ export interface LoadRequest {
   readonly allowUfs: boolean;
   /** Ask the peers for the bytes of fills that they are running, as they arrive. */
   readonly follows?: boolean | undefined;
-  /**
-   * Called when other peers may follow this fill: bytes arrive from the under store, and can be
-   * passed on.
-   */
+  /** A copy may be followed like a fetch, and keeps its bytes from one source to the next. */
+  readonly isChained?: boolean | undefined;
+  /** Called when other peers may follow this fill: bytes arrive, and can be passed on. */
   readonly onBegun?: (() => void) | undefined;
   /** If a peer could not be reached, fail with that error instead of reading the UFS. */
   readonly waitForPeers?: boolean;

@@ -17,7 +17,8 @@ import {
   type SegmentStore,
 } from '../cache/segment-store.ts';
 import { SingleFlight } from '../cache/single-flight.ts';
-import type { DataPlane, FillSource } from './data-plane.ts';
+import { CopyRoute, isOwnFault, isUnreached, type Receive } from './copy-route.ts';
+import type { DataPlane, FillResult, FillSource } from './data-plane.ts';
 import type { DemandCount } from './demand-count.ts';
 import type { SilentPeers } from './silent-peers.ts';
 import { FillTrail, type Following } from './fill-trail.ts';
@@ -66,6 +67,8 @@ export class SegmentLoader {
   readonly #urgencies = new Map<string, Urgency>();
   /** Fills that other peers may follow, by segment name. */
   readonly #trails = new Map<string, FillTrail>();
+  /** Copies in a chain, by segment name. */
+  readonly #routes = new Map<string, CopyRoute>();
   /** Attributes of objects whose fills were followed a moment ago, by segment name. */
   readonly #told = new BoundedMap<string, ObjectAttributes>(TOLD_MAX_COUNT);
   /** Grows whenever segments were stored. */
@@ -171,16 +174,24 @@ export class SegmentLoader {
     return this.#told.get(segmentName(key));
   }
 
-  #note(key: SegmentKey, attributes: ObjectAttributes): void {
-    this.#told.set(segmentName(key), attributes);
-  }
-
   /**
    * Follows the running fill of that segment; undefined when there is none that can be followed
    * now.
    */
   follow(key: SegmentKey): Following | undefined {
     return this.#trails.get(segmentName(key))?.follow();
+  }
+
+  /** Of a running fill that can be followed. */
+  receivedBytesOf(key: SegmentKey): number | undefined {
+    return this.#trails.get(segmentName(key))?.watch();
+  }
+
+  /** Lets a copy in a chain go on from these peers. False: no such copy runs. */
+  moveCopy(key: SegmentKey, endpoints: readonly string[]): boolean {
+    const route = this.#routes.get(segmentName(key));
+    route?.moveTo(endpoints);
+    return route !== undefined;
   }
 
   async #isUsable(resident: ResidentSegment, request: LoadRequest): Promise<boolean> {
@@ -245,68 +256,55 @@ export class SegmentLoader {
     }
   }
 
-  /**
-   * Asks the peers in their order, except those that did not answer in time a moment ago.
-   * @returns undefined when the under store is to be read
-   */
+  /** @returns undefined when the under store is to be read */
   async #copy(fill: Fill): Promise<LoadOutcome | undefined> {
-    const { request, signal } = fill;
-    const { key, lengthBytes, follows } = request;
-    let unreached: RingloadError | undefined;
-    let failure: RingloadError | undefined;
-    for (const endpoint of request.peerEndpoints) {
-      const earlier = failure ? undefined : request.copyFailure;
-      let isAsked = earlier !== undefined;
-      try {
-        if (earlier) throw earlier;
-        if (!this.#mutes.mayAsk(endpoint)) {
-          throw new RingloadError('deadline_exceeded', `${endpoint} did not answer a moment ago`);
-        }
-        isAsked = true;
-        const source = {
-          kind: 'peer',
-          endpoint,
-          key,
-          lengthBytes,
-          ...(follows && { follows }),
-        } as const;
-        const outcome = await this.#fillFrom(source, fill);
-        this.#mutes.responded(endpoint);
-        return outcome;
-      } catch (thrown) {
-        failure = toRingloadError(thrown);
-        if (isAsked && !signal.aborted) {
-          if (failure.code === 'deadline_exceeded') this.#mutes.timedOut(endpoint);
-          else if (failure.code === 'not_found') this.#mutes.responded(endpoint);
-        }
-        if (signal.aborted || isOwnFault(failure)) throw failure;
-        if (isUnreached(failure)) unreached = failure;
-        this.#logger.debug('copy failed, trying the next source', { code: failure.code });
-      }
+    const { name, request, signal } = fill;
+    const route = new CopyRoute(request, this.#mutes, this.#logger);
+    if (request.isChained === true) this.#routes.set(name, route);
+    try {
+      return await this.#fillBy('peer', fill, (receive) => route.run(receive, signal));
+    } catch (thrown) {
+      if (route.isStoreNext) return undefined;
+      throw thrown;
+    } finally {
+      this.#routes.delete(name);
     }
-    if (failure && !request.allowUfs) throw failure;
-    if (unreached && request.waitForPeers) throw unreached;
-    return undefined;
   }
 
-  async #fillFrom(
-    source: FillSource,
-    { name, request, urgency, signal }: Fill,
+  #fillFrom(source: FillSource, fill: Fill): Promise<LoadOutcome> {
+    return this.#fillBy(source.kind, fill, (receive) => receive(source, fill.signal));
+  }
+
+  /** Reserves an extent, lets `run` fill it from one source or several, and commits it. */
+  async #fillBy(
+    from: FillSource['kind'],
+    { name, request, urgency }: Fill,
+    run: (receive: Receive) => Promise<FillResult>,
   ): Promise<LoadOutcome> {
-    const { key, lengthBytes, job } = request;
-    const isPassing = job === undefined && source.kind === 'ufs' && request.isWanted !== true;
+    const { key, lengthBytes, job, onBegun } = request;
+    const isPassing = job === undefined && from === 'ufs' && request.isWanted !== true;
     const admission = isPassing ? 'trial' : 'wanted';
     const reservation = await this.#store.reserve(key, lengthBytes, job, admission);
-    const trail = source.kind === 'ufs' ? this.#openTrail(request) : undefined;
-    let receivedBytes = 0;
-    try {
-      const begins = fillBegins();
-      if (begins) await begins;
-      // After a stop nothing more is requested. Making room on the disk may have taken a while.
-      if (signal.aborted)
-        throw new RingloadError('cancelled', 'the fill was cancelled before its request was sent');
-      const filled = await this.#plane.fill(
-        {
+    const isFollowed = onBegun && (from === 'ufs' || request.isChained === true);
+    const trail = isFollowed ? new FillTrail(lengthBytes, onBegun) : undefined;
+    if (trail) this.#trails.set(name, trail);
+    const count = (receivedBytes: number, error?: RingloadError): void => {
+      request.meter?.(from, receivedBytes);
+      this.#observe({ from, receivedBytes, ...(error && { error }) });
+    };
+    const receive: Receive = async (source, signal, kept) => {
+      let receivedBytes = 0;
+      try {
+        const begins = fillBegins();
+        if (begins) await begins;
+        // After a stop nothing more is requested. Making room on the disk may have taken a while.
+        if (signal.aborted)
+          throw new RingloadError(
+            'cancelled',
+            'the fill was cancelled before its request was sent',
+          );
+        if (kept) trail?.resume(kept);
+        const command = {
           source,
           extent: reservation.extent,
           urgency,
@@ -314,40 +312,41 @@ export class SegmentLoader {
           ...(request.bandwidthBps !== undefined && { bandwidthBps: request.bandwidthBps }),
           ...(request.bandwidthGroup !== undefined && { bandwidthGroup: request.bandwidthGroup }),
           ...(trail && { trail }),
-        },
-        signal,
-      );
-      ({ receivedBytes } = filled);
+          ...(kept && { kept }),
+        };
+        const result = await this.#plane.fill(command, signal);
+        ({ receivedBytes } = result);
+        return result;
+      } catch (thrown) {
+        const error = toRingloadError(thrown);
+        receivedBytes = Number(error.details['receivedBytes'] ?? 0);
+        count(receivedBytes, error);
+        throw error;
+      } finally {
+        if (source.kind === 'peer') this.onCopied(source.endpoint, receivedBytes);
+      }
+    };
+    let filled: FillResult | undefined;
+    try {
+      filled = await run(receive);
       fillIsWritten();
       // Before `judge`: followers ask for the attributes as soon as the fill was judged.
-      if (trail && filled.attributes) this.#note(key, filled.attributes);
+      if (trail && filled.attributes) this.#told.set(name, filled.attributes);
       trail?.judge(filled);
       const digest = await reservation.commit(filled, urgency);
       this.#commitCount++;
       if (trail) await trail.keep(() => this.#store.open(key));
-      request.meter?.(source.kind, receivedBytes);
-      this.#observe({ from: source.kind, receivedBytes });
+      count(filled.receivedBytes);
       return outcomeOf(request, filled, digest);
     } catch (thrown) {
       trail?.fail();
       reservation.abort();
       const error = toRingloadError(thrown);
-      receivedBytes ||= Number(error.details['receivedBytes'] ?? 0);
-      request.meter?.(source.kind, receivedBytes);
-      this.#observe({ from: source.kind, receivedBytes, error });
+      if (filled) count(filled.receivedBytes, error);
       throw error;
     } finally {
-      if (source.kind === 'peer') this.onCopied(source.endpoint, receivedBytes);
       if (trail) this.#trails.delete(name);
     }
-  }
-
-  /** Only for requests that announce their fills: no peer would follow the others. */
-  #openTrail({ key, lengthBytes, onBegun }: LoadRequest): FillTrail | undefined {
-    if (!onBegun) return undefined;
-    const trail = new FillTrail(lengthBytes, onBegun);
-    this.#trails.set(segmentName(key), trail);
-    return trail;
   }
 }
 
@@ -355,16 +354,6 @@ function noHolder({ index, path }: SegmentKey): RingloadError {
   return new RingloadError('not_found', `no peer holds segment ${String(index)} of ${path}`);
 }
 
-/** The peer did not say that it lacks the segment: it may hold it. */
-function isUnreached({ code }: RingloadError): boolean {
-  return code === 'peer_unreachable' || code === 'deadline_exceeded' || code === 'overloaded';
-}
-
 function isMissOfPeers(error: RingloadError): boolean {
   return error.code === 'not_found' || error.code === 'segment_corrupt' || isUnreached(error);
-}
-
-/** The cause is this peer, so another source would fail, too. */
-function isOwnFault(error: RingloadError): boolean {
-  return error.code === 'cache_full' || error.code === 'cache_io' || error.code === 'cancelled';
 }

@@ -18,13 +18,15 @@ const RING_MAX_BLOCKS = 40;
 
 /**
  * Followers are woken once for so many blocks. Waking them for each block would cost more than
- * sending it.
+ * sending it, unless the blocks come slowly.
  */
 export const PIECE_BLOCKS = 4;
 
 const RECEIVED = 0;
 const WRITTEN = 1;
 const IS_CUT = 2;
+/** The same count as `RECEIVED`. Followers that wait here are woken for each block. */
+const LATEST = 3;
 const WORDS = 4;
 
 export class TrailMemory {
@@ -84,25 +86,32 @@ export class TrailMemory {
   received(blockCount: number): void {
     const before = this.receivedBlocks;
     Atomics.store(this.#words, RECEIVED, blockCount);
+    Atomics.store(this.#words, LATEST, blockCount);
+    if (blockCount > before) Atomics.notify(this.#words, LATEST);
     const isPiece = Math.floor(before / PIECE_BLOCKS) < Math.floor(blockCount / PIECE_BLOCKS);
     if (isPiece || blockCount === this.blockCount) Atomics.notify(this.#words, RECEIVED);
   }
 
   written(blockCount: number): void {
     Atomics.store(this.#words, WRITTEN, blockCount);
-    Atomics.notify(this.#words, RECEIVED);
+    this.#wakeAll();
   }
 
-  /** The whole segment is written to the file, with these checksums. */
+  /** The first blocks, or all, are written to the file with these checksums. */
   complete(blockCrc32c: Uint32Array): void {
     this.#crc32c.set(blockCrc32c);
-    this.written(this.blockCount);
-    this.received(this.blockCount);
+    this.written(blockCrc32c.length);
+    this.received(blockCrc32c.length);
   }
 
   cut(): void {
     Atomics.store(this.#words, IS_CUT, 1);
+    this.#wakeAll();
+  }
+
+  #wakeAll(): void {
     Atomics.notify(this.#words, RECEIVED);
+    Atomics.notify(this.#words, LATEST);
   }
 
   // --- the serving thread ---
@@ -121,9 +130,10 @@ export class TrailMemory {
     target.set(this.#ring.subarray(at, at + target.length));
   }
 
-  /** Resolves when more than `seenBlocks` blocks were received, or after `waitMs`. */
-  async changed(seenBlocks: number, waitMs: number): Promise<void> {
-    const wait = Atomics.waitAsync(this.#words, RECEIVED, seenBlocks, waitMs);
+  /** Resolves when a piece or a block behind `seenBlocks` was received, or after `waitMs`. */
+  async changed(seenBlocks: number, by: 'piece' | 'block', waitMs: number): Promise<void> {
+    const word = by === 'piece' ? RECEIVED : LATEST;
+    const wait = Atomics.waitAsync(this.#words, word, seenBlocks, waitMs);
     if (wait.async) await wait.value;
   }
 

@@ -53,8 +53,12 @@ export interface Task {
   readonly sources: readonly PeerId[];
   /** The sources acknowledged the segment. Copies go before tasks that may have to fetch. */
   readonly copy: boolean;
-  /** The source is still fetching. The owner copies what the source receives, or nothing. */
+  /** The sources still receive the segment. The owner copies what they receive, or nothing. */
   readonly follows?: boolean;
+  /** Others may follow this task also if it is a copy. The owner reports its begin and its progress. */
+  readonly isChained?: boolean;
+  /** The peer that knows the attributes of the object. Default: the first source. */
+  readonly fetcher?: PeerId;
 }
 
 /** Names one pass of one run of a job. The inventories of owners are counted by pass. */
@@ -118,11 +122,19 @@ export interface TaskResult {
   readonly error?: WireError;
 }
 
-export interface ResultFrame extends PassRef {
+/** How often an owner reports the progress of chained tasks. */
+export const PROGRESS_INTERVAL_MS = 400;
+
+/** What an owner reports about tasks that still run. */
+export interface RunningNews {
+  /** Tasks whose bytes arrive now, so that other owners can follow. */
+  readonly begun?: readonly number[];
+  readonly progress?: readonly (readonly [taskId: number, receivedBytes: number])[];
+}
+
+export interface ResultFrame extends PassRef, RunningNews {
   /** Empty: the owner reports that it is still working on its tasks. */
   readonly results: readonly TaskResult[];
-  /** Tasks whose bytes arrive from the under store now, so that other owners can follow. */
-  readonly begun?: readonly number[];
   /** The owner's work for the job since the owner's process started. */
   readonly tally: TallyCounts;
   readonly generation: number;
@@ -149,6 +161,8 @@ export interface TaskRecall extends PassRef {
   readonly taskIds: readonly number[];
   /** False: running tasks are completed, so that their fetched bytes are not wasted. */
   readonly alsoRunning: boolean;
+  /** Running copies go on from these peers instead. Peers of earlier builds give them back. */
+  readonly sources?: readonly PeerId[];
 }
 
 /** A version of a file that must not be served any more. */

@@ -118,7 +118,7 @@ export const METRIC_TABLE = {
   },
   fills_followed_bytes_total: {
     type: 'counter',
-    help: 'Bytes that other owners copied from this peer while it was still fetching the segment, by the place from which this peer sent them. Only finished copies count.',
+    help: 'Bytes that other owners copied from this peer while it was still receiving the segment, by the place from which this peer sent them. Only finished copies count.',
     labels: { from: 'memory, disk' },
   },
   read_troubles_total: {

@@ -69,9 +69,12 @@ test('store thread: it follows the mounts, and shares listings, limits and metri
   await using cluster = await Cluster.start({
     peers: 2,
     mounts: [`file://${past},freshness=skip`, `hf://org/model,endpoint=${hub.url}`],
-    env: { RINGLOAD_UFS_BANDWIDTH_BPS: limitBps, RINGLOAD_UFS_RETRY_MAX_COUNT: 0 },
-    // Lanes copy only from addresses.
-    advertiseHostOf: () => 'localhost',
+    env: {
+      RINGLOAD_UFS_BANDWIDTH_BPS: limitBps,
+      RINGLOAD_UFS_RETRY_MAX_COUNT: 0,
+      // Copies between the peers take the store thread, too.
+      RINGLOAD_LANES_THREAD_COUNT: 0,
+    },
   });
   const peer = await cluster.waitForLeader();
   const put = async (target: string): Promise<number> =>

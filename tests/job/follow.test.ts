@@ -24,12 +24,12 @@ function counter(world: RunWorld, name: string): number {
   return world.verdict?.checkpoint.counters[name] ?? 0;
 }
 
-test('job run: the others follow the first owner while it fetches', async (t) => {
+test('job run: the others follow each other while the first owner fetches', async (t) => {
   const world = followWorld({ spec: { replicaCount: 3 } });
   world.put('a', 50);
   world.lead();
   await world.advance(FILL_MS / 2);
-  t.deepEqual(sent(world), ['p1: a#0', 'p2: a#0 behind p1', 'p3: a#0 behind p1']);
+  t.deepEqual(sent(world), ['p1: a#0', 'p2: a#0 behind p1', 'p3: a#0 behind p2,p1']);
   t.true(await world.finish());
   t.is(world.verdict?.state, 'SUCCEEDED');
   t.is(sent(world).length, 3, 'nobody copies what it followed');

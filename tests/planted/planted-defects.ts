@@ -70,9 +70,9 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: 'leader: who should follow a fetch is told to fetch',
     breaks: 'L2',
-    file: 'job/leader/tasks/assigner.ts',
-    find: "this.#tasks.enqueue(task.unit, owner, 'follow', [from]);",
-    replace: "this.#tasks.enqueue(task.unit, owner, 'fetch', []);",
+    file: 'job/leader/tasks/copy-chains.ts',
+    find: "this.#tasks.enqueue(unit, peer, 'follow', sources);",
+    replace: "this.#tasks.enqueue(unit, peer, 'fetch', []);",
     tests: ['job/follow.test.js', 'sim/job/job-sim.test.js'],
   },
   {

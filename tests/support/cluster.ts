@@ -93,6 +93,7 @@ export class Cluster implements AsyncDisposable {
   readonly #folder: TempFolder;
   readonly #proxies: TcpProxy[] = [];
   readonly #dataProxies = new Map<Peer, TcpProxy>();
+  readonly #dataClients = new Map<Peer, Set<string>>();
   readonly #muteDataPorts = new Set<Peer>();
   readonly #faults = new PairFaults();
   readonly #clones: Peer[] = [];
@@ -373,6 +374,22 @@ export class Cluster implements AsyncDisposable {
     return this.#dataProxies.get(peer)?.acceptedCount ?? 0;
   }
 
+  /** What the peer's data port has sent so far. Proxied only. */
+  dataSentBytes(peer: Peer): number {
+    this.#requireProxies();
+    return this.#dataProxies.get(peer)?.passedBytes('down') ?? 0;
+  }
+
+  /** Those that have used the peer's data port since {@link forgetDataClients}. Proxied only. */
+  dataClientsOf(peer: Peer): Peer[] {
+    const hosts = this.#dataClients.get(peer);
+    return this.peers.filter(({ sourceHost = '' }) => hosts?.has(sourceHost));
+  }
+
+  forgetDataClients(): void {
+    this.#dataClients.clear();
+  }
+
   /** Ends every cut and fault; open connections go on. */
   heal(): void {
     this.#faults.clear();
@@ -422,10 +439,12 @@ export class Cluster implements AsyncDisposable {
         host,
         port,
         target: { host: '127.0.0.1', port },
-        faultsOf: (connection, direction) =>
-          isData && this.#muteDataPorts.has(peer)
-            ? { silent: true }
-            : this.#faults.of(connection, direction, peer),
+        faultsOf: (connection, direction) => {
+          const clients = this.#dataClients.get(peer) ?? new Set();
+          if (isData) this.#dataClients.set(peer, clients.add(connection.clientHost));
+          if (isData && this.#muteDataPorts.has(peer)) return { silent: true };
+          return this.#faults.of(connection, direction, peer);
+        },
       });
       this.#proxies.push(proxy);
       if (isData) this.#dataProxies.set(peer, proxy);

@@ -39,6 +39,12 @@ export type FaultAction =
   | { readonly kind: 'cut-chunks'; readonly how: 'reset' | 'fin'; readonly at: number }
   /** One byte at a time. */
   | { readonly kind: 'loris'; readonly intervalMs: number }
+  /** 32 KiB five times a second until this has resolved, then the rest. `set`: further headers. */
+  | {
+      readonly kind: 'drip';
+      readonly until: Promise<void>;
+      readonly set: Readonly<Record<string, string>>;
+    }
   /** `checksum`: what is sent as the CRC32 of the object. */
   | { readonly kind: 'flip'; readonly at: number; readonly checksum?: string }
   /** Body shorter or longer by so many bytes; `Content-Length` agrees with the body. */
@@ -306,6 +312,8 @@ async function applyFault(action: FaultAction, context: FaultContext): Promise<S
       );
     case 'loris':
       return withBody(proceed(), (body) => trickled(body, action.intervalMs, gone));
+    case 'drip':
+      return withBody(withHeaders(proceed(), action.set), (body) => dripped(body, action.until));
     case 'flip':
       return withBody(
         withHeaders(proceed(), { 'x-amz-checksum-crc32': action.checksum ?? null }),
@@ -415,6 +423,19 @@ async function* interrupted(
     await interrupt(action.kind, gone);
   }
   await interrupt(action.kind, gone);
+}
+
+async function* dripped(
+  body: SampleReply['body'],
+  until: Promise<void>,
+): AsyncGenerator<Uint8Array> {
+  const dropBytes = 32 * 1024;
+  for await (const piece of body) {
+    for (let at = 0; at < piece.length; at += dropBytes) {
+      yield piece.subarray(at, at + dropBytes);
+      await Promise.race([until, delay(200)]);
+    }
+  }
 }
 
 async function* trickled(

@@ -277,8 +277,7 @@ export class JobRun implements RunView {
   #takeResults(from: PeerId, frame: ResultFrame): void {
     this.#tallies.set(from, updateTally(this.#tallies.get(from), frame.generation, frame.tally));
     if (frame.pass !== this.#passNumber) return;
-    this.#pass.takeBegun(from, frame.begun ?? []);
-    const holdsMore = this.#pass.takeResults(from, frame.results, this.#nowMs);
+    const holdsMore = this.#pass.takeResults(from, frame, this.#nowMs);
     // The owners hold more now than the current comparison expects.
     if (holdsMore) this.#comparison.startOver();
   }

@@ -19,7 +19,14 @@ import { OriginChecks, type ChecksumAnswer } from './origin-checks.ts';
 import { PassAccount } from './pass-account.ts';
 import type { JobPage } from '../listing/root-pages.ts';
 import type { Placement } from '../placement.ts';
-import { leaseOf, type HashReply, type PassRef, type TaskResult } from '../protocol.ts';
+import {
+  leaseOf,
+  type HashReply,
+  type PassRef,
+  type ResultFrame,
+  type RunningNews,
+  type TaskResult,
+} from '../protocol.ts';
 import type { RunStart } from './run-contract.ts';
 import { isWireError, type RunEffect } from './run-events.ts';
 import { buildBatch } from './tasks/task-batch.ts';
@@ -182,8 +189,8 @@ export class Pass {
     this.#nowMs = nowMs;
     this.#hashes.tick(nowMs);
     for (const task of this.#assigner.tick(nowMs)) this.#failures.takeSilence(task, nowMs);
-    for (const { to, taskIds, alsoRunning } of this.#assigner.takeRecalls(nowMs)) {
-      const recall = { ...this.#options.ref, taskIds, alsoRunning };
+    for (const { to, ...tasks } of this.#assigner.takeRecalls(nowMs)) {
+      const recall = { ...this.#options.ref, ...tasks };
       this.#options.emit({ kind: 'recall', to, recall });
     }
   }
@@ -327,16 +334,17 @@ export class Pass {
     this.#assigner.returnBatch(to, taskIds, nowMs);
   }
 
-  takeBegun(from: PeerId, taskIds: readonly number[]): void {
-    for (const id of taskIds) this.#assigner.begun(from, id);
-  }
-
   /** @returns true when an owner acknowledged something for the first time. */
-  takeResults(from: PeerId, results: readonly TaskResult[], nowMs: number): boolean {
+  takeResults(
+    from: PeerId,
+    frame: Pick<ResultFrame, 'results' | keyof RunningNews>,
+    nowMs: number,
+  ): boolean {
     this.#nowMs = nowMs;
     this.#assigner.hear(from, nowMs);
+    this.#assigner.takeNews(from, frame);
     let holdsMore = false;
-    for (const result of results) {
+    for (const result of frame.results) {
       const stored = result.status !== 'failed';
       const answered = this.#assigner.takeAnswered(from, result.id, { stored, nowMs });
       if (!answered) continue;

@@ -27,6 +27,7 @@ import {
   type TaskRecall,
   type TaskResult,
 } from '../protocol.ts';
+import { ChainedTasks } from './chained-tasks.ts';
 import { hashSegments, type HasherOptions } from './file-hasher.ts';
 import { ResultOutbox } from './result-outbox.ts';
 import { TaskPerformer, type EndedTask, type PerformerOptions } from './task-performer.ts';
@@ -80,6 +81,7 @@ const LEADER_LOST_MS = 15_000;
 const PENDING_MAX_WINDOWS = 2;
 
 export class Executor {
+  readonly chained: ChainedTasks;
   readonly #options: ExecutorOptions;
   readonly #orders = new Map<JobId, Order>();
   readonly #performer: TaskPerformer;
@@ -92,6 +94,7 @@ export class Executor {
   constructor(options: ExecutorOptions) {
     this.#options = options;
     this.#performer = new TaskPerformer(options);
+    this.chained = new ChainedTasks(options);
     this.#queue = new TaskQueue(options.limits, this.#run.bind(this), options);
     this.#scheduleSweep();
   }
@@ -166,10 +169,10 @@ export class Executor {
    * peer for them. A segment that is already stored stays and is reported as stored. A group of
    * small objects is stopped only if all its running tasks are recalled.
    */
-  recall(from: PeerId, { taskIds, alsoRunning, ...pass }: TaskRecall): void {
+  recall(from: PeerId, { taskIds, alsoRunning, sources, ...pass }: TaskRecall): void {
     const order = this.#orders.get(pass.jobId);
     if (!order || order.abandoned || order.leader !== from || !samePass(order.pass, pass)) return;
-    const recalled = new Set(taskIds);
+    const recalled = new Set(sources ? this.chained.move(order, taskIds, sources) : taskIds);
     for (const queued of this.#queue.takeBack(order, recalled)) {
       this.#answer(order, failureOf(queued.task, RECALLED));
     }
@@ -202,6 +205,7 @@ export class Executor {
     this.#sweepTimer?.cancel();
     for (const order of [...this.#orders.values()]) this.#drop(order);
     this.#queue.clear();
+    this.chained.close();
   }
 
   /** @param run undefined: the latest run, whichever it is. */
@@ -282,12 +286,14 @@ export class Executor {
   #run(order: Order, batch: TaskBatch, tasks: readonly Task[]): void {
     const open = new Set(tasks);
     const signal = order.signals.begin(open);
+    for (const task of tasks) this.chained.started(order, batch, task);
     const onBegun = ({ id }: Task): void => {
       if (!order.abandoned) order.outbox.begun(id);
     };
     const onEnded = (ended: readonly EndedTask[]): void => {
       for (const { task, result } of ended) {
         open.delete(task);
+        this.chained.ended(task);
         this.#answer(order, result instanceof RingloadError ? this.#failed(task, result) : result);
       }
       if (open.size === 0) order.signals.end(signal);

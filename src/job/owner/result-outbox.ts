@@ -30,6 +30,7 @@ export class ResultOutbox {
   readonly #options: OutboxOptions;
   #results: TaskResult[] = [];
   #begun: number[] = [];
+  readonly #progress = new Map<number, number>();
   #timer: Timer | undefined;
   #sending = false;
   #failureCount = 0;
@@ -70,6 +71,13 @@ export class ResultOutbox {
     this.#later(0);
   }
 
+  /** Sent only once: a newer report follows. */
+  progress(taskId: number, receivedBytes: number): void {
+    if (this.#closed || this.#failureCount > 0) return;
+    this.#progress.set(taskId, receivedBytes);
+    this.#later(0);
+  }
+
   /** Tells the leader that work goes on, unless results will do so soon. */
   beat(): void {
     if (this.#results.length === 0) void this.#send();
@@ -95,11 +103,14 @@ export class ResultOutbox {
     const { pass, to, generation, tally, leader, limits } = this.#options;
     const results = this.#results.slice(0, limits.resultBatchMaxCount);
     const begun = this.#begun.splice(0);
+    const progress = [...this.#progress];
+    this.#progress.clear();
+    const news = { ...(begun.length > 0 && { begun }), ...(progress.length > 0 && { progress }) };
     try {
       const begins = pausePoint('owner.report.begin');
       if (begins) await begins;
-      const frame = { ...pass, results, tally: { ...tally() }, generation };
-      const sent = leader.sendResults(to, begun.length > 0 ? { ...frame, begun } : frame);
+      const frame = { ...pass, results, tally: { ...tally() }, generation, ...news };
+      const sent = leader.sendResults(to, frame);
       failpoint('owner.report.sent');
       await sent;
       this.#results.splice(0, results.length);
@@ -109,7 +120,7 @@ export class ResultOutbox {
       this.#failed(thrown);
     }
     this.#sending = false;
-    if (this.#begun.length > 0 && this.#failureCount === 0) this.#later(0);
+    if (this.#begun.length + this.#progress.size > 0 && this.#failureCount === 0) this.#later(0);
     if (this.#results.length === 0) return;
     const isFailing = this.#failureCount > 0;
     const retryMs = backoff(this.#failureCount, RETRY_DELAY_MS, RETRY_DELAY_MAX_MS);

@@ -66,7 +66,7 @@ export interface TaskGroup {
   readonly batch: TaskBatch;
   readonly tasks: readonly Task[];
   readonly signal: StopSignal;
-  /** Called when the under store starts to send the segment, so that owners can follow. */
+  /** Called when the bytes of the segment begin to arrive, so that owners can follow. */
   readonly onBegun: (task: Task) => void;
   /** Each task comes here once, together with those that end at the same time. */
   readonly onEnded: (ended: readonly EndedTask[]) => void;
@@ -222,9 +222,9 @@ export class TaskPerformer {
     homed.forEach((work, position) => (work.record = records[position] ?? work.record));
   }
 
-  /** Asks the source for the attributes of a followed object, which the leader did not know. */
+  /** Asks the fetcher for the attributes of a followed object, which the leader did not know. */
   async #attributesFromSource(task: Task, key: SegmentKey): Promise<ObjectAttributes | undefined> {
-    const [source] = task.sources;
+    const source = task.fetcher ?? task.sources[0];
     if (source === undefined) return undefined;
     return this.#options.attributesAt?.(source, key).catch(() => undefined);
   }
@@ -259,6 +259,7 @@ export class TaskPerformer {
     const { followMinBytes = Infinity, bandwidthBps } = options;
     const wanted = batch.files[task.file]?.sum;
     const isPatient = task.attempt < options.patientAttemptCount;
+    const isFollowed = task.length >= followMinBytes && (!task.copy || task.isChained === true);
     const sources = sourcesOf(task, options);
     const peerEndpoints: string[] = [];
     for (const peer of sources) {
@@ -288,8 +289,8 @@ export class TaskPerformer {
       // are compared by CRC32C.
       sum: wanted === 'crc32c' || task.copy ? undefined : wanted,
       follows: task.follows,
-      onBegun:
-        !task.copy && task.length >= followMinBytes ? onBegun.bind(undefined, task) : undefined,
+      isChained: task.isChained,
+      onBegun: isFollowed ? onBegun.bind(undefined, task) : undefined,
       bandwidthBps,
       bandwidthGroup: bandwidthBps === undefined ? undefined : jobId,
       task,

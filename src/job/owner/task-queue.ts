@@ -2,7 +2,7 @@
  * The tasks of all jobs on an owner: waiting tasks, running tasks, and the limits for running ones.
  *
  * Copies run before fetches, because a segment that only one peer has is lost with that peer. Tasks
- * that follow the fetch of another peer have their own limits: they are as slow as that fetch, and
+ * that follow the fill of another peer have their own limits: they are as slow as that fill, and
  * must not delay the other tasks.
  *
  * Small objects of one batch that start at the same time run as a group.

@@ -189,6 +189,6 @@ export class PlannedPass {
       return { id, status: isHeld ? 'resident' : 'loaded' } as const;
     });
     this.#pass.batchTaken(to, WINDOW);
-    this.#pass.takeResults(to, results, 0);
+    this.#pass.takeResults(to, { results }, 0);
   }
 }

@@ -76,8 +76,8 @@ export function openJobParts(context: Context): {
     if (command.kind === 'job.finish') countFiles(metrics, command.checkpoint.counters);
   };
   const link = ownerLink(calls, () => cluster.frees.lastFree, self);
-  calls.attributes.handle((key) => local.loader.told(key));
   const executor = openExecutor(context, link);
+  calls.attributes.handle((key) => executor.chained.attributesOf(key));
   const caches = openRemoval(context);
   const coordinator = new Coordinator({
     stores: local.stores,

@@ -9,7 +9,11 @@
 import { timingSafeEqual } from 'node:crypto';
 import { RingloadError, toRingloadError, toWireError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
-import type { PlacedSegment, SegmentKey } from '../../cache/segment-store.ts';
+import {
+  CHECKSUM_BLOCK_BYTES,
+  type PlacedSegment,
+  type SegmentKey,
+} from '../../cache/segment-store.ts';
 import type { Following } from '../../data/fill-trail.ts';
 import {
   CRC_HEADER,
@@ -41,7 +45,7 @@ export interface SegmentServerOptions extends PortOptions {
   readonly follow?: (key: SegmentKey) => Following | undefined;
   /** Called for each fill that a peer has followed to its end. */
   readonly onFollowed?: (bytes: { readonly ringBytes: number; readonly diskBytes: number }) => void;
-  /** A fill that stands still for this time is not followed: the follower has other sources. Default 5 s. */
+  /** A fill that stands still for this time is not followed: the follower has other sources. Default 8 s. */
   readonly followStallMs?: number;
 }
 
@@ -52,7 +56,7 @@ export interface SegmentServer {
 
 /** @throws address_in_use */
 export async function startSegmentServer(options: SegmentServerOptions): Promise<SegmentServer> {
-  const { followStallMs = 5000 } = options;
+  const { followStallMs = 8000 } = options;
   const share = options.thread.share();
   const thread = new ServingThread({
     ...options,
@@ -93,7 +97,7 @@ async function respond(options: SegmentServerOptions, exchange: ThreadExchange):
   authorize(options, headers[0]?.[1] ?? '');
   const wanted = parseSegmentRequest(target);
   const following = wanted.follows ? options.follow?.(wanted.key) : undefined;
-  if (following) return follow(exchange, following);
+  if (following) return follow(exchange, following, wanted.offset);
   const gone = new AbortController();
   exchange.onOver = () => gone.abort(new RingloadError('cancelled', 'the reader went away'));
   const segment = await options.open(wanted, gone.signal).catch((thrown: unknown) => {
@@ -115,11 +119,16 @@ async function respond(options: SegmentServerOptions, exchange: ThreadExchange):
 }
 
 /** The thread sends the blocks as they arrive, and the checksum when the fill was judged good. */
-async function follow(exchange: ThreadExchange, following: Following): Promise<void> {
+async function follow(exchange: ThreadExchange, following: Following, from: number): Promise<void> {
   const { path, offset, lengthBytes, memory, judged } = following;
   exchange.onOver = () => following.close();
+  if (from % CHECKSUM_BLOCK_BYTES !== 0 || from >= lengthBytes)
+    throw new RingloadError(
+      'range_not_satisfiable',
+      'a fill is followed from one of its blocks on',
+    );
   const head = { status: 200, headers: [[TAIL_HEADER, String(TAIL_BYTES)] as const] };
-  void exchange.produce(head, { path, offset, lengthBytes, memory } satisfies FollowedFill);
+  void exchange.produce(head, { path, offset, lengthBytes, memory, from } satisfies FollowedFill);
   exchange.finish(new TextEncoder().encode((await judged).toString(16).padStart(TAIL_BYTES, '0')));
 }
 

@@ -30,9 +30,9 @@ test('job run: the first owner fetches, the others copy from it', async (t) => {
   t.deepEqual(sent(world), [
     'p1: a#0 a#1',
     'p2: a#0 from p1',
-    'p3: a#0 from p1',
     'p2: a#1 from p1',
-    'p3: a#1 from p1',
+    'p3: a#0 from p1,p2',
+    'p3: a#1 from p1,p2',
   ]);
   t.is(world.verdict?.state, 'SUCCEEDED');
   t.is(counter(world, 'loadedFiles'), 1);

@@ -108,7 +108,7 @@ export class RunWorld {
   /** How long an owner takes to bring a segment in. */
   fillMs: (owner: ModelOwner, from: 'ufs' | 'peer') => number = () => this.delayMs('task');
   fate: (owner: ModelOwner, task: Task, path: string) => TaskFate = () => undefined;
-  /** Whether the owner tells that a fetch of it has begun, so that others follow. */
+  /** Whether the owner tells that a fill of it has begun, so that others follow. */
   tellsBegun: (owner: ModelOwner, task: Task) => boolean = () => false;
   /** What the under store tells of whole objects, by path; only those are asked for. */
   readonly checksums = new Map<string, ObjectChecksum>();
@@ -489,12 +489,13 @@ export class RunWorld {
     if (!file) throw new Error('a task without a file');
     const name = segmentName(file, task.index);
     const sources = task.sources.flatMap((peer) => this.owners.get(peer) ?? []);
+    if (task.copy) this.#tellBegun(owner, batch, task);
     if (task.follows === true) await sources[0]?.fills.get(name);
     const source = sources.find((peer) => peer.reachable && peer.segments.has(name));
     if (task.follows === true && !source) {
       return { code: 'not_found', message: 'what was followed came to nothing' };
     }
-    if (!source) this.#tellBegun(owner, batch, task);
+    if (!source && !task.copy) this.#tellBegun(owner, batch, task);
     if (!source) this.fetches.set(name, (this.fetches.get(name) ?? 0) + 1);
     const isRecalled = await this.#fillOrRecall(task, this.fillMs(owner, source ? 'peer' : 'ufs'));
     if (owner.generation !== generation) return { code: 'cancelled', message: 'restarted' };
@@ -533,7 +534,8 @@ export class RunWorld {
 
   #tellBegun(owner: ModelOwner, batch: TaskBatch, task: Task): void {
     const { followMinBytes = Infinity } = batch.options;
-    if (task.copy || task.length < followMinBytes || !this.tellsBegun(owner, task)) return;
+    if ((task.copy && !task.isChained) || task.length < followMinBytes) return;
+    if (!this.tellsBegun(owner, task)) return;
     const { jobId: id, run, term: ofTerm, pass } = batch;
     const { generation } = owner;
     const frame = {

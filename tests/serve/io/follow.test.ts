@@ -374,3 +374,84 @@ test('follow: what is not under way is not begun, what is there is served as usu
   t.is(origin.sockets.length, 1);
   t.deepEqual(source.followed, []);
 });
+
+/** A second copier follows the first one, and knows the source too. Both have the first half. */
+async function beginChain(
+  t: ExecutionContext,
+): Promise<Stage & { last: Peer; copied: Promise<unknown>; metered: number[] }> {
+  const stage = await begin(t);
+  const { origin, source, copier } = stage;
+  const last = await startPeer(t, origin);
+  origin.send(0, HALF);
+  await new Promise<void>((onBegun) => {
+    const request = { ...followRequest(source.port), isChained: true, onBegun };
+    copier.loader.load(request, stage.stop.signal).catch(() => undefined);
+  });
+  const metered: number[] = [];
+  const request: LoadRequest = {
+    ...followRequest(copier.port),
+    peerEndpoints: [copier, source].map(({ port }) => `http://127.0.0.1:${port}`),
+    isChained: true,
+    onBegun: () => undefined,
+    meter: (_from, bytes) => metered.push(bytes),
+  };
+  const copied = last.loader.load(request, NEVER);
+  copied.catch(() => undefined);
+  await waitFor(() => last.loader.receivedBytesOf(KEY) === HALF, { what: 'the first half' });
+  return { ...stage, last, copied, metered };
+}
+
+test('follow: a copy is passed on while it arrives', async (t) => {
+  const { origin, source, last, copied, metered } = await beginChain(t);
+  origin.send(HALF, LENGTH);
+  await copied;
+  t.deepEqual([source.followerCount, metered], [1, [LENGTH]]);
+  t.true((await storedAt(last))?.equals(BYTES));
+});
+
+test('follow: a copy that is moved asks its next source for the rest, and is followed from its start', async (t) => {
+  const { origin, source, last, copied, metered } = await beginChain(t);
+  t.true(last.loader.moveCopy(KEY, [`http://127.0.0.1:${source.port}`]));
+  await waitFor(() => source.followerCount === 2, { what: 'the move' });
+  const client = new Client(last.port);
+  await waitFor(() => client.byteCount >= HALF, { what: 'the kept bytes' });
+  origin.send(HALF, LENGTH);
+  await Promise.all([copied, client.ended]);
+  t.deepEqual(metered, [HALF, LENGTH - HALF]);
+  t.true((await storedAt(last))?.equals(BYTES));
+  t.true(client.body.subarray(0, LENGTH).equals(BYTES));
+});
+
+test('follow: kept bytes that differ from those of the next source are not stored', async (t) => {
+  const { origin, last, copied } = await beginChain(t);
+  const other = await startPeer(t, origin);
+  const fetched = other.loader.load(
+    fetchRequest(() => origin.sockets.at(-1)?.write(Buffer.from(BYTES).fill(1, 0, 10))),
+    NEVER,
+  );
+  await fetched;
+  const sound = origin.sockets[0]!;
+  last.loader.moveCopy(KEY, [`http://127.0.0.1:${other.port}`]);
+  await waitFor(() => last.loader.receivedBytesOf(KEY) !== HALF, { what: 'the other source' });
+  sound.write(BYTES.subarray(HALF));
+  await copied;
+  t.true((await storedAt(last))?.equals(BYTES), 'it began again at a source that it knew');
+});
+
+test('follow: a fetch that fails leaves no copy anywhere in the chain', async (t) => {
+  const { origin, copier, last, copied } = await beginChain(t);
+  origin.judge = () => Promise.reject(new RingloadError('ufs_changed', 'another version'));
+  origin.send(HALF, LENGTH);
+  await t.throwsAsync(copied);
+  t.deepEqual([await storedAt(copier), await storedAt(last)], [undefined, undefined]);
+});
+
+test('follow: a source whose address is a host name is followed, too', async (t) => {
+  const { origin, source, copier } = await begin(t);
+  const peerEndpoints = [`http://localhost:${source.port}`];
+  const copied = copier.loader.load({ ...followRequest(source.port), peerEndpoints }, NEVER);
+  await waitFor(() => source.followerCount === 1, { what: 'the follower' });
+  origin.send(0, LENGTH);
+  await copied;
+  t.true((await storedAt(copier))?.equals(BYTES));
+});

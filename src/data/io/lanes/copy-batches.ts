@@ -61,10 +61,11 @@ export class CopyBatches {
   }
 
   /** Whether the segment may be copied together with others. */
-  takes({ source, urgency, admission, extent, sum }: FillCommand): boolean {
+  takes({ source, urgency, admission, extent, sum, kept }: FillCommand): boolean {
     return (
       source.kind === 'peer' &&
       source.follows !== true &&
+      kept === undefined &&
       urgency?.isUrgent === false &&
       !admission &&
       sum === undefined &&
@@ -114,8 +115,8 @@ export class CopyBatches {
     const asked = { endpoint, target: formatBatchRequest(hashes), isAhead: true };
     try {
       const request = requestTo(asked, this.#options.peers);
-      const report = request && (await this.#receive(request, copies));
-      if (report) this.#settle(copies, report, endpoint);
+      const report = await this.#receive(request, copies);
+      this.#settle(copies, report, endpoint);
     } catch (thrown) {
       for (const { reject } of copies) reject(thrown as Error);
     }
@@ -125,7 +126,7 @@ export class CopyBatches {
 
   /** Stops when no copy is wanted any more, and hurries when a reader waits for one of them. */
   async #receive(
-    request: NonNullable<ReturnType<typeof requestTo>>,
+    request: ReturnType<typeof requestTo>,
     copies: readonly Copy[],
   ): Promise<LaneReport> {
     const stop = new StopController();

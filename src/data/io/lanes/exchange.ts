@@ -164,8 +164,9 @@ export class Exchange implements ResponseHandler, BodyTaker {
 
   cancel(): void {
     this.#end(async (facts) => {
-      await this.#sink.stop();
-      return { ...facts, kind: 'cancelled' };
+      const keptBytes = await this.#sink.stop();
+      if (!this.#range) return { ...facts, kind: 'cancelled' };
+      return { ...facts, kind: 'cancelled', blocks: this.#range.blocks(keptBytes) };
     });
   }
 

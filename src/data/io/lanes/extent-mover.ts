@@ -10,6 +10,7 @@ import type {
   RangeMover,
 } from '../../../ufs/under-store.ts';
 import type { BucketShare } from '../../bandwidth-buckets.ts';
+import type { KeptBlocks } from '../../data-plane.ts';
 import { checksumsOf } from '../checksummer.ts';
 import type { BlockRun, LaneReport, LaneTarget, UnnumberedOrder } from './lane-orders.ts';
 
@@ -18,6 +19,8 @@ export interface MoverParts {
   readonly buckets?: BucketShare | undefined;
   /** A second checksum to compute of the range. */
   readonly sum?: CombinableSum | undefined;
+  /** Takes the checksums of the blocks that are written. */
+  readonly kept?: KeptBlocks | undefined;
   readonly run: (order: UnnumberedOrder, signal: StopSignal) => Promise<LaneReport>;
   /** Reports a failed write to the cache. Returns the error to throw. */
   readonly writeFailed: (systemCode: string, message: string) => RingloadError;
@@ -31,7 +34,8 @@ export class ExtentMover implements RangeMover {
 
   constructor(parts: MoverParts) {
     this.#parts = parts;
-    this.#blocks = new Uint32Array(Math.ceil(parts.target.length / CHECKSUM_BLOCK_BYTES));
+    const blockCount = Math.ceil(parts.target.length / CHECKSUM_BLOCK_BYTES);
+    this.#blocks = parts.kept?.blockCrc32c ?? new Uint32Array(blockCount);
   }
 
   /** Bytes of all answers, kept or not, for the amplification. */
@@ -58,6 +62,7 @@ export class ExtentMover implements RangeMover {
     this.#receivedBytes += report.receivedBytes;
     switch (report.kind) {
       case 'cancelled':
+        if (report.blocks) this.#keep(report.blocks);
         throw cancellation(signal, 'the fill was cancelled');
       case 'unwritten':
         throw this.#parts.writeFailed(report.systemCode, report.message);
@@ -89,5 +94,8 @@ export class ExtentMover implements RangeMover {
 
   #keep({ first, crc32c }: BlockRun): void {
     this.#blocks.set(crc32c, first);
+    const { kept } = this.#parts;
+    // The last block is not kept: the checksum of the segment comes only with a body.
+    if (kept) kept.blockCount = Math.min(first + crc32c.length, this.#blocks.length - 1);
   }
 }

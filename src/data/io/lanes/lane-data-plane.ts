@@ -9,6 +9,7 @@
 import type { StopSignal } from '../../../base/stop-signal.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { ObjectAttributes } from '../../../base/object-attributes.ts';
+import { CHECKSUM_BLOCK_BYTES } from '../../../cache/segment-store.ts';
 import type {
   DirectHop,
   DirectReads,
@@ -246,6 +247,7 @@ export class LaneDataPlane implements DataPlane {
       if ((await moving) !== true) {
         if (moving) this.#options.onFallback(command.source.kind);
         command.trail?.fail();
+        if (command.kept) command.kept.blockCount = 0;
         const filled = await this.#options.streams.fill(command, signal);
         return { ...filled, receivedBytes: filled.receivedBytes + mover.receivedBytes };
       }
@@ -288,28 +290,30 @@ export class LaneDataPlane implements DataPlane {
   /** @param first what its first request results in, without being sent again */
   #moverFor(command: FillCommand, first: LaneReport | undefined): ExtentMover {
     const known = first ? [first] : [];
-    const { extent, sum, admission, urgency, trail } = command;
+    const { extent, sum, admission, urgency, trail, kept } = command;
     const { threads, placer } = this.#options;
     return new ExtentMover({
       target: this.#targetOf(placer.place(extent)),
       run: async (order, signal) => known.pop() ?? threads.run(order, signal, { urgency, trail }),
       writeFailed: (systemCode, message) => placer.writeFailed(extent, systemCode, message),
       sum,
+      kept,
       buckets: admission?.buckets,
     });
   }
 
   /** False, or undefined without an attempt: the source has to be read as a stream. */
   #move(
-    { source, urgency }: FillCommand,
+    { source, urgency, kept }: FillCommand,
     mover: ExtentMover,
     { hear: { onChecked, onAttributes }, reads }: { hear: Hearing; reads: DirectReads | undefined },
     signal: StopSignal,
   ): Promise<boolean> | undefined {
     const { stores, peers } = this.#options;
     if (source.kind === 'peer') {
+      const offset = (kept?.blockCount ?? 0) * CHECKSUM_BLOCK_BYTES;
       return copyFromPeer(
-        { isAhead: urgency?.isUrgent === false, ...source },
+        { isAhead: urgency?.isUrgent === false, offset, ...source },
         mover,
         peers,
         signal,

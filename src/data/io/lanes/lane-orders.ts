@@ -113,7 +113,7 @@ export type LaneReport =
       readonly systemCode: string;
       readonly message: string;
     })
-  | (Received & { readonly kind: 'cancelled' });
+  | (Received & { readonly kind: 'cancelled'; readonly blocks?: BlockRun });
 
 /** Messages before the report. */
 export type LaneNews =

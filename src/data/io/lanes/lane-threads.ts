@@ -95,9 +95,12 @@ class LaneThread {
       const { target } = order;
       const begun = (): void => {
         if (!('path' in target)) return;
-        trail?.begin(target, (memory) => {
+        const attach = (memory: SharedArrayBuffer): void => {
           this.#post({ kind: 'follow', id: order.id, trail: memory });
-        });
+        };
+        // The first follower came while this order, which is not the first, waited for its response.
+        if (!order.trail && trail?.memory) attach(trail.memory);
+        trail?.begin(target, attach);
       };
       const settle = (outcome: Outcome): void => {
         calm?.();

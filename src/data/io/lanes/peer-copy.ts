@@ -20,26 +20,28 @@ import {
   type PeerTimeouts,
 } from '../data-endpoint.ts';
 
-/** What to copy. `isAhead`: no reader waits for it. */
-export type PeerCopy = Extract<FillSource, { kind: 'peer' }> & { readonly isAhead: boolean };
+/** What to copy. `isAhead`: no reader waits for it. `offset`: the bytes before it are written. */
+export type PeerCopy = Extract<FillSource, { kind: 'peer' }> & {
+  readonly isAhead: boolean;
+  readonly offset?: number;
+};
 
 /** A few connections between two peers fill any line; each costs the other peer a descriptor. */
 const LANE_MAX_COUNT = 16;
 
 /**
- * False: a lane cannot reach this endpoint, or cannot read its answer; a stream has to.
+ * False: a lane cannot read the response; a stream has to.
  * @throws peer_unreachable, deadline_exceeded, segment_corrupt, or what the peer answered.
  */
 export async function copyFromPeer(
-  { endpoint, key, isAhead, follows }: PeerCopy,
+  { endpoint, key, isAhead, follows, offset = 0 }: PeerCopy,
   mover: RangeMover,
   access: PeerAccess,
   signal: StopSignal,
 ): Promise<boolean> {
-  const target = formatSegmentRequest({ key, offset: 0, ...(follows && { follows }) });
+  const target = formatSegmentRequest({ key, offset, ...(follows && { follows }) });
   const request = requestTo({ endpoint, target, isAhead }, access);
-  if (!request) return false;
-  const outcome = await mover.move(request, 0, watchOf(access), signal);
+  const outcome = await mover.move(request, offset, watchOf(access), signal);
   if (outcome.kind === 'unfit') return false;
   if (checksumOf(outcome, endpoint) === mover.crc32c()) return true;
   const message = 'a peer sent a segment that does not match its checksum';
@@ -56,13 +58,8 @@ export function watchOf(timeouts: PeerTimeouts): AnswerWatch {
   };
 }
 
-/** Undefined where the host is a name. */
-export function requestTo(
-  asked: Omit<DataRequest, 'token'>,
-  access: PeerAccess,
-): DirectRequest | undefined {
+export function requestTo(asked: Omit<DataRequest, 'token'>, access: PeerAccess): DirectRequest {
   const endpoint = peerEndpoint(asked.endpoint, access.tls);
-  if (!/^[\d.]+$|:/.test(endpoint.address)) return undefined;
   return {
     endpoint: { ...endpoint, laneMaxCount: LANE_MAX_COUNT },
     head: formatDataRequest({ ...asked, token: access.token() }),

@@ -1,6 +1,6 @@
 /**
  * Assigns units to owners. The first reachable owner fetches the unit. The other owners copy it
- * from that owner, during the fetch or afterwards. Failed tasks are retried a limited number of
+ * during the fetch or afterwards (`copy-chains.ts`). Failed tasks are retried a limited number of
  * times.
  *
  * The assigner keeps the open units of one pass. It decides but does not send: the pass takes
@@ -11,17 +11,18 @@ import type { Copies } from '../../../base/copies.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { Random } from '../../../base/random.ts';
 import type { PassFile } from '../file-window.ts';
+import { type ChainLimits, CopyChains } from './copy-chains.ts';
 import { FetcherChoice, type Recall } from './fetcher-choice.ts';
 import type { OwnerQueue } from './owner-queue.ts';
 import type { PaceLimits } from './pace-watch.ts';
 import { hasSameOwners, type Placement } from '../../placement.ts';
-import { METADATA_ONLY_INDEX } from '../../protocol.ts';
+import { METADATA_ONLY_INDEX, type RunningNews } from '../../protocol.ts';
 import { type RetryDelays, RetryQueue, Throttle } from './back-off.ts';
 import { type AnsweredTask, PassTasks } from './pass-tasks.ts';
-import { taskFor, type PassTask, type Unit, without } from './unit.ts';
+import { addOnce, lacksSum, taskFor, type PassTask, type Unit, without } from './unit.ts';
 import { OwnerLookup } from './owner-lookup.ts';
 
-export interface AssignerLimits extends PaceLimits, RetryDelays {
+export interface AssignerLimits extends PaceLimits, ChainLimits, RetryDelays {
   /** Tasks and bytes that one owner may have outstanding until it grants its own window. */
   readonly windowTasks: number;
   readonly windowBytes: number;
@@ -54,6 +55,7 @@ export class Assigner {
   readonly #onMoved: (unit: Unit) => void;
   readonly #tasks: PassTasks;
   readonly #fetchers: FetcherChoice;
+  readonly #chains: CopyChains;
   readonly #throttle = new Throttle();
   readonly #lookup: OwnerLookup;
   readonly #units = new Set<Unit>();
@@ -77,6 +79,7 @@ export class Assigner {
     this.#lookup = new OwnerLookup(options);
     this.#retryQueue = new RetryQueue(options.limits, options.random);
     this.#tasks = new PassTasks(options.firstTaskId, options.limits);
+    this.#chains = new CopyChains(options.limits, this.#tasks, this.#lookup);
     this.#onSettled = options.onSettled;
     this.#onMoved = options.onMoved;
     this.#fetchers = new FetcherChoice({
@@ -119,6 +122,7 @@ export class Assigner {
     unit.file.openUnitCount -= 1;
     this.#retryQueue.delete(unit);
     this.#fetchers.endHelp(unit);
+    this.#chains.close(unit);
     for (const task of unit.tasks) this.#tasks.dropUnsent(task);
   }
 
@@ -239,13 +243,11 @@ export class Assigner {
     return answered;
   }
 
-  /** The owner receives the unit from the under store now: other owners may follow. */
-  begun(from: PeerId, taskId: number): void {
-    const [task] = this.#tasks.outOf(from, [taskId]);
-    if (task?.kind !== 'fetch' || task.unit.closed) return;
-    for (const owner of this.#lookup.freeOwnersOf(task.unit)) {
-      this.#tasks.enqueue(task.unit, owner, 'follow', [from]);
-    }
+  /** Takes what an owner reports about tasks that still run. */
+  takeNews(from: PeerId, { begun = [], progress = [] }: RunningNews): void {
+    for (const task of this.#tasks.outOf(from, begun)) this.#chains.begun(task);
+    for (const [id, receivedBytes] of progress)
+      for (const task of this.#tasks.outOf(from, [id])) this.#chains.progress(task, receivedBytes);
   }
 
   /** `task.owner` holds the unit now. */
@@ -312,15 +314,16 @@ export class Assigner {
   }
 
   /**
-   * Finds slow owners and moves their fetches to other peers where possible.
+   * Finds slow owners and moves their fetches, and the copies behind them, to other peers.
    * @returns the tasks that slow owners shall give back.
    */
   takeRecalls(nowMs: number): Recall[] {
-    return this.#fetchers.takeRecalls(nowMs, (task) => {
+    const recalls = this.#fetchers.takeRecalls(nowMs, (task) => {
       if (task.sentMs === undefined) this.#tasks.dropUnsent(task);
       else this.#giveUp(this.#tasks.queueOf(task.owner), [task]);
       this.#advance(task.unit);
     });
+    return [...recalls, ...this.#chains.takeMoves(nowMs)];
   }
 
   /**
@@ -358,7 +361,8 @@ export class Assigner {
     if (!unit.holders.every((holder) => this.#lookup.isSource(holder))) {
       unit.holders = unit.holders.filter((holder) => this.#lookup.isSource(holder));
     }
-    const isHeld = unit.owners.every((owner) => unit.holders.includes(owner));
+    const { owners, holders } = unit;
+    const isHeld = holders.length >= owners.length && owners.every((one) => holders.includes(one));
     if (isHeld && unit.owners.length >= this.#shape.replicaCount) {
       this.close(unit);
       this.#onSettled(unit);
@@ -367,13 +371,14 @@ export class Assigner {
     const free = this.#lookup.freeOwnersOf(unit);
     if (unit.index === METADATA_ONLY_INDEX) {
       for (const owner of free) this.#tasks.enqueue(unit, owner, 'record', []);
-    } else if (unit.holders.length === 0) {
-      if (unit.tasks.every(({ kind }) => kind === 'follow')) this.#beginFetch(unit, free);
-    } else {
+    } else if (unit.holders.length === 0 && unit.tasks.every(({ kind }) => kind === 'follow')) {
+      this.#beginFetch(unit, free);
+    } else if (unit.holders.length > 0 && lacksSum(unit)) {
       const sources = this.#lookup.reachable(unit.holders);
-      const kind = lacksSum(unit) ? 'fetch' : 'copy';
       if (sources.length > 0)
-        for (const owner of free) this.#tasks.enqueue(unit, owner, kind, sources);
+        for (const owner of free) this.#tasks.enqueue(unit, owner, 'fetch', sources);
+    } else {
+      this.#chains.extend(unit, free);
     }
   }
 
@@ -392,16 +397,4 @@ export class Assigner {
     this.#tasks.giveUp(queue, tasks);
     this.#fetchers.gaveUp(queue);
   }
-}
-
-/**
- * The peer that fetched the unit failed before it sent the unit's checksum, while the followers got
- * the data without one.
- */
-function lacksSum({ file, followed, summed }: Unit): boolean {
-  return followed && !summed && file.check !== undefined;
-}
-
-function addOnce(unit: Unit, list: 'holders' | 'tried', peer: PeerId): void {
-  if (!unit[list].includes(peer)) unit[list] = [...unit[list], peer];
 }

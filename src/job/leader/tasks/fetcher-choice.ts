@@ -18,6 +18,8 @@ export interface Recall {
   readonly to: PeerId;
   readonly taskIds: readonly number[];
   readonly alsoRunning: boolean;
+  /** The tasks are copies, and shall rather go on from these peers. */
+  readonly sources?: readonly PeerId[];
 }
 
 export interface Fetcher {

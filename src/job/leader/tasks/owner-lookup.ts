@@ -6,7 +6,7 @@ import { ownersOfCopies, type Copies } from '../../../base/copies.ts';
 import { peersNear, type FileSegment } from '../../../base/placement.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { hasSameOwners, type Placement } from '../../placement.ts';
-import { taskFor, type Unit } from './unit.ts';
+import { hasChain, taskFor, type Unit } from './unit.ts';
 
 interface Shape extends Copies {
   readonly segmented: boolean;
@@ -55,10 +55,12 @@ export class OwnerLookup {
 
   /** Reachable owners that neither hold the unit nor have a task for it. */
   freeOwnersOf(unit: Unit): readonly PeerId[] {
-    return unit.owners.filter(
+    const { owners, holders, tasks } = unit;
+    // Searching short lists costs less than making a set.
+    const busy = hasChain(unit) && new Set([...holders, ...tasks.map(({ owner }) => owner)]);
+    return owners.filter(
       (owner) =>
-        !unit.holders.includes(owner) &&
-        !taskFor(unit, owner) &&
+        !(busy ? busy.has(owner) : holders.includes(owner) || taskFor(unit, owner)) &&
         this.#placement.isReachable(owner),
     );
   }

@@ -53,7 +53,7 @@ export class PassTasks {
     return queue;
   }
 
-  enqueue(unit: Unit, owner: PeerId, kind: TaskKind, sources: readonly PeerId[]): void {
+  enqueue(unit: Unit, owner: PeerId, kind: TaskKind, sources: readonly PeerId[]): PassTask {
     const task = {
       id: this.#nextTaskId++,
       kind,
@@ -66,6 +66,7 @@ export class PassTasks {
     };
     unit.tasks = [...unit.tasks, task];
     this.queueOf(owner).push(task);
+    return task;
   }
 
   /** The tasks with these ids that are outstanding at the owner. */

@@ -1,12 +1,12 @@
 /** Builds the message that carries a batch of tasks to an owner. */
 import { copiesOf, hasSeveralCopies } from '../../../base/copies.ts';
-import type { Epoch } from '../../../base/ids.ts';
+import type { Epoch, PeerId } from '../../../base/ids.ts';
 import { withAttributes } from '../../../base/object-attributes.ts';
 import type { OwnerBatch } from './assigner.ts';
 import type { PassFile } from '../file-window.ts';
 import type { PassRef, Task, TaskBatch, TaskFile } from '../../protocol.ts';
 import type { JobSpec } from '../../spec/spec.ts';
-import { carriesRecord } from './unit.ts';
+import { carriesRecord, hasChain, isFirstCopy, type Unit } from './unit.ts';
 
 /** In so many attempts an owner waits for a source and does not read the under store again. */
 const PATIENT_ATTEMPT_COUNT = 2;
@@ -34,6 +34,11 @@ function taskFileOf({ object, check, isRefetched }: PassFile): TaskFile {
   return file;
 }
 
+/** While no owner holds the unit, only this peer knows the attributes of its object. */
+function fetcherOf(unit: Unit): PeerId | undefined {
+  return unit.tasks.find(isFirstCopy)?.owner;
+}
+
 /** Each file is listed once, even if the batch has several of its segments. */
 export function buildBatch(context: BatchContext, { tasks }: OwnerBatch): TaskBatch {
   const { pass, epoch, spec } = context;
@@ -59,7 +64,10 @@ export function buildBatch(context: BatchContext, { tasks }: OwnerBatch): TaskBa
       const { attributes } = unit.file.object;
       if (record && known && attributes) files[file] = withAttributes(known, attributes);
       const task = { id, attempt, file, index, length, record, sources, copy };
-      return follows ? { ...task, follows } : task;
+      if (!hasChain(unit) || spec.reload || length < context.followMinBytes)
+        return follows ? { ...task, follows } : task;
+      const fetcher = follows && record ? fetcherOf(unit) : undefined;
+      return { ...task, isChained: true, ...(follows && { follows }), ...(fetcher && { fetcher }) };
     }),
     files,
     options: {

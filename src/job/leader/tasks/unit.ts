@@ -1,6 +1,6 @@
 /**
  * The unit of scheduling: one segment, or the metadata of a file alone, that R owners must hold.
- * Its lists are arrays because they contain only one or two peers, and thousands of units are
+ * Its lists are arrays because they mostly contain one or two peers, and thousands of units are
  * created and dropped every second.
  */
 import type { PeerId } from '../../../base/ids.ts';
@@ -56,8 +56,8 @@ export interface Unit {
 
 /**
  * `fetch`: an owner fetches the first copy. `relay`: a non-owner fetches the first copy for a slow
- * owner, which then copies it. `copy`: a copy from a holder. `follow`: a copy from the fetching
- * owner while its fetch is running. `record`: metadata only.
+ * owner, which then copies it. `copy`: a copy from a holder. `follow`: a copy from an owner
+ * that still receives the unit. `record`: metadata only.
  */
 export type TaskKind = 'fetch' | 'relay' | 'copy' | 'follow' | 'record';
 
@@ -78,6 +78,11 @@ export interface PassTask {
 /** Whether the task brings the first copy, from the under store. */
 export function isFirstCopy({ kind }: PassTask): boolean {
   return kind === 'fetch' || kind === 'relay';
+}
+
+/** Whether copies may come from other copies. Two owners need no choice of sources. */
+export function hasChain({ owners }: Unit): boolean {
+  return owners.length > 2;
 }
 
 /** Shared empty list: most lists of most units are empty. */
@@ -118,6 +123,18 @@ function openUnit(file: PassFile, index: number, length: number): Unit {
 /** The unit's task for this peer. */
 export function taskFor(unit: Unit, peer: PeerId): PassTask | undefined {
   return unit.tasks.find(({ owner }) => owner === peer);
+}
+
+export function addOnce(unit: Unit, list: 'holders' | 'tried', peer: PeerId): void {
+  if (!unit[list].includes(peer)) unit[list] = [...unit[list], peer];
+}
+
+/**
+ * The peer that fetched the unit failed before it sent the unit's checksum, while the followers got
+ * the data without one.
+ */
+export function lacksSum({ file, followed, summed, tasks }: Unit): boolean {
+  return followed && !summed && file.check !== undefined && !tasks.some(isFirstCopy);
 }
 
 /** Number of units of a file. Empty files and metadata-only loads have one. */

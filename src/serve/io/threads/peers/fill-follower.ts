@@ -18,7 +18,10 @@ import {
 import type { Turns } from '../sending/serving-turns.ts';
 
 /** A segment that this peer is receiving. Plain values. */
-export type FollowedFill = Omit<Following, 'judged' | 'close'>;
+export type FollowedFill = Omit<Following, 'judged' | 'close'> & {
+  /** The follower has the bytes before this border of a block. */
+  readonly from: number;
+};
 
 export interface FollowerParts extends SenderParts {
   readonly nowMs: () => number;
@@ -26,6 +29,8 @@ export interface FollowerParts extends SenderParts {
 }
 
 const CHECK_MS = 1000;
+/** On a slow line, waiting for whole pieces would delay each hop of a chain. */
+const PIECE_WAIT_MS = 5;
 
 export class FillFollower extends Sender {
   /** Bytes that were sent from the ring, and from the region file. */
@@ -33,7 +38,7 @@ export class FillFollower extends Sender {
   readonly #fill: FollowedFill;
   readonly #parts: FollowerParts;
   readonly #trail: TrailMemory;
-  #sentBlocks = 0;
+  #sentBlocks: number;
   #tail: string | undefined;
   #isTailSent = false;
   #wake: () => void = () => undefined;
@@ -47,6 +52,7 @@ export class FillFollower extends Sender {
     super(outlet, turns, parts, onEnd);
     this.#fill = fill;
     this.#parts = parts;
+    this.#sentBlocks = fill.from / CHECKSUM_BLOCK_BYTES;
     this.#trail = new TrailMemory(fill.lengthBytes, fill.memory);
   }
 
@@ -73,19 +79,22 @@ export class FillFollower extends Sender {
   async #sendBlocks(): Promise<void> {
     const trail = this.#trail;
     const { nowMs, followStallMs } = this.#parts;
-    const deadlineMs = nowMs() + followStallMs;
+    const beganMs = nowMs();
     // The lane wakes this thread at the borders of pieces.
     const pieceEnd = PIECE_BLOCKS * (Math.floor(this.#sentBlocks / PIECE_BLOCKS) + 1);
-    while (!this.isStopped && !trail.isCut && nowMs() <= deadlineMs) {
+    while (!this.isStopped && !trail.isCut && nowMs() - beganMs <= followStallMs) {
+      const isSlow = nowMs() - beganMs >= PIECE_WAIT_MS;
       const { receivedBlocks } = trail;
-      const isDue = receivedBlocks >= Math.min(pieceEnd, trail.blockCount);
+      const isDue =
+        receivedBlocks >= Math.min(isSlow ? this.#sentBlocks + 1 : pieceEnd, trail.blockCount);
       const blocks = isDue && (this.#fromRing(receivedBlocks) ?? (await this.#fromDisk()));
       if (blocks) {
         this.#sentBlocks += Math.ceil(blocks.length / CHECKSUM_BLOCK_BYTES);
         this.send(blocks);
         return;
       }
-      await trail.changed(receivedBlocks, CHECK_MS);
+      if (isSlow) await trail.changed(receivedBlocks, 'block', CHECK_MS);
+      else await trail.changed(receivedBlocks, 'piece', PIECE_WAIT_MS);
     }
     throw new Error('the fill has failed or stands still');
   }

@@ -180,7 +180,7 @@ export class PeerExchange {
 
   #follow(fill: FollowedFill, headers: readonly string[]): void {
     const turns = this.#parts.turns.copies;
-    const writer = this.#writerOf(fill.lengthBytes + TAIL_BYTES, headers);
+    const writer = this.#writerOf(fill.lengthBytes - fill.from + TAIL_BYTES, headers);
     const follower = new FillFollower(writer, { fill, turns }, this.#parts, ({ kind }) => {
       if (kind === 'sent') this.#parts.tell({ kind: 'followed', ...follower.counts });
       else this.#response.destroy();
