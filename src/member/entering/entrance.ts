@@ -54,6 +54,7 @@ export interface EntranceOptions {
 const COMMIT_DEADLINE_MS = 4000;
 const JOIN_RETRY_MIN_MS = 250;
 const JOIN_RETRY_MAX_MS = 4000;
+const LOST_HINT = '; if most voters are lost for good, run ringload cluster recover at that peer';
 /** A reason to wait that lasts for so long is logged: hosts that start together wait only moments. */
 const PATIENCE_MS = 3000;
 
@@ -203,7 +204,7 @@ export class Entrance {
       } catch (thrown) {
         const error = toRingloadError(thrown);
         if (isLastingRefusal(error)) throw error;
-        this.#notAdmitted = `${address}: ${error.message}`;
+        this.#notAdmitted = `${address}: ${error.message}${error.code === 'no_leader' ? LOST_HINT : ''}`;
         // The other members would ask the same leader.
         if (error.code === 'overloaded') break;
       }

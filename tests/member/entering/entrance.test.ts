@@ -91,7 +91,7 @@ test('entrance: joins the cluster at any of the addresses as soon as it has a le
   const { entered, waits } = await enter(world, 'new', ['m1', 'new', 'm2', 'm3'], 3);
   t.deepEqual(await world.settle(entered), REPLY);
   t.true(refusals < 0);
-  t.true(waits.includes('not admitted yet by m2: electing'), waits.join('\n'));
+  t.regex(waits.join('\n'), /^not admitted yet by m2: electing; .* ringload cluster recover/m);
   await world.close();
 });
 
