@@ -15,6 +15,19 @@ test('released interface: commands, routes, settings, metrics and errors are sti
   t.deepEqual(differences(released, current), []);
 });
 
+test('released interface: a request may take further words, a response may not give them', (t) => {
+  const countOf = (schema: string, type: string): number => {
+    const facts = (count: Facts[string]): Facts => ({
+      schemas: { [schema]: { members: { count } } },
+    });
+    return differences(facts('integer, default 1'), facts({ type, values: ['all'] })).length;
+  };
+  t.is(countOf('JobRequest', 'integer or string, default 1'), 0);
+  t.is(countOf('JobRequest', 'integer or string, default 2'), 1);
+  t.is(countOf('JobRequest', 'string, default 1'), 1);
+  t.is(countOf('JobSpec', 'integer or string, default 1'), 1);
+});
+
 test('released interface: what is gone, changed or newly required is a difference', (t) => {
   const released = {
     load: { requires: ['path'], flags: { '--verify': 'no value', '--replicas': 'value' } },

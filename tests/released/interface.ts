@@ -67,6 +67,7 @@ export async function currentInterface(): Promise<Facts> {
 /** What of `released` is gone or means something else in `current`, a line each. */
 export function differences(released: Fact, current: Fact | undefined, place = ''): string[] {
   if (current === undefined) return [`${place} is missing`];
+  if (takesMore(released, current, place)) return [];
   if (typeof released === 'string' || typeof current === 'string') {
     return released === current ? [] : [`${place} was ${show(released)}, is ${show(current)}`];
   }
@@ -80,6 +81,15 @@ export function differences(released: Fact, current: Fact | undefined, place = '
   return Object.entries(released).flatMap(([name, fact]) =>
     differences(fact, current[name], place === '' ? name : `${place} › ${name}`),
   );
+}
+
+/** Whether a member of a request takes its released type, with the same default, and some words besides. */
+function takesMore(released: Fact, current: Fact, place: string): boolean {
+  const [section, schema = ''] = place.split(' › ');
+  if (section !== 'schemas' || !REQUEST_BODY.test(schema) || typeof released !== 'string')
+    return false;
+  if (typeof current === 'string' || isList(current)) return false;
+  return current['type'] === released.replace(/(?=, default )|$/, ' or string');
 }
 
 async function commandFacts(command: CommandSpec, names: readonly string[]): Promise<Facts> {
