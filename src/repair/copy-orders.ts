@@ -18,9 +18,20 @@ import type { CopyOrder, RepairNetwork, RepairPlacement } from './repair-network
 const ORDER_MAX_COUNT = 8;
 /** Peers after the owners that are also asked: after two ring changes they may hold the data. */
 const NEIGHBOUR_COUNT = 2;
+/** Further sources of a selected peer, in case its first one fails. */
+const SPARE_SOURCE_COUNT = 2;
+
+/** One copy of a segment. */
+interface Step {
+  readonly to: PeerId;
+  readonly sources: readonly PeerId[];
+  /** It begins when the steps of all earlier waves have ended. */
+  readonly wave: number;
+}
 
 export interface CopyPlan {
-  readonly orders: readonly (CopyOrder & { readonly to: PeerId })[];
+  /** In the order of their waves. */
+  readonly orders: readonly (CopyOrder & Step)[];
   /** Number of segments that no answering peer holds. */
   readonly missingCount: number;
   /** True when a peer that may matter did not answer: the file has to be checked again. */
@@ -79,7 +90,7 @@ export async function planCopies(
   const segments = indexes.map((index) => wantedSegment(record, index, placement));
   const answers = await askAll(record, segments, placement, network);
   await askOthers(record, segments, answers, placement, network);
-  const grouped = new Map<string, { to: PeerId; sources: readonly PeerId[]; indexes: number[] }>();
+  const grouped = new Map<string, Step & { indexes: number[] }>();
   let missingCount = 0;
   let isWaiting = false;
   for (const { index, owners, candidates } of segments) {
@@ -93,18 +104,57 @@ export async function planCopies(
       continue;
     }
     const lacking = owners.filter((to) => !holders.includes(to) && answers.has(to));
-    for (const to of lacking) {
-      const sources = sourcesFor(to, holders, lacking, placement);
-      const name = `${to} ${sources.join(' ')}`;
-      const group = grouped.get(name) ?? { to, sources, indexes: [] };
+    const steps = record.on
+      ? doublingSteps(holders, lacking, placement)
+      : lacking.map((to) => ({
+          to,
+          sources: sourcesFor(to, holders, lacking, placement),
+          wave: 0,
+        }));
+    for (const step of steps) {
+      const name = `${step.wave} ${step.to} ${step.sources.join(' ')}`;
+      const group = grouped.get(name) ?? { ...step, indexes: [] };
       group.indexes.push(index);
       grouped.set(name, group);
     }
   }
-  const orders = [...grouped.values()].flatMap(({ to, sources, indexes: all }) =>
-    chunks(all, ORDER_MAX_COUNT).map((part) => ({ to, record, sources, indexes: part })),
+  const orders = [...grouped.values()].flatMap((group) =>
+    chunks(group.indexes, ORDER_MAX_COUNT).map((part) => ({ ...group, record, indexes: part })),
   );
-  return { orders, missingCount, isWaiting };
+  return { orders: orders.sort((a, b) => a.wave - b.wave), missingCount, isWaiting };
+}
+
+/**
+ * Spreads a segment over many peers. In each wave every holder serves one of them, which is a holder from
+ * the next wave on. The segment crosses into a zone once.
+ */
+function doublingSteps(
+  first: readonly PeerId[],
+  lacking: readonly PeerId[],
+  { zoneOf }: RepairPlacement,
+): Step[] {
+  const steps: Step[] = [];
+  let holders = first;
+  for (let wave = 0, waiting = lacking; waiting.length > 0; wave += 1) {
+    const idle = new Set(holders);
+    const served: PeerId[] = [];
+    for (const to of waiting) {
+      if (idle.size === 0) break;
+      const isNear = (peer: PeerId): boolean => !crossesZones(zoneOf?.(to), zoneOf?.(peer));
+      const near = holders.filter(isNear);
+      if (near.length === 0 && served.some(isNear)) continue;
+      const source = (near.length > 0 ? near : holders).find((peer) => idle.has(peer));
+      if (source === undefined) continue;
+      idle.delete(source);
+      served.push(to);
+      // The last one has held the segment from the start, so it does not depend on an earlier step.
+      const sources = new Set([source, ...near.slice(0, SPARE_SOURCE_COUNT), ...first.slice(0, 1)]);
+      steps.push({ to, sources: [...sources], wave });
+    }
+    holders = [...holders, ...served];
+    waiting = waiting.filter((peer) => !served.includes(peer));
+  }
+  return steps;
 }
 
 /**

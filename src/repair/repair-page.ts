@@ -15,7 +15,7 @@ import type { Logger } from '../base/logger.ts';
 import { forEachAtOnce } from '../base/work-limit.ts';
 import type { FileCatalog, FileRecord } from '../cache/file-catalog.ts';
 import { expectedCopies, type RepairProgress } from './repair-progress.ts';
-import { bytesOf, placedAmong, planCopies, segmentCountOf } from './copy-orders.ts';
+import { bytesOf, placedAmong, planCopies, segmentCountOf, type CopyPlan } from './copy-orders.ts';
 import type { RepairNetwork, RepairPlacement } from './repair-network.ts';
 import { type JobOrder, storeOffered } from './record-order.ts';
 
@@ -53,6 +53,8 @@ const SEGMENTS_AT_ONCE = 256;
  * disturb other work.
  */
 const FILES_AT_ONCE = 4;
+/** Number of selected peers that copy segments of one file at the same time. */
+const PEERS_AT_ONCE = 16;
 
 /** One file of the page, and the role of this peer: first home, other home, or not a home. */
 interface PagedFile {
@@ -180,16 +182,28 @@ export class PageRepair {
       for (const order of plan.orders) {
         this.#progress.addMissing({ segments: order.indexes.length, bytes: bytesOf(order) });
       }
-      for (const { to, ...order } of plan.orders) {
-        this.#signal.throwIfAborted();
-        const copiedCount = await network.copy(to, order);
-        const share = copiedCount / order.indexes.length;
-        this.#progress.addCopied({
-          segments: copiedCount,
-          bytes: Math.round(bytesOf(order) * share),
-        });
-        isComplete &&= copiedCount === order.indexes.length;
-      }
+      if (!(await this.#copy(plan.orders))) isComplete = false;
+    }
+    return isComplete;
+  }
+
+  /** True when all copies were made. Selected peers of one wave copy at the same time. */
+  async #copy(orders: CopyPlan['orders']): Promise<boolean> {
+    let isComplete = true;
+    for (const wave of groupBy(orders, (order) => [order.wave]).values()) {
+      const turns = groupBy(wave, ({ to, record }) => [record.on && to]);
+      await forEachAtOnce([...turns.values()], PEERS_AT_ONCE, async (turn) => {
+        for (const { to, wave: _, ...order } of turn) {
+          this.#signal.throwIfAborted();
+          const copiedCount = await this.#options.network.copy(to, order);
+          const share = copiedCount / order.indexes.length;
+          this.#progress.addCopied({
+            segments: copiedCount,
+            bytes: Math.round(bytesOf(order) * share),
+          });
+          isComplete &&= copiedCount === order.indexes.length;
+        }
+      });
     }
     return isComplete;
   }

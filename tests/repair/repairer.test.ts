@@ -48,6 +48,29 @@ test('repair: nothing is copied and nothing sent twice where all is in order', a
   world.close();
 });
 
+test('repair: copies for all peers double from wave to wave, and enter a zone once', async (t) => {
+  const world = new RepairWorld(['first']);
+  const record = recordOf('/f', { replicaCount: 1, on: ['*'], sizeBytes: 1 });
+  await world.load(record);
+  await world.settle();
+  const names = Array.from({ length: 31 }, (_unused, number) => `late-${number}`);
+  const zoneOf = (peer: string): string => (names.indexOf(peer) < 15 ? 'east' : 'west');
+  const placementOf = world.placementOf.bind(world);
+  world.placementOf = (self) => ({ ...placementOf(self), zoneOf });
+  for (const name of names) world.add(name);
+  world.changeRing();
+  await world.settle();
+  t.is(world.holdersOf(record, 0).length, 32);
+  t.is((await world.homesOf('/f')).length, 32);
+  const ways = world.copies.map(({ to, order }) => [order.sources[0]!, to] as const);
+  t.is(ways.length, 31);
+  t.true(ways.filter(([from]) => from === 'first').length <= 5);
+  t.is(ways.filter(([from, to]) => zoneOf(from) !== zoneOf(to)).length, 1);
+  t.true(world.copies.every(({ order }) => order.sources.length <= 4));
+  t.true(world.openCopyMax >= 8, `${world.openCopyMax} copies at once`);
+  world.close();
+});
+
 test('repair: small files cost a request for each page, and one that lacks a copy gets it', async (t) => {
   const world = new RepairWorld(NAMES);
   const small = (number: number) => recordOf(`/f${number}`, { replicaCount: 2, sizeBytes: 1 });
