@@ -22,9 +22,12 @@ import { ROOT_ID, TRANSFER_MAX_BYTES } from './protocol.ts';
 export interface Layout {
   /** 0: unknown, or all segments are with the first one. */
   segmentSizeBytes: number;
-  /** 0: the file is not loaded. */
+  /** 0: the file is not loaded. {@link ON_SELECTED}: it has copies beside those of the ring. */
   replicaCount: number;
 }
+
+/** More copies than a load can ask for by number. */
+export const ON_SELECTED = 255;
 
 export interface NodeFacts extends Layout {
   readonly parentId: number;

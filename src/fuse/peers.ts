@@ -24,7 +24,7 @@ import type { Endpoint } from '../wire/endpoint.ts';
 import { ConnectionPool } from '../wire/io/connection-pool.ts';
 import type { BodyTaker, HttpConnection, HttpResponse } from '../wire/io/http-connection.ts';
 import { BatchBody, copyInto, type WantedFile } from './batch-body.ts';
-import type { Node } from './node-table.ts';
+import { ON_SELECTED, type Node } from './node-table.ts';
 import type { Counters, MountSettings, PeerStatus } from './settings.ts';
 
 export interface PeersOptions {
@@ -183,8 +183,11 @@ export class Peers {
   *#choices({ path, segmentSizeBytes, replicaCount }: Node, offset: number): Generator<Peer> {
     const index = segmentSizeBytes > 0 ? Math.floor(offset / segmentSizeBytes) : 0;
     const key = placementKey({ path, index, segmented: true });
-    const ids = this.#ring?.ownersOf(key, Math.max(1, replicaCount)) ?? [];
-    const owners = ids.flatMap((id) => this.#members.get(id) ?? []).filter(isUsable);
+    const isOnSelected = replicaCount === ON_SELECTED;
+    const ids = this.#ring?.ownersOf(key, isOnSelected ? 1 : Math.max(1, replicaCount)) ?? [];
+    // A peer on this host is taken to be selected. If it is not, it reads from one that is.
+    const local = isOnSelected ? [...this.#members.values()].filter(isLocal) : [];
+    const owners = [...local, ...ids.flatMap((id) => this.#members.get(id) ?? [])].filter(isUsable);
     const near = owners.filter(({ zone }) => zone === this.#zone);
     const preferred = near.length > 0 ? near : owners;
     const best = preferred.find(isLocal) ?? preferred[Math.floor(Math.random() * preferred.length)];

@@ -24,7 +24,7 @@ import { RuleBook } from '../cluster/rule-book.ts';
 import type { ChildrenPage } from '../http/services.ts';
 import { isAtOrBelow } from '../ufs/path.ts';
 import { isAlias } from './names.ts';
-import { directoryFacts, nameOf, type Node, type NodeTable } from './node-table.ts';
+import { directoryFacts, nameOf, ON_SELECTED, type Node, type NodeTable } from './node-table.ts';
 import { retried } from './peers.ts';
 import type { Counters, MountSettings } from './settings.ts';
 
@@ -318,7 +318,7 @@ export class Tree {
       sizeBytes: file.sizeBytes,
       mtimeMs: file.mtimeMs,
       segmentSizeBytes: file.segmented === true ? (file.segmentSizeBytes ?? 0) : 0,
-      replicaCount: isLoaded ? (file.replicaCount ?? 1) : 0,
+      replicaCount: isLoaded ? (file.on ? ON_SELECTED : (file.replicaCount ?? 1)) : 0,
     });
     return this.#entry(node, isLoaded);
   }

@@ -8,7 +8,12 @@ import { join } from 'node:path';
 import type { PeerId } from '../../src/base/ids.ts';
 import { silentLogger } from '../../src/base/logger.ts';
 import { BatchBody } from '../../src/fuse/batch-body.ts';
-import { directoryFacts, type NodeFacts, NodeTable } from '../../src/fuse/node-table.ts';
+import {
+  directoryFacts,
+  type NodeFacts,
+  NodeTable,
+  ON_SELECTED,
+} from '../../src/fuse/node-table.ts';
 import { Peers } from '../../src/fuse/peers.ts';
 import { readU64, statfsResponse } from '../../src/fuse/protocol.ts';
 import { Counters, type MountSettings } from '../../src/fuse/settings.ts';
@@ -92,6 +97,13 @@ test.serial(
       await peers.read(node, 3 * index + 1, byte, performance.now() + 30_000);
       const owners: string[] = ring.ownersOf(segmentKey(node.path, index), replicaCount);
       t.true((owners.includes('0') ? ['0'] : owners).includes(String(byte)));
+      await peers.read(
+        { ...node, replicaCount: ON_SELECTED },
+        3 * index,
+        byte,
+        performance.now() + 30_000,
+      );
+      t.is(String(byte), '0');
     }
     peers.setMembers(members.map((member, at) => ({ ...member, zone: at < 2 ? 'here' : 'far' })));
     const asked = new Set<string>();
