@@ -10,7 +10,7 @@ from pathlib import Path
 
 import fsspec
 import pytest
-from conftest import BUCKET, small_names
+from conftest import BUCKET, put, small_names
 
 import ringload
 from ringload.batch import Wanted
@@ -189,6 +189,24 @@ def test_file_system(expected: Expected) -> None:
     assert fs.isdir("origin/small") and not fs.exists("origin/none")
     with pytest.raises(FileNotFoundError):
         fs.open("origin/none")
+
+
+def test_files_with_a_copy_on_the_peer_of_this_host_are_read_there(work: str) -> None:
+    paths = [f"s3://{work}/{number}" for number in range(20)]
+    for path in paths:
+        put(path.removeprefix("s3://"))
+    first, second, *_ = os.environ["RINGLOAD_PEER"].split(",")
+
+    def readers(peer: str) -> set[str]:
+        peers = Peers(peer)
+        return {peers.readers_of(path)[0] for path in paths} | set(peers.by_owner(paths, 9))
+
+    ringload.load(f"s3://{work}", on="team=a").wait(timeout=60, progress=False)
+    assert readers(first) == {first}
+    assert len(readers(second)) > 1
+    ringload.load(f"s3://{work}", replicas="all").wait(timeout=60, progress=False)
+    assert readers(second) == {second}
+    assert ringload.read_many(paths, peer=second) == [b"x"] * len(paths)
 
 
 def test_the_owner_of_a_file_is_asked() -> None:

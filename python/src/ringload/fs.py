@@ -369,7 +369,7 @@ class RingloadFileSystem(AbstractFileSystem):  # type: ignore[misc]
                 headers["Range"] = f"bytes={start}-{'' if end is None else end - 1}"
             if tag:
                 headers["If-Match"] = tag
-            owners = self.peers.owners_of(full)
+            owners = self.peers.readers_of(full)
             try:
                 peer, response = self.peers.open(
                     "GET", "/v1/files/content", {"path": full}, peers=owners, headers=headers

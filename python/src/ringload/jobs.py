@@ -63,7 +63,8 @@ class Job:
 def load(
     path: str | Sequence[str],
     *,
-    replicas: int = 1,
+    replicas: int | str = 1,
+    on: str | Sequence[str] | None = None,
     every: str | timedelta | None = None,
     peer: str | Sequence[str] | Peers | None = None,
     token: str | None = None,
@@ -74,12 +75,16 @@ def load(
 
     If they are being loaded already, that load is returned.
 
+    :param replicas: the number of copies, or ``all`` for one on every peer
+    :param on: such as ``team=vision``: a copy also on every peer with this label
     :param every: such as ``10m``: the cluster loads again so long after each run, until
         :meth:`Schedule.end`. The first run is returned
     :param options: more fields of JobRequest in docs/REST.md, also as ``skip_if_exists``
     """
     peers = Peers.of(peer, token, ca_file)
     request: dict[str, object] = {"replicas": replicas}
+    if on is not None:
+        request["on"] = on if isinstance(on, str) else list(on)
     if isinstance(path, str):
         request["path"] = full_path(path)
     else:

@@ -28,7 +28,7 @@ NO_FILE = ABOVE_MOUNTS | {"not_found", "ufs_not_found", "forbidden", "ufs_forbid
 def file_info(peers: Peers, path: str) -> Info:
     """The version of a file that a read gets now."""
     full = full_path(path)
-    owners = peers.owners_of(full)
+    owners = peers.readers_of(full)
     minimal = {"Prefer": "return=minimal"}  # A serving thread has that at hand.
     return _file(peers.call("GET", "/v1/files", {"path": full}, peers=owners, headers=minimal))
 

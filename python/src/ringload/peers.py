@@ -5,10 +5,12 @@ from __future__ import annotations
 import json
 import os
 import re
+import socket
 import time
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from typing import Any
-from urllib.parse import urlencode
+from urllib.parse import urlencode, urlsplit
 
 import urllib3
 
@@ -23,6 +25,10 @@ PEER = re.compile(r"(?:(https?)://)?(\[[0-9a-f:.]+\]|[a-z0-9._-]+)(?::(\d{1,5}))
 AVOID_S = 10.0
 #: The ring is asked for again after so many seconds.
 RING_MAX_AGE_S = 30.0
+#: So many folders are asked for their copies in that time. Files of others are read from owners.
+FOLDER_MAX_COUNT = 64
+#: Deeper folders are taken to have the copies of the one above: ``s3://bucket/data/train``.
+FOLDER_MAX_PARTS = 5
 CONNECT_TIMEOUT_S = 5.0
 READ_TIMEOUT_S = 120.0
 #: Answers after which another peer, or the same one later, may do better.
@@ -67,6 +73,10 @@ class Peers:
         self._avoided: dict[str, float] = {}
         self._ring: Ring | None = None
         self._ring_time = 0.0
+        #: The peer that has told the ring, if it is on this host, and its labels.
+        self._local: tuple[str, frozenset[str]] | None = None
+        #: By folder, whether that peer has a copy of everything in it.
+        self._is_selected: dict[str, bool] = {}
         self._pool: urllib3.PoolManager | None = None
         self._pid = 0
         self._turn = 0
@@ -173,6 +183,26 @@ class Peers:
             return []
         return [member.url for member in ring.owners_of(path, count)]
 
+    def readers_of(self, path: str) -> list[str]:
+        """The owners of a file, after the peer on this host if a load has selected that one."""
+        owners = self.owners_of(path)
+        local = self._selected_for(path)
+        return [local, *owners] if local else owners
+
+    def _selected_for(self, path: str) -> str | None:
+        """One file stands for its folder: any peer serves any file, so a mistake costs a detour."""
+        if self._local is None:
+            return None
+        (url, labels), known = self._local, self._is_selected
+        folder = "/".join(path.split("/")[:-1][:FOLDER_MAX_PARTS])
+        if folder not in known and len(known) < FOLDER_MAX_COUNT:
+            known[folder] = False
+            minimal = {"Prefer": "return=minimal"}
+            with suppress(RingloadError):
+                file = self.call("GET", "/v1/files", {"path": path}, peers=[url], headers=minimal)
+                known[folder] = any(set(on.split(",")) <= labels for on in file.get("on", []))
+        return url if known.get(folder) else None
+
     def by_owner(self, paths: Sequence[str], most: int) -> dict[str, list[int]]:
         """Indexes of the paths by the peer that owns them, or all of them at one peer.
 
@@ -181,6 +211,9 @@ class Peers:
         ring = self._known_ring()
         if ring is None or not ring.members:
             return {self.given[0]: list(range(len(paths)))}
+        local = self._selected_for(paths[0]) if paths else None
+        if local and all(self._selected_for(path) for path in paths):
+            return {local: list(range(len(paths)))}
         if len(ring.members) > most:
             self._turn += 1
             members = self.all()
@@ -207,6 +240,7 @@ class Peers:
             cluster = self._json(peer, response)
         except RingloadError:
             return self._ring
+        self._local, self._is_selected = _local_member(peer, cluster["members"]), {}
         self.body_max_bytes = int(response.headers.get("Ringload-Body-Max-Bytes", BODY_MAX_BYTES))
         # Others are asked in the same way, with TLS or without.
         scheme = peer.partition("://")[0]
@@ -244,6 +278,20 @@ class Peers:
             )
             self._pool, self._pid = pool, os.getpid()
         return pool
+
+
+def _local_member(url: str, members: list[dict[str, Any]]) -> tuple[str, frozenset[str]] | None:
+    """The peer that has listed the members, and its labels with ``*``, if it is on this host."""
+    own = next((each for each in members if each.get("self") and each["share"] > 0), None)
+    if own is None or len(members) == 1:
+        return None
+    try:
+        family, kind, _, _, address = socket.getaddrinfo(urlsplit(url).hostname, 0)[0]
+        with socket.socket(family, kind) as probe:
+            probe.bind(address)  # Only an address of this host can be bound.
+    except OSError:
+        return None
+    return url, frozenset(["*", *own.get("labels", [])])
 
 
 def _url_of(name: str) -> str:

@@ -109,7 +109,10 @@ export async function runPythonTests(t: ExecutionContext, ...paths: string[]): P
       RINGLOAD_UFS_RETRY_DELAY_MS: 10,
     },
     // Low limits, so that batches are split. Clients learn the one of the first peer.
-    envOf: (index) => ({ RINGLOAD_HTTP_BODY_MAX_BYTES: index === 1 ? '4KiB' : '16KiB' }),
+    envOf: (index) => ({
+      RINGLOAD_HTTP_BODY_MAX_BYTES: index === 1 ? '4KiB' : '16KiB',
+      RINGLOAD_PEER_LABELS: index === 0 ? 'team=a' : 'team=b',
+    }),
     mounts: [
       `s3://${BUCKET},endpoint=${store.endpoint},credentials=anonymous`,
       `file://${mounted}`,
