@@ -82,3 +82,23 @@ requires(missing)(
     t.regex(stdout, /path: s3:\/\/by-hand\n[^]*by-hand\/a\n[^]*by-hand\/b\n/);
   },
 );
+
+requires(missing)('chart: each peer gets the labels of its number', async (t) => {
+  await using folder = await tempFolder('chart');
+  await writeFile(join(folder.path, 'ringload'), '#!/bin/sh\necho "$@"\n', { mode: 0o755 });
+  const labels = [{ label: 'team=a', peers: [0, 11] }, { label: 'gpu/model=x' }];
+  const manifests = await rendered('--set-json', `peerLabels=${JSON.stringify(labels)}`);
+  const set = parseAllDocuments(manifests).find((each) => each.get('kind') === 'StatefulSet');
+  const { command, args } = set?.toJS().spec.template.spec.containers[0] as Record<
+    'command' | 'args',
+    string[]
+  >;
+  const [program = '', ...words] = [...command.slice(command.indexOf('--') + 1), ...args];
+  const flagsOf = async (POD_NAME: string): Promise<string> => {
+    const env = { POD_NAME, PATH: `${folder.path}:/usr/bin:/bin` };
+    return (await run(program, words, { env })).stdout.replace(args.join(' '), '').trim();
+  };
+  t.is(await flagsOf('my-0-ringload-11'), '--label team=a --label gpu/model=x');
+  t.is(await flagsOf('my-0-ringload-1'), '--label gpu/model=x');
+  await t.throwsAsync(rendered('--set', 'peerLabels[0].label=team'), { message: /peerLabels/ });
+});

@@ -10,6 +10,11 @@ image:
 # Three or more, so that the loss of one peer stops nothing.
 replicas: 3
 
+# Labels by which `load --on` selects peers: docs/PLACEMENT.md. `peers` are the numbers in the names of the
+# pods; without them all peers get the label. A change restarts the peers one by one.
+peerLabels: []
+#  - { label: team=vision, peers: [0, 1] }
+
 # Domain of the cluster's names.
 clusterDomain: cluster.local
 

@@ -50,6 +50,20 @@ spec:
         - name: peer
           image: {{ include "ringload.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- with .Values.peerLabels }}
+          # All pods have one template, so each picks its labels by its number.
+          command:
+            - tini
+            - --
+            - sh
+            - -c
+            - |
+              {{- range . }}
+              case ${POD_NAME##*-} in {{ .peers | default (list "*") | join "|" }}) set -- "$@" --label {{ .label }};; esac
+              {{- end }}
+              exec ringload "$@"
+            - ringload
+          {{- end }}
           args: [serve, --config, /etc/ringload/ringload.yaml]
           env:
             - { name: TMPDIR, value: /var/spool/ringload }
