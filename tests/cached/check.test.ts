@@ -30,6 +30,25 @@ async function check(
   throw new Error('no report');
 }
 
+test('check: names a selected peer that lacks its copy, though the ring has one more', async (t) => {
+  const world = new CacheWorld();
+  const record = {
+    ...(await world.load('s3://b/a/1', 25, [P1, P2])),
+    replicaCount: 1,
+    on: ['team=a'],
+  };
+  const selected = () => [P2, P3].map((id) => ({ id, address: id, capacityBytes: 100 }));
+  const options = {
+    ...optionsFor(world, 's3://b/a'),
+    placement: { ...world.placement, selected },
+    newestOf: () => record,
+  };
+  const events: object[] = [];
+  for await (const event of checkPath(options, new AbortController().signal)) events.push(event);
+  const shares = { replicaBytes: [25, 25], lackingBytes: { [P3]: 25 } };
+  t.like(events, [{ file: shares }, { report: shares }]);
+});
+
 test('check: tells the share of each file by copies and by peer', async (t) => {
   const world = new CacheWorld();
   await world.load('s3://b/a/1', 25, [P1, P2]);

@@ -47,6 +47,15 @@ test('explain: a file with every copy in place needs no reasons', (t) => {
   t.like(explain(placementOf({ owners, residentOn: owners })), { cached: 'fully', reasons: [] });
 });
 
+test('explain: names the selected peers, and a label that no peer has', (t) => {
+  const placement = placementOf({ owners: [PEER_A], residentOn: [PEER_A] });
+  const record = { ...placement.record, replicaCount: 1, on: ['team=a'] };
+  t.deepEqual(explain({ ...placement, record }).reasons, [
+    'it was loaded with a copy on every peer with team=a',
+    'on team=a: no live peer has this label; set peer.labels',
+  ]);
+});
+
 test('explain: says no yes of segments that were not looked at', (t) => {
   const owners = [PEER_A, PEER_B];
   const known = placementOf({ owners, residentOn: owners });

@@ -1,6 +1,7 @@
 /** Copies on every peer, and on every peer with a label. The stories follow each other on one stage. */
 import { execFile } from 'node:child_process';
 import test, { type ExecutionContext } from 'ava';
+import type { ScheduleStatus } from '../../src/http/setup-services.ts';
 import type { JobStatus } from '../../src/job/report/job-status.ts';
 import { DEFAULT_PROGRAM, STEADY } from '../support/cluster.ts';
 import type { Peer } from '../support/peer-process.ts';
@@ -125,6 +126,19 @@ test.serial('everywhere: a label selects peers, and later loads only add copies'
   t.regex((await ringload('cluster', 'status')).text, /LABELS[^]* gpu=yes,team=a\n/);
 });
 
+test.serial('everywhere: a schedule needs no job while nothing changes', async (t) => {
+  const { api } = peer(0);
+  const request = { path: ofTeam.path, on: 'team=a', every: '1s' };
+  const { jobId } = await api.json<{ jobId: string }>('POST', '/v1/schedules', request);
+  const { endedAtMs = 0 } = await stage.cluster.waitForState(jobId, 'SUCCEEDED');
+  const schedule = await stage.cluster.waitFor(async () => {
+    const { schedules } = await api.json<{ schedules: ScheduleStatus[] }>('GET', '/v1/schedules');
+    return schedules.find(({ lastSuccessAtMs = 0 }) => lastSuccessAtMs > endedAtMs);
+  }, 'a second run');
+  t.like(schedule, { jobId });
+  await api.json('DELETE', `/v1/schedules/${schedule.id}`);
+});
+
 test.serial('everywhere: an unknown label and too much data are refused', async (t) => {
   const large = stage.addFiles({ count: 1, sizeBytes: 1100 * SEGMENT_BYTES });
   await t.throwsAsync(peer(0).api.submit({ path: large.path, on: 'team=b' }), {
@@ -174,6 +188,18 @@ test.serial(
     const owners = placements.flatMap(({ segments }) => segments.map((each) => each.owners));
     t.true(owners.every(([, ...selected]) => selected.every((id) => id !== former)));
     await expectVerified(t, ofTeam);
+  },
+);
+
+test.serial(
+  'everywhere: a load with fewer copies leaves no old version on selected peers',
+  async (t) => {
+    const key = ofTeam.keys[0]!;
+    stage.origin.objects.put(key, SEGMENT_BYTES + 1);
+    await load(ofTeam, {});
+    await waitUntilInOrder(stage);
+    await expectBytes(t, stage, [key]);
+    t.is((await peer(1).api.placement(pathOf(key))).record.on, undefined);
   },
 );
 

@@ -205,6 +205,14 @@ test('csi: a volume that asks for more than a path is refused, and leaves nothin
     [{ attributes: { path: `${path}/own/1`, load: 'true' } }, /^INVALID.*is a file/],
     [{ attributes: { path, load: 'yes' } }, /^INVALID.*load must be "true" or "false"/],
     [{ attributes: { path, replicas: '2' } }, /^INVALID.*replicas needs load/],
+    [
+      { attributes: { path, load: 'true', replicas: 'all', on: 'team=x' } },
+      /on team=x: no live peer/,
+    ],
+    [
+      { attributes: { path, load: 'true', on: 'team' } },
+      /^INVALID.*on needs load, and must be LABEL=/,
+    ],
     [{ attributes: { path, keepWritten: 'true' } }, /^INVALID.*keepWritten needs write/],
     [{ attributes: { path, write: 'true' } }, /^FAILED_PRECONDITION.*csi\.write=true/],
     [mount({ mount: { mountFlags: ['suid', 'token=token-of-x'] } }), /remove 'suid', 'token'$/],

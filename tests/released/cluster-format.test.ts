@@ -1,6 +1,6 @@
 /** What is new waits until no peer of the release is left, and the release may come back until then. */
 import { RingloadError } from '../../src/base/errors.ts';
-import { peerId } from '../../src/base/ids.ts';
+import { jobId, peerId } from '../../src/base/ids.ts';
 import { mayUseFormat, membersWithout } from '../../src/cluster/cluster-format.ts';
 import { parseState, serializeState } from '../../src/cluster/cluster-state.ts';
 import type { Command } from '../../src/cluster/commands.ts';
@@ -231,3 +231,40 @@ for (const release of RELEASES) {
     },
   );
 }
+
+requires(missingFor(SECOND))(
+  'cluster format: labels and copies on all peers wait for the last peer of the release',
+  async (t) => {
+    const world = new MixedCluster();
+    const old = await world.add('old', await releasedParts(SECOND));
+    const a = await world.add('a', CURRENT);
+    await world.add('b', CURRENT);
+    a.labels = ['team=a'];
+    await a.restart(CURRENT);
+    const memberAt = ({ state }: MixedPeer) => state.members.get(a.id);
+    await world.until(
+      'a to be announced',
+      () => memberAt(old)?.generation === 2 && memberAt(a)?.generation === 2,
+    );
+    const spec = { path: 's3://b/a', replicaCount: 1, on: ['*'] };
+    const command: Command = {
+      kind: 'job.submit',
+      jobId: jobId('j'),
+      spec,
+      activeMaxCount: 1,
+      atMs: 0,
+    };
+    const submit = (): Promise<unknown> => world.settle(a.cluster.proposer.commit(command, 10_000));
+    const refusal = await errorOf(submit());
+    t.is(refusal.code, 'conflict');
+    t.regex(refusal.message, /newer version of Ringload on /);
+    t.is(memberAt(a)?.labels, undefined);
+    t.is(a.state.epoch, old.state.epoch);
+
+    await old.restart(CURRENT);
+    await world.until('the label to be known', () => memberAt(old)?.labels?.[0] === 'team=a');
+    t.is(old.state.format, 5);
+    t.like(await submit(), { outcome: 'created' });
+    for (const peer of world.peers) await peer.stop();
+  },
+);

@@ -113,6 +113,8 @@ export class MixedPeer {
   #closer = new Closer(silentLogger);
   /** Why Raft stopped in the current process. */
   failure: Error | undefined;
+  /** What it announces from its next start on. */
+  labels: readonly string[] | undefined;
 
   constructor(world: MixedCluster, name: string) {
     this.#world = world;
@@ -150,6 +152,7 @@ export class MixedPeer {
     const announcement: Announcement = {
       ...{ id: this.id, address, dataEndpoint: `http://${address}`, weight: 1 },
       ...{ zone: this.#world.zones.get(this.name) ?? '', capacityBytes: 1, generation },
+      ...(this.labels && { labels: this.labels }),
       ...(parts.clusterFormat > FIRST_FORMAT && {
         reads: { format: parts.clusterFormat, generation },
       }),

@@ -64,6 +64,24 @@ test('setup: an export changes nothing in its own cluster, and makes an equal on
   t.deepEqual(one, other);
 });
 
+test('setup: copies on all or on selected peers are exported as they are written', (t) => {
+  const schedules = [
+    { path: 'file:///mnt/a', every: '1h', replicas: 'all', segmentSize: '8MiB' },
+    {
+      path: 'file:///mnt/b',
+      every: '1h',
+      on: ['gpu=x,team=a', 'team=b'],
+      replicas: '2',
+      segmentSize: '8MiB',
+    },
+  ];
+  const world = new World().found('a');
+  applied(world, { schedules });
+  const { content } = new SetupFile(Buffer.from(formatSetupFile(setupOf(world.state))), 'f');
+  t.deepEqual(content['schedules'], schedules);
+  t.deepEqual(applied(world, content, true), []);
+});
+
 test('setup: an entry is replaced as a whole, and only prune removes entries', (t) => {
   const world = new World().found('a');
   applied(world, FULL);
