@@ -45,7 +45,8 @@ export interface LinkSituation {
 export function linkTargets(situation: LinkSituation): LinkTarget[] {
   const { self, members, voters, leader, areVerdictsOutdated, meshMaxPeers } = situation;
   const voterIds = members.filter(({ raftId }) => voters.includes(raftId)).map(({ id }) => id);
-  const live = members.filter((member) => !isSuspected(member)).map(({ id }) => id);
+  // A joiner may not accept links yet.
+  const live = members.filter(({ state }) => state === 'up').map(({ id }) => id);
   const kept = new Set([leader, ...neighboursOf(self, live)]);
   if (leader === undefined || voterIds.includes(self)) for (const id of voterIds) kept.add(id);
   const keepsAll = leader === self || members.length <= meshMaxPeers;

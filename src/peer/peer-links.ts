@@ -106,6 +106,7 @@ export class PeerLinks implements PeerNetwork, Admission {
       self: this.#self,
       hello: (to) => this.#hello('link', to),
       open: (slot, remote, wire, dialNumber) => this.#links.open(slot, remote, wire, dialNumber),
+      graceMsOf: (slot) => this.#links.graceMs(slot),
       onLost: (slot) => {
         this.#links.lose(slot);
       },

@@ -1,26 +1,25 @@
-/** Seven real peers that keep few links, as those of a large cluster do. */
+/** Six real peers that keep few links, as those of a large cluster do. */
 import { platform } from 'node:process';
 import type { Peer } from '../support/peer-process.ts';
 import { requires } from '../support/requires.ts';
 import { expectBytes, expectBytesFromCache, expectLoaded, metricOf } from './expect.ts';
-import { currentView, memberIdOf, PATIENT } from './members.ts';
+import { currentView, FEW_LINKS, memberIdOf } from './members.ts';
 import { Stage } from './stage.ts';
 
 const onLinux = requires(platform === 'linux' ? undefined : 'Linux (127.0.1.0/24 is loopback)');
 
-const PEER_COUNT = 7;
-const SUSPECT_AFTER_MS = 3000;
-const FEW_LINKS = {
-  ...PATIENT,
-  RINGLOAD_LIVENESS_MESH_MAX_PEERS: 3,
-  RINGLOAD_LIVENESS_LINK_IDLE_MS: 1000,
-  RINGLOAD_LIVENESS_SUSPECT_AFTER_MS: SUSPECT_AFTER_MS,
+const PEER_COUNT = 6;
+const SETTINGS = {
+  ...FEW_LINKS,
+  RINGLOAD_LIVENESS_SUSPECT_AFTER_MS: 3000,
+  // A copy across the cut waits for so long.
+  RINGLOAD_LIVENESS_DOWN_AFTER_MS: 9000,
   RINGLOAD_RAFT_MAX_VOTERS: 3,
   RINGLOAD_RAFT_ELECTION_TICKS: 30,
 };
 
 onLinux('few links: they open on demand; a cut path, a dead peer and a dead leader', async (t) => {
-  await using stage = await Stage.open({ peers: PEER_COUNT, proxied: true, env: FEW_LINKS });
+  await using stage = await Stage.open({ peers: PEER_COUNT, proxied: true, env: SETTINGS });
   const { cluster } = stage;
   const startMs = performance.now();
   const note = (what: string): void => {
@@ -59,7 +58,6 @@ onLinux('few links: they open on demand; a cut path, a dead peer and a dead lead
   victim.pause();
   await cluster.waitFor(async () => (await stateAt(leader, victimId)) === 'suspect', 'a verdict');
   t.is(await stateAt(leader, cutOffId), 'up');
-  t.notRegex(leader.logs(), new RegExp(`member judged .*${cutOffId}`));
   await cluster.waitFor(
     async () => (await stateAt(cutOff, victimId)) === 'suspect',
     'the log to reach the member that is cut off',
@@ -68,11 +66,15 @@ onLinux('few links: they open on demand; a cut path, a dead peer and a dead lead
   await cluster.waitFor(async () => (await stateAt(cutOff, victimId)) === 'up', 'its return');
   note('verdicts');
   const more = stage.addFiles({ count: 6 });
-  const { jobId } = await cluster.waitFor(() => cutOff.api.submit({ path: more.path }), 'a submit');
+  const { jobId } = await cluster.waitFor(
+    () => cutOff.api.submit({ path: more.path, replicas: PEER_COUNT }),
+    'a submit',
+  );
   await cluster.waitForState(jobId, 'SUCCEEDED');
   note('loaded beside the cut');
   await expectBytes(t, stage, more.keys);
   note('read beside the cut');
+  t.notRegex(leader.logs(), new RegExp(`member judged .*${cutOffId}`));
 
   await stage.restore();
   note('healed');

@@ -17,6 +17,12 @@ export const DEFAULT_TIMERS = {
   RINGLOAD_LIVENESS_DOWN_AFTER_MS: 30_000,
 };
 
+/** Settings under which a small cluster keeps as few links as a large one. */
+export const FEW_LINKS = {
+  RINGLOAD_LIVENESS_MESH_MAX_PEERS: '3',
+  RINGLOAD_LIVENESS_LINK_IDLE_MS: '1000',
+};
+
 /** A running peer that does not lead. */
 export async function followerOf(stage: Stage): Promise<Peer> {
   const leader = await stage.cluster.waitForLeader();

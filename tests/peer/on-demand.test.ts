@@ -111,6 +111,18 @@ test('on demand: a cut-off peer costs one dial, then fails at once until it is b
   ]);
 });
 
+test('on demand: a peer on a crowded host gets more time for the dial', async (t) => {
+  const { world, a, b } = await pair();
+  world.hub.setFaults({ delayMinMs: 2000, delayMaxMs: 2000 });
+  for (const [from, to] of [
+    [a, b],
+    [b, a],
+  ] as const)
+    from.network.expectDelay(to.id, 2000);
+  t.is(await world.settle(echo(a, b)), a.id);
+  t.deepEqual(a.changes, []);
+});
+
 test('on demand: verdicts and restarts are reported, and a suspected peer is not dialled', async (t) => {
   const { world, pass, link, a, b } = await pair();
   link(a, () => ({ ...onDemand(), isSuspected: true }));

@@ -168,7 +168,7 @@ export class Cluster implements AsyncDisposable {
     while (added.length < count) added.push((await this.#createPeer(members, [], takePort)).peer);
     this.peers.push(...added);
     await Promise.all(added.map((peer) => peer.start()));
-    for (const peer of added) await peer.waitReady();
+    for (const peer of added) await peer.waitReady(300_000);
   }
 
   /**

@@ -68,6 +68,8 @@ export interface Wire {
 export interface DialRequest {
   readonly address: string;
   readonly hello: Hello;
+  /** Added to the timeout of a dial. Default 0. */
+  readonly graceMs?: number;
 }
 
 export interface DialListener {

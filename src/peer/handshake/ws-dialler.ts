@@ -97,7 +97,7 @@ class DialAttempt implements Dial {
     this.#usesTls = options.tls !== undefined;
     this.#request = request;
     this.#listener = listener;
-    const { dialTimeoutMs } = options.limits;
+    const dialTimeoutMs = options.limits.dialTimeoutMs + Math.round(request.graceMs ?? 0);
     this.#timer = options.clock.setTimer(dialTimeoutMs, () => {
       this.#unreachable(`no answer within ${dialTimeoutMs} ms`);
     });

@@ -31,6 +31,7 @@ export interface LinkDiallerOptions extends Pick<SessionContext, 'clock' | 'limi
     wire: Wire,
     dialNumber: number,
   ) => RefusalReason | undefined;
+  readonly graceMsOf: (slot: PeerSlot) => number;
   /** Called when a dial has shown that the peer cannot be reached. */
   readonly onLost: (slot: PeerSlot) => void;
 }
@@ -103,7 +104,8 @@ export class LinkDialler {
       this.#next(lane);
     };
     const dial = this.#options.dialler.dial(
-      { address, hello },
+      // A reachable peer gets the grace that its open link would have.
+      { address, hello, graceMs: slot.isLost ? 0 : this.#options.graceMsOf(slot) },
       {
         onOpen: (remote, wire) => {
           end();

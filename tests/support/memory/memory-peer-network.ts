@@ -183,7 +183,7 @@ export class MemoryPeerHub {
   }
 
   #dial(caller: Endpoint, request: DialRequest, listener: DialListener): Dial {
-    const { dialTimeoutMs } = caller.limits;
+    const dialTimeoutMs = caller.limits.dialTimeoutMs + Math.round(request.graceMs ?? 0);
     let settled = false;
     const settle = (): boolean => {
       if (settled) return false;
