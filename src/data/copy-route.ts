@@ -10,7 +10,8 @@ import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { Logger } from '../base/logger.ts';
 import { StopController, type StopSignal } from '../base/stop-signal.ts';
 import { CHECKSUM_BLOCK_BYTES } from '../cache/segment-store.ts';
-import type { FillResult, FillSource, KeptBlocks } from './data-plane.ts';
+import type { FillResult, FillSource } from './data-plane.ts';
+import type { KeptBlocks } from './fill-trail.ts';
 import type { LoadRequest } from './load-request.ts';
 import type { SilentPeers } from './silent-peers.ts';
 

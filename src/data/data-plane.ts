@@ -10,7 +10,7 @@ import type { ObjectAttributes } from '../base/object-attributes.ts';
 import type { Extent, SegmentChecksums, SegmentKey } from '../cache/segment-store.ts';
 import type { RangeRequest } from '../ufs/under-store.ts';
 import type { Admission } from './bandwidth.ts';
-import type { FillTrail } from './fill-trail.ts';
+import type { FillTrail, KeptBlocks } from './fill-trail.ts';
 import type { Urgency } from './urgency.ts';
 
 export type FillSource =
@@ -27,13 +27,6 @@ export type FillSource =
        */
       readonly follows?: boolean;
     };
-
-/** The first blocks of a segment, which earlier sources have sent and which are written. */
-export interface KeptBlocks {
-  blockCount: number;
-  /** Has room for all blocks of the segment. */
-  readonly blockCrc32c: Uint32Array;
-}
 
 export interface FillCommand {
   readonly source: FillSource;

@@ -7,7 +7,6 @@
  */
 import { RingloadError } from '../base/errors.ts';
 import { CHECKSUM_BLOCK_BYTES, type SegmentChecksums } from '../cache/segment-store.ts';
-import type { KeptBlocks } from './data-plane.ts';
 import { TrailMemory } from './trail-memory.ts';
 
 export interface TrailPlace {
@@ -23,6 +22,13 @@ export interface Following extends TrailPlace {
   /** CRC32C of the segment, once the fill was judged good. Rejects when the fill failed. */
   readonly judged: Promise<number>;
   close(): void;
+}
+
+/** The first blocks of a segment, which earlier sources have sent and which are written. */
+export interface KeptBlocks {
+  blockCount: number;
+  /** Has room for all blocks of the segment. */
+  readonly blockCrc32c: Uint32Array;
 }
 
 /** A segment that is not evicted until it is closed. */

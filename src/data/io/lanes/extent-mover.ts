@@ -10,7 +10,7 @@ import type {
   RangeMover,
 } from '../../../ufs/under-store.ts';
 import type { BucketShare } from '../../bandwidth-buckets.ts';
-import type { KeptBlocks } from '../../data-plane.ts';
+import type { KeptBlocks } from '../../fill-trail.ts';
 import { checksumsOf } from '../checksummer.ts';
 import type { BlockRun, LaneReport, LaneTarget, UnnumberedOrder } from './lane-orders.ts';
 
