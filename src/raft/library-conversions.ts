@@ -5,18 +5,24 @@
 import {
   ConfState,
   type Entry,
-  type HardState as LibraryHardState,
+  HardState as LibraryHardState,
   Message,
   type MessageType,
   Snapshot,
   SnapshotMetadata,
   ridnone,
 } from '@coaty/consensus.raft/ported/raftpb/raft.pb.js';
+import {
+  ErrCompacted,
+  ErrUnavailable,
+  type Storage,
+} from '@coaty/consensus.raft/ported/storage.js';
 import { logIndex, type RaftId, raftId, term } from '../base/ids.ts';
 import type { Configuration, HardState, SnapshotRecord } from './log/log-storage.ts';
+import type { LogTail } from './log/log-tail.ts';
 import type { WireMessage } from './wire-message.ts';
 
-export function toRid(id: RaftId | undefined): string {
+function toRid(id: RaftId | undefined): string {
   return id === undefined ? ridnone : String(id);
 }
 
@@ -44,7 +50,7 @@ export function fromConfState(state: ConfState): Configuration {
   };
 }
 
-export function toConfState(configuration: Configuration): ConfState {
+function toConfState(configuration: Configuration): ConfState {
   return new ConfState({
     voters: configuration.voters.map(String),
     learners: configuration.learners.map(String),
@@ -63,7 +69,7 @@ export function fromSnapshot(snapshot: Snapshot): SnapshotRecord {
   };
 }
 
-export function toSnapshot(record: SnapshotRecord): Snapshot {
+function toSnapshot(record: SnapshotRecord): Snapshot {
   return new Snapshot({
     data: record.data,
     metadata: new SnapshotMetadata({
@@ -106,4 +112,49 @@ export function toLibraryMessage(message: WireMessage): Message {
     entries: message.entries as Entry[],
     ...(message.snapshot ? { snapshot: toSnapshot(message.snapshot) } : {}),
   });
+}
+
+/** Gives the library access to the log in memory. */
+export class TailStorage implements Storage {
+  readonly #tail: LogTail;
+  readonly #hardState: HardState;
+  readonly #configuration: Configuration;
+
+  constructor(tail: LogTail, hardState: HardState, configuration: Configuration) {
+    this.#tail = tail;
+    this.#hardState = hardState;
+    this.#configuration = configuration;
+  }
+
+  InitialState(): ReturnType<Storage['InitialState']> {
+    const { term: storedTerm, vote, commit } = this.#hardState;
+    const hardState = new LibraryHardState({ term: storedTerm, vote: toRid(vote), commit });
+    return [hardState, toConfState(this.#configuration), null];
+  }
+
+  Entries(from: number, until: number, maxSize: number): ReturnType<Storage['Entries']> {
+    if (from < this.#tail.firstIndex) return [[], new ErrCompacted()];
+    if (until > this.#tail.lastIndex + 1) return [[], new ErrUnavailable()];
+    // The library asks for eight times its own limit and must not shorten the answer, so an eighth
+    // is returned.
+    return [this.#tail.slice(from, until, maxSize / 8), null];
+  }
+
+  Term(index: number): ReturnType<Storage['Term']> {
+    if (index < this.#tail.firstIndex - 1) return [0, new ErrCompacted()];
+    const found = this.#tail.term(index);
+    return found === undefined ? [0, new ErrUnavailable()] : [found, null];
+  }
+
+  LastIndex(): ReturnType<Storage['LastIndex']> {
+    return [this.#tail.lastIndex, null];
+  }
+
+  FirstIndex(): ReturnType<Storage['FirstIndex']> {
+    return [this.#tail.firstIndex, null];
+  }
+
+  Snapshot(): ReturnType<Storage['Snapshot']> {
+    return [toSnapshot(this.#tail.snapshot), null];
+  }
 }

@@ -11,6 +11,7 @@
  * Rule for the caller: between `ready()` and `advance()` only `applyConfiguration` may be called.
  * After any exception the member must stop and start again from its storage.
  */
+import { Changer } from '@coaty/consensus.raft/ported/confchange/confchange.js';
 import { type Logger as LibraryLogger, setLogger } from '@coaty/consensus.raft/ported/logger.js';
 import { type Ready, SnapshotStatus } from '@coaty/consensus.raft/ported/node.js';
 import {
@@ -24,16 +25,10 @@ import {
   ConfChangeType,
   ConfChangeV2,
   Entry,
-  HardState as LibraryHardState,
   Message,
   MessageType,
 } from '@coaty/consensus.raft/ported/raftpb/raft.pb.js';
 import { RawNode } from '@coaty/consensus.raft/ported/rawnode.js';
-import {
-  ErrCompacted,
-  ErrUnavailable,
-  type Storage,
-} from '@coaty/consensus.raft/ported/storage.js';
 import { type LogIndex, logIndex, type RaftId, raftId } from '../base/ids.ts';
 import { invariant } from '../base/invariant.ts';
 import type { Logger } from '../base/logger.ts';
@@ -52,10 +47,8 @@ import {
   fromLibraryMessage,
   fromSnapshot,
   optionalId,
-  toConfState,
+  TailStorage,
   toLibraryMessage,
-  toRid,
-  toSnapshot,
 } from './library-conversions.ts';
 import type { LogTail } from './log/log-tail.ts';
 import type { ConsensusOptions, ConsensusTuning } from './options.ts';
@@ -137,12 +130,16 @@ export class RaftCore {
   constructor(options: RaftCoreOptions) {
     this.#id = options.id;
     this.#tail = options.tail;
+    const { configuration } = options.tail.snapshot;
+    // The library copies the whole configuration for each member that it restores.
+    const isSimple = configuration.votersOutgoing.length === 0 && configuration.learners.length > 0;
+    const first = isSimple ? { ...configuration, learners: [] } : configuration;
     this.rawNode = RawNode.NewRawNode(
       new RaftConfig({
         id: String(options.id),
         electionTick: options.electionTicks,
         heartbeatTick: options.heartbeatTicks,
-        storage: new TailStorage(options.tail, options.hardState),
+        storage: new TailStorage(options.tail, options.hardState, first),
         applied: options.tail.snapshot.index,
         maxSizePerMsg: options.maxMessageBytes,
         maxCommittedSizePerReady: noLimit,
@@ -155,6 +152,7 @@ export class RaftCore {
         logger: libraryLogger(options.logger),
       }),
     );
+    if (isSimple) this.#restoreLearners(configuration.learners);
     const raft = this.rawNode.raft;
     raft.resetRandomizedElectionTimeout = () => {
       raft.randomizedElectionTimeout =
@@ -334,53 +332,20 @@ export class RaftCore {
     return found;
   }
 
+  #restoreLearners(learners: readonly RaftId[]): void {
+    const { raft } = this.rawNode;
+    const type = CHANGE_TYPES['add-learner'];
+    const changes = learners.map((id) => new ConfChangeSingle({ type, nodeId: String(id) }));
+    const changer = new Changer(raft.prs, raft.raftLog.lastIndex());
+    const [config, progress, error] = changer.simple(...changes);
+    if (error) throw error;
+    raft.switchToConfig(config, progress);
+  }
+
   #stepProposal(entries: Entry[]): boolean {
     const message = new Message({ type: MessageType.MsgProp, from: String(this.#id) });
     message.entries = entries;
     return this.rawNode.raft.Step(message) === null;
-  }
-}
-
-/** Gives the library access to the log in memory. */
-class TailStorage implements Storage {
-  readonly #tail: LogTail;
-  readonly #hardState: HardState;
-
-  constructor(tail: LogTail, hardState: HardState) {
-    this.#tail = tail;
-    this.#hardState = hardState;
-  }
-
-  InitialState(): ReturnType<Storage['InitialState']> {
-    const { term: storedTerm, vote, commit } = this.#hardState;
-    const hardState = new LibraryHardState({ term: storedTerm, vote: toRid(vote), commit });
-    return [hardState, toConfState(this.#tail.snapshot.configuration), null];
-  }
-
-  Entries(from: number, until: number, maxSize: number): ReturnType<Storage['Entries']> {
-    if (from < this.#tail.firstIndex) return [[], new ErrCompacted()];
-    if (until > this.#tail.lastIndex + 1) return [[], new ErrUnavailable()];
-    // The library asks for eight times its own limit and must not shorten the answer, so an eighth
-    // is returned.
-    return [this.#tail.slice(from, until, maxSize / 8), null];
-  }
-
-  Term(index: number): ReturnType<Storage['Term']> {
-    if (index < this.#tail.firstIndex - 1) return [0, new ErrCompacted()];
-    const found = this.#tail.term(index);
-    return found === undefined ? [0, new ErrUnavailable()] : [found, null];
-  }
-
-  LastIndex(): ReturnType<Storage['LastIndex']> {
-    return [this.#tail.lastIndex, null];
-  }
-
-  FirstIndex(): ReturnType<Storage['FirstIndex']> {
-    return [this.#tail.firstIndex, null];
-  }
-
-  Snapshot(): ReturnType<Storage['Snapshot']> {
-    return [toSnapshot(this.#tail.snapshot), null];
   }
 }
 
