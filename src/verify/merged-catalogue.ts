@@ -79,7 +79,8 @@ export class MergedCatalogue {
           after === undefined ? request : { ...request, after },
         );
         yield* page;
-        after = page.at(-1)?.path;
+        // Later pages are requests of their own, each over a link to that peer.
+        after = page.length < PAGE_MAX_COUNT ? undefined : page.at(-1)?.path;
       } while (after !== undefined);
     } catch {
       this.unread.add(peer);
