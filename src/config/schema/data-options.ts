@@ -216,7 +216,7 @@ export const load = z.strictObject({
   }),
   checkpointIntervalMs: durationMs({
     description:
-      'Time between checkpoints of a running job. A new leader repeats at most the work since the last checkpoint.',
+      'Time between checkpoints of a running job; above 50 peers it grows with their number. A new leader repeats at most the work since the last checkpoint.',
     default: 2 * SECOND_MS,
     min: 100,
     max: 5 * MINUTE_MS,

@@ -29,6 +29,12 @@ const RESTART_DELAY_MS = 1000;
 /** Task ids reserved for one driver. The next driver of the same run starts above them. */
 const TASK_IDS_PER_DRIVER = 2 ** 32;
 
+/**
+ * A checkpoint has figures of each member, and each member gets it. Above this size checkpoints become
+ * rarer, so that a member gets the same bytes in a second.
+ */
+const CHECKPOINT_MEMBER_COUNT = 50;
+
 export class Coordinator {
   readonly #options: CoordinatorOptions;
   readonly #drivers = new Map<JobId, JobDriver>();
@@ -130,6 +136,8 @@ export class Coordinator {
     const placement = this.#placement;
     if (term === undefined || !placement) return;
     const spec = record.spec as JobSpec;
+    const { limits } = this.#options;
+    const stretch = Math.max(1, placement.memberCount / CHECKPOINT_MEMBER_COUNT);
     const logger = this.#options.logger.child({ job: record.id });
     try {
       failpoint('job.drive.begin');
@@ -143,7 +151,7 @@ export class Coordinator {
           checkpoint: record.checkpoint,
           accepts: compileFilters(spec),
           placement,
-          limits: this.#options.limits,
+          limits: { ...limits, checkpointIntervalMs: limits.checkpointIntervalMs * stretch },
           random: this.#options.random,
           firstTaskId: 1 + this.#driverCount++ * TASK_IDS_PER_DRIVER,
           ...(record.lastFree !== undefined && { lastFree: record.lastFree }),
