@@ -132,6 +132,11 @@ await runParts(
     },
     { name: 'long stories', command: npm('test:long'), seconds: 360 },
     {
+      name: 'a simulated fleet of 1,000 peers',
+      command: npm('sim:fleet', '--seed', String(seed)),
+      seconds: 360,
+    },
+    {
       name: 'simulated consensus',
       command: npm('sim:raft', '--seeds', `${seed}..${seed + 50 * minutes}`),
       seconds: 5 * minutes,

@@ -15,6 +15,7 @@ export const CI_ONLY = [
   's3/sigv4',
   's3/writes/object-writes',
   'serve/io/client-server',
+  'sim/fleet/fleet-sim',
   'sim/raft/planted-bugs',
   'support-tests/*',
   'tooling/{bench,layers,lint,local-cluster,run-tests}',

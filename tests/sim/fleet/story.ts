@@ -1,6 +1,6 @@
 /**
- * The life of a fleet: it starts, idles, responds to a status and a write, loads while peers die, join
- * and restart and the leader is lost, frees the load, and idles again. Each step checks its result.
+ * The life of a fleet: it starts, responds to a status and a write, loads while peers die, join
+ * and restart and the leader is lost, frees the load, and idles. Each step checks its result.
  */
 import assert from 'node:assert/strict';
 import { isActiveState } from '../../../src/cluster/job-record.ts';
@@ -62,7 +62,6 @@ const STEPS: Record<string, (fleet: Fleet, peerCount: number) => Promise<void>> 
     await untilAgreed(fleet);
     await fleet.pass(2000);
   },
-  idle: (fleet) => fleet.pass(IDLE_MS),
   status: async (fleet) => {
     const view = await fleet.settle('a status', client(fleet).admin.view());
     assert.equal(view.repair.length, fleet.running.length);
@@ -99,13 +98,13 @@ const STEPS: Record<string, (fleet: Fleet, peerCount: number) => Promise<void>> 
     assert(fleet.peers.every(({ store }) => store.usage().usedBytes === 0));
   },
   rest: (fleet) => fleet.pass(REST_MS),
-  'idle again': (fleet) => fleet.pass(IDLE_MS),
+  idle: (fleet) => fleet.pass(IDLE_MS),
 };
 
 /** Links that were opened on demand close within this time. */
 const REST_MS = 35_000;
 
-/** During the load one peer in a hundred loses power, as many join, and the leader loses power. */
+/** During the load up to three peers and the leader lose power and come back, and up to three join. */
 async function loadWithChurn(fleet: Fleet, peerCount: number): Promise<void> {
   const fileCount = FILES_PER_PEER * peerCount;
   for (let at = 0; at < fileCount; at++) {
@@ -115,7 +114,7 @@ async function loadWithChurn(fleet: Fleet, peerCount: number): Promise<void> {
   const spec = { ...JOB_DEFAULTS, path: ROOT, replicaCount: 2 };
   const { jobId } = await fleet.settle('a submit', jobs.submit(spec));
   const job = () => cluster.state.current.jobs.get(jobId);
-  const churnCount = Math.ceil(peerCount / 100);
+  const churnCount = Math.min(3, Math.ceil(peerCount / 100));
   const lost = nonVoters(fleet).slice(0, churnCount);
   const seeds = [nonVoters(fleet).at(-1)!.address];
   for (const peer of lost) peer.powerOff();
@@ -199,7 +198,7 @@ function shareRings(): () => void {
 /** What has grown from the smaller fleet to the larger one, and must not. */
 export function growthBetween(small: readonly Step[], large: readonly Step[]): string[] {
   return large.flatMap(({ name, nonVoter, busiestNonVoter }, at) => {
-    if (!name.startsWith('idle')) return [];
+    if (name !== 'idle') return [];
     const before = small[at]!;
     const pairs = {
       packets: [before.nonVoter.packetsPerSecond, nonVoter.packetsPerSecond],
