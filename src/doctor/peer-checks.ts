@@ -2,6 +2,7 @@
 import { connect } from 'node:net';
 import { availableParallelism } from 'node:os';
 import type { PeerId } from '../base/ids.ts';
+import { FAN_OUT } from '../base/relay-tree.ts';
 import { formatSize, MIB } from '../base/units.ts';
 import { forEachAtOnce } from '../base/work-limit.ts';
 import type { Member } from '../cluster/member.ts';
@@ -46,20 +47,26 @@ const REFUSAL_REMEDIES: Partial<Record<RefusalReason, string>> = {
   protocol_version: 'finish the upgrade, see docs/UPGRADES.md',
 };
 
-/** Checks whether this peer reaches the others: by links, and at their data ports. */
+/**
+ * Checks whether this peer reaches the others: by links, and at their data ports. In a large cluster it
+ * checks those that follow it among the members, so each peer is checked by as many.
+ */
 export async function checkReach(
   members: readonly Member[],
   self: PeerId,
   network: Pick<PeerNetwork, 'linkTo'>,
   hasLeader: boolean,
 ): Promise<readonly CheckResult[]> {
-  const others = members.filter(({ id }) => id !== self);
+  const own = members.findIndex(({ id }) => id === self);
+  const all = [...members.slice(own + 1), ...members.slice(0, Math.max(0, own))];
+  const others = all.slice(0, FAN_OUT);
   const results: CheckResult[] = [];
   await forEachAtOnce(others, TURN_COUNT, async (member) => {
     results.push(...(await checkMember(member, network, hasLeader)));
   });
   if (results.length > 0 || others.length === 0) return results;
-  return [ok(NETWORK, 'reaches the REST and the data port of every other peer')];
+  const which = all.length > FAN_OUT ? `the next ${FAN_OUT} peers` : 'every other peer';
+  return [ok(NETWORK, `reaches the REST and the data port of ${which}`)];
 }
 
 async function checkMember(

@@ -51,3 +51,13 @@ test('reach checks: a stopped peer is to be removed only while there is a leader
   t.regex((await remedy(true)) ?? '', /^start it; .* ringload cluster remove /);
   t.is(await remedy(false), 'start it');
 });
+
+test('peer checks: among many members a peer checks the 16 that follow it', async (t) => {
+  const address = `127.0.0.1:${await freePort()}`;
+  const ids = Array.from({ length: 40 }, (_, at) => peerId(`p${at}`));
+  const members = ids.map((id) => ({ id, address, dataEndpoint: '' }) as Member);
+  const checked: string[] = [];
+  const linkTo = (id: string) => void checked.push(id);
+  t.is((await checkReach(members, ids[30]!, { linkTo }, true)).length, 16);
+  t.deepEqual(checked.sort(), [...ids.slice(31), ...ids.slice(0, 7)].sort());
+});
