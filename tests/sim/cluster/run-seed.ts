@@ -160,6 +160,8 @@ class Run implements Cluster {
       // Why not drawn: what other seeds met stays what they meet.
       config: simConfig(this.#plan, { areFetchesFollowed: this.world.seed % 4 === 1 }),
       index,
+      // Every third seed has two or three zones.
+      ...(this.world.seed % 3 === 2 && { zone: `z${index % (2 + (this.world.seed % 2))}` }),
       regionCount: this.#plan.regionCount,
       join: index === 0 ? [] : this.peers.slice(0, 2).map(({ address }) => address),
       peerAt: (address) => this.peers.find((each) => each.address === address),

@@ -61,6 +61,7 @@ export interface SimPeerOptions {
   readonly hub: MemoryPeerHub;
   readonly config: SimConfig;
   readonly index: number;
+  readonly zone?: string;
   readonly regionCount: number;
   readonly join: readonly string[];
   readonly peerAt: (address: string) => SimPeer | undefined;
@@ -318,7 +319,7 @@ export class SimPeer {
           address: this.address,
           dataEndpoint: `http://${this.address}`,
           weight: 0.05,
-          zone: '',
+          zone: this.#options.zone ?? '',
           capacityBytes: local.store.usage().capacityBytes,
           generation: this.identity.generation,
           reads: { format: CLUSTER_FORMAT, generation: this.identity.generation },
