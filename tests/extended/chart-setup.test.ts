@@ -102,3 +102,12 @@ requires(missing)('chart: each peer gets the labels of its number', async (t) =>
   t.is(await flagsOf('my-0-ringload-1'), '--label gpu/model=x');
   await t.throwsAsync(rendered('--set', 'peerLabels[0].label=team'), { message: /peerLabels/ });
 });
+
+requires(missing)('chart: with zones, a peer gets the zone of its pod', async (t) => {
+  await using folder = await tempFolder('chart');
+  const manifests = await rendered('--set', 'zones.enabled=true');
+  await writeFile(join(folder.path, 'all.yaml'), manifests);
+  await t.notThrowsAsync(run(VALIDATE, ['--strict', join(folder.path, 'all.yaml')]));
+  t.regex(manifests, /RINGLOAD_PEER_ZONE\n.*metadata\.labels\['topology\.kubernetes\.io\/zone'\]/);
+  t.notRegex(await rendered(), /RINGLOAD_PEER_ZONE/);
+});

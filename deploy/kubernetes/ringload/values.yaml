@@ -15,6 +15,14 @@ replicas: 3
 peerLabels: []
 #  - { label: team=vision, peers: [0, 1] }
 
+# Keeps copies in different zones: docs/PLACEMENT.md.
+zones:
+  # Spreads the pods over the values of the label, and gives each peer its pod's value as its zone.
+  enabled: false
+  # Kubernetes copies this label from the node to the pod, by default from version 1.35 on. Elsewhere an
+  # admission policy has to; a peer whose pod lacks the label has no zone.
+  label: topology.kubernetes.io/zone
+
 # Domain of the cluster's names.
 clusterDomain: cluster.local
 

@@ -46,6 +46,13 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {{- include "ringload.selector" . | nindent 14 }}
+        {{- if (.Values.zones).enabled }}
+        - maxSkew: 1
+          topologyKey: {{ .Values.zones.label | quote }}
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{- include "ringload.selector" . | nindent 14 }}
+        {{- end }}
       containers:
         - name: peer
           image: {{ include "ringload.image" . }}
@@ -71,6 +78,10 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: RINGLOAD_PEER_ADVERTISE_HOST
               value: $(POD_NAME).{{ include "ringload.peerDomain" . }}
+            {{- if (.Values.zones).enabled }}
+            - name: RINGLOAD_PEER_ZONE
+              valueFrom: { fieldRef: { fieldPath: "metadata.labels['{{ .Values.zones.label }}']" } }
+            {{- end }}
           {{- with .Values.secrets.store }}
           envFrom:
             - secretRef: { name: {{ . }} }
