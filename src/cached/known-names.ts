@@ -2,14 +2,18 @@
  * Listings while an under store is away. The names below a path are known if its newest load has
  * SUCCEEDED, has filtered nothing out, every file that it counted still has its record on a reachable
  * peer, and no client has written there since. Then no request needs the store to learn which files exist.
+ *
+ * A member that has just fallen silent still counts as reachable. When it fails to list, it is left out
+ * for a while and the records are counted again: other members may have copies of all that it has.
  */
 import { within, type Clock } from '../base/clock.ts';
 import { RingloadError, toRingloadError, type ErrorCode } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
-import type { FileRecord } from '../cache/file-catalog.ts';
+import type { FileRecord, ScanRequest } from '../cache/file-catalog.ts';
 import type { ClusterState } from '../cluster/cluster-state.ts';
 import { isActiveState, type JobRecord, rootsOf } from '../cluster/job-record.ts';
-import type { NameSource } from '../files/door.ts';
+import type { FilePage } from '../files/door.ts';
+import type { LeftOut } from '../files/names.ts';
 import { kindOf } from '../stores/table.ts';
 import { browseByList, isWithinLimit, keptPage, pagesOf } from '../ufs/browse.ts';
 import { isAtOrBelow } from '../ufs/path.ts';
@@ -18,7 +22,7 @@ import type { BrowsePage, BrowseRequest, ListPage, ListRequest } from '../ufs/un
 export interface KnownNamesOptions {
   readonly state: () => Pick<ClusterState, 'jobs' | 'lastFree'>;
   /** Records of the whole cluster below a path, in order, 1,000 at most. */
-  readonly list: NameSource['list'];
+  readonly list: (request: ScanRequest, leftOut?: LeftOut) => Promise<FilePage>;
   /** The members that `list` asks. */
   readonly reachable: () => readonly PeerId[];
   /** Whether a client may have written at or below the path since the load listed it. */
@@ -40,12 +44,13 @@ const SHORT_PATIENCE_MS = 50;
 const AWAY_MS = 5_000;
 /** How long a count holds. What changes the names meanwhile is seen later. */
 const COUNT_KEPT_MS = 30_000;
+/** How often a listing begins, if members fail or come back during it. */
+const ATTEMPT_MAX_COUNT = 3;
 const PAGE_MAX_COUNT = 1_000;
 const AWAY_CODES: readonly ErrorCode[] = ['ufs_unavailable', 'ufs_throttled', 'deadline_exceeded'];
 
 interface Count {
   readonly job: JobRecord;
-  /** The newest free, and the reachable members. */
   readonly view: string;
   readonly atMs: number;
   readonly isComplete: Promise<boolean>;
@@ -56,9 +61,20 @@ export class KnownNames {
   readonly #counts = new Map<string, Count>();
   /** Mounts whose stores have failed, and when. */
   readonly #failedMs = new Map<string, number>();
+  /** Members that have failed to list, and until when they are left out. */
+  readonly #silentUntilMs = new Map<PeerId, number>();
+  readonly #leftOut: LeftOut = {
+    has: (peer) => this.#options.clock.nowMs() < (this.#silentUntilMs.get(peer) ?? -Infinity),
+    add: (peer) => this.#silentUntilMs.set(peer, this.#options.clock.nowMs() + COUNT_KEPT_MS),
+  };
 
   constructor(options: KnownNamesOptions) {
     this.#options = options;
+  }
+
+  /** A link to the member has opened. */
+  noteAlive(peer: PeerId): void {
+    this.#silentUntilMs.delete(peer);
   }
 
   /**
@@ -73,7 +89,8 @@ export class KnownNames {
     const { clock } = this.#options;
     const failedMs = this.#failedMs.get(mount) ?? -Infinity;
     if (clock.nowMs() - failedMs < AWAY_MS) {
-      if (await this.areKnown(path)) return known();
+      const cached = await this.#ifKnown(path, known);
+      if (cached) return outcomeOf(cached);
       throw new RingloadError(
         'ufs_unavailable',
         `the store of ${mount} does not answer, and not all names below ${path} are known: a load of it would have brought them`,
@@ -85,8 +102,24 @@ export class KnownNames {
       else this.#failedMs.delete(mount);
     });
     const first = await within(clock, PATIENCE_MS, asked);
-    if ((!first || isAway(first)) && (await this.areKnown(path))) return known();
-    return outcomeOf(await asked);
+    const cached = !first || isAway(first) ? await this.#ifKnown(path, known) : undefined;
+    return outcomeOf(cached ?? (await asked));
+  }
+
+  /** What `read` gets from the same members that were counted. Undefined: not all names are known. */
+  async #ifKnown<T>(path: string, read: () => Promise<T>): Promise<Settled<T> | undefined> {
+    for (let attempt = 0; attempt < ATTEMPT_MAX_COUNT; attempt++) {
+      const view = this.#view();
+      const end = (await this.areKnown(path)) ? await settled(read()) : undefined;
+      if (this.#view() === view) return end;
+    }
+    return undefined;
+  }
+
+  /** The newest free, and the members that are asked. */
+  #view(): string {
+    const { state, reachable } = this.#options;
+    return [state().lastFree, ...reachable().filter((peer) => !this.#leftOut.has(peer))].join(' ');
   }
 
   /**
@@ -103,7 +136,9 @@ export class KnownNames {
       isGone ? SHORT_PATIENCE_MS : PATIENCE_MS,
       asked,
     );
-    if ((!first || isAway(first)) && (await this.areKnown(path)) && !(await this.#has(path))) {
+    const has = () => this.#has(path);
+    const isCached = !first || isAway(first) ? await this.#ifKnown(path, has) : undefined;
+    if (isCached && !outcomeOf(isCached)) {
       throw new RingloadError('ufs_not_found', `${path} does not exist, as its last load has seen`);
     }
     return outcomeOf(await asked);
@@ -112,13 +147,16 @@ export class KnownNames {
   /** One level of the names, as a store tells it. */
   browse(request: BrowseRequest): Promise<BrowsePage> {
     this.#options.onBrowse?.();
-    return browseByList((list) => this.list(list), request);
+    return browseByList((list) => this.list(list, this.#leftOut), request);
   }
 
   /** The cached objects at and below a path. */
-  async list({ root, after, limit, linksWithin }: ListRequest): Promise<ListPage> {
+  async list(
+    { root, after, limit, linksWithin }: ListRequest,
+    leftOut?: LeftOut,
+  ): Promise<ListPage> {
     const page = await keptPage(
-      (from) => this.#options.list({ root, limit, after: from }),
+      (from) => this.#options.list({ root, limit, after: from }, leftOut),
       after,
       (files: readonly FileRecord[]) =>
         files.filter((file) => isWithinLimit(file, { linksWithin })),
@@ -139,9 +177,8 @@ export class KnownNames {
   }
 
   #counted({ job, root }: { readonly job: JobRecord; readonly root: string }): Promise<boolean> {
-    const { clock, state, reachable } = this.#options;
-    const atMs = clock.nowMs();
-    const view = [state().lastFree, ...reachable()].join(' ');
+    const atMs = this.#options.clock.nowMs();
+    const view = this.#view();
     const kept = this.#counts.get(root);
     const isSame = kept?.job === job && kept.view === view;
     if (isSame && atMs - kept.atMs < COUNT_KEPT_MS) return kept.isComplete;
@@ -174,7 +211,8 @@ export class KnownNames {
     await this.#options.askForWrites();
     let count = 0;
     for (const root of rootsOf(spec)) {
-      const read = (after?: string) => this.#options.list({ root, limit: PAGE_MAX_COUNT, after });
+      const read = (after?: string) =>
+        this.#options.list({ root, limit: PAGE_MAX_COUNT, after }, this.#leftOut);
       for await (const page of pagesOf(read)) {
         // Count only records written by loads: others could hide a missing file.
         count += page.files.filter(({ loadedBy }) => loadedBy !== undefined).length;
@@ -185,7 +223,7 @@ export class KnownNames {
   }
 
   async #has(path: string): Promise<boolean> {
-    const { files } = await this.#options.list({ root: path, limit: 1 });
+    const { files } = await this.#options.list({ root: path, limit: 1 }, this.#leftOut);
     return files[0]?.path === path;
   }
 }

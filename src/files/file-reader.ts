@@ -23,7 +23,7 @@ import type { FilePage, FilePlacement, FileService, OpenRange } from './door.ts'
 import { FileFinder, type FileFinderOptions, type MarkedFile } from './file-finder.ts';
 import { RangeBody, RangePieces, stitch, type StitchOptions } from './range-pieces.ts';
 import { AHEAD_MAX_BYTES } from './read-ahead.ts';
-import { listFiles, storeBrowser, type BrowserOptions } from './names.ts';
+import { listFiles, type LeftOut, storeBrowser, type BrowserOptions } from './names.ts';
 import type { SegmentSources } from './segment-sources.ts';
 
 export interface FileReaderOptions extends FileFinderOptions, StoreRanges, BrowserOptions {
@@ -89,8 +89,8 @@ export class FileReader extends FileFinder implements FileService {
   }
 
   /** Cached files of the cluster at or below `root`, in order of UTF-8 bytes, 1,000 at most. */
-  list(asked: ScanRequest): Promise<FilePage> {
-    return listFiles(this.#options, asked);
+  list(asked: ScanRequest, leftOut?: LeftOut): Promise<FilePage> {
+    return listFiles(this.#options, asked, leftOut);
   }
 
   /**

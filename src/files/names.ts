@@ -70,22 +70,36 @@ export interface ListParts {
   readonly isFreed?: (record: FileRecord) => boolean;
 }
 
+/** Members that a listing leaves out, as it does unreachable ones. */
+export interface LeftOut {
+  has(peer: PeerId): boolean;
+  /** The member has not responded. The page fails, when all members have responded or failed. */
+  add(peer: PeerId): void;
+}
+
 /** Cached files of the cluster at or below `root`, in order of UTF-8 bytes, 1,000 at most. */
 export async function listFiles(
   { network, catalog, isFreed, placement: placementNow }: ListParts,
   asked: ScanRequest,
+  leftOut?: LeftOut,
 ): Promise<FilePage> {
   const placement = placementNow();
   const { members, self } = placement;
   const limit = Math.min(LIST_MAX_COUNT, asked.limit);
   const request = { ...asked, limit };
-  const asks = (peer: PeerId): boolean => peer === self || placement.isReachable(peer);
+  const asks = (peer: PeerId): boolean =>
+    peer === self || (placement.isReachable(peer) && leftOut?.has(peer) !== true);
   const unanswered = members.filter((peer) => !asks(peer));
-  const pages = await Promise.all(
-    members
-      .filter(asks)
-      .map((peer) => (peer === self ? catalog.scan(request) : network.listAt(peer, request))),
-  );
+  const scanAt = (peer: PeerId): Promise<readonly FileRecord[]> =>
+    network.listAt(peer, request).catch((thrown: unknown) => {
+      leftOut?.add(peer);
+      throw thrown;
+    });
+  const scans = members
+    .filter(asks)
+    .map((peer) => (peer === self ? catalog.scan(request) : scanAt(peer)));
+  if (leftOut) await Promise.allSettled(scans);
+  const pages = await Promise.all(scans);
   const byPath = new Map<string, FileRecord>();
   for (const record of pages.flat())
     if (isFreed?.(record) !== true && !isCorrupt(record)) byPath.set(record.path, record);

@@ -36,7 +36,7 @@ export function openNames(context: Context): {
   const names = new KnownNames({
     state,
     reachable,
-    list: (request) => files().list(request),
+    list: (request, leftOut) => files().list(request, leftOut),
     mayTell: (path) => files().mayTrustCaches(path),
     isOutdated: (load, path) => writtenNames.outdates(load, path) || mayHaveMissedWrites(path),
     askForWrites: async () => {
@@ -49,6 +49,9 @@ export function openNames(context: Context): {
     onBrowse: () => {
       metrics.count('s3_cached_listings_total', {});
     },
+  });
+  cluster.network.onLinkChange(({ peerId, connected }) => {
+    if (connected) names.noteAlive(peerId);
   });
   return { names, writtenNames };
 }
