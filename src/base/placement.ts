@@ -1,6 +1,10 @@
 /** What all users of the ring know of it: readers, the scheduler of a job, repair and verification. */
 import type { PeerId } from './ids.ts';
 
+/** How owners are chosen: clockwise on the ring, or spread over zones. */
+export const PLACEMENTS = ['ring', 'zones'] as const;
+export type PlacementKind = (typeof PLACEMENTS)[number];
+
 /** A segment, as far as its owners depend on it. */
 export interface FileSegment {
   readonly path: string;

@@ -7,6 +7,7 @@
 import { RingloadError, toWireError, type ErrorCode } from '../base/errors.ts';
 import { epoch, type ClusterId, type Epoch, type JobId, type PeerId } from '../base/ids.ts';
 import type { PathRule } from '../base/path-rule.ts';
+import type { PlacementKind } from '../base/placement.ts';
 import { CLUSTER_FORMAT, FIRST_FORMAT, newerFormat } from './cluster-format.ts';
 import type { CommandResult } from './commands.ts';
 import type { FreeRecord } from './frees.ts';
@@ -21,10 +22,6 @@ import {
 import type { Member } from './member.ts';
 import type { MountRecord } from './mount-record.ts';
 import type { ScheduleRecord } from './schedule-record.ts';
-
-/** How owners are chosen: clockwise on the ring, or spread over zones. */
-export const PLACEMENTS = ['ring', 'zones'] as const;
-export type PlacementKind = (typeof PLACEMENTS)[number];
 
 export interface ClusterState {
   /** The cluster format in use; see `cluster-format.ts`. */

@@ -6,7 +6,7 @@
 import type { WireError } from '../base/errors.ts';
 import type { ClusterId, JobId, PeerId, Term } from '../base/ids.ts';
 import type { RuleChanges } from '../base/path-rule.ts';
-import type { PlacementKind } from './cluster-state.ts';
+import type { PlacementKind } from '../base/placement.ts';
 import type { JobCheckpoint, RecordedSpec, RecordedState } from './job-record.ts';
 import type { Announcement } from './member.ts';
 import type { MountChanges, MountRecord } from './mount-record.ts';

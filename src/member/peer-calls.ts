@@ -19,7 +19,7 @@ import type { FileRecord, ScanRequest } from '../cache/file-catalog.ts';
 import type { CacheUsage, SegmentCheck, SegmentKey } from '../cache/segment-store.ts';
 import type { FreedAmounts, FreeStatus } from '../cached/report.ts';
 import type { WriteBegin, WriteEnd, WriteNote } from '../cached/written-names.ts';
-import type { PlacementKind } from '../cluster/cluster-state.ts';
+import type { PlacementKind } from '../base/placement.ts';
 import type { Command, CommandResult } from '../cluster/commands.ts';
 import type { JobRef } from '../cluster/job-record.ts';
 import type { Announcement } from '../cluster/member.ts';

@@ -4,12 +4,13 @@ import {
   crossesZones,
   type FileSegment,
   type Owners,
+  type PlacementKind,
   type SelectedPeer,
 } from '../base/placement.ts';
 import type { Clock } from '../base/clock.ts';
 import type { PeerId } from '../base/ids.ts';
 import { isOnRing, isPresent, presentIds } from '../cluster/member.ts';
-import type { ClusterState, PlacementKind } from '../cluster/cluster-state.ts';
+import type { ClusterState } from '../cluster/cluster-state.ts';
 import type { Placement } from '../job/placement.ts';
 import type { PeerNetwork } from '../peer/peer-network.ts';
 import type { FirstOwners } from './first-owners.ts';

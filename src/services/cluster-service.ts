@@ -7,7 +7,8 @@ import { RingloadError } from '../base/errors.ts';
 import { clusterId, type PeerId } from '../base/ids.ts';
 import type { FileCatalog } from '../cache/file-catalog.ts';
 import type { CacheUsage, SegmentStore } from '../cache/segment-store.ts';
-import type { ClusterState, PlacementKind } from '../cluster/cluster-state.ts';
+import type { PlacementKind } from '../base/placement.ts';
+import type { ClusterState } from '../cluster/cluster-state.ts';
 import { isPresent, type Member } from '../cluster/member.ts';
 import type {
   ClusterService,

@@ -6,7 +6,8 @@
 import type { Clock } from '../base/clock.ts';
 import type { FileCatalog } from '../cache/file-catalog.ts';
 import { formatNeededBy } from '../cluster/cluster-format.ts';
-import type { ClusterState, PlacementKind } from '../cluster/cluster-state.ts';
+import type { PlacementKind } from '../base/placement.ts';
+import type { ClusterState } from '../cluster/cluster-state.ts';
 import { isOnRing } from '../cluster/member.ts';
 import type { PlacementChange } from '../http/services.ts';
 import type { ClusterParts } from '../member/cluster-parts.ts';

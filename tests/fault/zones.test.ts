@@ -105,6 +105,13 @@ test.serial('zones: a new cluster keeps a copy in each zone, and reads stay ther
   await expectAtS3(t, single, peers);
   await untilCounted(counted + 4 * bytesOf(single));
   t.is((await crossed('read')) - near, 2 * bytesOf(single));
+
+  // With two copies in each zone, a byte still crosses once.
+  const many = stage.addFiles({ count: 16, sizeBytes: 2 * SEGMENT_BYTES });
+  const plan = await cli('load', many.path, '--replicas', '4', '--plan', '--json');
+  t.is((JSON.parse(plan) as LoadPlan).crossZoneBytes, bytesOf(many));
+  await (await stage.load(many, { replicas: 4 })).succeeds();
+  t.is(await crossed('copy'), bytesOf(files) + bytesOf(many));
 });
 
 let changedOver: FileSet;

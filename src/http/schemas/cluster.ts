@@ -2,7 +2,7 @@
 import { AUDIT_ACTIONS, type AuditAction } from '../../access/audit.ts';
 import type { ClusterId, Epoch, Term } from '../../base/ids.ts';
 import { freshness } from './files.ts';
-import { PLACEMENTS } from '../../cluster/cluster-state.ts';
+import { PLACEMENTS } from '../../base/placement.ts';
 import type { MountRecord } from '../../cluster/mount-record.ts';
 import type { StoreKind } from '../../stores/kind.ts';
 import { inOrder, settingNamesOf, settingsNamed } from '../../stores/settings.ts';
