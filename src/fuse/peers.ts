@@ -10,8 +10,7 @@
 import { isIP } from 'node:net';
 import { hostname as hostName, networkInterfaces } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
-import { backoff } from '../base/clock.ts';
-import { errorFields, errorText, RingloadError, toRingloadError } from '../base/errors.ts';
+import { errorFields, errorText, RingloadError } from '../base/errors.ts';
 import type { Epoch } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
 import { Exchanger, problemOf, transportError } from '../cli/client/exchange.ts';
@@ -25,6 +24,7 @@ import { ConnectionPool } from '../wire/io/connection-pool.ts';
 import type { BodyTaker, HttpConnection, HttpResponse } from '../wire/io/http-connection.ts';
 import { BatchBody, copyInto, type WantedFile } from './batch-body.ts';
 import { ON_SELECTED, type Node } from './node-table.ts';
+import { CHECK_MS, retried } from './retried.ts';
 import type { Counters, MountSettings, PeerStatus } from './settings.ts';
 
 export interface PeersOptions {
@@ -54,31 +54,10 @@ interface Peer {
 
 /** How long a peer may send nothing before the next one is asked. It doubles with each round. */
 const SILENCE_MS = 3000;
-const CHECK_MS = 250;
 const PROBE_MS = 2000;
 /** A file of this size mostly arrives in one read with its head. */
 const FIRST_BYTES = 128 * 1024;
 const RECEIVED_BYTES = 512 * 1024;
-
-/** Repeats `attempt` after failures that may pass, until the deadline. @throws the last failure */
-export async function retried<T>(
-  deadlineMs: number,
-  logger: Logger,
-  attempt: (round: number) => Promise<T>,
-): Promise<T> {
-  for (let round = 1; ; round++) {
-    try {
-      return await attempt(round);
-    } catch (thrown) {
-      const pauseMs = backoff(round, 100, 1000);
-      const isLate = performance.now() + pauseMs + CHECK_MS >= deadlineMs;
-      if (isLate || !toRingloadError(thrown).retryable) throw thrown;
-      // The deadline may end the next attempt, and would then be the only reason in the log.
-      logger.warn('an attempt has failed, and is repeated', errorFields(thrown));
-      await delay(pauseMs);
-    }
-  }
-}
 
 export class Peers {
   readonly #options: PeersOptions;

@@ -25,7 +25,7 @@ import type { ChildrenPage } from '../http/services.ts';
 import { isAtOrBelow } from '../ufs/path.ts';
 import { isAlias } from './names.ts';
 import { directoryFacts, nameOf, ON_SELECTED, type Node, type NodeTable } from './node-table.ts';
-import { retried } from './peers.ts';
+import { retried } from './retried.ts';
 import type { Counters, MountSettings } from './settings.ts';
 
 export interface TreeOptions {
