@@ -20,7 +20,6 @@ import type {
   MountAnswer,
   MountList,
   PeerReport,
-  PlacementChange,
   RemovedMount,
 } from '../../http/services.ts';
 import { isActive, type JobStatus } from '../../job/report/job-status.ts';
@@ -63,7 +62,6 @@ export interface JobListFilter {
 
 /** Long enough for an attempt of 10 s, also where other peers could be asked. */
 const DOCTOR_TIMEOUT_MS = 30_000;
-const PLACEMENT_TIMEOUT_MS = 60_000;
 
 export class RingloadClient implements AsyncDisposable {
   readonly #caller: PeerCaller;
@@ -186,14 +184,6 @@ export class RingloadClient implements AsyncDisposable {
     const view = await this.#value(call('GET /v1/cluster', cluster.cluster, {}), options);
     this.#caller.learnFrom(view);
     return view;
-  }
-
-  /** Changes how owners are chosen. Each peer first goes through its catalogue for up to 10 seconds. */
-  async place(placement: PlacementChange['placement'], dryRun: boolean): Promise<PlacementChange> {
-    const body = { placement, dryRun };
-    return this.#value(call('POST /v1/cluster/placement', cluster.placementChange, {}, body), {
-      timeoutMs: PLACEMENT_TIMEOUT_MS,
-    });
   }
 
   /** The last changes that clients made at any peer, oldest first. */

@@ -1,5 +1,7 @@
 /** The client's calls about schedules and the setup. */
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import type { PlacementKind } from '../../base/placement.ts';
+import { placementChange } from '../../http/schemas/cluster.ts';
 import type { ScheduleStatus, SetupChange, SetupEntry } from '../../http/setup-services.ts';
 import type { ValueOf } from '../../http/schemas/json-schema.ts';
 import * as schemas from '../../http/schemas/setup.ts';
@@ -38,6 +40,7 @@ export class ScheduleCalls {
 
 /** Each mount waits for all peers. */
 const APPLY_TIMEOUT_MS = 600_000;
+const PLACEMENT_TIMEOUT_MS = 60_000;
 
 export class SetupCalls {
   readonly #caller: PeerCaller;
@@ -49,6 +52,16 @@ export class SetupCalls {
   async export(): Promise<Routes['GET /v1/cluster/setup']['response']> {
     const request = call('GET /v1/cluster/setup', schemas.setupExported, {});
     return (await send(this.#caller, request).catch(ifTooOld('an export'))).value;
+  }
+
+  /** Changes how owners are chosen. Each peer first goes through its catalogue for up to 10 seconds. */
+  async place(
+    placement: PlacementKind,
+    dryRun: boolean,
+  ): Promise<Routes['POST /v1/cluster/placement']['response']> {
+    const request = call('POST /v1/cluster/placement', placementChange, {}, { placement, dryRun });
+    const sent = send(this.#caller, request, { timeoutMs: PLACEMENT_TIMEOUT_MS });
+    return (await sent.catch(ifTooOld('a change of placement'))).value;
   }
 
   /** Undefined if the request was repeated: an earlier attempt may have made some of the changes. */

@@ -99,7 +99,7 @@ export async function runClusterPlacement(
   }
   const isDry = input.flag('dryRun');
   const client = await context.connect();
-  const change = await client.place(wanted, isDry);
+  const change = await client.setup.place(wanted, isDry);
   const { before, zones, segments, bytes, unanswered } = change;
   const changed = `${isDry ? 'would change' : 'changed'} from ${before} to ${wanted}`;
   const moves = `${formatSize(bytes)} in ${plural(segments, 'copy', 'copies')}, from peer to peer`;
