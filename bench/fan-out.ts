@@ -99,6 +99,7 @@ async function measure(setting: Setting): Promise<string[][]> {
   const sets = rows.flatMap(({ name, fileCount, fileBytes }) =>
     Array.from({ length: roundCount }, (_, round) => `${name}-${round}=${fileCount}=${fileBytes}`),
   );
+  sets.push(`warm-up=2=${MIB}`);
   const script = join(import.meta.dirname, 'support/fan-out-store.js');
   const [command = '', ...words] = [...prefix, process.execPath, script, host, ...sets];
   const store = await Child.start({ command, args: words });
@@ -106,9 +107,8 @@ async function measure(setting: Setting): Promise<string[][]> {
   const endpoint = await waitFor(() => /^http:\S+/m.exec(store.logs())?.[0], { what: 'the store' });
   await using cluster = contenders.includes('ringload')
     ? await Cluster.start({
-        peers: peerCount,
+        peers: 1,
         places: network.places,
-        foundedTogether: true,
         mounts: [`s3://data,endpoint=${endpoint}`],
         args: ['--insecure'],
         cacheCapacity: '4GiB',
@@ -122,6 +122,10 @@ async function measure(setting: Setting): Promise<string[][]> {
         ...(program !== undefined && { program }),
       })
     : undefined;
+  await cluster?.addPeers(peerCount - 1);
+  // The first load of a process also starts threads and compiles code.
+  const warmUp = { path: 's3://data/warm-up', replicas: peerCount };
+  await cluster?.waitForState(await cluster.submit(warmUp), 'SUCCEEDED');
   for (let index = 0; index < peerCount; index++) await network.limitLink({ index }, bitsPerSecond);
   const lines: string[][] = [];
   for (const row of rows) lines.push(await lineOf(row, { ...setting, network, endpoint, cluster }));
