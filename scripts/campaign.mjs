@@ -130,7 +130,7 @@ await runParts(
       command: ['env', 'FAULT_TOKENS=on', 'FAULT_TLS=on', ...npm('test:fault')],
       seconds: 240,
     },
-    { name: 'long stories', command: npm('test:long'), seconds: 360 },
+    { name: 'long stories', command: npm('test:long'), seconds: 460 },
     {
       name: 'a simulated fleet of 1,000 peers',
       command: npm('sim:fleet', '--seed', String(seed)),

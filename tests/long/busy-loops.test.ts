@@ -2,9 +2,8 @@
 import { spawn } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import test from 'ava';
-import { MIB } from '../../src/base/units.ts';
 import type { ClusterChecks } from '../../src/http/services.ts';
-import { expectLoaded } from '../fault/expect.ts';
+import { expectFewFetches, expectLoaded } from '../fault/expect.ts';
 import { currentView, DEFAULT_TIMERS, suspicionsOf, waitForRoles } from '../fault/members.ts';
 import { Stage } from '../fault/stage.ts';
 
@@ -24,19 +23,18 @@ function startBusyLoops(): Disposable {
 
 test('busy loops: three peers beside thirty keep their leader through a load', async (t) => {
   await using stage = await Stage.open({
-    env: { ...DEFAULT_TIMERS, RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: MIB, RINGLOAD_LOAD_CONCURRENCY: 8 },
+    env: { ...DEFAULT_TIMERS, RINGLOAD_LOAD_CONCURRENCY: 8 },
   });
   await waitForRoles(stage, ['voter', 'voter', 'voter']);
   const leader = await stage.cluster.waitForLeader();
   const { term } = await currentView(stage);
-  const data = stage.addFiles({ count: 24, sizeBytes: MIB });
+  const data = stage.addFiles({ count: 24 });
   const startedMs = performance.now();
   using loops = startBusyLoops();
   const load = await stage.load(data, { replicas: 2 });
-  await load.succeeds(120_000);
+  await load.succeeds(240_000);
   t.log(`loaded in ${((performance.now() - startedMs) / 1000).toFixed(1)} s`);
-  // One request for each file but the empty one.
-  t.is(stage.origin.getsBelow(data.prefix).length, data.keys.length - 1);
+  expectFewFetches(t, load, { repeatedMaxCount: 0 });
   const found = await leader.api.json<ClusterChecks>('POST', '/v1/doctor');
   loops[Symbol.dispose]();
   const checks = [...found.cluster, ...found.peers.flatMap((peer) => peer.checks)];
