@@ -7,18 +7,8 @@
  */
 import * as z from 'zod';
 import { cache, hf, lanes, load, ufs } from './data-options.ts';
-import {
-  access,
-  cluster,
-  http,
-  liveness,
-  log,
-  peer,
-  raft,
-  s3,
-  tls,
-  worker,
-} from './node-options.ts';
+import { access, http, s3, worker } from './door-options.ts';
+import { cluster, liveness, log, peer, raft, tls } from './node-options.ts';
 import { optionFacts, type OptionFacts, showBytes, showDurationMs } from './option.ts';
 
 export const configSchema = z.strictObject({
