@@ -231,7 +231,7 @@ export class FleetPeer {
     closer: Closer,
   ): Promise<ClusterParts> {
     const { generation } = this.identity;
-    const { pingIntervalMs, linkTimeoutMs } = CONFIG.liveness;
+    const { pingIntervalMs, linkTimeoutMs, linkIdleMs } = CONFIG.liveness;
     const openLinks = (rules: LinkRules) => {
       const network = this.#around.hub.createNetwork({
         ...rules,
@@ -239,7 +239,7 @@ export class FleetPeer {
         address: this.address,
         clock: life.clock,
         deliver: (arrive) => life.deliver(arrive),
-        limits: { pingIntervalMs, deadAfterMs: linkTimeoutMs },
+        limits: { pingIntervalMs, deadAfterMs: linkTimeoutMs, idleAfterMs: linkIdleMs },
       });
       return Promise.resolve({ network, announcement: this.announcement(generation) });
     };

@@ -9,8 +9,8 @@ const { values } = parseArgs({
   },
 });
 const sizes = values.peers.split(',').map(Number);
-if (!sizes.every((size) => Number.isInteger(size) && size >= 10)) {
-  console.error('--peers takes numbers from 10 up, separated by commas');
+if (!sizes.every((size) => Number.isInteger(size) && size >= 10 && size <= 1000)) {
+  console.error('--peers takes numbers from 10 to 1000, separated by commas');
   process.exit(2);
 }
 

@@ -8,7 +8,7 @@ import { JOB_DEFAULTS } from '../../../src/job/spec/spec.ts';
 import { Ring, type RingSpec } from '../../../src/ring/ring.ts';
 import { MOUNT } from '../cluster/sim-ufs.ts';
 import { Fleet } from './fleet.ts';
-import type { FleetPeer } from './fleet-peer.ts';
+import { CONFIG, type FleetPeer } from './fleet-peer.ts';
 
 const ROOT = `${MOUNT}/data`;
 const FILES_PER_PEER = 2;
@@ -57,7 +57,8 @@ export async function runStory(
 
 const STEPS: Record<string, (fleet: Fleet, peerCount: number) => Promise<void>> = {
   start: async (fleet, peerCount) => {
-    await fleet.startFormed(peerCount);
+    // The size counts those that join later: a cluster admits 1,000 members at most.
+    await fleet.startFormed(peerCount - churnOf(peerCount));
     await fleet.pass(1000);
     await untilAgreed(fleet);
     await fleet.pass(2000);
@@ -102,7 +103,9 @@ const STEPS: Record<string, (fleet: Fleet, peerCount: number) => Promise<void>> 
 };
 
 /** Links that were opened on demand close within this time. */
-const REST_MS = 35_000;
+const REST_MS = CONFIG.liveness.linkIdleMs + 7000;
+
+const churnOf = (peerCount: number): number => Math.min(3, Math.ceil(peerCount / 100));
 
 /** During the load up to three peers and the leader lose power and come back, and up to three join. */
 async function loadWithChurn(fleet: Fleet, peerCount: number): Promise<void> {
@@ -114,7 +117,7 @@ async function loadWithChurn(fleet: Fleet, peerCount: number): Promise<void> {
   const spec = { ...JOB_DEFAULTS, path: ROOT, replicaCount: 2 };
   const { jobId } = await fleet.settle('a submit', jobs.submit(spec));
   const job = () => cluster.state.current.jobs.get(jobId);
-  const churnCount = Math.min(3, Math.ceil(peerCount / 100));
+  const churnCount = churnOf(peerCount);
   const lost = nonVoters(fleet).slice(0, churnCount);
   const seeds = [nonVoters(fleet).at(-1)!.address];
   for (const peer of lost) peer.powerOff();
