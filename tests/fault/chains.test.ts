@@ -15,9 +15,13 @@ test.before(async () => {
   stage = await Stage.open({ peers: 5, proxied: true, env });
 });
 
-test.beforeEach(() => stage.restore());
+test.after.always(async () => {
+  await stage[Symbol.asyncDispose]();
+});
 
-test.after.always(() => stage[Symbol.asyncDispose]());
+test.beforeEach(async () => {
+  await stage.restore();
+});
 
 async function copiedBytesOf(peer: Peer): Promise<number> {
   return (await metricOf(peer, 'ringload_load_bytes_total{source="peer"}')) || 0;
