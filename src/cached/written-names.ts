@@ -27,6 +27,8 @@ export interface WriteBegin {
 
 export interface WriteEnd extends WriteBegin {
   readonly mayHaveChanged: boolean;
+  /** The receiver has been told of these writes, or will be: what was loaded since then stays. */
+  readonly isRepeated?: true;
 }
 
 export interface WrittenNamesOptions {

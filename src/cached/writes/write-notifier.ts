@@ -17,7 +17,7 @@ import { toRingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
 import { type Call, type LinkEvents } from '../../base/peer-call.ts';
-import type { FileCatalog } from '../../cache/file-catalog.ts';
+import type { FileCatalog, FileRecord } from '../../cache/file-catalog.ts';
 import type { WrittenPaths } from '../../files/written-paths.ts';
 import type { WrittenNames, WriteBegin, WriteEnd } from '../written-names.ts';
 
@@ -188,7 +188,7 @@ export class WriteNotifier {
     }
   }
 
-  async #ended({ write, paths, mayHaveChanged }: WriteEnd): Promise<void> {
+  async #ended({ write, paths, mayHaveChanged, isRepeated }: WriteEnd): Promise<void> {
     const { written, names, isInUse } = this.#options;
     for (const path of paths) {
       written.end(path, write, mayHaveChanged);
@@ -196,7 +196,8 @@ export class WriteNotifier {
     }
     if (!mayHaveChanged) return;
     const unused = paths.filter((path) => !isInUse(path));
-    await Promise.all([names.written(paths), this.#deleteRecords(unused)]);
+    if (isRepeated) await this.#deleteRecords(unused, (record) => written.isLoadedSince(record));
+    else await Promise.all([names.written(paths), this.#deleteRecords(unused)]);
   }
 
   #endedOrWarn(ended: WriteEnd): Promise<void> {
@@ -209,10 +210,15 @@ export class WriteNotifier {
     for (const forget of this.#forgetters) forget(path);
   }
 
-  async #deleteRecords(paths: readonly string[]): Promise<void> {
+  async #deleteRecords(
+    paths: readonly string[],
+    isKept?: (record: FileRecord) => boolean,
+  ): Promise<void> {
     const { catalog } = this.#options;
     const known = await catalog.getAll(paths);
-    const there = paths.filter((_path, index) => known[index] !== undefined);
+    const there = known.flatMap((record) =>
+      record && isKept?.(record) !== true ? record.path : [],
+    );
     if (there.length > 0) await catalog.deleteAll(there);
   }
 
@@ -244,7 +250,7 @@ export class WriteNotifier {
       const ended = { write: ALL_WRITES, paths, mayHaveChanged: true };
       await this.#options.calls.writeEnd.ask(peer, ended);
       // Why: the member may have sent its old records to other peers.
-      await this.#end(ended);
+      await this.#end({ ...ended, isRepeated: true });
     });
   }
 

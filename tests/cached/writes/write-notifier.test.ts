@@ -37,6 +37,8 @@ class World {
   readonly peers: Peer[] = [];
   readonly away = new Set<PeerId>();
   readonly generations = new Map<PeerId, number>();
+  /** Written names that each peer has noted. */
+  readonly noteCounts = new Map<PeerId, number>();
   /** Paths that a running job loads. */
   readonly loaded = new Set<string>();
   readonly #handlers = new Map<PeerId, Map<string, RequestHandler>>();
@@ -127,7 +129,12 @@ class World {
       isReachable: (peer) => !away.has(peer) && !away.has(id),
       generationOf: (peer) => this.generations.get(peer) ?? 1,
       journal: { stored: [], append: () => Promise.resolve(), replace: () => Promise.resolve() },
-      names: { written: () => Promise.resolve() },
+      names: {
+        written: (paths) => {
+          this.noteCounts.set(id, (this.noteCounts.get(id) ?? 0) + paths.length);
+          return Promise.resolve();
+        },
+      },
       isInUse: (path) => this.loaded.has(path),
       versionAtStore: async (path) =>
         under.stat(path, new AbortController().signal).then(
@@ -284,6 +291,23 @@ test('writes: a member that was away is told when it is back, and the others onc
   for (const peer of world.peers) t.is(await versionThrough(peer, path), version);
   t.deepEqual(await Promise.all(world.peers.map(({ catalog }) => catalog.count())), [0, 0, 0]);
   for (const { news } of world.peers) news.close();
+});
+
+test('writes: the return of a member that was away undoes no later load', async (t) => {
+  const world = new World();
+  const [away, home] = [world.peer(0), world.peer(1)];
+  const path = PATHS[0]!;
+  world.setAway(away.id, true);
+  const version = await write(world, world.peer(2), path, 'newer');
+  await home.catalog.putAll([recordOf(path, version)]);
+  home.written.isLoadedSince = (record) => record.version === version;
+  const noteCount = world.noteCounts.get(home.id);
+  world.setAway(away.id, false);
+  await settle();
+  t.is(world.noteCounts.get(away.id), 1);
+  t.like(await home.catalog.get(path), { version });
+  t.is(world.noteCounts.get(home.id), noteCount, 'the names of that load still count');
+  world.close();
 });
 
 test('writes: of a writer that is gone everything counts as written', async (t) => {
