@@ -32,6 +32,8 @@ export interface ReadNetwork {
 /** The ring as readers see it. */
 export interface ReadPlacement extends Owners {
   readonly self: PeerId;
+  /** The peers of each set of labels: a selector takes all of them or none. Absent: no labels. */
+  readonly labelGroups?: () => readonly (readonly PeerId[])[];
 }
 
 interface HomeSearch {
@@ -48,23 +50,31 @@ interface HomeSearch {
 /** Homes that are asked: enough for the usual number of replicas and former owners. */
 const HOME_MAX_COUNT = 5;
 
-/** The record from the first reachable other home that knows the file. */
+const LABEL_GROUP_MAX_COUNT = 16;
+
+/**
+ * The record from the first reachable other home that knows the file. Only the record names the labels of
+ * further homes, so without the first home one peer of each set of labels is asked too.
+ */
 export async function recordAtHomes(
   { network, placement, isFreed, isUnlikely = false }: HomeSearch,
   path: string,
 ): Promise<FileRecord | undefined> {
-  const homes = peersNear(placement, { path, index: 0, segmented: true }, HOME_MAX_COUNT).filter(
-    (peer) => peer !== placement.self,
-  );
+  const near = peersNear(placement, { path, index: 0, segmented: true }, HOME_MAX_COUNT);
+  const away = new Set(near.filter((peer) => !placement.isReachable(peer)));
   const ask = (peer: PeerId): Promise<FileRecord | undefined> =>
-    network.recordAt(peer, path).catch(() => undefined);
-  const reachable = homes.filter((peer) => placement.isReachable(peer));
+    network.recordAt(peer, path).catch(() => void away.add(peer));
+  const reachable = near.filter((peer) => peer !== placement.self && !away.has(peer));
   const answers = isUnlikely ? reachable.map(ask) : [];
   for (const [position, peer] of reachable.entries()) {
     const found = await (answers[position] ?? ask(peer));
     if (found && !isFreed(found)) return found;
   }
-  return undefined;
+  if (!near[0] || !away.has(near[0])) return undefined;
+  const isNew = (peer: PeerId): boolean => !near.includes(peer) && placement.isReachable(peer);
+  const labelled = (placement.labelGroups?.() ?? []).flatMap((group) => group.find(isNew) ?? []);
+  const records = await Promise.all(labelled.slice(0, LABEL_GROUP_MAX_COUNT).map(ask));
+  return records.find((record) => record && !isFreed(record));
 }
 
 /** Whether `peer` is a home of the file. Homes learn of every change of its record. */

@@ -8,6 +8,7 @@ import {
   type SelectedPeer,
 } from '../base/placement.ts';
 import type { Clock } from '../base/clock.ts';
+import { groupBy } from '../base/group-by.ts';
 import type { PeerId } from '../base/ids.ts';
 import { isOnRing, isPresent, presentIds } from '../cluster/member.ts';
 import type { ClusterState } from '../cluster/cluster-state.ts';
@@ -178,6 +179,7 @@ export class RingView {
     const ring = this.ring();
     return {
       self: this.#self,
+      labelGroups: () => labelGroupsOf(this.#state().members),
       selected: selectionAmong(this.#state().members),
       clockwiseOf: clockwiseIn(ring),
       members: this.#present(),
@@ -188,6 +190,13 @@ export class RingView {
 }
 
 type Members = ClusterState['members'];
+
+function labelGroupsOf(members: Members): PeerId[][] {
+  const groups = groupBy([...members.values()].filter(isOnRing), ({ labels = [] }) =>
+    labels.length > 0 ? [labels.join(',')] : [],
+  );
+  return [...groups.values()].map((group) => group.map(({ id }) => id));
+}
 
 /** By the members of a state, and by selectors: owners are asked for with every segment. */
 const selections = new WeakMap<Members, Map<string, readonly SelectedPeer[]>>();

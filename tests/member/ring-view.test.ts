@@ -1,6 +1,8 @@
 import test from 'ava';
 import { epoch, type PeerId } from '../../src/base/ids.ts';
+import type { FileRecord } from '../../src/cache/file-catalog.ts';
 import type { Member } from '../../src/cluster/member.ts';
+import { recordAtHomes } from '../../src/files/read-network.ts';
 import { RingView } from '../../src/member/ring-view.ts';
 import { idOf, memberOf, stateOf } from '../node/support/fakes.ts';
 
@@ -133,4 +135,27 @@ test('ring: members that drain are asked whatever the ring was before', (t) => {
 test('ring: a peer that drains does not ask itself', (t) => {
   const world = viewOf([memberOf('a', { state: 'draining' }), memberOf('b')]);
   t.deepEqual(world.view.drainingPeers(), []);
+});
+
+test('readers: find a record at peers with labels while its owner on the ring is away', async (t) => {
+  const plain = [...'abcdefghijkl'].map((name) => memberOf(name));
+  const world = viewOf(plain);
+  const order = world.view.readPlacement().ownersOf(SEGMENT, plain.length);
+  const holders = order.filter((id) => id !== idOf('a')).slice(-2);
+  world.change(
+    plain.map((each) => (holders.includes(each.id) ? { ...each, labels: ['team=v'] } : each)),
+    2,
+  );
+  const record = { path: SEGMENT.path } as FileRecord;
+  const recordAt = (peer: PeerId) => Promise.resolve(holders.includes(peer) ? record : undefined);
+  const placement = world.view.readPlacement();
+  const find = (network = { recordAt }) =>
+    recordAtHomes({ network, placement, isFreed: () => false }, SEGMENT.path);
+  t.not(order[0], idOf('a'));
+  t.is(await find(), undefined, 'an owner that responds knows best');
+  const refusing = (peer: PeerId) =>
+    peer === order[0] ? Promise.reject(new Error('refused')) : recordAt(peer);
+  t.is(await find({ recordAt: refusing }), record);
+  for (const peer of [order[0]!, holders[0]!]) world.connected.delete(peer);
+  t.is(await find(), record);
 });
