@@ -99,7 +99,11 @@ async function load(cluster: Cluster, origin: Origin): Promise<void> {
   });
   const { amplification } = await cluster.waitForState(id, 'SUCCEEDED', DEADLINE_MS);
   const seconds = ((performance.now() - startMs) / 1000).toFixed(1);
-  const { term } = await cluster.peers[0]!.api.cluster();
+  const { term } = await cluster.waitFor(
+    () => cluster.peers[0]!.api.cluster(),
+    'the status',
+    DEADLINE_MS,
+  );
   console.log(
     `\n${origin.count} objects loaded in ${seconds} s, amplification ${String(amplification)}, in term ${term}`,
   );
