@@ -205,7 +205,12 @@ test('leadership: who falls silent is noticed without any event, while this peer
 });
 
 test('leadership: a change of state is told to the coordinator, the ring first', async (t) => {
-  const { state, trace, leadership } = world();
+  const { state, trace, consensus, leadership } = world();
+  state.restore(serializeState(stateOf(MEMBERS)));
+  t.deepEqual(trace, ['reconcile'], 'a follower needs no placement');
+  consensus.become(lead(2));
+  await drainMicrotasks();
+  trace.length = 0;
   state.restore(serializeState(stateOf(MEMBERS.slice(0, 2))));
   t.deepEqual(trace, ['placement', 'reconcile']);
   await leadership.close();
