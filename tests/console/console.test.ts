@@ -108,9 +108,7 @@ declare('console: a load is started by hand and watched until it is done', async
   await page.getByText('done', { exact: true }).waitFor();
   stage.origin.script();
   await page.getByRole('link', { name: 'Cluster' }).click();
-  await page.getByText('all there').waitFor();
-  const told = await page.locator('.loaded-row', { hasText: data.path }).textContent();
-  t.regex(told ?? '', /all there/);
+  await page.locator('.loaded-row', { hasText: data.path }).getByText('all there').waitFor();
 });
 
 declare('console: a mount of the hub is named, opens, and its files have no date', async (t) => {

@@ -138,7 +138,7 @@ test('ring: a peer that drains does not ask itself', (t) => {
 });
 
 test('readers: find a record at peers with labels while its owner on the ring is away', async (t) => {
-  const plain = [...'abcdefghijkl'].map((name) => memberOf(name));
+  const plain = Array.from('abcdefghijkl', (name) => memberOf(name));
   const world = viewOf(plain);
   const order = world.view.readPlacement().ownersOf(SEGMENT, plain.length);
   const holders = order.filter((id) => id !== idOf('a')).slice(-2);
