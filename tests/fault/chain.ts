@@ -39,9 +39,10 @@ export class Chain {
     const { cluster } = this.load.stage;
     return cluster.waitFor(() => {
       const clients = cluster.peers.flatMap((peer) => cluster.dataClientsOf(peer));
-      const order = cluster.peers.filter((peer) => !clients.includes(peer));
-      if (order.length !== 1) return undefined;
-      for (const peer of order) order.push(...cluster.dataClientsOf(peer));
+      const reached = new Set(cluster.peers.filter((peer) => !clients.includes(peer)));
+      if (reached.size !== 1) return undefined;
+      for (const peer of reached) for (const next of cluster.dataClientsOf(peer)) reached.add(next);
+      const order = [...reached];
       return order.slice(0, -1).every((peer) => this.sentBy(peer) > 0.05) && order;
     }, 'every peer to receive');
   }

@@ -93,7 +93,8 @@ export class Cluster implements AsyncDisposable {
   readonly #folder: TempFolder;
   readonly #proxies: TcpProxy[] = [];
   readonly #dataProxies = new Map<Peer, TcpProxy>();
-  readonly #dataClients = new Map<Peer, Set<string>>();
+  /** The bytes on each data port, by the host of the client. */
+  readonly #dataClients = new Map<Peer, Map<string, number>>();
   readonly #muteDataPorts = new Set<Peer>();
   readonly #faults = new PairFaults();
   readonly #clones: Peer[] = [];
@@ -380,10 +381,13 @@ export class Cluster implements AsyncDisposable {
     return this.#dataProxies.get(peer)?.passedBytes('down') ?? 0;
   }
 
-  /** Those that have used the peer's data port since {@link forgetDataClients}. Proxied only. */
+  /**
+   * Those that have got data at the peer's data port since {@link forgetDataClients}, and have not
+   * only asked for it. Proxied only.
+   */
   dataClientsOf(peer: Peer): Peer[] {
-    const hosts = this.#dataClients.get(peer);
-    return this.peers.filter(({ sourceHost = '' }) => hosts?.has(sourceHost));
+    const bytes = this.#dataClients.get(peer);
+    return this.peers.filter(({ sourceHost = '' }) => (bytes?.get(sourceHost) ?? 0) > 16_384);
   }
 
   forgetDataClients(): void {
@@ -439,9 +443,13 @@ export class Cluster implements AsyncDisposable {
         host,
         port,
         target: { host: '127.0.0.1', port },
+        onPassed: ({ clientHost }, byteCount) => {
+          if (!isData) return;
+          const bytes = this.#dataClients.get(peer) ?? new Map<string, number>();
+          bytes.set(clientHost, (bytes.get(clientHost) ?? 0) + byteCount);
+          this.#dataClients.set(peer, bytes);
+        },
         faultsOf: (connection, direction) => {
-          const clients = this.#dataClients.get(peer) ?? new Set();
-          if (isData) this.#dataClients.set(peer, clients.add(connection.clientHost));
           if (isData && this.#muteDataPorts.has(peer)) return { silent: true };
           return this.#faults.of(connection, direction, peer);
         },

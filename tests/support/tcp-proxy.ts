@@ -55,6 +55,8 @@ export interface TcpProxyOptions {
   readonly port?: number;
   /** Overrides what {@link TcpProxy.set} sets. */
   readonly faultsOf?: (connection: ProxyConnection, direction: Direction) => Faults;
+  /** Called whenever bytes of that connection have passed. */
+  readonly onPassed?: (connection: ProxyConnection, byteCount: number) => void;
   /** In [0, 1), for jitter. Default Math.random. */
   readonly random?: () => number;
 }
@@ -154,7 +156,10 @@ export class TcpProxy implements AsyncDisposable {
     const link = new Link(client, this.#target, {
       faults: (direction) =>
         this.#options.faultsOf?.(connection, direction) ?? this.#faults[direction],
-      passed: (direction, count) => (this.#passedBytes[direction] += count),
+      passed: (direction, count) => {
+        this.#passedBytes[direction] += count;
+        this.#options.onPassed?.(connection, count);
+      },
       closed: () => this.#links.delete(link),
       random: this.#options.random ?? Math.random,
     });
