@@ -6,6 +6,7 @@
  * share of all copies, and the store sends each byte once.
  */
 import { execFile } from 'node:child_process';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs, promisify } from 'node:util';
@@ -46,6 +47,7 @@ interface Setting {
   readonly rowNames: readonly string[];
   readonly roundCount: number;
   readonly bitsPerSecond: number;
+  readonly congestion: string;
   readonly contenders: readonly string[];
   readonly program: string | undefined;
 }
@@ -57,6 +59,7 @@ interface Bed extends Setting {
 }
 
 export async function run(args: readonly string[]): Promise<void> {
+  const hostCongestion = await readFile('/proc/sys/net/ipv4/tcp_congestion_control', 'utf8');
   const { values } = parseArgs({
     args: [...args],
     options: {
@@ -64,6 +67,7 @@ export async function run(args: readonly string[]): Promise<void> {
       rows: { type: 'string', default: 'data-set,shards,model,segment' },
       rounds: { type: 'string', default: '3' },
       mbit: { type: 'string', default: '50' },
+      congestion: { type: 'string', default: hostCongestion.trim() },
       contenders: { type: 'string', default: 'ringload,direct' },
       program: { type: 'string' },
     },
@@ -77,6 +81,7 @@ export async function run(args: readonly string[]): Promise<void> {
       rowNames: values.rows.split(','),
       roundCount: Number(values.rounds),
       bitsPerSecond: 1e6 * Number(values.mbit),
+      congestion: values.congestion,
       contenders: values.contenders.split(','),
       program: values.program,
     };
@@ -85,7 +90,10 @@ export async function run(args: readonly string[]): Promise<void> {
   const columns = ['', 'peers', 'links allow s', 'Ringload s', 'ratio', 'min, max'];
   printTable([[...columns, 'most in', 'most out', 'store read', 'direct s'], ...lines]);
   console.log(`\n${hostLine()}`);
-  console.log(`${values.mbit} Mbit/s each way; medians of ${values.rounds} rounds, direct once`);
+  const { mbit, congestion, rounds } = values;
+  console.log(
+    `${mbit} Mbit/s each way with ${congestion}; medians of ${rounds} rounds, direct once`,
+  );
   console.log('most in, most out: bytes on the busiest link of a peer, beside an equal share');
   const worst = Math.max(...lines.map((line) => Number(line[4]) || 0));
   console.log(`fan-out ratio=${worst.toFixed(3)} cpu_ratio=none limit=none`);
@@ -94,7 +102,7 @@ export async function run(args: readonly string[]): Promise<void> {
 async function measure(setting: Setting): Promise<string[][]> {
   const { peerCount, rowNames, roundCount, bitsPerSecond, contenders, program } = setting;
   const rows = rowsFor(peerCount).filter(({ name }) => rowNames.includes(name));
-  await using network = await Namespaces.create(peerCount + 1);
+  await using network = await Namespaces.create(peerCount + 1, setting.congestion);
   const { host, prefix } = network.places[peerCount]!;
   const sets = rows.flatMap(({ name, fileCount, fileBytes }) =>
     Array.from({ length: roundCount }, (_, round) => `${name}-${round}=${fileCount}=${fileBytes}`),

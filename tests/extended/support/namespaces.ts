@@ -73,10 +73,14 @@ export class Namespaces implements AsyncDisposable {
     return shaper ? undefined : 'a kernel with token buckets (sch_tbf)';
   }
 
-  static async create(count: number): Promise<Namespaces> {
+  /**
+   * @param congestion TCP's congestion control. BBR takes a token bucket for a policer, and may keep a
+   * connection at a few kB/s for a minute after the bucket is gone.
+   */
+  static async create(count: number, congestion = 'cubic'): Promise<Namespaces> {
     const namespaces = new Namespaces();
     try {
-      await namespaces.#build(count);
+      await namespaces.#build(count, congestion);
       return namespaces;
     } catch (error) {
       await namespaces[Symbol.asyncDispose]();
@@ -198,7 +202,7 @@ export class Namespaces implements AsyncDisposable {
     await works('ip', ['link', 'del', this.#bridge]);
   }
 
-  async #build(count: number): Promise<void> {
+  async #build(count: number, congestion: string): Promise<void> {
     const bridge = this.#bridge;
     await run('ip', ['link', 'add', bridge, 'type', 'bridge']);
     for (const host of ['254', '253']) {
@@ -206,6 +210,9 @@ export class Namespaces implements AsyncDisposable {
     }
     await run('ip', ['link', 'set', bridge, 'up']);
     for (let index = 0; index < count; index++) await this.#addCell(index);
+    const route = ['route', 'replace', `${this.#network}.0/24`, 'congctl', congestion, 'dev'];
+    await run('ip', [...route, bridge, 'src', `${this.#network}.254`]);
+    for (const { name } of this.#cells) await run('ip', ['-n', name, ...route, 'eth0']);
   }
 
   async #addCell(index: number): Promise<void> {
