@@ -9,6 +9,7 @@
  *
  * An owner counts as slow only after two checks in a row. After a pause of this process the answers
  * that came during the pause are not read yet, and the first check would blame the owners for it.
+ * The owners may have stalled too, as on a crowded host, so the age of their work counts anew.
  */
 import type { PeerId } from '../../../base/ids.ts';
 
@@ -47,6 +48,8 @@ export const NEARLY_DONE_COUNT = 16;
 /** After this time a slow owner gets full work again. The time doubles with each repetition. */
 const REST_MS = 30_000;
 const REST_MAX_MS = 600_000;
+/** A longer time between two checks is a stall of this process. */
+const STALL_MS = 2000;
 /**
  * A slow owner also gets full work again after it completed this many tasks in at most
  * `RECOVERED_FACTOR` times the time that the others need.
@@ -75,6 +78,8 @@ interface Pace {
 export class PaceWatch {
   readonly #limits: PaceLimits;
   readonly #paces = new Map<PeerId, Pace>();
+  #checkedMs = Infinity;
+  #stalledUntilMs = -Infinity;
 
   constructor(limits: PaceLimits) {
     this.#limits = limits;
@@ -110,6 +115,8 @@ export class PaceWatch {
 
   /** Checks the pace of all owners with outstanding fetches. Called at every tick. */
   judge(loads: ReadonlyMap<PeerId, OwnerLoad>, nowMs: number): void {
+    if (nowMs - this.#checkedMs > STALL_MS) this.#stalledUntilMs = nowMs;
+    this.#checkedMs = nowMs;
     for (const [owner, pace] of this.#paces) {
       if (pace.level === 'steady') continue;
       if (nowMs >= pace.slowUntilMs || this.#hasRecovered(owner, nowMs)) pace.level = 'steady';
@@ -131,7 +138,9 @@ export class PaceWatch {
 
   #look(owner: PeerId, loads: ReadonlyMap<PeerId, OwnerLoad>, nowMs: number): PaceLevel {
     const load = loads.get(owner);
-    if (!load || nowMs - load.oldestSentMs <= this.#limits.slowAfterMs) return 'steady';
+    if (!load) return 'steady';
+    const sinceMs = Math.max(load.oldestSentMs, this.#stalledUntilMs);
+    if (nowMs - sinceMs <= this.#limits.slowAfterMs) return 'steady';
     const others = this.#othersOf(owner);
     // An owner is called slow only if more of the others keep pace than are slow.
     if (others.length <= this.#slowCountBut(owner)) return 'steady';

@@ -39,6 +39,15 @@ test('pace: old work makes an owner slow when it is found old twice in a row', (
   t.is(watch.levelOf(A), 'crawling');
 });
 
+test('pace: work that has waited through a stall of the leader gets its time anew', (t) => {
+  const watch = watchWithPeer();
+  judge(watch, LATE, 200);
+  for (let nowMs = 5_000; nowMs <= 6_000; nowMs += 100) judge(watch, LATE, nowMs);
+  t.false(watch.isSlow(A));
+  for (const nowMs of [6_100, 6_200]) judge(watch, LATE, nowMs);
+  t.is(watch.levelOf(A), 'crawling');
+});
+
 test('pace: a stall of the leader makes nobody slow', (t) => {
   const watch = watchWithPeer();
   judge(watch, LATE, 60_000);
