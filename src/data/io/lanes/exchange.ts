@@ -96,6 +96,10 @@ export class Exchange implements ResponseHandler, BodyTaker {
     return this.#state === 'over';
   }
 
+  get receivedBytes(): number {
+    return this.#sink.receivedBytes + this.#unusedBytes;
+  }
+
   onSent(): void {
     this.#state = 'head';
     this.#sentMs = this.#parts.nowMs();
@@ -280,8 +284,7 @@ export class Exchange implements ResponseHandler, BodyTaker {
   ): void {
     if (this.isOver) return;
     this.#state = 'over';
-    const receivedBytes = this.#sink.receivedBytes + this.#unusedBytes;
-    const facts = { id: this.order.id, receivedBytes };
+    const facts = { id: this.order.id, receivedBytes: this.receivedBytes };
     this.#resolve(
       conclude(facts).catch((thrown: unknown) => {
         const { code, message } = thrown as NodeJS.ErrnoException;

@@ -4,17 +4,20 @@
  *
  * Once a second the rate of the last round is compared with the best one so far. While orders wait,
  * the limit grows by a quarter after each round that was at least 5% better. It also grows after
- * every fifth round without growth, because the best rate of a store changes. Throttling halves the
- * limit, and it stays there for two seconds. Pure.
+ * every fifth round without growth, because the best rate of a store changes. Growth that brings nothing
+ * is taken back: on a full link more connections only lose more packets, and some of them starve.
+ * Throttling halves the limit, and it stays there for two seconds. Pure.
  *
  * Small objects wait for the store longer than they take to arrive, so they need many lanes soon. At
- * first the limit then doubles four times a second, until a round is not better than the best one.
+ * first the limit then doubles four times a second, until a round is not better than the best one. It
+ * does so only while a response takes less than 400 ms.
  */
 const ROUND_MS = 1000;
 /** Objects are small when the mean answer of a round is. */
 const SMALL_MAX_BYTES = 1024 * 1024;
 const QUICK_ROUND_MS = 250;
 const QUICK_GROWTH = 2;
+const QUICK_RESPONSE_MAX_MS = 400;
 const LIMIT_START = 16;
 const LIMIT_MIN = 2;
 const GROWTH = 1.25;
@@ -28,6 +31,10 @@ export class LaneLimit {
   #roundMs = 0;
   #roundBytes = 0;
   #roundCount = 0;
+  /** What the running responses had brought when the round began. */
+  #earlierBytes = 0;
+  /** The limit without the growth that this round tries. */
+  #provenLimit = Infinity;
   /** No round was worse than the best one yet. */
   #isStarting = true;
   #bestRate = 0;
@@ -57,21 +64,31 @@ export class LaneLimit {
     this.#isStarting = false;
   }
 
-  /** @param areWaiting whether orders wait for a lane */
-  round(nowMs: number, areWaiting: boolean): void {
+  /**
+   * @param areWaiting whether orders wait for a lane
+   * @param runningBytes what the responses that have not ended have brought so far
+   */
+  round(nowMs: number, areWaiting: boolean, runningBytes = 0): void {
     const elapsedMs = nowMs - this.#roundMs;
-    const isQuick = this.#isStarting && this.#roundBytes < SMALL_MAX_BYTES * this.#roundCount;
+    const isQuick =
+      this.#isStarting &&
+      this.#roundBytes < SMALL_MAX_BYTES * this.#roundCount &&
+      this.#roundCount >= (this.#limit * elapsedMs) / QUICK_RESPONSE_MAX_MS;
     if (elapsedMs < (isQuick ? QUICK_ROUND_MS : ROUND_MS)) return;
-    const rate = this.#roundBytes / elapsedMs;
+    const rate = (this.#roundBytes + runningBytes - this.#earlierBytes) / elapsedMs;
     this.#roundMs = nowMs;
     this.#roundBytes = 0;
     this.#roundCount = 0;
+    this.#earlierBytes = runningBytes;
     this.#roundsSinceGrowth += 1;
     const isBetter = rate > this.#bestRate * BETTER;
     this.#bestRate = Math.max(this.#bestRate, rate);
     this.#isStarting &&= isBetter || !areWaiting;
+    if (areWaiting && !isBetter) this.#limit = Math.min(this.#limit, this.#provenLimit);
+    this.#provenLimit = Infinity;
     if (!areWaiting || nowMs - this.#throttledMs < REST_MS) return;
     if (!isBetter && this.#roundsSinceGrowth < TRY_AGAIN_ROUNDS) return;
+    if (!isQuick) this.#provenLimit = this.#limit;
     this.#limit = Math.min(this.#max, Math.ceil(this.#limit * (isQuick ? QUICK_GROWTH : GROWTH)));
     this.#roundsSinceGrowth = 0;
   }

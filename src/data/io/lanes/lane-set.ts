@@ -76,7 +76,9 @@ export class LaneSet {
   /** To be called a few times a second. */
   check(nowMs: number): void {
     for (const exchange of [...this.#busy.values()]) exchange.check(nowMs);
-    this.#limit.round(nowMs, this.#waiting.length > 0);
+    let runningBytes = 0;
+    for (const exchange of this.#busy.values()) runningBytes += exchange.receivedBytes;
+    this.#limit.round(nowMs, this.#waiting.length > 0, runningBytes);
     this.startWaiting();
   }
 

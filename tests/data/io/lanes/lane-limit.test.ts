@@ -58,3 +58,18 @@ test('lane limit: small objects get many lanes within a second, as long as more 
   const satisfied = lanesAfter(3, 1000);
   t.true(satisfied > 30 && satisfied <= 80, `${satisfied}`);
 });
+
+test('lane limit: stays small on a full link, also while responses end in bursts', (t) => {
+  const limit = new LaneLimit(128);
+  const [objectBytes, bytesPerRound] = [256 * 1024, 1_500_000];
+  let runningBytes = 0;
+  let most = 0;
+  for (let ms = 250; ms <= 60_000; ms += 250) {
+    runningBytes += bytesPerRound;
+    if (runningBytes >= limit.value * objectBytes)
+      for (; runningBytes >= objectBytes; runningBytes -= objectBytes) limit.received(objectBytes);
+    limit.round(ms, true, runningBytes);
+    most = Math.max(most, limit.value);
+  }
+  t.is(most, 20);
+});
