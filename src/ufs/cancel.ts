@@ -1,5 +1,6 @@
 /** Cancelling of calls to an under store: errors of aborted signals, combined signals, deadlines. */
-import { cancellation, type StopSignal } from '../base/stop-signal.ts';
+import { asAbortSignal, cancellation, StopController } from '../base/stop-signal.ts';
+import type { StopSignal } from '../base/stop-signal.ts';
 import type { Clock } from '../base/clock.ts';
 import { RingloadError } from '../base/errors.ts';
 
@@ -18,7 +19,8 @@ export function throwIfCancelled(signal: StopSignal): void {
 export class Scope {
   /** Names the call in messages, for example `read s3://bucket/key`. */
   readonly action: string;
-  readonly #controller = new AbortController();
+  readonly #controller = new StopController();
+  #signal: AbortSignal | undefined;
   readonly #undo = new Set<() => void>();
 
   constructor(action: string, sources: readonly StopSignal[]) {
@@ -35,8 +37,13 @@ export class Scope {
     }
   }
 
+  get stop(): StopSignal {
+    return this.#controller;
+  }
+
+  /** Costs more than {@link stop}: for functions that accept nothing else. */
   get signal(): AbortSignal {
-    return this.#controller.signal;
+    return (this.#signal ??= asAbortSignal(this.#controller));
   }
 
   /** Aborts with `ufs_unavailable` after `timeoutMs`. The returned function cancels this deadline. */
@@ -58,30 +65,16 @@ export class Scope {
    * For operations that may ignore the signal. A value that arrives after the abort is passed to
    * `discard`, which has to close it.
    */
-  async race<T>(promise: Promise<T>, discard: (late: T) => void = () => undefined): Promise<T> {
-    const { signal } = this;
-    let stop = (): void => undefined;
-    const aborted = new Promise<never>((_resolve, reject) => {
-      const onAbort = (): void => {
-        reject(cancellation(signal));
-      };
-      if (signal.aborted) onAbort();
-      signal.addEventListener('abort', onAbort, { once: true });
-      stop = () => {
-        signal.removeEventListener('abort', onAbort);
-      };
+  race<T>(promise: Promise<T>, discard?: (late: T) => void): Promise<T> {
+    const { stop } = this;
+    return new Promise((resolve, reject) => {
+      const onAbort = (): void => reject(cancellation(stop));
+      if (stop.aborted) onAbort();
+      stop.addEventListener('abort', onAbort);
+      const end = (): void => stop.removeEventListener('abort', onAbort);
+      promise.then(end, end);
+      promise.then((value) => (stop.aborted ? discard?.(value) : resolve(value)), reject);
     });
-    let isLate = true;
-    try {
-      const value = await Promise.race([aborted, promise]);
-      isLate = false;
-      return value;
-    } catch (thrown) {
-      throw signal.aborted ? cancellation(signal) : thrown;
-    } finally {
-      stop();
-      if (isLate) promise.then(discard, () => undefined);
-    }
   }
 
   /** As {@link race}, for a scope that ends with this wait. */

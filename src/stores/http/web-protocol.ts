@@ -71,7 +71,8 @@ export function webProtocol(mount: MountOf<HttpSettings>, secrets: Secrets): Sto
     },
     renew: ({ error: { code } }) =>
       (code === 'ufs_credentials' || code === 'ufs_forbidden') && secrets.renew(),
-    request: (range, from) => ({ ...requestFor(range.path), headers: rangeHeader(range, from) }),
+    request: (range, from) =>
+      Object.assign(requestFor(range.path), { headers: rangeHeader(range, from) }),
     judge(head, range, from) {
       const sizeBytes = sizeIn(head) ?? range.sizeBytes;
       const version = versionOf(head.headers, sizeBytes);

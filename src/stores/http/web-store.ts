@@ -148,8 +148,9 @@ export class WebStore extends TreeStore {
 
   /** The cheapest response that tells the size: of HEAD, of the first byte, or of the whole file. */
   async #describe(path: string, request: StoreRequest, scope: Scope): Promise<StoreResponse> {
-    const head = { ...request, method: 'HEAD' };
-    const firstByte = { ...request, headers: FIRST_BYTE };
+    const { origin, target } = request;
+    const head = { origin, target, method: 'HEAD' };
+    const firstByte = { origin, target, headers: FIRST_BYTE };
     for (const asked of this.#refusesHead ? [firstByte] : [head, firstByte]) {
       try {
         const response = await this.#file(path, asked, scope);

@@ -186,5 +186,7 @@ export function queryOf(values: Query): string {
 export const anonymous: Signer = (request) => request;
 
 export function withHeaders(headers: Headers): Signer {
-  return (request) => ({ ...request, headers: { ...request.headers, ...headers } });
+  // This runs for each small object, and costs less than spreading.
+  return (request) =>
+    Object.assign({}, request, { headers: Object.assign({}, request.headers, headers) });
 }

@@ -95,11 +95,11 @@ export class StoreCalls {
     const { clock, limits, closing } = this.#parts;
     // Hundreds of calls of a job share one signal. Node would warn about a listener leak.
     setMaxListeners(0, signal);
-    const retries = this.#attempts.retriesFor(0);
+    let retries: RetryLoop | undefined;
     for (;;) {
       const scope = new Scope(action, [signal, closing]);
       try {
-        throwIfCancelled(scope.signal);
+        throwIfCancelled(scope.stop);
         scope.limit(clock, limits.listTimeoutMs);
         const value = await scope.race(call(scope));
         this.#attempts.succeeded();
@@ -107,6 +107,7 @@ export class StoreCalls {
       } catch (thrown) {
         throwIfCancelled(signal);
         throwIfCancelled(closing);
+        retries ??= this.#attempts.retriesFor(0);
         await retries.waitOrThrow(await this.#attempts.failureOf(thrown, action), signal);
       } finally {
         scope.release();

@@ -129,7 +129,7 @@ export class StoreClient {
    */
   async send(first: StoreRequest, scope: Scope, options: SendOptions = {}): Promise<StoreResponse> {
     const { keepsRedirect = false, quota = 'documents', usesNodeClient = false } = options;
-    await this.obeyWait(quota, scope.action, scope.signal);
+    if (this.waitMsOf(quota) > 0) await this.obeyWait(quota, scope.action, scope.stop);
     const signer = this.protocol.signer();
     const sign = typeof signer === 'function' ? signer : await scope.race(signer);
     let request = first;
@@ -144,7 +144,7 @@ export class StoreClient {
       this.protocol.observe?.(head);
       const isRedirect = this.isRedirect(head);
       if (head.status < 300 || (isRedirect && keepsRedirect))
-        return { ...head, body, request, sign };
+        return { status: head.status, headers: head.headers, body, request, sign };
       // The connection is kept if the body is short.
       const { bytes } = await scope.race(firstBytes(body, REFUSAL_MAX_BYTES));
       if (!isRedirect || request.body) {
@@ -286,7 +286,7 @@ export class StoreClient {
     scope: Scope,
   ): Promise<[ResponseHead, Body]> {
     const way = await this.wayTo(sign.origin ?? request.origin);
-    const head = await this.#heads.send(way, this.headFor(request, sign, way), scope.signal);
+    const head = await this.#heads.send(way, this.headFor(request, sign, way), scope.stop);
     return head ? [head, NO_BODY] : this.#exchange(request, sign, scope);
   }
 
