@@ -8,6 +8,7 @@ import { adminPinsOf, type RuleBook } from '../cluster/rule-book.ts';
 import type { CachedFile, Caches } from '../job/leader/deleted-files.ts';
 import type { FileReader } from '../files/file-reader.ts';
 import type { DiscardedFile } from '../job/protocol.ts';
+import type { RemovedRecords } from '../repair/removed-records.ts';
 import { comparePaths } from '../ufs/path.ts';
 import { MergedCatalogue, type CataloguePlacement } from '../verify/merged-catalogue.ts';
 
@@ -24,6 +25,7 @@ export interface RemovalLinkOptions {
   readonly ring: { readPlacement(): CataloguePlacement };
   readonly state: { readonly current: ClusterState };
   readonly catalog: FileCatalog;
+  readonly removed: RemovedRecords;
   readonly store: Pick<SegmentStore, 'drop'>;
   readonly readers: Pick<FileReader, 'forget' | 'readThroughBelow'>;
 }
@@ -61,7 +63,7 @@ export class RemovalLink implements Caches {
           for (const record of records) await calls.taskDiscard.ask(peer, record);
         }),
       );
-    // Twice, because a peer that was quick may have got a record back from one that was not.
+    // Twice, because a quick peer of an earlier build may have got a record back from a slow one.
     for (let round = 0; round < 2; round += 1) {
       const { members, isReachable } = ring.readPlacement();
       for (const peer of members) if (!isReachable(peer)) unreached.add(peer);
@@ -88,9 +90,13 @@ export class RemovalLink implements Caches {
 
   /** The records go first, so that no repair restores the segments. Another version stays. */
   async #removeHere(records: readonly FileRecord[]): Promise<void> {
-    const { catalog, store, readers } = this.#options;
+    const { catalog, removed, store, readers } = this.#options;
+    for (const record of records) removed.add(record);
     const known = await catalog.getAll(records.map(({ path }) => path));
-    const same = records.filter(({ version }, at) => known[at]?.version === version);
+    const same = known.flatMap((record, at) =>
+      record && record.version === records[at]?.version ? record : [],
+    );
+    for (const record of same) removed.add(record);
     await catalog.deleteAll(same.map(({ path }) => path));
     const drops: Promise<boolean>[] = [];
     for (const record of records) {

@@ -131,13 +131,14 @@ export function openJobParts(context: Context): {
 function openRemoval({
   local,
   cluster,
+  repair: { removed },
   readers,
   limits,
   closer,
   logger,
 }: Context): RemovalLink | undefined {
   if (!readers) return undefined;
-  const caches = new RemovalLink({ ...local, ...cluster, readers });
+  const caches = new RemovalLink({ ...local, ...cluster, removed, readers });
   const missed = new MissedRemovals({
     ...local,
     self: cluster.self,

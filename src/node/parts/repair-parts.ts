@@ -9,6 +9,7 @@ import type { ClusterParts } from '../../member/cluster-parts.ts';
 import type { RepairReport } from '../../member/peer-calls.ts';
 import { DamageWatch } from '../../repair/damage-watch.ts';
 import { type JobOrder, storeOffered } from '../../repair/record-order.ts';
+import { RemovedRecords } from '../../repair/removed-records.ts';
 import { Repairer } from '../../repair/repairer.ts';
 import type { Closer } from '../closer.ts';
 import { copySegments } from '../../repair/copy-orders.ts';
@@ -32,6 +33,7 @@ export interface RepairParts {
   readonly repairer: Repairer;
   readonly report: () => RepairReport;
   readonly jobOrder: JobOrder;
+  readonly removed: RemovedRecords;
   /** Number of segments that were copied to this peer since its start. */
   readonly copiedSegmentCount: () => number;
 }
@@ -40,7 +42,8 @@ export function openRepairParts(context: Context): RepairParts {
   const { local, cluster, readLink, closer, logger } = context;
   const { self, state, ring, calls, consensus, frees } = cluster;
   const jobOrder = jobOrderOf(() => state.current);
-  const isFreed = (record: FileRecord): boolean => frees.isFreed(record);
+  const removed = new RemovedRecords(local.clock);
+  const isFreed = (record: FileRecord): boolean => frees.isFreed(record) || removed.has(record);
   let copiedSegmentCount = 0;
   const copying = {
     loader: local.loader,
@@ -99,7 +102,7 @@ export function openRepairParts(context: Context): RepairParts {
     return kept;
   });
   calls.repairCopy.handle((order) => copySegments(copying, order));
-  return { repairer, report, jobOrder, copiedSegmentCount: () => copiedSegmentCount };
+  return { repairer, report, jobOrder, removed, copiedSegmentCount: () => copiedSegmentCount };
 }
 
 /**
