@@ -8,7 +8,6 @@ import { adminPinsOf, type RuleBook } from '../cluster/rule-book.ts';
 import type { CachedFile, Caches } from '../job/leader/deleted-files.ts';
 import type { FileReader } from '../files/file-reader.ts';
 import type { DiscardedFile } from '../job/protocol.ts';
-import type { RemovedRecords } from '../repair/removed-records.ts';
 import { comparePaths } from '../ufs/path.ts';
 import { MergedCatalogue, type CataloguePlacement } from '../verify/merged-catalogue.ts';
 
@@ -25,7 +24,8 @@ export interface RemovalLinkOptions {
   readonly ring: { readPlacement(): CataloguePlacement };
   readonly state: { readonly current: ClusterState };
   readonly catalog: FileCatalog;
-  readonly removed: RemovedRecords;
+  /** Keeps repair from bringing a record back. */
+  readonly removed: { add(record: FileRecord): void };
   readonly store: Pick<SegmentStore, 'drop'>;
   readonly readers: Pick<FileReader, 'forget' | 'readThroughBelow'>;
 }
