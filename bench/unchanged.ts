@@ -1,4 +1,5 @@
-/** What a run of a schedule costs when nothing has changed, beside the listing and a second load. */
+/** What a run of a schedule costs when nothing or one file has changed, beside the listing and a second load. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { ScheduleStatus } from '../src/http/setup-services.ts';
 import { Cluster, STEADY } from '../tests/support/cluster.ts';
@@ -7,9 +8,12 @@ import { startOrigin } from './support/origin.ts';
 import { hostLine, printTable } from './support/report.ts';
 import { cpuSeconds } from './support/usage.ts';
 
-export const question = 'What does a run of a schedule cost in which nothing has changed?';
+export const question =
+  'What does a run of a schedule cost in which nothing or one file has changed?';
 
 const DEADLINE_MS = 3_600_000;
+/** Between two runs: long enough to drop a replaced version. */
+const PAUSE_MS = 4000;
 
 interface Cost {
   readonly seconds: number;
@@ -68,10 +72,24 @@ export async function run(args: readonly string[]): Promise<void> {
     const before = await schedule();
     const until = performance.now() + DEADLINE_MS;
     while (performance.now() < until) {
-      await new Promise((resolve) => setTimeout(resolve, 200));
+      await sleep(200);
       const now = await schedule();
       if (now.jobId !== before.jobId || now.failure) throw new Error(JSON.stringify(now));
       if (now.lastRunAtMs !== before.lastRunAtMs) return now.lastSuccessElapsedMs ?? 0;
+    }
+    throw new Error('no run has ended');
+  };
+  // The change comes between two runs, and what follows the job counts until the next run begins.
+  const changedRun = async (): Promise<number> => {
+    const before = await schedule();
+    for (const pid of origin.pids) process.kill(pid, 'SIGHUP');
+    for (const beganMs = performance.now(); performance.now() - beganMs < DEADLINE_MS;) {
+      await sleep(200);
+      const now = await schedule();
+      if (now.failure) throw new Error(JSON.stringify(now));
+      if (now.jobId === before.jobId || now.running) continue;
+      await sleep(PAUSE_MS - 1000);
+      return now.lastSuccessElapsedMs ?? 0;
     }
     throw new Error('no run has ended');
   };
@@ -90,14 +108,16 @@ export async function run(args: readonly string[]): Promise<void> {
   const listing = await several(async () => ended(await api.submit({ path, minSize: '1GiB' })));
   const first = await measure(async () => ended(await api.submit({ path })));
   const second = await measure(async () =>
-    ended(await api.json('POST', '/v1/schedules', { path, every: '1s' })),
+    ended(await api.json('POST', '/v1/schedules', { path, every: `${PAUSE_MS}ms` })),
   );
   const unchanged = await several(nextRun);
+  const changed = await several(changedRun);
   const rows = {
     'first load': first,
     'second load': second,
     'listing alone': listing,
     'run without a change': unchanged,
+    'run with one changed file (seconds: its job)': changed,
   };
   printTable([
     ['', 'seconds', 'CPU seconds', 'CPU us/object', 'store requests'],

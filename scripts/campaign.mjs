@@ -82,6 +82,9 @@ const extended = (names) => suite('extended', ...names.map((name) => `extended/$
 
 const seedCount = Math.ceil(minutes * 25);
 const soakMinutes = Math.max(1, Math.floor(minutes / 6));
+const historyCount = Math.ceil(minutes / 2);
+/** An hour in a campaign of four. */
+const historyMinutes = Math.min(60, Math.max(1, Math.floor(minutes / 4)));
 
 process.env.SEED = String(seed);
 console.log(`campaign of ${minutes} minutes, seed ${seed}`);
@@ -104,6 +107,17 @@ await runParts(
       name: `soak of ${soakMinutes} minutes`,
       command: npm('soak', '--minutes', String(soakMinutes), '--seed', String(seed)),
       seconds: 60 * soakMinutes + 40,
+      isTimed: true,
+    },
+    {
+      name: `simulated histories, ${historyCount} seeds`,
+      command: npm('sim:history', '--seeds', `${seed}..${seed + historyCount - 1}`),
+      seconds: 8 * historyCount,
+    },
+    {
+      name: `history of ${historyMinutes} minutes`,
+      command: npm('history', '--minutes', String(historyMinutes), '--seed', String(seed)),
+      seconds: 60 * historyMinutes + 40,
       isTimed: true,
     },
     { name: 'members, crowds and lines that fail', command: extended(others), seconds: 330 },

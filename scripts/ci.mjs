@@ -60,6 +60,7 @@ const PARTS = [
     command: npm('sim', '--seeds', '1..60', '--workers', '1'),
     seconds: 25,
   },
+  { name: 'simulated histories', command: npm('sim:history', '--seeds', '1..6'), seconds: 45 },
   {
     name: 'crash points, first hits',
     command: npm('failpoints', '--hits', 'first', '--only', 'job.batch'),

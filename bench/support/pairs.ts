@@ -82,7 +82,7 @@ export async function runPairs(options: PairsOptions): Promise<Comparison> {
   };
 }
 
-async function measure(contender: Contender): Promise<Sample> {
+export async function measure(contender: Contender): Promise<Sample> {
   await contender.prepare?.();
   const pids = contender.pids?.() ?? [];
   await resetPeaks(pids);

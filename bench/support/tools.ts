@@ -25,8 +25,31 @@ export interface Tool {
   readonly isPlainOnly?: boolean;
   /** Prints its version on the first line. */
   readonly version: readonly [program: string, ...args: string[]];
-  readonly command: (origin: Origin, target: string) => readonly [string, ...string[]];
+  readonly command: (origin: ToolOrigin, target: string) => readonly [string, ...string[]];
+  /** Further arguments, in place of defaults that are not meant for speed. */
+  readonly tuning?: readonly string[];
 }
+
+type ToolOrigin = Pick<Origin, 'endpoint' | 'tls' | 'keyOf' | 'count' | 'sizeBytes'>;
+
+/** A program was ended because it took too long. */
+export class TimeIsUp extends Error {}
+
+const CRT_COPY = join(process.cwd(), 'bench/support/crt-copy.py');
+
+/** AWS's client in C, called from Python. It is installed if it tells its version. */
+export const CRT: Tool = {
+  name: 'awscrt',
+  isPlainOnly: true,
+  version: ['python3', CRT_COPY, '--version'],
+  command: ({ endpoint }, target) => [
+    'python3',
+    CRT_COPY,
+    new URL(endpoint).host,
+    ORIGIN_BUCKET,
+    target,
+  ],
+};
 
 const TOOLS_BY_PREFERENCE: readonly Tool[] = [
   {
@@ -46,10 +69,10 @@ const TOOLS_BY_PREFERENCE: readonly Tool[] = [
       'rclone',
       ...(tls ? ['--no-check-certificate'] : []),
       ...['copy', '--config', '/dev/null', '--s3-provider', 'Other', '--s3-endpoint', endpoint],
-      // The origin's ETags are no MD5 of the contents; the others do not compare them either.
-      ...['--s3-region', 'us-east-1', '--ignore-checksum', '--transfers', '16'],
-      ...[`:s3:${ORIGIN_BUCKET}`, target],
+      ...['--s3-region', 'us-east-1', `:s3:${ORIGIN_BUCKET}`, target],
     ],
+    // The origin's ETags are no MD5 of the contents; the others do not compare them either.
+    tuning: ['--ignore-checksum', '--transfers', '16'],
   },
   {
     name: 'aws s3 cp',
@@ -116,7 +139,46 @@ export async function versionOf({ name, version: [program, ...args] }: Tool): Pr
 }
 
 export function toolContender(tool: Tool, origin: Origin, folder: string): Contender {
-  return programContender(tool.name, (target) => tool.command(origin, target), folder);
+  return programContender(
+    tool.name,
+    (target) => [...tool.command(origin, target), ...(tool.tuning ?? [])],
+    folder,
+  );
+}
+
+/**
+ * The tool with all its defaults. Its files are counted after the clock has stopped.
+ * Its `run` throws {@link TimeIsUp} after `limitMs`.
+ */
+export function plainContender(
+  tool: Tool,
+  origin: ToolOrigin,
+  folder: string,
+  limitMs: number,
+): Contender {
+  const target = join(folder, tool.name);
+  const work = { bytes: origin.count * origin.sizeBytes, objects: origin.count };
+  let isDone = false;
+  return {
+    name: tool.name,
+    prepare: async () => {
+      isDone = false;
+      await mkdir(target);
+    },
+    run: async () => {
+      const [program, ...args] = tool.command(origin, target);
+      const { peakBytes: peak } = await runProgram(program, args, limitMs);
+      await runProgram('sync', ['--file-system', target]);
+      isDone = true;
+      return { ...work, peakBytes: peak };
+    },
+    cleanUp: async () => {
+      const { bytes } = isDone ? await workIn(await filesIn(target)) : work;
+      await rm(target, { recursive: true });
+      if (bytes !== work.bytes)
+        throw new Error(`${tool.name} has left ${bytes} of ${work.bytes} bytes`);
+    },
+  };
 }
 
 /** @param command brings the objects into the folder `target` */
@@ -161,12 +223,20 @@ export function diskContender(bytes: number, folder: string): Contender {
 
 /** Syncs every file and says what is there. */
 async function syncFiles(folder: string): Promise<Work> {
-  const files = (await readdir(folder, { recursive: true, withFileTypes: true }))
-    .filter((entry) => entry.isFile())
-    .map((entry) => join(entry.parentPath, entry.name));
+  const files = await filesIn(folder);
   for (let at = 0; at < files.length; at += FILES_PER_SYNC) {
     await runProgram('sync', files.slice(at, at + FILES_PER_SYNC));
   }
+  return workIn(files);
+}
+
+async function filesIn(folder: string): Promise<string[]> {
+  return (await readdir(folder, { recursive: true, withFileTypes: true }))
+    .filter((entry) => entry.isFile())
+    .map((entry) => join(entry.parentPath, entry.name));
+}
+
+async function workIn(files: readonly string[]): Promise<Work> {
   let bytes = 0;
   for (const file of files) bytes += (await stat(file)).size;
   return { bytes, objects: files.length };
@@ -181,10 +251,12 @@ function pathOf(program: string): string | undefined {
 async function runProgram(
   program: string,
   args: readonly string[],
+  limitMs?: number,
 ): Promise<{ stdout: string; peakBytes: number }> {
   const child = spawn(pathOf(program) ?? program, args, {
     stdio: ['ignore', 'pipe', 'pipe'],
     env: cleanEnvironment({ AWS_REGION: 'us-east-1' }),
+    ...(limitMs !== undefined && { timeout: limitMs, killSignal: 'SIGKILL' }),
   });
   let stdout = '';
   let stderr = '';
@@ -200,6 +272,7 @@ async function runProgram(
   }, PEAK_INTERVAL_MS);
   try {
     const [code] = (await once(child, 'close')) as [number | null];
+    if (child.killed) throw new TimeIsUp(`${program} has not ended in time`);
     if (code !== 0) throw new Error(`${program} ended with ${code}: ${stderr}`);
     return { stdout, peakBytes: peak };
   } finally {

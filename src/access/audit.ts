@@ -12,6 +12,7 @@ export const AUDIT_ACTIONS = [
   'remove',
   'recover',
   'placement',
+  'snapshot',
 ] as const;
 export type AuditAction = (typeof AUDIT_ACTIONS)[number];
 

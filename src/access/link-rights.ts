@@ -16,6 +16,7 @@ import { isAmong } from '../ufs/path.ts';
 import type { LinkLimit, UnderStores } from '../ufs/under-store.ts';
 import type { Principal } from './principal.ts';
 import { kindOf } from '../stores/table.ts';
+import { livePathOf } from '../base/snapshot-path.ts';
 
 /** The path that links lead this one to now. Undefined if they leave the mount. Never rejects. */
 export type ResolveLinks = (path: string) => Promise<string | undefined>;
@@ -74,8 +75,9 @@ export class LinkRights {
   /** @param file without `linkTarget`, the store is asked where the path leads now */
   async allow(file: Linked): Promise<boolean> {
     if (staysWithin(this.#principal, file)) return true;
-    const target = file.linkTarget ?? (await this.#resolve(file.path));
-    if (target === file.path) return true;
+    const path = livePathOf(file.path);
+    const target = file.linkTarget ?? (await this.#resolve(path));
+    if (target === path) return true;
     return target !== undefined && isAmong(await this.#allowed(), target);
   }
 

@@ -1,6 +1,7 @@
 /** A person or program that uses the cluster: its role, and the paths that it may use and see. */
 import { RingloadError } from '../base/errors.ts';
 import { comparePaths, isAtOrBelow } from '../ufs/path.ts';
+import { asSeenFrom, livePathOf } from '../base/snapshot-path.ts';
 
 /** What a principal may do. Each role includes the roles before it. */
 export const ROLES = ['read', 'load', 'admin'] as const;
@@ -29,9 +30,11 @@ export const NOBODY: Principal = { name: 'nobody', role: 'read', paths: [] };
 /** Some stores take keys for file paths. There, `a/../b` is `b`. */
 const DOTS = /(?:^|\/)\.\.?(?:\/|$)/;
 
+/** A file in a snapshot has the rights of its live path. */
 export function mayUse({ paths }: Principal, path: string): boolean {
   if (paths === undefined) return true;
-  return paths.some((root) => isAtOrBelow(root, path)) && !DOTS.test(path);
+  const live = livePathOf(path);
+  return paths.some((root) => isAtOrBelow(root, live)) && !DOTS.test(path);
 }
 
 /** @throws forbidden for a path that the principal may not use */
@@ -48,7 +51,9 @@ export function requireUse(principal: Principal, path: string): void {
  */
 export function partsOf(principal: Principal, root: string): readonly string[] {
   if (mayUse(principal, root)) return [root];
-  const below = principal.paths?.filter((path) => isAtOrBelow(root, path)) ?? [];
+  const below = (principal.paths ?? [])
+    .filter((path) => isAtOrBelow(livePathOf(root), path))
+    .map((path) => asSeenFrom(root, path));
   return below.sort((left, right) => comparePaths(`${left}/`, `${right}/`));
 }
 

@@ -51,6 +51,12 @@ export const ERROR_TABLE = {
   deadline_exceeded: t(504, 6, true, 'the time allowed is used up'),
   cancelled: t(499, 130, false, 'the caller gave up'),
   segment_corrupt: t(500, 1, true, 'a checksum failed; the copy is dropped'),
+  snapshot_lost: t(
+    502,
+    1,
+    false,
+    'no peer has this part of a snapshot, and the store cannot give it',
+  ),
   cache_full: t(507, 1, false, 'nothing in the cache may be evicted for this'),
   cache_io: t(500, 1, true, 'a cache directory failed'),
   ufs_not_found: t(404, 3, false, 'the object or bucket does not exist in the under store'),

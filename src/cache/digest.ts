@@ -19,9 +19,13 @@ const MASK_64 = (1n << 64n) - 1n;
  * decimal, and every part ends in a zero byte. So two different segments never have the same input.
  */
 export function segmentDigest(key: SegmentKey, lengthBytes: number, crc32c: number): bigint {
+  return BigInt(`0x${segmentDigestText(key, lengthBytes, crc32c)}`);
+}
+
+/** {@link segmentDigest} as 16 lower-case hex digits. */
+export function segmentDigestText(key: SegmentKey, lengthBytes: number, crc32c: number): string {
   const { segmentSizeBytes, index } = key;
-  const text = `${nameOf(key)}${segmentSizeBytes}\0${index}\0${lengthBytes}\0${crc32c}\0`;
-  return BigInt(`0x${digestOf(text)}`);
+  return digestOf(`${nameOf(key)}${segmentSizeBytes}\0${index}\0${lengthBytes}\0${crc32c}\0`);
 }
 
 /**
@@ -72,18 +76,23 @@ const [ZERO, NINE, LOWER_A] = [0x30, 0x39, 0x61];
  */
 export class DigestSum {
   /** Whole numbers below 2^32. */
-  #high: number;
-  #low: number;
+  #high = 0;
+  #low = 0;
 
   /** @param digest 16 lower-case hex digits: the initial value of the sum. */
-  constructor(digest = '0000000000000000') {
-    this.#high = halfOf(digest, 0);
-    this.#low = halfOf(digest, HALF_LENGTH);
+  constructor(digest?: string) {
+    if (digest !== undefined) this.add(digest);
   }
 
   /** @param digest 16 lower-case hex digits. */
   add(digest: string): void {
     this.addHalves(halfOf(digest, 0), halfOf(digest, HALF_LENGTH));
+  }
+
+  /** Adds the two's complement. */
+  subtract(digest: string): void {
+    this.addHalves(TWO_32 - 1 - halfOf(digest, 0), TWO_32 - 1 - halfOf(digest, HALF_LENGTH));
+    this.addHalves(0, 1);
   }
 
   addAll(other: DigestSum): void {
@@ -97,7 +106,7 @@ export class DigestSum {
 
   /** 16 lower-case hex digits. */
   toString(): string {
-    return hexOf(this.#high) + hexOf(this.#low);
+    return hexOfWord(this.#high) + hexOfWord(this.#low);
   }
 
   /** Adds a digest that is given as two whole numbers below 2^32. */
@@ -119,6 +128,11 @@ function halfOf(digest: string, start: number): number {
   return half;
 }
 
-function hexOf(half: number): string {
-  return half.toString(16).padStart(HALF_LENGTH, '0');
+const HEX_PAIRS = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
+
+/** Eight hex digits of a number below 2^32. `toString(16)` takes ten times as long. */
+export function hexOfWord(word: number): string {
+  let hex = '';
+  for (let shift = 24; shift >= 0; shift -= 8) hex += HEX_PAIRS[(word >>> shift) & 0xff] ?? '';
+  return hex;
 }

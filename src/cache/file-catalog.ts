@@ -27,6 +27,13 @@ export interface FileRecord extends Copies {
    * record was ordered. Only a later free removes the record. Absent: 0.
    */
   readonly afterFree?: number;
+  /**
+   * Number of a change (see `cluster/changes.ts`) after which the store had this version. A later
+   * change of the path makes the record doubtful. Absent: 0.
+   */
+  readonly afterChange?: number;
+  /** There is such a change: the record counts only while the store confirms its version. */
+  readonly isDoubted?: true;
   /** Attributes of the object, from the answer that brought its first byte. */
   readonly attributes?: ObjectAttributes;
   /**
@@ -35,6 +42,23 @@ export interface FileRecord extends Copies {
    * replaces the former.
    */
   readonly comparison?: string;
+  /**
+   * Present in the records that snapshots need (`src/snapshots/spaces.ts`). They stand beside the plain
+   * record of the same path, under the name that {@link nameOf} gives.
+   */
+  readonly space?: string;
+  /** Only in what readers find: id of the snapshot that has this version. */
+  readonly snapshot?: string;
+}
+
+/** The key of a record in the catalogue. Where the catalogue takes a path, it takes any such name. */
+export function nameOf({ path, space }: Pick<FileRecord, 'path' | 'space'>): string {
+  return space === undefined ? path : `${space}/${path}`;
+}
+
+/** The space in which a peer that is no home notes the files of which it has segments for a snapshot. */
+export function partsSpaceOf(space: string): string {
+  return `${space}+`;
 }
 
 /** A record with this `comparison` stands for no cached file: it keeps readers from that version. */
@@ -98,6 +122,8 @@ export interface ScanRequest {
 }
 
 export interface FileCatalog {
+  /** Sets the listener for the records that a change has deleted, or replaced by other content. */
+  onReplaced(listener: (records: readonly FileRecord[]) => void): void;
   get(path: string): Promise<FileRecord | undefined>;
   /** The records of these files, in the same order. */
   getAll(paths: readonly string[]): Promise<readonly (FileRecord | undefined)[]>;
@@ -110,6 +136,10 @@ export interface FileCatalog {
    * the job looks at the files again.
    */
   hold(held: readonly HeldRecord[]): Promise<void>;
+  /** Lets `holder` hold the records of `from`, until the catalogue is closed. False: it is refused. */
+  inherit(holder: JobId, from: JobId): boolean;
+  /** Ends the hold on these files, own or inherited. Resolves with the records that were held. */
+  release(holder: JobId, paths: readonly string[]): Promise<readonly FileRecord[]>;
   /** Count and digest of the records below `root` that `holder` holds now. */
   heldInventory(holder: JobId, root: string): Promise<RecordInventory>;
   delete(path: string): Promise<void>;

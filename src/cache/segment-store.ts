@@ -7,6 +7,7 @@ import type { DiskShortage } from '../base/disk-shortage.ts';
 import type { RingloadError } from '../base/errors.ts';
 import type { JobId } from '../base/ids.ts';
 import type { Retention } from './index/retention.ts';
+import { livePathOf } from '../base/snapshot-path.ts';
 
 /** Names one segment of one version of one file. */
 export interface SegmentKey {
@@ -25,7 +26,24 @@ export function segmentKeyOf(
   { path, version, segmentSizeBytes }: Omit<SegmentKey, 'index'>,
   index: number,
 ): SegmentKey {
-  return { path, version, segmentSizeBytes, index };
+  return { path: livePathOf(path), version, segmentSizeBytes, index };
+}
+
+export function* segmentKeysOf(
+  file: Omit<SegmentKey, 'index'> & { readonly sizeBytes: number },
+): Generator<SegmentKey> {
+  for (let index = 0; index * file.segmentSizeBytes < file.sizeBytes; index += 1) {
+    yield segmentKeyOf(file, index);
+  }
+}
+
+export function isSameKey(left: SegmentKey, right: SegmentKey): boolean {
+  return (
+    left.path === right.path &&
+    left.version === right.version &&
+    left.segmentSizeBytes === right.segmentSizeBytes &&
+    left.index === right.index
+  );
 }
 
 /** Length of the `index`-th segment of a file: the last one may be shorter. */
@@ -85,13 +103,15 @@ export interface ResidentSegment {
  */
 export interface Reservation {
   readonly extent: Extent;
+  /** Of the segment (see `segmentDigestText`), if its commit has computed it. */
+  readonly digest?: string | undefined;
   /**
-   * Resolves when the data and the index record are durable and the segment is visible, with the
-   * digest of the segment (see `segmentDigest`).
+   * Resolves when the data and the index record are durable and the segment is visible. Commits
+   * that follow each other may return the same promise.
    * @param urgency whether a reader waits for the segment; it can change until the commit is
    *   written. Absent: as if a reader waited.
    */
-  commit(checksums: SegmentChecksums, urgency?: { readonly isUrgent: boolean }): Promise<bigint>;
+  commit(checksums: SegmentChecksums, urgency?: { readonly isUrgent: boolean }): Promise<void>;
   abort(): void;
 }
 

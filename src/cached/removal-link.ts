@@ -24,9 +24,10 @@ export interface RemovalLinkOptions {
   readonly ring: { readPlacement(): CataloguePlacement };
   readonly state: { readonly current: ClusterState };
   readonly catalog: FileCatalog;
-  /** Keeps repair from bringing a record back. */
+  readonly writes?: { removed(paths: readonly string[]): Promise<void> } | undefined;
+  /** Keeps repair from bringing a record back while the removal is not ordered. */
   readonly removed: { add(record: FileRecord): void };
-  readonly store: Pick<SegmentStore, 'drop'>;
+  readonly store: Pick<SegmentStore, 'free'>;
   readonly readers: Pick<FileReader, 'forget' | 'readThroughBelow'>;
 }
 
@@ -70,6 +71,7 @@ export class RemovalLink implements Caches {
       const { failed } = await gather(members.filter(isReachable), removeAt);
       for (const peer of failed) unreached.add(peer);
     }
+    await this.#options.writes?.removed([...new Set(records.map(({ path }) => path))]);
   }
 
   adminPins(): RuleBook {
@@ -98,11 +100,11 @@ export class RemovalLink implements Caches {
     );
     for (const record of same) removed.add(record);
     await catalog.deleteAll(same.map(({ path }) => path));
-    const drops: Promise<boolean>[] = [];
+    const drops: Promise<unknown>[] = [];
     for (const record of records) {
       readers.forget(record.path);
       for (let index = 0; index * record.segmentSizeBytes < record.sizeBytes; index += 1) {
-        drops.push(store.drop(segmentKeyOf(record, index)));
+        drops.push(store.free(segmentKeyOf(record, index)));
         if (drops.length === DROP_MAX_COUNT) await Promise.all(drops.splice(0));
       }
     }

@@ -1,5 +1,6 @@
 /** The report of one job for people, in Ringload's own layout: figures, peers, failures. */
 import { selectionText } from '../base/copies.ts';
+import { bottleneckText } from './bottleneck-text.ts';
 import type {
   Certificate,
   FailedFile,
@@ -37,6 +38,7 @@ function fields(status: JobStatus): (Field | false)[] {
   const { certificate, counters, spec } = status;
   const { bytesPerSecond: speed } = averageRates(status);
   const copies = formatCopies(spec);
+  const limit = bottleneckText(status);
   return [
     pathField(spec),
     spec.alias !== undefined && ['alias', printable(spec.alias)],
@@ -49,10 +51,11 @@ function fields(status: JobStatus): (Field | false)[] {
     removedField(counters),
     ['bytes', bytesText(status)],
     speed !== undefined && ['throughput', formatRate(speed)],
+    limit !== undefined && ['limited by', limit],
     !spec.metadataOnly && ['stored', `${formatSize(counters.replicaBytes)} in ${copies}`],
     !spec.metadataOnly && ['from ufs', ufsText(status)],
     !spec.metadataOnly && ['from peers', formatSize(counters.copiedBytes)],
-    checksumsField(counters),
+    checksumsField(counters, status.trafficIncomplete),
     ['tasks', tasksText(counters, status.retryQueueLength)],
     certificate !== undefined && ['certificate', certificateText(certificate)],
     !certificate && status.digest !== undefined && ['digest', printable(status.digest)],
@@ -147,12 +150,13 @@ function ufsText({ counters, amplification, trafficIncomplete }: JobStatus): str
 }
 
 /** Older peers do not send `missedCheckFiles`. */
-function checksumsField(counters: Partial<JobCounters>): Field | false {
+function checksumsField(counters: Partial<JobCounters>, hasLostPeer: boolean): Field | false {
   const { checkedFiles = 0, uncheckedFiles = 0, missedCheckFiles = 0 } = counters;
   const have = (count: number): string => plural(count, 'file has', 'files have');
+  const lost = hasLostPeer ? ', or a result that was lost with a peer' : '';
   const parts = [
     `${plural(checkedFiles, 'file matches', 'files match')} the object's checksum`,
-    uncheckedFiles > 0 ? `${have(uncheckedFiles)} no checksum in the under store` : [],
+    uncheckedFiles > 0 ? `${have(uncheckedFiles)} no checksum in the under store${lost}` : [],
     missedCheckFiles > 0 ? `${have(missedCheckFiles)} one that could not be compared` : [],
   ].flat();
   return checkedFiles + uncheckedFiles + missedCheckFiles > 0 && ['checksums', parts.join(', ')];
@@ -169,10 +173,19 @@ function tasksText(counters: JobCounters, retryQueueLength: number): string {
 
 function peerTable(peers: readonly PeerRow[]): string[] {
   if (peers.length === 0) return [];
+  const hasLimits = peers.some(({ bottleneck }) => bottleneck !== undefined);
   return [
     '',
     ...tableLines(
-      ['PEER', '>SEGMENTS', '>STORED', '>FROM UFS', '>FROM PEERS', '>IN FLIGHT'],
+      [
+        'PEER',
+        '>SEGMENTS',
+        '>STORED',
+        '>FROM UFS',
+        '>FROM PEERS',
+        '>IN FLIGHT',
+        ...(hasLimits ? ['LIMITED BY'] : []),
+      ],
       peers.map((peer) => [
         printable(peer.address),
         formatCount(peer.segmentCount),
@@ -180,6 +193,7 @@ function peerTable(peers: readonly PeerRow[]): string[] {
         formatSize(peer.ufsBytes),
         formatSize(peer.copiedBytes),
         formatCount(peer.inflightTaskCount),
+        ...(hasLimits ? [printable(peer.bottleneck ?? '-')] : []),
       ]),
     ),
   ];

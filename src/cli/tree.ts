@@ -4,6 +4,7 @@ import { access, doctor, events, support, mount } from './tree/operation.ts';
 import { csi } from './tree/csi.ts';
 import { fuse } from './tree/fuse.ts';
 import { cache, fs, job, load, priority } from './tree/loads.ts';
+import { snapshot } from './tree/snapshots.ts';
 
 const FILE_ARGUMENT = { name: '<path>', description: 'such as s3://bucket/key' } as const;
 
@@ -289,7 +290,20 @@ export const ROOT: CommandSpec = {
     { line: 'explain s3://bucket/data/part-0', does: 'why is it (not) cached?' },
   ],
   subcommands: [
-    ...[load, job, ...files, fuse, cache, mount, cluster, events, doctor, support, access],
+    ...[
+      load,
+      job,
+      ...files,
+      fuse,
+      cache,
+      snapshot,
+      mount,
+      cluster,
+      events,
+      doctor,
+      support,
+      access,
+    ],
     ...[serve, csi, config, sampleStore, completion, version],
     ...[fs, priority],
   ],

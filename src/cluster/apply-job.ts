@@ -22,6 +22,7 @@ import {
 } from './job-record.ts';
 import { isOnRing } from './member.ts';
 import { RootSearch } from './root-set.ts';
+import { publish, snapshotObstacle, withNewRun } from './apply-snapshot.ts';
 
 /** Most ended jobs that the state keeps; the oldest are dropped first. */
 export const ENDED_JOB_MAX_COUNT = 1000;
@@ -37,6 +38,10 @@ export function submit(
 ): Applied {
   const known = state.jobs.get(command.jobId) ?? newestJobOf(state, command.spec);
   if (known && isActiveState(known.state)) {
+    if (command.spec.snapshot && !known.spec.snapshot) {
+      const message = `snapshot of ${known.spec.path}: job ${known.id} is loading it without a snapshot; wait until that job has ended, or stop it`;
+      return refuse(state, 'conflict', message);
+    }
     return done(state, { jobId: known.id, outcome: 'already-running' } satisfies SubmitResult);
   }
   if (known?.id === command.jobId)
@@ -45,7 +50,7 @@ export function submit(
   if (refusal) return refusal;
   if (known?.state === 'STOPPED' && (scheduleId ?? known.scheduleId) === undefined) {
     const resumed = startRun(withSpec(known, command.spec), command.atMs);
-    return done(withJob(state, resumed), {
+    return done(withNewRun(state, resumed), {
       jobId: known.id,
       outcome: 'resumed',
     } satisfies SubmitResult);
@@ -62,7 +67,7 @@ export function submit(
     ...(scheduleId !== undefined && { scheduleId }),
     ...(state.lastRun > 0 && { afterRun: state.lastRun }),
   };
-  return done(withJob(scheduleId === undefined ? forgetOldest(state) : state, created), {
+  return done(withNewRun(scheduleId === undefined ? forgetOldest(state) : state, created), {
     jobId: created.id,
     outcome: 'created',
   } satisfies SubmitResult);
@@ -108,8 +113,8 @@ function refuseSubmission(
   const unmatched = unmatchedText(command.spec.on ?? [], live);
   if (unmatched !== undefined) return refuse(state, 'invalid_argument', unmatched);
   const rival = rivalOf(state, command.spec);
-  if (rival) return refuse(state, 'conflict', rivalText(rival));
-  return undefined;
+  const obstacle = rival ? rivalText(rival) : snapshotObstacle(state, command.spec);
+  return obstacle === undefined ? undefined : refuse(state, 'conflict', obstacle);
 }
 
 /**
@@ -161,8 +166,9 @@ export function retry(state: ClusterState, command: CommandOf<'job.retry'>): App
     return refuse(state, 'conflict', `retry job ${job.id}: job ${other.id} is loading the same`);
   }
   const rival = rivalOf(state, job.spec);
-  if (rival) return refuse(state, 'conflict', `retry job ${job.id}: ${rivalText(rival)}`);
-  return done(withJob(state, startRun(job, command.atMs)), { jobId: job.id });
+  const obstacle = rival ? rivalText(rival) : snapshotObstacle(state, job.spec);
+  if (obstacle !== undefined) return refuse(state, 'conflict', `retry job ${job.id}: ${obstacle}`);
+  return done(withNewRun(state, startRun(job, command.atMs)), { jobId: job.id });
 }
 
 /** The command belongs to an earlier run or comes from a deposed leader: it must change nothing. */
@@ -203,7 +209,7 @@ export function finish(state: ClusterState, command: CommandOf<'job.finish'>): A
     }),
     ...(command.digest !== undefined && { digest: command.digest }),
   };
-  return done(withJob(state, ended), null);
+  return done(publish(withJob(state, ended), ended, command), null);
 }
 
 /**

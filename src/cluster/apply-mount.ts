@@ -48,6 +48,13 @@ export function removeMount(state: ClusterState, command: CommandOf<'mount.remov
   );
   const rest = { ...state, mounts };
   if (kept.includes(path)) return done(rest, { removed: true });
+  const root = [...state.snapshots.keys()].find(
+    (each) => isAtOrBelow(path, each) && !kept.some((other) => isAtOrBelow(other, each)),
+  );
+  if (root !== undefined) {
+    const message = `remove mount ${path}: ${root} has snapshots; remove them first, with snapshot remove --all`;
+    return refuse(state, 'conflict', message);
+  }
   const freed = free(withEndedLoads(rest, command, kept), { path, evenPinned: true }, kept);
   return freed.result.ok ? done(freed.state, { removed: true }) : { ...freed, state };
 }

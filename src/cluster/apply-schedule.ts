@@ -40,7 +40,7 @@ export function setSchedule(state: ClusterState, command: CommandOf<'schedule.se
   }
   const revision = (known?.revision ?? 0) + 1;
   const schedule: ScheduleRecord =
-    known && isSameWork(known, settings)
+    known && !known.isPaused && isSameWork(known, settings)
       ? { ...known, everyMs: settings.everyMs, revision }
       : { id: known?.id ?? command.id, ...settings, sinceMs: atMs, revision };
   const next = withSchedule(state, schedule);
@@ -81,7 +81,7 @@ function startJob(
   atMs: number,
 ): Applied {
   const active = newestJobOf(state, spec);
-  if (active && isActiveState(active.state)) {
+  if (active && isActiveState(active.state) && (active.spec.snapshot ?? !spec.snapshot)) {
     const job: SubmitResult = { jobId: active.id, outcome: 'already-running' };
     return done(state, { schedule, job } satisfies ScheduleResult);
   }

@@ -3,6 +3,7 @@
  * on the same state gives the same bytes on every peer.
  */
 import { invariant, unreachable } from '../base/invariant.ts';
+import { orderChanges, withoutLostWrites } from './apply-change.ts';
 import { free, freed, withOvertakenFrees, withoutGoneMembers } from './apply-free.ts';
 import { checkpoint, finish, prune, retry, stop, submit } from './apply-job.ts';
 import {
@@ -19,7 +20,18 @@ import { addMount, removeMount, setMount } from './apply-mount.ts';
 import { keepPath, setRule } from './apply-rule.ts';
 import { removeSchedule, runSchedule, setSchedule, withEndedRuns } from './apply-schedule.ts';
 import type { ClusterState, Applied } from './cluster-state.ts';
-import type { Command } from './commands.ts';
+import type { Command, CommandOf } from './commands.ts';
+import {
+  announceStep,
+  asStep,
+  withdrawStep,
+  hold,
+  release,
+  removeSnapshot,
+  rollBack,
+  withoutRoots,
+} from './apply-snapshot.ts';
+import { isAtOrBelow } from '../ufs/path.ts';
 
 export function apply(state: ClusterState, command: Command): Applied {
   switch (command.kind) {
@@ -32,13 +44,16 @@ export function apply(state: ClusterState, command: Command): Applied {
     case 'member.admit':
       return admitJoiner(state, command);
     case 'member.announce':
-      return announce(state, command);
+      return followedBy(withoutLostWrites, announce(state, command));
     case 'member.judge':
-      return judge(state, command);
+      return followedBy(withoutLostWrites, judge(state, command));
     case 'member.drain':
       return changeState(state, command.id, 'draining', command.atMs);
     case 'member.remove':
-      return followedBy(withoutGoneMembers, changeState(state, command.id, 'left', command.atMs));
+      return followedBy(
+        withoutLostWrites,
+        followedBy(withoutGoneMembers, changeState(state, command.id, 'left', command.atMs)),
+      );
     case 'member.prune':
       return pruneMembers(state, command);
     case 'job.submit':
@@ -50,7 +65,7 @@ export function apply(state: ClusterState, command: Command): Applied {
     case 'job.checkpoint':
       return checkpoint(state, command);
     case 'job.finish':
-      return followedBy(withEndedRuns, finish(state, command));
+      return followedBy(withEndedRuns, asStep(state, command, finish));
     case 'job.prune':
       return prune(state, command);
     case 'schedule.set':
@@ -59,6 +74,18 @@ export function apply(state: ClusterState, command: Command): Applied {
       return followedBy(withOvertakenFrees, runSchedule(state, command));
     case 'schedule.remove':
       return removeSchedule(state, command);
+    case 'snapshot.announce':
+      return announceStep(state, command);
+    case 'snapshot.withdraw':
+      return withdrawStep(state, command);
+    case 'snapshot.rollback':
+      return followedBy(withEndedRuns, asStep(state, command, rollBack));
+    case 'snapshot.remove':
+      return asStep(state, command, removeSnapshot);
+    case 'snapshot.hold':
+      return hold(state, command);
+    case 'snapshot.release':
+      return release(state, command);
     case 'rule.set':
       return setRule(state, command);
     case 'rule.keep':
@@ -69,13 +96,22 @@ export function apply(state: ClusterState, command: Command): Applied {
       return setMount(state, command);
     case 'mount.remove':
       return followedBy(withEndedRuns, removeMount(state, command));
+    case 'changes.order':
+      return orderChanges(state, command);
     case 'cache.free':
-      return free(state, command);
+      return freeWithSnapshots(state, command);
     case 'cache.freed':
       return freed(state, command);
     default:
       return unreachable(command);
   }
+}
+
+/** A free of pinned files also removes the snapshots at and below its path. */
+function freeWithSnapshots(state: ClusterState, command: CommandOf<'cache.free'>): Applied {
+  const isMeant = (root: string): boolean => command.evenPinned && isAtOrBelow(command.path, root);
+  const applied = free(withoutRoots(state, isMeant, undefined), command);
+  return applied.result.ok ? applied : { ...applied, state };
 }
 
 function followedBy(

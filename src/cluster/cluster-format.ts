@@ -16,6 +16,7 @@
 import { RingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
 import { FORMAT_2_SETTINGS } from '../stores/settings.ts';
+import { CHANGES_FORMAT } from './changes.ts';
 import type { Command } from './commands.ts';
 import { isPresent, type Announcement, type Member } from './member.ts';
 import type { MountChanges } from './mount-record.ts';
@@ -24,7 +25,7 @@ import type { MountChanges } from './mount-record.ts';
 export const FIRST_FORMAT = 1;
 
 /** The newest format that this version reads and writes. */
-export const CLUSTER_FORMAT = 5;
+export const CLUSTER_FORMAT = 6;
 
 /** The first format with labels of members, and with copies on selected peers. */
 export const COPIES_FORMAT = 5;
@@ -40,17 +41,30 @@ const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
   'schedule.set': 4,
   'schedule.run': 4,
   'schedule.remove': 4,
+  'changes.order': CHANGES_FORMAT,
   'cluster.place': 5,
   'member.prune': PRUNE_FORMAT,
+  'snapshot.announce': 6,
+  'snapshot.withdraw': 6,
+  'snapshot.rollback': 6,
+  'snapshot.remove': 6,
+  'snapshot.hold': 6,
+  'snapshot.release': 6,
 };
 
 /** The format that the cluster has to use before the command may be written to the log. */
 export function formatNeededBy(command: Command): number {
   if (command.kind === 'mount.add') return formatOfMount(command.mount.path, command.mount);
   if (command.kind === 'mount.set') return formatOfMount(command.path, command.changes);
+  if (makesSnapshots(command)) return 6;
   if (selectsPeers(command)) return COPIES_FORMAT;
   if (command.kind === 'cache.freed' && command.others) return 5;
   return FORMAT_OF_KIND[command.kind] ?? FIRST_FORMAT;
+}
+
+function makesSnapshots(command: Command): boolean {
+  if (command.kind === 'schedule.set') return command.settings.spec.snapshot === true;
+  return command.kind === 'job.submit' && command.spec.snapshot === true;
 }
 
 function selectsPeers(command: Command): boolean {

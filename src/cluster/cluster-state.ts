@@ -8,6 +8,7 @@ import { RingloadError, toWireError, type ErrorCode } from '../base/errors.ts';
 import { epoch, type ClusterId, type Epoch, type JobId, type PeerId } from '../base/ids.ts';
 import type { PathRule } from '../base/path-rule.ts';
 import type { PlacementKind } from '../base/placement.ts';
+import { NO_CHANGES, type ChangeLog } from './changes.ts';
 import { CLUSTER_FORMAT, FIRST_FORMAT, newerFormat } from './cluster-format.ts';
 import type { CommandResult } from './commands.ts';
 import type { FreeRecord } from './frees.ts';
@@ -22,8 +23,9 @@ import {
 import type { Member } from './member.ts';
 import type { MountRecord } from './mount-record.ts';
 import type { ScheduleRecord } from './schedule-record.ts';
+import type { SnapshotState, SnapshotSet } from './snapshot-record.ts';
 
-export interface ClusterState {
+export interface ClusterState extends SnapshotState {
   /** The cluster format in use; see `cluster-format.ts`. */
   readonly format: number;
   /** Absent before `cluster.create` is applied. */
@@ -44,6 +46,8 @@ export interface ClusterState {
   readonly lastFree: number;
   /** By number: all frees that some member has not carried out yet, and the newest finished ones. */
   readonly frees: readonly FreeRecord[];
+  /** Writes and deletes through peers, and removals by loads. */
+  readonly changes: ChangeLog;
   /** By path. Mounts of the peers' own configurations are not among them. */
   readonly mounts: ReadonlyMap<string, MountRecord>;
   /** By id. */
@@ -63,9 +67,13 @@ export const EMPTY_STATE: ClusterState = {
   rules: new Map(),
   lastFree: 0,
   frees: [],
+  changes: NO_CHANGES,
   mounts: new Map(),
   schedules: new Map(),
   lastRun: 0,
+  snapshots: new Map(),
+  lastSnapshot: 0,
+  snapshotSteps: [],
 };
 
 /** The active job that loads the same; if there is none, the job of it that was created last. */
@@ -117,9 +125,15 @@ export function serializeState(state: ClusterState): string {
     frees: state.frees,
     // Absent where there is none: states of the first format have the bytes that its versions write.
     ...(state.placement !== 'ring' && { placement: state.placement }),
+    ...(state.changes.revision > 0 && { changes: state.changes }),
     ...(state.mounts.size > 0 && { mounts: [...state.mounts.values()] }),
     ...(state.schedules.size > 0 && { schedules: [...state.schedules.values()] }),
     ...(state.lastRun > 0 && { lastRun: state.lastRun }),
+    ...(state.lastSnapshot > 0 && {
+      lastSnapshot: state.lastSnapshot,
+      snapshotSteps: state.snapshotSteps,
+      snapshots: [...state.snapshots.values()],
+    }),
   });
 }
 
@@ -138,9 +152,13 @@ export function parseState(serialized: string): ClusterState {
     /** Absent in states of versions without frees. */
     lastFree?: number;
     frees?: FreeRecord[];
+    changes?: ChangeLog;
     mounts?: MountRecord[];
     schedules?: ScheduleRecord[];
     lastRun?: number;
+    snapshots?: SnapshotSet[];
+    lastSnapshot?: number;
+    snapshotSteps?: ClusterState['snapshotSteps'];
   };
   if (!(raw.format >= FIRST_FORMAT && raw.format <= CLUSTER_FORMAT)) {
     throw newerFormat(raw.format);
@@ -156,9 +174,13 @@ export function parseState(serialized: string): ClusterState {
     rules: new Map((raw.rules ?? []).map((rule) => [rule.path, rule])),
     lastFree: raw.lastFree ?? 0,
     frees: raw.frees ?? [],
+    changes: raw.changes ?? NO_CHANGES,
     mounts: new Map((raw.mounts ?? []).map((mount) => [mount.path, mount])),
     schedules: new Map((raw.schedules ?? []).map((schedule) => [schedule.id, schedule])),
     lastRun: raw.lastRun ?? 0,
+    snapshots: new Map((raw.snapshots ?? []).map((set) => [set.root, set])),
+    lastSnapshot: raw.lastSnapshot ?? 0,
+    snapshotSteps: raw.snapshotSteps ?? [],
   };
 }
 

@@ -7,10 +7,12 @@ import type { WireError } from '../base/errors.ts';
 import type { ClusterId, JobId, PeerId, Term } from '../base/ids.ts';
 import type { RuleChanges } from '../base/path-rule.ts';
 import type { PlacementKind } from '../base/placement.ts';
+import type { ChangeGroup } from './changes.ts';
 import type { JobCheckpoint, RecordedSpec, RecordedState } from './job-record.ts';
 import type { Announcement } from './member.ts';
 import type { MountChanges, MountRecord } from './mount-record.ts';
 import type { RunFailure, ScheduleRecord, ScheduleSettings } from './schedule-record.ts';
+import type { SnapshotHolder, SnapshotRecord } from './snapshot-record.ts';
 
 export type Command =
   | {
@@ -82,6 +84,10 @@ export type Command =
       readonly checkpoint: JobCheckpoint;
       readonly failure?: WireError;
       readonly digest?: string;
+      /** The announced step that this command takes. */
+      readonly step?: string;
+      /** Of a load that makes a snapshot: its files. */
+      readonly listed?: Pick<SnapshotRecord, 'fileCount' | 'bytes' | 'digest'>;
       /**
        * Number of the newest free that the verdict takes into account: SUCCEEDED is refused when a
        * later free names the job. Absent: the proposer's version does not look at frees.
@@ -115,6 +121,40 @@ export type Command =
       readonly atMs: number;
     }
   | { readonly kind: 'schedule.remove'; readonly id: string }
+  /** A command with this `step` will change what a root shows, unless the step is withdrawn. */
+  | { readonly kind: 'snapshot.announce'; readonly name: string }
+  | { readonly kind: 'snapshot.withdraw'; readonly name: string }
+  | {
+      readonly kind: 'snapshot.rollback';
+      readonly root: string;
+      readonly id: string;
+      readonly atMs: number;
+      readonly step?: string;
+    }
+  /** Without `id`: all snapshots of the root, and what would make more. `force`: also held ones. */
+  | {
+      readonly kind: 'snapshot.remove';
+      readonly root: string;
+      readonly id?: string;
+      readonly force: boolean;
+      readonly atMs: number;
+      readonly step?: string;
+    }
+  | {
+      readonly kind: 'snapshot.hold';
+      readonly root: string;
+      readonly id: string;
+      readonly holder: SnapshotHolder;
+    }
+  /** With `renewedAtMs`: the lease has run out, unless the hold was renewed since. */
+  | {
+      readonly kind: 'snapshot.release';
+      readonly root: string;
+      readonly id: string;
+      readonly name: string;
+      readonly by: string;
+      readonly renewedAtMs?: number;
+    }
   | { readonly kind: 'rule.set'; readonly path: string; readonly changes: RuleChanges }
   /** Pins the path until a time. Null: takes back the pin whose time is over. */
   | {
@@ -132,6 +172,7 @@ export type Command =
       readonly kept: readonly string[];
       readonly atMs: number;
     }
+  | ({ readonly kind: 'changes.order' } & ChangeGroup)
   | { readonly kind: 'cache.free'; readonly path: string; readonly evenPinned: boolean }
   /** The peer has dropped everything that the frees up to that number cover. */
   | {

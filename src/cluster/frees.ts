@@ -35,14 +35,17 @@ export interface LoadedPath {
   readonly path: string;
   readonly afterFree?: number;
   readonly loadedBy?: JobId;
+  /** Present: the record belongs to a snapshot, which a free does not cover. */
+  readonly space?: string;
 }
 
 /** Whether the free, which is of the record's path or of one above it, covers the record. */
 export function coversRecord(
   free: FreeRecord,
-  { path, afterFree = 0, loadedBy }: LoadedPath,
+  { path, afterFree = 0, loadedBy, space }: LoadedPath,
 ): boolean {
   return (
+    space === undefined &&
     free.number > afterFree &&
     (loadedBy === undefined || !free.jobs.includes(loadedBy)) &&
     keepReason(free, path) === undefined

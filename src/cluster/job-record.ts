@@ -17,12 +17,16 @@ export interface RecordedSpec extends Copies {
   /** Present: `path` is an index file, which lists what to load. The state does not hold that list. */
   readonly index?: unknown;
   readonly alias?: string;
-  /** Waiting jobs start in this order. Default medium. */
+  /** Jobs get their places to run in this order. Default medium. */
   readonly priority?: 'high' | 'medium' | 'low';
   /** Size of the segments that files are cut into; the same for all active jobs of a path. */
   readonly segmentSizeBytes?: number;
   /** False: all segments of a file are placed together. */
   readonly segmented?: boolean;
+  /** The load makes a snapshot of `path`, of which so many are kept, for that principal. */
+  readonly snapshot?: true;
+  readonly keepSnapshots?: number;
+  readonly madeBy?: string;
 }
 
 export type RecordedState =
@@ -105,6 +109,8 @@ export interface JobCheckpoint {
   readonly lastPassFailures?: readonly RecordedFailure[];
   /** Only with the verdict, and only if the load has looked for deleted files. */
   readonly kept?: KeptFiles;
+  /** Only with the verdict: the pass has taken most files over from the last job of its schedule. */
+  readonly hasInherited?: true;
   /** Only with the verdict: the index file has paths that were not loaded. */
   readonly listWarning?: string;
   /** Only with the verdict: promises of a load that the protocols of its stores cannot keep. */
@@ -123,6 +129,8 @@ export interface JobRecord<Spec extends RecordedSpec = RecordedSpec> {
   readonly scheduleId?: string;
   /** `lastRun` of the state when the job was created; see `schedule-record.ts`. Absent: 0. */
   readonly afterRun?: number;
+  /** Of the snapshot that this run makes: see `snapshot-record.ts`. */
+  readonly snapshotNumber?: number;
   readonly createdAtMs: number;
   /** Wall-clock milliseconds at the start of this run. */
   readonly runStartedAtMs: number;

@@ -27,6 +27,8 @@ export interface ScheduleRecord<
   readonly jobId?: JobId;
   /** That job has not ended. */
   readonly isRunning?: true;
+  /** A snapshot was rolled back: no run starts until the schedule is set again. */
+  readonly isPaused?: true;
   readonly lastRun?: { readonly endedAtMs: number; readonly failure?: RunFailure };
   readonly lastSuccess?: { readonly endedAtMs: number; readonly elapsedMs: number };
 }
@@ -39,6 +41,7 @@ export type RunFailure = Pick<WireError, 'code' | 'message'>;
  */
 export function isBehind(schedule: ScheduleRecord, wallMs: number): boolean {
   const { everyMs, sinceMs, lastSuccess = { endedAtMs: sinceMs, elapsedMs: 0 } } = schedule;
+  if (schedule.isPaused) return false;
   return wallMs - lastSuccess.endedAtMs > 2 * (everyMs + lastSuccess.elapsedMs);
 }
 

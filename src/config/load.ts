@@ -65,6 +65,8 @@ export interface LoadedConfig {
   readonly preset: PresetName;
   /** The configuration file that was read; undefined when there was none. */
   readonly configPath: string | undefined;
+  /** Whether a flag, a variable or the file has given the option its value: no default and no preset. */
+  isSet(key: string): boolean;
   /** Lists every option with its value and source, in the order of the reference page. */
   describeOrigins(): OptionOrigin[];
 }
@@ -96,6 +98,7 @@ export async function loadConfig(sources: ConfigSources = {}): Promise<LoadedCon
     secrets,
     preset,
     configPath: file?.path,
+    isSet: (key) => layers.slice(1).some((each) => each?.has(key)),
     describeOrigins: () => describeOrigins(config, merged),
   };
 }

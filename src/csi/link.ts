@@ -42,6 +42,8 @@ export interface MountOrder {
   readonly token: string;
   readonly write: boolean;
   readonly keepWritten: boolean;
+  /** `current`, or an id. */
+  readonly snapshot?: string | undefined;
 }
 
 export interface MounterCalls {
@@ -53,6 +55,8 @@ export interface MounterCalls {
 
 export interface MounterResponse {
   readonly isMounted?: boolean;
+  /** A mounter without it would ignore `snapshot`, and mount the root. */
+  readonly knowsSnapshots?: boolean;
   readonly error?: WireError;
 }
 
@@ -81,6 +85,11 @@ export async function askMounter<Name extends keyof MounterCalls>(
     throw new RingloadError('peer_unreachable', message, { cause });
   }
   if (response.error) throw fromWireError(response.error);
+  if ('snapshot' in body && body.snapshot !== undefined && response.knowsSnapshots !== true) {
+    const message =
+      'the mounter of this node is too old for the attribute snapshot: replace its pod';
+    throw new RingloadError('config_invalid', message);
+  }
   return response.isMounted === true;
 }
 

@@ -22,6 +22,7 @@ import {
   type WireError,
 } from '../base/errors.ts';
 import type { Logger } from '../base/logger.ts';
+import { snapshotPlaceOf } from '../base/snapshot-path.ts';
 import { statusOfMounts } from '../fuse/control.ts';
 import { listMounts, system, unmountDevice } from '../fuse/system.ts';
 import {
@@ -93,7 +94,7 @@ class Mounter {
       else if (incoming.url !== '/mount') {
         throw new RingloadError('method_not_allowed', 'the mounter of this node is too old');
       } else if (!(await this.#refresh(order))) await this.#mount(order);
-      return { isMounted: isMounted(target) };
+      return { isMounted: isMounted(target), knowsSnapshots: true };
     });
   }
 
@@ -126,14 +127,17 @@ class Mounter {
     }
     const [mount] = await statusOfMounts(target);
     if (!mount) return false;
-    if (mount.path !== path || mount.readOnly === write) {
+    const place = order.snapshot === undefined ? undefined : snapshotPlaceOf(mount.path);
+    const isSame = path === (order.snapshot === undefined ? mount.path : place?.livePath);
+    if (!isSame || mount.readOnly === write) {
       const how = mount.readOnly ? 'read-only' : 'writable';
       throw new RingloadError('conflict', `the target has ${mount.path}, ${how}`);
     }
     if (mount.state === 'dead') {
       logger.warn('a mount has died: another one covers it', { target });
       // The dead one stays: only a mount on top of it propagates into running containers.
-      await this.#start(order);
+      // The pod stays on its snapshot, whichever is current by now.
+      await this.#start({ ...order, snapshot: place?.id });
     } else if (
       order.keepsToken !== true &&
       'pid' in mount &&
@@ -164,7 +168,7 @@ class Mounter {
 
   /** Resolves when the mount serves requests. */
   async #start(order: MountOrder): Promise<void> {
-    const { target, path, write, keepWritten } = order;
+    const { target, path, write, keepWritten, snapshot } = order;
     const { flags, writeFlags } = this.#options;
     await this.#endKeeper(target);
     await this.#storeToken(order);
@@ -172,6 +176,7 @@ class Mounter {
       ...['fuse', 'mount', ...flags, '--foreground', '--json', '--allow-other', '--cover'],
       ...(write ? ['--write', '--any-writer', ...writeFlags] : ['--needs-files']),
       ...(write && keepWritten ? ['--keep-written'] : []),
+      ...(snapshot === undefined ? [] : [`--snapshot=${snapshot}`]),
       ...['--token-file', this.#tokenFile(target), '--', path, target],
     ];
     const program = [...process.execArgv, resolve(process.argv[1] ?? '')];
@@ -202,7 +207,6 @@ class Mounter {
 
   async #unmount(target: string): Promise<void> {
     while (isMounted(target)) unmountDevice(target, true);
-    await rm(this.#tokenFile(target), { force: true });
     try {
       // This also detaches the copies of the mount that other mount namespaces have.
       await rmdir(target);
@@ -210,6 +214,8 @@ class Mounter {
       if ((thrown as NodeJS.ErrnoException).code !== 'ENOENT') throw thrown;
     } finally {
       await this.#endKeeper(target);
+      // The keeper needs the token to release its snapshot.
+      await rm(this.#tokenFile(target), { force: true });
     }
   }
 

@@ -6,7 +6,7 @@ import { canonicalRoot, quoted } from '../job/spec/canonical-path.ts';
 import type { PublishRequest, UnpublishRequest } from './grpc.ts';
 import type { MountOrder } from './link.ts';
 
-const ATTRIBUTES = ['path', 'load', 'replicas', 'on', 'write', 'keepWritten'];
+const ATTRIBUTES = ['path', 'load', 'replicas', 'on', 'write', 'keepWritten', 'snapshot'];
 /** Kubelet sets these itself, and overwrites what a volume has under their names. */
 const POD_INFO = 'csi.storage.k8s.io/';
 /** SINGLE_NODE_READER_ONLY and MULTI_NODE_READER_ONLY. */
@@ -50,7 +50,7 @@ export function volumeOf(request: PublishRequest): Volume {
     if (value === 'true' || value === 'false') return value === 'true';
     throw invalidArgument(`the attribute ${name} must be "true" or "false", not ${quoted(value)}`);
   };
-  const { path: typed = '', replicas, on } = attributes;
+  const { path: typed = '', replicas, on, snapshot } = attributes;
   if (!/^[a-z][a-z\d+]*:\/\//i.test(typed)) {
     throw invalidArgument('the attribute path must be a path of a store, such as s3://bucket/data');
   }
@@ -65,12 +65,28 @@ export function volumeOf(request: PublishRequest): Volume {
   if (on !== undefined && !(loads && isSelector(on))) {
     throw invalidArgument(`the attribute on needs load, and must be ${LABEL_FORM}`);
   }
+  if (snapshot !== undefined && !/^(?:current|\d{1,15}(?:-[\da-f]{12})?)$/.test(snapshot)) {
+    const rule = 'must be current, or the id of a snapshot';
+    throw invalidArgument(`the attribute snapshot ${rule}, not ${quoted(snapshot)}`);
+  }
+  if (snapshot !== undefined && (loads || writes)) {
+    throw invalidArgument(
+      'the attribute snapshot excludes load and write: a snapshot is loaded, and read-only',
+    );
+  }
   const count = replicas === 'all' ? replicas : Number(replicas);
   const info = (field: string): string | undefined => attributes[POD_INFO + field];
   const [namespace, name, uid] = [info('pod.namespace'), info('pod.name'), info('pod.uid')];
   return {
     id,
-    order: { target, path, token: tokenOf(request), write: writes && !isReadOnly, keepWritten },
+    order: {
+      target,
+      path,
+      token: tokenOf(request),
+      write: writes && !isReadOnly,
+      keepWritten,
+      snapshot,
+    },
     load: loads ? { path, ...(replicas && { replicas: count }), ...(on && { on }) } : undefined,
     pod: namespace && name && uid ? { namespace, name, uid } : undefined,
     isInline: info('ephemeral') === 'true',

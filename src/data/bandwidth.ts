@@ -9,6 +9,7 @@
  */
 import type { StopSignal } from '../base/stop-signal.ts';
 import { type Clock, type Timer } from '../base/clock.ts';
+import { FairQueue, type Share } from '../base/fair-queue.ts';
 import { BandwidthBuckets, type BucketShare } from './bandwidth-buckets.ts';
 
 /** An idle bucket saves up the tokens of so many seconds. */
@@ -25,6 +26,8 @@ export interface FillToLimit {
   readonly isFromUfs: boolean;
   /** No reader waits for the fill. */
   readonly isPrefetch: boolean;
+  /** Its share beside other fills that wait, by the priority of its job. */
+  readonly share?: Share | undefined;
   readonly group?: string;
   /** Limit of the group, bytes per second. */
   readonly rateBps?: number;
@@ -60,7 +63,7 @@ export class Bandwidth {
   readonly #groups = new Map<string, Bucket>();
   readonly #freeSlots: number[] = [];
   readonly #ufs: { readonly all: Bucket; readonly readers: Bucket } | undefined;
-  #waiting: Waiting[] = [];
+  readonly #waiting = new FairQueue<Waiting>();
   #underWayCount = 0;
   #timer: Timer | undefined;
   #wasHeld = false;
@@ -86,6 +89,15 @@ export class Bandwidth {
 
   get limitsUfs(): boolean {
     return this.#ufs !== undefined;
+  }
+
+  /** Whether a limit holds back the fills of that group at the moment. */
+  holds(group: string): boolean {
+    const own = this.#groups.get(group);
+    // Nothing refills a bucket that no fill uses, so its debt says nothing.
+    if (this.#isHeld() || !own || own.userCount === 0) return this.#isHeld();
+    const isInDebt = this.#buckets.balanceOf(own.slot) < 0;
+    return isInDebt || this.#waiting.some(({ charged }) => charged.includes(own));
   }
 
   /** Sets a new rate. Tokens saved up beyond what the new rate allows are lost. */
@@ -123,7 +135,7 @@ export class Bandwidth {
     if (charged.length === 0) return undefined;
     for (const bucket of charged) bucket.userCount++;
     try {
-      await this.#turn({ lengthBytes: fill.lengthBytes, charged, awaited }, signal);
+      await this.#turn({ lengthBytes: fill.lengthBytes, charged, awaited }, fill.share, signal);
     } catch (error) {
       for (const bucket of charged) bucket.userCount--;
       throw error;
@@ -131,10 +143,10 @@ export class Bandwidth {
     return this.#admission(fill, charged, awaited);
   }
 
-  #turn(fill: Omit<Waiting, 'admit'>, signal: StopSignal): Promise<void> {
+  #turn(fill: Omit<Waiting, 'admit'>, share: Share | undefined, signal: StopSignal): Promise<void> {
     return new Promise((resolve, reject) => {
       const onAbort = (): void => {
-        this.#waiting = this.#waiting.filter((one) => one !== waiting);
+        this.#waiting.remove((one) => one === waiting);
         reject(signal.reason);
       };
       const waiting: Waiting = {
@@ -151,7 +163,7 @@ export class Bandwidth {
         return;
       }
       signal.addEventListener('abort', onAbort, { once: true });
-      this.#waiting.push(waiting);
+      this.#waiting.push(waiting, fill.lengthBytes, share);
       this.#admitWaiting();
       this.#keepFilling();
     });
@@ -181,19 +193,19 @@ export class Bandwidth {
   }
 
   /**
-   * In order of arrival. A fill that has to wait for its bucket does not hold up fills of other
+   * In the order of the queue. A fill that has to wait for its bucket does not hold up fills of other
    * buckets.
    */
   #admitWaiting(): void {
     if (this.#waiting.length === 0) return;
     const held = new Set<Bucket>();
-    this.#waiting = this.#waiting.filter(({ lengthBytes, awaited, admit }) => {
+    this.#waiting.serve(({ lengthBytes, awaited, admit }) => {
       const mayBegin = awaited.every((bucket) => {
         return !held.has(bucket) && this.#hasRoom(bucket, lengthBytes);
       });
       if (mayBegin) admit();
       else for (const bucket of awaited) held.add(bucket);
-      return !mayBegin;
+      return mayBegin;
     });
     this.#wasHeld ||= this.#isHeld();
   }

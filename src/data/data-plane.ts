@@ -79,8 +79,8 @@ export interface DataPlane {
 }
 
 /**
- * Fills small segments from one kind of source. The commands have a source, an extent and an
- * urgency, and nothing else. Each goes to `onFilled` once, with those that end at the same time.
+ * Fills a run: one segment of any kind, or several small ones from one kind of source, whose commands
+ * have a source, an extent and an urgency, and nothing else. Each goes to `onFilled` once, with those that end at the same time.
  */
 export function fillAll<Command extends FillCommand>(
   plane: DataPlane,
@@ -88,7 +88,7 @@ export function fillAll<Command extends FillCommand>(
   signal: StopSignal,
   onFilled: OnFilled<Command>,
 ): void {
-  if (plane.fillAll) plane.fillAll(commands, signal, onFilled);
+  if (plane.fillAll && commands.length > 1) plane.fillAll(commands, signal, onFilled);
   else fillEach(commands, (command) => plane.fill(command, signal), onFilled);
 }
 
@@ -141,7 +141,7 @@ export interface ExtentPlacer {
   writeFailed(extent: Extent, systemCode: string, message: string): RingloadError;
 }
 
-/** Every data plane calls this when a part of a body has arrived and another part is missing. */
+/** Every data plane calls this when bytes of a body have arrived and its fill has not ended. */
 export function partReceived(): void {
   failpoint('fill.body.middle');
 }

@@ -11,32 +11,26 @@
  * Invariant: a segment has at most one fill, in a group or alone. Other requests wait for it.
  */
 import { RingloadError, toRingloadError } from '../base/errors.ts';
-import { failpoint, pausePoint } from '../base/failpoint.ts';
+import { invariant } from '../base/invariant.ts';
 import type { StopSignal } from '../base/stop-signal.ts';
-import { segmentName, type Reservation, type SegmentStore } from '../cache/segment-store.ts';
-import { fillAll, type DataPlane, type FillCommand, type Filled } from './data-plane.ts';
 import {
-  isSmallObject,
-  outcomeOf,
-  storeSourceOf,
-  type FillObserver,
-  type Loaded,
-  type LoadOutcome,
-  type LoadRequest,
-} from './load-request.ts';
+  isSameKey,
+  type Reservation,
+  type SegmentKey,
+  type SegmentStore,
+} from '../cache/segment-store.ts';
+import type { Filled } from './data-plane.ts';
+import type { Attempt, FillRuns, Received } from './fill-runs.ts';
+import { isSmallObject, storeSourceOf } from './load-request.ts';
+import type { Loaded, LoadOutcome, LoadRequest } from './load-request.ts';
 import type { SilentPeers } from './silent-peers.ts';
 import { Urgency } from './urgency.ts';
 
 export interface FillGroupsOptions {
   readonly store: SegmentStore;
-  readonly plane: DataPlane;
+  readonly runs: FillRuns;
   readonly mutes: SilentPeers;
-  readonly observe: FillObserver;
-  readonly onCopied: (endpoint: string, bytes: number) => void;
-  /** Whether the segment with that name is being loaded alone. */
-  readonly isLoadedAlone: (name: string) => boolean;
-  /** Called when segments have become resident. */
-  readonly onCommitted: () => void;
+  readonly isLoadedAlone: (key: SegmentKey) => boolean;
 }
 
 /** Requests that are loaded together. */
@@ -49,37 +43,44 @@ export interface LoadGroup<Request> {
 
 /** The claim of a group to load a segment. */
 interface Claim<Request = LoadRequest> {
-  readonly name: string;
   readonly request: Request;
   readonly urgency: Urgency;
   /** Other requests that wait for the segment. */
   waiters: ((outcome: LoadOutcome | undefined) => void)[] | undefined;
 }
 
-interface Fill<Request> extends FillCommand {
+interface Fill<Request> extends Attempt {
   readonly claim: Claim<Request>;
-  readonly reservation: Reservation;
+}
+
+/** A group whose requests get their places in the cache. */
+interface Loading<Request> {
+  readonly group: LoadGroup<Request>;
+  readonly fills: Fill<Request>[];
+  readonly ended: Loaded<Request>[];
+  /** The cache has refused one. The others would wait for space one after another. */
+  hasFailed: boolean;
 }
 
 export class FillGroups {
   readonly #options: FillGroupsOptions;
-  /** By segment name. */
+  /** By path: a small object is one segment, and a second version of it is loaded alone. */
   readonly #claims = new Map<string, Claim>();
 
   constructor(options: FillGroupsOptions) {
     this.#options = options;
   }
 
-  has(name: string): boolean {
-    return this.#claims.has(name);
+  has(key: SegmentKey): boolean {
+    return this.#claimOf(key) !== undefined;
   }
 
   /**
    * Waits for the segment if a group loads it, which is urgent as soon as `urgency` is. The promise
    * resolves with undefined when that fill has failed.
    */
-  join(name: string, urgency: Urgency): Promise<LoadOutcome | undefined> | undefined {
-    const claim = this.#claims.get(name);
+  join(key: SegmentKey, urgency: Urgency): Promise<LoadOutcome | undefined> | undefined {
+    const claim = this.#claimOf(key);
     if (!claim) return undefined;
     if (urgency.isUrgent) claim.urgency.raise();
     urgency.onRaised(() => {
@@ -93,121 +94,127 @@ export class FillGroups {
     requests: readonly Request[],
     group: LoadGroup<Request>,
   ): Promise<void> {
-    const { store } = this.#options;
-    const fills: Fill<Request>[] = [];
-    const ended: Loaded<Request>[] = [];
-    let hasFailed = false;
+    const loading: Loading<Request> = { group, fills: [], ended: [], hasFailed: false };
     for (const request of requests) {
-      const claim = hasFailed || group.signal.aborted ? undefined : this.#claim(request);
-      if (!claim) {
-        group.loadAlone(request);
-        continue;
-      }
-      const { key, lengthBytes, job } = request;
-      try {
-        let reservation = store.reserveNew(key, lengthBytes, job);
-        if (!reservation) {
-          const segment = await store.lookup(key);
-          if (segment?.lengthBytes === lengthBytes) {
-            ended.push(this.#end(claim, { segment, filled: false, own: false }));
-            continue;
-          }
-          // The cache may have to wait for the regions that these fills have reserved.
-          void this.#fill(fills.splice(0), group);
-          reservation = await store.reserve(key, lengthBytes, job);
-        }
-        fills.push(fillOf(claim, reservation));
-      } catch (thrown) {
-        ended.push(this.#end(claim, toRingloadError(thrown)));
-        // The others would wait for space one after another.
-        hasFailed = true;
-      }
+      const reserving = this.#begin(request, loading);
+      if (reserving) await reserving;
     }
-    if (ended.length > 0) group.onLoaded(ended);
-    await this.#fill(fills, group);
+    if (loading.ended.length > 0) group.onLoaded(loading.ended);
+    this.#fill(loading);
+  }
+
+  #claimOf(key: SegmentKey): Claim | undefined {
+    const claim = this.#claims.get(key.path);
+    return claim && isSameKey(claim.request.key, key) ? claim : undefined;
+  }
+
+  /** @returns a promise if the cache has no place at once */
+  #begin<Request extends LoadRequest>(
+    request: Request,
+    loading: Loading<Request>,
+  ): Promise<void> | undefined {
+    const { group, hasFailed } = loading;
+    const claim = hasFailed || group.signal.aborted ? undefined : this.#claim(request);
+    if (!claim) {
+      group.loadAlone(request);
+      return undefined;
+    }
+    try {
+      const { key, lengthBytes, job } = request;
+      const reservation = this.#options.store.reserveNew(key, lengthBytes, job);
+      if (!reservation) return this.#reserve(claim, loading);
+      loading.fills.push(fillOf(claim, reservation));
+    } catch (thrown) {
+      this.#refused(claim, loading, thrown);
+    }
+    return undefined;
+  }
+
+  async #reserve<Request extends LoadRequest>(
+    claim: Claim<Request>,
+    loading: Loading<Request>,
+  ): Promise<void> {
+    const { store } = this.#options;
+    const { key, lengthBytes, job } = claim.request;
+    try {
+      const segment = await store.lookup(key);
+      if (segment?.lengthBytes === lengthBytes) {
+        loading.ended.push(this.#end(claim, { segment, filled: false, own: false }));
+        return;
+      }
+      // The cache may have to wait for the regions that these fills have reserved.
+      this.#fill(loading);
+      loading.fills.push(fillOf(claim, await store.reserve(key, lengthBytes, job)));
+    } catch (thrown) {
+      this.#refused(claim, loading, thrown);
+    }
+  }
+
+  #refused<Request extends LoadRequest>(
+    claim: Claim<Request>,
+    loading: Loading<Request>,
+    thrown: unknown,
+  ): void {
+    loading.ended.push(this.#end(claim, toRingloadError(thrown)));
+    loading.hasFailed = true;
   }
 
   /** Undefined: the request has to be loaded alone. */
   #claim<Request extends LoadRequest>(request: Request): Claim<Request> | undefined {
-    if (!isUsual(request)) return undefined;
-    const name = segmentName(request.key);
-    if (this.#claims.has(name) || this.#options.isLoadedAlone(name)) return undefined;
+    const { key } = request;
+    if (!isUsual(request) || this.#claims.has(key.path) || this.#options.isLoadedAlone(key))
+      return undefined;
     const endpoint = request.peerEndpoints[0];
     if (endpoint !== undefined && this.#options.mutes.isSilent(endpoint)) return undefined;
-    const claim = { name, request, urgency: new Urgency(false), waiters: undefined };
-    this.#claims.set(name, claim);
+    const claim = { request, urgency: new Urgency(false, request.share), waiters: undefined };
+    this.#claims.set(key.path, claim);
     return claim;
   }
 
-  async #fill<Request extends LoadRequest>(
-    fills: readonly Fill<Request>[],
-    group: LoadGroup<Request>,
-  ): Promise<void> {
-    if (fills.length === 0) return;
-    const commit = (filled: readonly Filled<Fill<Request>>[]): void => {
-      void this.#commit(filled, group);
-    };
-    try {
-      const begins = fillBegins();
-      if (begins) await begins;
-      // After a stop nothing more is requested.
-      if (group.signal.aborted)
-        throw new RingloadError('cancelled', 'the fill was cancelled before its request was sent');
-    } catch (thrown) {
-      commit(fills.map((command) => ({ command, result: toRingloadError(thrown) })));
-      return;
-    }
+  /** Starts the fills that have their places. */
+  #fill<Request extends LoadRequest>({ fills, group }: Loading<Request>): void {
+    const placed = fills.splice(0);
     for (const kind of ['peer', 'ufs']) {
-      const commands = fills.filter(({ source }) => source.kind === kind);
-      if (commands.length > 0) fillAll(this.#options.plane, commands, group.signal, commit);
+      const run = placed.filter(({ source }) => source.kind === kind);
+      if (run.length === 0) continue;
+      void this.#options.runs.receive(run, group.signal, (all) => void this.#commit(all, group));
     }
   }
 
-  /** @param filled from one kind of source, unless they have failed before a byte arrived */
   async #commit<Request extends LoadRequest>(
     filled: readonly Filled<Fill<Request>>[],
     group: LoadGroup<Request>,
   ): Promise<void> {
-    const commits = await Promise.allSettled(filled.map(commitOf));
-    this.#options.onCommitted();
+    const received = filled.filter(isReceived);
+    const outcomes = await this.#options.runs.commit(received);
     const ended: Loaded<Request>[] = [];
-    let storedBytes = 0;
-    filled.forEach(({ command, result }, position) => {
-      const { claim, source } = command;
-      const commit = commits[position];
-      const isFailure = result instanceof RingloadError;
-      const receivedBytes = isFailure
-        ? Number(result.details['receivedBytes'] ?? 0)
-        : result.receivedBytes;
-      claim.request.meter?.(source.kind, receivedBytes);
-      if (source.kind === 'peer') this.#options.onCopied(source.endpoint, receivedBytes);
-      if (commit?.status === 'fulfilled' && !isFailure) {
-        storedBytes += receivedBytes;
-        ended.push(this.#end(claim, outcomeOf(claim.request, result, commit.value)));
-        return;
-      }
-      const error = toRingloadError(commit?.status === 'rejected' ? commit.reason : result);
-      command.reservation.abort();
-      this.#options.observe({ from: source.kind, receivedBytes, error });
-      const failure = this.#end(claim, error);
-      if (source.kind === 'peer') group.loadAlone(claim.request, error);
-      else ended.push(failure);
+    let position = 0;
+    filled.forEach(({ command: { claim, source, reservation }, result }) => {
+      const outcome = result instanceof RingloadError ? result : outcomes[position++];
+      invariant(outcome !== undefined, 'each commit has an outcome');
+      const isFailure = outcome instanceof RingloadError;
+      if (isFailure) reservation.abort();
+      const loaded = this.#end(claim, outcome);
+      if (isFailure && source.kind === 'peer') group.loadAlone(claim.request, outcome);
+      else ended.push(loaded);
     });
-    const from = filled[0]?.command.source.kind;
-    if (from && storedBytes > 0) this.#options.observe({ from, receivedBytes: storedBytes });
     if (ended.length > 0) group.onLoaded(ended);
   }
 
   #end<Request extends LoadRequest>(
-    { name, request, waiters }: Claim<Request>,
+    { request, waiters }: Claim<Request>,
     outcome: LoadOutcome | RingloadError,
   ): Loaded<Request> {
-    this.#claims.delete(name);
+    this.#claims.delete(request.key.path);
     if (waiters) {
       for (const resolve of waiters) resolve(outcome instanceof Error ? undefined : outcome);
     }
     return { request, outcome };
   }
+}
+
+function isReceived<Kind extends Attempt>(filled: Filled<Kind>): filled is Received<Kind> {
+  return !(filled.result instanceof RingloadError);
 }
 
 /** Whether a job wants a small object, and nothing but its bytes. */
@@ -235,24 +242,5 @@ function fillOf<Request extends LoadRequest>(
     endpoint === undefined
       ? storeSourceOf(request)
       : ({ kind: 'peer', endpoint, key, lengthBytes } as const);
-  return { source, extent: reservation.extent, urgency, claim, reservation };
-}
-
-function commitOf({ command, result }: Filled<Fill<unknown>>): Promise<bigint> {
-  try {
-    if (result instanceof RingloadError) throw result;
-    fillIsWritten();
-    return command.reservation.commit(result, command.urgency);
-  } catch (thrown) {
-    return Promise.reject(toRingloadError(thrown));
-  }
-}
-
-/** The crash points of a fill, whether it runs alone or in a group. */
-export function fillBegins(): ReturnType<typeof pausePoint> {
-  return pausePoint('fill.get.begin');
-}
-
-export function fillIsWritten(): void {
-  failpoint('fill.body.complete');
+  return { source, extent: reservation.extent, urgency, request, reservation, claim };
 }

@@ -1,10 +1,6 @@
-/**
- * Applies limits to another data plane: the bandwidth of jobs and of under stores, and fewer
- * prefetches after an under store asked to slow down.
- */
+/** Applies the limits of bandwidth, those of jobs and of under stores, to another data plane. */
 import type { StopSignal } from '../base/stop-signal.ts';
 import type { Bandwidth } from './bandwidth.ts';
-import type { SlowDown } from './slow-down.ts';
 import {
   fillAll,
   fillEach,
@@ -17,18 +13,17 @@ import {
 export class LimitedDataPlane implements DataPlane {
   readonly #plane: DataPlane;
   readonly #bandwidth: Bandwidth;
-  readonly #slowDown: SlowDown;
 
-  constructor(plane: DataPlane, bandwidth: Bandwidth, slowDown: SlowDown) {
+  constructor(plane: DataPlane, bandwidth: Bandwidth) {
     this.#plane = plane;
     this.#bandwidth = bandwidth;
-    this.#slowDown = slowDown;
   }
 
   fill(command: FillCommand, signal: StopSignal): Promise<FillResult> {
-    const fill = (): Promise<FillResult> => this.#fillInLimits(command, signal);
-    const waitsForOthers = command.urgency?.isUrgent === false && command.source.kind === 'ufs';
-    return waitsForOthers ? this.#slowDown.run(fill, signal, command.urgency) : fill();
+    const isFromUfs = command.source.kind === 'ufs';
+    const isLimited =
+      command.bandwidthBps !== undefined || (isFromUfs && this.#bandwidth.limitsUfs);
+    return isLimited ? this.#fillAdmitted(command, signal) : this.#plane.fill(command, signal);
   }
 
   fillAll<Command extends FillCommand>(
@@ -36,23 +31,9 @@ export class LimitedDataPlane implements DataPlane {
     signal: StopSignal,
     onFilled: OnFilled<Command>,
   ): void {
-    if (commands[0]?.source.kind === 'peer') {
-      fillAll(this.#plane, commands, signal, onFilled);
-    } else if (this.#bandwidth.limitsUfs || !this.#slowDown.beginAll(commands.length)) {
+    if (commands[0]?.source.kind === 'ufs' && this.#bandwidth.limitsUfs)
       fillEach(commands, (command) => this.fill(command, signal), onFilled);
-    } else {
-      fillAll(this.#plane, commands, signal, (filled) => {
-        this.#slowDown.ended(filled.length);
-        onFilled(filled);
-      });
-    }
-  }
-
-  #fillInLimits(command: FillCommand, signal: StopSignal): Promise<FillResult> {
-    const isFromUfs = command.source.kind === 'ufs';
-    const isLimited =
-      command.bandwidthBps !== undefined || (isFromUfs && this.#bandwidth.limitsUfs);
-    return isLimited ? this.#fillAdmitted(command, signal) : this.#plane.fill(command, signal);
+    else fillAll(this.#plane, commands, signal, onFilled);
   }
 
   async #fillAdmitted(command: FillCommand, signal: StopSignal): Promise<FillResult> {
@@ -62,6 +43,7 @@ export class LimitedDataPlane implements DataPlane {
       lengthBytes: command.extent.lengthBytes,
       isFromUfs,
       isPrefetch: command.urgency?.isUrgent === false,
+      share: command.urgency?.share,
       ...(bandwidthGroup !== undefined && { group: bandwidthGroup }),
       ...(bandwidthBps !== undefined && { rateBps: bandwidthBps }),
     };

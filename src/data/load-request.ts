@@ -1,11 +1,12 @@
 /** What is asked of the segment loader, and what it returns. */
+import type { Share } from '../base/fair-queue.ts';
 import type { CombinableSum } from '../base/checksums/crc-combine.ts';
 import type { RingloadError } from '../base/errors.ts';
 import type { JobId } from '../base/ids.ts';
 import type { ObjectAttributes } from '../base/object-attributes.ts';
 import type { ResidentSegment, SegmentKey } from '../cache/segment-store.ts';
 import { BATCHED_MAX_BYTES } from './batch-request.ts';
-import type { FillResult, FillSource } from './data-plane.ts';
+import type { FillSource } from './data-plane.ts';
 
 export interface LoadRequest {
   readonly key: SegmentKey;
@@ -43,6 +44,8 @@ export interface LoadRequest {
   readonly deepVerify?: boolean;
   /** A second checksum to compute during the fill. */
   readonly sum?: CombinableSum | undefined;
+  /** See `Urgency.share`. */
+  readonly share?: Share | undefined;
   readonly bandwidthBps?: number | undefined;
   readonly bandwidthGroup?: string | undefined;
   /** Called with the bytes received for this request, also when the fill failed. */
@@ -67,8 +70,8 @@ export interface LoadOutcome {
   readonly filled: boolean;
   /** False: it shared the fill of another request. */
   readonly own: boolean;
-  /** Digest of the segment (see `segmentDigest`), when it was stored just now. */
-  readonly digest?: bigint;
+  /** Digest of the segment (see `segmentDigestText`), when it was stored just now. */
+  readonly digest?: string | undefined;
   /** The second checksum, of the kind that the request which began the fill asked for. */
   readonly sum?: string | undefined;
   /** The segment is a whole object and matched the checksum of its under store. */
@@ -105,24 +108,4 @@ export function storeSourceOf({ key, lengthBytes, fileSizeBytes }: LoadRequest):
     kind: 'ufs',
     range: { path, version, sizeBytes: fileSizeBytes, offset, length: lengthBytes },
   };
-}
-
-/** The outcome of the request whose fill was committed. */
-export function outcomeOf(
-  { key, lengthBytes, job }: LoadRequest,
-  { crc32c, sum, isChecked, attributes }: FillResult,
-  digest: bigint,
-): LoadOutcome {
-  const segment =
-    job === undefined ? { key, lengthBytes, crc32c } : { key, lengthBytes, crc32c, loadedBy: job };
-  const outcome: { -readonly [Key in keyof LoadOutcome]: LoadOutcome[Key] } = {
-    segment,
-    filled: true,
-    own: true,
-    digest,
-  };
-  if (sum !== undefined) outcome.sum = sum;
-  if (isChecked === true) outcome.isChecked = true;
-  if (attributes) outcome.attributes = attributes;
-  return outcome;
 }

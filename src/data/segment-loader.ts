@@ -8,6 +8,7 @@
 import { BoundedMap } from '../base/bounded-map.ts';
 import type { StopSignal } from '../base/stop-signal.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
+import { invariant } from '../base/invariant.ts';
 import type { Logger } from '../base/logger.ts';
 import type { ObjectAttributes } from '../base/object-attributes.ts';
 import {
@@ -22,9 +23,9 @@ import type { DataPlane, FillResult, FillSource } from './data-plane.ts';
 import type { DemandCount } from './demand-count.ts';
 import type { SilentPeers } from './silent-peers.ts';
 import { FillTrail, type Following } from './fill-trail.ts';
-import { fillBegins, fillIsWritten, FillGroups } from './fill-groups.ts';
+import { FillGroups } from './fill-groups.ts';
+import { FillRuns, type Attempt, type Received } from './fill-runs.ts';
 import {
-  outcomeOf,
   storeSourceOf,
   type FillObserver,
   type Loaded,
@@ -56,10 +57,9 @@ export class SegmentLoader {
   /** Called with the bytes that a copy has received, also if it has failed. */
   onCopied: (endpoint: string, bytes: number) => void = () => undefined;
   readonly #store: SegmentStore;
-  readonly #plane: DataPlane;
+  readonly #runs: FillRuns;
   readonly #mutes: SilentPeers;
   readonly #logger: Logger;
-  readonly #observe: FillObserver;
   readonly #demands: DemandCount | undefined;
   readonly #flights = new SingleFlight<LoadOutcome>();
   readonly #groups: FillGroups;
@@ -71,8 +71,6 @@ export class SegmentLoader {
   readonly #routes = new Map<string, CopyRoute>();
   /** Attributes of objects whose fills were followed a moment ago, by segment name. */
   readonly #told = new BoundedMap<string, ObjectAttributes>(TOLD_MAX_COUNT);
-  /** Grows whenever segments were stored. */
-  #commitCount = 0;
 
   constructor(options: {
     store: SegmentStore;
@@ -84,19 +82,18 @@ export class SegmentLoader {
     demands?: DemandCount;
   }) {
     this.#store = options.store;
-    this.#plane = options.plane;
     this.#mutes = options.mutes;
     this.#logger = options.logger;
-    this.#observe = options.observe ?? (() => undefined);
     this.#demands = options.demands;
+    this.#runs = new FillRuns({
+      plane: options.plane,
+      observe: options.observe ?? (() => undefined),
+      onCopied: (endpoint, bytes) => this.onCopied(endpoint, bytes),
+    });
     this.#groups = new FillGroups({
       ...options,
-      observe: this.#observe,
-      onCopied: (endpoint, bytes) => this.onCopied(endpoint, bytes),
-      isLoadedAlone: (name) => this.#urgencies.has(name),
-      onCommitted: () => {
-        this.#commitCount++;
-      },
+      runs: this.#runs,
+      isLoadedAlone: (key) => this.#urgencies.size > 0 && this.#urgencies.has(segmentName(key)),
     });
   }
 
@@ -121,7 +118,9 @@ export class SegmentLoader {
       if (isAlone) for (const request of requests) loadAlone(request);
       else void this.#groups.load(requests, { signal, onLoaded, loadAlone });
     };
-    const searches = requests.flatMap(({ key }) => this.twins?.mayExist(key.path) ?? []);
+    const searches = requests
+      .map(({ key }) => this.twins?.mayExist(key.path))
+      .filter((search) => search !== undefined);
     if (searches.length === 0) begin(false);
     else
       void Promise.all(searches).then((found) => {
@@ -137,7 +136,7 @@ export class SegmentLoader {
     ];
     const request = peerEndpoints ? { ...given, peerEndpoints } : given;
     for (let mayRepeat = true; ;) {
-      const commitCount = this.#commitCount;
+      const { commitCount } = this.#runs;
       const resident = await this.#store.lookup(request.key);
       if (resident && (await this.#isUsable(resident, request)))
         return { segment: resident, filled: false, own: false };
@@ -165,8 +164,7 @@ export class SegmentLoader {
 
   /** Whether a fill of that segment runs, no matter which request began it. */
   isLoading(key: SegmentKey): boolean {
-    const name = segmentName(key);
-    return this.#urgencies.has(name) || this.#groups.has(name);
+    return this.#urgencies.has(segmentName(key)) || this.#groups.has(key);
   }
 
   /** Attributes of an object whose first segment was followed a moment ago. */
@@ -205,9 +203,9 @@ export class SegmentLoader {
    * The urgency of the running fill, or a new one for the fill that is about to start. A reader
    * that joins a fill makes it urgent.
    */
-  #urgencyOf(name: string, { job, isRepair }: LoadRequest): Urgency {
+  #urgencyOf(name: string, { job, isRepair, share }: LoadRequest): Urgency {
     let urgency = this.#flights.has(name) ? this.#urgencies.get(name) : undefined;
-    if (!urgency) this.#urgencies.set(name, (urgency = new Urgency(false)));
+    if (!urgency) this.#urgencies.set(name, (urgency = new Urgency(false, share)));
     // Repair copies are not urgent: prefetches must not pause for them, however long a peer takes.
     if (job === undefined && isRepair !== true) urgency.raise();
     return urgency;
@@ -224,12 +222,13 @@ export class SegmentLoader {
       demandEnds = this.#demands?.begin();
     });
     try {
-      const grouped = this.#groups.join(name, urgency);
+      const grouped = this.#groups.join(request.key, urgency);
       const shared = grouped && (await grouped);
       if (shared && (await this.#isUsable(shared.segment, request)))
         return { ...shared, own: false };
       // A fill that has ended since then may have stored this segment.
-      const resident = commitCount !== this.#commitCount && (await this.#store.lookup(request.key));
+      const resident =
+        commitCount !== this.#runs.commitCount && (await this.#store.lookup(request.key));
       if (resident && (await this.#isUsable(resident, request)))
         return { segment: resident, filled: false, own: true };
       const copied = request.peerEndpoints.length > 0 && (await this.#copy(fill));
@@ -288,62 +287,46 @@ export class SegmentLoader {
     const isFollowed = onBegun && (from === 'ufs' || request.isChained === true);
     const trail = isFollowed ? new FillTrail(lengthBytes, onBegun) : undefined;
     if (trail) this.#trails.set(name, trail);
-    const count = (receivedBytes: number, error?: RingloadError): void => {
-      request.meter?.(from, receivedBytes);
-      this.#observe({ from, receivedBytes, ...(error && { error }) });
+    const { sum, bandwidthBps, bandwidthGroup } = request;
+    const { extent } = reservation;
+    /** The attempt that has brought all bytes. */
+    let received: Received | undefined;
+    const receive: Receive = (source, signal, kept) => {
+      if (kept) trail?.resume(kept);
+      const attempt: Attempt = {
+        source,
+        extent,
+        urgency,
+        request,
+        reservation,
+        ...(sum !== undefined && { sum }),
+        ...(bandwidthBps !== undefined && { bandwidthBps }),
+        ...(bandwidthGroup !== undefined && { bandwidthGroup }),
+        ...(trail && { trail }),
+        ...(kept && { kept }),
+      };
+      return new Promise((resolve, reject) => {
+        void this.#runs.receive([attempt], signal, (filled) => {
+          for (const { command, result } of filled) {
+            if (result instanceof RingloadError) reject(result);
+            else resolve((received = { command, result }).result);
+          }
+        });
+      });
     };
-    const receive: Receive = async (source, signal, kept) => {
-      let receivedBytes = 0;
-      try {
-        const begins = fillBegins();
-        if (begins) await begins;
-        // After a stop nothing more is requested. Making room on the disk may have taken a while.
-        if (signal.aborted)
-          throw new RingloadError(
-            'cancelled',
-            'the fill was cancelled before its request was sent',
-          );
-        if (kept) trail?.resume(kept);
-        const command = {
-          source,
-          extent: reservation.extent,
-          urgency,
-          ...(request.sum !== undefined && { sum: request.sum }),
-          ...(request.bandwidthBps !== undefined && { bandwidthBps: request.bandwidthBps }),
-          ...(request.bandwidthGroup !== undefined && { bandwidthGroup: request.bandwidthGroup }),
-          ...(trail && { trail }),
-          ...(kept && { kept }),
-        };
-        const result = await this.#plane.fill(command, signal);
-        ({ receivedBytes } = result);
-        return result;
-      } catch (thrown) {
-        const error = toRingloadError(thrown);
-        receivedBytes = Number(error.details['receivedBytes'] ?? 0);
-        count(receivedBytes, error);
-        throw error;
-      } finally {
-        if (source.kind === 'peer') this.onCopied(source.endpoint, receivedBytes);
-      }
-    };
-    let filled: FillResult | undefined;
     try {
-      filled = await run(receive);
-      fillIsWritten();
-      // Before `judge`: followers ask for the attributes as soon as the fill was judged.
-      if (trail && filled.attributes) this.#told.set(name, filled.attributes);
-      trail?.judge(filled);
-      const digest = await reservation.commit(filled, urgency);
-      this.#commitCount++;
+      const { attributes } = await run(receive);
+      invariant(received !== undefined, 'a fill ends with an attempt that has succeeded');
+      // Followers ask for the attributes as soon as the commit has judged the fill.
+      if (trail && attributes) this.#told.set(name, attributes);
+      const [outcome] = await this.#runs.commit([received]);
+      if (!outcome || outcome instanceof RingloadError) throw toRingloadError(outcome);
       if (trail) await trail.keep(() => this.#store.open(key));
-      count(filled.receivedBytes);
-      return outcomeOf(request, filled, digest);
+      return outcome;
     } catch (thrown) {
       trail?.fail();
       reservation.abort();
-      const error = toRingloadError(thrown);
-      if (filled) count(filled.receivedBytes, error);
-      throw error;
+      throw toRingloadError(thrown);
     } finally {
       if (trail) this.#trails.delete(name);
     }

@@ -1,12 +1,17 @@
+import type { Share } from '../base/fair-queue.ts';
+
 /**
  * Whether a reader waits for a fill. A fill that began as a prefetch becomes urgent when the first
  * reader joins it, and stays urgent.
  */
 export class Urgency {
+  /** Its share beside other prefetches, by the priority of its job (`FairQueue`). */
+  readonly share: Share | undefined;
   #isUrgent: boolean;
   #listeners: (() => void)[] = [];
 
-  constructor(isUrgent: boolean) {
+  constructor(isUrgent: boolean, share?: Share) {
+    this.share = share;
     this.#isUrgent = isUrgent;
   }
 

@@ -6,6 +6,9 @@
  * as the rule says. It is not answered when the under store cannot be asked, so the promised bound on
  * its age holds. A version that a load has marked as corrupt is refused.
  *
+ * A record counts only if the store confirms it while its file is written, when a change has overtaken
+ * it, and while this peer is not current.
+ *
  * The finder keeps no metadata itself: see `head-cache.ts` for the two memories.
  */
 import { BoundedMap } from '../base/bounded-map.ts';
@@ -23,6 +26,8 @@ import {
 import type { SharedRecords } from '../cache/index/shared-records.ts';
 import { isAtOrBelow } from '../ufs/path.ts';
 import type { UfsObject, UnderStores } from '../ufs/under-store.ts';
+import { checkValidatorKept } from '../ufs/validators.ts';
+import type { Currency } from './currency.ts';
 import { HeadCache } from './head-cache.ts';
 import { isHome, recordAtHomes, type ReadNetwork, type ReadPlacement } from './read-network.ts';
 import type { WrittenPaths } from './written-paths.ts';
@@ -53,7 +58,11 @@ export interface FileFinderOptions {
   readonly metadataMaxAgeMs?: number;
   /** Is told to forget files that are not to be answered with their records any more. */
   readonly shared?: SharedRecords;
-  /** Paths that clients write through peers. Absent: no writes. */
+  /** The ordered changes of files. Absent: there are none. */
+  readonly changes?: { isOpen(path: string): boolean; doubts(record: FileRecord): boolean };
+  /** Absent: this peer knows of all changes. */
+  readonly currency?: Pick<Currency, 'isCurrent' | 'fromStore'>;
+  /** Paths of writes that this peer was told of outside that order. Absent: no such writes. */
   readonly written?: Pick<WrittenPaths, 'stateOf' | 'trusts'>;
 }
 
@@ -112,11 +121,20 @@ export class FileFinder {
     if (said === 'skip') return this.#fromStore(await this.#heads.get(path, 0));
     // Before the search, so that every later change raises the mark.
     const mark = this.#options.shared?.marks.now(hashOfText(path));
+    const { changes, currency } = this.#options;
+    const isCurrent = currency?.isCurrent(path) !== false;
     const { record, isOwn } = await this.#cachedRecord(path);
     if (record && isCorrupt(record)) return this.#otherVersionThan(record);
     const written = this.#options.written?.stateOf(path);
-    if (written === 'open') return this.#validate(path, record, 0);
+    if (written === 'open' || changes?.isOpen(path)) return this.#validate(path, record, 0);
+    if (!isCurrent) {
+      const found = await currency.fromStore(path, () => this.#validate(path, record, 0));
+      if (found) return found;
+    }
     if (typeof said === 'object') return this.#validate(path, record, said.revalidateAfterMs);
+    if (record && changes?.doubts(record)) {
+      return this.#validate(path, record, this.#options.metadataMaxAgeMs ?? 0);
+    }
     if (written) return this.#validateWritten(path, record);
     // Where the rule says that files never change, the first answer of the store is valid for ever.
     const maxAgeMs = said === 'immutable' ? Infinity : (this.#options.metadataMaxAgeMs ?? 0);
@@ -166,10 +184,11 @@ export class FileFinder {
    * peer, until {@link SharedRecords} forgets it.
    */
   isServed(record: FileRecord): boolean {
-    const { written, placement, stores } = this.#options;
+    const { written, changes, placement, stores } = this.#options;
     const { path, version } = record;
     if (!stores.mounts.some((mount) => isAtOrBelow(mount, path))) return false;
     if (!this.mayTrustCaches(path) || isCorrupt(record)) return false;
+    if (changes && (changes.isOpen(path) || changes.doubts(record))) return false;
     if (written?.stateOf(path) !== undefined || this.#incomplete.get(path) === version)
       return false;
     const here = placement();
@@ -187,7 +206,7 @@ export class FileFinder {
     this.#heads.forget(path);
   }
 
-  /** Files at or below `root` were freed: forgets what is known of them. */
+  /** Files at or below `root` were freed or changed: forgets what is known of them. */
   forgetBelow(root: string): void {
     this.#heads.forgetBelow(root);
   }
@@ -245,6 +264,7 @@ export class FileFinder {
         ...attributesIn(object),
         source: 'catalog',
       };
+    checkValidatorKept(path, record?.version, object.version);
     return this.#fromStore(object);
   }
 
@@ -260,6 +280,11 @@ export class FileFinder {
       source: 'ufs',
     };
     return withLinkTarget(file, found.linkTarget);
+  }
+
+  /** The version that the store has now; the record, if it is of that version. */
+  protected confirmed(path: string, record: FileRecord | undefined): Promise<FoundFile> {
+    return this.#validate(path, record, 0);
   }
 
   /** The under store has another version than what is remembered. */
@@ -280,12 +305,15 @@ export class FileFinder {
 
   /** `isOwn`: this peer is a home of the file, so it learns of every change. */
   async #cachedRecord(path: string): Promise<{ record?: FileRecord; isOwn?: true }> {
-    const { catalog, network } = this.#options;
+    const { catalog, network, changes } = this.#options;
     const here = this.#unlessFreed(await catalog.get(path));
     const placement = this.#options.placement();
     // Only as a home: a former home keeps its record but does not learn of later loads.
-    if (here && isHome(placement, here, placement.self)) return { record: here, isOwn: true };
-    const isFreed = (record: FileRecord): boolean => !this.#unlessFreed(record);
+    const isOwn = here && isHome(placement, here, placement.self);
+    // Another home may have the record of a later load.
+    const isFreed = (record: FileRecord): boolean =>
+      !this.#unlessFreed(record) || (!isCorrupt(record) && changes?.doubts(record) === true);
+    if (isOwn && !isFreed(here)) return { record: here, isOwn };
     // The store is mostly asked for files that no home knows.
     const isUnlikely = this.#heads.peek(path) !== undefined;
     const there = await recordAtHomes({ network, placement, isFreed, isUnlikely }, path);

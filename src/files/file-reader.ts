@@ -19,12 +19,13 @@ import {
   type Pieces,
   type StoreRanges,
 } from '../data/pieces.ts';
-import type { FilePage, FilePlacement, FileService, OpenRange } from './door.ts';
+import type { FilePage, FilePlacement, FileService, LevelRequest, OpenRange } from './door.ts';
 import { FileFinder, type FileFinderOptions, type MarkedFile } from './file-finder.ts';
 import { RangeBody, RangePieces, stitch, type StitchOptions } from './range-pieces.ts';
 import { AHEAD_MAX_BYTES } from './read-ahead.ts';
 import { listFiles, type LeftOut, storeBrowser, type BrowserOptions } from './names.ts';
 import type { SegmentSources } from './segment-sources.ts';
+import { livePathOf } from '../base/snapshot-path.ts';
 
 export interface FileReaderOptions extends FileFinderOptions, StoreRanges, BrowserOptions {
   readonly catalog: Pick<FileCatalog, 'get' | 'scan'>;
@@ -39,14 +40,18 @@ export interface FileReaderOptions extends FileFinderOptions, StoreRanges, Brows
 const PLACEMENT_MAX_COUNT = 10_000;
 
 export class FileReader extends FileFinder implements FileService {
-  readonly browse: FileService['browse'];
+  readonly #browse: FileService['browse'];
   readonly #options: FileReaderOptions;
   readonly #ahead = new ByteRoom(AHEAD_MAX_BYTES);
 
   constructor(options: FileReaderOptions) {
     super(options);
     this.#options = options;
-    this.browse = storeBrowser(options);
+    this.#browse = storeBrowser(options);
+  }
+
+  browse(request: LevelRequest): ReturnType<FileService['browse']> {
+    return this.#browse(request);
   }
 
   /** While the store is unreachable, a file that the cached names lack is missing. */
@@ -69,7 +74,7 @@ export class FileReader extends FileFinder implements FileService {
     via?: HeldReads,
   ): Promise<OpenRange> {
     const controller = new AbortController();
-    const isSkipped = this.#options.freshnessOf?.(record.path) === 'skip';
+    const isSkipped = !record.snapshot && this.#options.freshnessOf?.(record.path) === 'skip';
     const given = isSkipped
       ? this.#passThrough(record, offset, length, controller)
       : this.#stitch({ record, offset, length, ...(via && { via }) }, controller);
@@ -89,7 +94,12 @@ export class FileReader extends FileFinder implements FileService {
   }
 
   /** Cached files of the cluster at or below `root`, in order of UTF-8 bytes, 1,000 at most. */
-  list(asked: ScanRequest, leftOut?: LeftOut): Promise<FilePage> {
+  list(asked: ScanRequest): Promise<FilePage> {
+    return this.listRecords(asked);
+  }
+
+  /** The same as the catalogues have them, whatever readers see. */
+  listRecords(asked: ScanRequest, leftOut?: LeftOut): Promise<FilePage> {
     return listFiles(this.#options, asked, leftOut);
   }
 
@@ -118,7 +128,11 @@ export class FileReader extends FileFinder implements FileService {
     const segments = keys.map(({ index }, position) => ({
       index,
       lengthBytes: segmentLengthOf(record, index),
-      owners: ownersOfCopies(placement, { path, index, segmented: record.segmented }, record),
+      owners: ownersOfCopies(
+        placement,
+        { path: livePathOf(path), index, segmented: record.segmented },
+        record,
+      ),
       residentOn: members.filter((peer) => held.get(peer)?.[position] === true),
     }));
     return {
@@ -158,12 +172,15 @@ export class FileReader extends FileFinder implements FileService {
     range: Pick<StitchOptions, 'record' | 'offset' | 'length' | 'via'>,
     controller: AbortController,
   ): Pieces {
-    const { sources } = this.#options;
+    const { sources, shared } = this.#options;
+    const release = shared?.reads.begin(range.record, range);
     try {
       yield* stitch({ ...range, sources, budget: this.#ahead }, controller);
     } catch (thrown) {
       if (toRingloadError(thrown).code === 'ufs_changed') this.noteIncomplete(range.record);
       throw thrown;
+    } finally {
+      release?.();
     }
   }
 }

@@ -68,6 +68,7 @@ export interface ListParts {
   readonly network: ReadNetwork;
   readonly placement: () => ReadPlacement;
   readonly isFreed?: (record: FileRecord) => boolean;
+  readonly changes?: { doubts(record: FileRecord): boolean };
 }
 
 /** Members that a listing leaves out, as it does unreachable ones. */
@@ -79,7 +80,7 @@ export interface LeftOut {
 
 /** Cached files of the cluster at or below `root`, in order of UTF-8 bytes, 1,000 at most. */
 export async function listFiles(
-  { network, catalog, isFreed, placement: placementNow }: ListParts,
+  { network, catalog, isFreed, changes, placement: placementNow }: ListParts,
   asked: ScanRequest,
   leftOut?: LeftOut,
 ): Promise<FilePage> {
@@ -102,7 +103,8 @@ export async function listFiles(
   const pages = await Promise.all(scans);
   const byPath = new Map<string, FileRecord>();
   for (const record of pages.flat())
-    if (isFreed?.(record) !== true && !isCorrupt(record)) byPath.set(record.path, record);
+    if (!isFreed?.(record) && !changes?.doubts(record) && !isCorrupt(record))
+      byPath.set(record.path, record);
   // A full page may have freed records. What its peer has behind it is not known yet.
   const [end] = pages.flatMap((page) => page[limit - 1]?.path ?? []).sort(comparePaths);
   const merged = [...byPath.values()]

@@ -27,6 +27,7 @@ import type {
   OpenRange,
 } from './door.ts';
 import type { MarkedFile } from './file-finder.ts';
+import { livePathOf } from '../base/snapshot-path.ts';
 
 export interface ChildrenRequest extends Pick<LevelRequest, 'after' | 'limit'> {
   readonly path: string;
@@ -92,7 +93,7 @@ export class PermittedNames {
   async browse(request: LevelRequest): Promise<NameLevel> {
     const directory = request.prefix.slice(0, request.prefix.lastIndexOf('/'));
     const { paths } = this.principal;
-    if (paths && !isAmong(paths, directory)) requireUse(this.principal, directory);
+    if (paths && !isAmong(paths, livePathOf(directory))) requireUse(this.principal, directory);
     const page = await this.#source.browse({
       ...request,
       ...(await this.links.limit([request.mount ?? directory])),

@@ -52,7 +52,9 @@ export class ReadLink implements ReadNetwork {
       const record = await catalog.get(path);
       // Why: the requesting peer may have dropped its own note of the write already, and would
       // trust an outdated record.
-      return record && options.written?.trusts(record) !== false ? record : undefined;
+      return record?.space || (record && options.written?.trusts(record) !== false)
+        ? record
+        : undefined;
     });
     calls.scan.handle((request) =>
       catalog.scan({ ...request, limit: Math.min(SCAN_MAX_COUNT, request.limit) }),

@@ -55,15 +55,17 @@ const LABEL_GROUP_MAX_COUNT = 16;
 /**
  * The record from the first reachable other home that knows the file. Only the record names the labels of
  * further homes, so without the first home one peer of each set of labels is asked too.
+ * @param name of the record in their catalogues
  */
 export async function recordAtHomes(
   { network, placement, isFreed, isUnlikely = false }: HomeSearch,
   path: string,
+  name = path,
 ): Promise<FileRecord | undefined> {
   const near = peersNear(placement, { path, index: 0, segmented: true }, HOME_MAX_COUNT);
   const away = new Set(near.filter((peer) => !placement.isReachable(peer)));
   const ask = (peer: PeerId): Promise<FileRecord | undefined> =>
-    network.recordAt(peer, path).catch(() => void away.add(peer));
+    network.recordAt(peer, name).catch(() => void away.add(peer));
   const reachable = near.filter((peer) => peer !== placement.self && !away.has(peer));
   const answers = isUnlikely ? reachable.map(ask) : [];
   for (const [position, peer] of reachable.entries()) {

@@ -26,6 +26,8 @@ export interface RevisionsOptions {
   readonly endpointOf: (peer: PeerId) => string | undefined;
   readonly isFreed: (record: FileRecord) => boolean;
   readonly lastFree: () => number;
+  /** Number of the newest change of files. Absent: 0. */
+  readonly lastChange?: () => number;
   /** Of files that are read through. */
   readonly segmentSizeBytes: number;
   readonly clock: Clock;
@@ -98,11 +100,13 @@ export class Revisions implements Twins {
   async keep(note: Pick<FileRecord, 'path' | 'version' | 'attributes'>): Promise<boolean> {
     const { files, offer, clock } = this.#options;
     if (!files.mayTrustCaches(note.path)) return true;
+    const afterChange = this.#options.lastChange?.() ?? 0;
     const record = {
       ...this.unloaded({ ...note, sizeBytes: 0 }),
       mtimeMs: clock.wallMs(),
       replicaCount: OWNER_COUNT,
       afterFree: this.lastFree,
+      ...(afterChange > 0 && { afterChange }),
     };
     const ends = await Promise.allSettled(
       this.#ownersOf(note.path).map((peer) => offer(peer, record)),

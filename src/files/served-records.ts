@@ -5,7 +5,12 @@
  */
 import type { Clock, Timer } from '../base/clock.ts';
 import type { ObjectAttributes } from '../base/object-attributes.ts';
-import type { DescribedFile, FileCatalog, FileRecord } from '../cache/file-catalog.ts';
+import {
+  nameOf,
+  type DescribedFile,
+  type FileCatalog,
+  type FileRecord,
+} from '../cache/file-catalog.ts';
 import type { SharedRecords } from '../cache/index/shared-records.ts';
 import type { MarkedFile } from './file-finder.ts';
 
@@ -64,9 +69,9 @@ export class ServedRecords {
   /**
    * What this peer knows of the cluster has changed, so other records may be served now. Goes through
    * the whole catalogue, page by page.
-   * @param view see {@link SharedRecords}
+   * @param view see {@link SharedRecords}; absent: as before
    */
-  changed(view: string): void {
+  changed(view?: string): void {
     this.#options.shared.forgetAll(view);
     this.#next(++this.#walk, undefined);
   }
@@ -80,8 +85,8 @@ export class ServedRecords {
   #count(records: readonly FileRecord[]): void {
     const listener = this.#onMany;
     if (!listener) return;
-    for (const { path, sizeBytes } of records) {
-      const isSmall = sizeBytes > 0 && sizeBytes <= SMALL_MAX_BYTES;
+    for (const { path, sizeBytes, space } of records) {
+      const isSmall = !space && sizeBytes > 0 && sizeBytes <= SMALL_MAX_BYTES;
       if (isSmall) this.#samples[this.#smallCount++ % SAMPLE_COUNT] = path;
     }
     if (this.#smallCount < MANY_COUNT) return;
@@ -110,12 +115,14 @@ export class ServedRecords {
     });
     if (walk === this.#walk) this.#count(page);
     const last = page.at(-1);
-    if (walk === this.#walk && last && page.length === PAGE_COUNT) this.#next(walk, last.path);
+    if (walk === this.#walk && last && page.length === PAGE_COUNT) this.#next(walk, nameOf(last));
   }
 
   #served(records: readonly FileRecord[]): DescribedFile[] {
     const { isServed } = this.#options;
-    return records.flatMap((record) => (isServed(record) && this.#described(record)) || []);
+    return records
+      .map((record) => (isServed(record) ? this.#described(record) : undefined))
+      .filter((described) => described !== undefined);
   }
 
   /** Undefined while attributes are missing: only the main thread can ask the store for them. */
@@ -124,6 +131,8 @@ export class ServedRecords {
     if (own && learned) return { ...record, attributes: learned };
     const attributes =
       own ?? learned ?? (this.#options.hasAttributes(record.path) ? undefined : []);
-    return attributes && { ...record, attributes, hasOwnAttributes: own !== undefined };
+    // A spread that adds fields would give each record a hidden class of its own.
+    const hasOwnAttributes = own !== undefined;
+    return attributes && Object.assign({}, record, { attributes, hasOwnAttributes });
   }
 }

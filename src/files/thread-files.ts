@@ -17,6 +17,7 @@ import { mayUse } from '../access/principal.ts';
 import { BoundedMap } from '../base/bounded-map.ts';
 import type { FileSegment } from '../base/placement.ts';
 import { decodeRecord } from '../cache/index/record-text.ts';
+import type { OpenReads } from '../cache/index/open-reads.ts';
 import type { DescribedFile } from '../cache/file-catalog.ts';
 import type { HeldSegment, SegmentKey } from '../cache/segment-store.ts';
 import { formatFileRequest, RECORD_HEADER } from '../data/file-request.ts';
@@ -55,6 +56,7 @@ export interface ThreadFilesOptions {
   readonly openSegment: (key: SegmentKey) => HeldSegment | undefined;
   /** Those of the first `count` owners that can be reached; undefined: only the main thread may ask. */
   readonly ownersOf: (segment: FileSegment, count: number) => OtherPeers | undefined;
+  readonly reads?: Pick<OpenReads, 'begin'>;
   readonly choice: SourceChoice<string>;
   readonly nowMs: () => number;
 }
@@ -135,7 +137,11 @@ export class ThreadFiles {
       return this.#localPart(record, rest) ?? this.#remotePart(record, rest);
     };
     const { status, headers } = head;
-    return { status, headers, body: { length, version: record.version, first, next } };
+    const { version } = record;
+    if (from + length <= record.segmentSizeBytes)
+      return { status, headers, body: { length, version, first, next } };
+    const keep = () => this.#options.reads?.begin(record, { offset: begin, length });
+    return { status, headers, body: { length, version, first, next, keep } };
   }
 
   /** The part of the range that is in its first segment; undefined: it is not in this cache. */

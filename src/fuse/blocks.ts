@@ -84,7 +84,7 @@ export class Blocks {
 
   /** Memory for a read that cannot wait. */
   take(length: number): Memory {
-    const slab = this.#slabFor(length);
+    const slab = length <= SLAB_BYTES ? this.#slabFor(length) : undefined;
     return { slab, bytes: slab ? cut(slab, length) : Buffer.allocUnsafe(length) };
   }
 

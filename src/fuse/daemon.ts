@@ -1,9 +1,10 @@
 /** The process that serves a mount. A successor misses only the files that are being written: see `keeper.ts`. */
-import { readFileSync } from 'node:fs';
 import { errorFields, errorText, toRingloadError } from '../base/errors.ts';
 import { RingloadClient } from '../cli/client/client.ts';
+import { accessOf } from './access.ts';
 import { Changes } from './changes.ts';
 import { Channel, type FuseRequest } from './channel.ts';
+import { Renewal } from './hold.ts';
 import { mountLogger } from './log.ts';
 import { NodeTable } from './node-table.ts';
 import { readingOperations } from './operations.ts';
@@ -26,8 +27,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   const { peers: origins, timeoutMs } = settings;
   const logger = mountLogger(settings);
   const counters = new Counters();
-  const token = textOf(settings.tokenFile)?.trim() ?? settings.token;
-  const access = { token: token === '' ? undefined : token, ca: textOf(settings.caFile) };
+  const access = accessOf(settings);
   const client = new RingloadClient({ peers: origins, timeoutMs: timeoutMs * 0.9, ...access });
   const table = new NodeTable(TABLE_FD, settings.path, mountedAtMs);
   let lastError: DaemonStatus['lastError'];
@@ -37,8 +37,10 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     lastError = { atMs: Date.now(), message: errorText(thrown) };
     const fields = { operation, path: pathOf(table, nodeId), ...errorFields(thrown) };
     logger.error('a request has failed', fields);
+    const { code } = toRingloadError(thrown);
     // A stream that has begun outlives its token, and the mount would look connected.
-    if (toRingloadError(thrown).code === 'unauthenticated') changes.reconnect();
+    if (code === 'unauthenticated') changes.reconnect();
+    if (code === 'snapshot_lost') void renewal?.renew();
   };
   // Without resending, the requests of a dead daemon would wait for ever. With a clone they fail.
   const fd = kernel.resends ? DEVICE_FD : (cloneDevice(DEVICE_FD) ?? DEVICE_FD);
@@ -50,11 +52,15 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   const tree = new Tree(shared);
   const changes = new Changes({ ...shared, tree, peers });
   const reader = new Reader({ ...shared, peers });
+  // The kernel would go on serving the names and pages that it has, and only those.
+  const onLost = (): void => changes.report(settings.path);
+  const renewal = settings.hold && new Renewal({ hold: settings.hold, client, logger, onLost });
   const status = (): DaemonStatus => {
     const { token: _token, ...shown } = settings;
     const { user, system } = process.cpuUsage();
+    const link = changes.isConnected ? 'connected' : 'disconnected';
     return {
-      state: changes.isConnected ? 'connected' : 'disconnected',
+      state: renewal?.isLost === true ? 'lost' : link,
       version,
       ...(process.connected && { pid: order.keeperPid }),
       daemonPid: process.pid,
@@ -91,19 +97,12 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   await Promise.race([changes.follow(), new Promise((go) => setTimeout(go, RULES_WAIT_MS))]);
   if (restarts > 0 && kernel.resends) channel.send(notifications.resend());
   channel.serve(operations);
+  if (restarts > 0) void renewal?.renew();
   const beat = (): void => {
     if (process.connected) process.send?.('serving', () => undefined);
   };
   beat();
   setInterval(beat, HEARTBEAT_MS);
-}
-
-function textOf(file: string | undefined): string | undefined {
-  try {
-    return file === undefined ? undefined : readFileSync(file, 'utf8');
-  } catch {
-    return undefined;
-  }
 }
 
 function pathOf(table: NodeTable, nodeId: number): string | undefined {

@@ -72,6 +72,8 @@ export async function keep(settings: MountSettings, onReady: () => void): Promis
     }
     closeSync(deviceFd);
     logger.info('unmounted');
+    // Not before: the keeper has to stay small.
+    if (settings.hold) await (await import('./hold.ts')).releaseHold(settings);
   }
 }
 

@@ -13,6 +13,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { errorFields, errorText, RingloadError } from '../base/errors.ts';
 import type { Epoch } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
+import { livePathOf } from '../base/snapshot-path.ts';
 import { Exchanger, problemOf, transportError } from '../cli/client/exchange.ts';
 import { addressOf } from '../cli/client/peer-list.ts';
 import { entityTagOf } from '../http/conditions.ts';
@@ -161,7 +162,7 @@ export class Peers {
   /** All peers, the best first. Mostly only the first one is taken. */
   *#choices({ path, segmentSizeBytes, replicaCount }: Node, offset: number): Generator<Peer> {
     const index = segmentSizeBytes > 0 ? Math.floor(offset / segmentSizeBytes) : 0;
-    const key = placementKey({ path, index, segmented: true });
+    const key = placementKey({ path: livePathOf(path), index, segmented: true });
     const isOnSelected = replicaCount === ON_SELECTED;
     const ids = this.#ring?.ownersOf(key, isOnSelected ? 1 : Math.max(1, replicaCount)) ?? [];
     // A peer on this host is taken to be selected. If it is not, it reads from one that is.

@@ -2,7 +2,7 @@
 import { constants } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { toRingloadError } from '../base/errors.ts';
-import { type Block, BLOCK_BYTES, blockIndexOf, Blocks, type BlocksOptions } from './blocks.ts';
+import { BLOCK_BYTES, blockIndexOf, Blocks, type BlocksOptions, type Memory } from './blocks.ts';
 import type { FuseRequest } from './channel.ts';
 import { isSmallFile, type Node, type NodeTable } from './node-table.ts';
 import { LargeFiles, SmallFiles } from './read-ahead.ts';
@@ -50,35 +50,35 @@ export class Reader {
       files.readAhead(node, offset, end - offset, (flags & constants.O_DIRECT) === 0);
     }
     const blocks = this.#blocks;
-    // A read is no longer than a block, so it has one part or two.
-    const index = blockIndexOf(offset);
-    const middle = Math.min(end, (index + 1) * BLOCK_BYTES);
-    const first = blocks.hold(node, index);
-    const second = middle < end ? blocks.hold(node, index + 1) : undefined;
+    // The kernel takes a short response for the end of the file, so a read may span any number of blocks.
+    const first = blockIndexOf(offset);
+    const count = blockIndexOf(end - 1) + 1 - first;
+    const ahead = Array.from({ length: count }, (_, at) => blocks.hold(node, first + at));
+    const held: Memory[] = ahead.filter((block) => block !== undefined);
+    const parts: Buffer[] = [];
+    let partsEnd = offset;
+    const fetchUpTo = async (upTo: number): Promise<void> => {
+      const missing = blocks.take(upTo - partsEnd);
+      held.push(missing);
+      await this.#fetch(node, partsEnd, missing.bytes, request.deadlineMs);
+      parts.push(missing.bytes);
+      partsEnd = upTo;
+    };
     try {
-      const head =
-        first && (await first.isFilled) ? this.#partOf(first, offset, middle) : undefined;
-      const tail =
-        second && (await second.isFilled) ? this.#partOf(second, middle, end) : undefined;
-      const from = head ? middle : offset;
-      const missingBytes = (tail ? middle : end) - from;
-      const missing = missingBytes > 0 ? blocks.take(missingBytes) : undefined;
-      try {
-        if (missing) await this.#fetch(node, from, missing.bytes, request.deadlineMs);
-        request.respond(...[head, missing?.bytes, tail].filter((part) => part !== undefined));
-      } finally {
-        if (missing) blocks.release(missing);
+      for (const block of ahead) {
+        if (!block || !(await block.isFilled)) continue;
+        const begin = block.index * BLOCK_BYTES;
+        if (partsEnd < begin) await fetchUpTo(begin);
+        const part = block.bytes.subarray(partsEnd - begin, end - begin);
+        blocks.consume(block, part.length);
+        parts.push(part);
+        partsEnd += part.length;
       }
+      if (partsEnd < end) await fetchUpTo(end);
+      request.respond(...parts);
     } finally {
-      if (first) blocks.release(first);
-      if (second) blocks.release(second);
+      for (const memory of held) blocks.release(memory);
     }
-  }
-
-  #partOf(block: Block, offset: number, end: number): Buffer {
-    const begin = block.index * BLOCK_BYTES;
-    this.#blocks.consume(block, end - offset);
-    return block.bytes.subarray(offset - begin, end - begin);
   }
 
   async #fetch(node: Node, offset: number, bytes: Buffer, deadlineMs: number): Promise<void> {

@@ -26,6 +26,15 @@ export interface MountSettings {
   readonly logFile: string | undefined;
   /** Absent: the mount is read-only. */
   readonly write?: WriteSettings | undefined;
+  /** With it, `path` is in the own path of that snapshot. */
+  readonly hold?: Hold;
+}
+
+export interface Hold {
+  /** The directory as the user has named it. */
+  readonly path: string;
+  readonly id: string;
+  readonly holder: string;
 }
 
 export interface WriteSettings {
@@ -101,8 +110,8 @@ export interface PeerStatus {
 }
 
 export interface DaemonStatus {
-  /** `connected`: a peer reports changes to this mount. */
-  readonly state: 'connected' | 'disconnected';
+  /** `connected`: a peer reports changes to this mount. `lost`: its snapshot was removed. */
+  readonly state: 'connected' | 'disconnected' | 'lost';
   readonly version: string;
   /** The keeper. Absent: it has ended, and nothing would start the daemon again. */
   readonly pid?: number;

@@ -5,6 +5,7 @@ import { createRequire } from 'node:module';
 import { constants } from 'node:os';
 import { getSystemErrorName } from 'node:util';
 import { RingloadError } from '../base/errors.ts';
+import { TRANSFER_MAX_BYTES } from './protocol.ts';
 import type { MountSettings } from './settings.ts';
 
 interface Koffi {
@@ -72,13 +73,16 @@ function declare(koffi: Koffi) {
 export function mountDevice({ path, mountpoint, allowOther, write }: MountSettings): number {
   const { mount } = system();
   const options = [
+    // INIT bounds a read in pages, which have up to 64 KiB.
+    `max_read=${TRANSFER_MAX_BYTES}`,
     ...(write?.isForAll ? [] : ['default_permissions']),
     ...(allowOther ? ['allow_other'] : []),
   ];
   const fd = openDevice();
   const owner = `user_id=${process.getuid?.() ?? 0},group_id=${process.getgid?.() ?? 0}`;
   const flags = (write ? 0 : MS_RDONLY) | MS_NOSUID | MS_NODEV | MS_NOATIME;
-  const data = [`fd=${fd},rootmode=40000`, owner, ...options].join(',');
+  // The root keeps this mode if a notification overtakes the response to its first GETATTR.
+  const data = [`fd=${fd},rootmode=40755`, owner, ...options].join(',');
   const result = mount(path, mountpoint, TYPE, flags, data);
   if (result === 0) return fd;
   closeSync(fd);

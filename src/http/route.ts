@@ -98,8 +98,8 @@ type MemberNames<T> = T extends string | number | boolean
 type NamesIn<T> = { [Key in keyof T & string]-?: Key | `${Key}.${MemberNames<T[Key]>}` }[keyof T &
   string];
 
-/** The services remove these members from every job before they return it. */
-type Internal = `${string}.${'linksWithin' | 'keepMs'}`;
+/** The services remove these members from every job and record before they return it. */
+type Internal = 'space' | `${string}.${'linksWithin' | 'keepMs' | 'space'}`;
 
 /** `Entry` if the schema describes the response. Otherwise a type that no table of routes accepts. */
 type Checked<Response, Value, Entry> = [Response] extends [Value]

@@ -19,6 +19,7 @@ import type { VerifyEvent } from '../verify/report.ts';
 import type { ScheduleService, SetupService } from './setup-services.ts';
 import type * as schemas from './schemas/cluster.ts';
 import type { ValueOf } from './schemas/json-schema.ts';
+import type { SnapshotService } from './snapshot-services.ts';
 
 export type { JobRef, MountRecord };
 
@@ -329,6 +330,7 @@ export interface HttpServices {
   readonly write: WriteService;
   readonly jobs: JobService;
   readonly schedules: ScheduleService;
+  readonly snapshots: SnapshotService;
   readonly plans: PlanService;
   readonly waits: JobWaitService;
   readonly cluster: ClusterService;

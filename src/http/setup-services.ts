@@ -16,6 +16,7 @@ export interface ScheduleStatus {
   readonly sinceMs: number;
   readonly running: boolean;
   readonly behind: boolean;
+  readonly paused?: boolean;
   readonly jobId?: JobId;
   readonly lastRunAtMs?: number;
   readonly failure?: RunFailure;
@@ -53,6 +54,8 @@ export interface SetupService {
     options: {
       readonly dryRun: boolean;
       readonly prune: boolean;
+      /** The principal. It is the maker of the snapshots of a new schedule that names none. */
+      readonly by?: string;
       readonly onChange?: (change: SetupChange) => void;
     },
   ): Promise<readonly SetupChange[]>;

@@ -36,14 +36,24 @@ export interface OwnerLink extends OwnerTransport, LeaderTransport {
   attach(executor: Executor, coordinator: Coordinator): void;
 }
 
-/** @param lastFree returns the number of the newest free that this peer knows. */
-export function ownerLink(calls: TaskCalls, lastFree: () => number, self: PeerId): OwnerLink {
+/**
+ * @param lastFree returns the number of the newest free that this peer knows.
+ * @param spaceOf returns the space of a pass that makes a snapshot.
+ */
+export function ownerLink(
+  calls: TaskCalls,
+  lastFree: () => number,
+  self: PeerId,
+  spaceOf?: (pass: PassRef) => string | undefined,
+): OwnerLink {
   const stamped = (record: FileRecord): FileRecord =>
     lastFree() > 0 ? { ...record, afterFree: lastFree() } : record;
   return {
-    sendBatch: (to, batch) => calls.taskBatch.ask(to, { ...batch, afterFree: lastFree() }),
+    sendBatch: (to, batch) =>
+      calls.taskBatch.ask(to, { ...batch, afterFree: lastFree(), space: spaceOf?.(batch) }),
     sendResults: calls.taskResults.ask,
-    inventory: calls.taskInventory.ask,
+    inventory: (to, request) =>
+      calls.taskInventory.ask(to, { ...request, space: spaceOf?.(request) }),
     discard: (to, file) =>
       calls.taskDiscard.ask(to, file.mark ? { ...file, mark: stamped(file.mark) } : file),
     // The leader hashes in place of an older peer, and such a peer records no comparison.

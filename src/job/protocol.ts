@@ -5,6 +5,8 @@
  * Every order carries (job, run, term, epoch). An owner refuses an order that is older than what it
  * knows.
  */
+import type { Bottleneck } from '../base/bottleneck.ts';
+import { WEIGHTS } from '../base/fair-queue.ts';
 import type { Copies } from '../base/copies.ts';
 import type { CombinableSum, HashAlgorithm } from '../base/checksums/crc-combine.ts';
 import type { WireError } from '../base/errors.ts';
@@ -76,6 +78,10 @@ export interface TaskBatch extends PassRef {
   readonly options: TaskOptions;
   /** Number of the newest free that the leader knows. Default 0. */
   readonly afterFree?: number;
+  /** Number of the newest change that the leader knew before it listed the files. Default 0. */
+  readonly afterChange?: number;
+  /** Of a load that makes a snapshot: where the owner keeps the files of this pass. */
+  readonly space?: string | undefined;
 }
 
 /** The part of the job's spec that owners need. */
@@ -90,11 +96,15 @@ export interface TaskOptions extends Copies {
   /** In attempts below this, an unreachable source is waited for. The UFS is not used. */
   readonly patientAttemptCount: number;
   readonly bandwidthBps?: number;
+  /** Default: medium. */
+  readonly priority?: keyof typeof WEIGHTS;
   /**
    * When a fetch of at least this size begins, the owner reports it, so that others can follow it.
    * Absent: no fetch is followed.
    */
   readonly followMinBytes?: number;
+  /** The leader switches records: see {@link TaskResult.isReplacing}. Absent from older leaders. */
+  readonly switchesRecords?: true;
 }
 
 /** How many tasks and bytes the leader may have outstanding at this owner. */
@@ -119,6 +129,11 @@ export interface TaskResult {
   readonly comparison?: string;
   /** Further properties of the object that the other homes of its record do not know yet. */
   readonly attributes?: ObjectAttributes;
+  /**
+   * The file is cached in another version, whose record this home keeps until a task without a segment
+   * brings the new one. Also with the error `cache_full`.
+   */
+  readonly isReplacing?: true;
   readonly error?: WireError;
 }
 
@@ -130,6 +145,10 @@ export interface RunningNews {
   /** Tasks whose bytes arrive now, so that other owners can follow. */
   readonly begun?: readonly number[];
   readonly progress?: readonly (readonly [taskId: number, receivedBytes: number])[];
+  /** The window from now on. Absent in frames of earlier builds. */
+  readonly window?: BatchAck;
+  /** What keeps the owner from doing the job's tasks faster. Absent: it does not know. */
+  readonly bottleneck?: Bottleneck;
 }
 
 export interface ResultFrame extends PassRef, RunningNews {
@@ -147,6 +166,8 @@ export interface InventoryRequest extends PassRef {
   readonly afterFree?: number;
   /** The job has ended: the owner counts what is left of it. Since cluster format 4. */
   readonly hasEnded?: true;
+  /** As in {@link TaskBatch}: the records of that space are counted. */
+  readonly space?: string | undefined;
 }
 
 export interface InventoryReply {
@@ -223,6 +244,11 @@ export interface OwnerTransport {
 export interface LeaderTransport {
   /** @throws as above; stale_term when that leader does not drive the job any more. */
   sendResults(to: PeerId, frame: ResultFrame): Promise<void>;
+}
+
+/** The share that a job gets of an owner, beside other jobs. */
+export function weightOf({ priority = 'medium' }: TaskOptions): number {
+  return WEIGHTS[priority];
 }
 
 /** The key of an owner's leases for one pass. */

@@ -1,5 +1,6 @@
 /** What a peer has once it is connected to its cluster. */
 import type { PeerId } from '../base/ids.ts';
+import type { ChangesInForce } from '../cluster/changes-in-force.ts';
 import type { Announcement } from '../cluster/member.ts';
 import type { PeerNetwork } from '../peer/peer-network.ts';
 import type { Consensus } from '../raft/consensus.ts';
@@ -25,6 +26,7 @@ export interface ClusterParts {
   readonly recovery: Pick<Recovery, 'run'>;
   readonly ring: RingView;
   readonly frees: FreesInForce;
+  readonly changes: ChangesInForce;
   /** The leader that this peer knows; undefined: none. */
   readonly leader: () => PeerId | undefined;
   readonly endpointOf: (peer: PeerId) => string | undefined;

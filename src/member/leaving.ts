@@ -54,9 +54,12 @@ export function hasLeft(
 }
 
 /** The highest number of copies that any known load asked for; at least 1. */
-function mostReplicas({ jobs }: ClusterState): number {
+function mostReplicas({ jobs, snapshots }: ClusterState): number {
   let most = 1;
   for (const { spec } of jobs.values()) most = Math.max(most, spec.replicaCount);
+  for (const set of snapshots.values()) {
+    for (const { replicaCount } of set.snapshots) most = Math.max(most, replicaCount);
+  }
   return most;
 }
 

@@ -17,15 +17,19 @@ import {
 import type { TreeOptions } from '../base/relay-tree.ts';
 import type { FileRecord, ScanRequest } from '../cache/file-catalog.ts';
 import type { CacheUsage, SegmentCheck, SegmentKey } from '../cache/segment-store.ts';
+import type { VersionName } from '../cache/index/open-reads.ts';
+import type { ReplacedReport } from '../cached/versions/dead-versions.ts';
 import type { FreedAmounts, FreeStatus } from '../cached/report.ts';
 import type { WriteBegin, WriteEnd, WriteNote } from '../cached/written-names.ts';
 import type { PlacementKind } from '../base/placement.ts';
+import type { ChangeGroup } from '../cluster/changes.ts';
 import type { Command, CommandResult } from '../cluster/commands.ts';
-import type { JobRef } from '../cluster/job-record.ts';
+import type { ExpectedInventory, JobRef } from '../cluster/job-record.ts';
 import type { Announcement } from '../cluster/member.ts';
 import type { MountRecord } from '../cluster/mount-record.ts';
 import { type Lease, LEASE_DEADLINE_MS, type LeaseRequest } from '../data/lease-book.ts';
 import type { PlannedAnswers, PlannedOutcome } from '../job/plan/planned-owners.ts';
+import type * as heir from '../job/owner/inheritance.ts';
 import type * as task from '../job/protocol.ts';
 import type { JobState, JobStatus } from '../job/report/job-status.ts';
 import type { PeerAddress } from '../peer/peer-network.ts';
@@ -86,6 +90,9 @@ export const PEER_CALLS = {
   /** Several requests share one thread, and each has up to 128 MiB or one segment. */
   taskHash: call<task.HashRequest, task.HashReply>('task.hash', 120_000),
   taskRecord: call<task.ComparedRecord>('task.record', 10_000),
+  taskInherit: call<heir.InheritRequest>('task.inherit', 10_000),
+  taskReleaseRecords: call<heir.RecordRelease, heir.ReleasedRecords>('task.releaseRecords', 10_000),
+  taskReleaseSegments: call<heir.SegmentRelease, ExpectedInventory>('task.releaseSegments', 10_000),
   taskCancel: message<task.PassRef>('task.cancel'),
   taskRecall: message<task.TaskRecall>('task.recall'),
   /** The attributes that the under store sent to the owner that fetched the segment. */
@@ -99,16 +106,28 @@ export const PEER_CALLS = {
   /** Asks the leader whether every segment lies on its owners. */
   placementInOrder: call<null, boolean>('plan.order', 2000),
   bandwidthLease: call<LeaseRequest, Lease>('bandwidth.lease', LEASE_DEADLINE_MS),
-  slowDown: message<null>('ufs.slow-down'),
   readerWaits: message<null>('read.waits'),
 
   // What is cached
   record: call<{ path: string }, FileRecord | undefined>('catalog.get', 5000),
+  /** Those of the files that the peer has a record of. */
+  records: call<readonly string[], Records>('catalog.getAll', 5000),
+  versionsReplaced: call<ReplacedReport>('versions.replaced', 2000),
+  /** For each version, whether a response of the peer has yet to open segments of it. */
+  versionsRead: call<readonly VersionName[], readonly boolean[]>('versions.read', 5000),
   scan: call<ScanRequest, Records>('catalog.scan', 5000),
   holds: call<readonly SegmentKey[], readonly boolean[]>('segments.held', 5000),
   isLoading: call<SegmentKey, boolean>('segments.loading', 2000),
   freed: call<{ number: number }, FreedAmounts>('cache.freed', WHOLE_CACHE_MS),
   freeStatus: call<{ path: string }, FreeStatus | undefined>('cache.freeStatus', 3000),
+
+  // Changes of files
+  /** The leader responds when the group is committed, and every current peer has applied it. */
+  changesOrder: call<ChangeGroup>('changes.order', 10_000),
+  /** Responds with the revision of the changes that the holder of the lease has to apply first. */
+  changesLease: call<null, number>('changes.lease', 2000),
+  /** Whether the peer has applied that revision. It waits for that. */
+  changesApplied: call<number, boolean>('changes.applied', 3000),
   /** A linked peer responds in milliseconds; a stopped one loses its link within the deadline. */
   writeBegin: call<WriteBegin>('write.begin', 3000),
   writeEnd: call<WriteEnd>('write.end', 3000),
@@ -120,6 +139,7 @@ export const PEER_CALLS = {
   repairPaths: call<readonly string[]>('repair.look', 10_000),
   repairCopy: call<CopyOrder, number>('repair.copy', 300_000),
   repairHandOver: call<Records, Records>('repair.handOver', 10_000),
+  repairKeep: call<Records>('repair.keep', WHOLE_CACHE_MS),
   /** The deadline is enough to read the segments from a slow disk that is in use. */
   verifyCheck: call<readonly SegmentList[], readonly SegmentCheck[]>('verify.check', 300_000),
   verifyRestore: call<RestoreOrder, readonly Restored[]>('verify.restore', 300_000),

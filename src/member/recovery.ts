@@ -204,11 +204,14 @@ function recoveredState(state: ClusterState, lost: readonly PeerId[], atMs: numb
   for (const { id, state: was } of next.members.values()) {
     if (was !== 'left' && was !== 'joining') next = changeState(next, id, 'up', atMs).state;
   }
+  const { revision, last } = next.changes;
+  const skipped = { revision: revision + SKIPPED_COUNT, last: last + SKIPPED_COUNT };
   return {
     ...next,
     nextRaftId: next.nextRaftId + SKIPPED_COUNT,
     epoch: epoch(next.epoch + SKIPPED_COUNT),
     lastFree: next.lastFree + SKIPPED_COUNT,
+    changes: revision === 0 ? next.changes : { ...next.changes, ...skipped },
     // It stays 0 in a cluster without schedules, whose format may not have the field.
     lastRun: next.lastRun === 0 ? 0 : next.lastRun + SKIPPED_COUNT,
   };

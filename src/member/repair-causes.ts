@@ -4,6 +4,7 @@ import type { ClusterState } from '../cluster/cluster-state.ts';
 import { isActiveState, rootsOf, type JobRecord } from '../cluster/job-record.ts';
 import { isOnRing } from '../cluster/member.ts';
 import type { Repairer } from '../repair/repairer.ts';
+import { spaceOfPass } from '../cluster/snapshot-record.ts';
 
 type Repair = Pick<Repairer, 'request' | 'requestAfterJob'> & {
   readonly status: { readonly requestCount: number };
@@ -45,7 +46,11 @@ export class RepairCauses {
       this.#active.delete(id);
       // Repair leaves the files of active jobs out, so a request of that time is still open for them.
       const wasQuiet = requestCount === repair.status.requestCount;
-      repair.requestAfterJob(roots, wasQuiet && job !== undefined && isCertified(job, state));
+      const isSound = wasQuiet && job !== undefined && isCertified(job, state);
+      // The ring is that of the last job, after which former homes have lost their records.
+      if (isSound && job.checkpoint?.hasInherited) continue;
+      const space = job && !isSound ? spaceOfPass(job, job.checkpoint?.pass ?? 1) : undefined;
+      repair.requestAfterJob(space ? [...roots, space] : roots, isSound);
     }
   }
 }

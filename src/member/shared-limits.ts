@@ -19,7 +19,6 @@ import {
   type LeaseId,
   type LeaseRequest,
 } from '../data/lease-book.ts';
-import type { SlowDown } from '../data/slow-down.ts';
 import type { Consensus } from '../raft/consensus.ts';
 import type { PeerCalls } from './peer-calls.ts';
 
@@ -178,21 +177,4 @@ export function shareDemands(
 
 function hostOf(address: string): string {
   return address.slice(0, address.lastIndexOf(':'));
-}
-
-/**
- * Slows this peer down together with the other members. A complaint goes over the open links, and the
- * leader, which has a link to everybody, passes on at most two in a second.
- * @returns a function to call when an under store asks this peer to slow down
- */
-export function shareSlowDown(
-  slowDown: SlowDown,
-  { self, calls, leader }: Omit<Parts, 'state'> & Pick<BandwidthLeaseOptions, 'leader'>,
-): () => void {
-  calls.slowDown.handle(() => {
-    if (slowDown.complain() && leader() === self) calls.slowDown.broadcast(null);
-  });
-  return () => {
-    if (slowDown.complain()) calls.slowDown.broadcast(null);
-  };
 }

@@ -2,9 +2,11 @@
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Metrics, UfsOperation } from '../obs/metrics.ts';
+import { isOwnFile } from '../stores/table.ts';
 import type { StoreWriter, UploadWriter } from '../ufs/store-writer.ts';
 import type { DirectReads, UnderStore } from '../ufs/under-store.ts';
 import { overriding } from '../ufs/wrap-stores.ts';
+import { isAwayBy } from './mount-health.ts';
 
 /** The reader of a body stopped early. */
 const GIVEN_UP = new RingloadError('cancelled', 'the reader stopped');
@@ -12,28 +14,35 @@ const GIVEN_UP = new RingloadError('cancelled', 'the reader stopped');
 export interface StoreMeter {
   readonly metrics: Pick<Metrics, 'ufsRequest'>;
   readonly clock: Clock;
-  /** Called after each call, with its error if it failed. */
+  /** Called after each call that shows the store's health, with its error if it failed. */
   readonly note: (error?: RingloadError) => void;
 }
 
 export function meterStore(store: UnderStore, { metrics, clock, note }: StoreMeter): UnderStore {
-  const begin = (op: UfsOperation): ((error?: RingloadError) => void) => {
+  const begin = (op: UfsOperation): ((error?: RingloadError, isProof?: boolean) => void) => {
     const startedMs = clock.nowMs();
-    return (error) => {
+    return (error, isProof = true) => {
       const seconds = (clock.nowMs() - startedMs) / 1000;
       metrics.ufsRequest({ op, code: error?.code ?? 'ok', seconds });
-      note(error);
+      if (isProof) note(error);
     };
   };
-  const time = async <T>(op: UfsOperation, call: () => Promise<T>): Promise<T> => {
+  /** @param mayBeLocal only a failure for which the store is away comes from the store for certain */
+  const time = async <T>(
+    op: UfsOperation,
+    call: () => Promise<T>,
+    mayBeLocal = false,
+  ): Promise<T> => {
     const end = begin(op);
     try {
       const value = await call();
-      end();
+      // A range that is left to `readRange` may have had no request.
+      end(undefined, !mayBeLocal && value !== false);
       return value;
-    } catch (error) {
-      end(toRingloadError(error));
-      throw error;
+    } catch (thrown) {
+      const error = toRingloadError(thrown);
+      end(error, !mayBeLocal || isAwayBy(error));
+      throw thrown;
     }
   };
   const meterReads = (reads: DirectReads): DirectReads => {
@@ -48,13 +57,14 @@ export function meterStore(store: UnderStore, { metrics, clock, note }: StoreMet
       resume: (range, mover, signal) => time('read', () => reads.resume(range, mover, signal)),
     };
   };
+  const { answersFromMemory } = store;
   return overriding(store, (inner) => ({
     writer: store.writer && meterWriter(store.writer, time),
-    list: (request, signal) => time('list', () => inner.list(request, signal)),
+    list: (request, signal) => time('list', () => inner.list(request, signal), answersFromMemory),
     browse: (request, signal) => time('list', () => inner.browse(request, signal)),
     part: (request, signal) => time('stat', () => inner.part(request, signal)),
     probe: (signal) => time('stat', () => inner.probe(signal)),
-    stat: (path, signal) => time('stat', () => inner.stat(path, signal)),
+    stat: (path, signal) => time('stat', () => inner.stat(path, signal), answersFromMemory),
     async *readRange(request, signal) {
       const end = begin('read');
       let failure: RingloadError | undefined = GIVEN_UP;
@@ -65,7 +75,7 @@ export function meterStore(store: UnderStore, { metrics, clock, note }: StoreMet
         failure = toRingloadError(error);
         throw error;
       } finally {
-        end(failure);
+        end(failure, failure !== undefined || !isOwnFile(request.path));
       }
     },
     moveRange: (request, mover, signal) =>

@@ -156,6 +156,6 @@ export class MountHealth {
   }
 }
 
-function isAwayBy({ code, details }: RingloadError): boolean {
+export function isAwayBy({ code, details }: RingloadError): boolean {
   return AWAY.includes(code) || (code === 'ufs_not_found' && details['bucket'] === true);
 }

@@ -1,6 +1,8 @@
 /** Converts the configuration to the limits of each part. */
+import type { LoadedConfig } from '../config/load.ts';
 import type { LoadJobConfig, UfsConfig } from '../config/schema/schema.ts';
 import type { ExecutorLimits } from '../job/owner/executor.ts';
+import { FULL_SEGMENT_BYTES } from '../job/owner/intake.ts';
 import type { RunLimits } from '../job/leader/run-contract.ts';
 import { MIB } from '../base/units.ts';
 
@@ -11,15 +13,44 @@ import { MIB } from '../base/units.ts';
 const SMALL_TASK_FACTOR = 24;
 /** Smaller segments are complete before another owner could follow their fetch. */
 const FOLLOW_MIN_BYTES = MIB;
-/** The segment length for which `load.concurrency` is defined. */
-const FULL_SEGMENT_BYTES = 8 * MIB;
 
-export function ownerLimits(load: LoadJobConfig): ExecutorLimits {
+/** The settings that bound the controller of requests. Each is undefined unless an operator has set it. */
+export type Bounds = Readonly<
+  Partial<
+    Record<
+      'concurrency' | 'windowTasks' | 'windowBytes' | 'connectionMaxCount' | 'threadCount',
+      number | undefined
+    >
+  >
+>;
+
+export function boundsOf(loaded: LoadedConfig): Bounds {
+  const { load, ufs, lanes } = loaded.config;
+  const ifSet = (key: string, value: number): number | undefined =>
+    loaded.isSet(key) ? value : undefined;
+  return {
+    concurrency: ifSet('load.concurrency', load.concurrency),
+    windowTasks: ifSet('load.windowTasks', load.windowTasks),
+    windowBytes: ifSet('load.windowBytes', load.windowBytes),
+    connectionMaxCount: ifSet('ufs.connectionMaxCount', ufs.connectionMaxCount),
+    threadCount: ifSet('lanes.threadCount', lanes.threadCount),
+  };
+}
+
+/** @param bounds absent: all limits are fixed */
+export function ownerLimits(load: LoadJobConfig, bounds?: Bounds): ExecutorLimits {
   return {
     windowTasks: load.windowTasks,
     windowBytes: load.windowBytes,
     parallelTasks: load.concurrency * SMALL_TASK_FACTOR,
     parallelBytes: load.concurrency * FULL_SEGMENT_BYTES,
+    ...(bounds && {
+      grows: {
+        parallel: bounds.concurrency === undefined,
+        windowTasks: bounds.windowTasks === undefined,
+        windowBytes: bounds.windowBytes === undefined,
+      },
+    }),
     resultDelayMs: 10,
     resultBatchMaxCount: 256,
   };

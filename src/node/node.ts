@@ -9,6 +9,8 @@
 import { sleep } from '../base/clock.ts';
 import { RingloadError } from '../base/errors.ts';
 import type { ClusterId, PeerId } from '../base/ids.ts';
+import { openChangeFiles, openNotesFile } from '../cached/writes/io/write-files.ts';
+import { WrittenNames } from '../cached/written-names.ts';
 import { knowsBatches } from '../cluster/cluster-format.ts';
 import { isRestOpen } from '../config/trust.ts';
 import { FailureFile } from '../job/leader/io/failure-file.ts';
@@ -16,12 +18,12 @@ import { WrittenPaths } from '../files/written-paths.ts';
 import { Announcer } from '../member/announcer.ts';
 import { holdsNothing } from '../member/entering/home-calls.ts';
 import type { Home } from '../member/peer-calls.ts';
-import { BandwidthLeases, shareDemands, shareSlowDown } from '../member/shared-limits.ts';
+import { BandwidthLeases, shareDemands } from '../member/shared-limits.ts';
 import { Closer } from './closer.ts';
 import { openAccess } from './parts/access-parts.ts';
 import { openClusterParts, type Wiring } from './parts/cluster-parts.ts';
 import { openJobParts, releaseEndedJobLeases } from './parts/job-parts.ts';
-import { ownerLimits, runLimits } from './limits.ts';
+import { boundsOf, ownerLimits, runLimits } from './limits.ts';
 import { openLocalParts } from './parts/local-parts.ts';
 import { openMountParts } from './parts/mount-parts.ts';
 import { forgetCluster } from '../member/io/identity.ts';
@@ -34,7 +36,8 @@ import { openServices } from './parts/service-parts.ts';
 import { type ClientThreads, openClientThreads } from './ports/client-threads.ts';
 import { openTls } from './ports/tls.ts';
 import { openWorkerPort } from './ports/worker-port.ts';
-import { openWriteNotifier } from './parts/write-parts.ts';
+import { openChangeParts } from './parts/change-parts.ts';
+import { openSnapshotParts } from './parts/snapshot-parts.ts';
 
 export interface Node extends AsyncDisposable {
   readonly peerId: PeerId;
@@ -81,11 +84,26 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
   const cluster = await openClusterParts(base);
   const s3: { endpoint?: string | undefined } = {};
   const stores = openMountParts({ ...base, cluster, troubles, s3Endpoint: () => s3.endpoint });
-  const local = { ...opened, stores };
-  const wiring: Wiring = { ...base, local, cluster };
-  const { names, writtenNames } = openNames({ ...wiring, files: () => files });
-  const written = new WrittenPaths(local.clock, local.shared);
+  const { dataDir } = config.peer;
+  const notes = openNotesFile(dataDir, logger);
+  const writtenNames = new WrittenNames({ state: () => cluster.state.current, ...notes });
+  const written = new WrittenPaths(opened.clock, opened.shared);
   written.isLoadedSince = (record) => writtenNames.isLoadedSince(record);
+  const order = openChangeParts({
+    ...base,
+    local: { ...opened, stores },
+    cluster,
+    files: openChangeFiles(dataDir, cluster.membership.clusterId, logger),
+    written,
+    writtenNames: {
+      written: async (paths) => {
+        await Promise.all([writtenNames.written(paths), snapshots.writes.noteUnordered(paths)]);
+      },
+    },
+  });
+  const local = { ...opened, stores, catalog: order.catalog };
+  const wiring: Wiring = { ...base, local, cluster };
+  const names = openNames({ ...wiring, files: () => files, writtenNames, lease: order.lease });
   const readLink = new ReadLink({ ...local, ...cluster, written });
   local.loader.drainingEndpoints = () =>
     cluster.ring.drainingPeers().flatMap((peer) => cluster.endpointOf(peer) ?? []);
@@ -101,15 +119,21 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
       forget: (path) => files.forget(path),
       readThroughBelow: (root) => files.readThroughBelow(root),
     },
+    mayTrustCaches: (path) => files.mayTrustCaches(path),
+    writes: order.writes,
     repair,
     config,
-    limits: { run: runLimits(config.load), owner: ownerLimits(config.load) },
+    limits: {
+      run: runLimits(config.load),
+      owner: ownerLimits(config.load, boundsOf(options.loaded)),
+    },
     failuresOf: (jobId) => new FailureFile(config.peer.dataDir, jobId, logger),
   });
   // REST answers before the other ports are open; until then it must not report the peer as ready.
   const obstacle: { text: string | undefined } = {
     text: 'this peer has not opened all its ports yet',
   };
+  const snapshots = openSnapshotParts({ ...wiring, readLink });
   const late: { write?: ClientThreads['write'] } = {};
   const { files, served, noteReads, services, changes } = openServices({
     ...wiring,
@@ -123,24 +147,33 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     names,
     repair,
     written,
+    order,
+    snapshots,
   });
-  const news = openWriteNotifier({ ...wiring, files, written, writtenNames });
-  news.onForget((path) => {
-    changes.changed(path);
+  order.tell({
+    forget: (path) => {
+      changes.changed(path);
+      jobs.deadVersions.written(path);
+      jobs.listings.written(path);
+    },
+    forgetBelow: (root) => {
+      changes.changed(root);
+      jobs.deadVersions.sweep();
+      jobs.listings.keepOnly(new Map());
+    },
   });
   const { threads, s3Endpoint, write } = await openClientThreads({
     ...wiring,
     files,
     served,
     noteReads,
-    news,
+    notices: order.writes,
   });
   s3.endpoint = s3Endpoint;
   late.write = write;
   const workerAddress = await openWorkerPort({ ...wiring, threads, services });
   obstacle.text = undefined;
   const { announcement, state, membership, consensus } = cluster;
-  local.throttled.tell = shareSlowDown(local.slowDown, cluster);
   shareDemands(local.demands, local.clock, cluster);
   local.batches.areKnownAt = (endpoint) => knowsBatches(cluster.state.current, endpoint);
   const leases = new BandwidthLeases({

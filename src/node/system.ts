@@ -21,8 +21,23 @@ export const systemClock: Clock = {
   },
 };
 
+/** Monotonic milliseconds that are the same in all threads of this process. */
+export function processMs(): number {
+  return process.uptime() * 1000;
+}
+
 export function systemRandom(): Random {
   return new SeededRandom(randomBytes(4).readUInt32LE());
+}
+
+/** @returns a function that tells for what share of its time this thread has worked since the last call */
+export function busyShareMeter(): () => number {
+  let last = performance.eventLoopUtilization();
+  return () => {
+    const before = last;
+    last = performance.eventLoopUtilization();
+    return performance.eventLoopUtilization(last, before).utilization;
+  };
 }
 
 let hasProcessorTimes = true;

@@ -38,7 +38,7 @@ export const METRIC_TABLE = {
   cache_capacity_bytes: { type: 'gauge', help: 'Bytes that the cache directories may use.' },
   cache_leased_bytes: {
     type: 'gauge',
-    help: 'Bytes that are protected from eviction because a running job loaded them.',
+    help: 'Bytes that are protected from eviction because a running job loaded them, or a snapshot has them.',
   },
   cross_zone_bytes_total: {
     type: 'counter',
@@ -110,6 +110,11 @@ export const METRIC_TABLE = {
     help: 'Duration of requests to under file systems, including the transfer of the body.',
     labels: { op: 'list, stat, read, write, delete' },
     bucketsSeconds: [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60],
+  },
+  connections_replaced_total: {
+    type: 'counter',
+    help: 'Connections to stores and peers that were given up because they were far slower than the others.',
+    labels: {},
   },
   fill_fallbacks_total: {
     type: 'counter',
@@ -228,6 +233,15 @@ export const METRIC_TABLE = {
     type: 'counter',
     help: 'Pages of listings (S3 and REST) that were made from the caches, because the store did not answer.',
   },
+  reads_without_lease_total: {
+    type: 'counter',
+    help: 'Lookups of files on mounts that take writes while this peer was not current.',
+    labels: { source: 'store (it told the version), cache (the store could not tell)' },
+  },
+  writes_unordered_total: {
+    type: 'counter',
+    help: 'Writes through this peer that ended before they were ordered: without a quorum, or beside members of older versions.',
+  },
   connections_refused_total: {
     type: 'counter',
     help: 'Connections refused because too few file descriptors were free, by port.',
@@ -274,12 +288,15 @@ export const COUNTED = [
   'ufs_requests_total',
   'ufs_bytes_total',
   'load_files_total',
+  'connections_replaced_total',
   'fill_fallbacks_total',
   'fills_followed_bytes_total',
   'read_troubles_total',
   'load_bytes_total',
   'load_batches_refused_total',
   's3_cached_listings_total',
+  'reads_without_lease_total',
+  'writes_unordered_total',
   'connections_refused_total',
   'raft_elections_total',
   'http_requests_total',
@@ -298,6 +315,7 @@ export const FROM_ZERO: Partial<Record<Counted, readonly string[]>> = {
   fill_fallbacks_total: ['ufs', 'peer'],
   fills_followed_bytes_total: ['memory', 'disk'],
   read_troubles_total: ['hedge', 'stall', 'failure'],
+  reads_without_lease_total: ['store', 'cache'],
   load_bytes_total: ['ufs', 'peer'],
   connections_refused_total: ['rest', 'data', 's3', 'worker'],
 };

@@ -12,6 +12,7 @@ import { withAttributes } from '../base/object-attributes.ts';
 import {
   isCorrupt,
   isSameContent,
+  nameOf,
   withLinkTarget,
   type FileRecord,
   type FileCatalog,
@@ -111,7 +112,7 @@ export async function storeOffered(
   const kept: FileRecord[] = [];
   for (const offered of records) {
     if (isFreed(offered)) continue;
-    const found = await catalog.get(offered.path);
+    const found = await catalog.get(nameOf(offered));
     const known = found && isFreed(found) ? undefined : found;
     const merged = known ? mergeRecords(known, offered, orderOf) : offered;
     if (merged !== known) taken.push(merged);
@@ -124,7 +125,7 @@ export async function storeOffered(
   }
   if (taken.length > 0) await catalog.putAll(taken);
   // A free may have come in the meantime and searched for records before these were stored.
-  const late = taken.filter(isFreed).map(({ path }) => path);
+  const late = taken.filter(isFreed).map(nameOf);
   if (late.length > 0) await catalog.deleteAll(late);
   return { taken, kept };
 }

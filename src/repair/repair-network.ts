@@ -24,6 +24,8 @@ export interface RepairNetwork {
    * the peer has instead.
    */
   handOver(peer: PeerId, records: readonly FileRecord[]): Promise<readonly FileRecord[]>;
+  /** Lets the peer keep the segments that it has of these files of snapshots. Absent: there are none. */
+  readonly keep?: (peer: PeerId, records: readonly FileRecord[]) => Promise<void>;
 }
 
 export interface RepairPlacement extends Owners {

@@ -7,13 +7,13 @@
  * checks where the segments are. A peer that is not a home any more offers the record to all homes,
  * and deletes it when all of them have it.
  */
-import { homesOf } from '../base/copies.ts';
+import { homesOf, ownersOfCopies } from '../base/copies.ts';
 import { errorFields } from '../base/errors.ts';
 import { groupBy } from '../base/group-by.ts';
 import type { JobId, PeerId } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
 import { forEachAtOnce } from '../base/work-limit.ts';
-import type { FileCatalog, FileRecord } from '../cache/file-catalog.ts';
+import { nameOf, type FileCatalog, type FileRecord } from '../cache/file-catalog.ts';
 import { expectedCopies, type RepairProgress } from './repair-progress.ts';
 import { bytesOf, placedAmong, planCopies, segmentCountOf, type CopyPlan } from './copy-orders.ts';
 import type { RepairNetwork, RepairPlacement } from './repair-network.ts';
@@ -99,7 +99,8 @@ export class PageRepair {
     await this.#offerRecords(files);
     if (this.#care !== 'none')
       await this.#repairSegments(files.filter(({ role }) => role === 'first'));
-    await this.#forget(files.filter(({ role }) => role === 'none'));
+    // The record of a snapshot is never outdated, and keeps the segments here until they are copied.
+    await this.#forget(files.filter(({ role, record }) => role === 'none' && !record.space));
     return {
       unfinished: this.#unfinished,
       missingCount: this.#missingCount,
@@ -113,7 +114,7 @@ export class PageRepair {
     const { self } = this.#options;
     if (!homes.includes(self)) {
       // The ring has no members, so the record stays here.
-      if (homes.length === 0) this.#unfinished.add(path);
+      if (homes.length === 0) this.#unfinished.add(nameOf(record));
       return { record, role: 'none', targets: homes };
     }
     const first = homes.find((home) => home === self || this.#ring.isReachable(home)) ?? self;
@@ -132,11 +133,11 @@ export class PageRepair {
     const { network, catalog, jobOrder, isFreed } = this.#options;
     try {
       if (!this.#ring.isReachable(peer)) {
-        for (const { path } of records) this.#unfinished.add(path);
+        for (const record of records) this.#unfinished.add(nameOf(record));
         return;
       }
       const newer = await network.handOver(peer, records);
-      for (const { path } of newer) {
+      for (const path of newer.map(nameOf)) {
         this.#outdated.add(path);
         this.#unfinished.add(path);
       }
@@ -149,17 +150,35 @@ export class PageRepair {
   async #repairSegments(files: readonly PagedFile[]): Promise<void> {
     const records = files
       .map(({ record }) => record)
-      .filter(({ path }) => !this.#outdated.has(path));
+      .filter((record) => !this.#outdated.has(nameOf(record)));
     const placed = await placedAmong(records, this.#ring, this.#options.network);
     for (const record of placed) this.#replaceForecast(record);
     const waiting = records.filter((record) => !placed.has(record));
     await forEachAtOnce(waiting, FILES_AT_ONCE, async (record) => {
       this.#signal.throwIfAborted();
       try {
-        if (!(await this.#repairFile(record))) this.#unfinished.add(record.path);
+        if (!(await this.#repairFile(record))) this.#unfinished.add(nameOf(record));
       } catch (thrown) {
         this.#postpone(record, thrown);
       }
+    });
+    await this.#keep(records.filter(({ space }) => space !== undefined));
+  }
+
+  /** An owner may have got a segment of a snapshot for another snapshot, or for a reader. */
+  async #keep(records: readonly FileRecord[]): Promise<void> {
+    const byOwner = groupBy(records, (record) => {
+      const { path, segmented } = record;
+      const ownersOf = (_: unknown, index: number): readonly PeerId[] =>
+        ownersOfCopies(this.#ring, { path, index, segmented }, record);
+      return [...new Set(Array.from({ length: segmentCountOf(record) }, ownersOf).flat())];
+    });
+    await forEachAtOnce([...byOwner], PEERS_AT_ONCE, async ([owner, kept]) => {
+      // The file is unfinished already, because that owner has not told what it holds.
+      if (!this.#ring.isReachable(owner)) return;
+      await this.#options.network.keep?.(owner, kept).catch((thrown: unknown) => {
+        for (const record of kept) this.#postpone(record, thrown);
+      });
     });
   }
 
@@ -226,8 +245,8 @@ export class PageRepair {
     return this.#options.placement().epoch === this.#ring.epoch;
   }
 
-  #postpone({ path }: FileRecord, thrown: unknown): void {
+  #postpone(record: FileRecord, thrown: unknown): void {
     this.#options.logger.debug('file not repaired yet', errorFields(thrown));
-    this.#unfinished.add(path);
+    this.#unfinished.add(nameOf(record));
   }
 }

@@ -13,7 +13,7 @@
 import { backoff, sleep, type Clock } from '../base/clock.ts';
 import { toRingloadError, errorFields } from '../base/errors.ts';
 import type { Epoch } from '../base/ids.ts';
-import type { FileCatalog, FileRecord } from '../cache/file-catalog.ts';
+import { nameOf, type FileCatalog, type FileRecord } from '../cache/file-catalog.ts';
 import { expectedCopies, RepairProgress, type RepairWork } from './repair-progress.ts';
 import { PageRepair, type PageOptions, type SegmentCare } from './repair-page.ts';
 
@@ -296,6 +296,6 @@ export async function* pagesOf(catalog: FileCatalog, root = ''): Pages {
     const page = await catalog.scan(request);
     if (page.length > 0) yield page;
     if (page.length < PAGE_LIMIT) return;
-    after = page.at(-1)?.path;
+    after = page.map(nameOf).at(-1);
   }
 }

@@ -18,6 +18,7 @@ import { xmlAnswer, type WholeAnswer } from './message.ts';
 import { S3Error } from './s3-error.ts';
 import { queryValue, type Target } from './target.ts';
 import { listingXml, type ListedObject, type Owner } from './xml.ts';
+import { asSeenFrom } from '../base/snapshot-path.ts';
 
 /** The part of the keys that a page should contain. */
 interface Ask {
@@ -88,7 +89,8 @@ export async function listObjects(
 
 /** Adds the keys of one mount to the page. If the page is full, only checks whether more follow. */
 async function addFrom(names: Names, mount: BucketMount, ask: Ask, page: Page): Promise<void> {
-  const { base, keyPrefix } = mount;
+  const { base } = mount;
+  const keyPrefix = asSeenFrom(base + ask.prefix, base + mount.keyPrefix).slice(base.length);
   const isWithin = ask.prefix.startsWith(keyPrefix);
   if (!isWithin && !keyPrefix.startsWith(ask.prefix)) return;
   const group = isWithin ? undefined : groupOf(keyPrefix, ask);

@@ -18,6 +18,7 @@ import type { FileFinder, FoundFile } from '../files/file-finder.ts';
 import type { UnderStores } from '../ufs/under-store.ts';
 import type { S3Answer } from './message.ts';
 import { S3Error } from './s3-error.ts';
+import { livePathOf } from '../base/snapshot-path.ts';
 
 /** Where the attributes of an object and the places of its parts come from. */
 export interface ObjectFacts {
@@ -203,7 +204,8 @@ async function partOf(
   found: FoundFile,
 ): Promise<(ByteRange & { readonly partCount?: number }) | undefined> {
   if (partNumber === undefined) return undefined;
-  const { path, version } = found;
+  const { version } = found;
+  const path = livePathOf(found.path);
   const store = stores.storeOf(path);
   // An object that was not written by a multipart upload has one part: the whole object.
   // So has an empty one: the AWS CRT asks for its first part, which no store can place.

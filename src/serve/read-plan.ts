@@ -57,6 +57,8 @@ export interface StreamedPlan extends PlannedHead {
     /** Of the object. The main thread continues the response with this version if a part is missing. */
     readonly version: string;
     readonly first: LocalPart | RemotePart;
+    /** Keeps the version until the returned function is called. Absent or undefined: no need. */
+    readonly keep?: () => (() => void) | undefined;
     /** The part that begins after so many bytes; undefined: the main thread has to find it. */
     readonly next: (sentBytes: number) => LocalPart | RemotePart | undefined;
   };

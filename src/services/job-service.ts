@@ -12,7 +12,6 @@ import type { SubmitResult } from '../cluster/commands.ts';
 import { refText, type JobRecord, isActiveState } from '../cluster/job-record.ts';
 import type { JobRef, JobService, SubmitOutcome, JobWaitService } from '../http/services.ts';
 import type { Coordinator } from '../job/leader/coordinator.ts';
-import { queuePlacesOf } from '../job/leader/job-queue.ts';
 import { viewJob } from '../job/leader/job-view.ts';
 import type { RunTimes } from '../job/leader/run-times.ts';
 import { JobPreflight, type PreflightOptions } from '../job/listing/job-preflight.ts';
@@ -194,7 +193,7 @@ export class NodeJobService implements JobService {
   /** The places of waiting jobs in the queue, as this peer knows them. */
   #places(): ReadonlyMap<JobId, number> {
     const { coordinator, state } = this.#options;
-    return queuePlacesOf(state(), (id) => coordinator.hasPlace(id));
+    return coordinator.queueOf(state()).places;
   }
 
   /**
@@ -212,6 +211,7 @@ export class NodeJobService implements JobService {
       stale,
       brief,
       storeWaitMs: driver?.storeWaitMs,
+      bottlenecks: driver?.bottlenecks,
       queuePlace: places.get(record.id),
       failuresSavedTo: this.#options.failureListOf(record.id),
     });

@@ -91,6 +91,7 @@ export class NodeScheduleService implements ScheduleService {
       sinceMs,
       running: isRunning === true,
       behind: isBehind(record, this.#options.clock.wallMs()),
+      ...(record.isPaused && { paused: true }),
       ...(jobId !== undefined && { jobId }),
       ...(lastRun && { lastRunAtMs: lastRun.endedAtMs }),
       ...(lastRun?.failure && { failure: lastRun.failure }),

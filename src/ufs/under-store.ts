@@ -21,9 +21,12 @@ export interface UfsObject {
   readonly version: string;
   /** Milliseconds since 1970; 0 if unknown. */
   readonly mtimeMs: number;
-  /** True if it is worth calling {@link UnderStore.checksum}: the store may have a checksum. */
+  /**
+   * True if it is worth calling {@link UnderStore.checksum}: the store may have a checksum. A `stat` has
+   * to tell it like a listing, because a load knows a changed file only from that.
+   */
   readonly mayHaveChecksum?: boolean;
-  /** The store's hash of the whole object. Only in listings. */
+  /** The store's hash of the whole object. A `stat` may leave it out if all files have one. */
   readonly hash?: ObjectSum & { readonly algorithm: HashAlgorithm };
   /** Content type, user metadata and so on. Absent if unknown. */
   readonly attributes?: ObjectAttributes;
@@ -32,6 +35,8 @@ export interface UfsObject {
    * on the way.
    */
   readonly linkTarget?: string;
+  /** True if the store tells neither a tag nor a time, so that only another size is another version. */
+  readonly isUnversioned?: boolean;
   /** Why the object must not be loaded. Only in listings. */
   readonly refusal?: WireError;
   /** True if the caches told it, because the store did not answer: it may be another one by now. */
@@ -79,6 +84,12 @@ export interface ListRequest extends LinkLimit {
    */
   readonly provesAbsence?: boolean;
   /**
+   * Saves a store of keys a round trip at the start, where it looks for the object `root` and then below it.
+   * `any`: the caller only asks whether the root has something, and does not list on. `many`: the root is
+   * probably a directory, so both requests are sent at once.
+   */
+  readonly expects?: 'any' | 'many';
+  /**
    * The same object in all requests of one listing of a load. A store that keeps what it has listed asks
    * anew for each, and gives it one state of the files.
    */
@@ -91,6 +102,8 @@ export interface UnlistedPath {
   readonly error: WireError;
   /** True if a rule of the store excludes the path, such as a link that leads outside the mount. */
   readonly isExcluded?: boolean;
+  /** True if the store names it as a file, so that a load's filters of names apply to it. */
+  readonly isFile?: boolean;
 }
 
 export interface ListPage {
@@ -190,6 +203,8 @@ export interface UnderStore {
   readonly listsByKey?: boolean;
   /** True if objects have attributes, such as a content type. Absent: files are only bytes. */
   readonly hasAttributes?: boolean;
+  /** True if `list` and `stat` may answer from memory, so that their success shows no health. */
+  readonly answersFromMemory?: boolean;
   /** Absent if the mount refuses writes. */
   readonly writer?: StoreWriter;
   /** Returns one empty page with `done` if the root does not exist. @throws ufs_* */
@@ -292,12 +307,16 @@ export interface DirectRequest {
   readonly tailHeader?: string;
   /** What to compute of a whole object besides CRC32C. */
   readonly sum?: SumAlgorithm;
+  /**
+   * Whether a slow connection may be given up, and the rest requested on another one. Absent: if the
+   * response shows that its server has ranges.
+   */
+  readonly isReplaceable?: boolean;
 }
 
-/** Its address is an IP address: the under store resolves host names, because it checks them. */
 export interface DirectEndpoint extends Endpoint {
-  /** Most connections to this endpoint. Absent: the usual limit. */
-  readonly laneMaxCount?: number;
+  /** It is the data endpoint of another peer, and no store. */
+  readonly isPeer?: boolean;
   /** What to compute of a whole object besides CRC32C, by the first of these headers that it has. */
   readonly sumHeaders?: Readonly<Record<string, SumAlgorithm>>;
 }
@@ -314,6 +333,12 @@ export interface AnswerWatch {
   readonly bodyTimeoutMs: number;
 }
 
+/**
+ * The `systemCode` of a request that a lane has given up without a fault: it has fallen behind its
+ * neighbours, or was not sent because the store has announced a wait. Its rest is requested anew.
+ */
+export const SLOW_CONNECTION = 'ESLOW';
+
 /** The result of one request for a range. */
 export type MoveOutcome =
   /**
@@ -328,8 +353,16 @@ export type MoveOutcome =
     }
   /** The answer does not contain the range: it is an error, or its length is wrong. */
   | { readonly kind: 'answered'; readonly head: ResponseHead; readonly body: string }
-  /** The connection failed. The first `keptBytes` of the whole range were received and are kept. */
-  | { readonly kind: 'broken'; readonly systemCode: string; readonly keptBytes: number }
+  /**
+   * The connection failed, or was given up. The first `keptBytes` of the whole range were received and
+   * are kept. `head` is present if a body had begun.
+   */
+  | {
+      readonly kind: 'broken';
+      readonly systemCode: string;
+      readonly keptBytes: number;
+      readonly head?: ResponseHead;
+    }
   /** The data plane cannot read the answer: it is chunked, compressed or not HTTP/1.1. */
   | { readonly kind: 'unfit'; readonly why: string };
 
@@ -347,6 +380,8 @@ export interface RangeMover {
   ): Promise<MoveOutcome>;
   /** CRC32C of the whole range. Call it only after all of the range was moved. */
   crc32c(): number;
+  /** The last response has asked for fewer requests. */
+  refused(): void;
 }
 
 /** A mount at the S3 port. The path of a key is `base` and the key. */

@@ -13,9 +13,11 @@ export interface HttpProxy {
 }
 
 export interface Endpoint {
-  /** An IP address, or a host name that the system resolves. */
+  /** An IP address or a host name. Which address a name stands for is decided for each socket. */
   readonly address: string;
   readonly port: number;
+  /** A store or its proxy: `io/address-book.ts` chooses the address. Absent: the system does. */
+  readonly isStore?: true;
   /**
    * Present for TLS. The certificate must be valid for `serverName`, and may come from an authority in
    * one of the files.

@@ -9,6 +9,22 @@ function recordOf(path: string, more: Partial<DescribedFile> = {}): DescribedFil
   };
 }
 
+test('shared records: each thread ends a lease by its own look at the clock', (t) => {
+  let nowMs = 1000;
+  const records = new SharedRecords(undefined, () => nowMs);
+  const reader = new SharedRecords(records.shared, () => nowMs);
+  const paths = ['s3://written/a', 's3://read/a'];
+  const found = () => paths.filter((path) => reader.find(path));
+  records.needsLease = (path) => path === paths[0];
+  for (const path of paths) records.put(recordOf(path));
+  t.deepEqual(found(), ['s3://read/a']);
+  records.takeLease({ leftMs: 500 });
+  nowMs += 499;
+  t.deepEqual(found(), paths);
+  nowMs += 1;
+  t.deepEqual(found(), ['s3://read/a']);
+});
+
 test('shared records: another thread finds what was put, until it is forgotten', (t) => {
   const records = new SharedRecords();
   const reader = new SharedRecords(records.shared);

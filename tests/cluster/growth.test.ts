@@ -13,7 +13,7 @@ import type { Command } from '../../src/cluster/commands.ts';
 import { FreeTable } from '../../src/cluster/frees.ts';
 import { RuleBook } from '../../src/cluster/rule-book.ts';
 import { checkRoom } from '../../src/cluster/state-limits.ts';
-import { queuePlacesOf } from '../../src/job/leader/job-queue.ts';
+import { queueOf } from '../../src/job/leader/job-queue.ts';
 import { viewJob } from '../../src/job/leader/job-view.ts';
 import { RaftLink } from '../../src/member/raft-link.ts';
 import { RingView, linkView } from '../../src/member/ring-view.ts';
@@ -77,7 +77,7 @@ const LOOKS: Readonly<Record<string, Look>> = {
     checkRoom(state, w.free('s3://b/d0'));
   },
   'jobs are listed': (state) => {
-    const places = queuePlacesOf(state, () => false);
+    const { places } = queueOf(state, 0);
     const context = { term: term(1), leaderId: undefined, elapsedMs: 0, stale: false };
     for (const job of state.jobs.values()) {
       const queuePlace = places.get(job.id);

@@ -89,3 +89,18 @@ test('yaml: each value knows its line', (t) => {
   t.deepEqual(layer.get('raft.tickMs'), { value: 50, origin: 'f.yaml line 3' });
   t.deepEqual(preset, { value: 'lan', origin: 'f.yaml line 1' });
 });
+
+test('yaml: a mount takes its credentials as text, and a wrong text is not repeated', (t) => {
+  const mountsWith = (credentials: string): unknown =>
+    readYamlLayer(
+      `ufs:\n  mounts:\n    - path: gs://data\n      credentials: ${credentials}\n`,
+      'f.yaml',
+    ).layer.get('ufs.mounts')?.value;
+  const anonymous = [{ path: 'gs://data', credentials: { kind: 'anonymous' } }];
+  t.deepEqual(mountsWith('anonymous'), anonymous);
+  t.deepEqual(mountsWith('{ kind: anonymous }'), anonymous);
+  t.like(mountsWith('env:TOKEN'), [{ credentials: { kind: 'env-token', tokenName: 'TOKEN' } }]);
+  const { message } = t.throws(() => mountsWith('hunter2'), { code: 'config_invalid' });
+  t.regex(message, /credentials is not anonymous, env:NAME.*f\.yaml line/);
+  t.notRegex(message, /hunter2/);
+});

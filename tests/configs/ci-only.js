@@ -16,6 +16,7 @@ export const CI_ONLY = [
   's3/writes/object-writes',
   'serve/io/client-server',
   'sim/fleet/fleet-sim',
+  'sim/history/planted-defects',
   'sim/raft/planted-bugs',
   'support-tests/*',
   'tooling/{bench,layers,lint,local-cluster,run-tests}',

@@ -4,6 +4,7 @@ import type { StoreServer } from '../support/stores/store-server.ts';
 import type { UnderStoreSuite } from './under-store.ts';
 
 export interface ServerSuite extends Omit<UnderStoreSuite, 'open'> {
+  readonly hasTls?: boolean;
   readonly start: () => Promise<StoreServer>;
   /** The mount takes `writes=through`. */
   readonly writes?: boolean;

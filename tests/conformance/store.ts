@@ -1,6 +1,6 @@
 /**
  * What every store promises, opened by the table of kinds as a peer opens it: `under-store.ts`, and
- * directories, lanes, checksums, a server that comes back, and writes.
+ * directories, lanes, checksums, a server that comes back, a page in its place, and writes.
  */
 import { randomBytes } from 'node:crypto';
 import test from 'ava';
@@ -11,12 +11,15 @@ import type { MountConfig } from '../../src/ufs/mounts.ts';
 import { comparePaths } from '../../src/ufs/path.ts';
 import type { BrowseRequest, UnderStore } from '../../src/ufs/under-store.ts';
 import { LaneReader } from '../support/lane-reader.ts';
+import { FakePort } from '../support/stores/fake-port.ts';
+import type { StoreServer } from '../support/stores/store-server.ts';
 import { systemClock, ufsDependencies } from '../support/ufs-dependencies.ts';
 import { putAll, type ServerSuite } from './server-suite.ts';
 import { codeOf, read, testUnderStore } from './under-store.ts';
 import { testWriter } from './writer.ts';
 
 const never = new AbortController().signal;
+const PAGE = '<!DOCTYPE html><html><body>Back soon. <a href="status">Status</a></body></html>';
 const QUICK_RETRIES = { retryDelayMs: 2, retryDelayMaxMs: 20 };
 
 export function testStore(suite: ServerSuite): void {
@@ -130,6 +133,64 @@ export function testStore(suite: ServerSuite): void {
     await server.start();
     t.deepEqual(Buffer.from(await read(store, object, 0, 10)), bytes);
   });
+
+  // The page is sent without TLS.
+  if (name === 'file' || suite.hasTls === true) return;
+  test(`${name}: a proxy's page with the status 200 is no listing, no file, no absence and no write`, async (t) => {
+    await using fixture = await open(suite.writes === true ? ',writes=through' : '');
+    const { server, store, root } = fixture;
+    await fixture.put('file.bin', PAGE.length);
+    const object = await store.stat(`${root}/file.bin`, never);
+    await fixture.put('page.html', 1);
+    await using _proxy = await pageInPlaceOf(server);
+    const { path } = object;
+    const calls: Record<string, () => Promise<unknown> | undefined> = {
+      list: () => store.list({ root, limit: 10, namesUnlisted: true }, never),
+      absence: () => store.list({ root: path, limit: 1, provesAbsence: true }, never),
+      stat: () => store.stat(path, never),
+      'stat of a page': () => store.stat(`${root}/page.html`, never),
+      read: () => read(store, object, 0, PAGE.length),
+      write: () =>
+        store.writer?.put({ path, sizeBytes: 1, body: Buffer.alloc(1), fields: [] }, never),
+      delete: () => store.writer?.delete(path, never),
+    };
+    for (const [what, call] of Object.entries(calls)) {
+      const result = call();
+      if (result)
+        t.regex(
+          String(await codeOf(result)),
+          /^ufs_(?:bad_response|forbidden|changed|corrupt)$/,
+          what,
+        );
+    }
+  });
+}
+
+/** Stops the server. At its ports, every request then gets the same stored page. */
+async function pageInPlaceOf(server: StoreServer): Promise<AsyncDisposable> {
+  await server.stop();
+  const headers = {
+    'content-type': 'text/html',
+    'content-length': PAGE.length,
+    'last-modified': new Date(1e12).toUTCString(),
+    etag: '"page"',
+  };
+  const places = server.mount.includes('127.0.0.1')
+    ? server.mount
+    : Object.values(server.env).join();
+  const ports = await Promise.all(
+    Array.from(places.matchAll(/127\.0\.0\.1:(\d+)/g), ([, port]) =>
+      FakePort.open(
+        (_request, response) => response.writeHead(200, headers).end(PAGE),
+        Number(port),
+      ),
+    ),
+  );
+  return {
+    [Symbol.asyncDispose]: async () => {
+      for (const port of ports) await port.stop();
+    },
+  };
 }
 
 async function browseAll(store: UnderStore, first: BrowseRequest): Promise<string[]> {

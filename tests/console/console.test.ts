@@ -23,7 +23,7 @@ test.before(async () => {
   const file = join(folder.path, 'access.yaml');
   const principal = `- {name: person, role: admin, tokens: ["sha256:${hashOf(TOKEN)}"]}\n`;
   await writeFile(file, principal, { mode: 0o600 });
-  stage = await Stage.open({ token: TOKEN, env: { RINGLOAD_ACCESS_FILE: file } });
+  stage = await Stage.open({ quick: true, token: TOKEN, env: { RINGLOAD_ACCESS_FILE: file } });
   browser = await ConsoleBrowser.open();
 });
 test.after.always(async () => {
@@ -46,9 +46,14 @@ async function giveToken(page: Page): Promise<void> {
   await page.getByRole('button', { name: 'Enter' }).click();
 }
 
+/** By its whole name: the links of running loads have such words in their texts. */
+function goTo(page: Page, name: string): Promise<void> {
+  return page.getByRole('link', { name, exact: true }).click();
+}
+
 /** @param plan what the plan says before the load is started */
 async function startLoad(page: Page, path: string, copies: string, plan?: RegExp): Promise<void> {
-  await page.getByRole('link', { name: 'Loads' }).click();
+  await goTo(page, 'Loads');
   await page.getByRole('link', { name: 'New load' }).click();
   await page.getByLabel('Path').fill(path);
   await page.getByText(copies, { exact: true }).click();
@@ -89,13 +94,47 @@ declare('console: a schedule is shown with its last success, and ended', async (
   const { path } = stage.addFiles({ count: 1, sizeBytes: 10 });
   await api.json('POST', '/v1/schedules', { path, every: '1h' });
   const page = await enter(api.url);
-  await page.getByRole('link', { name: 'Loads', exact: true }).click();
+  await goTo(page, 'Loads');
   const row = page.locator('.schedule-row', { hasText: path });
   await row.getByText('last success just now').waitFor();
   await page.evaluate('window.confirm = () => true');
   await row.getByRole('button', { name: 'End schedule' }).click();
   await row.waitFor({ state: 'detached' });
   t.deepEqual(await api.json('GET', '/v1/schedules'), { schedules: [], stale: false });
+});
+
+declare('console: a snapshot is made, shown with its holder, and rolled back to', async (t) => {
+  const { api } = stage.cluster.peers[0]!;
+  const path = 's3://origin/versions';
+  stage.origin.objects.put('versions/a', 10);
+  const page = await enter(api.url);
+  await page.goto(`${api.url}/#/loads/new?path=${encodeURIComponent(path)}`);
+  await page.getByLabel('Readers see the change').selectOption('snapshot');
+  await page.getByRole('button', { name: 'Start the load' }).click();
+  await page.getByText('done', { exact: true }).waitFor();
+  const hold = { path, id: 'current', holder: 'trainer-7' };
+  const { id } = await api.json<{ id: string }>('POST', '/v1/snapshots/hold', hold);
+  stage.origin.objects.put('versions/b', 10);
+  await api.json('POST', '/v1/schedules', { path, every: '1h', snapshot: true });
+  await waitFor(
+    async () =>
+      (await api.json<{ snapshots: unknown[] }>('GET', '/v1/snapshots')).snapshots.length === 2,
+    { what: 'the second snapshot' },
+  );
+  await page.getByRole('link', { name: 'See the data' }).click();
+  const row = page.locator('.snapshot-row', { hasText: id });
+  await row.getByText('held by trainer-7').waitFor();
+  await page.evaluate('window.confirm = () => true');
+  await row.getByRole('button', { name: 'Roll back to it' }).click();
+  await row.getByText('current', { exact: true }).waitFor();
+  t.is(await page.locator('.snapshot-row').count(), 2);
+  await goTo(page, 'Loads');
+  await page
+    .locator('.schedule-row', { hasText: path })
+    .getByText('paused by a rollback')
+    .waitFor();
+  await page.close();
+  await api.json('POST', '/v1/snapshots/remove', { path, all: true, force: true });
 });
 
 declare('console: a load is started by hand and watched until it is done', async (t) => {
@@ -107,7 +146,7 @@ declare('console: a load is started by hand and watched until it is done', async
   t.true((await progressOf(page, data.path)) < 100);
   await page.getByText('done', { exact: true }).waitFor();
   stage.origin.script();
-  await page.getByRole('link', { name: 'Cluster' }).click();
+  await goTo(page, 'Cluster');
   await page.locator('.loaded-row', { hasText: data.path }).getByText('all there').waitFor();
 });
 
@@ -120,7 +159,7 @@ declare('console: a mount of the hub is named, opens, and its files have no date
   const job = await stage.cluster.submit({ path: 'hf://org/model' });
   await stage.cluster.waitForState(job, 'SUCCEEDED');
   const page = await enter(api.url);
-  await page.getByRole('link', { name: 'Data' }).click();
+  await goTo(page, 'Data');
   const card = page.locator('.mount', { hasText: 'hf://org' });
   t.regex((await card.textContent()) ?? '', /the Hugging Face hub, at http.*, bucket org/);
   await card.click();
@@ -144,14 +183,14 @@ declare('console: the leader dies while a load is watched at another peer', asyn
   await startLoad(page, data.path, '2');
   await progressOf(page, data.path);
   await leader.kill();
-  await page.getByRole('link', { name: 'Cluster' }).click();
+  await goTo(page, 'Cluster');
   const address = leader.advertisedAddress;
   await page.getByText(new RegExp(`^${address} (is down|does not answer)$`)).waitFor();
   stage.origin.script();
-  await page.getByRole('link', { name: 'Loads' }).click();
+  await goTo(page, 'Loads');
   await page.locator('.job-row', { hasText: data.path }).getByText('done').waitFor();
   await leader.start();
-  await page.getByRole('link', { name: 'Cluster' }).click();
+  await goTo(page, 'Cluster');
   await page.getByRole('heading', { name: 'All is well' }).waitFor();
   t.pass();
 });
@@ -193,7 +232,7 @@ declare('console: what is not cached is not called well, whole or there', async 
   const page = await enter(stage.cluster.peers[0]!.api.url);
   stage.origin.objects.put('nearly/large', 2 * 1024 ** 2);
   stage.origin.objects.put('nearly/small', 12);
-  await page.getByRole('link', { name: 'Loads' }).click();
+  await goTo(page, 'Loads');
   await page.getByRole('link', { name: 'New load' }).click();
   await page.getByLabel('Path').fill('s3://origin/nearly');
   await page.getByText('Only some files').click();
@@ -211,7 +250,7 @@ declare('console: what is not cached is not called well, whole or there', async 
   t.is((await runInside(free, { env: { RINGLOAD_TOKEN: TOKEN } })).exitCode, 0);
   await page.reload();
   await page.getByText('Cached: all but 12 B of 2.00 MiB').waitFor();
-  await page.getByRole('link', { name: 'Cluster' }).click();
+  await goTo(page, 'Cluster');
   await page.getByText(/^Not fully cached any more: .*origin\/nearly/).waitFor();
   t.regex((await page.getByRole('heading', { level: 1 }).textContent()) ?? '', /to look at$/);
 });

@@ -181,3 +181,17 @@ test('bandwidth: as many limited jobs as there are buckets, and then others', as
     admission?.done();
   }
 });
+
+test('bandwidth: the limit of a group holds nothing back when its fills have ended', async (t) => {
+  const clock = new ManualClock();
+  const bandwidth = new Bandwidth(clock);
+  const fill = { lengthBytes: MB, isFromUfs: true, isPrefetch: true, group: 'job', rateBps: 1000 };
+  const admission = await bandwidth.admit(fill, fresh());
+  new BandwidthBuckets(bandwidth.memory).charge(
+    admission?.buckets ?? { charged: [], awaited: [] },
+    MB,
+  );
+  t.true(bandwidth.holds('job'));
+  admission?.done();
+  t.false(bandwidth.holds('job'));
+});

@@ -35,6 +35,7 @@ if (missing === undefined) {
     hasOwnOrder: true,
     hasChecksums: true,
     writes: true,
+    hasTls: true,
   });
 }
 

@@ -1,6 +1,5 @@
 /** A zone falls silent, as at a power cut, in a cluster whose peers keep few links. */
 import test from 'ava';
-import { STEADY } from '../support/cluster.ts';
 import { expectBytes } from '../fault/expect.ts';
 import { currentView, memberIdOf, waitUntilInOrder } from '../fault/members.ts';
 import { SEGMENT_BYTES, Stage } from '../fault/stage.ts';
@@ -9,7 +8,7 @@ test('zones: a silent zone stops no read and no listing, also after a peer has c
   const zones = ['a', 'a', 'a', 'b', 'b', 'b'];
   await using stage = await Stage.open({
     peers: zones.length,
-    env: { ...STEADY, RINGLOAD_UFS_RETRY_MAX_COUNT: 0, RINGLOAD_LIVENESS_MESH_MAX_PEERS: 3 },
+    env: { RINGLOAD_UFS_RETRY_MAX_COUNT: 0, RINGLOAD_LIVENESS_MESH_MAX_PEERS: 3 },
     envOf: (index) => ({ RINGLOAD_PEER_ZONE: index === 1 ? 'b' : zones[index]! }),
   });
   await stage.restore();

@@ -9,7 +9,6 @@ import type { AuditView } from '../../src/http/services.ts';
 import type { ScheduleStatus } from '../../src/http/setup-services.ts';
 import type { JobStatus } from '../../src/job/report/job-status.ts';
 import { signed } from '../s3/support.ts';
-import { STEADY } from '../support/cluster.ts';
 import { sha256 } from '../support/faulty-origin.ts';
 import { PeerAnswerError, PeerApi } from '../support/peer-api.ts';
 import type { Peer } from '../support/peer-process.ts';
@@ -53,7 +52,7 @@ test.before(async () => {
   await writeAccess(ops, viewer, trainer);
   stage = await Stage.open({
     token: 'ops',
-    env: { ...STEADY, RINGLOAD_ACCESS_FILE: file, RINGLOAD_S3_ANONYMOUS: 'auto' },
+    env: { RINGLOAD_ACCESS_FILE: file, RINGLOAD_S3_ANONYMOUS: 'auto' },
     mountsAt: () => [`file://${lists}`],
   });
 });

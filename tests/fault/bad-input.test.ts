@@ -8,7 +8,6 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import test, { type ExecutionContext } from 'ava';
 import { faultOf, type OpenApi, requestsOf, send } from '../http/request-arbitrary.ts';
-import { STEADY } from '../support/cluster.ts';
 import { Child, cleanEnvironment } from '../support/child.ts';
 import { Stage } from './stage.ts';
 import { SUITE_LINES } from '../support/suite-token.ts';
@@ -17,7 +16,7 @@ import { seedOf } from '../support/seed.ts';
 let stage: Stage;
 let path: string;
 test.before(async () => {
-  stage = await Stage.open({ peers: 2, moreMounts: ['nowhere'], env: STEADY });
+  stage = await Stage.open({ peers: 2, moreMounts: ['nowhere'] });
   path = stage.addFiles({ count: 2 }).path;
 });
 test.after.always(async () => {

@@ -5,7 +5,7 @@ import test, { type ExecutionContext } from 'ava';
 import { MIB } from '../../src/base/units.ts';
 import { NumberedObjects } from '../support/sample-objects.ts';
 import { startSampleStore } from '../../src/sample/sample-store.ts';
-import { Cluster } from '../support/cluster.ts';
+import { Cluster, STEADY } from '../support/cluster.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 
 const LIMIT_BPS = 8 * MIB;
@@ -32,7 +32,7 @@ test.serial('bandwidth: three peers share the limit of their cluster', async (t)
   await using origin = await originOf(64);
   await using cluster = await Cluster.start({
     mounts: [mountOf(origin.endpoint)],
-    env: { RINGLOAD_UFS_CLUSTER_BANDWIDTH_BPS: LIMIT_BPS },
+    env: { ...STEADY, RINGLOAD_UFS_CLUSTER_BANDWIDTH_BPS: LIMIT_BPS },
   });
   await cluster.waitForLeader();
   const startedMs = performance.now();
@@ -59,7 +59,11 @@ for (const threadCount of [2, 0]) {
       await using cluster = await Cluster.start({
         peers: 1,
         mounts: [mountOf(origin.endpoint), `file://${files}`],
-        env: { RINGLOAD_UFS_BANDWIDTH_BPS: LIMIT_BPS, RINGLOAD_LANES_THREAD_COUNT: threadCount },
+        env: {
+          ...STEADY,
+          RINGLOAD_UFS_BANDWIDTH_BPS: LIMIT_BPS,
+          RINGLOAD_LANES_THREAD_COUNT: threadCount,
+        },
       });
       await cluster.waitForLeader();
       const load = async (request: Parameters<Cluster['submit']>[0]): Promise<number> => {

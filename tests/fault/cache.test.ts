@@ -1,6 +1,5 @@
 /** The disk lies, and the disk is full. */
 import test from 'ava';
-import { STEADY } from '../support/cluster.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { flipBit } from './damage.ts';
 import {
@@ -20,7 +19,6 @@ test.before(async () => {
   stage = await Stage.open({
     cacheCapacity: '16MiB',
     env: {
-      ...STEADY,
       RINGLOAD_CACHE_REGION_SIZE_BYTES: '1MiB',
       RINGLOAD_LOAD_CONCURRENCY: 4,
       // No peer dies here. One that is only slow stays a source, so reads do not ask the origin.

@@ -136,6 +136,11 @@ test.serial('names: a written file is never denied while the store is away', asy
   t.is((await fetch(`${writer.s3Url}/origin/ck/run/2`, { method: 'PUT', body: '2' })).status, 200);
   origin.objects.put('ck/run/2', 1);
   const expectNotDenied = async (peer: Peer): Promise<void> => {
+    // After an election a peer has no lease at first, and vouches for no listing.
+    await cluster.waitFor(async () => {
+      t.is(await head(peer, 'ck/run/2'), 503);
+      return (await list(peer, 'prefix=ck/data/')).status !== 503;
+    }, 'the peer to hold a lease');
     t.is(await head(peer, 'ck/run/2'), 503);
     t.is((await list(peer, 'prefix=ck/run/')).status, 503);
     t.is((await list(peer, 'prefix=ck/&delimiter=/')).status, 503);

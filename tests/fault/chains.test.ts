@@ -1,6 +1,5 @@
 /** Five peers pass a segment on while it arrives. One in the middle is killed, stopped or slow. */
 import test from 'ava';
-import { STEADY } from '../support/cluster.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { Chain, CHAINED_BYTES } from './chain.ts';
 import { metricOf } from './expect.ts';
@@ -11,7 +10,7 @@ let stage: Stage;
 
 test.before(async () => {
   // A process has to stand still for three seconds before a copy is moved.
-  const env = { ...STEADY, ...PATIENT, RINGLOAD_LOAD_SLOW_AFTER_MS: 9_000 };
+  const env = { ...PATIENT, RINGLOAD_LOAD_SLOW_AFTER_MS: 9_000 };
   stage = await Stage.open({ peers: 5, proxied: true, env });
 });
 

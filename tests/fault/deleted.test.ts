@@ -5,7 +5,6 @@ import test from 'ava';
 import type { JobStatus } from '../../src/job/report/job-status.ts';
 import type { LoadPlan } from '../../src/job/report/load-plan.ts';
 import { runInside } from '../cli/support/run-inside.ts';
-import { STEADY } from '../support/cluster.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { tempFolder, type TempFolder } from '../support/temp-folder.ts';
 import { SEGMENT_BYTES, Stage } from './stage.ts';
@@ -18,7 +17,7 @@ test.before(async () => {
   folder = await tempFolder('deleted');
   stage = await Stage.open({
     mountsAt: () => [`file://${folder.path}`],
-    env: { ...STEADY, RINGLOAD_UFS_RETRY_MAX_COUNT: 0 },
+    env: { RINGLOAD_UFS_RETRY_MAX_COUNT: 0 },
   });
 });
 test.serial.beforeEach(async () => {

@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { hashOf } from '../../src/access/access-list.ts';
 import type { SegmentPlacement } from '../../src/http/services.ts';
 import { dataToken } from '../../src/data/io/data-endpoint.ts';
-import { STEADY } from '../support/cluster.ts';
 import type { FaultyOrigin } from '../support/faulty-origin.ts';
 import { freePort } from '../support/free-port.ts';
 import type { Peer } from '../support/peer-process.ts';
@@ -129,7 +128,6 @@ export async function openDoorStage() {
     token: 'admin',
     mountsAt: () => [`hf://org,endpoint=${hub.url},credentials=anonymous,bucket=models`],
     env: {
-      ...STEADY,
       RINGLOAD_LIVENESS_DOWN_AFTER_MS: 600_000,
       RINGLOAD_ACCESS_FILE: accessFile,
       RINGLOAD_CLUSTER_SECRET: SECRET,
@@ -161,6 +159,13 @@ export async function openDoorStage() {
     }),
     load: async (path: string, replicas: number): Promise<void> => {
       await cluster.waitForState(await cluster.submit({ path, replicas }), 'SUCCEEDED');
+    },
+    /** Makes the first snapshot of a path. @returns its own path */
+    snapshot: async (path: string): Promise<string> => {
+      await cluster.waitForState(await cluster.submit({ path, snapshot: true }), 'SUCCEEDED');
+      const target = `/v1/snapshots?path=${encodeURIComponent(path)}`;
+      const { snapshots } = await first.api.json<{ snapshots: { path: string }[] }>('GET', target);
+      return snapshots[0]?.path ?? '';
     },
     /** The owners of each segment of a file, the first one first. */
     ownersOf: async ({ path }: WantedFile): Promise<Peer[][]> => {

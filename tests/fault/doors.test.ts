@@ -203,6 +203,37 @@ test.serial('doors: a version that changed after a load comes with the next load
   later.check(t);
 });
 
+test.serial('doors: a snapshot, under its root and under its own path', async (t) => {
+  const cells = new Cells();
+  const rows = (await shared('snapshot')).filter(({ name }) => name !== 'peer');
+  const roots = [...new Set(rows.map(({ path }) => path))];
+  const ownPaths = new Map(
+    await Promise.all(roots.map(async (root) => [root, await stage.snapshot(root)] as const)),
+  );
+  const old = new Map(rows.flatMap(({ files }) => files).map((file) => [file, file.bytes()]));
+  for (const file of old.keys()) file.change();
+  await Promise.all(roots.map((root) => stage.load(root, 1)));
+  for (const { name, door, path, files } of rows) {
+    for (const root of name === 'hub' ? [path] : [path, ownPaths.get(path) ?? '']) {
+      for (const client of peers.map((peer) => stage.clientAt(peer))) {
+        for (const file of files) {
+          await cells.read(
+            name,
+            client,
+            { ...file, path: file.path.replace(path, root) },
+            RIGHT,
+            old.get(file),
+          );
+        }
+        const names = await door.list?.(client, root);
+        if (names)
+          cells.add(cellOf(name, client, { path: root }, 'names'), names, { value: ['0', '1'] });
+      }
+    }
+  }
+  cells.check(t);
+});
+
 test.serial(
   'doors: a version that changes during a read is never mixed with the other',
   async (t) => {

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import test, { type ExecutionContext } from 'ava';
 import type { ScheduleStatus } from '../../src/http/setup-services.ts';
 import type { JobStatus } from '../../src/job/report/job-status.ts';
-import { DEFAULT_PROGRAM, STEADY } from '../support/cluster.ts';
+import { DEFAULT_PROGRAM } from '../support/cluster.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { expectBytes, pathOf, segmentCountOf } from './expect.ts';
 import { memberIdOf, waitUntilInOrder } from './members.ts';
@@ -23,7 +23,7 @@ interface Loaded extends FileSet {
 test.before(async () => {
   stage = await Stage.open({
     cacheCapacity: '64MiB',
-    env: { ...STEADY, RINGLOAD_LIVENESS_DOWN_AFTER_MS: 120_000 },
+    env: { RINGLOAD_LIVENESS_DOWN_AFTER_MS: 120_000 },
     envOf: (index) => ({ RINGLOAD_PEER_LABELS: LABELS[index] ?? '' }),
   });
   await labelsAre(LABELS.slice(0, 3).map((labels) => labels.split(',').sort().join(',')));

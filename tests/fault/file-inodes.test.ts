@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { ChildrenPage } from '../../src/http/services.ts';
 import type { JobStatus } from '../../src/job/report/job-status.ts';
-import { Cluster } from '../support/cluster.ts';
+import { Cluster, STEADY } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 
@@ -26,7 +26,12 @@ onLinux(
     // The link leads each process to the copy in its own working directory.
     await symlink('/proc/self/cwd/own', join(folder.path, 'own'));
     const [own, same] = [`file://${folder.path}/own`, `file://${hostOf(0)}/same`];
-    await using cluster = await Cluster.start({ peers: 2, mounts: [own, same], folderOf: hostOf });
+    await using cluster = await Cluster.start({
+      peers: 2,
+      mounts: [own, same],
+      folderOf: hostOf,
+      env: STEADY,
+    });
     const [first, second] = cluster.peers;
 
     const load = async (path: string): Promise<JobStatus> => {

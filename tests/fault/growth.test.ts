@@ -6,7 +6,6 @@ import { silentLogger } from '../../src/base/logger.ts';
 import { openFileLogStorage } from '../../src/raft/io/file-log-storage.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { waitForRoles } from './members.ts';
-import { STEADY } from '../support/cluster.ts';
 import { Stage } from './stage.ts';
 
 const MESSAGE_MAX_BYTES = 32 * 1024 * 1024;
@@ -52,7 +51,7 @@ async function addEndedJobs({ dataDir }: Peer, count: number): Promise<number> {
 test.serial(
   'growth: a cluster whose state exceeds a message heals, and takes new peers',
   async (t) => {
-    await using stage = await Stage.open({ peers: 1, env: STEADY });
+    await using stage = await Stage.open({ peers: 1 });
     const [peer] = stage.cluster.peers;
     if (!peer) throw new Error('no peer');
     await peer.stop();
@@ -78,7 +77,6 @@ test.serial(
 test.serial('growth: a leader without followers refuses loads when its log is full', async (t) => {
   await using stage = await Stage.open({
     env: {
-      ...STEADY,
       // An election takes minutes, so that the leader goes on leading.
       RINGLOAD_RAFT_ELECTION_TICKS: 1_000,
       RINGLOAD_RAFT_TICK_MS: 300,

@@ -2,14 +2,19 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
-import { Cluster } from '../support/cluster.ts';
+import { Cluster, STEADY } from '../support/cluster.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 
 test('SIGHUP: the log level changes, a broken file changes nothing, the peer goes on', async (t) => {
   await using folder = await tempFolder('hang-up');
   const file = join(folder.path, 'ringload.yaml');
   await writeFile(file, 'log:\n  level: error\n');
-  await using cluster = await Cluster.start({ peers: 1, mounts: [], args: ['--config', file] });
+  await using cluster = await Cluster.start({
+    peers: 1,
+    mounts: [],
+    args: ['--config', file],
+    env: STEADY,
+  });
   const [peer] = cluster.peers;
   if (!peer) throw new Error('a cluster has peers');
   const { pid } = peer;

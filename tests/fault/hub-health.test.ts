@@ -34,8 +34,8 @@ test('hub health: sound mounts are ok, and a wrong token, a wrong name and a dea
   const list = (await ringload('mount', 'list')).stdout;
   t.regex(list, /hf:\/\/org +configuration +ok on 1 peer +org /);
   t.regex(list, /hf:\/\/one\/model +configuration +ok on 1 peer +model /);
-  t.regex(list, /hf:\/\/one\/typo +configuration +ok on 0 of 1 peer/);
-  t.regex(list, /hf:\/\/team +cluster +ok on 0 of 1 peer +- /);
+  t.regex(list, /hf:\/\/one\/typo +configuration +fails on 1 peer/);
+  t.regex(list, /hf:\/\/team +cluster +fails on 1 peer +- /);
 
   const lines = (await ringload('doctor')).stdout
     .split('\n')

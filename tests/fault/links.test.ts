@@ -19,7 +19,12 @@ const SETTINGS = {
 };
 
 onLinux('few links: they open on demand; a cut path, a dead peer and a dead leader', async (t) => {
-  await using stage = await Stage.open({ peers: PEER_COUNT, proxied: true, env: SETTINGS });
+  await using stage = await Stage.open({
+    quick: true,
+    peers: PEER_COUNT,
+    proxied: true,
+    env: SETTINGS,
+  });
   const { cluster } = stage;
   const startMs = performance.now();
   const note = (what: string): void => {

@@ -8,7 +8,6 @@ import test, { type ExecutionContext } from 'ava';
 import type { FileRecord } from '../../src/cache/file-catalog.ts';
 import { comparePaths } from '../../src/ufs/path.ts';
 import { runInside } from '../cli/support/run-inside.ts';
-import { STEADY } from '../support/cluster.ts';
 import { ODD_KEYS, S3_ONLY_ODD_KEYS } from '../support/odd-keys.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 import { expectLoaded, pathOf } from './expect.ts';
@@ -22,7 +21,7 @@ let stage: Stage;
 test.before(async () => {
   // Each run of the program in this process listens for signals, as a process of its own would.
   process.setMaxListeners(0);
-  stage = await Stage.open({ peers: 2, env: STEADY });
+  stage = await Stage.open({ peers: 2 });
 });
 test.after.always(async () => {
   await stage[Symbol.asyncDispose]();

@@ -5,7 +5,6 @@ import type { AddressInfo } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import test from 'ava';
 import type { ErrorCode } from '../../src/base/errors.ts';
-import { STEADY } from '../support/cluster.ts';
 import { CredentialEndpoint } from '../support/credential-endpoints.ts';
 import type { FaultAction, FaultRule } from '../support/faulty-origin.ts';
 import { type HttpProxyServer, PROXY_SECRET, startHttpProxy } from '../support/http-proxy.ts';
@@ -36,7 +35,7 @@ test.before(async () => {
       `${pathOf(SIGNED)},endpoint=${endpoint},region=us-east-1`,
       `${pathOf(FAR)},endpoint=${endpoint.replace('127.0.0.1', 'store.test')}`,
     ],
-    env: { ...STEADY, ...credentials.environment('container'), HTTP_PROXY: proxy.url },
+    env: { ...credentials.environment('container'), HTTP_PROXY: proxy.url },
   });
 });
 test.serial.beforeEach(async () => {

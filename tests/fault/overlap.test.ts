@@ -1,6 +1,5 @@
 /** Two loads of paths that lie in each other, at once and one after the other. */
 import test from 'ava';
-import { STEADY } from '../support/cluster.ts';
 import { expectBytesFromCache, expectExactAccounting } from './expect.ts';
 import { expectHeld } from './held.ts';
 import type { Load } from './load.ts';
@@ -12,7 +11,7 @@ test.serial(
     await using stage = await Stage.open({
       peers: 3,
       // Each load judges the pace of owners by its own work; here nobody is slow.
-      env: { ...STEADY, RINGLOAD_LOAD_SLOW_AFTER_MS: 60_000 },
+      env: { RINGLOAD_LOAD_SLOW_AFTER_MS: 60_000 },
     });
     const outer = stage.addFiles({ count: 40 });
     const inner = { ...outer, path: `${outer.path}/dir`, keys: outer.keys.slice(0, 40) };
@@ -50,7 +49,7 @@ test.serial(
 );
 
 test.serial('overlap: a load that cuts files of an ended one anew takes its place', async (t) => {
-  await using stage = await Stage.open({ peers: 3, env: STEADY });
+  await using stage = await Stage.open({ peers: 3 });
   const outer = stage.addFiles({ count: 12 });
   const inner = { ...outer, path: `${outer.path}/dir`, keys: outer.keys.slice(0, 12) };
   await (await stage.load(outer, { replicas: 2 })).succeeds();

@@ -2,7 +2,6 @@
 import test from 'ava';
 import { MIB } from '../../src/base/units.ts';
 import type { LoadPlan } from '../../src/job/report/load-plan.ts';
-import { STEADY } from '../support/cluster.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { metricOf } from './expect.ts';
 import { evictionsOf } from './held.ts';
@@ -13,7 +12,6 @@ test('plan: on real peers it tells the requests, bytes and evictions of a load',
   await using stage = await Stage.open({
     cacheCapacity: '16MiB',
     env: {
-      ...STEADY,
       RINGLOAD_CACHE_REGION_SIZE_BYTES: MIB,
       RINGLOAD_LOAD_CONCURRENCY: 4,
       RINGLOAD_LIVENESS_SUSPECT_AFTER_MS: 20_000,

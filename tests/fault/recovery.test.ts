@@ -56,6 +56,7 @@ test('recovery: two of three disks are lost, and nothing that the survivor holds
   await succeed('cache', 'pin', everywhere.path);
   await succeed('load', everywhere.path, '--every', '1h');
   await (await stage.load(spread)).succeeds();
+  await succeed('load', stage.addFiles({ count: 4 }).path, '--snapshot');
   const [heldCount, lostCount] = await segmentsAt(survivor, spread);
   t.true(heldCount > 0 && lostCount > 0);
   t.regex((await run('cluster', 'recover', '--yes')).stderr, /has a quorum/);
@@ -73,6 +74,7 @@ test('recovery: two of three disks are lost, and nothing that the survivor holds
     /1 mount, 1 rule, 1 schedule[^]*May be lost[^]*run apart[^]*nothing has changed/,
   );
   t.is(declined.exitCode, 1);
+  t.regex(declined.stderr, /snapshot \S+ of \S+ is lost in part/);
 
   // The survivor dies while it writes the recovered state, so the command has to be repeated.
   survivor.failpoints.arm('raft.snapshot.written=kill');

@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import test from 'ava';
 import type { ScheduleStatus } from '../../src/http/setup-services.ts';
 import { runInside } from '../cli/support/run-inside.ts';
-import { STEADY } from '../support/cluster.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { tempFolder, type TempFolder } from '../support/temp-folder.ts';
 import { SEGMENT_BYTES, Stage } from './stage.ts';
@@ -14,7 +13,7 @@ let folder: TempFolder;
 
 test.before(async () => {
   folder = await tempFolder('schedules');
-  stage = await Stage.open({ env: { ...STEADY, RINGLOAD_RAFT_ELECTION_TICKS: 20 } });
+  stage = await Stage.open({ env: { RINGLOAD_RAFT_ELECTION_TICKS: 20 } });
 });
 test.serial.beforeEach(async () => {
   await stage.restore();

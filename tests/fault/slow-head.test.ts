@@ -2,7 +2,6 @@
 import { connect } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import test from 'ava';
-import { STEADY } from '../support/cluster.ts';
 import { sha256 } from '../support/faulty-origin.ts';
 import { pathOf } from './expect.ts';
 import { openCount } from './limited.ts';
@@ -39,7 +38,6 @@ test.before(async () => {
   stage = await Stage.open({
     peers: 2,
     env: {
-      ...STEADY,
       RINGLOAD_HTTP_HEADERS_TIMEOUT_MS: HEADERS_TIMEOUT_MS,
       RINGLOAD_HTTP_REQUEST_TIMEOUT_MS: REQUEST_TIMEOUT_MS,
     },

@@ -3,7 +3,6 @@ import test, { type ExecutionContext } from 'ava';
 import type { PlacementChange } from '../../src/http/services.ts';
 import type { LoadPlan } from '../../src/job/report/load-plan.ts';
 import { runInside } from '../cli/support/run-inside.ts';
-import { STEADY } from '../support/cluster.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { expectBytes, metricOf, pathOf } from './expect.ts';
 import { currentView, waitUntilInOrder } from './members.ts';
@@ -16,7 +15,6 @@ test.before(async () => {
   stage = await Stage.open({
     peers: ZONES.length,
     env: {
-      ...STEADY,
       RINGLOAD_LIVENESS_DOWN_AFTER_MS: 600_000,
       RINGLOAD_UFS_RETRY_MAX_COUNT: 0,
       RINGLOAD_CACHE_HOT_COPIES_BYTES: 0,

@@ -61,6 +61,14 @@ test('freshness: with always each read asks for the version, and gets the one of
   t.is(gone.code, 'ufs_not_found');
 });
 
+test('freshness: a version whose validator has vanished is not served for the loaded one', async (t) => {
+  const world = new FreshWorld({ revalidateAfterMs: 0 });
+  await world.load(OLD);
+  world.under.stat = (path) =>
+    Promise.resolve({ path, sizeBytes: 19, version: 'mtime:0-19', mtimeMs: 0 });
+  await t.throwsAsync(world.reader.stat(PATH), { code: 'ufs_forbidden', message: /cache free/ });
+});
+
 test('freshness: stat and open cost one question together', async (t) => {
   const world = new FreshWorld({ revalidateAfterMs: 0 });
   await world.load(OLD);

@@ -213,6 +213,8 @@ test('csi: a volume that asks for more than a path is refused, and leaves nothin
       { attributes: { path, load: 'true', on: 'team' } },
       /^INVALID.*on needs load, and must be LABEL=/,
     ],
+    [{ attributes: { path, snapshot: 'newest' } }, /^INVALID.*snapshot must be current.*newest/],
+    [{ attributes: { path, snapshot: '1', load: 'true' } }, /^INVALID.*snapshot excludes load/],
     [{ attributes: { path, keepWritten: 'true' } }, /^INVALID.*keepWritten needs write/],
     [{ attributes: { path, write: 'true' } }, /^FAILED_PRECONDITION.*csi\.write=true/],
     [mount({ mount: { mountFlags: ['suid', 'token=token-of-x'] } }), /remove 'suid', 'token'$/],
@@ -283,6 +285,38 @@ test('csi: a failed load says why, and the pod starts when the path is loaded', 
   await cluster.submit({ path });
   t.is(await node.publish(volume), 'OK');
   t.is(await node.unpublish(volume), 'OK');
+});
+
+test('csi: a volume stays on its snapshot, also through a repair, and releases it', async (t) => {
+  const path = rootOf('versions');
+  const publish = async (text: string): Promise<void> => {
+    await mkdir(join(folder.path, 'store/versions'), { recursive: true });
+    await writeFile(join(folder.path, 'store/versions/file'), text);
+    await cluster.waitForState(await cluster.submit({ path, snapshot: true }), 'SUCCEEDED');
+  };
+  const holders = async (): Promise<number[]> => {
+    const { api: rest } = cluster.peers[0]!;
+    const list = await rest.json<{ snapshots: { holders: unknown[] }[] }>('GET', '/v1/snapshots');
+    return list.snapshots.map((each) => each.holders.length);
+  };
+  const attributes = { path, snapshot: 'current' };
+  const [early, late] = [volumeOf('early', { attributes }), volumeOf('late', { attributes })];
+  await publish('first');
+  t.is(await node.publish(early), 'OK');
+  await publish('the second');
+  t.deepEqual([await node.publish(early), await node.publish(late)], ['OK', 'OK']);
+  t.is(await read(early, 'cat "$M/file"'), 'first');
+  t.is(await read(late, 'cat "$M/file"'), 'the second');
+  t.deepEqual(await holders(), [1, 1]);
+  t.is(await node.unpublish(late), 'OK');
+  t.deepEqual(await holders(), [1, 0]);
+
+  mounter.kill('SIGKILL');
+  await mounter.exited;
+  mounter = await node.startMounter(peer(), OWN);
+  t.is(await node.publish(early), 'OK');
+  t.is(await read(early, 'cat "$M/file"'), 'first');
+  t.is(await node.unpublish(early), 'OK');
 });
 
 test('csi: mounts outlive the driver; those of a dead mounter are repaired or unpublished', async (t) => {

@@ -12,6 +12,7 @@ import { Folder, lacks, load, NO_FUSE, ringload, run } from './folder.ts';
 
 const NOT_ROOT = process.getuid?.() === 0 ? undefined : 'root';
 const asRoot = requires(NO_FUSE ?? NOT_ROOT ?? lacks('fusermount3', 'setpriv', 'unshare'));
+const withUsers = requires(NO_FUSE ?? NOT_ROOT ?? lacks('setpriv'));
 const NOBODY = ['setpriv', '--reuid=65534', '--regid=65534', '--clear-groups'];
 
 asRoot('a mount is made by root, by a user and by a line of fstab', async (t) => {
@@ -20,7 +21,9 @@ asRoot('a mount is made by root, by a user and by a line of fstab', async (t) =>
   await using folder = await Folder.create();
   const { scratch, path } = folder;
   const peer = cluster.peers[0]!.restUrl;
-  const read = 'cat "$M/file"; stat -c " %u %g" "$M/file"';
+  // Without `max_read`, a kernel with large pages sends reads of several blocks.
+  const read =
+    'grep -F "${M// /\\\\040}" /proc/self/mounts | grep -q max_read=1048576 && cat "$M/file"; stat -c " %u %g" "$M/file"';
   await store.put('file', Buffer.from('bytes'));
 
   // Root, in the foreground.
@@ -108,6 +111,21 @@ asRoot('a mount is made by root, by a user and by a line of fstab', async (t) =>
     /create it first/,
   );
   t.false(folder.isMounted);
+});
+
+// The kernel drops a response with attributes that a notification of a change has overtaken.
+withUsers('a new mount is open to users before the kernel has asked for its mode', async (t) => {
+  await using store = await startS3('d/');
+  await using cluster = await Cluster.start({ peers: 1, mounts: [store.mount], env: STEADY });
+  await using folder = await Folder.create();
+  await store.put('file', Buffer.from('bytes'));
+  const flags = ['--peer', cluster.peers[0]!.restUrl, '--allow-other', '--foreground'];
+  const args = [DEFAULT_PROGRAM, 'fuse', 'mount', store.root, folder.path, ...flags];
+  const child = await Child.start({ command: process.execPath, args, env: cleanEnvironment() });
+  folder.pid = child.pid;
+  await cluster.waitFor(() => child.logs().includes(' is at '), 'the mount');
+  t.is(await folder.sh('stat --cached=always -c %a "$M"'), '755\n');
+  t.is(await folder.sh('cat "$M/file"', { prefix: NOBODY }), 'bytes');
 });
 
 requires(NO_FUSE)('a mount shows what its token may read, over TLS', async (t) => {

@@ -40,7 +40,7 @@ import { fakeDoctor, fakeSupport } from './fake-doctor.ts';
 import { fakeHistory } from './fake-history.ts';
 import { FakeCache } from './fake-cache.ts';
 import { type FakeMounts, fakeMounts } from './fake-mounts.ts';
-import { FAKE_SETUP, fakeSchedules } from './fake-setup.ts';
+import { FAKE_SETUP, fakeSchedules, NO_SNAPSHOTS } from './fake-setup.ts';
 import { systemClock } from '../../src/node/system.ts';
 import { leaveFilesToThread, piecesOf } from '../support/threads.ts';
 
@@ -304,6 +304,7 @@ export function fakeServices(): FakeServices {
     changes: { follow: (root) => Readable.from([{ changed: [root] }]) },
     jobs,
     schedules: fakeSchedules(),
+    snapshots: NO_SNAPSHOTS,
     setup: FAKE_SETUP,
     plans: new FakePlans(),
     waits: new FakeWaits(() => jobs.jobs),

@@ -6,6 +6,7 @@ import type {
   ScheduleStatus,
   SetupService,
 } from '../../src/http/setup-services.ts';
+import type { SnapshotService } from '../../src/http/snapshot-services.ts';
 
 export function fakeSchedules(): ScheduleService {
   const known = new Map<string, ScheduleStatus>();
@@ -24,4 +25,15 @@ export function fakeSchedules(): ScheduleService {
 export const FAKE_SETUP: SetupService = {
   export: () => Promise.resolve({ setup: { mounts: [], rules: [], schedules: [] }, stale: false }),
   apply: () => Promise.resolve([]),
+};
+
+/** Of a cluster without snapshots. */
+export const NO_SNAPSHOTS: SnapshotService = {
+  list: () => Promise.resolve({ snapshots: [], stale: false }),
+  known: () => [],
+  missing: () => Promise.resolve({ count: 0, examples: [] }),
+  rollBack: () => Promise.resolve(),
+  remove: () => Promise.resolve(),
+  hold: () => Promise.resolve(),
+  release: () => Promise.resolve(),
 };

@@ -6,7 +6,7 @@ import { isFrameType } from '../../src/peer/frames/frame.ts';
 import { errorOf, FakeNetwork } from '../node/support/fakes.ts';
 import { allLinked, idOf, MemoryWorld, mesh } from '../peer/support/world.ts';
 
-/** What the builds 07978d1 and 2cd6583 send. */
+/** What the builds 07978d1, 2cd6583 and 7894ce9 send. */
 const RELEASED_CALLS = `audit.entries bandwidth.lease cache.freeStatus cache.freed catalog.get
   catalog.scan cluster.alive cluster.announceAgain cluster.belong cluster.forceOut cluster.hello
   cluster.join cluster.meet cluster.places cluster.propose cluster.proposeInFormat cluster.readIndex
@@ -14,9 +14,13 @@ const RELEASED_CALLS = `audit.entries bandwidth.lease cache.freeStatus cache.fre
   mounts.version object.told peer.facts plan.end plan.order plan.tasks raft.snapshot
   raft.snapshotPiece repair.copy repair.handOver repair.look repair.status segments.held
   segments.loading support.report task.batch task.discard task.inventory task.results verify.check
-  verify.record verify.restore write.begin write.end`;
+  verify.record verify.restore write.begin write.end cluster.logReport cluster.recover task.hash
+  task.record deleted.candidates deleted.remove write.notes repair.moves
+  mounts.inodes`;
 const RELEASED_MESSAGES =
-  'mounts.endpoints plan.drop raft read.waits task.cancel task.recall ufs.slow-down';
+  'mounts.endpoints mounts.otherEndpoints plan.drop raft read.waits task.cancel task.recall';
+/** Released peers still send it, and this version ignores it. */
+const RETIRED_MESSAGE = 'ufs.slow-down';
 
 test('peer calls: each name is used once, and fits into a frame', (t) => {
   const names = Object.values(PEER_CALLS).map(({ name }) => name);
@@ -34,6 +38,7 @@ test('peer calls: the released names are there, as calls and messages as they we
   );
   for (const name of RELEASED_CALLS.split(/\s+/)) t.is(kinds.get(name), 'call', name);
   for (const name of RELEASED_MESSAGES.split(' ')) t.is(kinds.get(name), 'message', name);
+  t.false(kinds.has(RETIRED_MESSAGE), 'a released name gets no other meaning');
 });
 
 const TABLE = {

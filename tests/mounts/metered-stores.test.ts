@@ -72,3 +72,22 @@ test('meter: a read that is left early was cancelled, one that breaks failed', a
     ['cancelled', 'ufs_throttled'],
   );
 });
+
+test('meter: an answer from memory is counted, and shows no health', async (t) => {
+  const { store, clock, signal } = world();
+  const notes: (string | undefined)[] = [];
+  let count = 0;
+  const metered = meterStore(Object.assign(store, { answersFromMemory: true }), {
+    metrics: { ufsRequest: () => count++ },
+    clock,
+    note: (error) => notes.push(error?.code),
+  });
+  await metered.list({ root: 's3://b', limit: 10 }, signal);
+  await metered.stat('s3://b/f', signal);
+  await t.throwsAsync(metered.stat('s3://b/none', signal));
+  store.onCall = () => {
+    throw new RingloadError('ufs_unavailable', 'away');
+  };
+  await t.throwsAsync(metered.stat('s3://b/f', signal));
+  t.deepEqual([count, notes], [4, ['ufs_unavailable']]);
+});

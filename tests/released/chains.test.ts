@@ -2,7 +2,7 @@
 import { Chain } from '../fault/chain.ts';
 import { PATIENT } from '../fault/members.ts';
 import { Stage } from '../fault/stage.ts';
-import { DEFAULT_PROGRAM, STEADY } from '../support/cluster.ts';
+import { DEFAULT_PROGRAM } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { missingFor, releasedProgram, RELEASES } from './releases.ts';
 import { leadByThisBuild } from './upgraded-leader.ts';
@@ -15,7 +15,7 @@ requires(RELEASES.map(missingFor).find(Boolean))(
       peers: RELEASES.length + 2,
       proxied: true,
       program: oldest,
-      env: { ...STEADY, ...PATIENT },
+      env: PATIENT,
     });
     const { cluster } = stage;
     for (const [index, program] of [DEFAULT_PROGRAM, ...newer].entries()) {

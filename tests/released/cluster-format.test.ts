@@ -8,7 +8,7 @@ import { announcement, World } from '../cluster/support.ts';
 import { errorOf } from '../node/support/fakes.ts';
 import { requires } from '../support/requires.ts';
 import { CURRENT, MixedCluster, type MixedPeer } from './mixed-cluster.ts';
-import { missingFor, releasedParts, RELEASES } from './releases.ts';
+import { EARLY_RELEASES, missingFor, releasedParts, RELEASES } from './releases.ts';
 
 /** The only release that neither announces a format nor reads format 2. */
 const FIRST = RELEASES[0]!;
@@ -197,7 +197,7 @@ requires(missingFor(SECOND))(
   },
 );
 
-for (const release of RELEASES) {
+for (const release of EARLY_RELEASES) {
   requires(missingFor(release))(
     `cluster format: zones wait for the last peer of ${release.commit.slice(0, 7)}, and in its clusters for the command`,
     async (t) => {

@@ -1,19 +1,18 @@
-/** Released peers expect a link to every member, also where the others keep few. */
+/** Peers of 0.1.0 expect a link to every member, also where the others keep few. */
 import { expectLoaded, metricOf } from '../fault/expect.ts';
 import { FEW_LINKS, PATIENT } from '../fault/members.ts';
 import { Stage } from '../fault/stage.ts';
-import { STEADY } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
-import { missingFor, releasedProgram, RELEASES } from './releases.ts';
+import { EARLY_RELEASES, missingFor, releasedProgram } from './releases.ts';
 
 const NEW_COUNT = 5;
 
-requires(RELEASES.map(missingFor).find((missing) => missing !== undefined))(
+requires(EARLY_RELEASES.map(missingFor).find((missing) => missing !== undefined))(
   'few links: released peers keep theirs to all members, and take part in a load',
   async (t) => {
     await using stage = await Stage.open({
-      peers: NEW_COUNT + RELEASES.length,
-      env: { ...STEADY, ...PATIENT, RINGLOAD_RAFT_MAX_VOTERS: 1 },
+      peers: NEW_COUNT + EARLY_RELEASES.length,
+      env: { ...PATIENT, RINGLOAD_RAFT_MAX_VOTERS: 1 },
       envOf: (index) => (index < NEW_COUNT ? FEW_LINKS : {}),
     });
     const { cluster } = stage;
@@ -23,7 +22,7 @@ requires(RELEASES.map(missingFor).find((missing) => missing !== undefined))(
     ];
     for (const [at, peer] of released.entries()) {
       await peer.stop();
-      peer.program = releasedProgram(RELEASES[at]!);
+      peer.program = releasedProgram(EARLY_RELEASES[at]!);
       await peer.start();
     }
     await stage.restore();

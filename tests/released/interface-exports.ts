@@ -24,19 +24,20 @@ export type ReleasedExports = [
   >,
   Gives<
     {
-      clusterId: string;
-      leaderId?: string;
-      term: number;
-      epoch: number;
-      commitIndex: number;
-      appliedIndex: number;
       members: readonly unknown[];
       repair: readonly unknown[];
+      stale: boolean;
+      commitIndex: number;
+      appliedIndex: number;
+      clusterId: string;
+      term: number;
+      epoch: number;
       fullDisks?: readonly unknown[];
       openRest?: readonly unknown[];
       differences?: readonly unknown[];
       troubles?: readonly unknown[];
-      stale: boolean;
+      leaderId?: string;
+      placement?: string;
     },
     ringload.ClusterView,
     Required<ringload.ClusterView>
@@ -103,12 +104,15 @@ export type ReleasedExports = [
       sizeBytes: number;
       version: string;
       mtimeMs: number;
+      linkTarget?: string;
       segmentSizeBytes: number;
       segmented: boolean;
-      replicaCount: number;
       loadedBy?: string;
       afterFree?: number;
       attributes?: readonly unknown[];
+      comparison?: string;
+      replicaCount: number;
+      on?: readonly unknown[];
     },
     ringload.FileRecord,
     Required<ringload.FileRecord>
@@ -120,12 +124,15 @@ export type ReleasedExports = [
       sizeBytes: number;
       version: string;
       mtimeMs: number;
+      linkTarget?: string;
       segmentSizeBytes: number;
       segmented: boolean;
-      replicaCount: number;
       loadedBy?: string;
       afterFree?: number;
       attributes?: readonly unknown[];
+      comparison?: string;
+      replicaCount: number;
+      on?: readonly unknown[];
     },
     ringload.FileStat,
     Required<ringload.FileStat>
@@ -135,9 +142,12 @@ export type ReleasedExports = [
     {
       id: string;
       spec: object;
+      scheduleId?: string;
       state: string;
       queuePlace?: number;
       warning?: string;
+      storeWaitMs?: number;
+      caveats?: readonly unknown[];
       failure?: object;
       createdAtMs: number;
       endedAtMs?: number;
@@ -175,18 +185,26 @@ export type ReleasedExports = [
       zone: string;
       share: number;
       self: boolean;
+      labels?: readonly unknown[];
       reachable?: boolean;
       version?: string;
       startedAtMs?: number;
       capacityBytes?: number;
       usedBytes?: number;
+      restEndpoint?: string;
+      s3Endpoint?: string;
+      s3Anonymous?: boolean;
     },
     ringload.MemberView,
     Required<ringload.MemberView>
   >,
   Gives<
     {
+      schedules: object;
+      setup: object;
+      recovery: object;
       mounts: object;
+      checkWrite: (...values: never) => unknown;
       submit: (...values: never) => unknown;
       plan: (...values: never) => unknown;
       job: (...values: never) => unknown;
@@ -213,6 +231,9 @@ export type ReleasedExports = [
       stat: (...values: never) => unknown;
       placement: (...values: never) => unknown;
       listFiles: (...values: never) => unknown;
+      children: (...values: never) => unknown;
+      openChanges: (...values: never) => unknown;
+      learnAddresses: (...values: never) => unknown;
       openContent: (...values: never) => unknown;
       openEvents: (...values: never) => unknown;
       brokenBody: (...values: never) => unknown;
@@ -240,28 +261,31 @@ export type ReleasedExports = [
   Gives<{ jobId: string; outcome: string }, ringload.SubmitAnswer, Required<ringload.SubmitAnswer>>,
   Takes<
     {
+      keep?: string;
       path?: string;
       paths?: readonly string[];
       index?: string;
       alias?: string;
-      replicas?: number;
-      segmentSize?: number;
+      replicas?: number | 'all';
+      on?: string | readonly string[];
+      segmentSize?: string | number;
       segmented?: boolean;
       skipIfExists?: boolean;
       reload?: boolean;
       metadataOnly?: boolean;
       verify?: boolean;
-      keep?: string;
       partialListing?: boolean;
       fileFilterRegex?: string;
       include?: readonly string[];
       exclude?: readonly string[];
-      minSize?: number;
-      maxSize?: number;
+      minSize?: string | number;
+      maxSize?: string | number;
       modifiedAfter?: string | number;
       modifiedBefore?: string | number;
       priority?: string;
-      bandwidth?: number;
+      keepDeleted?: boolean;
+      evenPinned?: boolean;
+      bandwidth?: string | number;
       batchSize?: number;
     },
     ringload.SubmitRequest,

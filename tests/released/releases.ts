@@ -37,7 +37,16 @@ export const RELEASES: readonly Release[] = [
     clusterFormat: 2,
     parts: ['member/announcer', 'node/parts/form-cluster', 'member/replicated-state'],
   },
+  {
+    commit: '7894ce92664fc2cd8bb45f8db87c38d52aaf3eeb',
+    version: '0.2.0',
+    clusterFormat: 5,
+    parts: ['member/announcer', 'node/parts/form-cluster', 'member/replicated-state'],
+  },
 ];
+
+/** The releases of 0.1.0, which know neither zones nor recovery, and keep a link to every member. */
+export const EARLY_RELEASES = RELEASES.filter(({ version }) => version === '0.1.0');
 
 export function nameOf({ commit }: Release): string {
   return commit.slice(0, 7);
@@ -109,6 +118,14 @@ export async function releasedParts(release: Release): Promise<PeerParts> {
         name: 'one class of errors',
         setup: ({ onResolve }) => {
           onResolve({ filter: /\/errors\.ts$/ }, () => ({ path: errors, external: true }));
+        },
+      },
+      {
+        name: 'no under stores, which are imported when they are opened',
+        setup: ({ onResolve }) => {
+          onResolve({ filter: /./ }, ({ kind }) =>
+            kind === 'dynamic-import' ? { external: true } : undefined,
+          );
         },
       },
     ],

@@ -12,7 +12,7 @@ const PROGRAM = join(process.cwd(), 'build/program/cli/main.js');
 
 for (const release of RELEASES) {
   requires(missingNetwork())(
-    `stored data of ${nameOf(release)}: members, jobs, rules, mounts, rights, frees and every byte are there, without the under store`,
+    `stored data of ${nameOf(release)}: members, jobs, rules, mounts, rights, frees, writes and every byte are there, without the under store`,
     async (t) => {
       await using folder = await tempFolder('stored');
       const { archive, answers } = storedFilesOf(release);

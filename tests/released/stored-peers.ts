@@ -14,7 +14,12 @@ import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { GetObjectCommand, S3Client } from '@aws-sdk/client-s3';
+import {
+  DeleteObjectCommand,
+  GetObjectCommand,
+  ListObjectsV2Command,
+  S3Client,
+} from '@aws-sdk/client-s3';
 import { KIB } from '../../src/base/units.ts';
 import type { ClusterService, MountList } from '../../src/http/services.ts';
 import type { JobStatus } from '../../src/job/report/job-status.ts';
@@ -28,6 +33,7 @@ export type Written = Readonly<Record<string, string>>;
 
 /** What has to be the same after an upgrade. */
 export interface Answers {
+  readonly placement: unknown;
   readonly members: readonly object[];
   /** Without what a job's leader counts anew. */
   readonly jobs: readonly Partial<JobStatus>[];
@@ -43,6 +49,14 @@ export interface Answers {
   readonly summaries: readonly string[];
   /** What the access file allows and refuses: the status of each request. */
   readonly access?: Readonly<Record<string, number | undefined>>;
+  /** If the file of `cluster export` lies beside the data. */
+  readonly setup?: {
+    readonly schedules: readonly object[];
+    /** What `cluster apply --prune` of that file would change. */
+    readonly applied: unknown;
+    /** The status of a listing at the S3 port: a note of a write forbids one from the caches. */
+    readonly listings: Readonly<Record<string, number>>;
+  };
 }
 
 /** Lies beside the data of the peers, if they have an access file. */
@@ -51,7 +65,15 @@ interface Notes {
   readonly adminToken: string;
   /** Of a principal that may read `loaded` and nothing else. */
   readonly readerToken: string;
-  readonly readerKeys: { readonly accessKeyId: string; readonly secretAccessKey: string };
+  readonly readerKeys: Keys;
+  readonly adminKeys?: Keys;
+  /** Further settings of each peer. */
+  readonly settings?: readonly Readonly<Record<string, string>>[];
+}
+
+interface Keys {
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
 }
 
 interface CachedFile {
@@ -64,6 +86,8 @@ interface CachedFile {
 const ROOT = `s3://${FaultyOrigin.BUCKET}`;
 /** A mount of the cluster, with a store of its own. */
 const MOUNTED = `${ROOT}/mounted`;
+/** Its name at the S3 port. */
+const MOUNTED_BUCKET = 'second';
 const FIRST_PORT = 19_999;
 const PEER_COUNT = 3;
 const DEADLINE_MS = 120_000;
@@ -81,6 +105,7 @@ const SETTINGS = {
 const [task, program = '', folder = ''] = process.argv.slice(2);
 const ACCESS_FILE = join(folder, 'access.yaml');
 const NOTES_FILE = join(folder, 'notes.json');
+const SETUP_FILE = join(folder, 'cluster.yaml');
 if (task === 'write') await writeAccessFile();
 const notes = existsSync(NOTES_FILE)
   ? (JSON.parse(await readFile(NOTES_FILE, 'utf8')) as Notes)
@@ -100,9 +125,18 @@ async function writeAccessFile(): Promise<void> {
     (make('token', ...words) as { token: string }).token;
   const adminToken = token('admin', '--role', 'admin');
   const readerToken = token('reader', '--role', 'read', '--path', `${ROOT}/loaded`);
-  const { accessKeyId, secretAccessKey } = make('key', 'reader') as Notes['readerKeys'];
-  const readerKeys = { accessKeyId, secretAccessKey };
-  const made: Notes = { writtenAtMs: Date.now(), adminToken, readerToken, readerKeys };
+  const keysOf = (name: string): Keys => {
+    const { accessKeyId, secretAccessKey } = make('key', name) as Keys;
+    return { accessKeyId, secretAccessKey };
+  };
+  const readerKeys = keysOf('reader');
+  const settings = ['east', 'east', 'west'].map((zone, index) => ({
+    RINGLOAD_PEER_ZONE: zone,
+    RINGLOAD_PEER_LABELS: `team=${index === 0 ? 'a' : 'b'}`,
+  }));
+  const adminKeys = keysOf('admin');
+  const writtenAtMs = Date.now();
+  const made: Notes = { writtenAtMs, adminToken, adminKeys, readerToken, readerKeys, settings };
   await writeFile(NOTES_FILE, JSON.stringify(made));
 }
 
@@ -164,23 +198,83 @@ async function write(): Promise<Written> {
 
     await using other = await FaultyOrigin.start();
     const mount = { path: MOUNTED, endpoint: other.endpoint, credentials: { kind: 'anonymous' } };
-    await first.api.json('POST', '/v1/mounts', mount);
+    const named = { ...mount, bucket: MOUNTED_BUCKET, writes: 'through' };
+    await first.api.json('POST', '/v1/mounts', named);
     written[`${MOUNTED}/kept/file`] = sha256Of(other.objects.put('mounted/kept/file', 70_000));
     const kept = await first.api.submit({ path: `${MOUNTED}/kept`, replicas: 2, keep: '30d' });
     await ends(first, kept.jobId, 'SUCCEEDED');
+
+    put('scheduled/file', 3_000);
+    const scheduled = { path: `${ROOT}/scheduled`, on: 'team=b', exclude: ['*.tmp'] };
+    await first.api.json('POST', '/v1/schedules', { ...scheduled, every: '300d' });
+    const run = await waitFor(() => first.api.newestJobOf(scheduled.path), { what: 'a run' });
+    await ends(first, run.id, 'SUCCEEDED');
+
+    for (const name of ['noted', 'unsent']) {
+      for (const key of [`mounted/${name}/stays`, `mounted/${name}/goes`]) {
+        written[`${ROOT}/${key}`] = sha256Of(other.objects.put(key, 2_000));
+      }
+      await load(first, `mounted/${name}`, 'SUCCEEDED', 'all');
+    }
+    other.script({
+      when: ({ method }) => method === 'DELETE',
+      action: { kind: 'status', status: 204 },
+    });
+    const remove = (Key: string): Promise<unknown> =>
+      withS3(first, notes?.adminKeys, (s3) =>
+        s3.send(new DeleteObjectCommand({ Bucket: MOUNTED_BUCKET, Key })),
+      );
+    await remove('mounted/noted/goes');
+    await writeFile(SETUP_FILE, command(first, 'cluster', 'export'));
 
     // One peer is away, so that its data still has what is let go of: it hears of it when it is back.
     put('freed/file', 20_000);
     await load(first, 'freed', 'SUCCEEDED', PEER_COUNT);
     await last.stop();
     await free(first, `${ROOT}/freed`);
+    await remove('mounted/unsent/goes');
     return written;
   } finally {
     await Promise.all(peers.map((peer) => peer.stop()));
   }
 }
 
-async function load(peer: Peer, name: string, state: string, replicas = 2): Promise<void> {
+/** What the command prints. */
+function command({ advertisedAddress }: Peer, ...words: string[]): string {
+  const env = { RINGLOAD_PEER: advertisedAddress, RINGLOAD_TOKEN: notes?.adminToken };
+  return execFileSync(process.execPath, [program, ...words], { encoding: 'utf8', env });
+}
+
+async function withS3<T>(
+  { s3Url }: Peer,
+  credentials: Keys | undefined,
+  use: (s3: S3Client) => Promise<T>,
+): Promise<T> {
+  if (!credentials) throw new Error('the notes have no key pair');
+  const s3 = new S3Client({
+    ...{ endpoint: s3Url, region: 'us-east-1', forcePathStyle: true, maxAttempts: 1 },
+    ...{ credentials, systemClockOffset: CLOCK_OFFSET_MS },
+  });
+  try {
+    return await use(s3);
+  } finally {
+    s3.destroy();
+  }
+}
+
+async function statusOf(
+  sent: Promise<{ $metadata: { httpStatusCode?: number } }>,
+): Promise<number> {
+  const { $metadata } = await sent.catch((error: unknown) => error as Awaited<typeof sent>);
+  return $metadata.httpStatusCode ?? 0;
+}
+
+async function load(
+  peer: Peer,
+  name: string,
+  state: string,
+  replicas: number | 'all' = 2,
+): Promise<void> {
   const { jobId } = await peer.api.submit({ path: `${ROOT}/${name}`, replicas });
   await ends(peer, jobId, state);
 }
@@ -211,7 +305,12 @@ async function read(): Promise<Answers> {
     const answers = await settledAnswers(peers);
     const left = await summaryTimes();
     const summaries = [...found.keys()].filter((name) => left.get(name) === found.get(name));
-    return { ...answers, summaries, ...(notes && { access: await accessOf(peers[0]!, notes) }) };
+    return {
+      ...answers,
+      summaries,
+      ...(notes && { access: await accessOf(peers[0]!, notes) }),
+      ...(existsSync(SETUP_FILE) && { setup: await setupOf(peers[0]!) }),
+    };
   } finally {
     await Promise.all(peers.map((peer) => peer.stop()));
   }
@@ -235,29 +334,32 @@ async function accessOf(
     const url = `${peer.restUrl}/v1/files/content?path=${ROOT}/${key}`;
     return (await fetch(url, { headers: bearer(token) })).status;
   };
-  const s3 = new S3Client({
-    ...{ endpoint: peer.s3Url, region: 'us-east-1', forcePathStyle: true },
-    ...{ credentials: readerKeys, systemClockOffset: CLOCK_OFFSET_MS },
-  });
-  const byS3 = async (Key: string): Promise<number | undefined> => {
-    const get = s3.send(new GetObjectCommand({ Bucket: FaultyOrigin.BUCKET, Key }));
-    return (await get.catch((error: unknown) => error as Awaited<typeof get>)).$metadata
-      .httpStatusCode;
+  const byS3 = (Key: string): Promise<number> =>
+    withS3(peer, readerKeys, (s3) =>
+      statusOf(s3.send(new GetObjectCommand({ Bucket: FaultyOrigin.BUCKET, Key }))),
+    );
+  return {
+    'no token': await byRest('loaded/empty'),
+    'token, own path': await byRest('loaded/empty', readerToken),
+    'token, other path': await byRest('failed/good', readerToken),
+    'key pair, own path': await byS3('loaded/empty'),
+    'key pair, other path': await byS3('failed/good'),
   };
-  try {
-    return {
-      'no token': await byRest('loaded/empty'),
-      'token, own path': await byRest('loaded/empty', readerToken),
-      'token, other path': await byRest('failed/good', readerToken),
-      'key pair, own path': await byS3('loaded/empty'),
-      'key pair, other path': await byS3('failed/good'),
-    };
-  } finally {
-    s3.destroy();
-  }
 }
 
-type Settled = Omit<Answers, 'summaries' | 'access'>;
+async function setupOf(peer: Peer): Promise<NonNullable<Answers['setup']>> {
+  const listings: Record<string, number> = {};
+  for (const Prefix of ['mounted/kept/', 'mounted/noted/']) {
+    listings[Prefix] = await withS3(peer, notes?.adminKeys, (s3) =>
+      statusOf(s3.send(new ListObjectsV2Command({ Bucket: MOUNTED_BUCKET, Prefix }))),
+    );
+  }
+  const { schedules } = await peer.api.json<{ schedules: object[] }>('GET', '/v1/schedules');
+  const applied = command(peer, 'cluster', 'apply', SETUP_FILE, '--prune', '--dry-run', '--json');
+  return { schedules, applied: JSON.parse(applied), listings };
+}
+
+type Settled = Omit<Answers, 'summaries' | 'access' | 'setup'>;
 
 /** When all members are up and have put their copies in order, and answers no longer change. */
 async function settledAnswers(peers: readonly Peer[]): Promise<Settled> {
@@ -284,7 +386,7 @@ async function settledAnswers(peers: readonly Peer[]): Promise<Settled> {
 
 async function answersOf(peers: readonly Peer[]): Promise<Settled> {
   const { api, restUrl } = peers[0]!;
-  const { members } = await api.cluster();
+  const { members, placement } = await api.cluster();
   const { jobs } = await api.json<{ jobs: readonly JobStatus[] }>('GET', '/v1/jobs');
   const { rules } = await api.json<{ rules: readonly object[] }>('GET', '/v1/cache/rules');
   const { mounts } = await api.json<MountList>('GET', '/v1/mounts');
@@ -302,8 +404,9 @@ async function answersOf(peers: readonly Peer[]): Promise<Settled> {
     for (const peer of peers) files[path].push(sha256(await peer.api.readFile(path)));
   }
   return {
-    members: members.map(({ id, address, dataEndpoint, state, weight, zone, share }) => {
-      return { id, address, dataEndpoint, state, weight, zone, share };
+    placement,
+    members: members.map(({ id, address, dataEndpoint, state, weight, zone, labels, share }) => {
+      return { id, address, dataEndpoint, state, weight, zone, labels, share };
     }),
     jobs: jobs.map(
       ({
@@ -355,6 +458,7 @@ function peersOf(endpoint: string): Peer[] {
       args: ['--cache-dir', `${join(dataDir, 'cache')}=16MiB`],
       env: {
         ...SETTINGS,
+        ...notes?.settings?.[index],
         ...(notes && { RINGLOAD_ACCESS_FILE: ACCESS_FILE, NODE_OPTIONS: clock }),
       },
       ...(notes && { token: notes.adminToken }),

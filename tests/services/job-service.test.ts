@@ -4,6 +4,7 @@ import { jobId, type PeerId } from '../../src/base/ids.ts';
 import type { ClusterState } from '../../src/cluster/cluster-state.ts';
 import type { Command } from '../../src/cluster/commands.ts';
 import type { Coordinator } from '../../src/job/leader/coordinator.ts';
+import { queueOf } from '../../src/job/leader/job-queue.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../src/job/spec/spec.ts';
 import { NodeJobService } from '../../src/services/job-service.ts';
 import type { Proposer } from '../../src/member/proposer.ts';
@@ -33,7 +34,10 @@ async function world() {
         return Promise.resolve(answers.value);
       },
     };
-    const coordinator: Pick<Coordinator, 'driverOf'> = { driverOf: () => undefined };
+    const coordinator: Pick<Coordinator, 'driverOf' | 'queueOf'> = {
+      driverOf: () => undefined,
+      queueOf: (state) => queueOf(state, 2),
+    };
     const times: { elapsedMs: number } = { elapsedMs: 0 };
     const service = new NodeJobService({
       proposer: proposer as Proposer,

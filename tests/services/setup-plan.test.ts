@@ -2,6 +2,8 @@
 import { randomUUID } from 'node:crypto';
 import test from 'ava';
 import { ANYONE } from '../../src/access/principal.ts';
+import { apply } from '../../src/cluster/apply.ts';
+import { formatNeededBy } from '../../src/cluster/cluster-format.ts';
 import { formatSetupFile, SetupFile } from '../../src/config/sources/setup-file.ts';
 import { requireAdminOrHost } from '../../src/http/access/guard.ts';
 import type { SetupEntry } from '../../src/http/setup-services.ts';
@@ -195,4 +197,40 @@ test('setup: a peer without an access file takes it only from its own host', (t)
   }
   t.throws(() => requireAdminOrHost(ANYONE, from('192.0.2.2')), { code: 'forbidden' });
   t.notThrows(() => requireAdminOrHost({ name: 'anyone', role: 'admin' }, from('192.0.2.2')));
+});
+
+test('setup: a schedule of snapshots keeps its maker, and its pause until it is changed', (t) => {
+  const world = new World().found('a');
+  const entry = {
+    path: 'file:///mnt/a',
+    every: '1h',
+    segmentSize: '8MiB',
+    snapshot: true,
+    keepSnapshots: 3,
+    when: '_SUCCESS',
+  };
+  const plan = (fields: object, by: string, state = world.state) =>
+    planSetup(state, { schedules: [{ ...entry, ...fields }] }, { ...OPTIONS, prune: false, by });
+  const { command } = plan({}, 'ann')[0]!;
+  t.is(formatNeededBy(command), 6);
+  world.value(command);
+  const exported = setupOf(world.state);
+  t.deepEqual(exported.schedules, [{ ...entry, madeBy: 'ann' }]);
+  const empty = new World().found('a');
+  applied(empty, exported);
+  t.deepEqual(setupOf(empty.state), exported);
+  t.deepEqual(plan({ madeBy: 'bob' }, 'ann')[0]?.change.fields, ['madeBy']);
+  t.throws(() => plan({ madeBy: 7 }, 'ann'), { message: /madeBy.*name of a principal/ });
+
+  const schedules = new Map(
+    [...world.state.schedules].map(([id, each]) => [id, { ...each, isPaused: true as const }]),
+  );
+  const paused = { ...world.state, schedules };
+  t.deepEqual(setupOf(paused), exported);
+  t.deepEqual(plan({}, 'bob', paused), []);
+  const { state } = apply(paused, plan({ every: '2h' }, 'bob', paused)[0]!.command);
+  t.deepEqual(
+    [...state.schedules.values()].map(({ isPaused, spec }) => [isPaused, spec.madeBy]),
+    [[undefined, 'ann']],
+  );
 });

@@ -12,8 +12,9 @@ import { BandwidthBuckets } from '../../src/data/bandwidth-buckets.ts';
 import { DemandCount } from '../../src/data/demand-count.ts';
 import { ExtentMover } from '../../src/data/io/lanes/extent-mover.ts';
 import { LaneThreads } from '../../src/data/io/lanes/lane-threads.ts';
-import type { RangeRequest, UnderStore } from '../../src/ufs/under-store.ts';
+import type { DirectRequest, RangeRequest, UnderStore } from '../../src/ufs/under-store.ts';
 import { tempFolder } from './temp-folder.ts';
+import { newControl } from './request-control.ts';
 
 const DIRECT_MIN_BYTES = 64 * 1024;
 
@@ -27,6 +28,7 @@ function threadsOf(laneMaxCount: number): LaneThreads {
   const threads =
     shared.get(laneMaxCount) ??
     new LaneThreads({
+      control: newControl(),
       threadCount: 1,
       directIo: 'auto',
       laneMaxCount,
@@ -66,7 +68,8 @@ export class LaneReader implements AsyncDisposable {
     await using _closing = { [Symbol.asyncDispose]: () => file.close() };
     const mover = new ExtentMover({
       target: { path, offset, length, ownsPages: isLarge, isDirect: isLarge },
-      run: (order, until) => this.#threads.run(order, until),
+      run: (order, until) =>
+        this.#threads.run({ ...order, request: onThisHost(order.request) }, until),
       writeFailed: (code, message) => new RingloadError('cache_io', `${code}: ${message}`),
     });
     const isMoved = await store.moveRange?.(request, mover, signal);
@@ -88,6 +91,12 @@ export class LaneReader implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#folder[Symbol.asyncDispose]();
   }
+}
+
+/** Does for lanes, which ask the system, what `testLookup` does for a store. */
+function onThisHost({ endpoint, ...request }: DirectRequest): DirectRequest {
+  const address = endpoint.address.endsWith('.test') ? '127.0.0.1' : endpoint.address;
+  return { ...request, endpoint: { ...endpoint, address } };
 }
 
 function checkBlocks(bytes: Buffer, mover: ExtentMover): void {

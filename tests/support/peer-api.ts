@@ -19,6 +19,7 @@ export interface SubmitRequest {
   readonly path?: string;
   readonly replicas?: number | 'all';
   readonly segmentSize?: number | string;
+  readonly snapshot?: boolean;
   readonly [option: string]: unknown;
 }
 

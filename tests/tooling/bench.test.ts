@@ -1,7 +1,11 @@
 import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { get, type IncomingMessage } from 'node:http';
 import { platform } from 'node:process';
+import { buffer } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import test from 'ava';
+import { FarServer, type FarTotals, keyOf, TOTALS_PATH } from '../../bench/support/far-server.ts';
 import { type Contender, median, runPairs } from '../../bench/support/pairs.ts';
 import { closingLine } from '../../bench/support/report.ts';
 import { cpuSeconds, peakBytes } from '../../bench/support/usage.ts';
@@ -57,4 +61,25 @@ onLinux('bench: counts the CPU of a process that goes on and of one that has end
   while (child.logs() !== 'burnt') await new Promise((resolve) => setImmediate(resolve));
   t.true((await cpuSeconds([child.pid])) - (await cpuSeconds([])) >= 0.28);
   t.true((await peakBytes([child.pid])) > 10_000_000);
+});
+
+test('bench: the far store serves ranges, holds back a bad connection, and counts', async (t) => {
+  const sizeBytes = 3_000_000;
+  await using server = new FarServer({
+    ...{ bucket: 'b', count: 1, sizeBytes, responseMs: 1, listMs: 1, bytesPerSecond: 1e9 },
+    bad: { every: 3, bytesPerSecond: 1 },
+  });
+  const endpoint = await server.listen();
+  const ask = async (path: string, headers = {}): Promise<IncomingMessage> => {
+    const request = get(endpoint + path, { agent: false, headers }).on('error', () => undefined);
+    return ((await once(request, 'response')) as [IncomingMessage])[0];
+  };
+  const path = `/b/${keyOf(0)}`;
+  const whole = await buffer(await ask(path));
+  const rest = await buffer(await ask(path, { range: 'bytes=1000000-' }));
+  t.is(whole.length, sizeBytes);
+  t.true(rest.equals(whole.subarray(1_000_000)));
+  (await ask(path)).destroy();
+  const totals = JSON.parse(String(await buffer(await ask(TOTALS_PATH)))) as FarTotals;
+  t.like(totals, { sentBytes: whole.length + rest.length, badCount: 1, atOnceCount: 1 });
 });

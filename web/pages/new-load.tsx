@@ -22,6 +22,7 @@ interface Wish {
   readonly maxSize: string;
   readonly priority: string;
   readonly keep: string;
+  readonly change: string;
 }
 
 const NOTHING: Wish = {
@@ -34,6 +35,7 @@ const NOTHING: Wish = {
   maxSize: '',
   priority: 'medium',
   keep: '',
+  change: 'files',
 };
 
 export function NewLoadPage(): JSX.Element {
@@ -69,6 +71,13 @@ export function NewLoadPage(): JSX.Element {
           />
           <Copies value={wish.replicas} onInput={set('replicas')} />
           <Label value={wish.on} onInput={set('on')} />
+          <label>
+            Readers see the change
+            <select value={wish.change} onInput={set('change')}>
+              <option value="files">file by file</option>
+              <option value="snapshot">in one step, as a snapshot</option>
+            </select>
+          </label>
           <details open={wish.include !== '' || wish.exclude !== ''}>
             <summary>Only some files</summary>
             <div class="pair">
@@ -194,6 +203,7 @@ function requestOf(wish: Wish): object {
     ...(exclude.length > 0 && { exclude }),
     ...(wish.minSize.trim() !== '' && { minSize: wish.minSize.trim() }),
     ...(wish.maxSize.trim() !== '' && { maxSize: wish.maxSize.trim() }),
+    ...(wish.change === 'snapshot' && { snapshot: true }),
     ...(priority !== 'medium' && { priority }),
     ...(wish.keep.trim() !== '' && { keep: wish.keep.trim() }),
   };

@@ -16,6 +16,7 @@ import { Icon } from './icon.tsx';
 import { PathButtons } from './path-buttons.tsx';
 import { Problem } from './problem.tsx';
 import { Rules } from './rules.tsx';
+import { Snapshots } from './snapshots.tsx';
 
 const ROWS_COUNT = 200;
 
@@ -41,6 +42,7 @@ export function DataTree({ path }: { readonly path: string }): JSX.Element {
       {error && !isPart && <Problem error={error} />}
       {!error && <Summary report={report} found={directories.length + files.length} />}
       {!isPart && <PathButtons path={path} onChange={again} />}
+      <Snapshots path={path} turn={turn} onChange={again} />
       <Rows path={path} check={check} isListed={isListed} />
       <Rules path={path} turn={turn} onChange={again} />
     </>

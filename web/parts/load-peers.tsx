@@ -11,6 +11,7 @@ export function LoadPeers({ job }: { readonly job: JobStatus }): JSX.Element | n
   const { peers } = job;
   const members = useCell(cluster).value?.members ?? peers.map(({ peerId: id }) => ({ id }));
   if (peers.length === 0) return null;
+  const hasLimits = peers.some(({ bottleneck }) => bottleneck !== undefined);
   const most = Math.max(1, ...peers.map(({ storedBytes }) => storedBytes));
   return (
     <section aria-labelledby="peers-title">
@@ -34,6 +35,7 @@ export function LoadPeers({ job }: { readonly job: JobStatus }): JSX.Element | n
                   Under way
                 </th>
               )}
+              {hasLimits && <th scope="col">Limited by</th>}
             </tr>
           </thead>
           <tbody>
@@ -54,6 +56,7 @@ export function LoadPeers({ job }: { readonly job: JobStatus }): JSX.Element | n
                 {isActive(job.state) && (
                   <td class="number">{formatCount(peer.inflightTaskCount)}</td>
                 )}
+                {hasLimits && <td>{peer.bottleneck ?? '–'}</td>}
               </tr>
             ))}
           </tbody>

@@ -2,6 +2,7 @@
 import type { JSX } from 'preact';
 import { formatCount, formatSize, plural } from '../../src/cli/format.ts';
 import { averageRates, progressView } from '../../src/cli/progress/view.ts';
+import { bottleneckText } from '../../src/cli/bottleneck-text.ts';
 import type { JobStatus } from '../../src/job/report/job-status.ts';
 import { useCell } from '../state/cell.ts';
 import { active, cluster } from '../state/polled.ts';
@@ -45,6 +46,7 @@ export function Progress({ job }: { readonly job: JobStatus }): JSX.Element {
     filesPerSecond: measured?.filesPerSecond ?? average.filesPerSecond,
   });
   const percent = view.fraction === undefined ? '' : `${Math.floor(100 * view.fraction)}%`;
+  const limit = bottleneckText(job);
   const isVerifying = job.state === 'VERIFYING';
   return (
     <div class="progress">
@@ -67,6 +69,7 @@ export function Progress({ job }: { readonly job: JobStatus }): JSX.Element {
         )}
         {view.note !== '' && <span class="is-warn">{view.note}</span>}
       </div>
+      {limit !== undefined && <div class="soft">{`Limited by ${limit}.`}</div>}
     </div>
   );
 }

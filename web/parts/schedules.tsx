@@ -26,7 +26,7 @@ export function Schedules(): JSX.Element | null {
 }
 
 function Row({ schedule }: { readonly schedule: ScheduleStatus }): JSX.Element {
-  const { id, spec, everyMs, jobId, behind, failure, lastSuccessAtMs } = schedule;
+  const { id, spec, everyMs, jobId, behind, paused, failure, lastSuccessAtMs } = schedule;
   const { run, isBusy, error } = useDeed();
   const more = spec.paths ? ` and ${plural(spec.paths.length - 1, 'more path')}` : '';
   const end = (): void => {
@@ -43,6 +43,9 @@ function Row({ schedule }: { readonly schedule: ScheduleStatus }): JSX.Element {
         {more}
       </a>
       <span class="soft">every {lasting(everyMs)}</span>
+      {paused && (
+        <strong title="ringload load --snapshot --every sets it again">paused by a rollback</strong>
+      )}
       <span
         class={behind ? 'is-bad' : 'soft'}
         title={lastSuccessAtMs === undefined ? '' : new Date(lastSuccessAtMs).toLocaleString()}

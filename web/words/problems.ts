@@ -28,6 +28,10 @@ const MEANINGS: Readonly<Partial<Record<ErrorCode | 'unreachable', Meaning>>> = 
     help: 'Their causes are below. When they are mended, load the failed files again.',
   },
   path_not_mounted: { title: 'The path lies outside the mounts' },
+  snapshot_lost: {
+    title: 'This snapshot was removed, or has lost files',
+    help: 'Roll back to another snapshot, or load the path as a snapshot again.',
+  },
   ufs_credentials: {
     title: 'The store does not accept the keys of the peers',
     help: 'Look at the credentials of the mount.',

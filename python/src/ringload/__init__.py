@@ -8,6 +8,7 @@ authorities of ``https`` peers. All three are arguments, too.
 from ringload.batch import batches, read_many
 from ringload.errors import ChangedError, LoadError, RingloadError
 from ringload.jobs import Job, Schedule, load, schedules
+from ringload.snapshot import Snapshot, remove_snapshots, rollback, snapshots
 
 __all__ = [
     "ChangedError",
@@ -15,9 +16,13 @@ __all__ = [
     "LoadError",
     "RingloadError",
     "Schedule",
+    "Snapshot",
     "batches",
     "load",
     "read_many",
+    "remove_snapshots",
+    "rollback",
     "schedules",
+    "snapshots",
 ]
-__version__ = "0.2.0"
+__version__ = "0.3.0"

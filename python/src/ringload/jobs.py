@@ -66,6 +66,9 @@ def load(
     replicas: int | str = 1,
     on: str | Sequence[str] | None = None,
     every: str | timedelta | None = None,
+    snapshot: bool = False,
+    keep_snapshots: int | None = None,
+    when: str | None = None,
     peer: str | Sequence[str] | Peers | None = None,
     token: str | None = None,
     ca_file: str | os.PathLike[str] | None = None,
@@ -79,6 +82,9 @@ def load(
     :param on: such as ``team=vision``: a copy also on every peer with this label
     :param every: such as ``10m``: the cluster loads again so long after each run, until
         :meth:`Schedule.end`. The first run is returned
+    :param snapshot: readers see the whole directory change in one step, when the load has succeeded
+    :param keep_snapshots: with ``snapshot``: how many are kept; default: 2
+    :param when: with ``snapshot``: a file below the path to wait for, such as ``_SUCCESS``
     :param options: more fields of JobRequest in docs/REST.md, also as ``skip_if_exists``
     """
     peers = Peers.of(peer, token, ca_file)
@@ -89,6 +95,12 @@ def load(
         request["path"] = full_path(path)
     else:
         request["paths"] = [full_path(each) for each in path]
+    if snapshot:
+        request["snapshot"] = True
+    if keep_snapshots is not None:
+        request["keepSnapshots"] = keep_snapshots
+    if when is not None:
+        request["when"] = when
     for name, value in options.items():
         first, *others = name.split("_")
         request[first + "".join(word.capitalize() for word in others)] = value
@@ -110,6 +122,8 @@ class Schedule:
         self.path: str = status["spec"]["path"]
         self.every = timedelta(milliseconds=status["everyMs"])
         self.behind: bool = status["behind"]
+        #: After a rollback, until the schedule is set again.
+        self.paused: bool = status.get("paused", False)
         at_ms = status.get("lastSuccessAtMs")
         #: The end of the last run that succeeded; None before the first.
         self.last_success = (

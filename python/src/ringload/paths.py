@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import re
+
+_SNAPSHOT = re.compile(r"/\.snapshot/\d{1,15}-[0-9a-f]{12}(?=/|$)")
+
 
 def full_path(path: str) -> str:
     """The path as peers know it."""
@@ -12,3 +16,11 @@ def full_path(path: str) -> str:
 def short_path(path: str) -> str:
     """The path without ``s3://``."""
     return path.removeprefix("s3://")
+
+
+def live_path(path: str) -> str:
+    """The path outside its snapshot, which decides about the owners.
+
+    The checksum in the id is not checked: a wrong guess only costs a hop between peers.
+    """
+    return _SNAPSHOT.sub("", path, count=1)

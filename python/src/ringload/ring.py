@@ -12,6 +12,8 @@ from collections.abc import Iterable
 from hashlib import md5
 from typing import NamedTuple
 
+from ringload.paths import live_path
+
 DIGESTS_PER_WEIGHT = 250
 
 
@@ -64,7 +66,7 @@ class Ring:
 
 
 def _point_of(path: str) -> int:
-    (point,) = struct.unpack_from("<I", _digest(path))
+    (point,) = struct.unpack_from("<I", _digest(live_path(path)))
     return int(point)
 
 

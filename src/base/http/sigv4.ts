@@ -46,13 +46,35 @@ export function canonicalRequestFor({
 
 /** @param canonical the canonical request, one byte per character */
 export function stringToSign({ time, scope }: Signing, canonical: string): string {
-  const digest = hash('sha256', Buffer.from(canonical, 'latin1'));
+  const isAscii = Buffer.byteLength(canonical) === canonical.length;
+  const digest = hash('sha256', isAscii ? canonical : Buffer.from(canonical, 'latin1'));
   return `AWS4-HMAC-SHA256\n${time}\n${scope}\n${digest}`;
 }
 
-/** In hex digits. */
+const BLOCK_BYTES = 64;
+const DIGEST_BYTES = 32;
+/** The two inputs of HMAC (RFC 2104) for the last key: its padded block, and room behind that. */
+let last: { readonly key: Buffer; readonly inner: Buffer; readonly outer: Buffer } | undefined;
+
+/**
+ * In hex digits. Two plain hashes take a third of the time of `createHmac`, which makes an object for
+ * each signature.
+ */
 export function signatureOf({ key }: Signing, toSign: string): string {
-  return createHmac('sha256', key).update(toSign, 'latin1').digest('hex');
+  if (last?.key !== key || last.inner.length !== BLOCK_BYTES + toSign.length) {
+    last = { key, inner: padded(key, 0x36, toSign.length), outer: padded(key, 0x5c, DIGEST_BYTES) };
+  }
+  const { inner, outer } = last;
+  inner.write(toSign, BLOCK_BYTES, 'latin1');
+  outer.write(hash('sha256', inner, 'binary'), BLOCK_BYTES, 'latin1');
+  return hash('sha256', outer);
+}
+
+/** @param key no longer than a block, as {@link signingKey} makes it */
+function padded(key: Buffer, pad: number, roomBytes: number): Buffer {
+  const bytes = Buffer.alloc(BLOCK_BYTES + roomBytes, pad);
+  key.forEach((byte, at) => (bytes[at] = byte ^ pad));
+  return bytes;
 }
 
 /** Percent-encodes all bytes except unreserved characters, with upper-case digits. */

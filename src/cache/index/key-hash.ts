@@ -46,15 +46,6 @@ export function isSameHash(left: KeyHash, right: KeyHash): boolean {
   return left.every((word, position) => word === right[position]);
 }
 
-export function isSameKey(left: SegmentKey, right: SegmentKey): boolean {
-  return (
-    left.path === right.path &&
-    left.version === right.version &&
-    left.segmentSizeBytes === right.segmentSizeBytes &&
-    left.index === right.index
-  );
-}
-
 /** @throws invalid_argument when the key can never be stored. */
 export function checkKey(key: SegmentKey): void {
   checkText('path', key.path);

@@ -82,6 +82,34 @@ export class LeaseTable {
     return to;
   }
 
+  /** The number of the lease set of a segment that had lease set `number`, without the lease of `job`. */
+  withoutLease(number: number, job: JobId): number {
+    const leaseSet = this.#get(number);
+    const leases = new Set([...leaseSet.leases].filter((each) => each !== job));
+    return this.#numberOf({ ...leaseSet, leases });
+  }
+
+  /** Lets `job` lease all segments that `from` leases or has leased. */
+  inherit(job: JobId, from: JobId): void {
+    this.#leaseSets.forEach((leaseSet, number) => {
+      if (!leaseSet?.leases.has(from) && !leaseSet?.ended.includes(endedLease(from))) return;
+      this.#change(number, leaseSet, new Set([...leaseSet.leases, job]), leaseSet.ended);
+    });
+  }
+
+  #change(number: number, leaseSet: LeaseSet, leases: Set<JobId>, ended: readonly JobId[]): void {
+    this.#forgetName(number, leaseSet);
+    const step = Number(leases.size > 0) - Number(leaseSet.leases.size > 0);
+    this.#leasedBytes += step * leaseSet.spaceBytes;
+    leaseSet.leases = leases;
+    leaseSet.ended = ended;
+    // An equal lease set may exist already. Then both stay, and the older one keeps the name.
+    const name = nameOf(leaseSet);
+    if (!this.#byName.has(name)) this.#byName.set(name, number);
+    this.#lastStep = undefined;
+    this.#lastOwn = undefined;
+  }
+
   /** Adds a segment to the count of this lease set. */
   enter(number: number, spaceBytes: number): void {
     const leaseSet = this.#get(number);
@@ -106,18 +134,11 @@ export class LeaseTable {
     this.#leaseSets.forEach((leaseSet, number) => {
       if (!leaseSet?.leases.has(job)) return;
       found = true;
-      this.#forgetName(number, leaseSet);
       const leases = new Set(leaseSet.leases);
       leases.delete(job);
-      leaseSet.leases = leases;
-      leaseSet.ended = [...leaseSet.ended, endedLease(job)].slice(-ENDED_MAX_COUNT);
-      if (leases.size === 0) this.#leasedBytes -= leaseSet.spaceBytes;
-      // An equal lease set may exist already. Then both stay, and the older one keeps the name.
-      const name = nameOf(leaseSet);
-      if (!this.#byName.has(name)) this.#byName.set(name, number);
+      const ended = [...leaseSet.ended, endedLease(job)].slice(-ENDED_MAX_COUNT);
+      this.#change(number, leaseSet, leases, ended);
     });
-    this.#lastStep = undefined;
-    this.#lastOwn = undefined;
     return found;
   }
 

@@ -16,15 +16,32 @@ type Encoded = readonly [
   otherFields?: object,
 ];
 
+/** The fields that have places of their own in {@link Encoded}, and the path. */
+const PLACED: ReadonlySet<string> = new Set<keyof DescribedFile>([
+  ...(['path', 'sizeBytes', 'version', 'mtimeMs', 'segmentSizeBytes', 'segmented'] as const),
+  ...(['replicaCount', 'attributes', 'linkTarget', 'hasOwnAttributes'] as const),
+]);
+
 export function encodeRecord(record: DescribedFile): string {
-  const { path: _path, sizeBytes, version, mtimeMs, segmentSizeBytes, ...more } = record;
-  const { segmented, replicaCount, attributes, linkTarget, hasOwnAttributes, ...others } = more;
-  const layout = [segmentSizeBytes, segmented ? 1 : 0, replicaCount];
-  const encoded = [sizeBytes, version, mtimeMs, ...layout, attributes];
+  const { linkTarget, hasOwnAttributes } = record;
+  const encoded: unknown[] = [
+    record.sizeBytes,
+    record.version,
+    record.mtimeMs,
+    record.segmentSizeBytes,
+    record.segmented ? 1 : 0,
+    record.replicaCount,
+    record.attributes,
+  ];
   if (hasOwnAttributes !== undefined) {
-    return JSON.stringify([...encoded, linkTarget ?? null, Number(hasOwnAttributes), others]);
+    const others: Record<string, unknown> = {};
+    for (const name in record)
+      if (!PLACED.has(name)) others[name] = record[name as keyof DescribedFile];
+    encoded.push(linkTarget ?? null, Number(hasOwnAttributes), others);
+  } else if (linkTarget !== undefined) {
+    encoded.push(linkTarget);
   }
-  return JSON.stringify(linkTarget === undefined ? encoded : [...encoded, linkTarget]);
+  return JSON.stringify(encoded);
 }
 
 /** @param text as {@link encodeRecord} made it; anything else gives a useless record or an error */

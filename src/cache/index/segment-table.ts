@@ -219,8 +219,21 @@ export class SegmentTable {
   }
 
   lease(id: EntryId, job: JobId): void {
+    this.#setLeaseSet(id, this.#leaseSets.withLease(this.index.leaseSetOf(id), job));
+  }
+
+  /** The segment does not count for the ended lease either. */
+  endLease(id: EntryId, job: JobId): void {
+    this.#setLeaseSet(id, this.#leaseSets.withoutLease(this.index.leaseSetOf(id), job));
+    this.#releaseCount++;
+  }
+
+  inheritLease(job: JobId, from: JobId): void {
+    this.#leaseSets.inherit(job, from);
+  }
+
+  #setLeaseSet(id: EntryId, to: number): void {
     const from = this.index.leaseSetOf(id);
-    const to = this.#leaseSets.withLease(from, job);
     if (to === from) return;
     const space = spaceOf(this.index.lengthOf(id));
     this.#leaseSets.enter(to, space);

@@ -10,6 +10,10 @@
  * same on all peers that know the same of them. A peer that is asked for a record answers only in
  * the view of the peer that asks.
  *
+ * A record of a mount that takes writes is found only until the lease of this peer ends. Each thread
+ * compares that deadline with the clock itself, so it also holds while the main thread stands still.
+ * A file that a root shows of its current snapshot has a second such deadline.
+ *
  * Records lie in pieces of 1 MiB, one after another, and are found through chains by the hash of
  * their path. When the memory is full, the piece that was filled first is emptied, and the main
  * thread answers for its files until it puts their records here again. A record of an object with a
@@ -19,7 +23,9 @@ import { createHash } from 'node:crypto';
 import { ChangeMarks, hashOfText } from '../../base/change-marks.ts';
 import { GrowingMemory, SequenceLock } from '../../base/shared-memory.ts';
 import type { DescribedFile } from '../file-catalog.ts';
+import { OpenReads } from './open-reads.ts';
 import { decodeRecord, encodeRecord } from './record-text.ts';
+import { snapshotPlaceOf } from '../../base/snapshot-path.ts';
 
 /** Memory for 1.2 million records. */
 export const SHARED_RECORDS_MAX_BYTES = 320 * 1024 * 1024;
@@ -28,6 +34,8 @@ export const SHARED_RECORDS_MAX_BYTES = 320 * 1024 * 1024;
 export interface SharedRecordMemory {
   readonly buckets: SharedArrayBuffer;
   readonly pieces: SharedArrayBuffer;
+  readonly reads: SharedArrayBuffer;
+  readonly lease: SharedArrayBuffer;
 }
 
 export interface FoundRecord {
@@ -51,7 +59,10 @@ const HASH = 1;
 const WORD_COUNT = 2;
 /** 0: the entry is in no chain. */
 const TEXT_BYTES = 3;
-const HEAD_WORDS = 4;
+/** A bit for each lease under which alone the entry counts. */
+const NEEDS_LEASE = 4;
+const LEASES = ['changes', 'snapshots'] as const;
+const HEAD_WORDS = 5;
 /** No entry has this address: the first one begins behind it. */
 const NONE = 0;
 const FIRST_WORD = 2;
@@ -64,6 +75,13 @@ export class SharedRecords {
   readonly shared: SharedRecordMemory;
   /** Raised for each path that is forgotten, found by the hash of the path. */
   readonly marks = new ChangeMarks();
+  /** Of versions whose records may have been replaced since. */
+  readonly reads: OpenReads;
+  /** Whether the record of a path counts only under a lease. After a change, call `forgetAll`. */
+  needsLease: (path: string) => boolean = () => false;
+  readonly #nowMs: () => number;
+  /** The ends of the leases. */
+  readonly #lease: Float64Array;
   readonly #buckets: Int32Array;
   readonly #lock: SequenceLock;
   readonly #pieces: GrowingMemory;
@@ -77,8 +95,14 @@ export class SharedRecords {
   #forgotten: Set<number> | undefined;
   #last: FoundRecord | undefined;
 
-  /** @param from the memory of the main thread, or the size of a new one in bytes */
-  constructor(from: SharedRecordMemory | number = SHARED_RECORDS_MAX_BYTES) {
+  /**
+   * @param from the memory of the main thread, or the size of a new one in bytes
+   * @param nowMs a monotonic clock that is the same in all threads. Default: no lease is valid.
+   */
+  constructor(
+    from: SharedRecordMemory | number = SHARED_RECORDS_MAX_BYTES,
+    nowMs = () => Infinity,
+  ) {
     const known = typeof from === 'number' ? undefined : from;
     const buckets = known?.buckets ?? new SharedArrayBuffer(4 * (OWN + OWN_COUNT));
     this.#buckets = new Int32Array(buckets);
@@ -86,7 +110,11 @@ export class SharedRecords {
     const maxBytes = typeof from === 'number' ? Math.max(PIECE_BYTES, from) : 0;
     this.#pieces = new GrowingMemory(PIECE_BYTES, known?.pieces ?? { maxBytes });
     this.#pieceMaxCount = Math.floor(maxBytes / PIECE_BYTES);
-    this.shared = { buckets, pieces: this.#pieces.buffer };
+    this.reads = new OpenReads(known?.reads);
+    const lease = known?.lease ?? new SharedArrayBuffer(8 * LEASES.length);
+    this.#lease = new Float64Array(lease);
+    this.#nowMs = nowMs;
+    this.shared = { buckets, pieces: this.#pieces.buffer, reads: this.reads.memory, lease };
   }
 
   /**
@@ -136,12 +164,25 @@ export class SharedRecords {
     Atomics.sub(this.#buckets, ownOf(path), 1);
   }
 
+  /** Only for the main thread. */
+  takeLease(lease: { readonly leftMs: number }, of: (typeof LEASES)[number] = 'changes'): void {
+    // In this order, so that a pause between the two shortens the lease.
+    const nowMs = this.#nowMs();
+    const untilMs = nowMs + lease.leftMs;
+    this.#lock.begin();
+    this.#lease[LEASES.indexOf(of)] = untilMs;
+    this.#lock.end();
+  }
+
   /** Replaces the record of the file. Only for the main thread. */
   put(record: DescribedFile): void {
     const { path } = record;
     const hash = hashOfText(path) | 0;
-    const text = Buffer.from(path + SEPARATOR + encodeRecord(record));
-    const wordCount = HEAD_WORDS + Math.ceil(text.length / 4);
+    const text = path + SEPARATOR + encodeRecord(record);
+    const textBytes = Buffer.byteLength(text);
+    const wordCount = HEAD_WORDS + Math.ceil(textBytes / 4);
+    const isOfRoot = record.snapshot !== undefined && !snapshotPlaceOf(path);
+    const needsLease = Number(this.needsLease(path)) | (Number(isOfRoot) << 1);
     this.#lock.begin();
     this.#unlink(hash);
     if (wordCount <= PIECE_WORDS - FIRST_WORD) {
@@ -149,11 +190,12 @@ export class SharedRecords {
       const words = this.#wordsOf(this.#piece);
       const at = this.#word;
       const bucket = bucketOf(hash);
-      text.copy(this.#textsOf(this.#piece), 4 * (at + HEAD_WORDS));
+      this.#textsOf(this.#piece).write(text, 4 * (at + HEAD_WORDS));
       words[at + NEXT] = this.#buckets[bucket] ?? NONE;
       words[at + HASH] = hash;
       words[at + WORD_COUNT] = wordCount;
-      words[at + TEXT_BYTES] = text.length;
+      words[at + TEXT_BYTES] = textBytes;
+      words[at + NEEDS_LEASE] = needsLease;
       this.#buckets[bucket] = this.#piece * PIECE_WORDS + at;
       this.#word = at + wordCount;
       this.#ends[this.#piece] = this.#word;
@@ -218,6 +260,7 @@ export class SharedRecords {
       if (!words) return undefined;
       const at = entry % PIECE_WORDS;
       if (((words[at + HASH] ?? 0) | 0) === hash) {
+        if (this.#lacksLease(words[at + NEEDS_LEASE] ?? 0)) return undefined;
         const from = 4 * (at + HEAD_WORDS);
         const end = Math.min(PIECE_BYTES, from + (words[at + TEXT_BYTES] ?? 0));
         const text = from < end ? this.#textsOf(piece).toString('utf8', from, end) : '';
@@ -226,6 +269,12 @@ export class SharedRecords {
       entry = words[at + NEXT] ?? NONE;
     }
     return undefined;
+  }
+
+  #lacksLease(needed: number): boolean {
+    if (needed === 0) return false;
+    const nowMs = this.#nowMs();
+    return this.#lease.some((untilMs, bit) => (needed & (1 << bit)) !== 0 && nowMs >= untilMs);
   }
 
   /** Takes entries with that hash out of their chain. Two paths share a hash very rarely. */

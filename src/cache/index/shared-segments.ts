@@ -9,6 +9,7 @@ import {
   type Crc32c,
   CHECKSUM_BLOCK_BYTES,
   type HeldSegment,
+  isSameKey,
   type SegmentKey,
 } from '../segment-store.ts';
 import { RecordCache } from '../read-budget.ts';
@@ -21,7 +22,7 @@ import {
   RECORD_READ_BYTES,
   type SegmentBody,
 } from '../regions/sidecar-format.ts';
-import { hashSegmentKey, isSameHash, isSameKey, type KeyHash } from './key-hash.ts';
+import { hashSegmentKey, isSameHash, type KeyHash } from './key-hash.ts';
 import {
   CRC,
   LENGTH,

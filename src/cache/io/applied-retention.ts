@@ -30,6 +30,13 @@ export class AppliedRetention {
     return !this.#isAwaited && this.#pending === 0;
   }
 
+  /** Evicts nothing until the promise is settled. */
+  async waitFor(work: Promise<unknown>): Promise<void> {
+    this.#pending += 1;
+    await work.catch(() => undefined);
+    this.#pending -= 1;
+  }
+
   /** The current rules. */
   get rules(): Retention {
     return this.#quotas.rules;

@@ -5,7 +5,7 @@
  */
 import type { JobId } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
-import { segmentDigest } from '../digest.ts';
+import { segmentDigestText } from '../digest.ts';
 import type { KeyHash } from '../index/key-hash.ts';
 import { LARGE_SEGMENT_MIN_BYTES } from '../regions/layout.ts';
 import type { FoundPlace } from '../regions/place-finder.ts';
@@ -52,6 +52,7 @@ export interface Reserver {
 
 export class FileReservation implements Reservation {
   readonly extent: Extent;
+  digest: string | undefined;
   readonly #reserver: Reserver;
   readonly #directory: CacheDirectory;
   readonly #place: Place;
@@ -115,7 +116,7 @@ export class FileReservation implements Reservation {
     };
   }
 
-  async commit(checksums: SegmentChecksums, urgency?: AwaitedNow): Promise<bigint> {
+  commit(checksums: SegmentChecksums, urgency?: AwaitedNow): Promise<void> {
     invariant(this.#state === 'open', 'a reservation is committed once');
     invariant(this.#writeCount === 0, 'all writes are done before commit');
     const { lengthBytes } = this.extent;
@@ -126,42 +127,44 @@ export class FileReservation implements Reservation {
     );
     this.#state = 'committing';
     const { region, offset } = this.#place;
+    const { store, stamp } = this.#reserver;
     const { key, hash, loadedBy, isOnTrial } = this.#segment;
     const { crc32c, blockCrc32c } = checksums;
-    const digest = segmentDigest(key, lengthBytes, crc32c);
-    try {
-      await this.#directory.commits.commit({
-        region,
-        isAboutNewData: true,
-        urgency,
-        encode: () =>
-          encodeSegmentRecord(
-            { key, hash, digest, offset, lengthBytes, crc32c, blockCrc32c, loadedBy },
-            { salt: region.salt, crc32c: this.#reserver.store.crc32c },
-          ),
-        apply: (recordOffset) => {
-          const group = this.#reserver.store.retention.groupOf(key.path);
-          this.#apply({
-            group,
-            isOnTrial,
-            stamp: this.#reserver.stamp(),
-            slot: region.slot,
-            recordOffset,
-            hash,
-            digest,
-            offset,
-            lengthBytes,
-            crc32c,
-            loadedBy,
-          });
-        },
-      });
-      return digest;
-    } finally {
-      this.#state = 'ended';
-      this.#reserver.onEnd(this.extent, this.#segment);
-      this.#directory.unpin(region);
-    }
+    this.digest = segmentDigestText(key, lengthBytes, crc32c);
+    // What the record and the index have of the segment. The last three are known later.
+    const segment = {
+      key,
+      hash,
+      digest: BigInt(`0x${this.digest}`),
+      slot: region.slot,
+      offset,
+      lengthBytes,
+      crc32c,
+      blockCrc32c,
+      loadedBy,
+      isOnTrial,
+      group: '',
+      stamp: 0,
+      recordOffset: 0,
+    };
+    return this.#directory.commits.commit({
+      region,
+      isAboutNewData: true,
+      urgency,
+      encode: () => encodeSegmentRecord(segment, { salt: region.salt, crc32c: store.crc32c }),
+      apply: (recordOffset) => {
+        segment.group = store.retention.groupOf(key.path);
+        segment.stamp = stamp();
+        segment.recordOffset = recordOffset;
+        const { replaced } = store.table.put(segment);
+        if (replaced) recordReplaced(store, hash, replaced);
+      },
+      ended: () => {
+        this.#state = 'ended';
+        this.#reserver.onEnd(this.extent, this.#segment);
+        this.#directory.unpin(region);
+      },
+    });
   }
 
   /**
@@ -182,10 +185,5 @@ export class FileReservation implements Reservation {
     const { region, offset } = this.#place;
     region.giveBack(offset, this.extent.lengthBytes);
     this.#directory.unpin(region);
-  }
-
-  #apply(segment: Parameters<StoreParts['table']['put']>[0]): void {
-    const { replaced } = this.#reserver.store.table.put(segment);
-    if (replaced) recordReplaced(this.#reserver.store, segment.hash, replaced);
   }
 }

@@ -5,7 +5,6 @@
 import { RingloadError } from '../../base/errors.ts';
 import { failpoint } from '../../base/failpoint.ts';
 import type { JobId } from '../../base/ids.ts';
-import { isSameKey } from '../index/key-hash.ts';
 import type { EntryId } from '../index/segment-index.ts';
 import { decodeBody, type SegmentBody } from '../regions/sidecar-format.ts';
 import {
@@ -16,6 +15,7 @@ import {
   type SegmentKey,
   type SegmentPlace,
   type SegmentReader,
+  isSameKey,
 } from '../segment-store.ts';
 import {
   dropDamaged,

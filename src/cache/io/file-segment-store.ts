@@ -36,6 +36,7 @@ import {
 import {
   recordDrop,
   copyOf,
+  placeOf,
   recordName,
   residentOf,
   type SegmentCopy,
@@ -75,6 +76,8 @@ export class FileSegmentStore implements SegmentStore {
   readonly #reservations = new Map<Extent, FileReservation>();
   readonly #reserver: Reserver;
   #isClosed = false;
+  /** Set until leases that the index logs may lack were taken again. */
+  #leasing: Promise<void> | undefined;
 
   constructor(wiring: Wiring) {
     this.#wiring = wiring;
@@ -110,6 +113,11 @@ export class FileSegmentStore implements SegmentStore {
     return id === NO_ENTRY ? undefined : residentOf(this.#parts, id, key);
   }
 
+  /** Gets ready for the first reservation. */
+  expectSegments(): void {
+    this.#places.expect();
+  }
+
   async reserve(
     key: SegmentKey,
     lengthBytes: number,
@@ -118,7 +126,8 @@ export class FileSegmentStore implements SegmentStore {
   ): Promise<Reservation> {
     this.#checkReservable(key, lengthBytes);
     // Before that the bytes below a quota are not known.
-    if (this.#wiring.retention.hasQuota(key.path)) await this.#parts.reading.done;
+    if (this.#wiring.retention.hasQuota(key.path))
+      await Promise.all([this.#parts.reading.done, this.#leasing]);
     const segment = this.#reserveQuota(key, lengthBytes, loadedBy, admission);
     const found =
       this.#places.findNow(lengthBytes) ??
@@ -132,6 +141,7 @@ export class FileSegmentStore implements SegmentStore {
   reserveNew(key: SegmentKey, lengthBytes: number, loadedBy?: JobId): Reservation | undefined {
     this.#checkReservable(key, lengthBytes);
     if (!this.#parts.reading.isDone || this.#find(key) !== NO_ENTRY) return undefined;
+    if (this.#leasing && this.#wiring.retention.hasQuota(key.path)) return undefined;
     const segment = this.#reserveQuota(key, lengthBytes, loadedBy, 'wanted');
     const found = this.#places.findNow(lengthBytes);
     if (!found) this.#giveBackQuota(segment);
@@ -320,6 +330,7 @@ export class FileSegmentStore implements SegmentStore {
   async free(key: SegmentKey): Promise<'freed' | 'leased' | 'missing'> {
     // Before that a lease may be unknown.
     if (!this.#parts.reading.isDone) await this.#parts.reading.done;
+    if (this.#leasing) await this.#leasing;
     const id = this.#find(key);
     if (id !== NO_ENTRY && this.#parts.table.isLeased(id)) return 'leased';
     return (await this.drop(key)) ? 'freed' : 'missing';
@@ -332,10 +343,37 @@ export class FileSegmentStore implements SegmentStore {
     if (table.isLeasedBy(id, job)) return true;
     table.lease(id, job);
     if (table.loadedByOf(id) !== job && !this.#isClosed) {
-      const { directory, region, location } = copyOf(this.#parts, id);
-      leaseRecords.add({ directory, region, recordOffset: location.recordOffset, job });
+      const { directory, region } = placeOf(this.#parts, table.index.slotOf(id));
+      leaseRecords.add({ directory, region, recordOffset: table.index.recordOffsetOf(id), job });
     }
     return true;
+  }
+
+  /** Empty when the segment is not in the index. */
+  leasesOf(key: SegmentKey): JobId[] {
+    const id = this.#find(key);
+    return id === NO_ENTRY ? [] : [...this.#parts.table.leasesOf(id)];
+  }
+
+  /** Evicts and frees nothing until `leasing` has taken the leases that must outlast a restart. */
+  awaitLeases(leasing: Promise<unknown>): void {
+    this.#leasing = this.#wiring.retention.waitFor(leasing).then(() => {
+      this.#leasing = undefined;
+      this.#wiring.changes.notify();
+    });
+  }
+
+  /** Lets `job` lease what is left of the segments of `from`. These leases end with the process. */
+  inheritLease(job: JobId, from: JobId): void {
+    this.#parts.table.inheritLease(job, from);
+  }
+
+  /** Ends an inherited lease of one segment. Undefined if the job has none. */
+  endLease(key: SegmentKey, job: JobId): ResidentSegment | undefined {
+    const id = this.#find(key);
+    if (id === NO_ENTRY || !this.#parts.table.isLeasedBy(id, job)) return undefined;
+    this.#parts.table.endLease(id, job);
+    return residentOf(this.#parts, id, key);
   }
 
   releaseLease(job: JobId): void {
@@ -351,6 +389,7 @@ export class FileSegmentStore implements SegmentStore {
   }
 
   async expire(): Promise<number> {
+    await this.#leasing;
     const count = await this.#wiring.retention.expire(this.#parts, this.#reserver.stamp());
     if (count > 0) this.#wiring.changes.notify();
     return count;

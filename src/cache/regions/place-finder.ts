@@ -134,6 +134,11 @@ export class PlaceFinder<Directory extends ReclaimedDirectory> {
     );
   }
 
+  /** See {@link RegionReclaimer.expect}. */
+  expect(): void {
+    if (this.#options.parts.reading.isDone) for (const places of this.#places) places.expect();
+  }
+
   /** Resolves when no directory is making space. */
   async idle(): Promise<void> {
     await Promise.all(this.#places.map((room) => room.idle()));

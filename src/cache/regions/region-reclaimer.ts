@@ -96,6 +96,11 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
     return !this.#findEmptiest(this.#requestFor(spaceOf(lengthBytes)));
   }
 
+  /** Segments will come: the first one shall not wait for the files of its region. */
+  expect(): void {
+    if (!this.#directory.set.open) this.#prepareNext();
+  }
+
   /** Resolves when no call is under way. */
   async idle(): Promise<void> {
     await this.#queue;

@@ -1,11 +1,11 @@
 /**
- * Tells all peers about files that clients write through this peer, so that no peer serves an old
- * version. Peers are told before the under store changes, in case the writing peer dies, and again
- * after the write. So a client that has got its answer can read the new version through any peer.
+ * Tells the peers in reach about writes that cannot be ordered: without a quorum, and while members of
+ * older versions are there. Peers are told before the under store changes, in case the writing peer dies,
+ * and again after the write. Released versions send and take the same calls.
  *
- * A member that cannot be reached is told when it counts as reachable again; until then it serves what
- * it has. Then all other peers forget the written paths once more, because the member may have sent
- * them old records. The waiting messages outlive a restart of the writing peer.
+ * Beside older members, a member that cannot be reached is told when it counts as reachable again. Then
+ * all other peers forget the written paths once more, because the member may have sent them old records.
+ * The waiting messages outlive a restart of the writing peer.
  *
  * Most peers have no link to the writing peer. They take an open write as ended, and its files as
  * changed, when the writer counts as unreachable, has started again, or has let the lease of the write
@@ -20,6 +20,7 @@ import { type Call, type LinkEvents } from '../../base/peer-call.ts';
 import type { FileCatalog, FileRecord } from '../../cache/file-catalog.ts';
 import type { WrittenPaths } from '../../files/written-paths.ts';
 import type { WrittenNames, WriteBegin, WriteEnd } from '../written-names.ts';
+import type { Journal } from './journal.ts';
 
 /** Paths in one message. With this limit a message stays far below the largest size. */
 const PATHS_MAX_COUNT = 200;
@@ -47,7 +48,9 @@ export interface WriteNotifierOptions {
   readonly generationOf: (peer: PeerId) => number;
   readonly written: WrittenPaths;
   readonly names: Pick<WrittenNames, 'written'>;
-  readonly journal: UnsentJournal;
+  readonly journal: Journal<PeerId>;
+  /** Whether the log is going to bring writes to the members that have missed them. */
+  readonly isOrderedLater: () => boolean;
   readonly catalog: Pick<FileCatalog, 'getAll' | 'deleteAll'>;
   /** Whether a running job may load the file; its records then stay until the job has ended. */
   readonly isInUse: (path: string) => boolean;
@@ -138,6 +141,7 @@ export class WriteNotifier {
     const here = this.#endedOrWarn(ended);
     const missed = await this.#tellAll(this.#options.calls.writeEnd, ended);
     await here;
+    if (this.#options.isOrderedLater()) return;
     const waiting = missed.filter((peer) => ended.mayHaveChanged || !untold.includes(peer));
     await Promise.all(waiting.map((peer) => this.#untold.add(peer, ended.paths)));
     this.#watchSoon();
@@ -284,15 +288,6 @@ export class WriteNotifier {
   }
 }
 
-export type UnsentEntry = readonly [peer: PeerId, paths: readonly string[]];
-
-/** Its calls take effect in their order, resolve when they are durable, and never fail. */
-export interface UnsentJournal {
-  readonly stored: readonly UnsentEntry[];
-  append(entry: UnsentEntry): Promise<void>;
-  replace(entries: readonly UnsentEntry[]): Promise<void>;
-}
-
 /** Most paths stored for one member; each takes a few hundred bytes. */
 const UNSENT_MAX_COUNT = 100_000;
 
@@ -300,7 +295,7 @@ const UNSENT_MAX_COUNT = 100_000;
  * Stores the paths that were written while a member could not be reached, until the member is told.
  */
 class UnsentWrites {
-  readonly #journal: UnsentJournal;
+  readonly #journal: Journal<PeerId>;
   readonly #logger: Logger;
   /** By member: each path with the number of its newest write. */
   readonly #paths = new Map<PeerId, Map<string, number>>();
@@ -308,7 +303,7 @@ class UnsentWrites {
   readonly #sending = new Set<PeerId>();
   #count = 0;
 
-  constructor(journal: UnsentJournal, logger: Logger) {
+  constructor(journal: Journal<PeerId>, logger: Logger) {
     this.#journal = journal;
     this.#logger = logger;
     for (const [peer, paths] of journal.stored) this.#remember(peer, paths);

@@ -31,6 +31,7 @@ import type { PeerReply } from './exchange.ts';
 import { type ClientOptions, type CallOptions, PeerCaller, wasRepeated } from './peer-caller.ts';
 import { call, readReport, send, type Call, type Routes } from './route-calls.ts';
 import { ScheduleCalls, SetupCalls } from './setup-calls.ts';
+import { SnapshotCalls } from './snapshot-calls.ts';
 
 /** Time for the peers to tell what would be evicted, after the listing has ended. */
 const PLAN_EXTRA_MS = 60_000;
@@ -69,6 +70,7 @@ export class RingloadClient implements AsyncDisposable {
   #areWaitsKnown = true;
 
   readonly schedules: ScheduleCalls;
+  readonly snapshots: SnapshotCalls;
   readonly setup: SetupCalls;
   readonly recovery = {
     plan: () => this.#value(call('GET /v1/cluster/recovery', cluster.recoveryPlan, {})),
@@ -92,6 +94,7 @@ export class RingloadClient implements AsyncDisposable {
   constructor(options: ClientOptions) {
     this.#caller = new PeerCaller(options);
     this.schedules = new ScheduleCalls(this.#caller);
+    this.snapshots = new SnapshotCalls(this.#caller);
     this.setup = new SetupCalls(this.#caller);
   }
 

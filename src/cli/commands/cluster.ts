@@ -19,6 +19,7 @@ import {
 import type { CommandInput } from '../input.ts';
 import type { CliContext } from '../context.ts';
 import { didYouMean } from '../../config/nearest.ts';
+import { lostLines, lostSnapshots } from './snapshot.ts';
 
 export async function runClusterStatus(context: CliContext): Promise<number> {
   const client = await context.connect();
@@ -83,8 +84,11 @@ export async function runClusterRemove(context: CliContext, input: CommandInput)
   const force = input.flag('force');
   await client.removeMember(member.id, { force });
   const text = `${printable(member.address)} (${member.id})`;
-  await context.print({ member: member.id, state: force ? 'left' : 'draining' }, () => [
+  const lost = force ? await lostSnapshots(context, client) : [];
+  const result = { member: member.id, state: force ? 'left' : 'draining' };
+  await context.print({ ...result, ...(lost.length > 0 && { lostSnapshots: lost }) }, () => [
     force ? `removed ${text}` : `draining ${text}: it leaves after its data has moved`,
+    ...lostLines(lost),
   ]);
   return 0;
 }

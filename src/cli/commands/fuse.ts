@@ -22,10 +22,29 @@ const GENERIC_OPTION =
 const control = () => import('../../fuse/control.ts');
 
 export async function runMount(context: CliContext, input: CommandInput): Promise<number> {
-  const { mountpointOf, prepareMountpoint, mountInBackground, keep } = await control();
+  const { mountpointOf, prepareMountpoint } = await control();
   const settings = await settingsOf(context, input, mountpointOf(input.argument(1)));
+  const id = input.text('snapshot');
+  if (id !== undefined && settings.write) {
+    throw invalidArgument('--snapshot and --write exclude each other: a snapshot is read-only');
+  }
+  if (!input.flag('cover')) await prepareMountpoint(settings.mountpoint);
+  if (id === undefined) return startMount(context, input, settings);
+  const { takeHold, releaseHold } = await import('../../fuse/hold.ts');
+  const held = await takeHold(await context.connect(), settings, id);
+  return startMount(context, input, held).catch(async (thrown: unknown) => {
+    await releaseHold(held);
+    throw thrown;
+  });
+}
+
+async function startMount(
+  context: CliContext,
+  input: CommandInput,
+  settings: MountSettings,
+): Promise<number> {
+  const { mountInBackground, keep } = await control();
   const { path, mountpoint } = settings;
-  if (!input.flag('cover')) await prepareMountpoint(mountpoint);
   await checkDirectory(context, path, input.flag('needsFiles'));
   if (settings.write) await checkWritable(context, path);
   // From here on, signals are the keeper's.

@@ -9,7 +9,7 @@ import { refuseWildcard } from '../../job/spec/canonical-path.ts';
 import { JOB_LIMITS } from '../../job/spec/spec.ts';
 import type { LoadSource, SubmitRequest } from '../client/client.ts';
 import type { OptionSpec } from '../command.ts';
-import { type CommandInput, withoutSlash } from '../input.ts';
+import { type CommandInput, flagName, withoutSlash } from '../input.ts';
 import { FILTER_OPTIONS, filtersOf, sourceOf } from './load-source.ts';
 import { parseTimeoutMs } from '../context.ts';
 
@@ -98,6 +98,15 @@ export const OWN_LOAD_OPTIONS: readonly OptionSpec[] = [
     description: 'keep the paths current: load again this long after each run, such as 10m',
   },
   {
+    flags: '--snapshot',
+    description: 'let readers see the whole path change in one step, when all is loaded',
+  },
+  { flags: '--keep-snapshots <count>', description: 'keep so many snapshots (default 2)' },
+  {
+    flags: '--when <file>',
+    description: 'make the snapshot when the store has this file, such as _SUCCESS',
+  },
+  {
     flags: '--details',
     description: 'on a terminal, end with the whole report, not with a few lines',
   },
@@ -133,7 +142,11 @@ export async function parseOwnLoad(input: CommandInput): Promise<LoadRequest> {
   if (every !== undefined && input.flag('plan')) {
     throw invalidArgument('--plan and --every cannot be used together: a plan changes nothing');
   }
-  const submit = { ...submitRequest(input), ...(keep !== undefined && { keep }) };
+  const submit = {
+    ...submitRequest(input),
+    ...snapshotRequest(input),
+    ...(keep !== undefined && { keep }),
+  };
   const { source, name, warning } = await sourceOf(input, input.args);
   return {
     warning,
@@ -242,6 +255,20 @@ function submitRequest(input: CommandInput): SubmitRequest {
     ...(input.flag('keepDeleted') && { keepDeleted: true }),
     ...(input.flag('evenPinned') && { evenPinned: true }),
   };
+}
+
+function snapshotRequest(input: CommandInput): SubmitRequest {
+  const max = JOB_LIMITS.keptSnapshotMaxCount;
+  const keepSnapshots = input.integer('keepSnapshots', { min: 1, max });
+  const when = input.text('when');
+  const more = {
+    ...(keepSnapshots !== undefined && { keepSnapshots }),
+    ...(when !== undefined && { when }),
+  };
+  if (input.flag('snapshot')) return { snapshot: true, ...more };
+  const [stray] = Object.keys(more);
+  if (stray !== undefined) throw invalidArgument(`${flagName(stray)} goes with --snapshot`);
+  return {};
 }
 
 function replicasOf(input: CommandInput): number | 'all' | undefined {

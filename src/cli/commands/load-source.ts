@@ -131,7 +131,7 @@ export const FILTER_OPTIONS: readonly OptionSpec[] = [
   },
   {
     flags: '--priority <priority>',
-    description: 'high, medium (default) or low: waiting jobs with a higher priority start first',
+    description: 'high, medium (default) or low: a higher one runs first and gets more bandwidth',
     choices: JOB_PRIORITIES,
   },
   { flags: '--alias <name>', description: 'another name for the job, for use in other commands' },

@@ -85,6 +85,10 @@ function mountLines({ mounts, unanswered }: MountList, nameOf: NameOf): string[]
 function storeText({ peers }: MountView): string {
   const usable = peers.filter(({ reachable }) => reachable === true).length;
   if (usable === peers.length) return `ok on ${plural(peers.length, 'peer')}`;
+  if (usable === 0) {
+    const failing = peers.filter(({ reachable }) => reachable === false).length;
+    return failing === 0 ? 'no response yet' : `fails on ${plural(failing, 'peer')}`;
+  }
   return `ok on ${formatCount(usable)} of ${plural(peers.length, 'peer')}`;
 }
 

@@ -7,17 +7,21 @@ import { pause, wasRepeated } from '../client/peer-caller.ts';
 import type { CliContext } from '../context.ts';
 import { formatCount, plural, printable, tableLines } from '../format.ts';
 import type { CommandInput } from '../input.ts';
+import { lostLines, lostSnapshots } from './snapshot.ts';
 
 const POLL_MS = 200;
 
 export async function runClusterRecover(context: CliContext, input: CommandInput): Promise<number> {
   const client = await context.connect();
   const plan = await client.recovery.plan();
+  const lost = await lostSnapshots(context, client);
+  const lines = [...planLines(plan), ...lostLines(lost)];
+  const result = { ...plan, ...(lost.length > 0 && { lostSnapshots: lost }) };
   if (input.flag('dryRun')) {
-    await context.print({ ...plan, recovered: false }, () => planLines(plan));
+    await context.print({ ...result, recovered: false }, () => lines);
     return 0;
   }
-  for (const line of planLines(plan)) context.terminal.error(line);
+  for (const line of lines) context.terminal.error(line);
   if (!input.flag('yes')) await confirm(context);
   try {
     await client.recovery.run(plan.lost.map(({ id }) => id));
@@ -27,7 +31,7 @@ export async function runClusterRecover(context: CliContext, input: CommandInput
     if (!isRefused || hasLost(await client.cluster(), plan)) throw thrown;
   }
   await untilWorking(context, client, plan);
-  await context.print({ ...plan, recovered: true }, () => [
+  await context.print({ ...result, recovered: true }, () => [
     `recovered: the cluster has a leader and ${plural(plan.survivors.length, 'member')}`,
     'Delete the data directory of a lost host before it joins again.',
   ]);

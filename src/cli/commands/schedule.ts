@@ -56,8 +56,9 @@ export function scheduleLines(schedules: readonly ScheduleStatus[]): string[] {
   ];
 }
 
-function stateOf({ running, behind, failure, lastSuccessAtMs }: ScheduleStatus): string {
+function stateOf({ running, paused, behind, failure, lastSuccessAtMs }: ScheduleStatus): string {
   if (running) return 'RUNNING';
+  if (paused) return 'PAUSED';
   if (behind) return 'BEHIND';
   if (failure) return 'FAILED';
   return lastSuccessAtMs === undefined ? 'WAITING' : 'CURRENT';

@@ -19,6 +19,10 @@ const MOUNT_OPTIONS: readonly OptionSpec[] = [
     flags: '--read-ahead <size>',
     description: 'memory for bytes ahead of readers (default 128MiB; 0 reads nothing ahead)',
   },
+  {
+    flags: '--snapshot <id>',
+    description: 'stay on this snapshot, or on the one that is `current`, and hold it',
+  },
   { flags: '--write', description: 'let programs write files; the store needs writes=through' },
   { flags: '--keep-written', description: 'with --write: load what was written into the caches' },
   {

@@ -9,6 +9,7 @@ import {
   formatMount,
   parseCacheDirectory,
   parseMount,
+  parseMountMembers,
 } from './list-items.ts';
 import { mount, MOUNT_PATHS } from './mount.ts';
 import {
@@ -81,7 +82,7 @@ export const cache = z.strictObject({
 export const lanes = z.strictObject({
   threadCount: integer({
     description:
-      'Threads that receive data from S3 and from other peers and write it into the cache. Loads and readers get this many threads each; 0: the store thread receives the data through the HTTP client of Node.',
+      'Threads that receive data from S3 and from other peers and write it into the cache. Unless it is set, loads and readers each get a further thread when theirs are busy, up to the cores less one; if it is set, at most this many. 0: the store thread receives the data through the HTTP client of Node.',
     default: 1,
     min: 0,
     max: 64,
@@ -105,6 +106,7 @@ export const ufs = z.strictObject({
     range: `up to 1000 of ${MOUNT_PATHS}`,
     defaultText: 'none',
     parseItem: parseMount,
+    parseMembers: parseMountMembers,
     formatItem: formatMount,
   }),
   metadataMaxAgeMs: durationMs({
@@ -174,7 +176,7 @@ export const ufs = z.strictObject({
   }),
   connectionMaxCount: integer({
     description:
-      'Most sockets to one endpoint. Loads and readers get this many each; further requests wait.',
+      'Most sockets to one endpoint for listings, writes and streams. If it is set, also the most lanes to one endpoint, for loads and for readers each; otherwise these follow what the endpoint brings, up to 1,024.',
     default: 128,
     min: 1,
     max: 10_000,
@@ -209,7 +211,8 @@ export const load = z.strictObject({
     max: 10_000,
   }),
   concurrency: integer({
-    description: 'Segments that this peer fills at the same time.',
+    description:
+      'If it is set: most segments that this peer fills at the same time for loads, or 24 times as many small objects. Otherwise the number begins here, and follows what the stores bring.',
     default: 16,
     min: 1,
     max: 1_024,
@@ -255,20 +258,22 @@ export const load = z.strictObject({
     max: HOUR_MS,
   }),
   windowTasks: integer({
-    description: 'Most unfinished tasks at one owner.',
+    description:
+      'Unfinished tasks of a job at one owner. Unless it is set, the window begins here and grows with the requests of the owner.',
     default: 512,
     min: 1,
     max: 100_000,
   }),
   windowBytes: bytes({
-    description: 'Most bytes of unfinished tasks at one owner.',
+    description:
+      'Bytes of unfinished tasks of a job at one owner. Unless it is set, the window begins here and grows with the requests of the owner.',
     default: 256 * MIB,
     min: 64 * KIB,
     max: TIB,
   }),
   maxRunningJobs: integer({
     description:
-      'Most jobs that run at the same time. Further jobs wait; the next to start is chosen by priority, then by age.',
+      'Most jobs that run at the same time. Further jobs wait by priority, then by age. A running job gives way to a waiting one of a higher priority, and goes on when a place is free.',
     default: 20,
     min: 1,
     max: 1_000,

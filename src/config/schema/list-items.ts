@@ -50,6 +50,13 @@ export function parseMount(text: string): unknown {
   return mount;
 }
 
+/** A mount of the configuration file may have its credentials as `--mount` writes them. */
+export function parseMountMembers(item: unknown): unknown {
+  const { credentials } = (item ?? {}) as { readonly credentials?: unknown };
+  if (typeof credentials !== 'string') return item;
+  return { ...(item as object), credentials: parseCredentials(credentials) };
+}
+
 /** The value of one setting, as the configuration file would have it. @throws config_invalid */
 export function parseMountSetting(key: string, value: string): unknown {
   if (key === 'credentials') return parseCredentials(value);

@@ -32,6 +32,8 @@ export interface OptionFacts {
   readonly secret: boolean;
   /** Parses one item of a list. */
   readonly parseItem?: (text: string) => unknown;
+  /** Parses the texts within an item that the file has as a map. */
+  readonly parseMembers?: ((item: unknown) => unknown) | undefined;
   /** Formats one item of a list, without secrets. */
   readonly formatItem?: (item: unknown) => string;
   /**
@@ -141,13 +143,20 @@ export function list<Item extends z.ZodType>(
     readonly defaultText: string;
     readonly splitCommas?: boolean;
     readonly parseItem: (text: string) => unknown;
+    readonly parseMembers?: (item: unknown) => unknown;
     readonly formatItem: (item: unknown) => string;
   },
 ) {
   const schema = z.array(option.item).max(option.maxCount).default([]);
-  const { splitCommas = false, parseItem, formatItem } = option;
+  const { splitCommas = false, parseItem, parseMembers, formatItem } = option;
   const made = facts(option, 'list', option.placeholder, option.range);
-  return schema.register(optionFacts, { ...made, splitCommas, parseItem, formatItem });
+  return schema.register(optionFacts, {
+    ...made,
+    splitCommas,
+    parseItem,
+    parseMembers,
+    formatItem,
+  });
 }
 
 const SIZE_UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'] as const;

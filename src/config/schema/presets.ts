@@ -20,7 +20,6 @@ export const PRESETS: Readonly<Record<PresetName, Readonly<Record<string, number
     'raft.replaceVoterAfterMs': 20_000,
     'liveness.downAfterMs': 10_000,
     'cache.regionSizeBytes': 64 * MIB,
-    'load.concurrency': 8,
     'load.checkpointIntervalMs': 1_000,
   },
   lan: {},

@@ -218,7 +218,9 @@ export function parseYamlValue(option: ConfigOption, value: unknown, origin: str
   if (option.kind !== 'list' || value === null) return value;
   const items: readonly unknown[] = Array.isArray(value) ? value : [value];
   return items.flatMap((item) =>
-    typeof item === 'string' ? parseItems(option, [item], origin) : [item],
+    typeof item === 'string'
+      ? parseItems(option, [item], origin)
+      : [withOrigin(option, origin, () => option.parseMembers?.(item) ?? item)],
   );
 }
 
@@ -232,8 +234,15 @@ function parseItems(option: ConfigOption, texts: readonly string[], origin: stri
 }
 
 function parseItem(option: ConfigOption, text: string, origin: string): unknown {
+  return withOrigin(option, origin, () =>
+    option.parseItem ? option.parseItem(text.trim()) : text,
+  );
+}
+
+/** @throws the error of `parse`, with the option and where it is set */
+function withOrigin(option: ConfigOption, origin: string, parse: () => unknown): unknown {
   try {
-    return option.parseItem ? option.parseItem(text.trim()) : text;
+    return parse();
   } catch (error) {
     if (!(error instanceof RingloadError)) throw error;
     throw configInvalid(`${option.key}: ${error.message} (${origin})`, { key: option.key }, error);

@@ -8,14 +8,19 @@ import { FilePool, type PooledFile } from '../../base/file-pool.ts';
 export type OpenFile = PooledFile<number>;
 
 export class OpenFiles extends FilePool<number> {
+  #last: { readonly path: string; readonly flags: number; readonly key: string } | undefined;
+
   constructor(maxCount: number) {
     super(maxCount, openKey, promisify(close));
   }
 
   /** The file stays open until it is released. @param flags as the system's `open` takes them */
   use(path: string, flags: number): OpenFile {
-    // Most uses are reads, and a text that is known has its hash already.
-    return this.take(flags === constants.O_RDONLY ? path : `${path}\0${flags}`);
+    // A text that is known has its hash already. Most uses are reads, or writes to the same file.
+    if (flags === constants.O_RDONLY) return this.take(path);
+    if (this.#last?.path !== path || this.#last.flags !== flags)
+      this.#last = { path, flags, key: `${path}\0${flags}` };
+    return this.take(this.#last.key);
   }
 }
 

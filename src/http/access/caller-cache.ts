@@ -5,12 +5,15 @@ import type { FreeStatus } from '../../cached/report.ts';
 import { adminPinsOf } from '../../cluster/rule-book.ts';
 import type { CacheService, CheckRequest, FreeRequest } from '../services.ts';
 import { requireAdmin, requirePath, type Use } from './use.ts';
+import type { CallerSnapshots } from './caller-snapshots.ts';
 
 export class CallerCache implements CacheService {
   readonly #cache: CacheService;
   readonly #use: Use;
+  readonly #snapshots: CallerSnapshots;
 
-  constructor(cache: CacheService, use: Use) {
+  constructor(cache: CacheService, use: Use, snapshots: CallerSnapshots) {
+    this.#snapshots = snapshots;
     this.#cache = cache;
     this.#use = use;
   }
@@ -80,6 +83,7 @@ export class CallerCache implements CacheService {
   /** The role load may free what loads have pinned for a time, but not what an admin has pinned. */
   #requireFree({ path, evenPinned }: FreeRequest): void {
     requirePath(this.#use, path);
+    if (evenPinned) this.#snapshots.requireFree(path);
     if (!evenPinned || !adminPinsOf(this.#cache.rules()).pinsAnyOf(path)) return;
     requireAdmin(this.#use, `free what an admin has pinned of ${path}`);
   }

@@ -233,7 +233,8 @@ async function specFor(use: Use, spec: JobSpec): Promise<JobSpec> {
   if (spec.evenPinned) requireAdmin(use, 'load with evenPinned');
   for (const path of roots) await use.links.require({ path });
   // An index file may list any path of the caller.
-  return { ...spec, ...(await use.links.limit(spec.index ? undefined : roots)) };
+  const limit = await use.links.limit(spec.index ? undefined : roots);
+  return { ...spec, ...limit, ...(spec.snapshot && { madeBy: use.caller.name }) };
 }
 
 /** Others may see the job, and must not learn the paths of who submitted it. */

@@ -23,6 +23,7 @@ import type { SetupService } from '../setup-services.ts';
 import { CallerCache } from './caller-cache.ts';
 import { CallerJobs, plansFor, schedulesFor } from './caller-jobs.ts';
 import { requirePath, type Use } from './use.ts';
+import { CallerSnapshots } from './caller-snapshots.ts';
 
 /** The services that rights apply to. */
 export type GuardedServices = Omit<
@@ -30,7 +31,10 @@ export type GuardedServices = Omit<
   'limits' | 'health' | 'metrics' | 'waits' | 'resolveLinks' | 'pathOfBucket' | 'write'
 >;
 
-export type CallerServices = GuardedServices & { readonly files: PermittedFiles };
+export type CallerServices = Omit<GuardedServices, 'snapshots'> & {
+  readonly files: PermittedFiles;
+  readonly snapshots: CallerSnapshots;
+};
 
 export function servicesFor(
   services: GuardedServices,
@@ -38,12 +42,14 @@ export function servicesFor(
   note: Use['note'],
 ): CallerServices {
   const use: Use = { caller: files.principal, links: files.links, note };
+  const snapshots = new CallerSnapshots(services.snapshots, use);
   return {
+    snapshots,
     jobs: new CallerJobs(services.jobs, use),
     schedules: schedulesFor(services.schedules, use),
     plans: plansFor(services.plans, use),
     files,
-    cache: new CallerCache(services.cache, use),
+    cache: new CallerCache(services.cache, use, snapshots),
     cluster: notedCluster(services.cluster, use),
     mounts: mountsFor(services.mounts, use),
     setup: setupFor(services.setup, use),
@@ -162,6 +168,7 @@ function setupFor(setup: SetupService, { caller, note }: Use): SetupService {
     export: () => setup.export(),
     apply: (given, options) =>
       setup.apply(given, {
+        by: caller.name,
         ...options,
         onChange: ({ action, kind, path, fields }) => {
           note({ action: kind, subject: path, details: ['apply:', action, ...fields].join(' ') });

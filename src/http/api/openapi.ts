@@ -23,6 +23,7 @@ import { HEALTH_ROUTES } from './health.ts';
 import { JOB_ROUTES } from './jobs.ts';
 import { SETUP_ROUTES } from './setup.ts';
 import { WRITE_ROUTES } from './writes.ts';
+import { SNAPSHOT_ROUTES } from './snapshots.ts';
 
 type Json = Readonly<Record<string, unknown>>;
 
@@ -32,6 +33,7 @@ const TOKEN = 'token';
 export const API_ROUTES = [
   ...JOB_ROUTES,
   ...SETUP_ROUTES,
+  ...SNAPSHOT_ROUTES,
   ...FILE_ROUTES,
   ...WRITE_ROUTES,
   ...CACHE_ROUTES,

@@ -35,10 +35,13 @@ const record = {
   on: optional(listOf(text), 'the peers that have a copy too: labels, or `*` for all'),
   loadedBy: optional(uuid()),
   afterFree: optional(count, 'number of the newest free at the time of the load'),
+  afterChange: optional(count, 'number of the newest write or removal at the time of the load'),
+  isDoubted: optional(flag, 'the file may have changed since, so the store was asked'),
   attributes: optional(
     listOf({ ...listOf(text), minItems: 2, maxItems: 2 }),
     'header fields of the S3 object, such as content type and user metadata',
   ),
+  snapshot: optional(text, 'id of the snapshot that has this version'),
   comparison: optional(
     text,
     '`corrupt` if the file is refused because it did not match the checksum of its store; any other value if a load has found it to match',

@@ -1,4 +1,5 @@
 /** Requests and responses of the routes for jobs: loads, plans, verifications. */
+import { BOTTLENECKS } from '../../base/bottleneck.ts';
 import { ERROR_TABLE } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
 import { PRIORITIES } from '../../base/path-rule.ts';
@@ -97,12 +98,24 @@ export const LOAD_FIELDS = {
   maxSize: optional(size),
   modifiedAfter: optional(time),
   modifiedBefore: optional(time),
-  priority: optional({ ...choice<string>(JOB_PRIORITIES), default: 'medium' }),
+  priority: optional(
+    { ...choice<string>(JOB_PRIORITIES), default: 'medium' },
+    'a job takes the place of one with a lower priority if all places are in use, and gets a larger share of the bandwidth',
+  ),
   keepDeleted: optional(off, 'files that the store has deleted stay in the caches'),
   evenPinned: optional(
     off,
     'removes deleted files that an admin has pinned, too; needs the role admin',
   ),
+  snapshot: optional(
+    off,
+    'when the load has succeeded, the whole path changes to its files in one step; needs `path`',
+  ),
+  keepSnapshots: optional(
+    { ...count, minimum: 1, maximum: JOB_LIMITS.keptSnapshotMaxCount, default: 2 },
+    'so many of the newest snapshots are kept',
+  ),
+  when: optional(text, 'the snapshot waits until the store has this file below the path'),
   bandwidth: optional(size, 'bytes per second per peer; 0 is unlimited'),
   batchSize: optional({ ...count, minimum: 1, maximum: JOB_LIMITS.batchMaxSize, default: 200 }),
 };
@@ -154,6 +167,10 @@ export const jobSpec = named('JobSpec', {
   partialListing: flag,
   keepDeleted: optional(flag),
   evenPinned: optional(flag),
+  snapshot: optional(flag),
+  keepSnapshots: optional(count),
+  when: optional(text),
+  madeBy: optional(text, 'the principal that asks for the snapshot'),
   fileFilterRegex: optional(text),
   include: optional(listOf(text)),
   exclude: optional(listOf(text)),
@@ -203,6 +220,7 @@ export const jobStatus = named('JobStatus', {
   scheduleId: optional(uuid(), 'the schedule that has started the job'),
   state: choice(JOB_STATES),
   queuePlace: optional(count, 'place in the queue while the job waits to run; 1 is next'),
+  bottleneck: optional(choice(BOTTLENECKS), 'what has limited the running job in the last seconds'),
   failure: optional(object({ code: text, message: text })),
   createdAtMs: count,
   endedAtMs: optional(count),
@@ -215,6 +233,7 @@ export const jobStatus = named('JobStatus', {
       peerId,
       address: text,
       ...counts('segmentCount', 'storedBytes', 'ufsBytes', 'copiedBytes', 'inflightTaskCount'),
+      bottleneck: optional(choice(BOTTLENECKS), 'what has limited this peer in the last seconds'),
     }),
   ),
   missedPeers: optional(

@@ -33,11 +33,19 @@ export function buildCheckpoint(run: {
     tallies: Object.fromEntries(run.tallies),
     expected: window.expected(),
     failures: newestWithin(incidents.failures),
+    ...(window.hasInherited && { hasInherited: true }),
     ...(lastPassCounters && {
       lastPassCounters,
       lastPassFailures: newestWithin(incidents.lastPassFailures),
     }),
   };
+}
+
+/** A pass that has inherited has no cursor that another driver could go on from: that one begins anew. */
+export function resumable({ hasInherited, ...current }: JobCheckpoint): JobCheckpoint {
+  if (!hasInherited) return current;
+  const { pass, epoch, tallies } = current;
+  return { pass, epoch, tallies, listingDone: false, counters: {}, expected: {}, failures: [] };
 }
 
 /**

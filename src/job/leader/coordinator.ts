@@ -1,6 +1,6 @@
 /**
- * Runs on the leader and keeps one driver for each active job. A driver starts when this peer is
- * elected or when the job is committed. It stops when the run ends or when another peer leads.
+ * Runs on the leader and keeps one driver for each job that has a place to run. A driver stops when
+ * the run ends, when the job gives way to one of a higher priority, or when another peer leads.
  */
 import type { Timer } from '../../base/clock.ts';
 import { toRingloadError, RingloadError } from '../../base/errors.ts';
@@ -13,13 +13,19 @@ import { type DriverOptions, JobDriver, type FailureSink } from './job-driver.ts
 import type { RunLimits } from './run-contract.ts';
 import type { Placement } from '../placement.ts';
 import type { ResultFrame } from '../protocol.ts';
-import { jobsInQueueOrder } from './job-queue.ts';
+import { queueOf, type JobQueue } from './job-queue.ts';
+import type { RunListings } from './runs/run-listings.ts';
 import type { JobSpec } from '../spec/spec.ts';
 
-export interface CoordinatorOptions extends Omit<DriverOptions, 'start' | 'failures' | 'onGiveUp'> {
+export interface CoordinatorOptions extends Omit<
+  DriverOptions,
+  'start' | 'failures' | 'onGiveUp' | 'listing'
+> {
+  /** Absent: each job of a schedule looks at every file. */
+  readonly listings?: RunListings;
   readonly failuresOf: (jobId: JobId) => FailureSink;
   readonly limits: RunLimits;
-  /** Number of jobs that may run at once. Further jobs wait until one of them has ended. */
+  /** Number of jobs that may run at once. Further jobs wait in the queue. */
   readonly runningMaxCount: number;
 }
 
@@ -106,18 +112,14 @@ export class Coordinator {
       const record = state.jobs.get(jobId);
       if (!record || !isActiveState(record.state)) this.#breakCounts.delete(jobId);
     }
-    let runningCount = new Set([...this.#drivers.keys(), ...this.#restarts.keys()]).size;
-    for (const record of jobsInQueueOrder(state)) {
-      if (this.hasPlace(record.id)) continue;
-      if (runningCount >= this.#options.runningMaxCount) return;
-      runningCount += 1;
-      this.#drive(record);
-    }
+    const { running, places } = this.queueOf(state);
+    for (const jobId of places.keys()) if (this.#hasPlace(jobId)) this.#takePlaceFrom(jobId);
+    for (const record of running) if (!this.#hasPlace(record.id)) this.#drive(record);
   }
 
-  /** Whether the job has a place to run, and so does not wait in the queue. */
-  hasPlace(jobId: JobId): boolean {
-    return this.#drivers.has(jobId) || this.#restarts.has(jobId);
+  /** A peer that does not lead tells what it would do as the leader. */
+  queueOf(state: ClusterState): JobQueue {
+    return queueOf(state, this.#options.runningMaxCount, (jobId) => this.#hasPlace(jobId));
   }
 
   driverOf(jobId: JobId): JobDriver | undefined {
@@ -129,6 +131,23 @@ export class Coordinator {
     if (this.#drivers.get(frame.jobId)?.takeResults(from, frame)) return;
     const message = `results of job ${frame.jobId}, run ${String(frame.run)}, term ${String(frame.term)} refused: no driver here expects them`;
     throw new RingloadError('stale_term', message);
+  }
+
+  #hasPlace(jobId: JobId): boolean {
+    return this.#drivers.has(jobId) || this.#restarts.has(jobId);
+  }
+
+  /**
+   * Nothing is cancelled at the owners, because the bytes of a running fetch would be read twice. An
+   * owner drops the tasks that it has not begun when its next results are refused.
+   */
+  #takePlaceFrom(jobId: JobId): void {
+    const driver = this.#drivers.get(jobId);
+    this.#drivers.delete(jobId);
+    this.#restarts.get(jobId)?.cancel();
+    this.#restarts.delete(jobId);
+    driver?.giveWay();
+    this.#options.logger.info('job gives way to one of a higher priority', { job: jobId });
   }
 
   #drive(record: JobRecord): void {
@@ -144,7 +163,9 @@ export class Coordinator {
       const driver = new JobDriver({
         ...this.#options,
         logger,
+        listing: this.#state && this.#options.listings?.listingFor(record, this.#state),
         failures: this.#options.failuresOf(record.id),
+        afterChange: this.#state?.changes.last ?? 0,
         start: {
           ref: { jobId: record.id, run: record.run, term },
           spec,

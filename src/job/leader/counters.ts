@@ -123,6 +123,20 @@ export class InventorySum {
     this.#recordDigest.addAll(other.#recordDigest);
   }
 
+  subtract({
+    segmentCount,
+    bytes,
+    digest,
+    recordCount = 0,
+    recordDigest,
+  }: ExpectedInventory): void {
+    this.#segmentCount -= segmentCount;
+    this.#bytes -= bytes;
+    this.#digest.subtract(digest);
+    this.#recordCount -= recordCount;
+    if (recordDigest !== undefined) this.#recordDigest.subtract(recordDigest);
+  }
+
   toJSON(): Required<ExpectedInventory> {
     return {
       segmentCount: this.#segmentCount,

@@ -194,20 +194,21 @@ export class DeletedFiles {
   }
 
   /**
-   * By a listing where that is whole: S3 refuses the HEAD of a missing key where a policy names
-   * prefixes.
+   * By a listing, because S3 refuses the HEAD of a missing key where a policy names prefixes. Where a
+   * listing may leave out files, the name has to be missing too.
    */
   async #lookUp(path: string): Promise<Evidence> {
     if (kindOf(path)?.listsPartly === true) {
       const found = await this.#ask(path, (store, signal) =>
         store.stat(path, signal).then(() => 'present' as const, absentIfNotFound),
       );
-      return found ?? 'weak';
+      if (found !== 'absent') return found ?? 'weak';
     }
     const request = { root: path, limit: 1, namesUnlisted: true, provesAbsence: true };
     const page = await this.#list(request);
     if (page?.objects[0]?.path === path) return 'present';
-    return !page || page.unlisted?.some((each) => each.path === path) ? 'weak' : 'absent';
+    const isOpen = !page || (page.objects.length === 0 && !page.done);
+    return isOpen || page.unlisted?.some((each) => each.path === path) ? 'weak' : 'absent';
   }
 
   #list(request: ListRequest): Promise<ListPage | undefined> {

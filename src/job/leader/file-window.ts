@@ -19,6 +19,7 @@ import {
 import { Fifo } from '../fifo.ts';
 import type { JobCounters } from '../report/job-status.ts';
 import type { OriginCheck } from './origin-check.ts';
+import type { Inherited } from './runs/run-listing.ts';
 
 export interface FileFailure {
   readonly code: ErrorCode;
@@ -85,6 +86,8 @@ export interface PassFile {
   orderCount: number;
   /** The file did not match its checksum once, and is being loaded for the second time. */
   isRefetched: boolean;
+  /** Of the record at homes that have another version: see `replacements.ts`. */
+  switching: 'none' | 'due' | 'open' | 'done';
   /**
    * The file's part of the job's counters, final once the file is settled: see {@link countedOf}.
    * Undefined while it is only listed, as most files of a window are.
@@ -118,6 +121,7 @@ export function openFile(object: UfsObject, unitCount: number): PassFile {
     isRecorded: false,
     orderCount: 0,
     isRefetched: false,
+    switching: 'none',
     counted: undefined,
     acknowledged: [],
   };
@@ -144,6 +148,8 @@ export class FileWindow {
   readonly #expected: Map<PeerId, InventorySum>;
   /** Path of the last file that is included in `settled`. */
   cursor: string | undefined;
+  /** `settled` also has files after the cursor. */
+  hasInherited = false;
 
   constructor(start?: {
     readonly counters: MutableCounters;
@@ -173,6 +179,14 @@ export class FileWindow {
   /** Bytes of all listed files, settled or not. */
   get listedBytes(): number {
     return this.settled.listedBytes + this.#openListedBytes;
+  }
+
+  /** Counts files that the pass does not list. */
+  inherit({ counters, expected }: Inherited): void {
+    this.hasInherited = true;
+    addCounters(this.settled, counters);
+    for (const [peer, sum] of Object.entries(expected) as [PeerId, ExpectedInventory][])
+      sumOf(this.#expected, peer).addAll(new InventorySum(sum));
   }
 
   add(file: PassFile): void {
@@ -206,9 +220,10 @@ export class FileWindow {
     this.#sumFor(file, owner).add(lengthBytes, digest);
   }
 
-  /** `owner` has the file's record. Called once for each owner and version. */
+  /** `owner` has the file's record. It may say so with the first segment, and again at the switch. */
   acknowledgeRecord(file: PassFile, owner: PeerId, digest: string): void {
-    this.#sumFor(file, owner).addRecord(digest);
+    const sum = this.#sumFor(file, owner);
+    if (file.merged || !sum.hasRecords) sum.addRecord(digest);
   }
 
   #sumFor(file: PassFile, owner: PeerId): InventorySum {

@@ -66,6 +66,10 @@ export class HashChecks {
     this.#options = options;
   }
 
+  get isBusy(): boolean {
+    return this.#out.size > 0;
+  }
+
   /** An owner holds the unit with this digest. */
   takeCopy({ file, index }: Unit, digest: string): void {
     if (!file.object.hash) return;

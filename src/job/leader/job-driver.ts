@@ -21,6 +21,7 @@ import type { Command } from '../../cluster/commands.ts';
 import type { FreeRecord } from '../../cluster/frees.ts';
 import type { UfsObject, UnderStore, UnderStores } from '../../ufs/under-store.ts';
 import { Attempts } from './attempts.ts';
+import { type Bottlenecks, BottleneckWatch } from './bottleneck-watch.ts';
 import { type Caches, DeletedFiles } from './deleted-files.ts';
 import { type CachedObjects, JobLister } from './job-lister.ts';
 import { JobRun } from './job-run.ts';
@@ -30,7 +31,9 @@ import type { Placement } from '../placement.ts';
 import { leaseOf, type OwnerTransport, type ResultFrame, type TaskBatch } from '../protocol.ts';
 import { hasOneRoot } from '../listing/roots.ts';
 import type { RunEffect, RunEvent } from './run-events.ts';
+import type { RunListing } from './runs/run-listing.ts';
 import { TaskSignals } from '../task-signals.ts';
+import { listAgain, untilMarker } from './settled-listing.ts';
 
 /** Stores all failed files of a job. The run only appends to it and never reads it. */
 export interface FailureSink {
@@ -39,6 +42,8 @@ export interface FailureSink {
 
 export interface DriverOptions {
   readonly start: RunStart;
+  /** Number of the newest change of files before this driver asks the store anything. Default 0. */
+  readonly afterChange?: number;
   readonly stores: UnderStores;
   readonly owners: OwnerTransport;
   /** @throws stale_term or not_leader when this driver may not change the job any more. */
@@ -49,6 +54,8 @@ export interface DriverOptions {
   readonly logger: Logger;
   /** What former loads have left in the caches. Absent: the store has to answer. */
   readonly cached?: CachedObjects;
+  /** Of the first pass, in the job of a schedule. */
+  readonly listing?: RunListing | undefined;
   /** Where files that the store has deleted are removed. Absent: they stay. */
   readonly caches?: Caches;
   /** Called when peers that are not the owners hold copies, which repair has to move later. */
@@ -65,6 +72,8 @@ export class JobDriver {
   readonly #signals = new TaskSignals();
   readonly #attempts: Attempts;
   readonly #lister: JobLister;
+  readonly #bottlenecks = new BottleneckWatch();
+  #isListing = false;
   #lastFree: number;
   #timer: Timer | undefined;
 
@@ -96,6 +105,10 @@ export class JobDriver {
     return Math.max(this.#attempts.waitMs, this.#run.pausedUntilMs - this.#options.clock.nowMs());
   }
 
+  get bottlenecks(): Bottlenecks {
+    return this.#bottlenecks;
+  }
+
   get run(): number {
     return this.#options.start.ref.run;
   }
@@ -125,8 +138,15 @@ export class JobDriver {
     const { run, term } = this.#options.start.ref;
     if (this.#signals.isAborted || frame.run !== run || frame.term !== term) return false;
     failpoint('job.results.received');
+    this.#bottlenecks.hear(from, frame.bottleneck, this.#options.clock.nowMs());
     this.#dispatch({ kind: 'results', from, frame });
     return true;
+  }
+
+  /** Stops with a checkpoint, so that a job also gets on in turns that are shorter than their interval. */
+  giveWay(): void {
+    this.#dispatch({ kind: 'give-way' });
+    this.stop();
   }
 
   /** Stops without a verdict, because the run was stopped or another leader takes over. */
@@ -139,6 +159,8 @@ export class JobDriver {
   #tick(): void {
     this.#dispatch({ kind: 'tick' });
     if (this.#signals.isAborted) return;
+    const awaitsStore = this.#isListing || this.storeWaitMs > 0;
+    this.#bottlenecks.look(this.#run, awaitsStore, this.#options.clock.nowMs());
     this.#timer = this.#options.clock.setTimer(TICK_MS, () => {
       this.#tick();
     });
@@ -190,7 +212,7 @@ export class JobDriver {
         return;
       }
       case 'record': {
-        const compared = { ...this.#run.passRef, record: effect.record };
+        const compared = { ...this.#run.passRef, record: this.#stamped(effect.record) };
         const error = await this.#order(effect, () => owners.record(effect.to, compared));
         this.#dispatch({ kind: 'recorded', path: effect.record.path, error });
         return;
@@ -200,6 +222,9 @@ export class JobDriver {
         return;
       case 'recall':
         owners.recall(effect.to, effect.recall);
+        return;
+      case 'list-again':
+        await this.#listAgain(effect);
         return;
       case 'remove-deleted':
         await this.#removeDeleted();
@@ -236,10 +261,31 @@ export class JobDriver {
 
   async #list({ after, limit }: Extract<RunEffect, { kind: 'list' }>): Promise<void> {
     try {
-      this.#dispatch({ kind: 'page', page: await this.#lister.next(after, limit) });
+      this.#isListing = true;
+      if (after === undefined && this.#options.start.spec.when) await untilMarker(this.#listing());
+      const listing = this.#run.pass === 1 ? this.#options.listing : undefined;
+      const inherited = listing && (await listing.inherit(this.#run.passRef, this.#options.logger));
+      if (inherited) this.#dispatch({ kind: 'inherited', inherited });
+      const list = this.#lister.next.bind(this.#lister);
+      const page = await (listing?.next(after, limit, list) ?? list(after, limit));
+      this.#isListing = false;
+      this.#dispatch({ kind: 'page', page });
     } catch (thrown) {
       this.#listFailed(thrown);
     }
+  }
+
+  async #listAgain({ expected }: Extract<RunEffect, { kind: 'list-again' }>): Promise<void> {
+    try {
+      this.#dispatch({ kind: 'listed-again', listed: await listAgain(this.#listing(), expected) });
+    } catch (thrown) {
+      this.#listFailed(thrown);
+    }
+  }
+
+  #listing(): Parameters<typeof untilMarker>[0] {
+    const parts = { lister: this.#lister, attempts: this.#attempts, signals: this.#signals };
+    return { ...this.#options, ...this.#options.start, ...parts };
   }
 
   #listFailed(thrown: unknown): void {
@@ -287,6 +333,11 @@ export class JobDriver {
     this.#dispatch({ kind: 'stat', path, found });
   }
 
+  #stamped<T extends object>(order: T): T {
+    const { afterChange } = this.#options;
+    return afterChange ? { ...order, afterChange } : order;
+  }
+
   #storeOf(path: string): UnderStore {
     return this.#options.stores.storeOf(path);
   }
@@ -325,7 +376,7 @@ export class JobDriver {
     try {
       const assigned = pausePoint('job.batch.assigned');
       if (assigned) await assigned;
-      const acked = this.#options.owners.sendBatch(to, batch);
+      const acked = this.#options.owners.sendBatch(to, this.#stamped(batch));
       failpoint('job.batch.sent');
       const ack = await acked;
       failpoint('job.batch.acked');

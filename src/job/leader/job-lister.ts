@@ -12,7 +12,8 @@ import type { ListPage, ListRequest, UnderStores } from '../../ufs/under-store.t
 import { type PageRequest, ListAhead } from '../listing/list-ahead.ts';
 import { MissingPrefixes, nothingAt, RootPages, type PageSource } from '../listing/root-pages.ts';
 import { hasOneRoot, rootsOf, touches, unfitRoot } from '../listing/roots.ts';
-import { caveatsOf } from '../report/warnings.ts';
+import { unlistedFilter } from '../listing/unlisted-filter.ts';
+import { caveatsOf, unversionedWarning } from '../report/warnings.ts';
 import type { PathList } from '../spec/path-list.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { TaskSignals } from '../task-signals.ts';
@@ -47,6 +48,9 @@ export class JobLister {
   /** Why the store cannot be asked: the names come from the caches from here on. */
   #storeFailure: RingloadError | undefined;
   #warning: string | undefined;
+  /** The first listed file of which the store tells no version. */
+  #unversioned: string | undefined;
+  #filtered: ((page: ListPage) => ListPage) | undefined;
   /** See {@link ListRequest.listing}. Each pass has its own. */
   #listing = {};
 
@@ -57,9 +61,11 @@ export class JobLister {
     if (hasOneRoot(spec)) this.#pages = this.#pagesOfRoot(spec.path);
   }
 
-  /** Says that the index file has paths that are not loaded. Undefined until the file was read. */
+  /** Says that the index file has paths that are not loaded, and that changes may go unnoticed. */
   get warning(): string | undefined {
-    return this.#warning;
+    const path = this.#options.spec.reload ? undefined : this.#unversioned;
+    const all = [this.#warning ?? [], path === undefined ? [] : unversionedWarning(path)].flat();
+    return all.length > 0 ? all.join('; ') : undefined;
   }
 
   /** What the stores of the job cannot promise. For an index file, once it was read. */
@@ -97,7 +103,8 @@ export class JobLister {
     this.#pages ??= this.#pagesOfRoots(await this.roots());
     const page = await this.#pages.next(after, limit);
     if (after === undefined) this.#checkExists(page);
-    return page;
+    this.#unversioned ??= page.objects.find(({ isUnversioned }) => isUnversioned)?.path;
+    return page.unlisted ? (this.#filtered ??= unlistedFilter(this.#options.spec))(page) : page;
   }
 
   /**
@@ -106,10 +113,10 @@ export class JobLister {
    * @throws ufs_not_found when nothing exists at or below the only root; the store's own failure when it
    *   could not be asked.
    */
-  #checkExists({ objects, done }: ListPage): void {
+  #checkExists({ objects, unlisted, done }: ListPage): void {
     const { stores, spec } = this.#options;
     const { path } = spec;
-    if (objects.length > 0 || !done || !hasOneRoot(spec)) return;
+    if (objects.length > 0 || unlisted || !done || !hasOneRoot(spec)) return;
     if (stores.mounts.includes(path)) return;
     // The store may have got files below the path that the caches do not know.
     throw this.#storeFailure ?? fromWireError(nothingAt(path));
@@ -160,9 +167,13 @@ export class JobLister {
       this.#insist(async () => {
         const begins = after === undefined && pausePoint('job.list.begin');
         if (begins) await begins;
-        const { linksWithin } = this.#options.spec;
+        const { linksWithin, paths, index } = this.#options.spec;
         const asked = { root, ...page, namesUnlisted: true, listing: this.#listing };
-        const request = { ...asked, ...(linksWithin && { linksWithin }) };
+        const request: ListRequest = {
+          ...asked,
+          ...(linksWithin && { linksWithin }),
+          ...(!paths && !index && { expects: 'many' }),
+        };
         if (this.#storeFailure) return this.#listCached(request);
         const listed = await this.#options.stores.storeOf(root).list(request, signal);
         failpoint('job.list.received');
@@ -187,7 +198,7 @@ export class JobLister {
   async #canDoWithout(error: RingloadError): Promise<boolean> {
     const { cached, spec } = this.#options;
     const isAway = error.code === 'ufs_unavailable' || error.code === 'deadline_exceeded';
-    if (!isAway || !cached || spec.reload || !hasOneRoot(spec)) return false;
+    if (!isAway || !cached || spec.reload || spec.snapshot || !hasOneRoot(spec)) return false;
     return cached.areKnown(spec.path);
   }
 

@@ -16,7 +16,7 @@ import { RingloadError, toWireError, type WireError } from '../../base/errors.ts
 import type { PeerId } from '../../base/ids.ts';
 import { invariant, unreachable } from '../../base/invariant.ts';
 import { type JobCheckpoint, type KeptFiles, type PeerTally } from '../../cluster/job-record.ts';
-import { buildCheckpoint, finalCheckpoint } from './checkpoint.ts';
+import { buildCheckpoint, finalCheckpoint, resumable } from './checkpoint.ts';
 import { InventoryComparison, type InventoryRound } from './inventory-comparison.ts';
 import {
   countersFrom,
@@ -35,9 +35,10 @@ import type { PassRef, ResultFrame } from '../protocol.ts';
 import type { RunLimits, RunStart, RunView } from './run-contract.ts';
 import { isWireError, type RunEffect, type RunEvent } from './run-events.ts';
 import { RunRing } from './run-ring.ts';
+import { changingError, CHANGED_PASS_MAX_COUNT, type Listed } from './settled-listing.ts';
 
 /** `succeeded`: the verdict is not committed yet, and is refused when a free comes first. */
-type Phase = 'loading' | 'removing' | 'comparing' | 'succeeded' | 'failed';
+type Phase = 'loading' | 'listing-again' | 'removing' | 'comparing' | 'succeeded' | 'failed';
 
 const NOTHING_REPORTED: PeerTally = { generation: 0, previous: ZERO_TALLY, current: ZERO_TALLY };
 
@@ -64,6 +65,9 @@ export class JobRun implements RunView {
   #nowMs = 0;
   #enoughPeersMs = -1;
   #mismatchCount = 0;
+  /** Of a snapshot: its files, and how many passes the store has outdated. */
+  #listed: Listed | undefined;
+  #changedCount = 0;
   #effects: RunEffect[] = [];
 
   constructor(start: RunStart) {
@@ -90,7 +94,7 @@ export class JobRun implements RunView {
   }
 
   get state(): 'RUNNING' | 'VERIFYING' {
-    const isPassOver = this.#phase === 'removing' || this.#phase === 'comparing';
+    const isPassOver = ['listing-again', 'removing', 'comparing'].includes(this.#phase);
     return this.#passNumber > 1 || isPassOver ? 'VERIFYING' : 'RUNNING';
   }
   get pass(): number {
@@ -157,7 +161,7 @@ export class JobRun implements RunView {
     // the current state for that.
     if (this.#phase !== 'failed') {
       this.#take(event);
-      this.#pump();
+      if (event.kind !== 'give-way') this.#pump();
     }
     return this.#effects;
   }
@@ -174,6 +178,9 @@ export class JobRun implements RunView {
         return;
       case 'page':
         this.#pass.takePage(event.page);
+        return;
+      case 'inherited':
+        this.#pass.window.inherit(event.inherited);
         return;
       case 'list-failed':
         this.#fail(event.error);
@@ -210,12 +217,18 @@ export class JobRun implements RunView {
       case 'checkpointed':
         this.#checkpointPending = false;
         return;
+      case 'give-way':
+        this.#checkpoint();
+        return;
       case 'removed':
         this.#pass.window.settled.removedFiles += event.count;
         return;
       case 'removal-ended':
         this.#kept = event.kept;
         this.#beginComparison();
+        return;
+      case 'listed-again':
+        this.#takeListing(event.listed);
         return;
       case 'freed':
         // The cluster refuses the SUCCEEDED that was sent before this free.
@@ -317,6 +330,24 @@ export class JobRun implements RunView {
       this.#nextPass();
       return;
     }
+    if (this.#start.spec.snapshot && this.#pass.window.settled.failedFiles === 0) {
+      this.#phase = 'listing-again';
+      this.#emit({ kind: 'list-again', expected: this.#currentCheckpoint(0).expected });
+    } else if (this.#start.spec.snapshot && this.#incidents.failures.some(isOfChange)) {
+      this.#takeListing(undefined);
+    } else {
+      this.#beginRemoval();
+    }
+  }
+
+  #takeListing(listed: Listed | undefined): void {
+    this.#listed = listed;
+    if (listed) this.#beginRemoval();
+    else if (++this.#changedCount < CHANGED_PASS_MAX_COUNT) this.#nextPass();
+    else this.#fail(changingError(this.#start.spec));
+  }
+
+  #beginRemoval(): void {
     // Names that came from the caches say nothing about what the store has deleted.
     if (this.#start.removesDeleted !== true || this.#pass.window.settled.uncomparedFiles > 0) {
       this.#beginComparison();
@@ -403,7 +434,12 @@ export class JobRun implements RunView {
     }
     const combined = new InventorySum();
     for (const sum of round.expected()) combined.addAll(new InventorySum(sum));
-    this.#finish({ state: 'SUCCEEDED', digest: combined.toJSON().digest });
+    const listed = this.#listed;
+    this.#finish({
+      state: 'SUCCEEDED',
+      digest: combined.toJSON().digest,
+      ...(listed && { listed }),
+    });
   }
 
   #fail(error: WireError): void {
@@ -411,7 +447,9 @@ export class JobRun implements RunView {
     this.#finish({ state: 'FAILED', failure });
   }
 
-  #finish(verdict: { state: 'SUCCEEDED' | 'FAILED'; failure?: WireError; digest?: string }): void {
+  #finish(
+    verdict: Omit<Extract<RunEffect, { kind: 'finish' }>, 'kind' | 'checkpoint' | 'afterFree'>,
+  ): void {
     if (this.#isFinished()) return;
     const current = this.#currentCheckpoint(this.#ring.passEpoch);
     const kept = this.#kept;
@@ -427,9 +465,13 @@ export class JobRun implements RunView {
   #maybeCheckpoint(): void {
     if (this.#checkpointPending) return;
     if (this.#nowMs - this.#checkpointedMs < this.#limits.checkpointIntervalMs) return;
+    this.#checkpoint();
+  }
+
+  #checkpoint(): void {
     this.#checkpointPending = true;
     this.#checkpointedMs = this.#nowMs;
-    const checkpoint = this.#currentCheckpoint(this.#ring.checkpointEpoch);
+    const checkpoint = resumable(this.#currentCheckpoint(this.#ring.checkpointEpoch));
     this.#emit({ kind: 'checkpoint', state: this.state, checkpoint });
   }
 
@@ -444,6 +486,11 @@ export class JobRun implements RunView {
       lastPassCounters: this.#lastPassCounters,
     });
   }
+}
+
+/** Whether the file was deleted or replaced after it was listed. */
+function isOfChange({ code }: FailedFile): boolean {
+  return code === 'ufs_not_found' || code === 'ufs_changed';
 }
 
 function countsText(segmentCount: number, recordCount = 0): string {

@@ -2,6 +2,7 @@
 import type { PeerId, Term } from '../../base/ids.ts';
 import type { ClusterState } from '../../cluster/cluster-state.ts';
 import { isActiveState, type JobRecord, type PeerTally } from '../../cluster/job-record.ts';
+import type { Bottlenecks } from './bottleneck-watch.ts';
 import { addTally, countersFrom, InventorySum } from './counters.ts';
 import type { RunView } from './run-contract.ts';
 import type {
@@ -14,6 +15,7 @@ import type {
 import {
   caveatsOf,
   FREE_ADVICE,
+  hiddenWarnings,
   keptFileWarnings,
   noMatchWarning,
   storeWaitWarning,
@@ -36,6 +38,8 @@ export interface ViewContext {
   readonly queuePlace?: number | undefined;
   /** What is left of a wait that a store has announced to the live run. Default 0. */
   readonly storeWaitMs?: number | undefined;
+  /** Of the live run. */
+  readonly bottlenecks?: Bottlenecks | undefined;
 }
 
 /** @param run the live run, on the leader. Without it the figures come from the last checkpoint. */
@@ -52,22 +56,26 @@ export function viewJob(
   const noMatch =
     record.state === 'SUCCEEDED' ? noMatchWarning(record.spec as JobSpec, counters) : undefined;
   const storeWaitMs = isActiveState(record.state) ? Math.ceil(context.storeWaitMs ?? 0) : 0;
+  const bottlenecks = run && isActiveState(record.state) ? context.bottlenecks : undefined;
+  const bottleneck = storeWaitMs > 0 ? 'store' : bottlenecks?.ofJob;
   const caveats = record.checkpoint?.caveats ?? caveatsOf(record.spec as JobSpec);
   const warnings = [
     storeWaitMs > 0 ? storeWaitWarning(storeWaitMs) : [],
     noMatch ?? warningOf(counters, failures) ?? [],
     record.checkpoint?.listWarning ?? [],
     removalWarnings(record, context.state),
+    hiddenWarnings(record.spec as JobSpec, context.state),
+    run && counters.listedFiles === 0 ? markerWarnings(record) : [],
   ].flat();
   return {
     id: record.id,
     spec: brief ? briefly(record.spec as JobSpec) : (record.spec as JobSpec),
     ...(record.scheduleId !== undefined && { scheduleId: record.scheduleId }),
-    state:
-      run && record.state !== 'STOPPED' && isActiveState(record.state) ? run.state : record.state,
+    state: stateOf(record, run, context),
     ...(context.queuePlace !== undefined && { queuePlace: context.queuePlace }),
     ...(warnings.length > 0 && { warning: warnings.join('; ') }),
     ...(storeWaitMs > 0 && { storeWaitMs }),
+    ...(bottleneck && { bottleneck }),
     ...(caveats.length > 0 && { caveats }),
     ...(record.failure && { failure: record.failure }),
     createdAtMs: record.createdAtMs,
@@ -77,7 +85,7 @@ export function viewJob(
     listingDone: run?.listingDone ?? record.checkpoint?.listingDone ?? false,
     pass: run?.pass ?? record.checkpoint?.pass ?? 1,
     retryQueueLength: run?.retryQueueLength ?? 0,
-    peers: brief ? [] : peerRows(context.state, tallies, run),
+    peers: brief ? [] : peerRows(context.state, tallies, run, bottlenecks),
     ...missedPeersOf(run, context.state),
     ...(counters.loadedBytes > 0 && { amplification: counters.ufsBytes / counters.loadedBytes }),
     trafficIncomplete: isTrafficIncomplete(record, tallies),
@@ -95,6 +103,16 @@ export function viewJob(
     ...(leaderId !== undefined && { leaderId }),
     stale: context.stale,
   };
+}
+
+/** The record of a job that has given way keeps the state of its last checkpoint. */
+function stateOf(
+  { state }: JobRecord,
+  run: RunView | undefined,
+  { queuePlace }: ViewContext,
+): JobStatus['state'] {
+  if (!isActiveState(state)) return state;
+  return queuePlace === undefined ? (run?.state ?? state) : 'WAITING';
 }
 
 function missedPeersOf(
@@ -124,6 +142,11 @@ function warningOf(
   const missing = failures.filter(({ code }) => code === 'ufs_not_found').length;
   if (missing < WARNED_SHARE * failures.length) return undefined;
   return `nearly all paths do not exist: ${failedFiles} of ${listedFiles}`;
+}
+
+function markerWarnings({ spec, state }: JobRecord): string[] {
+  const { path, when } = spec as JobSpec;
+  return when !== undefined && isActiveState(state) ? [`the load waits for ${path}/${when}`] : [];
 }
 
 /** Says why files that the store has deleted may still be cached. */
@@ -208,10 +231,12 @@ function peerRows(
   state: ClusterState,
   tallies: ReadonlyMap<PeerId, PeerTally>,
   run: RunView | undefined,
+  bottlenecks: Bottlenecks | undefined,
 ): PeerRow[] {
   const rows: PeerRow[] = [];
   for (const [peerId, { previous, current }] of tallies) {
     const sum = addTally(previous, current);
+    const bottleneck = bottlenecks?.ofOwner(peerId);
     rows.push({
       peerId,
       address: state.members.get(peerId)?.address ?? '',
@@ -220,6 +245,7 @@ function peerRows(
       ufsBytes: sum.ufsBytes,
       copiedBytes: sum.copiedBytes,
       inflightTaskCount: run?.outCountOf(peerId) ?? 0,
+      ...(bottleneck && { bottleneck }),
     });
   }
   return rows.sort((a, b) => (a.address < b.address ? -1 : 1));

@@ -28,6 +28,8 @@ export interface OriginChecksOptions {
   /** Objects that did not match their checksums in earlier passes. This class adds to the set. */
   readonly corrupt: Set<string>;
   readonly emit: (effect: RunEffect) => void;
+  /** Called when the file is sound. False while its homes have the record of another version. */
+  readonly isInForce: (file: PassFile) => boolean;
   readonly refetch: (file: PassFile) => void;
   readonly fail: (file: PassFile, error: WireError) => void;
 }
@@ -91,7 +93,7 @@ export class OriginChecks {
     if (verdict === 'pending') return false;
     if (verdict !== 'mismatch') {
       file.isChecked ||= verdict === 'match';
-      return !this.#recordComparison(file);
+      return this.#options.isInForce(file) && !this.#recordComparison(file);
     }
     // Answers to the file's last tasks must arrive before the file is deleted or starts over.
     if (file.inflightCount > 0) return false;

@@ -27,11 +27,12 @@ import {
   type RunningNews,
   type TaskResult,
 } from '../protocol.ts';
+import { Replacements } from './replacements.ts';
 import type { RunStart } from './run-contract.ts';
 import { isWireError, type RunEffect } from './run-events.ts';
 import { buildBatch } from './tasks/task-batch.ts';
 import { TaskFailures } from './tasks/task-failures.ts';
-import { cutUnit, isFirstCopy, unitCountOf, type PassTask } from './tasks/unit.ts';
+import { cutUnit, isFirstCopy, unitCountOf, type PassTask, type Unit } from './tasks/unit.ts';
 
 const LIST_PAGE_MAX_COUNT = 1000;
 
@@ -63,6 +64,7 @@ export class Pass {
   readonly #checks: OriginChecks;
   readonly #hashes: HashChecks;
   readonly #failures: TaskFailures;
+  readonly #replacements: Replacements;
   #placement: Placement;
   #listed: string | undefined;
   #listing = false;
@@ -90,19 +92,29 @@ export class Pass {
       askPeersFirst,
       shape: spec,
       onSettled: (unit) => {
-        this.#hashes.unitSettled(unit);
-        this.#account.unitSettled(unit);
+        this.#unitSettled(unit);
       },
       onMoved: (unit) => {
         this.#account.countMoved(unit.file);
       },
     });
-    this.#failures = new TaskFailures({
+    this.#failures = this.#openFailures();
+    this.#replacements = new Replacements({
+      assigner: this.#assigner,
+      retry: (task, error) => this.#failures.retry(task, error, this.#nowMs),
+      fail: (task, error) => this.#failures.fail(task, error),
+    });
+  }
+
+  #openFailures(): TaskFailures {
+    const { limits, spec, incidents, failJob } = this.#options;
+    return new TaskFailures({
       limits,
       assigner: this.#assigner,
       account: this.#account,
-      incidents: options.incidents,
-      failJob: options.failJob,
+      incidents,
+      failJob,
+      waitsForRoom: (task, error) => this.#replacements.waitsForRoom(task, error),
       failFile: (file, error) => {
         // A reader's fetch fails in the same way, unless it takes the file in several segments.
         const isCut = file.object.sizeBytes > (limits.readSegmentBytes ?? spec.segmentSizeBytes);
@@ -123,7 +135,17 @@ export class Pass {
     const name = `${leaseOf(ref)}/${String(ref.term)}.${String(firstTaskId)}`;
     const hashes = new HashChecks({ name, shape: spec, limits, placement, emit, restart, fail });
     const parts = { jobId: ref.jobId, spec, hashes, placement, corrupt, emit, fail };
-    return [hashes, new OriginChecks({ ...parts, refetch: restart })];
+    const isInForce = (file: PassFile): boolean => this.#replacements.isInForce(file);
+    return [hashes, new OriginChecks({ ...parts, isInForce, refetch: restart })];
+  }
+
+  #unitSettled(unit: Unit): void {
+    if (this.#replacements.takeSettled(unit)) {
+      this.#account.settleIfOver(unit.file);
+      return;
+    }
+    this.#hashes.unitSettled(unit);
+    this.#account.unitSettled(unit);
   }
 
   get window(): FileWindow {
@@ -173,8 +195,9 @@ export class Pass {
     this.settleWhatIsOver();
     this.#openUnits();
     this.#listMore();
-    if (nowMs >= this.pausedUntilMs) this.#sendBatches();
     this.#hashes.pump();
+    if (!this.#hashes.isBusy) this.#replacements.pump();
+    if (nowMs >= this.pausedUntilMs) this.#sendBatches();
     this.window.mergeSettled();
   }
 
@@ -349,6 +372,7 @@ export class Pass {
       const answered = this.#assigner.takeAnswered(from, result.id, { stored, nowMs });
       if (!answered) continue;
       const { task, isLate } = answered;
+      this.#replacements.takeResult(task, result);
       if (stored) holdsMore = this.#takeStored(task, result) || holdsMore;
       else if (!isLate) this.#failures.take(task, result.error ?? NO_REASON, nowMs);
       this.#account.settleIfOver(task.unit.file);
@@ -426,6 +450,7 @@ export class Pass {
     file.hashCheck = undefined;
     file.isChecked = false;
     file.isMarked = false;
+    file.switching = 'none';
     file.recorded = [];
     this.#account.restart(file, found, this.#unitCountOf(found));
     this.#toOpen.push(file);

@@ -19,12 +19,16 @@ import type {
   TaskBatch,
   TaskRecall,
 } from '../protocol.ts';
+import type { Inherited } from './runs/run-listing.ts';
+import type { Listed } from './settled-listing.ts';
 
 export type RunEvent =
   /** The ring or the reachability of a peer changed. */
   | { readonly kind: 'placement'; readonly placement: Placement }
   | { readonly kind: 'peer-lost'; readonly peer: PeerId }
   | { readonly kind: 'page'; readonly page: JobPage }
+  /** Before the first page: the pages leave these files out. */
+  | { readonly kind: 'inherited'; readonly inherited: Inherited }
   | { readonly kind: 'list-failed'; readonly error: WireError }
   | { readonly kind: 'stat'; readonly path: string; readonly found: UfsObject | WireError }
   /** `found` is undefined when the under store has no checksum of the object or did not answer. */
@@ -58,9 +62,13 @@ export type RunEvent =
       readonly reply: InventoryReply | WireError;
     }
   | { readonly kind: 'checkpointed' }
+  /** The last event of a run whose job loses its place. */
+  | { readonly kind: 'give-way' }
   /** So many more deleted files were removed from the caches. */
   | { readonly kind: 'removed'; readonly count: number }
   | { readonly kind: 'removal-ended'; readonly kept: KeptFiles }
+  /** Without `listed`, the store does not have exactly the files of the pass any more. */
+  | { readonly kind: 'listed-again'; readonly listed: Listed | undefined }
   /** The cluster agreed on frees up to this number. `touches`: they may cover files of the job. */
   | { readonly kind: 'freed'; readonly number: number; readonly touches: boolean }
   | { readonly kind: 'tick' };
@@ -78,6 +86,8 @@ export type RunEffect =
   | { readonly kind: 'recall'; readonly to: PeerId; readonly recall: TaskRecall }
   /** Answered by `removed` any number of times, then by `removal-ended`. */
   | { readonly kind: 'remove-deleted' }
+  /** For a snapshot. Answered by `listed-again`. */
+  | { readonly kind: 'list-again'; readonly expected: JobCheckpoint['expected'] }
   /** The owner answers only after it has deleted what frees up to this number cover. */
   | { readonly kind: 'ask-inventory'; readonly to: PeerId; readonly afterFree: number }
   /** State for the next leader. Answered by `checkpointed`. */
@@ -96,6 +106,7 @@ export type RunEffect =
       readonly checkpoint: JobCheckpoint;
       readonly failure?: WireError;
       readonly digest?: string;
+      readonly listed?: Listed;
       /** Number of the newest free that the run knew. */
       readonly afterFree: number;
     };

@@ -97,6 +97,7 @@ export class Scheduler {
 
   /** Drops what is known of schedules that have changed or are gone. */
   #forget(schedules: ReadonlyMap<string, Schedule>): void {
+    this.#options.listings?.keepOnly(schedules);
     for (const [id, { revision }] of this.#ends) {
       if (schedules.get(id)?.revision !== revision) this.#ends.delete(id);
     }
@@ -119,7 +120,8 @@ export class Scheduler {
   }
 
   /** Also while a job that a user has submitted loads the same. */
-  #isBusy({ id, spec }: Schedule): boolean {
+  #isBusy({ id, spec, isPaused }: Schedule): boolean {
+    if (isPaused) return true;
     const job = newestJobOf(this.#options.state(), spec);
     return this.#checks.has(id) || (job !== undefined && isActiveState(job.state));
   }
@@ -155,7 +157,7 @@ export class Scheduler {
     const beganMs = clock.nowMs();
     const spec = await prepare(schedule);
     const last = schedule.jobId && state().jobs.get(schedule.jobId);
-    if (last && (await isStillCurrent(last, spec, this.#options, signals))) {
+    if (last && (await isStillCurrent({ schedule, job: last, spec }, this.#options, signals))) {
       return { elapsedMs: Math.round(clock.nowMs() - beganMs) };
     }
     return { start: { spec, jobId: newJobId(), activeMaxCount } };

@@ -12,6 +12,7 @@ import { FREE_ADVICE } from '../report/warnings.ts';
 import { beyondPatience, haveExpired } from '../retry-policy.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
+import { snapshotPlaceOf } from '../../base/snapshot-path.ts';
 
 const PREFLIGHT_TIMEOUT_MS = 5000;
 const INDEX_TIMEOUT_MS = 15_000;
@@ -45,6 +46,10 @@ export class JobPreflight {
     const store = stores.storeOf(spec.path);
     for (const path of [spec.path, ...(spec.paths ?? [])]) {
       stores.storeOf(path);
+      if (snapshotPlaceOf(path))
+        throw invalidArgument(
+          `load ${path}: it is the path of a snapshot, which is cached already`,
+        );
       if (this.#options.isSkipped?.(path) !== true) continue;
       const message = `load ${path}: its freshness is skip, so it is never cached`;
       throw new RingloadError('conflict', message);
@@ -64,11 +69,18 @@ export class JobPreflight {
       return { ...spec, index };
     }
     // When one of several paths does not exist, the job reports it as a failed file.
-    if (spec.paths) return spec;
+    // A load that waits for its marker may begin before the first file is there.
+    if (spec.paths ?? spec.when) return spec;
     try {
       const page = await withTimeout(clock, PREFLIGHT_TIMEOUT_MS, (signal) =>
         store.list(
-          { root: spec.path, limit: 1, namesUnlisted: true, linksWithin: spec.linksWithin },
+          {
+            root: spec.path,
+            limit: 1,
+            expects: 'any',
+            namesUnlisted: true,
+            linksWithin: spec.linksWithin,
+          },
           signal,
         ),
       );

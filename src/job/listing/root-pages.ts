@@ -3,9 +3,11 @@
  *
  * The first pages of several roots are requested at once, because an index file costs at least one
  * request per line. A root where nothing exists, or that may not be listed, is reported at its
- * place in the order.
+ * place in the order. So is one for which the store responds with an error of its own, unless that
+ * happens to many in a row: then the store fails as a whole.
  */
-import { toRingloadError, toWireError, type ErrorCode, type WireError } from '../../base/errors.ts';
+import { fromWireError, toRingloadError, toWireError } from '../../base/errors.ts';
+import type { ErrorCode, WireError } from '../../base/errors.ts';
 import { comparePaths, isAtOrBelow, lastOf } from '../../ufs/path.ts';
 import type { ListPage, UfsObject, UnlistedPath } from '../../ufs/under-store.ts';
 import { itemsAfter, type RootItem, type PathList } from '../spec/path-list.ts';
@@ -45,6 +47,9 @@ const ROOT_FAILURES: ReadonlySet<ErrorCode> = new Set([
   'invalid_argument',
 ]);
 
+/** So many roots in a row may fail by errors of the store. */
+const BROKEN_MAX_COUNT = 8;
+
 type Listable = Exclude<RootItem, { readonly kind: 'pause' }>;
 
 /** A root, or a part of one, whose pages are being requested. */
@@ -62,6 +67,7 @@ export class RootPages implements PageSource {
   #slots: Slot[] = [];
   #given: { readonly cursor: string | undefined; readonly limit: number } | undefined;
   #parallelCount = PARALLEL_MAX_COUNT;
+  #brokenCount = 0;
 
   constructor(options: RootPagesOptions) {
     this.#options = options;
@@ -103,6 +109,7 @@ export class RootPages implements PageSource {
         return pageOf({ objects, unlisted, cursor, hasOwnOrder, done: false });
       }
       const page = await slot.page;
+      this.#countBroken(page);
       const taken = page.objects.slice(0, limit - count);
       objects.push(...taken);
       hasOwnOrder ||= page.hasOwnOrder === true;
@@ -115,6 +122,13 @@ export class RootPages implements PageSource {
       this.#goOn(slot, page, { takenCount: taken.length, toldCount: told.length, limit });
     }
     return pageOf({ objects, unlisted, cursor, hasOwnOrder, done: true });
+  }
+
+  /** @throws the error of the store after too many such roots in a row */
+  #countBroken({ objects, unlisted: [first] = [] }: JobPage): void {
+    const isBroken = objects.length === 0 && first && !first.isFile && isServerError(first.error);
+    this.#brokenCount = isBroken ? this.#brokenCount + 1 : 0;
+    if (isBroken && this.#brokenCount > BROKEN_MAX_COUNT) throw fromWireError(first.error);
   }
 
   #goOn(
@@ -214,9 +228,16 @@ async function firstPage(
     return { objects: page.objects.filter(({ path }) => path === root), done: true };
   } catch (thrown) {
     const error = toRingloadError(thrown);
-    if (from !== undefined || !ROOT_FAILURES.has(error.code)) throw error;
+    const isUnusable = error.code === 'ufs_bad_response' && error.details['final'] === true;
+    const isOfRoot = ROOT_FAILURES.has(error.code) || isUnusable || isServerError(error);
+    if (from !== undefined || !isOfRoot) throw error;
     return unlistedPage(root, toWireError(error));
   }
+}
+
+/** The store has responded, with a status such as 500. */
+function isServerError({ code, details }: WireError): boolean {
+  return code === 'ufs_unavailable' && Number(details?.['status']) >= 500;
 }
 
 function unlistedPage(path: string, error: WireError): JobPage {

@@ -9,7 +9,7 @@ import { RingloadError, toWireError } from '../../base/errors.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import type { JobId, PeerId, Term } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
-import type { FileCatalog } from '../../cache/file-catalog.ts';
+import { nameOf, type FileCatalog } from '../../cache/file-catalog.ts';
 import { endedLease, type SegmentStore } from '../../cache/segment-store.ts';
 import {
   leaseOf,
@@ -29,21 +29,19 @@ import {
 } from '../protocol.ts';
 import { ChainedTasks } from './chained-tasks.ts';
 import { hashSegments, type HasherOptions } from './file-hasher.ts';
+import { Intake, type IntakeLimits, type IntakeOptions } from './intake.ts';
 import { ResultOutbox } from './result-outbox.ts';
 import { TaskPerformer, type EndedTask, type PerformerOptions } from './task-performer.ts';
-import { TaskQueue, type Order, type TaskQueueLimits } from './task-queue.ts';
+import { TaskQueue, type Order } from './task-queue.ts';
 import { TaskSignals } from '../task-signals.ts';
 
-export interface ExecutorLimits extends TaskQueueLimits {
-  /** Window that is granted to the leader for each job. */
-  readonly windowTasks: number;
-  readonly windowBytes: number;
+export interface ExecutorLimits extends IntakeLimits {
   /** How long a result waits for others, so that they are sent together. */
   readonly resultDelayMs: number;
   readonly resultBatchMaxCount: number;
 }
 
-export interface ExecutorOptions extends PerformerOptions, HasherOptions {
+export interface ExecutorOptions extends PerformerOptions, HasherOptions, IntakeOptions {
   readonly store: SegmentStore & {
     /** Jobs that hold leases in this cache. */
     leaseHolders(): ReadonlySet<JobId>;
@@ -53,11 +51,6 @@ export interface ExecutorOptions extends PerformerOptions, HasherOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly limits: ExecutorLimits;
-  /**
-   * Number of fills that readers of this peer wait for. While it is above 0, fewer tasks run.
-   * Absent: there are no readers.
-   */
-  readonly demands?: { readonly value: number };
   /** Address of this peer, for messages about its cache. Absent: they name no peer. */
   readonly address?: () => string;
   /** Start generation of this process. */
@@ -85,6 +78,7 @@ export class Executor {
   readonly #options: ExecutorOptions;
   readonly #orders = new Map<JobId, Order>();
   readonly #performer: TaskPerformer;
+  readonly #intake: Intake;
   readonly #queue: TaskQueue;
   readonly #inventories = new SharedCount<InventoryReply>();
   #sweepTimer: Timer | undefined;
@@ -95,7 +89,8 @@ export class Executor {
     this.#options = options;
     this.#performer = new TaskPerformer(options);
     this.chained = new ChainedTasks(options);
-    this.#queue = new TaskQueue(options.limits, this.#run.bind(this), options);
+    this.#intake = new Intake(options);
+    this.#queue = new TaskQueue(this.#intake, this.#run.bind(this));
     this.#scheduleSweep();
   }
 
@@ -116,8 +111,13 @@ export class Executor {
     this.#checkRoom(order, batch);
     order.pendingCount += batch.tasks.length;
     this.#queue.add(order, batch);
-    const { windowTasks, windowBytes } = this.#options.limits;
-    return { windowTasks, windowBytes };
+    return this.#intake.windowFor(batch.options);
+  }
+
+  /** More tasks may run than before: starts them, and lets the leaders send more. */
+  widen(): void {
+    this.#queue.startTasks();
+    this.#beat();
   }
 
   /**
@@ -135,7 +135,11 @@ export class Executor {
     return await this.#inventories.take(lease, async () => {
       const { store, catalog, generation } = this.#options;
       const inventory = await store.inventory(lease);
-      const records = await catalog.heldInventory(leaseOf(request), request.path ?? '');
+      const { path = '', space } = request;
+      const records = await catalog.heldInventory(
+        leaseOf(request),
+        space ? nameOf({ path, space }) : path,
+      );
       return { inventory, records, generation };
     });
   }
@@ -145,7 +149,8 @@ export class Executor {
     const { path, version, sizeBytes, segmentSizeBytes } = file;
     const { store, catalog } = this.#options;
     // The job itself replaces its pass as a holder, so the mark counts in no inventory.
-    if (mark?.loadedBy) await this.#performer.records.put([mark], true, mark.loadedBy);
+    const isMarked = mark?.loadedBy !== undefined && !(await this.#performer.old.hides(mark));
+    if (isMarked) await this.#performer.records.put([mark], true, mark.loadedBy);
     for (let index = 0; index * segmentSizeBytes < sizeBytes; index += 1) {
       await store.drop({ path, version, segmentSizeBytes, index });
     }
@@ -242,6 +247,7 @@ export class Executor {
         pass: { jobId, run, term, pass },
         to: from,
         tally: () => this.#performer.tallyOf(jobId),
+        pace: () => this.#intake.paceOf(jobId, batch.options, this.#queue.isHeldBySetting(jobId)),
         onRefused: () => {
           this.#abandon(order);
         },
@@ -266,7 +272,7 @@ export class Executor {
   }
 
   #checkRoom(order: Order, batch: TaskBatch): void {
-    const maxCount = PENDING_MAX_WINDOWS * this.#options.limits.windowTasks;
+    const maxCount = PENDING_MAX_WINDOWS * this.#intake.windowMaxCount;
     if (order.pendingCount === 0 || order.pendingCount + batch.tasks.length <= maxCount) return;
     const message = `${String(order.pendingCount)} tasks of job ${batch.jobId} are already waiting here`;
     throw new RingloadError('overloaded', message);
@@ -291,13 +297,17 @@ export class Executor {
       if (!order.abandoned) order.outbox.begun(id);
     };
     const onEnded = (ended: readonly EndedTask[]): void => {
-      for (const { task, result } of ended) {
+      for (const { task, result, isReplacing } of ended) {
         open.delete(task);
         this.chained.ended(task);
-        this.#answer(order, result instanceof RingloadError ? this.#failed(task, result) : result);
+        const answer = result instanceof RingloadError ? this.#failed(task, result) : result;
+        this.#answer(order, isReplacing ? { ...answer, isReplacing } : answer);
       }
       if (open.size === 0) order.signals.end(signal);
-      this.#queue.ended(ended.map(({ task }) => task));
+      this.#queue.ended(
+        order,
+        ended.map(({ task }) => task),
+      );
     };
     void this.#performer.perform({ pass: order.pass, batch, tasks, signal, onBegun, onEnded });
   }

@@ -1,7 +1,7 @@
 /** The hasher's side of the comparison of a file with its hash: see `leader/hash-checks.ts`. */
 import { RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
-import { formatDigest, segmentDigest } from '../../cache/digest.ts';
+import { segmentDigestText } from '../../cache/digest.ts';
 import { segmentKeyOf, segmentLengthOf } from '../../cache/segment-store.ts';
 import type { HashSegment } from '../../data/peer-segments.ts';
 import type { HashReply, HashRequest } from '../protocol.ts';
@@ -26,7 +26,7 @@ export async function hashSegments(
     }
     const order = { id, algorithm, key, endpoint, fileSizeBytes: file.sizeBytes };
     const { crc32c, value } = await hashSegment(order);
-    if (formatDigest(segmentDigest(key, segmentLengthOf(file, key.index), crc32c)) !== digest) {
+    if (segmentDigestText(key, segmentLengthOf(file, key.index), crc32c) !== digest) {
       const message = `${endpoint} sent other bytes for segment ${String(key.index)} than it had acknowledged`;
       throw new RingloadError('segment_corrupt', message);
     }

@@ -4,12 +4,15 @@
  */
 import { RingloadError } from '../../base/errors.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
-import { isSameContent, type FileCatalog } from '../../cache/file-catalog.ts';
+import { ownersOfCopies } from '../../base/copies.ts';
+import type { PeerId } from '../../base/ids.ts';
+import type { Owners } from '../../base/placement.ts';
+import { isCorrupt, isSameContent, type FileCatalog } from '../../cache/file-catalog.ts';
 import { RANK_HIGH, RANK_LOW, type Rank } from '../../cache/index/retention.ts';
 import type { PlannedSegment, SegmentPlan } from '../../cache/plan/cache-plan.ts';
-import { segmentKeyOf, type CacheUsage } from '../../cache/segment-store.ts';
+import { segmentKeyOf, segmentLengthOf, type CacheUsage } from '../../cache/segment-store.ts';
 import { FolderSums, folderOf } from '../plan/folder-sums.ts';
-import type { PlannedAnswers, PlannedOutcome } from '../plan/planned-owners.ts';
+import type { PlannedAnswers, PlannedOutcome, ReplacedBytes } from '../plan/planned-owners.ts';
 import { METADATA_ONLY_INDEX, type Task, type TaskBatch } from '../protocol.ts';
 import { recordOf } from './task-performer.ts';
 
@@ -18,7 +21,12 @@ export interface PlannedTasksOptions {
     plan(): SegmentPlan;
     usage(): Pick<CacheUsage, 'capacityBytes' | 'usedBytes'>;
   };
-  readonly catalog: Pick<FileCatalog, 'get'>;
+  readonly catalog: Pick<FileCatalog, 'get' | 'getAll'>;
+  /** Absent: the plan does not tell what the load replaces. */
+  readonly placement?: () => Pick<Owners, 'ownersOf' | 'selected'>;
+  readonly isPinned?: (path: string) => boolean;
+  /** Whether snapshots keep the old versions of the file. Default: none does. */
+  readonly hasSnapshots?: (path: string) => boolean;
   readonly clock: Clock;
 }
 
@@ -31,6 +39,7 @@ const LETTERS: Readonly<Record<PlannedSegment, string>> = { resident: 'h', store
 
 interface OpenPlan {
   readonly plan: SegmentPlan;
+  readonly replaced: Record<PeerId, ReplacedBytes>;
   timer: Timer;
   /** Resolves when the batches so far are answered. */
   last: Promise<unknown>;
@@ -54,6 +63,7 @@ export class PlannedTasks {
     const answers = open.last.then(async () => {
       let letters = '';
       for (const task of batch.tasks) letters += LETTERS[await this.#try(open.plan, batch, task)];
+      await this.#countReplaced(open, batch);
       return letters;
     });
     open.last = answers.catch(() => undefined);
@@ -85,6 +95,7 @@ export class PlannedTasks {
       usedAfterBytes: usedBytes + (open?.plan.addedBytes ?? 0),
       evictedBytes,
       evictions: folders.largest(),
+      ...(open && { replaced: open.replaced }),
       ...(obstacle !== undefined && { obstacle }),
     };
   }
@@ -113,9 +124,35 @@ export class PlannedTasks {
       timer.cancel();
       throw new RingloadError('overloaded', 'too many loads are being planned: try again');
     }
-    const open = { plan: this.#options.store.plan(), timer, last: Promise.resolve() };
+    const open = { plan: this.#options.store.plan(), replaced: {}, timer, last: Promise.resolve() };
     this.#plans.set(id, open);
     return open;
+  }
+
+  async #countReplaced({ replaced }: OpenPlan, batch: TaskBatch): Promise<void> {
+    const { catalog, isPinned, hasSnapshots } = this.#options;
+    const placement = this.#options.placement?.();
+    if (!placement) return;
+    const firsts = batch.tasks.filter(({ index, copy }) => index === 0 && !copy);
+    const wanted = firsts.map((task) => recordOf(batch, task));
+    const known = await catalog.getAll(wanted.map(({ path }) => path));
+    for (const [at, record] of wanted.entries()) {
+      const old = known[at];
+      if (!old || isCorrupt(old) || isSameContent(old, record)) continue;
+      const { path, segmented } = old;
+      if (hasSnapshots?.(path)) continue;
+      const pinnedShare = Number(isPinned?.(path) === true);
+      for (let index = 0; index * old.segmentSizeBytes < old.sizeBytes; index += 1) {
+        const length = segmentLengthOf(old, index);
+        for (const owner of ownersOfCopies(placement, { path, index, segmented }, old)) {
+          const { bytes = 0, pinnedBytes = 0 } = replaced[owner] ?? {};
+          replaced[owner] = {
+            bytes: bytes + length,
+            pinnedBytes: pinnedBytes + pinnedShare * length,
+          };
+        }
+      }
+    }
   }
 
   async #try(plan: SegmentPlan, batch: TaskBatch, task: Task): Promise<PlannedSegment> {

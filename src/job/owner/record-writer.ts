@@ -8,6 +8,7 @@ import { withAttributes } from '../../base/object-attributes.ts';
 import {
   isCorrupt,
   isSameContent,
+  nameOf,
   withLinkTarget,
   type FileCatalog,
   type FileRecord,
@@ -64,19 +65,19 @@ export class RecordWriter {
   }
 
   async #write(group: readonly Waiting[]): Promise<FileRecord[]> {
-    const paths = group.flatMap(({ records }) => records.map(({ path }) => path));
+    const paths = group.flatMap(({ records }) => records).map(nameOf);
     const known = await this.#catalog.getAll(paths);
     // A later record of this group may have the same path.
     const written = new Map<string, FileRecord>();
     const held: HeldRecord[] = [];
     for (const { records, reload, holder } of group) {
-      for (const wanted of records) {
-        const before = written.get(wanted.path) ?? known[held.length];
-        const merged = changed(before, wanted, reload);
+      records.forEach((wanted) => {
+        const before = written.get(nameOf(wanted)) ?? known[held.length];
+        const merged = confirmed(changed(before, wanted, reload), wanted);
         const record = compared(merged, wanted.comparison ?? lastingComparison(before, wanted));
-        written.set(wanted.path, record);
+        written.set(nameOf(wanted), record);
         held.push({ holder, record, isNew: record !== before });
-      }
+      });
     }
     await this.#catalog.hold(held);
     return held.map(({ record }) => record);
@@ -90,6 +91,12 @@ function changed(known: FileRecord | undefined, record: FileRecord, reload: bool
   if (reload || isCorrupt(known)) return attributed(record, attributes);
   const more = withCopiesOf(known, record) === known ? known : widened(known, record);
   return withLinkTarget(attributed(more, attributes), record.linkTarget);
+}
+
+/** A load that has found the version of a doubted record in the store gives it its number. */
+function confirmed(record: FileRecord, { afterChange = 0 }: FileRecord): FileRecord {
+  const isLater = record.isDoubted && afterChange > (record.afterChange ?? 0);
+  return isLater ? { ...record, afterChange } : record;
 }
 
 /** The mark of a corrupt version holds however the file is cut. */

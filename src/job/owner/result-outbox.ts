@@ -8,7 +8,7 @@ import { failpoint, pausePoint } from '../../base/failpoint.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { TallyCounts } from '../../cluster/job-record.ts';
-import type { LeaderTransport, PassRef, TaskResult } from '../protocol.ts';
+import type { LeaderTransport, PassRef, RunningNews, TaskResult } from '../protocol.ts';
 
 export interface OutboxOptions {
   readonly leader: LeaderTransport;
@@ -19,6 +19,8 @@ export interface OutboxOptions {
   readonly pass: PassRef;
   readonly to: PeerId;
   readonly tally: () => TallyCounts;
+  /** What each frame says about the owner itself. */
+  readonly pace: () => Pick<RunningNews, 'window' | 'bottleneck'>;
   /** Called when the leader refuses results of this order. */
   readonly onRefused: () => void;
 }
@@ -100,7 +102,7 @@ export class ResultOutbox {
     this.#timer?.cancel();
     this.#timer = undefined;
     this.#sending = true;
-    const { pass, to, generation, tally, leader, limits } = this.#options;
+    const { pass, to, generation, tally, pace, leader, limits } = this.#options;
     const results = this.#results.slice(0, limits.resultBatchMaxCount);
     const begun = this.#begun.splice(0);
     const progress = [...this.#progress];
@@ -109,7 +111,7 @@ export class ResultOutbox {
     try {
       const begins = pausePoint('owner.report.begin');
       if (begins) await begins;
-      const frame = { ...pass, results, tally: { ...tally() }, generation, ...news };
+      const frame = { ...pass, results, tally: { ...tally() }, generation, ...news, ...pace() };
       const sent = leader.sendResults(to, frame);
       failpoint('owner.report.sent');
       await sent;

@@ -12,9 +12,9 @@ import type { StopSignal } from '../../base/stop-signal.ts';
 import { formatSum, type CombinableSum } from '../../base/checksums/crc-combine.ts';
 import { invalidArgument, RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { JobId, PeerId } from '../../base/ids.ts';
-import { formatDigest, recordDigestText, segmentDigest } from '../../cache/digest.ts';
-import { withAttributes, type ObjectAttributes } from '../../base/object-attributes.ts';
-import type { FileCatalog, FileRecord } from '../../cache/file-catalog.ts';
+import { recordDigestText, segmentDigestText } from '../../cache/digest.ts';
+import type { ObjectAttributes } from '../../base/object-attributes.ts';
+import { partsSpaceOf, type FileCatalog, type FileRecord } from '../../cache/file-catalog.ts';
 import {
   segmentKeyOf,
   type ResidentSegment,
@@ -24,18 +24,21 @@ import {
 import type { TallyCounts } from '../../cluster/job-record.ts';
 import type { Loaded, LoadOutcome, LoadRequest } from '../../data/load-request.ts';
 import type { SegmentLoader } from '../../data/segment-loader.ts';
+import { checkValidatorKept, lacksValidator } from '../../ufs/validators.ts';
 import {
   leaseOf,
   METADATA_ONLY_INDEX,
+  weightOf,
   type PassRef,
   type Task,
   type TaskBatch,
   type TaskOptions,
   type TaskResult,
 } from '../protocol.ts';
+import { OldVersions, type OldVersionsOptions } from './old-versions.ts';
 import { RecordWriter } from './record-writer.ts';
 
-export interface PerformerOptions {
+export interface PerformerOptions extends OldVersionsOptions {
   readonly store: Pick<SegmentStore, 'open' | 'drop' | 'lease'>;
   readonly catalog: FileCatalog;
   readonly loader: SegmentLoader;
@@ -75,12 +78,19 @@ export interface TaskGroup {
 export interface EndedTask {
   readonly task: Task;
   readonly result: TaskResult | RingloadError;
+  /** With an error: as in {@link TaskResult}. */
+  readonly isReplacing?: true;
 }
 
 /** The request of a task for its segment. */
 interface Work extends LoadRequest {
   readonly task: Task;
-  record: FileRecord;
+  /** What the task wants to store. It gets what the load finds out. */
+  readonly record: Mutable<FileRecord>;
+  /** What the catalogue has made of it. */
+  stored: FileRecord | undefined;
+  /** The catalogue keeps the record of another version instead. */
+  isReplacing: boolean;
   loadCount: number;
 }
 
@@ -101,45 +111,66 @@ export class TaskPerformer {
   readonly #options: PerformerOptions;
   readonly #tallies = new BoundedMap<JobId, Mutable<TallyCounts>>(TALLY_MAX_COUNT);
   readonly records: RecordWriter;
+  readonly old: OldVersions;
 
   constructor(options: PerformerOptions) {
     this.#options = options;
     this.records = new RecordWriter(options.catalog);
+    this.old = new OldVersions(options);
   }
 
   /** Never rejects. `onEnded` is not called before this call has returned. */
   async perform(group: TaskGroup): Promise<void> {
-    const { batch, signal } = group;
-    const { store, whenFreed } = this.#options;
-    const meter = this.#meterOf(batch.jobId);
+    const meter = this.#meterOf(group.batch.jobId);
     const works: Work[] = [];
     await Promise.resolve();
-    for (const task of group.tasks) {
-      try {
-        const record = recordOf(batch, task);
-        const freed = whenFreed?.(record.path, batch.afterFree ?? 0, signal);
-        if (freed) await freed;
-        if (task.index === METADATA_ONLY_INDEX) {
-          group.onEnded([{ task, result: await this.#storeRecord(group, task, record) }]);
-          continue;
-        }
-        const work = this.#workOf(group, task, record, meter);
-        if (batch.files[task.file]?.isRefetched === true) await store.drop(work.key);
-        works.push(work);
-      } catch (thrown) {
-        group.onEnded([{ task, result: toRingloadError(thrown) }]);
-      }
-    }
+    const waits = group.tasks.map((task) => this.#prepare(group, task, meter, works));
+    await Promise.all(waits.filter((wait) => wait !== undefined));
     this.#load(group, works);
   }
 
-  async #storeRecord(
-    { pass, batch }: TaskGroup,
-    task: Task,
-    record: FileRecord,
-  ): Promise<TaskResult> {
+  /**
+   * Adds the request of the task to `works`, or ends the task.
+   * @returns a promise if that takes more than this call
+   */
+  #prepare(group: TaskGroup, task: Task, meter: Meter, works: Work[]): Promise<void> | undefined {
+    const { batch, signal } = group;
+    const fail = (thrown: unknown): void => {
+      group.onEnded([{ task, result: toRingloadError(thrown) }]);
+    };
+    try {
+      const record = recordOf(batch, task);
+      const begin = (): Promise<unknown> | undefined => {
+        if (task.index === METADATA_ONLY_INDEX) return this.#storeRecord(group, task, record);
+        const work = this.#workOf(group, task, record, meter);
+        if (work.isRefetched === true)
+          return this.#options.store.drop(work.key).then(() => works.push(work));
+        works.push(work);
+        return undefined;
+      };
+      const freed = this.#options.whenFreed?.(record.path, batch.afterFree ?? 0, signal);
+      const isDoubted = task.record && lacksValidator(record.version);
+      const ready = isDoubted ? this.#checkReplaced(record, freed) : freed;
+      return (ready ? ready.then(begin) : begin())?.then(() => undefined, fail);
+    } catch (thrown) {
+      fail(thrown);
+      return undefined;
+    }
+  }
+
+  /** @throws ufs_forbidden if the record must not replace the one in the catalogue */
+  async #checkReplaced({ path, version }: FileRecord, freed?: Promise<void>): Promise<void> {
+    await freed;
+    checkValidatorKept(path, (await this.#options.catalog.get(path))?.version, version);
+  }
+
+  async #storeRecord(group: TaskGroup, task: Task, record: FileRecord): Promise<void> {
+    const { pass, batch } = group;
     const [stored] = await this.records.put([record], batch.options.reload, leaseOf(pass));
-    return resultOf(task, record, stored?.loadedBy === batch.jobId);
+    await this.#writeSnapshot(group, [{ task, record, stored }]);
+    // A task that waits for the room of the old version may follow at once, on any peer.
+    if (record.sizeBytes > 0) await this.#options.deadVersions?.reported();
+    group.onEnded([{ task, result: resultOf(task, record, stored?.loadedBy === batch.jobId) }]);
   }
 
   #load(group: TaskGroup, works: readonly Work[]): void {
@@ -152,41 +183,74 @@ export class TaskPerformer {
    * step that can fail may come after it.
    */
   async #keep(group: TaskGroup, loaded: readonly Loaded<Work>[]): Promise<void> {
-    const { batch } = group;
     const holder = leaseOf(group.pass);
     const ended: EndedTask[] = [];
     let stored: StoredWork[] = [];
-    for (const { request: work, outcome } of loaded) {
-      if (outcome instanceof RingloadError) ended.push({ task: work.task, result: outcome });
-      else stored.push({ work, outcome });
-    }
+    loaded.forEach(({ request: work, outcome }) => {
+      if (!(outcome instanceof RingloadError)) stored.push({ work, outcome });
+      else if (outcome.code === 'cache_full') void this.#takeFull(group, work, outcome);
+      else ended.push({ task: work.task, result: outcome });
+    });
     try {
-      await this.#writeRecords(batch, stored, holder);
+      await this.#writeRecords(group.batch, stored, holder);
+      if (group.batch.space)
+        await this.#writeSnapshot(
+          group,
+          stored.map(({ work }) => work),
+        );
       group.signal.throwIfAborted();
     } catch (thrown) {
       for (const { work } of stored)
         ended.push({ task: work.task, result: toRingloadError(thrown) });
       stored = [];
     }
-    for (const { work, outcome } of stored) {
-      const { task, key } = work;
-      if (this.#options.store.lease(key, holder)) {
-        const result = segmentResultOf(batch, work, outcome);
-        const wanted = batch.files[task.file]?.sum;
-        const sum =
-          wanted &&
-          (outcome.sum ??
-            (await this.#knownSum(wanted, { batch, task, segment: outcome.segment })));
-        if (sum !== undefined) result.sum = sum;
-        ended.push({ task, result });
-      } else if (++work.loadCount < LOAD_MAX_COUNT) {
-        this.#load(group, [work]);
-      } else {
-        const message = `segment ${String(key.index)} of ${key.path} was evicted several times before it could be leased`;
-        ended.push({ task, result: new RingloadError('cache_io', message) });
-      }
-    }
+    const sums = stored.map((each) => this.#lease(group, each, holder, ended));
+    await Promise.all(sums.filter((sum) => sum !== undefined));
     if (ended.length > 0) group.onEnded(ended);
+  }
+
+  /** Loads the segment again if dead versions have made room. Never rejects. */
+  async #takeFull(group: TaskGroup, work: Work, error: RingloadError): Promise<void> {
+    const { task } = work;
+    if (++work.loadCount < LOAD_MAX_COUNT && (await this.#options.deadVersions?.makeRoom())) {
+      this.#load(group, [{ ...work }]);
+      return;
+    }
+    const isReplacing = task.record && (await this.old.isReplacedBy(work).catch(() => false));
+    group.onEnded([{ task, result: error, ...(isReplacing && { isReplacing }) }]);
+  }
+
+  /**
+   * Adds the task to `ended`, or loads its segment again.
+   * @returns a promise while its result lacks a checksum
+   */
+  #lease(
+    group: TaskGroup,
+    { work, outcome }: StoredWork,
+    holder: JobId,
+    ended: EndedTask[],
+  ): Promise<void> | undefined {
+    const { batch } = group;
+    const { task, key } = work;
+    if (this.#options.store.lease(key, holder)) {
+      if (batch.space) this.#options.store.lease(key, batch.space as JobId);
+      const result = segmentResultOf(batch, work, outcome);
+      ended.push({ task, result });
+      const wanted = batch.files[task.file]?.sum;
+      if (wanted === undefined) return undefined;
+      const found = outcome.sum ?? this.#knownSum(wanted, { batch, task, ...outcome });
+      return Promise.resolve(found).then((sum) => {
+        if (sum !== undefined) result.sum = sum;
+      });
+    }
+    if (++work.loadCount < LOAD_MAX_COUNT) {
+      // The catalogue may still refer to the record that it has got.
+      this.#load(group, [{ ...work, record: { ...work.record } }]);
+    } else {
+      const message = `segment ${String(key.index)} of ${key.path} was evicted several times before it could be leased`;
+      ended.push({ task, result: new RingloadError('cache_io', message) });
+    }
+    return undefined;
   }
 
   /** Counts the segments as work of the job, and stores the records that their tasks carry. */
@@ -196,22 +260,32 @@ export class TaskPerformer {
     holder: JobId,
   ): Promise<void> {
     const tally = this.tallyOf(batch.jobId);
-    const homed: Work[] = [];
-    for (const { work, outcome } of stored) {
+    let homed: Work[] = [];
+    const followed: Work[] = [];
+    stored.forEach(({ work, outcome }) => {
       const { task } = work;
       if (outcome.own && outcome.filled) {
         tally.segmentCount += 1;
         tally.storedBytes += task.length;
       }
-      const isAsked = outcome.attributes === undefined && task.follows === true && task.record;
-      const attributes = isAsked
-        ? await this.#attributesFromSource(task, work.key)
-        : outcome.attributes;
-      if (attributes) work.record = withAttributes(work.record, attributes);
+      if (outcome.attributes) work.record.attributes = outcome.attributes;
+      else if (task.follows === true && task.record) followed.push(work);
       if (outcome.isChecked === true && batch.files[task.file]?.hasHash === true) {
-        work.record = { comparison: digestOf(outcome), ...work.record };
+        work.record.comparison ??= digestOf(outcome);
       }
       if (task.record) homed.push(work);
+    });
+    for (const { task, key, record } of followed) {
+      const attributes = await this.#attributesFromSource(task, key);
+      if (attributes) record.attributes = attributes;
+    }
+    // A file of one segment is whole with it.
+    const partial = homed.filter(({ task, record }) => task.length < record.sizeBytes);
+    if (partial.length > 0 && batch.options.switchesRecords) {
+      await Promise.all(
+        partial.map(async (work) => (work.isReplacing = await this.old.isReplacedBy(work))),
+      );
+      homed = homed.filter(({ isReplacing }) => !isReplacing);
     }
     if (homed.length === 0) return;
     const records = await this.records.put(
@@ -219,7 +293,21 @@ export class TaskPerformer {
       false,
       holder,
     );
-    homed.forEach((work, position) => (work.record = records[position] ?? work.record));
+    homed.forEach((work, position) => (work.stored = records[position]));
+  }
+
+  /** Stores the files in the space of the pass, if it makes a snapshot. */
+  async #writeSnapshot(
+    { batch: { space }, pass }: TaskGroup,
+    works: readonly Pick<Work, 'task' | 'record' | 'stored'>[],
+  ): Promise<void> {
+    if (space === undefined) return;
+    const records = works.map(({ task, record, stored }): FileRecord => {
+      if (!task.record) return { ...record, space: partsSpaceOf(space) };
+      const attributes = stored?.version === record.version ? stored.attributes : undefined;
+      return { ...(attributes && { attributes }), ...record, space };
+    });
+    await this.records.put(records, false, leaseOf(pass));
   }
 
   /** Asks the fetcher for the attributes of a followed object, which the leader did not know. */
@@ -291,10 +379,13 @@ export class TaskPerformer {
       follows: task.follows,
       isChained: task.isChained,
       onBegun: isFollowed ? onBegun.bind(undefined, task) : undefined,
+      share: { id: jobId, weight: weightOf(options) },
       bandwidthBps,
       bandwidthGroup: bandwidthBps === undefined ? undefined : jobId,
       task,
       record,
+      stored: undefined,
+      isReplacing: false,
       loadCount: 0,
     };
   }
@@ -330,18 +421,21 @@ function resultOf(task: Task, record: FileRecord, isOurs: boolean): Mutable<Task
 
 function segmentResultOf(
   batch: TaskBatch,
-  { task, record }: Work,
+  { task, record: wanted, stored, isReplacing }: Work,
   outcome: LoadOutcome,
 ): Mutable<TaskResult> {
-  const result = resultOf(task, record, outcome.segment.loadedBy === batch.jobId);
+  const record = stored ?? wanted;
+  const done = isReplacing ? { ...task, record: false } : task;
+  const result = resultOf(done, record, outcome.segment.loadedBy === batch.jobId);
+  if (isReplacing) result.isReplacing = true;
   result.digest = digestOf(outcome);
   if (outcome.isChecked === true) result.isChecked = true;
-  if (record.attributes && areAttributesNews(batch, task)) result.attributes = record.attributes;
+  if (record.attributes && areAttributesNews(batch, done)) result.attributes = record.attributes;
   return result;
 }
 
 function digestOf({ digest, segment: { key, lengthBytes, crc32c } }: LoadOutcome): string {
-  return formatDigest(digest ?? segmentDigest(key, lengthBytes, crc32c));
+  return digest ?? segmentDigestText(key, lengthBytes, crc32c);
 }
 
 /** Whether the leader did not send the object's attributes, and other homes need them. */
@@ -386,5 +480,6 @@ export function recordOf(batch: TaskBatch, task: Task): FileRecord {
   if (linkTarget !== undefined) record.linkTarget = linkTarget;
   if (attributes) record.attributes = attributes;
   if (afterFree > 0) record.afterFree = afterFree;
+  if (batch.afterChange) record.afterChange = batch.afterChange;
   return record;
 }

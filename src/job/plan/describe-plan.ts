@@ -5,12 +5,18 @@ import type { ClusterState } from '../../cluster/cluster-state.ts';
 import { runElapsedOf, type JobRecord } from '../../cluster/job-record.ts';
 import { lackOfCapacity, lackOfPeers } from '../leader/feasibility.ts';
 import type { Placement } from '../placement.ts';
-import { keptFileWarnings, noMatchWarning, storeWaitWarning } from '../report/warnings.ts';
+import {
+  hiddenWarnings,
+  singleCopyWarnings,
+  keptFileWarnings,
+  noMatchWarning,
+  storeWaitWarning,
+} from '../report/warnings.ts';
 import type { LoadPlan, PlannedCounters, PlannedPeer } from '../report/load-plan.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { CountedListing, FilterCount, PlannedRemoval } from './counted-listing.ts';
 import { FolderSums } from './folder-sums.ts';
-import type { PlannedOwners, PlannedOutcome } from './planned-owners.ts';
+import type { PlannedOwners, PlannedOutcome, ReplacedBytes } from './planned-owners.ts';
 import type { PassOutcome } from './planned-pass.ts';
 
 export interface PlannedCluster {
@@ -65,7 +71,7 @@ export function describePlan(found: Findings, options: PlannedCluster): LoadPlan
     complete: isWhole,
     ...(!isWhole && cursor !== undefined && { coveredTo: cursor }),
     fits: obstacles.length === 0,
-    warnings: [...obstacles, ...remarksOf(found, options)],
+    warnings: [...obstacles, ...crowdedPeers(found, rows), ...remarksOf(found, options)],
     ...(caveats.length > 0 && { caveats }),
     counters,
     ...(zones.size > 1 && { crossZoneBytes: owners.crossZoneBytes }),
@@ -85,23 +91,55 @@ export function describePlan(found: Findings, options: PlannedCluster): LoadPlan
 function peerRow(
   peerId: PeerId,
   told: PlannedOutcome | undefined,
-  { owners }: Findings,
+  found: Findings,
   { members }: ClusterState,
 ): PlannedPeer {
-  const sum = owners.sums.get(peerId);
+  const sum = found.owners.sums.get(peerId);
+  // What has no room beside the pinned old versions gets theirs.
+  const regainedBytes = Math.min(sum?.lackingBytes ?? 0, replacedAt(peerId, found).pinnedBytes);
+  const { bytes, pinnedBytes } = replacedAt(peerId, found);
+  // Evictions take old versions too, and which ones is not known here.
+  const deadBytes = Math.min(
+    told?.usedBytes ?? 0,
+    Math.max(pinnedBytes, bytes - (told?.evictedBytes ?? 0)),
+  );
   return {
     peerId,
     address: members.get(peerId)?.address ?? '',
     ...(told && {
       capacityBytes: told.capacityBytes,
       usedBytes: told.usedBytes,
-      usedAfterBytes: told.usedAfterBytes,
+      usedAfterBytes: told.usedAfterBytes + regainedBytes - deadBytes,
       evictedBytes: told.evictedBytes,
     }),
-    storedBytes: sum?.storedBytes ?? 0,
+    storedBytes: (sum?.storedBytes ?? 0) + regainedBytes,
     skippedBytes: sum?.heldBytes ?? 0,
-    lackingBytes: sum?.lackingBytes ?? 0,
+    lackingBytes: (sum?.lackingBytes ?? 0) - regainedBytes,
   };
+}
+
+function replacedAt(peerId: PeerId, { peers }: Findings): ReplacedBytes {
+  const sum = { bytes: 0, pinnedBytes: 0 };
+  for (const told of peers.values()) {
+    sum.bytes += told?.replaced?.[peerId]?.bytes ?? 0;
+    sum.pinnedBytes += told?.replaced?.[peerId]?.pinnedBytes ?? 0;
+  }
+  return sum;
+}
+
+/** Names the peers that cannot keep all old versions until the new ones are whole. */
+function crowdedPeers(found: Findings, rows: readonly PlannedPeer[]): string[] {
+  return rows.flatMap(({ peerId, address, evictedBytes = 0 }) => {
+    const { bytes, pinnedBytes } = replacedAt(peerId, found);
+    const lacksRoom = (found.owners.sums.get(peerId)?.lackingBytes ?? 0) > 0;
+    const both = `peer ${address} has no room for the new versions beside ${formatSize(bytes)} of old ones`;
+    if (lacksRoom && pinnedBytes > 0)
+      return `${both}: the load replaces file by file, and may give up the old version of a file before it has the new one`;
+    const mayEvict = evictedBytes > 0 && bytes > pinnedBytes;
+    return mayEvict
+      ? `${both}: the load replaces file by file, and may evict old versions early`
+      : [];
+  });
 }
 
 /** Why the load cannot succeed. */
@@ -130,7 +168,7 @@ function remarksOf(
   { state, placement }: PlannedCluster,
 ): string[] {
   const nameOf = (id: PeerId): string => state.members.get(id)?.address ?? id;
-  const remarks: string[] = [];
+  const remarks = [...hiddenWarnings(spec, state), ...singleCopyWarnings(spec)];
   const noMatch = outcome.isWhole ? noMatchWarning(spec, outcome.counters) : undefined;
   if (noMatch !== undefined) remarks.push(noMatch);
   if (listing.lister.warning !== undefined) remarks.push(listing.lister.warning);

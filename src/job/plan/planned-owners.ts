@@ -22,8 +22,16 @@ export interface PlannedOutcome {
   readonly usedAfterBytes: number;
   readonly evictedBytes: number;
   readonly evictions: readonly PlannedEviction[];
+  /** By owner, the old versions that the load replaces. Each home tells of the files that it fetches. */
+  readonly replaced?: Readonly<Record<PeerId, ReplacedBytes>>;
   /** Why something had no room. */
   readonly obstacle?: string;
+}
+
+export interface ReplacedBytes {
+  readonly bytes: number;
+  /** The part that no eviction of the plan has counted as room. */
+  readonly pinnedBytes: number;
 }
 
 /** How a plan reaches the owners. Nothing is stored or evicted there. */

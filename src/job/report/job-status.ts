@@ -1,4 +1,5 @@
 /** The status of a job: one value that all reports, API dialects and progress bars use. */
+import type { Bottleneck } from '../../base/bottleneck.ts';
 import type { ErrorCode } from '../../base/errors.ts';
 import type { Epoch, JobId, PeerId, Term } from '../../base/ids.ts';
 import type { JobSpec } from '../spec/spec.ts';
@@ -102,6 +103,8 @@ export interface PeerRow {
   readonly copiedBytes: number;
   /** Tasks assigned and not yet answered. */
   readonly inflightTaskCount: number;
+  /** What has limited this peer in the last seconds. Absent: it is idle, or does not tell. */
+  readonly bottleneck?: Bottleneck;
 }
 
 /** What one peer, or all peers together, held at the verdict. */
@@ -155,6 +158,8 @@ export interface JobStatus {
   readonly warning?: string;
   /** What is left of a wait that a store has announced. Absent: the job does not wait for one. */
   readonly storeWaitMs?: number;
+  /** What has limited the running job in the last seconds. Absent: that is not known. */
+  readonly bottleneck?: Bottleneck;
   /** Promises of a load that the protocols of its stores cannot keep. Absent: none. */
   readonly caveats?: readonly string[];
   /** Why a job FAILED. */

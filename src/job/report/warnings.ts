@@ -7,6 +7,8 @@ import type { KeptFiles } from '../../cluster/job-record.ts';
 import { kindOf } from '../../stores/table.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { JobCounters } from './job-status.ts';
+import { hasSeveralCopies } from '../../base/copies.ts';
+import { currentOf, setsAround, type SnapshotState } from '../../cluster/snapshot-record.ts';
 
 type Counters = Pick<JobCounters, 'listedFiles' | 'filteredFiles'>;
 
@@ -76,6 +78,31 @@ export function caveatsOf(
 
 export function storeWaitWarning(waitMs: number): string {
   return `the store limits requests, and has asked to wait: the load goes on in ${Math.ceil(waitMs / 1000)} s`;
+}
+
+export function unversionedWarning(path: string): string {
+  return `the store tells neither an ETag nor a time of some files (such as ${path}), so a change that keeps the size is not noticed: 'ringload load --reload' fetches them anew`;
+}
+
+/** For a load that makes no snapshot of a path that has one. */
+export function hiddenWarnings(
+  { snapshot, path, paths = [path], index }: JobSpec,
+  state: SnapshotState,
+): string[] {
+  const sets = new Set((snapshot ?? index) ? [] : paths.flatMap((each) => setsAround(state, each)));
+  return [...sets]
+    .slice(0, 1)
+    .map(
+      (set) =>
+        `readers of ${set.root} stay on snapshot ${currentOf(set).id}: 'ringload load --snapshot' makes the next one`,
+    );
+}
+
+export function singleCopyWarnings(spec: JobSpec): string[] {
+  if (!spec.snapshot || hasSeveralCopies(spec)) return [];
+  return [
+    'the snapshot has a single copy: with one peer it loses files that the store may not have any more; use --replicas 2',
+  ];
 }
 
 export const FREE_ADVICE = "'ringload cache free PATH' removes what must not be served";

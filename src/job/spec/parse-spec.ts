@@ -41,6 +41,7 @@ export function parseJobSpec(
     verify: fields.boolean('verify') ?? JOB_DEFAULTS.verify,
     partialListing: fields.boolean('partialListing') ?? JOB_DEFAULTS.partialListing,
     ...deletionOptions(fields),
+    ...fields.snapshot(),
     ...given('fileFilterRegex', fileFilterRegex),
     ...pathFilters(fields),
     ...given('priority', fields.priority()),

@@ -196,6 +196,33 @@ export class SpecFields {
     throw refused(given, 'must be a duration from 1s to 366d');
   }
 
+  /** @throws invalid_argument also for fields that do not go with a snapshot, or need one */
+  snapshot(): Pick<JobSpec, 'snapshot' | 'keepSnapshots' | 'when'> {
+    const { path } = this.roots();
+    const marker = this.#given.get('when');
+    if (this.boolean('snapshot') !== true) {
+      const stray = marker ?? this.#given.get('keepSnapshots');
+      if (stray) throw refused(stray, 'needs snapshot');
+      return {};
+    }
+    const several = this.#given.get('index') ?? (this.roots().paths && this.#given.get('paths'));
+    if (several) throw refused(several, 'does not go with snapshot, which is of one path');
+    for (const field of ['metadataOnly', 'keepDeleted'] as const) {
+      if (this.boolean(field)) throw invalidArgument(`snapshot and ${field} exclude each other`);
+    }
+    const max = JOB_LIMITS.keptSnapshotMaxCount;
+    const rule = { fallback: JOB_DEFAULTS.keepSnapshots, min: 1, max };
+    const fields = { snapshot: true, keepSnapshots: this.integer('keepSnapshots', rule) } as const;
+    if (!marker) return fields;
+    const name = text(marker);
+    const when = name.startsWith(`${path}/`) ? name.slice(path.length + 1) : name;
+    if (when.split('/').some((part) => /^\.{0,2}$/.test(part))) {
+      throw refused(marker, `must name a file below ${path}, such as _SUCCESS`);
+    }
+    canonicalRoot(`${path}/${when}`);
+    return { ...fields, when };
+  }
+
   globs(field: 'include' | 'exclude'): readonly string[] | undefined {
     const given = this.#given.get(field);
     if (given === undefined) return undefined;

@@ -37,6 +37,14 @@ export interface JobSpec extends Copies {
   readonly keepDeleted?: true;
   /** Deleted files are removed even where an admin has pinned them. */
   readonly evenPinned?: true;
+  /** The load makes a snapshot of its path: see docs/SNAPSHOTS.md. */
+  readonly snapshot?: true;
+  /** So many of the newest snapshots are kept. */
+  readonly keepSnapshots?: number;
+  /** The snapshot waits until the store has this file. Relative to the path. */
+  readonly when?: string;
+  /** The principal that asks for the snapshot. Clients do not send it. */
+  readonly madeBy?: string;
   /** Start before the listing ends; the total stays unknown until then. */
   readonly partialListing: boolean;
   /** RE2 pattern that a file's last path component must match fully. */
@@ -51,7 +59,7 @@ export interface JobSpec extends Copies {
   readonly modifiedAfterMs?: number;
   /** The under store's modification time of a file must be earlier than this. */
   readonly modifiedBeforeMs?: number;
-  /** Waiting jobs get a place to run by priority, then by age. Default medium. */
+  /** Decides which jobs run, and their shares of a peer. Default medium. */
   readonly priority?: JobPriority;
   /**
    * How long nothing below the paths may be evicted, from the submit on. The rules of the paths keep it;
@@ -88,6 +96,7 @@ export const JOB_DEFAULTS = {
   verify: false,
   partialListing: false,
   batchSize: 200,
+  keepSnapshots: 2,
 } as const;
 
 /** Bounds of a spec; the replica count is also checked against the live peers. */
@@ -103,6 +112,7 @@ export const JOB_LIMITS = {
   segmentSizeMinBytes: 64 * 1024,
   segmentSizeMaxBytes: 1024 * 1024 * 1024,
   batchMaxSize: 10_000,
+  keptSnapshotMaxCount: 100,
 } as const;
 
 /** Every field of a request with its spellings, the preferred one first. */
@@ -133,6 +143,9 @@ const SPELLINGS = {
   keep: ['keep', 'keepMs'],
   keepDeleted: ['keepDeleted', 'keep-deleted'],
   evenPinned: ['evenPinned', 'even-pinned'],
+  snapshot: ['snapshot'],
+  keepSnapshots: ['keepSnapshots', 'keep-snapshots'],
+  when: ['when'],
 } as const;
 
 export type SpecField = keyof typeof SPELLINGS;

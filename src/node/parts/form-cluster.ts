@@ -3,6 +3,7 @@
  * storage.
  */
 import type { ClusterId, PeerId } from '../../base/ids.ts';
+import { ChangesInForce } from '../../cluster/changes-in-force.ts';
 import { readsFormat } from '../../cluster/cluster-format.ts';
 import { isPresent, type Announcement, presentIds } from '../../cluster/member.ts';
 import type { RingloadConfig } from '../../config/schema/schema.ts';
@@ -196,6 +197,7 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
     proposer,
     recovery: new Recovery({ ...shared, consensus, self }),
     frees: new FreesInForce(self, state),
+    changes: new ChangesInForce(state),
     ring,
     leader,
     endpointOf: (peer) => {

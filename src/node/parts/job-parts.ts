@@ -16,6 +16,8 @@ import type { FailureSink } from '../../job/leader/job-driver.ts';
 import type { CachedObjects } from '../../job/leader/job-lister.ts';
 import { MissedRemovals } from '../../job/leader/missed-removals.ts';
 import type { RunLimits } from '../../job/leader/run-contract.ts';
+import { RunListings } from '../../job/leader/runs/run-listings.ts';
+import { answerInheritance } from '../../job/owner/inheritance.ts';
 import { RunTimes } from '../../job/leader/run-times.ts';
 import type { ClusterParts } from '../../member/cluster-parts.ts';
 import type { Metrics } from '../../obs/metrics.ts';
@@ -26,6 +28,11 @@ import type { LocalParts } from './local-parts.ts';
 import { ownerLink, type OwnerLink } from '../../job/owner-link.ts';
 import { RemovalLink, type RemovalLinkOptions } from '../../cached/removal-link.ts';
 import type { RepairParts } from './repair-parts.ts';
+import { openDeadVersions } from './version-parts.ts';
+import type { DeadVersions } from '../../cached/versions/dead-versions.ts';
+import { spaceOfPass } from '../../cluster/snapshot-record.ts';
+import { isSpace } from '../../snapshots/spaces.ts';
+import { commitStep } from '../../snapshots/snapshot-steps.ts';
 
 interface Context {
   readonly local: Pick<
@@ -38,6 +45,8 @@ interface Context {
     | 'loader'
     | 'hashSegment'
     | 'demands'
+    | 'control'
+    | 'bandwidth'
     | 'expectLoad'
     | 'stores'
   >;
@@ -47,6 +56,10 @@ interface Context {
   readonly names?: CachedObjects;
   /** What loads need to remove deleted files. Absent: these stay. */
   readonly readers?: RemovalLinkOptions['readers'];
+  /** As `FileFinder` has it. Default false. */
+  readonly mayTrustCaches?: (path: string) => boolean;
+  /** Orders the removals. Absent: only the peers in reach learn of them. */
+  readonly writes?: RemovalLinkOptions['writes'];
   readonly config: Pick<RingloadConfig, 'liveness' | 'raft' | 'load'>;
   readonly limits: { readonly run: RunLimits; readonly owner: ExecutorLimits };
   readonly failuresOf: (jobId: JobId) => FailureSink;
@@ -60,6 +73,8 @@ export function openJobParts(context: Context): {
   readonly times: RunTimes;
   readonly caches: RemovalLink | undefined;
   readonly owners: OwnerLink;
+  readonly listings: RunListings;
+  readonly deadVersions: DeadVersions;
   /** Whether every segment lies on its owners. Only the leader knows it. */
   readonly isPlacementInOrder: () => boolean;
 } {
@@ -71,15 +86,34 @@ export function openJobParts(context: Context): {
   state.onChange((next) => {
     times.follow(next);
   });
+  const append = (command: Command) => proposer.commitAsLeader(times.timed(command));
+  let stepCount = 0;
   const commit = async (command: Command): Promise<void> => {
-    await proposer.commitAsLeader(times.timed(command));
+    if (command.kind === 'job.finish' && command.listed) {
+      const step = [self, local.identity.generation, ++stepCount].join(' ');
+      await commitStep({ commit: append, clock }, step, command);
+    } else {
+      await append(command);
+    }
     if (command.kind === 'job.finish') countFiles(metrics, command.checkpoint.counters);
   };
-  const link = ownerLink(calls, () => cluster.frees.lastFree, self);
-  const executor = openExecutor(context, link);
+  const link = ownerLink(
+    calls,
+    () => cluster.frees.lastFree,
+    self,
+    ({ jobId, run, pass }) => {
+      const job = state.current.jobs.get(jobId);
+      return job?.run === run ? spaceOfPass(job, pass) : undefined;
+    },
+  );
+  const deadVersions = openDeadVersions(context);
+  const executor = openExecutor(context, link, deadVersions);
   calls.attributes.handle((key) => executor.chained.attributesOf(key));
   const caches = openRemoval(context);
+  answerInheritance(calls, local);
+  const listings = new RunListings(calls);
   const coordinator = new Coordinator({
+    listings,
     stores: local.stores,
     ...(context.names && { cached: context.names }),
     ...(caches && { caches }),
@@ -124,6 +158,8 @@ export function openJobParts(context: Context): {
     times,
     caches,
     owners: link,
+    listings,
+    deadVersions,
     isPlacementInOrder: () => duties.isPlacementInOrder(),
   };
 }
@@ -133,12 +169,13 @@ function openRemoval({
   cluster,
   repair: { removed },
   readers,
+  writes,
   limits,
   closer,
   logger,
 }: Context): RemovalLink | undefined {
   if (!readers) return undefined;
-  const caches = new RemovalLink({ ...local, ...cluster, removed, readers });
+  const caches = new RemovalLink({ ...local, ...cluster, removed, readers, writes });
   const missed = new MissedRemovals({
     ...local,
     self: cluster.self,
@@ -163,13 +200,17 @@ function countFiles(metrics: Context['metrics'], counters: Readonly<Record<strin
 }
 
 function openExecutor(
-  { local, cluster, limits, metrics, closer, logger }: Context,
+  { local, cluster, limits, metrics, closer, logger, mayTrustCaches }: Context,
   link: OwnerLink,
+  deadVersions: DeadVersions,
 ): Executor {
   const { state, consensus, endpointOf, frees } = cluster;
   const executor = new Executor({
     ...local,
     leader: link,
+    deadVersions,
+    ...(mayTrustCaches && { mayTrustCaches }),
+    recordAt: (peer, path) => cluster.calls.record.ask(peer, { path }),
     logger,
     limits: limits.owner,
     generation: local.identity.generation,
@@ -203,6 +244,7 @@ function openExecutor(
       metrics.count('load_batches_refused_total', {});
     },
   });
+  if (local.control) local.control.onMore = () => executor.widen();
   let hasSeenJob = false;
   state.onChange(() => {
     executor.sweep();
@@ -217,6 +259,7 @@ function openExecutor(
 /** Releases leases that were restored at a restart but belong to jobs that have ended. */
 export function releaseEndedJobLeases(store: LocalParts['store'], { jobs }: ClusterState): void {
   for (const holder of store.leaseHolders()) {
+    if (isSpace(holder)) continue;
     const job = jobs.get(holder.split('/')[0] as JobId);
     if (!job || !isActiveState(job.state)) store.releaseLease(holder);
   }

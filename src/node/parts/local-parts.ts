@@ -29,7 +29,7 @@ import { startSegmentServer, type SegmentServer } from '../../serve/io/segment-s
 import { limitStores } from '../../data/limited-stores.ts';
 import { SilentPeers } from '../../data/silent-peers.ts';
 import type { HashedBytes, HashOrder, PeerSegments } from '../../data/peer-segments.ts';
-import { SlowDown } from '../../data/slow-down.ts';
+import type { RequestControl } from '../../data/control/request-control.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
 import type { Closer } from '../closer.ts';
 import { cacheThread } from '../ports/shared-cache.ts';
@@ -44,11 +44,11 @@ import type { LiveMounts } from '../../mounts/live-mounts.ts';
 import { InodeLink } from '../../mounts/io/inode-link.ts';
 import { MountHealth } from '../../mounts/mount-health.ts';
 import type { NodeOptions } from '../node-options.ts';
-import { openDataPlane, type OpenedDataPlane } from './open-data-plane.ts';
+import { openControl, openDataPlane, type OpenedDataPlane } from './open-data-plane.ts';
 import { openMounts } from './open-mounts.ts';
 import { openSegment } from './open-segment.ts';
 import { StallWatch } from '../../base/stall-watch.ts';
-import { processorTimes, systemClock, systemRandom } from '../system.ts';
+import { processMs, processorTimes, systemClock, systemRandom } from '../system.ts';
 import { SegmentLoader } from '../../data/segment-loader.ts';
 
 export interface LocalParts {
@@ -69,6 +69,9 @@ export interface LocalParts {
   readonly loader: SegmentLoader;
   /** Counts the fills that readers of this peer wait for. */
   readonly demands: DemandCount;
+  /** Absent: the limits of an owner are fixed. */
+  readonly control?: RequestControl;
+  readonly bandwidth?: Bandwidth;
   readonly dataServer: SegmentServer;
   /** The id is set when the peer belongs to a cluster; data endpoints use it in their token. */
   readonly cluster: { id: ClusterId | undefined };
@@ -90,12 +93,6 @@ export interface OpenedLocalParts extends LocalParts {
   /** Options for reading from other peers. */
   readonly peerReads: PeerAccess;
   readonly bandwidth: Bandwidth;
-  readonly slowDown: SlowDown;
-  /**
-   * `tell` is called when an under store asks to slow down. It is replaced when there are other
-   * members to tell.
-   */
-  readonly throttled: { tell: () => void };
   /**
    * `areKnownAt` tells whether the peer with that data endpoint knows requests for many segments. It
    * is replaced when there are other members.
@@ -120,7 +117,7 @@ export async function openLocalParts(
   await onDataDir(dataDir, () => mkdir(dataDir, { recursive: true, mode: 0o700 }));
   // Why first: the lock of the catalogue also locks the data directory, and nothing may be changed
   // without it.
-  const shared = new SharedRecords();
+  const shared = new SharedRecords(undefined, processMs);
   const stored: OpenedLocalParts['stored'] = { tell: () => undefined };
   const catalog = await onDataDir(dataDir, () =>
     LevelFileCatalog.open(join(dataDir, 'catalog'), logger, {
@@ -153,8 +150,7 @@ export async function openLocalParts(
     logger,
   });
   closer.add('segment cache', () => store.close());
-  const slowDown = new SlowDown(systemClock);
-  const throttled: OpenedLocalParts['throttled'] = { tell: () => void slowDown.complain() };
+  const control = closer.own('control of requests', openControl(loaded));
   const health = new MountHealth(systemClock);
   const hosts = new InodeLink();
   const caches: OpenedLocalParts['caches'] = { have: () => Promise.resolve(false) };
@@ -168,8 +164,8 @@ export async function openLocalParts(
     bandwidth,
     demands,
     peers: peerLimits,
-    onThrottled: () => {
-      throttled.tell();
+    onThrottled: (mount) => {
+      control.refused(mount);
     },
   });
   const cluster: LocalParts['cluster'] = { id: identity.membership?.clusterId };
@@ -180,7 +176,7 @@ export async function openLocalParts(
     ...peers,
     socketMaxCount: Math.ceil(descriptors.readers / 4),
   });
-  const limits = { descriptors, bandwidth, slowDown };
+  const limits = { descriptors, bandwidth, control };
   const { plane, expectLoad, isDirect } = openDataPlane(options, {
     store,
     stores,
@@ -263,9 +259,8 @@ export async function openLocalParts(
     descriptors,
     peerReads: peers,
     bandwidth,
-    slowDown,
+    control,
     expectLoad,
-    throttled,
     batches,
     shared,
     stored,

@@ -2,6 +2,8 @@
  * Opens the data plane, which fills the cache: lane threads, streams, and the limits that apply to
  * both.
  */
+import { availableParallelism } from 'node:os';
+import type { LoadedConfig } from '../../config/load.ts';
 import type { Bandwidth } from '../../data/bandwidth.ts';
 import type { DataPlane } from '../../data/data-plane.ts';
 import type { DemandCount } from '../../data/demand-count.ts';
@@ -14,14 +16,17 @@ import { ThreadDataPlane } from '../../data/io/store-thread/thread-fills.ts';
 import { StreamDataPlane } from '../../data/io/stream-data-plane.ts';
 import { LimitedDataPlane } from '../../data/limited-data-plane.ts';
 import type { PeerSegments } from '../../data/peer-segments.ts';
-import type { SlowDown } from '../../data/slow-down.ts';
+import { RequestControl } from '../../data/control/request-control.ts';
+import { StreamGate } from '../../data/control/stream-gate.ts';
+import { mountOf } from '../../ufs/path.ts';
 import type { FileSegmentStore } from '../../cache/io/file-segment-store.ts';
 import { isOwnFile } from '../../stores/table.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
 import type { Closer } from '../closer.ts';
 import type { DescriptorShares } from '../ports/descriptor-shares.ts';
 import type { NodeOptions } from '../node-options.ts';
-import { systemClock } from '../system.ts';
+import { boundsOf } from '../limits.ts';
+import { busyShareMeter, systemClock } from '../system.ts';
 
 export interface DataPlaneParts {
   readonly store: FileSegmentStore;
@@ -32,7 +37,7 @@ export interface DataPlaneParts {
   readonly descriptors: DescriptorShares;
   readonly bandwidth: Bandwidth;
   readonly demands: DemandCount;
-  readonly slowDown: SlowDown;
+  readonly control: RequestControl;
   readonly closer: Closer;
 }
 
@@ -47,44 +52,75 @@ export interface OpenedDataPlane {
 /** Share of the lane connections that is reserved for readers; they seldom need many at once. */
 const READERS_SOCKET_SHARE = 1 / 4;
 
+const REQUEST_START_COUNT = 16;
+/** Unless settings say less: requests to one endpoint, lane threads of a crew, and all their connections. */
+const REQUEST_MAX_COUNT = 1024;
+const THREAD_MAX_COUNT = 16;
+const SOCKET_MAX_COUNT = 2048;
+
+export function openControl(loaded: LoadedConfig): RequestControl {
+  return new RequestControl({
+    clock: systemClock,
+    busyShare: busyShareMeter(),
+    startCount: REQUEST_START_COUNT,
+    maxCount: boundsOf(loaded).connectionMaxCount ?? REQUEST_MAX_COUNT,
+  });
+}
+
 /**
  * Creates lanes with streams as their fallback, or streams alone. The same limits apply to both.
  */
 export function openDataPlane(options: NodeOptions, parts: DataPlaneParts): OpenedDataPlane {
-  const { store, stores, storeThread, peers, descriptors, bandwidth, slowDown, closer } = parts;
+  const { store, stores, storeThread, peers, descriptors, bandwidth, control, closer } = parts;
   const direct = measureDirectories(options, closer);
   const inThread = new ThreadDataPlane({ thread: storeThread, placer: store, peers, direct });
   const here = new StreamDataPlane({ stores, peers: parts.client, writer: store });
+  const gate = new StreamGate({
+    control,
+    clock: systemClock,
+    mountOf: (path) => mountOf(path, stores.mounts),
+    fill: (command, signal) => inThread.fill(command, signal),
+  });
+  closer.own('gate of streams', gate);
   const streams: DataPlane = {
     // The main thread makes the bytes of Ringload's own files, so they need no other thread.
     fill: (command, signal) => {
       const isOwn = command.source.kind === 'ufs' && isOwnFile(command.source.range.path);
-      return (isOwn ? here : inThread).fill(command, signal);
+      return (isOwn ? here : gate).fill(command, signal);
     },
     close: () => inThread.close(),
   };
   const { loaded, logger, metrics } = options;
-  const { lanes, ufs } = loaded.config;
+  const { lanes } = loaded.config;
   const isDirect = (path: string): boolean => lanes.directIo === 'auto' && direct.allows(path);
   if (lanes.threadCount === 0) {
     return {
       isDirect,
-      plane: new LimitedDataPlane(streams, bandwidth, slowDown),
+      plane: new LimitedDataPlane(streams, bandwidth),
       expectLoad: () => {
         storeThread.prepare();
       },
     };
   }
-  const { threadCount, directIo } = lanes;
-  const laneMaxCount = Math.ceil(ufs.connectionMaxCount / threadCount);
-  const readerSockets = Math.ceil(descriptors.lanes * READERS_SOCKET_SHARE);
+  const { directIo } = lanes;
+  const bounds = boundsOf(loaded);
+  // One core is left for the main thread.
+  const threadCount =
+    bounds.threadCount ?? Math.max(1, Math.min(THREAD_MAX_COUNT, availableParallelism() - 1));
+  const laneMaxCount = bounds.connectionMaxCount ?? Infinity;
+  const socketCount = Math.min(descriptors.lanes, SOCKET_MAX_COUNT);
+  const readerSockets = Math.ceil(socketCount * READERS_SOCKET_SHARE);
   const socketMaxCount = {
     readers: Math.ceil(readerSockets / threadCount),
-    loads: Math.ceil((descriptors.lanes - readerSockets) / threadCount),
+    loads: Math.ceil((socketCount - readerSockets) / threadCount),
   };
   const openFileMaxCount = Math.ceil(descriptors.regionFiles / (2 * threadCount));
   const threads = new LaneThreads({
     threadCount,
+    control,
+    onReplaced: (count) => {
+      metrics.count('connections_replaced_total', {}, count);
+    },
     directIo,
     laneMaxCount,
     socketMaxCount,
@@ -106,9 +142,10 @@ export function openDataPlane(options: NodeOptions, parts: DataPlaneParts): Open
   });
   return {
     isDirect,
-    plane: new LimitedDataPlane(plane, bandwidth, slowDown),
+    plane: new LimitedDataPlane(plane, bandwidth),
     expectLoad: () => {
       threads.expectLoad();
+      store.expectSegments();
       if (stores.mounts.some((mount) => !stores.storeOf(mount).moveRange)) storeThread.prepare();
     },
   };

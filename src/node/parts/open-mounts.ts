@@ -21,9 +21,9 @@ import { openUnderStore, tellNetwork } from '../../stores/open-stores.ts';
 import { meterStore } from '../../mounts/metered-stores.ts';
 import { kindOf } from '../../stores/table.ts';
 
-interface MountParts extends Required<
-  Pick<UnderStoreDependencies, 'onThrottled' | 'hosts' | 'isCached'>
-> {
+interface MountParts extends Required<Pick<UnderStoreDependencies, 'hosts' | 'isCached'>> {
+  /** Called when the store of a mount asks the store thread to slow down. */
+  readonly onThrottled: (mount: string) => void;
   readonly descriptors: DescriptorShares;
   readonly bandwidth: Bandwidth;
   readonly demands: DemandCount;
@@ -82,7 +82,6 @@ export async function openMounts(
       const note = health.restart(mount.path);
       const dependencies: UnderStoreDependencies = {
         clock: systemClock,
-        onThrottled: options.onThrottled,
         hosts: options.hosts,
         isCached: options.isCached,
         random: systemRandom(),

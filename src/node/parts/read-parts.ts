@@ -7,7 +7,7 @@ import type { KnownNames } from '../../cached/known-names.ts';
 import type { ClusterState } from '../../cluster/cluster-state.ts';
 import type { RulesInForce } from '../../cluster/rule-book.ts';
 import type { ThreadCalls } from '../../data/io/store-thread/thread-calls.ts';
-import { FileReader } from '../../files/file-reader.ts';
+import type { FileReader } from '../../files/file-reader.ts';
 import { HotCopies } from '../../files/hot-copies.ts';
 import type { BrowserOptions } from '../../files/names.ts';
 import type { ReadLink } from '../../files/read-link.ts';
@@ -18,8 +18,10 @@ import { SourceChoice } from '../../files/source-choice.ts';
 import type { WrittenPaths } from '../../files/written-paths.ts';
 import type { ReplicatedState } from '../../member/replicated-state.ts';
 import type { LiveMounts } from '../../mounts/live-mounts.ts';
+import type { ChangeParts } from './change-parts.ts';
 import type { Wiring } from './cluster-parts.ts';
 import { BROWSE, OPEN } from './store-calls.ts';
+import { SnapshotReader, type SnapshotParts } from '../../snapshots/snapshot-reader.ts';
 
 /** Time to copy one segment. It is long because readers have priority. */
 const HOT_COPY_TIMEOUT_MS = 60_000;
@@ -28,6 +30,8 @@ interface Context extends Wiring {
   readonly readLink: ReadLink;
   readonly names: KnownNames;
   readonly written: WrittenPaths;
+  readonly order: ChangeParts;
+  readonly snapshots: SnapshotParts;
 }
 
 export interface ReadParts {
@@ -67,7 +71,7 @@ function openHotCopies(
 }
 
 /**
- * Calls `changed` now, and whenever the ring, the mounts, the rules or the frees change: which records
+ * Calls `changed` now, and whenever the ring, the mounts, the rules, the frees or the snapshots change: which records
  * are served depends on them. The view is the same on all peers that know the same, see `SharedRecords`.
  */
 function watchView(
@@ -76,13 +80,18 @@ function watchView(
   changed: (view: string) => void,
 ): void {
   let seen: string | undefined;
-  let known: Pick<ClusterState, 'epoch' | 'rules' | 'lastFree'> | undefined;
-  const look = ({ epoch, rules, lastFree }: ClusterState): void => {
-    if (known?.epoch === epoch && known.rules === rules && known.lastFree === lastFree) return;
-    known = { epoch, rules, lastFree };
+  let known: Pick<ClusterState, 'epoch' | 'rules' | 'lastFree' | 'snapshots'> | undefined;
+  const look = ({ epoch, rules, lastFree, snapshots }: ClusterState): void => {
+    const isSame = known?.epoch === epoch && known.rules === rules && known.lastFree === lastFree;
+    if (isSame && known?.snapshots === snapshots) return;
+    known = { epoch, rules, lastFree, snapshots };
+    const ofRoots = [...snapshots.values()].map((set) => [
+      set.current,
+      ...set.snapshots.map(({ space }) => space),
+    ]);
     const ofMounts = mounted.inForce.map(({ path, freshness }) => `${path} ${freshness ?? ''}`);
     const ofPaths = [...rules.values()].map((rule) => JSON.stringify(rule)).sort();
-    const view = JSON.stringify([epoch, lastFree, ofMounts.sort(), ofPaths]);
+    const view = JSON.stringify([epoch, lastFree, ofMounts.sort(), ofPaths, ...ofRoots]);
     if (view === seen) return;
     seen = view;
     changed(view);
@@ -118,7 +127,8 @@ function browseInThread(thread: ThreadCalls): NonNullable<BrowserOptions['inThre
 export function openReadParts(context: Context, rules: RulesInForce): ReadParts {
   const { local, cluster, readLink, names, written, loaded, metrics, closer, logger } = context;
   const { store, stores, openStoreRange } = local;
-  const { ring, frees } = cluster;
+  const { ring, frees, changes } = cluster;
+  const { lease, currency, catalog, tell } = context.order;
   const placement = () => ring.readPlacement();
   const choice = new SourceChoice({
     clock: local.clock,
@@ -154,34 +164,39 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
     },
   });
   const { load, ufs } = loaded.config;
-  const files: FileReader = new FileReader({
-    names,
-    inThread: browseInThread(local.storeThread),
-    onFound: (found, learned) => {
-      served.found(found, learned);
+  const files: FileReader = new SnapshotReader(
+    {
+      names,
+      inThread: browseInThread(local.storeThread),
+      onFound: (found, learned) => {
+        served.found(found, learned);
+      },
+      openStoreRange,
+      onPassedThrough: (bytes) => {
+        metrics.count('read_bytes_total', { result: 'miss' }, bytes);
+      },
+      catalog: drainAwareCatalog({
+        catalog: local.catalog,
+        drainingPeers: () => ring.drainingPeers(),
+        recordAt: (peer, path) => readLink.recordAt(peer, path),
+      }),
+      stores,
+      sources,
+      written,
+      changes,
+      currency,
+      network: readLink,
+      placement,
+      segmentSizeBytes: load.segmentSizeBytes,
+      statTimeoutMs: ufs.listTimeoutMs,
+      freshnessOf: (path) => rules.explicitFreshnessOf(path),
+      isFreed: (record) => frees.isFreed(record),
+      metadataMaxAgeMs: ufs.metadataMaxAgeMs,
+      shared: local.shared,
+      clock: local.clock,
     },
-    openStoreRange,
-    onPassedThrough: (bytes) => {
-      metrics.count('read_bytes_total', { result: 'miss' }, bytes);
-    },
-    catalog: drainAwareCatalog({
-      catalog: local.catalog,
-      drainingPeers: () => ring.drainingPeers(),
-      recordAt: (peer, path) => readLink.recordAt(peer, path),
-    }),
-    stores,
-    sources,
-    written,
-    network: readLink,
-    placement,
-    segmentSizeBytes: load.segmentSizeBytes,
-    statTimeoutMs: ufs.listTimeoutMs,
-    freshnessOf: (path) => rules.explicitFreshnessOf(path),
-    isFreed: (record) => frees.isFreed(record),
-    metadataMaxAgeMs: ufs.metadataMaxAgeMs,
-    shared: local.shared,
-    clock: local.clock,
-  });
+    context.snapshots,
+  );
   frees.onFree((path) => {
     files.forgetBelow(path);
   });
@@ -191,10 +206,24 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
     hasAttributes: (path) => stores.storeOf(path).hasAttributes === true,
   });
   local.stored.tell = (records) => {
-    served.stored(records);
+    served.stored(records.map((record) => catalog.judged(record)));
   };
   watchView(cluster.state, local.mounted, (view) => {
     served.changed(view);
+  });
+  tell(files);
+  changes.onChange(({ marks }) => {
+    if (marks.length > 0) served.changed();
+  });
+  local.shared.needsLease = (path) => lease.mountOf(path) !== undefined;
+  lease.onRenewed = () => {
+    local.shared.takeLease(lease);
+  };
+  lease.onMounts = () => {
+    served.changed();
+  };
+  local.mounted.onChange(() => {
+    lease.takeMounts();
   });
   closer.add('served records', () => served.close());
   const noteReads = (entries: Uint32Array, bytes: number): void => {

@@ -1,7 +1,7 @@
 /** Opens repair on this peer, and answers the repair requests of other peers. */
 import { RingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
-import type { FileRecord } from '../../cache/file-catalog.ts';
+import { nameOf, type FileRecord } from '../../cache/file-catalog.ts';
 import type { ClusterState } from '../../cluster/cluster-state.ts';
 import { isActiveState } from '../../cluster/job-record.ts';
 import { jobPositions } from '../../cluster/schedule-record.ts';
@@ -16,6 +16,8 @@ import { copySegments } from '../../repair/copy-orders.ts';
 import { RepairCauses } from '../../member/repair-causes.ts';
 import type { LocalParts } from './local-parts.ts';
 import type { ReadLink } from '../../files/read-link.ts';
+import { SnapshotKeeper } from '../../snapshots/snapshot-keeper.ts';
+import { isRepaired, namesInSnapshots } from '../../snapshots/spaces.ts';
 
 const SETTLE_DELAY_MS = 1000;
 
@@ -43,7 +45,20 @@ export function openRepairParts(context: Context): RepairParts {
   const { self, state, ring, calls, consensus, frees } = cluster;
   const jobOrder = jobOrderOf(() => state.current);
   const removed = new RemovedRecords(local.clock);
-  const isFreed = (record: FileRecord): boolean => frees.isFreed(record) || removed.has(record);
+  const isFreed = (record: FileRecord): boolean =>
+    record.space === undefined
+      ? frees.isFreed(record) || cluster.changes.isOvertaken(record) || removed.has(record)
+      : !isRepaired(state.current, record.space);
+  const keeper = closer.own(
+    'snapshots',
+    new SnapshotKeeper({
+      ...local,
+      state,
+      onGivenUp: (records) => calls.versionsReplaced.ask(self, records),
+      logger,
+    }),
+  );
+  calls.repairKeep.handle((records) => keeper.keep(records));
   let copiedSegmentCount = 0;
   const copying = {
     loader: local.loader,
@@ -63,6 +78,7 @@ export function openRepairParts(context: Context): RepairParts {
       holds: (peer, keys) => readLink.holds(peer, keys),
       copy: calls.repairCopy.ask,
       handOver: calls.repairHandOver.ask,
+      keep: calls.repairKeep.ask,
     },
     placement: () => ring.repairPlacement(),
     isJobActive: (jobId) => {
@@ -76,7 +92,9 @@ export function openRepairParts(context: Context): RepairParts {
     settleDelayMs: SETTLE_DELAY_MS,
   });
   closer.add('repair', () => repairer.close());
-  calls.repairPaths.handle((paths) => repairer.request(paths));
+  calls.repairPaths.handle((paths) => {
+    repairer.request(paths.flatMap((path) => [path, ...namesInSnapshots(state.current, path)]));
+  });
   watchDamage(context);
   const causes = new RepairCauses(repairer);
   state.onChange((current) => {
@@ -98,10 +116,14 @@ export function openRepairParts(context: Context): RepairParts {
         'this peer must first remove freed files from its cache',
       );
     const { taken, kept } = await storeOffered(local.catalog, offered, jobOrder, isFreed);
-    if (taken.length > 0) repairer.request(taken.map(({ path }) => path));
+    if (taken.length > 0) repairer.request(taken.map(nameOf));
     return kept;
   });
-  calls.repairCopy.handle((order) => copySegments(copying, order));
+  calls.repairCopy.handle(async (order) => {
+    const copiedCount = await copySegments(copying, order);
+    if (order.record.space) await keeper.keep([order.record], order.indexes);
+    return copiedCount;
+  });
   return { repairer, report, jobOrder, removed, copiedSegmentCount: () => copiedSegmentCount };
 }
 

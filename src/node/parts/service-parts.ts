@@ -44,14 +44,20 @@ import { RetentionKeeper } from '../../cached/retention-keeper.ts';
 import type { RepairParts } from './repair-parts.ts';
 import { ownNames } from '../ports/listen.ts';
 import type { ReadLink } from '../../files/read-link.ts';
+import type { RunListings } from '../../job/leader/runs/run-listings.ts';
 import { RulesInForce } from '../../cluster/rule-book.ts';
 import { LocalVerifier } from '../../verify/local-verifier.ts';
 import { VerifyService } from '../../services/verify-service.ts';
 import { openReadParts, type ReadParts } from './read-parts.ts';
 import { pathsOf } from '../../s3/buckets.ts';
+import type { ChangeParts } from './change-parts.ts';
 import type { Wiring } from './cluster-parts.ts';
+import { NodeSnapshotService } from '../../services/snapshot-service.ts';
+import type { OpenSnapshotParts } from './snapshot-parts.ts';
+import { snapshotSetAt } from '../../cluster/snapshot-record.ts';
 
 interface Context extends Wiring {
+  readonly listings: RunListings;
   readonly coordinator: Coordinator;
   readonly times: RunTimes;
   readonly caches: Caches | undefined;
@@ -65,6 +71,8 @@ interface Context extends Wiring {
   /** As in `HealthOptions`. */
   readonly troubles: () => readonly string[];
   readonly written: WrittenPaths;
+  readonly order: ChangeParts;
+  readonly snapshots: OpenSnapshotParts;
   readonly write: HttpServices['write'];
 }
 
@@ -124,7 +132,15 @@ export function openServices(context: Context): Services {
   calls.placementInOrder.handle(context.isPlacementInOrder);
   const plans = new NodePlanService({
     ...parts,
-    tasks: closer.own('plans', new PlannedTasks(local)),
+    tasks: closer.own(
+      'plans',
+      new PlannedTasks({
+        ...local,
+        placement: () => cluster.ring.readPlacement(),
+        isPinned: (path) => book().effective(path).pinned === true,
+        hasSnapshots: (path) => snapshotSetAt(state.current, path) !== undefined,
+      }),
+    ),
   });
   const cacheService = new NodeCacheService({
     ...parts,
@@ -140,6 +156,7 @@ export function openServices(context: Context): Services {
     offer: calls.verifyRecord.ask,
     placement: () => ring.readPlacement(),
     lastFree: () => state.current.lastFree,
+    lastChange: () => state.current.changes.last,
     segmentSizeBytes: load.segmentSizeBytes,
   });
   local.loader.twins = revisions;
@@ -165,6 +182,16 @@ export function openServices(context: Context): Services {
       },
     })),
     schedules: closer.own('schedules', schedules),
+    snapshots: closer.own(
+      'holds of snapshots',
+      new NodeSnapshotService({
+        ...parts,
+        names: context.snapshots.names,
+        isLeading: () => context.coordinator.isLeading,
+        onChange: (listener) => state.onChange(listener),
+        newId: randomUUID,
+      }),
+    ),
     plans,
     waits,
     cluster: clusterService,
@@ -222,7 +249,11 @@ export function openServices(context: Context): Services {
     voters: () => votersSeen(sight()),
     members: () => membersSeen(sight()),
     links: () => network.links(),
-    jobs: () => [...state.current.jobs.values()],
+    jobs: () => {
+      const { places } = context.coordinator.queueOf(state.current);
+      const jobs = [...state.current.jobs.values()];
+      return jobs.map((job) => (places.has(job.id) ? { state: 'WAITING' } : job));
+    },
     schedules: () => schedules.known(),
     ring: () => ({ epoch: state.current.epoch, share: share() }),
     repair: () => ({ copiedSegmentCount: repair.copiedSegmentCount() }),

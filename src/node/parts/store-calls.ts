@@ -34,7 +34,7 @@ export const OPEN: CallName<undefined> = 'open';
 export const BROWSE: CallName<{ mount: string; request: BrowseRequest }, string> = 'browse';
 export const ENV: CallName<MountConfig, Environment> = 'env';
 export const IS_CACHED: CallName<string, boolean> = 'is-cached';
-export const THROTTLED: CallName<undefined> = 'throttled';
+export const THROTTLED: CallName<string> = 'throttled';
 /** Bytes that a store has sent for a read past the caches. */
 export const PAST_CACHES: CallName<number> = 'past-caches';
 export const FAILPOINT: CallName<Step> = 'failpoint';

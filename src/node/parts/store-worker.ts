@@ -90,7 +90,7 @@ async function open(mount: MountConfig): Promise<UnderStore> {
     env: await main.call(calls.ENV, mount).result,
     isCached: (path) => main.call(calls.IS_CACHED, path).result,
     onThrottled: () => {
-      main.notify(calls.THROTTLED, undefined);
+      main.notify(calls.THROTTLED, mount.path);
     },
     onMainThread: (name) => (input, signal) =>
       main.call(calls.storeCall<unknown, never>(mount.path, name), input, { signal }).result,

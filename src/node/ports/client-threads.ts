@@ -26,7 +26,7 @@ import { s3Clients } from '../parts/access-parts.ts';
 import type { OpenedLocalParts } from '../parts/local-parts.ts';
 import type { NodeOptions } from '../node-options.ts';
 import type { OthersNews, EngineThreadData } from './engine-thread.ts';
-import type { WriteNotifier } from '../../cached/writes/write-notifier.ts';
+import type { WriteNotices } from '../../s3/writes/write-steps.ts';
 import { handleLogs } from '../parts/store-calls.ts';
 import { nameHandlers } from './name-calls.ts';
 import { ownNames } from './listen.ts';
@@ -41,7 +41,7 @@ interface Context extends Wiring {
   readonly files: FileReader;
   readonly served: ServedRecords;
   readonly noteReads: (entries: Uint32Array, bytes: number) => void;
-  readonly news: WriteNotifier;
+  readonly notices: WriteNotices;
 }
 
 export interface ClientThreads {
@@ -64,7 +64,7 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
     ...s3Clients(loaded, context.access.list),
     wallMs: () => local.clock.wallMs(),
   });
-  const writes = new ThreadWrites(local.storeThread, context.news);
+  const writes = new ThreadWrites(local.storeThread, context.notices);
   const service = createService(context, authenticator, writes);
   const { descriptors, peerReads } = local;
   const threadMaxCount = s3ThreadCount(config.s3, descriptors);

@@ -35,6 +35,7 @@ import { systemClock, systemRandom } from '../system.ts';
 import { namesFrom } from './name-calls.ts';
 import { openSharedCache, type SharedCache } from './shared-cache.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
+import { livePathOf } from '../../base/snapshot-path.ts';
 
 type Mounts = Pick<UnderStores, 'mounts' | 'named'>;
 
@@ -83,13 +84,14 @@ const logger = loggerOver(mainThreadCalls);
 const files = new ThreadFiles({
   findRecord: (path) => records.find(path),
   openSegment: (key) => segments.open(key),
+  reads: records.reads,
   ownersOf: (segment, count) => {
     const { path } = segment;
     if (!others || others.view !== records.view || !records.mayAskOthers(path)) return undefined;
     if (!mounts.some((mount) => isAtOrBelow(mount, path))) return undefined;
     const { owners, token, view } = others;
     return {
-      endpoints: otherOwnersOf(owners, segment, count),
+      endpoints: otherOwnersOf(owners, { ...segment, path: livePathOf(path) }, count),
       token,
       view,
       zoneCount: owners.table.zones?.count,

@@ -5,7 +5,7 @@ import type { FileSegmentStore } from '../../cache/io/file-segment-store.ts';
 import { nativeCrc32c } from '../../cache/io/native-crc32c.ts';
 import type { PortOptions } from '../../serve/io/serving-thread.ts';
 import { SourceFiles } from '../../serve/io/threads/sending/source-files.ts';
-import { systemClock } from '../system.ts';
+import { processMs, systemClock } from '../system.ts';
 
 /** Plain, so that it can be sent to a thread. */
 export interface SharedCache {
@@ -24,7 +24,7 @@ export function openSharedCache(
   const files = new SourceFiles(openFileMaxCount, () => systemClock.nowMs());
   return {
     files,
-    records: new SharedRecords(records),
+    records: new SharedRecords(records, processMs),
     segments: new SharedSegments({
       cache: segments,
       crc32c: nativeCrc32c,
@@ -50,7 +50,11 @@ export function cacheThread(
     share: () => {
       const segments = store.shareWithThread();
       const cache: SharedCache = { records: shared.shared, segments };
-      return { data: { ...more(), ...cache }, onLost: () => store.threadGone(segments) };
+      const onLost = (): void => {
+        store.threadGone(segments);
+        shared.reads.forgetAll();
+      };
+      return { data: { ...more(), ...cache }, onLost };
     },
   };
 }

@@ -14,6 +14,7 @@ import { isRefusal, S3Error, toWriteError } from '../s3-error.ts';
 import { OBJECT_MAX_BYTES, type CopySource } from './copy-source.ts';
 import { Payload, type PayloadParts } from './payload.ts';
 import { copyXml } from './write-xml.ts';
+import { snapshotPlaceOf } from '../../base/snapshot-path.ts';
 
 /** Tells all peers about writes, so that no peer serves an object's old version after its write. */
 export interface WriteNotices {
@@ -66,6 +67,8 @@ export function subjectOf(options: WriteOptions, call: Call, bucket: Bucket, key
   }
   const path = pathOf(bucket, key);
   if (!mayUse(principalOf(call.caller), path)) throw new S3Error('AccessDenied');
+  if (snapshotPlaceOf(path))
+    throw new S3Error('AccessDenied', 'The path of a snapshot is read only.');
   const { writer } = options.stores.storeOf(path);
   if (!writer) throw refused(mountOf(path, options.stores.mounts) ?? path);
   requireWriter(call);

@@ -132,14 +132,21 @@ export function scheduleEntry({ spec, everyMs, indexWithin }: ScheduleRequest): 
   };
 }
 
-const SCHEDULE_NAMES = ['every', 'linksWithin', 'indexWithin'];
+const SCHEDULE_NAMES = ['every', 'linksWithin', 'indexWithin', 'madeBy'];
 
 /** @throws invalid_argument */
 export function parseScheduleEntry(entry: SetupEntry, bounds: SpecBounds): ScheduleRequest {
   const isKnown = (name: string): boolean => SCHEDULE_NAMES.includes(name) || !!specFieldOf(name);
   refuseUnknown(entry, isKnown, ['every', ...SPEC_FIELDS.filter((name) => name !== 'keep')]);
-  const { linksWithin, indexWithin, ...request } = entry;
-  const { spec, everyMs } = parseSchedule(request, bounds);
+  const { linksWithin, indexWithin, madeBy, ...request } = entry;
+  const { spec: given, everyMs } = parseSchedule(request, bounds);
+  if (madeBy !== undefined && !(given.snapshot && typeof madeBy === 'string' && madeBy !== '')) {
+    throw refused(
+      { name: 'madeBy', value: madeBy },
+      'needs snapshot, and must be the name of a principal',
+    );
+  }
+  const spec = typeof madeBy === 'string' ? { ...given, madeBy } : given;
   const roots = (name: string, value: unknown): string[] =>
     texts({ name, value }).map(canonicalRoot);
   return {

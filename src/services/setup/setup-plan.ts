@@ -25,6 +25,8 @@ import * as entries from './entries.ts';
 export interface PlanOptions extends SpecBounds {
   /** Remove what the setup does not have. */
   readonly prune: boolean;
+  /** The principal that applies it. */
+  readonly by?: string | undefined;
   /** The mounts of this peer's configuration. */
   readonly configured: readonly RuledMount[];
   readonly segmentMaxBytes: number;
@@ -197,10 +199,12 @@ class SetupPlan {
     this.#add(change, { kind: 'rule.set', path, changes });
   }
 
-  #setSchedule(settings: ScheduleRequest): void {
-    const { configured, segmentMaxBytes, newId, atMs } = this.#options;
-    const { spec } = settings;
+  #setSchedule(given: ScheduleRequest): void {
+    const { configured, segmentMaxBytes, newId, atMs, by } = this.#options;
+    const { spec } = given;
     const known = scheduleOf(this.#state, spec) as ScheduleRequest | undefined;
+    const madeBy = spec.snapshot && (spec.madeBy ?? known?.spec.madeBy ?? by);
+    const settings = madeBy ? { ...given, spec: { ...spec, madeBy } } : given;
     const before = known && entries.scheduleEntry(known);
     const change = changeOf('schedule', spec.path, before, entries.scheduleEntry(settings));
     if (!change) return;

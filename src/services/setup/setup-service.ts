@@ -13,7 +13,7 @@ export interface SetupServiceOptions
   extends
     CatchUpOptions,
     Pick<ClusterParts, 'proposer'>,
-    Omit<PlanOptions, 'prune' | 'atMs' | 'configured'> {
+    Omit<PlanOptions, 'prune' | 'by' | 'atMs' | 'configured'> {
   readonly state: () => ClusterState;
   readonly mounts: MountService;
   readonly configured: () => PlanOptions['configured'];
@@ -32,7 +32,7 @@ export class NodeSetupService implements SetupService {
   }
 
   async apply(
-    ...[setup, { dryRun, prune, onChange }]: Parameters<SetupService['apply']>
+    ...[setup, { dryRun, prune, by, onChange }]: Parameters<SetupService['apply']>
   ): ReturnType<SetupService['apply']> {
     const { state, clock, proposer, configured } = this.#options;
     await untilCaughtUp(this.#options);
@@ -40,6 +40,7 @@ export class NodeSetupService implements SetupService {
       ...this.#options,
       configured: configured(),
       prune,
+      by,
       atMs: clock.wallMs(),
     });
     for (const { command } of steps) proposer.requireFormat(formatNeededBy(command));

@@ -10,9 +10,11 @@ import type { XmlElement } from '../../base/text/xml-text.ts';
 import type { BrowsedObject, UfsObject } from '../../ufs/under-store.ts';
 import { percentDecoded } from '../kind.ts';
 import type { UnderStoreDependencies } from '../kit/dependencies.ts';
+import { badResponse } from '../kit/failures.ts';
 import { KeyStore, type KeyEntry, type KeyQuery } from '../kit/key-store.ts';
-import { badListing, type StorePage } from '../kit/listing-order.ts';
-import { factsIn, queryOf, sumOf } from '../kit/protocol.ts';
+import { badListing, firstFilled, type StorePage } from '../kit/listing-order.ts';
+import { factsIn, queryOf, sumOf, type Headers } from '../kit/protocol.ts';
+import { hasPageType, WEB_PAGE } from '../kit/web-pages.ts';
 import { childOf, textIn, xmlOf } from '../kit/xml.ts';
 import { Identity } from './identity.ts';
 import type { AzureMount } from './kind.ts';
@@ -42,6 +44,7 @@ export class AzureStore extends KeyStore {
       throw new RingloadError('invalid_argument', `${path} names a container, not a file`);
     }
     return this.document(`stat ${path}`, this.#protocol.to(path, 'HEAD'), signal, ({ headers }) => {
+      checkSender(headers, path);
       const facts = factsIn(headers, path);
       const isDirectory =
         headers['x-ms-resource-type'] === 'directory' ||
@@ -50,7 +53,8 @@ export class AzureStore extends KeyStore {
         throw new RingloadError('ufs_not_found', `cannot stat ${path}: it is no file`);
       }
       const version = versionOf(headers['etag'], path);
-      return { ...facts, version, attributes: attributesOf(headers) };
+      const object = { ...facts, version, attributes: attributesOf(headers) };
+      return this.#hashed(object, headers['content-md5']);
     });
   }
 
@@ -61,7 +65,7 @@ export class AzureStore extends KeyStore {
   protected async page(query: KeyQuery, signal: AbortSignal): Promise<StorePage<KeyEntry>> {
     const { prefix, limit, delimiter, start, token } = query;
     if (start !== undefined && this.#isHierarchical === undefined) {
-      await this.page({ prefix, limit: 1 }, signal);
+      await firstFilled(prefix, (marker) => this.page({ prefix, limit: 1, token: marker }, signal));
     }
     const container = prefix.split('/', 4).join('/');
     const keyOf = (path = ''): string | undefined => path.slice(container.length + 1) || undefined;
@@ -138,8 +142,18 @@ export class AzureStore extends KeyStore {
     }
     const fault = nameFault(path);
     if (fault) return { refusal: toWireError(fault), ...object };
-    const isHashed = this.mount.responseChecksums !== 'ignore';
-    const hash = isHashed && sumOf('md5', textIn(properties, 'Content-MD5'));
+    return this.#hashed(object, textIn(properties, 'Content-MD5'));
+  }
+
+  #hashed(object: UfsObject, md5: string | undefined): UfsObject {
+    const hash = this.mount.responseChecksums !== 'ignore' && sumOf('md5', md5);
     return hash ? { hash, ...object } : object;
   }
+}
+
+/** A blob may be a page too, but Azure has headers of its own in each response. */
+function checkSender(headers: Headers, path: string): void {
+  if (!hasPageType(headers) || Object.keys(headers).some((name) => name.startsWith('x-ms-')))
+    return;
+  throw badResponse(`stat ${path}`, WEB_PAGE);
 }

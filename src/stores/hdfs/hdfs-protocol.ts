@@ -5,8 +5,9 @@ import type { MountOf } from '../kind.ts';
 import type { UnderStoreDependencies } from '../kit/dependencies.ts';
 import { badResponse, CHANGED, forbidden, NOT_FOUND, throttled } from '../kit/failures.ts';
 import { unauthorized, UNAVAILABLE, type StoreDialect } from '../kit/failures.ts';
-import { anonymous, type Refusal, type StoreProtocol } from '../kit/protocol.ts';
+import { anonymous, withPassword, type Refusal, type StoreProtocol } from '../kit/protocol.ts';
 import { Secrets } from '../kit/secrets.ts';
+import { hasPageType, WEB_PAGE } from '../kit/web-pages.ts';
 import type { HdfsSettings } from './kind.ts';
 import { tokenIn } from './token-file.ts';
 
@@ -41,13 +42,13 @@ const DIALECT: StoreDialect = {
   },
   byStatus: {
     401: unauthorized(
-      'the cluster wants a delegation token in credentials=file:/PATH, or without Kerberos user=NAME',
+      'the cluster wants a delegation token in credentials=file:/PATH, or without Kerberos user=NAME; a gateway wants credentials=env:USER:PASSWORD',
     ),
     404: {
       code: 'ufs_bad_response',
       again: 'never',
       isFinal: true,
-      hint: 'this port has no WebHDFS: the mount needs the HTTP port of the name node',
+      hint: 'this port has no WebHDFS: the mount needs the HTTP port of the name node, or basePath= for a gateway',
     },
     429: BUSY,
     503: BUSY,
@@ -89,7 +90,9 @@ export function hdfsProtocol(
     tokenPath && mount.user === undefined
       ? { credentials: { kind: 'file-token', tokenPath } as const }
       : {};
-  const secrets = new Secrets({ ...usual, ...mount }, dependencies, (file) => tokenIn(file, hosts));
+  const secrets = new Secrets({ ...usual, ...mount }, dependencies, (file) =>
+    mount.credentials?.kind === 'file' ? file.toString() : tokenIn(file, hosts),
+  );
   const user = mount.user ?? usualUser;
   return {
     dialect: DIALECT,
@@ -97,7 +100,8 @@ export function hdfsProtocol(
     // The name node chooses the data nodes, and writes the credentials into their addresses.
     mayFollow: () => true,
     signer() {
-      const [token] = secrets.values();
+      const [token, password] = secrets.values();
+      if (password !== undefined) return withPassword(token ?? '', password);
       const [name, value] = token === undefined ? ['user.name', user] : ['delegation', token];
       if (!value) return anonymous;
       return (request) => ({
@@ -111,6 +115,7 @@ export function hdfsProtocol(
     request: () => undefined,
     locate,
     judge({ status, headers }, range, from) {
+      if (hasPageType(headers)) throw badResponse(`read ${range.path}`, WEB_PAGE);
       const expected = range.offset + range.length - from;
       const length = Number(headers['content-length'] ?? expected);
       // A data node cuts a range that is too long without a word.

@@ -8,6 +8,9 @@
  * compares the status of `/.reserved/.inodes/ID`, and then reads that path: a file that replaces the
  * one of the version has another id, and one that was appended to or truncated has another time.
  *
+ * Listings. A directory is read in batches. Routers and name nodes before Hadoop 2.8 have none, and send
+ * it whole.
+ *
  * Data nodes. The name node redirects each range to a data node, from which a lane reads it. A data node
  * that has failed is excluded for a while, unless no other has the block.
  */
@@ -19,15 +22,24 @@ import { parsePath } from '../../ufs/path.ts';
 import type { RangeRequest, UfsObject } from '../../ufs/under-store.ts';
 import type { MountOf } from '../kind.ts';
 import type { UnderStoreDependencies } from '../kit/dependencies.ts';
-import { badResponse, classifyFailure, type ServiceError } from '../kit/failures.ts';
+import {
+  badResponse,
+  classifyFailure,
+  statusOf,
+  unusable,
+  type ServiceError,
+} from '../kit/failures.ts';
 import { encodeKey, queryOf, type Query, type StoreRequest } from '../kit/protocol.ts';
 import { bodyOf, isRedirectHead } from '../kit/store-client.ts';
 import { TreeStore } from '../kit/tree-lister.ts';
 import type { TreeBatch, TreeEntry } from '../kit/tree-walk.ts';
+import { hasPageType } from '../kit/web-pages.ts';
 import { hdfsProtocol } from './hdfs-protocol.ts';
 import type { HdfsSettings } from './kind.ts';
 
 const REDIRECT_MAX_BYTES = MIB;
+/** A directory of a million names, which is the default limit of HDFS. */
+const DOCUMENT_MAX_BYTES = 384 * MIB;
 const EXCLUDED_MS = 60_000;
 const EXCLUDED_MAX_COUNT = 32;
 
@@ -37,6 +49,7 @@ interface FileStatus {
   readonly length: number;
   readonly modificationTime: number;
   readonly fileId?: number;
+  readonly childrenNum?: number;
 }
 
 interface DataNode {
@@ -50,10 +63,9 @@ interface DataNode {
 /** The responses that are used, by their only member. */
 interface Documents {
   readonly FileStatus: FileStatus;
+  readonly FileStatuses: { readonly FileStatus: readonly FileStatus[] };
   readonly DirectoryListing: {
-    readonly partialListing: {
-      readonly FileStatuses: { readonly FileStatus: readonly FileStatus[] };
-    };
+    readonly partialListing: Pick<Documents, 'FileStatuses'>;
     readonly remainingEntries: number;
   };
   readonly LocatedBlocks: {
@@ -62,7 +74,11 @@ interface Documents {
 }
 
 export class HdfsStore extends TreeStore {
+  readonly #basePath: string;
   #nameNode = 0;
+  #hasBatches = true;
+  /** The server sends the bytes itself, as HttpFS does. */
+  #isGateway = false;
   /** The data node of a range's last attempt. The range is located again only if that has failed. */
   readonly #tried = new WeakMap<RangeRequest, string>();
   /** Until when, by the address that `excludedatanodes` takes. */
@@ -74,6 +90,7 @@ export class HdfsStore extends TreeStore {
       dependencies,
       hdfsProtocol(mount, dependencies, (range, from) => this.#locate(range, from)),
     );
+    this.#basePath = mount.basePath ?? '';
   }
 
   stat(path: string, signal: AbortSignal): Promise<UfsObject> {
@@ -86,23 +103,24 @@ export class HdfsStore extends TreeStore {
 
   batch(directory: string, token: string | undefined, signal: AbortSignal): Promise<TreeBatch> {
     return this.calls.document(`list ${directory}`, signal, async (scope) => {
-      // The name node ignores the documented `startAfter`.
-      const query = { op: 'LISTSTATUS_BATCH', startafter: token };
-      const listing = await this.#get('DirectoryListing', parsePath(directory).key, query, scope);
+      const listing = await this.#listing(parsePath(directory).key, token, scope);
       if (!listing && directory === `${this.mount.path}/`) {
         const message = `cannot ${scope.action}: the directory in the path of the mount does not exist`;
         throw new RingloadError('ufs_not_found', message, { details: { bucket: true } });
       }
-      const statuses = listing?.partialListing.FileStatuses.FileStatus ?? [];
+      if (!listing) throw new RingloadError('ufs_not_found', `${directory} does not exist`);
+      const statuses = listing.partialListing.FileStatuses.FileStatus;
       const entries = statuses.flatMap((status): TreeEntry | [] => {
         const path = directory + status.pathSuffix;
         // A file lists itself, without a name.
         if (!/^(?!\.\.?$)[^/]+$/.test(status.pathSuffix)) return [];
         if (status.type === 'DIRECTORY') return { path: `${path}/` };
-        return status.type === 'FILE' ? { path, object: objectOf(path, status) } : [];
+        if (status.type === 'FILE') return { path, object: objectOf(path, status) };
+        return { path, exclusion: 'it is a symbolic link' };
       });
       const last = statuses.at(-1)?.pathSuffix;
-      if (!listing?.remainingEntries || last === undefined) return { entries };
+      if (!listing.remainingEntries) return { entries };
+      if (last === undefined) throw badResponse(scope.action, 'a batch is empty, and more remain');
       if (last === token) throw badResponse(scope.action, 'the server ignores startafter');
       // Names come in the order of signed bytes, in which all others precede ASCII.
       return {
@@ -110,6 +128,36 @@ export class HdfsStore extends TreeStore {
         next: { token: last, floor: directory + last.replace(/[\u0080-\uffff].*/s, '') },
       };
     });
+  }
+
+  async #listing(
+    key: string,
+    token: string | undefined,
+    scope: Scope,
+  ): Promise<Documents['DirectoryListing'] | undefined> {
+    if (this.#hasBatches) {
+      // A name node knows only the first spelling, and HttpFS only the second.
+      const query = { op: 'LISTSTATUS_BATCH', startafter: token, startAfter: token };
+      try {
+        return await this.#get('DirectoryListing', key, query, scope);
+      } catch (thrown) {
+        // An operation that the server lacks is a bad request, whatever it calls the exception.
+        if (statusOf(thrown) !== 400) throw thrown;
+      }
+    }
+    const statusNow = (): Promise<FileStatus | undefined> =>
+      this.#get('FileStatus', key, { op: 'GETFILESTATUS' }, scope);
+    const before = await statusNow();
+    const FileStatuses = await this.#get('FileStatuses', key, { op: 'LISTSTATUS' }, scope);
+    if (!FileStatuses) return undefined;
+    this.#hasBatches = false;
+    const count = before?.childrenNum ?? 0;
+    if (lacksNames(FileStatuses.FileStatus, count)) {
+      const isUnchanged = (await statusNow())?.modificationTime === before?.modificationTime;
+      const finding = `the server lists ${FileStatuses.FileStatus.length} of its ${count} names, as some routers do with names beyond ASCII: mount the name nodes`;
+      if (isUnchanged) throw unusable(scope.action, finding);
+    }
+    return { partialListing: { FileStatuses }, remainingEntries: 0 };
   }
 
   async #locate(range: RangeRequest, from: number): Promise<StoreRequest> {
@@ -140,8 +188,14 @@ export class HdfsStore extends TreeStore {
   async #keyOfVersion({ path, version, sizeBytes }: RangeRequest, scope: Scope): Promise<string> {
     const [fileId] = version.split('-');
     let status: FileStatus | undefined;
-    for (const key of [`.reserved/.inodes/${fileId ?? ''}`, parsePath(path).key]) {
-      status = await this.#status(key, scope);
+    const ofInode = `.reserved/.inodes/${fileId ?? ''}`;
+    for (const key of [ofInode, parsePath(path).key]) {
+      status = await this.#status(key, scope).catch((thrown: unknown) => {
+        // A router without a default name service refuses a path outside its mount table.
+        if (key === ofInode && (isOfFile(thrown) || this.#codeOf(thrown) === 'ufs_forbidden'))
+          return undefined;
+        throw thrown;
+      });
       // A file that is still being written grows, and keeps its time.
       const isLong = status !== undefined && status.length >= sizeBytes;
       if (status && isLong && versionOf({ ...status, length: sizeBytes }) === version) return key;
@@ -167,9 +221,10 @@ export class HdfsStore extends TreeStore {
 
   #open(key: string, query: Query, outer: Scope): Promise<StoreRequest> {
     return this.#atNameNode(key, { op: 'OPEN', ...query }, outer, async (request, scope) => {
+      if (this.#isGateway) return request;
       const response = await this.client.send(request, scope, { keepsRedirect: true });
       if (!isRedirectHead(response)) {
-        // A gateway sends the bytes itself.
+        this.#isGateway = !hasPageType(response.headers);
         response.body.destroy();
         return request;
       }
@@ -193,7 +248,7 @@ export class HdfsStore extends TreeStore {
   ): Promise<Documents[Name] | undefined> {
     try {
       return await this.#atNameNode(key, query, outer, async (request, scope) => {
-        const { text } = await this.attempt(request, scope);
+        const { text } = await this.attempt({ ...request, maxBytes: DOCUMENT_MAX_BYTES }, scope);
         const document = text.startsWith('{')
           ? (JSON.parse(text) as Partial<Documents>)[name]
           : undefined;
@@ -217,7 +272,7 @@ export class HdfsStore extends TreeStore {
     ask: (request: StoreRequest, scope: Scope) => Promise<T>,
   ): Promise<T> {
     const { origins } = this.client.protocol;
-    const target = `/webhdfs/v1/${encodeKey(key)}${queryOf(query)}`;
+    const target = `${this.#basePath}/webhdfs/v1/${encodeKey(key)}${queryOf(query)}`;
     const first = this.#nameNode;
     for (let count = 0; ; count++) {
       const at = (first + count) % origins.length;
@@ -239,6 +294,13 @@ export class HdfsStore extends TreeStore {
   #codeOf(thrown: unknown): string {
     return classifyFailure(thrown, '', this.client.protocol.dialect).error.code;
   }
+}
+
+/** @param count of the names in the directory. A router counts a directory in each cluster that has it */
+function lacksNames(listed: readonly FileStatus[], count: number): boolean {
+  const missingCount = count - listed.length;
+  const directoryCount = listed.filter(({ type }) => type === 'DIRECTORY').length;
+  return missingCount > 0 && (directoryCount === 0 || missingCount < directoryCount);
 }
 
 /** Whether an active name node has responded, and cannot serve this file. */

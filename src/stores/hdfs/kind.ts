@@ -11,6 +11,11 @@ const settings = {
     pattern: { test: (text: string) => text.split('+').every(isAddress) },
     expected: 'host[:port], several joined by +',
   },
+  basePath: {
+    description: 'the path at which a gateway such as Knox has /webhdfs/v1: /gateway/default',
+    pattern: /^(?:\/(?!\.\.?(?:\/|$))[\w.~-]+)+$/,
+    expected: 'a path such as /gateway/default, without a slash at its end',
+  },
   user: {
     description: 'the user name for a cluster without Kerberos; the default is HADOOP_USER_NAME',
     pattern: /^[A-Za-z_][\w.-]*\$?$/,
@@ -40,12 +45,13 @@ export const HDFS: StoreKind<HdfsSettings> = {
   settings,
   mountFault: ({ user, credentials }) =>
     user !== undefined && (credentials?.kind ?? 'anonymous') !== 'anonymous'
-      ? 'user and credentials exclude each other: a delegation token names its user'
+      ? 'user and credentials exclude each other: the credentials name the user'
       : undefined,
   credentials: {
     absent:
       'the delegation token in the file that HADOOP_TOKEN_FILE_LOCATION names, or the user name',
     one: "a delegation token: its URL-safe text, or Hadoop's token file",
+    two: 'a user name and its password, for a gateway such as Knox',
   },
   variables: ['HADOOP_USER_NAME', 'HADOOP_TOKEN_FILE_LOCATION'],
   secrets: [['delegation=', /(delegation=)[^&\s"']+/gi]],

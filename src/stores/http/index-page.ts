@@ -16,6 +16,9 @@ export interface IndexEntry {
 
 const LINK = /<a\s(?:[^<>]*?\s)?href\s*=\s*(?:"([^"]*)"|'([^']*)'|([^\s"'<>]+))/gi;
 const TITLE = /<(?:title|h1)>\s*(?:Index of|Directory listing for) /i;
+const NEXT = /<(?:a|link)\s(?:[^<>]*?\s)?rel\s*=\s*["']?next\b[^<>]*>/i;
+const PASSWORD = /<input\s(?:[^<>]*?\s)?type\s*=\s*["']?password\b/i;
+const JSON_LIST = /^\s*\[/;
 /** One name, which is no address with a scheme. */
 const PLAIN_LINK = /^[\w~-][\w.~-]*\/?$/;
 
@@ -24,20 +27,55 @@ const PLAIN_LINK = /^[\w~-][\w.~-]*\/?$/;
  * @param directory its path, with a slash at the end @param url where the page was found
  */
 export function entriesOf(page: string, directory: string, url: URL): IndexEntry[] | undefined {
-  const isJson = /^\s*\[/.test(page);
+  const isJson = JSON_LIST.test(page);
   const entries = isJson ? inJson(page, directory) : inHtml(page, directory, url);
-  if (entries?.length === 0 && !isJson && !TITLE.test(page)) return undefined;
+  if (!isOfKnownServer(page) && (entries?.length === 0 || PASSWORD.test(page))) return undefined;
   return entries?.filter(({ path }) => {
     const parts = splitPath(path);
     return parts && /^[^/]+\/?$/.test(path.slice(directory.length)) && !pathFault(parts);
   });
 }
 
+/** Whether it has the form of nginx, Apache or Python's server. */
+export function isOfKnownServer(page: string): boolean {
+  return JSON_LIST.test(page) || TITLE.test(page);
+}
+
+/** Whether a page in HTML is an index of its own address, which may lack the slash at its end. */
+export function isIndexOf(page: string, url: URL): boolean {
+  if (TITLE.test(page)) return true;
+  if (url.pathname.endsWith('/') || PASSWORD.test(page)) return false;
+  const below = `${url.pathname}/`;
+  return linksIn(page).some((link) => {
+    const { origin, pathname = '' } = URL.parse(decodeXmlText(link) ?? link, url.href) ?? {};
+    return origin === url.origin && pathname.startsWith(below) && pathname !== below;
+  });
+}
+
+/** Whether a page in HTML ends within the element that holds its links. */
+export function isUnclosed(page: string): boolean {
+  if (JSON_LIST.test(page)) return false;
+  if (/<(?:html|body)[\s>]/i.test(page)) return !/<\/(?:html|body)\s*>/i.test(page);
+  return /<pre[\s>]/i.test(page) && !/<\/pre\s*>/i.test(page);
+}
+
+/** The link with `rel="next"`. */
+export function nextPageIn(page: string): string | undefined {
+  const [link] = linksIn(NEXT.exec(page)?.[0].replace(/^<link/i, '<a') ?? '');
+  return link && (decodeXmlText(link) ?? link);
+}
+
+function linksIn(page: string): string[] {
+  return Array.from(
+    page.matchAll(LINK),
+    ([, doubled, single, bare]) => doubled ?? single ?? bare ?? '',
+  );
+}
+
 function inHtml(page: string, directory: string, url: URL): IndexEntry[] {
   const own = plainKey(url.pathname);
   const entries: IndexEntry[] = [];
-  for (const [, doubled, single, bare] of page.matchAll(LINK)) {
-    const written = doubled ?? single ?? bare ?? '';
+  for (const written of linksIn(page)) {
     if (PLAIN_LINK.test(written)) {
       entries.push({ path: directory + written });
       continue;
@@ -61,7 +99,7 @@ function inJson(page: string, directory: string): IndexEntry[] | undefined {
     const facts = { sizeBytes: Number(size), mtimeMs: Date.parse(String(mtime)) };
     const isExact = Number.isSafeInteger(facts.sizeBytes) && facts.mtimeMs >= 0;
     if (type === 'directory') entries.push({ path: `${path}/` });
-    else if (type === 'file') entries.push(isExact ? { path, facts } : { path });
+    else entries.push(type === 'file' && isExact ? { path, facts } : { path });
   }
   return entries;
 }

@@ -16,6 +16,11 @@ const settings = {
     pattern: new RegExp(String.raw`^${HOST}(?:\+${HOST})*$`),
     expected: 'host[:port] in lower case, several joined by +',
   },
+  html: {
+    description:
+      'checked (the default): a page in HTML that may stand in for a file, such as one for signing in, is refused; trusted: every such page is the file',
+    values: ['checked', 'trusted'],
+  },
 } as const;
 
 export type HttpSettings = typeof settings;

@@ -8,6 +8,7 @@
 import { RingloadError } from '../../base/errors.ts';
 import { attributesIn, type ObjectAttributes } from '../../base/object-attributes.ts';
 import { parsePath } from '../../ufs/path.ts';
+import { checkValidatorKept } from '../../ufs/validators.ts';
 import type { ResponseHead } from '../../wire/http-head.ts';
 import type { MountOf } from '../kind.ts';
 import { versionFrom } from '../kit/etags.ts';
@@ -16,16 +17,23 @@ import { anonymous, checkExtent, encodeKey, isWhole, mtimeMsIn } from '../kit/pr
 import {
   rangeHeader,
   withHeaders,
+  withPassword,
   type StoreProtocol,
   type StoreRequest,
 } from '../kit/protocol.ts';
 import type { Secrets } from '../kit/secrets.ts';
-import type { HttpSettings } from './kind.ts';
+import { plainKey, type HttpSettings } from './kind.ts';
 
 export function requestFor(path: string): StoreRequest {
   const { scheme, authority, key } = parsePath(path);
   const target = `/${encodeKey(key).replace(/%25(?=[\dA-F]{2})/g, '%')}`;
   return { origin: `${scheme}://${authority}`, target };
+}
+
+/** The last name in the target of a request. */
+export function nameIn(target: string): string {
+  const path = target.replace(/\/?(?:\?.*)?$/s, '');
+  return plainKey(path.slice(path.lastIndexOf('/') + 1));
 }
 
 export function webProtocol(mount: MountOf<HttpSettings>, secrets: Secrets): StoreProtocol {
@@ -66,8 +74,7 @@ export function webProtocol(mount: MountOf<HttpSettings>, secrets: Secrets): Sto
       const [first, password] = secrets.values();
       if (first === undefined) return anonymous;
       if (password === undefined) return withHeaders({ authorization: `Bearer ${first}` });
-      const pair = Buffer.from(`${first}:${password}`).toString('base64');
-      return withHeaders({ authorization: `Basic ${pair}` });
+      return withPassword(first, password);
     },
     renew: ({ error: { code } }) =>
       (code === 'ufs_credentials' || code === 'ufs_forbidden') && secrets.renew(),
@@ -77,7 +84,11 @@ export function webProtocol(mount: MountOf<HttpSettings>, secrets: Secrets): Sto
       const sizeBytes = sizeIn(head) ?? range.sizeBytes;
       const version = versionOf(head.headers, sizeBytes);
       if (version !== range.version || sizeBytes !== range.sizeBytes) {
-        const message = `${range.path} has the version ${version} with ${sizeBytes} bytes now, not ${range.version}`;
+        checkValidatorKept(range.path, range.version, version);
+        const message =
+          version === range.version
+            ? `the server tells two sizes for the version ${version} of ${range.path}: ${range.sizeBytes} and ${sizeBytes} bytes`
+            : `${range.path} has the version ${version} with ${sizeBytes} bytes now, not ${range.version}`;
         throw new RingloadError('ufs_changed', message);
       }
       const attributes = range.offset === 0 ? attributesOf(head) : undefined;

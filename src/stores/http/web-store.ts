@@ -4,41 +4,56 @@
  * An index in HTML has no exact sizes, so each of its files costs a HEAD. The JSON of nginx has size
  * and time, of which nginx makes its ETag: if one HEAD shows that, the directory needs no further one.
  *
+ * Some servers link a directory without a slash. It sorts at another place than a file, so the names of
+ * such an index are described at once.
+ *
  * A server that ignores `Range` would begin to send the whole file for each of the segments that a peer
  * requests at once. So one request first finds out whether ranges work, and a yes holds for the directory.
  */
-import { promisify } from 'node:util';
-import { gunzip } from 'node:zlib';
 import { BoundedMap } from '../../base/bounded-map.ts';
-import { RingloadError } from '../../base/errors.ts';
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import { SharedResults } from '../../base/shared-results.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
-import { MIB } from '../../base/units.ts';
+import { forEachAtOnce } from '../../base/work-limit.ts';
 import { Scope } from '../../ufs/cancel.ts';
 import {
   checkRange,
   type DirectReads,
+  type ListPage,
+  type ListRequest,
   type RangeMover,
   type RangeRequest,
   type UfsObject,
 } from '../../ufs/under-store.ts';
+import { lacksValidator } from '../../ufs/validators.ts';
 import type { MountOf } from '../kind.ts';
 import type { UnderStoreDependencies } from '../kit/dependencies.ts';
-import { badResponse, statusOf } from '../kit/failures.ts';
+import { badResponse, statusOf, unlessMissing } from '../kit/failures.ts';
 import { isWhole, mtimeMsIn, type StoreRequest } from '../kit/protocol.ts';
 import { Secrets } from '../kit/secrets.ts';
-import { bodyOf, isRedirectHead, type StoreResponse } from '../kit/store-client.ts';
+import { isRedirectHead, type StoreResponse } from '../kit/store-client.ts';
 import { TreeStore } from '../kit/tree-lister.ts';
-import type { TreeBatch } from '../kit/tree-walk.ts';
-import { entriesOf, type IndexEntry } from './index-page.ts';
+import type { TreeBatch, TreeEntry } from '../kit/tree-walk.ts';
+import { hasPageType } from '../kit/web-pages.ts';
+import type { IndexEntry } from './index-page.ts';
+import { readIndex } from './index-reader.ts';
 import { plainKey, type HttpSettings } from './kind.ts';
-import { attributesOf, requestFor, sizeIn, versionOf, webProtocol } from './web-protocol.ts';
+import { hasExtension, judgePage } from './page-check.ts';
+import { attributesOf, requestFor } from './web-protocol.ts';
+import { sizeIn, versionOf, webProtocol } from './web-protocol.ts';
 
-/** About a million names. */
-const INDEX_MAX_BYTES = 128 * MIB;
 /** With which servers refuse HEAD. An address that is signed for GET gives 403. */
 const HEAD_REFUSALS = new Set([400, 403, 405, 501]);
 const FIRST_BYTE = { range: 'bytes=0-0' };
 const KNOWN_MAX_COUNT = 10_000;
+/** Of one index. A directory among its further names is a failed file. */
+const DESCRIBED_MAX_COUNT = 1_000;
+const DESCRIBED_PARALLEL_COUNT = 32;
+/** So long one reading of an index serves the checks of deleted files. */
+const NAMES_KEPT_MS = 2_000;
+const NAME_MAX_COUNT = 100_000;
+/** With which a server sends a file. Others, such as 202 and 204, tell nothing about it. */
+const OF_FILE = new Set([200, 203, 206]);
 
 type Facts = NonNullable<IndexEntry['facts']>;
 
@@ -51,6 +66,13 @@ const VERSION_RULES: readonly ((facts: Facts) => string)[] = [
 
 export class WebStore extends TreeStore {
   readonly hasAttributes = true;
+  readonly hidesLinks = true;
+  readonly #trustsPages: boolean;
+  readonly #names = new SharedResults<ReadonlySet<string> | undefined>(
+    this.clock,
+    NAME_MAX_COUNT,
+    (names) => 1 + (names?.size ?? 0),
+  );
   readonly #rangedDirectories = new BoundedMap<string, true>(KNOWN_MAX_COUNT);
   /** Those that are running or have found no ranges, by version and path. */
   readonly #probes = new BoundedMap<string, Promise<boolean>>(KNOWN_MAX_COUNT);
@@ -58,6 +80,38 @@ export class WebStore extends TreeStore {
 
   constructor(mount: MountOf<HttpSettings>, dependencies: UnderStoreDependencies) {
     super(mount, dependencies, webProtocol(mount, new Secrets(mount, dependencies)));
+    this.#trustsPages = mount.html === 'trusted';
+  }
+
+  /** A 404 proves no deletion as long as an index names the file, or a directory above it that is missing. */
+  override async list(request: ListRequest, signal: AbortSignal): Promise<ListPage> {
+    const { root, provesAbsence } = request;
+    const page = await super.list(request, signal);
+    if (provesAbsence !== true || page.objects.length > 0) return page;
+    const isNamed = await new Scope(`list ${root}`, [signal]).last(this.#isNamed(root));
+    const error = { code: 'ufs_not_found', message: 'an index still names it' } as const;
+    return isNamed ? { ...page, unlisted: [{ path: root, error }] } : page;
+  }
+
+  async #isNamed(path: string): Promise<boolean> {
+    const directory = directoryOf(path);
+    if (directory.length < this.mount.path.length) return false;
+    const names = await this.#names.get(directory, NAMES_KEPT_MS, async () => {
+      const index = await readIndex(this, `${directory}/`, this.closing).catch(unlessMissing);
+      return index && new Set(index.entries.map((entry) => entry.path.replace(/\/$/, '')));
+    });
+    return names ? names.has(path) : this.#isNamed(directory);
+  }
+
+  /** A listing would describe files too. A server need not have an index. */
+  async probe(signal: AbortSignal): Promise<void> {
+    const { path } = this.mount;
+    try {
+      const file = await this.stat(path, signal).catch(unlessMissing);
+      if (!file) await readIndex(this, `${path}/`, signal).catch(unlessMissing);
+    } catch (thrown) {
+      if (toRingloadError(thrown).code !== 'ufs_forbidden') throw thrown;
+    }
   }
 
   stat(path: string, signal: AbortSignal): Promise<UfsObject> {
@@ -71,6 +125,7 @@ export class WebStore extends TreeStore {
         sizeBytes = 0;
         for await (const chunk of body) sizeBytes += chunk.length;
       } else dropBody(response);
+      if (hasPageType(headers)) await this.#checkPage(path, response, scope);
       const version = versionOf(headers, sizeBytes);
       return {
         path,
@@ -78,8 +133,18 @@ export class WebStore extends TreeStore {
         version,
         mtimeMs: mtimeMsIn(headers),
         attributes: attributesOf(response),
+        ...(lacksValidator(version) && { isUnversioned: true }),
       };
     });
+  }
+
+  async #checkPage(path: string, response: StoreResponse, scope: Scope): Promise<void> {
+    if (this.#trustsPages && !response.request.target.endsWith('/')) return;
+    const verdict = await judgePage(path, response, this.client, scope);
+    if (verdict === 'file') return;
+    if (verdict === 'directory') throw noFile(path);
+    const message = `cannot ${scope.action}: the server ${verdict.finding}, as for signing in or during maintenance; check credentials= of the mount, or set html=trusted if the page is the file`;
+    throw new RingloadError('ufs_forbidden', message);
   }
 
   override async *readRange(range: RangeRequest, signal: AbortSignal): AsyncGenerator<Uint8Array> {
@@ -146,7 +211,10 @@ export class WebStore extends TreeStore {
     }
   }
 
-  /** The cheapest response that tells the size: of HEAD, of the first byte, or of the whole file. */
+  /**
+   * The cheapest response that tells the size: of HEAD, of the first byte, or of the whole file. Programs
+   * that send no body for HEAD often count it as 0 bytes, so only a GET proves that a file is empty.
+   */
   async #describe(path: string, request: StoreRequest, scope: Scope): Promise<StoreResponse> {
     const { origin, target } = request;
     const head = { origin, target, method: 'HEAD' };
@@ -154,8 +222,10 @@ export class WebStore extends TreeStore {
     for (const asked of this.#refusesHead ? [firstByte] : [head, firstByte]) {
       try {
         const response = await this.#file(path, asked, scope);
-        const isBody = asked !== head && response.status === 200;
-        if (isBody || sizeIn(response) !== undefined) return response;
+        const sizeBytes = sizeIn(response);
+        const isTold =
+          asked === head ? Boolean(sizeBytes) : response.status === 200 || sizeBytes !== undefined;
+        if (isTold && OF_FILE.has(response.status)) return response;
         response.body.resume();
       } catch (thrown) {
         const status = statusOf(thrown);
@@ -164,7 +234,10 @@ export class WebStore extends TreeStore {
         this.#refusesHead ||= status === 405 || status === 501;
       }
     }
-    return this.#file(path, request, scope);
+    const whole = await this.#file(path, request, scope);
+    if (OF_FILE.has(whole.status)) return whole;
+    whole.body.destroy();
+    throw badResponse(scope.action, `HTTP ${whole.status} in place of the file`);
   }
 
   /** A redirect to a directory is not followed: behind a proxy it often has a wrong port or scheme. */
@@ -176,38 +249,14 @@ export class WebStore extends TreeStore {
     const name = path.slice(path.lastIndexOf('/') + 1);
     if (`/${plainKey(location)}`.endsWith(`/${name}/`)) throw noFile(path);
     const last = await this.client.send(this.client.follow(request, location, scope.action), scope);
-    if (!last.request.target.endsWith('/')) return last;
+    if (!last.request.target.endsWith('/') || hasPageType(last.headers)) return last;
     last.body.destroy();
     throw noFile(path);
   }
 
   async batch(directory: string, _token: unknown, signal: AbortSignal): Promise<TreeBatch> {
-    const entries = await this.calls.document(`list ${directory}`, signal, async (scope) => {
-      const headers = { accept: 'text/html, */*;q=0.5', 'accept-encoding': 'gzip' };
-      const response = await this.client
-        .send({ ...requestFor(directory), headers }, scope)
-        .catch((thrown: unknown) => {
-          const status = statusOf(thrown);
-          if (status === 403) throw noIndex(directory, 'refuses its index (HTTP 403)');
-          if (status !== 404 || directory !== `${this.mount.path}/`) throw thrown;
-          throw noIndex(directory, "lacks the mount's directory, or an index of it (HTTP 404)");
-        });
-      const { origin, target } = response.request;
-      const bytes = await bodyOf(response, INDEX_MAX_BYTES, scope);
-      const isPacked = response.headers['content-encoding'] === 'gzip';
-      const page = isPacked
-        ? await promisify(gunzip)(bytes, { maxOutputLength: INDEX_MAX_BYTES })
-        : bytes;
-      let found: IndexEntry[] | undefined;
-      try {
-        found = entriesOf(page.toString(), directory, new URL(origin + target));
-      } catch {
-        throw badResponse(scope.action, 'its index is malformed');
-      }
-      if (!found || !target.endsWith('/'))
-        throw noIndex(directory, 'sends a page that is no index');
-      return found;
-    });
+    const { entries, marksDirectories } = await readIndex(this, directory, signal);
+    if (!marksDirectories) return { entries: await this.#described(entries, signal) };
     const versionBy = await this.#ruleOf(entries, signal);
     return {
       entries: entries.map(({ path, facts }) =>
@@ -216,6 +265,28 @@ export class WebStore extends TreeStore {
           : { path },
       ),
     };
+  }
+
+  /** Tells the directories from the files. The listing meets a failure again, and knows what follows from it. */
+  async #described(entries: readonly IndexEntry[], signal: AbortSignal): Promise<TreeEntry[]> {
+    const paths = entries.map(({ path }) => path);
+    const doubted =
+      paths.length > DESCRIBED_MAX_COUNT ? paths.filter((path) => !hasExtension(path)) : paths;
+    const found = new Map<string, TreeEntry>();
+    await forEachAtOnce(
+      doubted.slice(0, DESCRIBED_MAX_COUNT),
+      DESCRIBED_PARALLEL_COUNT,
+      async (path) => {
+        try {
+          found.set(path, { path, object: await this.stat(path, signal) });
+        } catch (thrown) {
+          const { code, details } = toRingloadError(thrown);
+          if (details['directory'] === true) found.set(path, { path: `${path}/` });
+          else if (code === 'ufs_throttled' || code === 'cancelled') throw thrown;
+        }
+      },
+    );
+    return paths.map((path) => found.get(path) ?? { path });
   }
 
   async #ruleOf(entries: readonly IndexEntry[], signal: AbortSignal) {
@@ -239,10 +310,6 @@ function directoryOf(path: string): string {
 }
 
 function noFile(path: string): RingloadError {
-  return new RingloadError('ufs_not_found', `${path} is a directory, not a file`);
-}
-
-function noIndex(directory: string, finding: string): RingloadError {
-  const message = `cannot list ${directory}: the server ${finding}; load single files or a list of URLs by --index-file, or check credentials= of the mount`;
-  return new RingloadError('ufs_forbidden', message);
+  const details = { directory: true };
+  return new RingloadError('ufs_not_found', `${path} is a directory, not a file`, { details });
 }

@@ -35,6 +35,7 @@ type View = HubPlace & Head & { readonly snapshot: Snapshot };
 type IndexRange = FileVersion & Pick<RangeRequest, 'offset' | 'length'>;
 
 export class HubUnderStore extends HttpStore {
+  readonly answersFromMemory = true;
   readonly #mount: MountConfig;
   readonly #clock: Clock;
   readonly #protocol: HubProtocol;
@@ -110,16 +111,22 @@ export class HubUnderStore extends HttpStore {
     const request = place
       ? protocol.api(place.name, `/revision/${encodeURIComponent(place.revision)}?expand=sha`)
       : protocol.at(isDue && protocol.hasToken ? '/api/whoami-v2' : '/robots.txt');
-    await this.document(`reach ${path}`, request, signal, () => undefined).catch(
-      (thrown: unknown) => {
+    const ask = (asked: StoreRequest) => this.document(`reach ${path}`, asked, signal);
+    // A mirror may send its home page for a route that it lacks. A proxy sends its page for the API too.
+    const askAgain = (thrown: unknown) => {
+      if (place || toRingloadError(thrown).code !== 'ufs_bad_response') throw thrown;
+      return ask(protocol.at('/api/models?limit=1'));
+    };
+    await ask(request)
+      .catch(askAgain)
+      .catch((thrown: unknown) => {
         const { code, message } = toRingloadError(thrown);
         // Nothing of the mount can be read, as with a missing bucket.
         if (place && code === 'ufs_not_found')
           throw new RingloadError(code, message, { details: { bucket: true } });
         // A mirror need not have the other routes: its refusal is a response, too.
         if (place || (code !== 'ufs_not_found' && code !== 'ufs_forbidden')) throw thrown;
-      },
-    );
+      });
     if (isDue) this.#confirmedMs = this.#clock.nowMs();
   }
 

@@ -15,6 +15,7 @@ import { essentialsOf, nextLinkIn } from '../../ufs/repository-index.ts';
 import type { HubFile, HubIndex, HubInfo } from '../../ufs/repository-index.ts';
 import { badResponse } from '../kit/failures.ts';
 import type { HttpStore } from '../kit/http-store.ts';
+import { TokenChain } from '../kit/listing-order.ts';
 import type { StoreRequest } from '../kit/protocol.ts';
 import type { HubProtocol } from './hub-protocol.ts';
 import { HUB_INDEX_FILE, HUB_NOTE_FILE, type HubPlace } from './kind.ts';
@@ -105,7 +106,7 @@ export class Snapshots {
   at({ root, name, id }: HubPlace, commit: string): Promise<Snapshot> {
     return this.#kept.get(`${name} ${commit}`, Infinity, async () => {
       const first = this.#protocol.api(name, `/tree/${commit}?recursive=true`);
-      const { files, isMasked } = await this.#list(`list ${root}`, first);
+      const { files, isMasked } = await this.#list(root, first);
       files.sort((a, b) => comparePaths(a.path, b.path));
       const length = Math.max(1, Math.ceil(files.length / INDEX_PART_FILES));
       const partBytes = Array.from(
@@ -118,21 +119,31 @@ export class Snapshots {
     });
   }
 
-  async #list(action: string, first: StoreRequest): Promise<Listing> {
+  async #list(root: string, first: StoreRequest): Promise<Listing> {
+    const action = `list ${root}`;
     const store = this.#store;
     const listing = this.#partial.get(first.target) ?? { files: [], isMasked: false, next: first };
     this.#partial.delete(first.target);
     try {
-      for (const targets = new Set<string>(); listing.next;) {
-        targets.add(listing.next.target);
-        const page = await store.document(action, listing.next, store.closing, (read) => {
-          const link = nextLinkIn(read.headers);
-          const next = link === undefined ? link : store.client.follow(read.request, link, action);
-          if (next && targets.has(next.target)) throw badResponse(action, 'its pages repeat');
-          return { entries: parsed(Entries, read.text, action), next };
-        });
-        for (const entry of page.entries) addFile(listing, entry);
-        listing.next = page.next;
+      for (let chain = new TokenChain(), ends = new Set<string | undefined>(); listing.next;) {
+        const page = await store.document(action, listing.next, store.closing, (read) => ({
+          entries: parsed(Entries, read.text, action),
+          link: nextLinkIn(read.headers),
+        }));
+        // A page that comes again, under whatever cursor, has nothing new.
+        const end = page.entries.at(-1)?.path;
+        const entries = ends.has(end) ? [] : page.entries;
+        ends.add(end);
+        for (const entry of entries) addFile(listing, entry);
+        listing.next = undefined;
+        if (page.link === undefined) break;
+        // A mirror passes on the links of the hub, so only the query counts.
+        const query = URL.parse(page.link, first.origin)?.search;
+        chain = chain.follow(root, { entries, token: query });
+        listing.next = {
+          ...first,
+          target: first.target.replace('?recursive=true', () => query ?? ''),
+        };
       }
     } catch (thrown) {
       // Other failures may come from the link itself, such as a cursor that has expired.

@@ -54,7 +54,7 @@ export interface UnderStoreDependencies {
     name: string,
     work: StoreFunction<Input, Result>,
   ) => StoreFunction<Input, Result>;
-  /** Resolves the host names of S3 endpoints. Default: the DNS look-up of the system. */
+  /** Resolves host names for the agents of the store. Default, and for lanes: the system. */
   readonly lookup?: LookupFunction;
 }
 

@@ -254,3 +254,9 @@ export function unlessMissing(thrown: unknown): undefined {
 export function badResponse(action: string, finding: string): RingloadError {
   return new RingloadError('ufs_bad_response', `cannot ${action}: ${finding}`);
 }
+
+/** As {@link badResponse}, where another attempt would get the same. */
+export function unusable(action: string, finding: string): RingloadError {
+  const details = { final: true };
+  return new RingloadError('ufs_bad_response', `cannot ${action}: ${finding}`, { details });
+}

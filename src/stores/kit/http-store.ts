@@ -22,10 +22,13 @@ import {
 import { openScope, type UnderStoreDependencies } from './dependencies.ts';
 import { badResponse } from './failures.ts';
 import { LaneReads } from './lane-reads.ts';
+import { checkEncoding, encodingIn } from './protocol.ts';
 import { isWhole, type Headers, type StoreProtocol, type StoreRequest } from './protocol.ts';
 import { Spools } from './spools.ts';
 import { StoreCalls, verifierFor } from './store-calls.ts';
-import { bodyOf, StoreClient, type SendOptions, type StoreResponse } from './store-client.ts';
+import { bodyOf, isRedirectHead, StoreClient } from './store-client.ts';
+import type { SendOptions, StoreResponse } from './store-client.ts';
+import { isPageText, WEB_PAGE } from './web-pages.ts';
 
 /** A page of 5,000 long names fits. */
 const DOCUMENT_MAX_BYTES = 64 * 1024 * 1024;
@@ -225,6 +228,7 @@ export abstract class HttpStore implements UnderStore {
 
   #stream(calls: StoreCalls, range: RangeRequest, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     const { client } = this;
+    let encoding = '';
     return calls.range(range, signal, async (from, scope) => {
       const request =
         client.protocol.request(range, from) ?? (await client.locate(range, from, scope.signal));
@@ -233,6 +237,8 @@ export abstract class HttpStore implements UnderStore {
       try {
         const { sum, attributes, isUnranged } = client.protocol.judge(response, range, from);
         if (isUnranged === true && !isWhole(range, range.offset)) throw UNRANGED;
+        if (from === range.offset) encoding = encodingIn(response.headers);
+        checkEncoding(encoding, response, range.path);
         if (attributes) range.onAttributes?.(attributes);
         const isCompared = sum !== undefined && this.#isCompared && isWhole(range, from);
         const verifier = isCompared ? verifierFor(sum, range.sizeBytes) : undefined;
@@ -257,6 +263,7 @@ export abstract class HttpStore implements UnderStore {
       const head = { status: 503, headers: response.headers };
       throw this.client.refusal({ ...response, head, body: text }, 'documents');
     }
+    if (isPageText(text) && !isRedirectHead(response)) throw badResponse(scope.action, WEB_PAGE);
     try {
       return read({ ...response, text });
     } catch (thrown) {

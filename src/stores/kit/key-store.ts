@@ -18,7 +18,8 @@ import type {
 } from '../../ufs/under-store.ts';
 import type { UnderStoreDependencies } from './dependencies.ts';
 import { HttpStore } from './http-store.ts';
-import { badListing, ListingOrder, type PageStart, type StorePage } from './listing-order.ts';
+import { badListing, firstFilled, ListingOrder } from './listing-order.ts';
+import type { Answer, PageStart, StorePage } from './listing-order.ts';
 import type { StoreProtocol } from './protocol.ts';
 
 export interface KeyQuery extends PageStart {
@@ -56,7 +57,11 @@ export abstract class KeyStore extends HttpStore {
 
   async list(request: ListRequest, signal: AbortSignal): Promise<ListPage> {
     try {
-      return await this.#listBelow(request, signal);
+      const page = await this.#listBelow(request, signal);
+      const isDoubted = request.provesAbsence === true && page.objects[0]?.path !== request.root;
+      // An index may lag behind the objects, or be in an order that has not shown yet.
+      const object = isDoubted ? await this.#rootAlone(request, signal) : undefined;
+      return object ? { objects: [object], done: false, cursor: object.path } : page;
     } catch (thrown) {
       const object = isForbidden(thrown) ? await this.#rootAlone(request, signal) : undefined;
       if (!object) throw thrown;
@@ -89,24 +94,32 @@ export abstract class KeyStore extends HttpStore {
     if (!isStart && !after.startsWith(`${root}/`))
       return { objects: [], done: true, cursor: after };
 
+    const hadOwnOrder = this.#order.hasOwnOrder;
+    const below = (count: number): Promise<Answer<UfsObject>> =>
+      this.#order.next({
+        name: `${root}/`,
+        after: isStart ? undefined : after,
+        limit: count,
+        isGuess: request.isGuess,
+        fetch: (from) => this.#keys({ ...from, prefix: `${root}/`, limit: count }, signal),
+      });
     const objects: UfsObject[] = [];
+    let early: ReturnType<typeof below> | undefined;
     if (!this.isBucket(root) && (after === undefined || comparePaths(after, root) < 0)) {
-      const first = await this.#beginOf(root, signal);
-      objects.push(...first.objects.slice(0, limit));
+      const beginning = this.#beginOf(root, signal);
+      if (request.expects === 'many') early = below(limit);
+      // It is awaited only if it is needed.
+      early?.catch(() => undefined);
+      const first = await beginning;
       const done = first.isWhole && first.objects.length <= limit;
+      // A part of the keys below the root would give a cursor that has no place in the store's own order.
+      const isTaken = done || request.expects === 'any';
+      objects.push(...first.objects.filter(({ path }) => isTaken || path === root).slice(0, limit));
       if (done || objects.length === limit) {
         return { objects, done, cursor: objects.at(-1)?.path ?? root };
       }
     }
-    const hadOwnOrder = this.#order.hasOwnOrder;
-    const page = await this.#order.next({
-      name: `${root}/`,
-      after: isStart ? undefined : after,
-      limit: limit - objects.length,
-      isGuess: request.isGuess,
-      fetch: (from) =>
-        this.#keys({ ...from, prefix: `${root}/`, limit: limit - objects.length }, signal),
-    });
+    const page = await ((objects.length === 0 && early) || below(limit - objects.length));
     // The object `root` is looked up in another way now.
     if (isStart && page.hasOwnOrder && !hadOwnOrder) return this.#listBelow(request, signal);
     objects.push(...page.entries);
@@ -132,11 +145,12 @@ export abstract class KeyStore extends HttpStore {
         return { objects: [await this.stat(root, signal)], isWhole: false };
       }
       // In the order of bytes the root is the first key with this prefix.
-      const { entries, isLast } = await this.#keys({ prefix: root, limit: 2 }, signal);
-      const objects = entries.filter(({ path }) =>
-        isLast ? isAtOrBelow(root, path) : path === root,
+      const page = await firstFilled(root, (token) =>
+        this.#keys({ prefix: root, limit: 2, token }, signal),
       );
-      return { objects: objects.sort((a, b) => comparePaths(a.path, b.path)), isWhole: isLast };
+      const isWhole = page.isLast && (page.hasOwnOrder !== true || page.entries.length < 2);
+      const objects = page.entries.filter(({ path }) => isAtOrBelow(root, path));
+      return { objects: objects.sort((a, b) => comparePaths(a.path, b.path)), isWhole };
     } catch (thrown) {
       // Access policies often allow only the prefix `root/`. Then the object counts as missing.
       if (isForbidden(thrown) || (this.#order.hasOwnOrder && isMissing(thrown))) {

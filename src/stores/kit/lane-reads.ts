@@ -1,11 +1,9 @@
 /**
  * Reads the ranges of a store over HTTP through lanes: prepares each request and judges its response,
- * while a lane thread receives the bytes. A body that breaks off is requested again from the first
- * missing block. What a lane cannot read, such as a chunked body, is left to the stream.
+ * while a lane thread receives the bytes. The rest of a body that breaks off, or whose connection is
+ * slow, is requested from the byte that it has reached. What a lane cannot read, such as a chunked body, is left to the stream.
  *
- * A stream resumes a range in a loop of its own (`store-calls.ts`), with the same retries. Its reader has
- * used every byte, so it continues at the next one and keeps its checksum. A lane owns its target, so it
- * goes back to the border of a block, or to the start if a checksum covers the whole body.
+ * A stream resumes a range in a loop of its own (`store-calls.ts`), with the same retries.
  */
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
@@ -14,16 +12,19 @@ import { Scope } from '../../ufs/cancel.ts';
 import type { RetryLoop } from '../../ufs/retry.ts';
 import type { DirectHop, DirectReads, MoveOutcome, ObjectFacts } from '../../ufs/under-store.ts';
 import type { ObjectSum, RangeMover, RangeRequest } from '../../ufs/under-store.ts';
+import { SLOW_CONNECTION } from '../../ufs/under-store.ts';
+import { lacksValidator } from '../../ufs/validators.ts';
+import type { ResponseHead } from '../../wire/http-head.ts';
 import { PROXY_REFUSAL } from '../../wire/io/tunnel.ts';
 import { mismatchOf } from '../table.ts';
 import type { LaneWay } from './lanes.ts';
-import { isWhole, type Signer, type StoreRequest } from './protocol.ts';
+import { checkEncoding, encodingIn, isWhole, type Signer, type StoreRequest } from './protocol.ts';
 import type { StoreClient } from './store-client.ts';
 
 /** A lane tells only the code of an error. For these, Node's client tells more. */
 const TOLD_BY_STREAM = new Set([PROXY_REFUSAL, 'ERR_SSL_WRONG_VERSION_NUMBER']);
 
-type LaneResponse = Extract<MoveOutcome, { readonly head: unknown }>;
+type LaneResponse = Extract<MoveOutcome, { readonly kind: 'moved' | 'answered' }>;
 
 /** The latest request for a range of a group. */
 interface Sent {
@@ -37,9 +38,21 @@ interface Move {
   readonly range: RangeRequest;
   readonly mover: RangeMover;
   readonly signal: StopSignal;
-  /** Bytes of the range that are stored. The next attempt asks for the rest. */
-  readonly progress: { keptBytes: number };
+  readonly progress: Progress;
 }
+
+interface Progress {
+  /** Bytes of the range that are stored. The next attempt asks for the rest. */
+  keptBytes: number;
+  /** What the response that has brought the first of them said about the object. */
+  first?: Told | undefined;
+}
+
+/** The sum is present if it has to be compared. */
+type Told = Pick<ObjectFacts, 'attributes'> & {
+  readonly sum: ObjectSum | undefined;
+  readonly encoding: string;
+};
 
 export class LaneReads {
   readonly #client: StoreClient;
@@ -64,7 +77,7 @@ export class LaneReads {
     sent?: Sent,
   ): Promise<boolean> {
     const client = this.#client;
-    const progress = { keptBytes: 0 };
+    const progress: Progress = { keptBytes: 0 };
     let retries: RetryLoop | undefined;
     for (let known = sent; ; known = undefined) {
       try {
@@ -75,8 +88,11 @@ export class LaneReads {
       } catch (thrown) {
         const isOurs = thrown instanceof RingloadError && !thrown.code.startsWith('ufs_');
         if (signal.aborted || isOurs) throw thrown;
+        if ((thrown as NodeJS.ErrnoException).code === SLOW_CONNECTION) continue;
+        const failure = await client.failureOf(thrown, `read ${range.path}`);
+        if (failure.again === 'later') mover.refused();
         retries ??= client.retriesFor(range.length);
-        await retries.waitOrThrow(await client.failureOf(thrown, `read ${range.path}`), signal);
+        await retries.waitOrThrow(failure, signal);
       }
     }
   }
@@ -89,22 +105,43 @@ export class LaneReads {
     const client = this.#client;
     const action = `read ${range.path}`;
     const { keptBytes } = progress;
+    const first = keptBytes > 0 ? progress.first : undefined;
     const from = range.offset + keptBytes;
+    const isResumable = !lacksValidator(range.version);
     let request = sent?.request ?? (await this.#firstRequest(range, from, signal));
     for (let count = sent?.redirectCount ?? 0; ; count++) {
       const [sign, way] = await this.#prepare(request.origin, action, signal);
-      const sum = keptBytes === 0 ? this.#sumFor(range) : undefined;
+      const sum = keptBytes === 0 ? this.#sumFor(range) : first?.sum?.algorithm;
       const head = client.headFor(request, sign, way);
-      const direct = { endpoint: way.endpoint, head, ...(sum && { sum }) };
+      const direct = {
+        endpoint: way.endpoint,
+        head,
+        ...(sum && { sum }),
+        ...(!isResumable && { isReplaceable: false }),
+      };
       const outcome = await mover.move(direct, keptBytes, client.ways.watch, signal);
       if (outcome.kind === 'unfit') return undefined;
+      if (first && outcome.kind !== 'answered' && outcome.head) {
+        // The mover has mixed the bytes of a refused response with the others.
+        progress.keptBytes = 0;
+        checkEncoding(first.encoding, outcome.head, range.path);
+        progress.keptBytes = keptBytes;
+      }
       if (outcome.kind === 'broken') {
-        progress.keptBytes = outcome.keptBytes;
+        if (outcome.head) {
+          // If the head is refused, its bytes are not kept, and the mover has mixed them with the others.
+          progress.keptBytes = 0;
+          const told = this.#read(outcome.head, range, from);
+          if (!told) return undefined;
+          progress.first = first ?? told;
+          if (isResumable) progress.keptBytes = outcome.keptBytes;
+        }
         if (TOLD_BY_STREAM.has(outcome.systemCode)) return undefined;
         throw Object.assign(new Error(outcome.systemCode), { code: outcome.systemCode });
       }
-      if (outcome.kind === 'moved') return this.#judge(outcome, range, from, mover.crc32c());
-      if (outcome.head.status < 300) return this.#judge(outcome, range, from, 0);
+      if (outcome.kind === 'moved')
+        return this.#judge(outcome, { range, from, first }, mover.crc32c());
+      if (outcome.head.status < 300) return this.#judge(outcome, { range, from }, 0);
       if (!client.isRedirect(outcome.head)) {
         const signedBy = (request === sent?.request ? sent.sign : undefined) ?? sign;
         throw client.refusal({ ...outcome, request, sign: signedBy }, 'ranges');
@@ -137,7 +174,7 @@ export class LaneReads {
       sumFor: (range) => this.#sumFor(range),
       accept: (range, outcome, crc32c) =>
         outcome.kind === 'moved'
-          ? unlessFailed(() => this.#judge(outcome, range, range.offset, crc32c))
+          ? unlessFailed(() => this.#judge(outcome, { range, from: range.offset }, crc32c))
           : undefined,
       follow: (range, outcome) => {
         const sent = latest.get(nameOf(range));
@@ -185,20 +222,31 @@ export class LaneReads {
     }
   }
 
-  /** Undefined: only a stream can take the range out of this response. */
+  /** Undefined: only a stream can take the range out of this response. @throws if it is another range */
+  #read(head: ResponseHead, range: RangeRequest, from: number): Told | undefined {
+    const { sum, attributes, isUnranged } = this.#client.protocol.judge(head, range, from);
+    if (isUnranged === true) return undefined;
+    const encoding = encodingIn(head.headers);
+    return {
+      sum: this.#isCompared && isWhole(range, from) ? sum : undefined,
+      attributes,
+      encoding,
+    };
+  }
+
+  /** Judges the last response for a range. Undefined: see `#read`. */
   #judge(
     response: LaneResponse,
-    range: RangeRequest,
-    from: number,
+    { range, from, first }: { range: RangeRequest; from: number; first?: Told | undefined },
     crc32c: number,
   ): ObjectFacts | undefined {
-    const { sum, attributes, isUnranged } = this.#client.protocol.judge(response.head, range, from);
-    if (isUnranged === true) return undefined;
+    const told = this.#read(response.head, range, from);
+    if (!told) return undefined;
     if (response.kind === 'answered') {
       throw new RingloadError('ufs_bad_response', `the body of ${range.path} has a wrong length`);
     }
-    const isCompared = sum !== undefined && this.#isCompared && isWhole(range, from);
-    const isChecked = isCompared && checkSum(sum, { sum: response.sum, crc32c }, range.path);
+    const { sum, attributes } = first ?? told;
+    const isChecked = sum !== undefined && checkSum(sum, { sum: response.sum, crc32c }, range.path);
     this.#client.succeeded();
     return { isChecked, attributes };
   }
@@ -226,7 +274,7 @@ function checkSum(
 }
 
 function nameOf({ offset, path }: RangeRequest): string {
-  return `${offset} ${path}`;
+  return offset === 0 ? path : `${offset} ${path}`;
 }
 
 /** Undefined if `step` throws: `move` then meets the same error, and knows what follows from it. */

@@ -1,9 +1,8 @@
 /** What all stores need to send a request through a lane: its endpoint, its timeouts, its head. */
-import type { Clock } from '../../base/clock.ts';
 import type { UfsLimits } from '../../ufs/mounts.ts';
 import type { AnswerWatch, DirectEndpoint } from '../../ufs/under-store.ts';
 import { proxyHeaders } from '../../wire/endpoint.ts';
-import { AddressBook, hostOf, type StoreNetwork } from './sockets.ts';
+import { hostOf, type StoreNetwork } from './sockets.ts';
 
 /** How a lane reaches an origin. */
 export interface LaneWay {
@@ -17,19 +16,12 @@ export interface LaneWay {
 export class LaneWays {
   readonly watch: AnswerWatch;
   readonly #network: StoreNetwork;
-  readonly #addresses: AddressBook;
   readonly #sumHeaders: DirectEndpoint['sumHeaders'];
-  /** The same object for the same address: a message to a lane thread then has it once. */
+  /** The same object for the same origin: a message to a lane thread then has it once. */
   #last: { readonly origin: string; readonly way: LaneWay } | undefined;
 
-  constructor(
-    network: StoreNetwork,
-    limits: UfsLimits,
-    clock: Clock,
-    sumHeaders: DirectEndpoint['sumHeaders'],
-  ) {
+  constructor(network: StoreNetwork, limits: UfsLimits, sumHeaders: DirectEndpoint['sumHeaders']) {
     this.#network = network;
-    this.#addresses = new AddressBook(clock, network.lookup);
     this.#sumHeaders = sumHeaders;
     this.watch = {
       connectTimeoutMs: limits.connectTimeoutMs,
@@ -40,23 +32,26 @@ export class LaneWays {
     };
   }
 
-  /** @throws the errors of the look-up of its name */
+  /** @throws the errors of the look-up of its name, which a lane could only tell by their code */
   async to(url: URL): Promise<LaneWay> {
+    const way = this.#last?.origin === url.origin ? this.#last.way : this.#newWay(url);
+    await this.#network.addresses.expectAddress(way.endpoint.address);
+    return way;
+  }
+
+  #newWay(url: URL): LaneWay {
     const { proxies, authorityFiles } = this.#network;
+    const { origin } = url;
     const proxy = proxies.of(url);
     const name = hostOf(url);
-    const address = await this.#addresses.lookup(proxy?.host ?? name);
-    const { origin } = url;
-    if (this.#last?.origin === origin && this.#last.way.endpoint.address === address) {
-      return this.#last.way;
-    }
     const isTls = url.protocol === 'https:';
     const port = Number(url.port || (isTls ? 443 : 80));
     const server = proxy ?? { host: name, port, isTls };
     const tls = { serverName: isTls ? name : server.host, authorityFiles };
     const endpoint: DirectEndpoint = {
-      address,
+      address: server.host,
       port: server.port,
+      isStore: true,
       ...((isTls || server.isTls) && { tls }),
       ...(proxy && isTls && { tunnel: { proxy, target: `${url.hostname}:${port}` } }),
       ...(this.#sumHeaders && { sumHeaders: this.#sumHeaders }),

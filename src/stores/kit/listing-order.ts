@@ -123,7 +123,8 @@ export class ListingOrder {
     const known = this.#begin?.name === name ? this.#begin.path : undefined;
     const first = known ?? (await forward(listing, START)).entries[0]?.path;
     if (first !== undefined && comparePaths(first, after) > 0) {
-      if ((await firstAfter(listing, first)) === first) return false;
+      const again = await firstFilled(name, (token) => listing.fetch({ after: first, token }));
+      if (again.entries[0]?.path === first) return false;
     }
     this.#knowsStartAfter = true;
     return true;
@@ -163,7 +164,7 @@ function keyOf({ name }: { readonly name: string }, after: string): string {
 }
 
 /** The continuation tokens of a listing. A store that goes round in a circle is noticed. */
-class TokenChain {
+export class TokenChain {
   readonly token: string | undefined;
   readonly #pageCount: number;
   readonly #emptyCount: number;
@@ -178,7 +179,10 @@ class TokenChain {
   }
 
   /** The chain behind a page that is not the last one. @throws ufs_bad_response */
-  follow(name: string, { entries, token }: StorePage<Entry>): TokenChain {
+  follow(
+    name: string,
+    { entries, token }: Pick<StorePage<Entry>, 'entries' | 'token'>,
+  ): TokenChain {
     if (token === undefined || token === '') {
       throw badListing(name, 'a page is not the last one but has no continuation token');
     }
@@ -214,15 +218,14 @@ async function nextByKey<T extends Entry>(listing: Listing<T>): Promise<Answer<T
   }
 }
 
-/** The first entry that the store lists with StartAfter `after`, behind pages without an entry. */
-async function firstAfter<T extends Entry>(
-  { name, fetch }: Listing<T>,
-  after: string,
-): Promise<string | undefined> {
+/** The first page with an entry, or else the last one. A page without entries proves nothing. */
+export async function firstFilled<T extends Entry>(
+  name: string,
+  fetch: (token: string | undefined) => Promise<StorePage<T>>,
+): Promise<StorePage<T>> {
   for (let chain = new TokenChain(); ;) {
-    const page = await fetch({ after, token: chain.token });
-    const [entry] = page.entries;
-    if (entry || page.isLast) return entry?.path;
+    const page = await fetch(chain.token);
+    if (page.entries.length > 0 || page.isLast) return page;
     chain = chain.follow(name, page);
   }
 }

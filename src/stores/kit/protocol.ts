@@ -140,6 +140,16 @@ export function checkExtent(
   }
 }
 
+export function encodingIn(headers: Headers): string {
+  return headers['content-encoding']?.toLowerCase() ?? 'identity';
+}
+
+/** Positions count in the encoded bytes. @throws ufs_bad_response unless the rest is encoded like the first */
+export function checkEncoding(first: string, { headers }: ResponseHead, path: string): void {
+  if (encodingIn(headers) === first) return;
+  throw badResponse(`continue ${path}`, 'the rest has another Content-Encoding than the beginning');
+}
+
 const SUM_BYTES = { crc32c: 4, crc32: 4, crc64nvme: 8, md5: 16, sha1: 20, sha256: 32 } as const;
 
 /** Undefined unless the text is such a sum. That of an object in parts (`…-3`) is none of its bytes. */
@@ -189,4 +199,10 @@ export function withHeaders(headers: Headers): Signer {
   // This runs for each small object, and costs less than spreading.
   return (request) =>
     Object.assign({}, request, { headers: Object.assign({}, request.headers, headers) });
+}
+
+/** Basic authentication. */
+export function withPassword(user: string, password: string): Signer {
+  const pair = Buffer.from(`${user}:${password}`).toString('base64');
+  return withHeaders({ authorization: `Basic ${pair}` });
 }

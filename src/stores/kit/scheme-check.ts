@@ -68,14 +68,10 @@ export class SchemeCheck {
 
   #acceptsHandshake(url: URL): Promise<boolean> {
     return new Promise((resolve) => {
-      const socket = connect({
-        host: hostOf(url),
-        port: Number(url.port || 80),
-        lookup: this.#network.lookup,
-        timeout: this.#timeoutMs,
+      const socket = this.#network.addresses.connect(hostOf(url), Number(url.port || 80), (to) =>
         // Nothing is sent over this connection, so its certificate does not matter.
-        rejectUnauthorized: false,
-      });
+        connect({ ...to, timeout: this.#timeoutMs, rejectUnauthorized: false }),
+      );
       for (const event of ['secureConnect', 'error', 'close', 'timeout']) {
         socket.on(event, () => {
           resolve(event === 'secureConnect');

@@ -14,6 +14,7 @@ import { cancellation, Scope, throwIfCancelled } from '../../ufs/cancel.ts';
 import type { UfsLimits } from '../../ufs/mounts.ts';
 import type { Failure, RetryLoop } from '../../ufs/retry.ts';
 import type { ObjectSum, RangeRequest } from '../../ufs/under-store.ts';
+import { lacksValidator } from '../../ufs/validators.ts';
 import { ExtraSum } from '../../base/io/running-sum.ts';
 import { mismatchOf } from '../table.ts';
 
@@ -142,6 +143,8 @@ export class StoreCalls {
           const failure = await this.#attempts.failureOf(thrown, scope.action);
           // All bytes were received, so nothing is left to resume: the body itself was wrong.
           if (progress.receivedBytes >= request.length) throw failure.error;
+          // The rest may be of other content, and what was yielded cannot be taken back.
+          if (progress.receivedBytes > 0 && lacksValidator(request.version)) throw failure.error;
           await retries.waitOrThrow(failure, scope.signal);
         } finally {
           attempt.release();

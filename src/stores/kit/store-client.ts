@@ -17,6 +17,7 @@ import { cancellation, Scope } from '../../ufs/cancel.ts';
 import type { UfsLimits } from '../../ufs/mounts.ts';
 import { RetryBudget, RetryLoop, type Failure } from '../../ufs/retry.ts';
 import type { ResponseHead } from '../../wire/http-head.ts';
+import { isLinkLocal } from '../../wire/io/address-book.ts';
 import type { UnderStoreDependencies } from './dependencies.ts';
 import { badResponse, classifyFailure, type ServiceError } from './failures.ts';
 import { HeadRequests } from './head-requests.ts';
@@ -25,7 +26,7 @@ import { headOf, sendByNode } from './node-requests.ts';
 import type { ResponseBody } from './store-calls.ts';
 import type { RefusedRequest, Signer, StoreProtocol, StoreRequest } from './protocol.ts';
 import { SchemeCheck } from './scheme-check.ts';
-import { createSockets, hostOf, isLinkLocal, type StoreSockets } from './sockets.ts';
+import { createSockets, hostOf, type StoreSockets } from './sockets.ts';
 
 const REDIRECT_MAX_COUNT = 5;
 const REDIRECTS = new Set([301, 302, 303, 307, 308]);
@@ -116,7 +117,7 @@ export class StoreClient {
     this.protocol = protocol;
     this.sockets = createSockets(limits, dependencies);
     const sumHeaders = isCompared ? protocol.sumHeaders : undefined;
-    this.ways = new LaneWays(this.sockets.network, limits, dependencies.clock, sumHeaders);
+    this.ways = new LaneWays(this.sockets.network, limits, sumHeaders);
     this.#heads = new HeadRequests(limits.connectionMaxCount, dependencies.clock);
     this.#schemes = new SchemeCheck(this.sockets.network, limits.connectTimeoutMs);
     this.#limits = limits;
@@ -182,8 +183,9 @@ export class StoreClient {
   #signed(request: StoreRequest, sign: Signer): StoreRequest {
     const isOwn = sign.origin !== undefined || this.protocol.origins.includes(request.origin);
     const signed = isOwn ? sign(request) : request;
-    if (!UNFIT_CHARACTER.test(signed.target + Object.values(signed.headers ?? {}).join('')))
-      return signed;
+    let text = signed.target;
+    for (const name in signed.headers) text += signed.headers[name] ?? '';
+    if (!UNFIT_CHARACTER.test(text)) return signed;
     const message = `a request to ${request.origin} would have a control character: look at the credentials of the mount`;
     throw new RingloadError('ufs_credentials', message);
   }

@@ -9,6 +9,7 @@ import { fromWireError, RingloadError } from '../../base/errors.ts';
 import { browseByList } from '../../ufs/browse.ts';
 import { comparePaths } from '../../ufs/path.ts';
 import type { BrowsePage, BrowseRequest, ListPage, ListRequest } from '../../ufs/under-store.ts';
+import type { UnlistedPath } from '../../ufs/under-store.ts';
 import { unlessMissing } from './failures.ts';
 import { HttpStore } from './http-store.ts';
 import { KeptWalks } from './kept-walks.ts';
@@ -73,9 +74,9 @@ export class TreeLister {
       this.#listed,
       signal,
     );
-    const [failed] = unlisted;
-    if (failed && !namesUnlisted) throw fromWireError(failed.error);
-    return { objects, done, ...(cursor !== '' && { cursor }), ...(failed && { unlisted }) };
+    if (!namesUnlisted) throwIfFailed(unlisted);
+    const isNamed = namesUnlisted && unlisted.length > 0;
+    return { objects, done, ...(cursor !== '' && { cursor }), ...(isNamed && { unlisted }) };
   }
 
   /** With a delimiter, every directory is a group, even an empty one: its contents are not read. */
@@ -87,8 +88,7 @@ export class TreeLister {
     const extent = { prefix, after, isFlat: delimiter === '/' };
     const page = await this.#page(extent, limit, this.#browsed, signal);
     const { objects, groups, done, cursor } = page;
-    const [failed] = page.unlisted;
-    if (failed) throw fromWireError(failed.error);
+    throwIfFailed(page.unlisted);
     return { objects, groups, done, ...(cursor !== '' && { cursor }) };
   }
 
@@ -115,4 +115,13 @@ export class TreeLister {
     if (throttled && page.cursor === extent.after) throw throttled;
     return page;
   }
+}
+
+/** A client's listing has no place for failures. It does without a name behind which there is nothing. */
+function throwIfFailed(unlisted: readonly UnlistedPath[]): void {
+  const failed = unlisted.find(
+    ({ error, isExcluded }) =>
+      !isExcluded && (error.code !== 'ufs_not_found' || error.details?.['directory'] === true),
+  );
+  if (failed) throw fromWireError(failed.error);
 }

@@ -8,13 +8,17 @@
  * The store may send the entries of a directory in any order. They are held until the store's `floor`
  * proves that no smaller one follows. If too many are held, the greater half is dropped, and the
  * directory is fetched again for them. The next directories are fetched ahead, to hide the latency.
+ *
+ * A path that a directory names is never left out: it is described, entered, or named as unlisted.
  */
-import { RingloadError, toWireError } from '../../base/errors.ts';
+import { fromWireError } from '../../base/errors.ts';
 import { forEachAtOnce } from '../../base/work-limit.ts';
 import { throwIfCancelled } from '../../ufs/cancel.ts';
 import { comparePaths, parsePath, textFault } from '../../ufs/path.ts';
 import type { UfsObject, UnlistedPath } from '../../ufs/under-store.ts';
 import { unlessMissing } from './failures.ts';
+import { TokenChain } from './listing-order.ts';
+import { TreeChecks, type Visited } from './tree-checks.ts';
 
 const AHEAD_COUNT = 8;
 const STAT_PARALLEL_COUNT = 32;
@@ -24,6 +28,8 @@ export interface TreeEntry {
   readonly path: string;
   /** Absent for a directory, and for a file that `stat` has to describe. */
   readonly object?: UfsObject;
+  /** Present if a rule of the store excludes it: why. */
+  readonly exclusion?: string;
 }
 
 /** Some entries of a directory, in any order. */
@@ -34,6 +40,8 @@ export interface TreeBatch {
 }
 
 export interface TreeSource {
+  /** True if links look like the directories that they lead to, so that they may form loops. */
+  readonly hidesLinks?: boolean;
   /** @throws ufs_not_found unless the path is a file */
   stat(path: string, signal: AbortSignal): Promise<UfsObject>;
   /** @param directory ends with a slash @throws ufs_not_found unless it is a directory */
@@ -62,7 +70,7 @@ export interface Extent {
 /** A find on its way into a page. */
 interface Slot {
   readonly path: string;
-  /** Undefined until `stat` has described the file. `nothing`: it is gone, or an entered directory. */
+  /** Undefined until `stat` has described the file. `nothing`: an entered directory. */
   result: UfsObject | UnlistedPath | 'group' | 'nothing' | undefined;
 }
 
@@ -74,6 +82,7 @@ export class TreeWalk {
   /** Undefined at first, and after a failure. */
   #finds: AsyncGenerator<Found, undefined> | undefined;
   readonly #slots: Slot[] = [];
+  readonly #checks = new TreeChecks((directory) => this.#fetch(directory));
   #cursor: string;
   #isOver: boolean;
   /** Of the call that the walk works for. */
@@ -154,11 +163,10 @@ export class TreeWalk {
     await forEachAtOnce(unknown, STAT_PARALLEL_COUNT, async (slot, at) => {
       if (failures.length > 0 || (at >= STAT_PARALLEL_COUNT && isLate())) return;
       try {
-        slot.result =
-          (await this.#source.stat(slot.path, this.#signal).catch(unlessMissing)) ?? 'nothing';
+        const { path } = slot;
+        slot.result = await this.#checks.named(path, () => this.#source.stat(path, this.#signal));
       } catch (thrown) {
-        if (isOwnFault(thrown)) slot.result = { path: slot.path, error: toWireError(thrown) };
-        else failures.push(thrown);
+        failures.push(thrown);
       }
     });
     if (failures.length > 0) throw failures[0];
@@ -169,11 +177,16 @@ export class TreeWalk {
     const directory = prefix.slice(0, prefix.lastIndexOf('/') + 1);
     parsePath(directory);
     const first = await this.#fetch(directory).catch(unlessMissing);
-    if (first) yield* this.#below(directory, first);
+    if (first) yield* this.#below(directory, first, []);
   }
 
-  async *#below(directory: string, first: TreeBatch): AsyncGenerator<Found> {
+  async *#below(
+    directory: string,
+    first: TreeBatch,
+    outer: readonly Visited[],
+  ): AsyncGenerator<Found> {
     const { after, isFlat } = this.#extent;
+    const above = this.#source.hidesLinks ? [...outer, { directory, entries: first.entries }] : [];
     for await (const entries of this.#sorted(directory, first)) {
       const directories = isFlat ? [] : entries.filter(({ path }) => path.endsWith('/'));
       const ahead: (Promise<TreeBatch | undefined> | undefined)[] = [];
@@ -190,19 +203,33 @@ export class TreeWalk {
           ahead.push(this.#fetch(later.path).catch(() => undefined));
         }
         const isNew = comparePaths(path, after) > 0;
-        let batch: TreeBatch | undefined;
-        try {
-          if (textFault(path) !== undefined) parsePath(path);
-          if (isEntered) batch = (await fetched) ?? (await this.#fetch(path).catch(unlessMissing));
-        } catch (thrown) {
-          if (!isOwnFault(thrown)) throw thrown;
-          if (isNew) yield { path, error: toWireError(thrown) };
+        const isPlain = !isEntered && textFault(path) === undefined;
+        const found = isPlain ? excluded(entry) : await this.#enter(path, above, fetched);
+        if (found && 'error' in found) {
+          if (isNew) yield found;
+          // Its place in the order has been passed, and the rest of its files would be missing.
+          else if (path !== after && !found.isExcluded) throw fromWireError(found.error);
           continue;
         }
         if (isNew || isFlat) yield entry;
-        if (batch) yield* this.#below(path, batch);
+        if (found) yield* this.#below(path, found, above);
       }
     }
+  }
+
+  async #enter(
+    directory: string,
+    above: readonly Visited[],
+    fetched: Promise<TreeBatch | undefined> | undefined,
+  ): Promise<TreeBatch | UnlistedPath> {
+    const found =
+      (await fetched) ??
+      (await this.#checks.named(directory, () => {
+        parsePath(directory);
+        return this.#fetch(directory);
+      }));
+    if ('error' in found) return found;
+    return (await this.#checks.loopAt({ directory, entries: found.entries }, above)) ?? found;
   }
 
   /** The wanted entries of a directory in order, each once. */
@@ -210,6 +237,7 @@ export class TreeWalk {
     const { prefix, after, isFlat } = this.#extent;
     let last = '';
     let floor = '';
+    let chain = new TokenChain();
     let held: TreeEntry[] = [];
     /** Greater entries are left to the next reading of the directory. */
     let ceiling: string | undefined;
@@ -219,9 +247,14 @@ export class TreeWalk {
       (ceiling === undefined || comparePaths(path, ceiling) <= 0) &&
       (comparePaths(path, after) > 0 ||
         (path.endsWith('/') && after.startsWith(path) && !(isFlat && path === after)));
-    for (let batch: TreeBatch | undefined = first; batch;) {
+    for (let batch = first; ;) {
       const next: TreeBatch['next'] = batch.next;
-      for (const entry of batch.entries) if (isWanted(entry)) held.push(entry);
+      for (const named of batch.entries) {
+        // A cursor below a name proves that it is a directory.
+        const isCursorBelow = !named.object && after.startsWith(`${named.path}/`);
+        const entry = isCursorBelow ? { path: `${named.path}/` } : named;
+        if (isWanted(entry)) held.push(entry);
+      }
       const isReady = ({ path }: TreeEntry): boolean =>
         !next || comparePaths(path, next.floor) <= 0;
       const ready = next?.floor === floor ? [] : inOrder(held.filter(isReady));
@@ -240,7 +273,9 @@ export class TreeWalk {
           held.length === 0);
       if (isOver && ceiling === undefined) return;
       if (isOver) ceiling = undefined;
-      batch = await this.#fetch(directory, isOver ? undefined : next?.token).catch(unlessMissing);
+      const page = { entries: batch.entries, token: next?.token };
+      chain = isOver ? new TokenChain() : chain.follow(directory, page);
+      batch = await this.#fetch(directory, chain.token);
     }
   }
 
@@ -254,12 +289,9 @@ function inOrder(entries: TreeEntry[]): TreeEntry[] {
   return entries.filter(({ path }, at) => path !== entries[at - 1]?.path);
 }
 
-/** Whether the error concerns one path, so that the listing can go on behind it. */
-function isOwnFault(thrown: unknown): boolean {
-  if (!(thrown instanceof RingloadError)) return false;
-  const { code, details } = thrown;
-  const isFinal = code === 'ufs_bad_response' && details['final'] === true;
-  return isFinal || code === 'ufs_forbidden' || code === 'invalid_argument';
+function excluded({ path, exclusion: message }: TreeEntry): UnlistedPath | undefined {
+  if (message === undefined) return undefined;
+  return { path, error: { code: 'ufs_forbidden', message }, isExcluded: true };
 }
 
 function isShown({ result }: Slot): boolean {

@@ -10,15 +10,10 @@ import { RingloadError } from '../../base/errors.ts';
 import { checkMount, isToken, type UfsLimits } from '../../ufs/mounts.ts';
 import { parsePath } from '../../ufs/path.ts';
 import { proxyHeaders } from '../../wire/endpoint.ts';
+import { isLinkLocal } from '../../wire/io/address-book.ts';
 import type { UnderStoreDependencies } from '../kit/dependencies.ts';
 import { Secrets } from '../kit/secrets.ts';
-import {
-  hostOf,
-  isLinkLocal,
-  urlOf,
-  type StoreNetwork,
-  type StoreSockets,
-} from '../kit/sockets.ts';
+import { hostOf, urlOf, type StoreNetwork, type StoreSockets } from '../kit/sockets.ts';
 import type { S3Mount } from './kind.ts';
 import type { Credentials } from './sigv4.ts';
 

@@ -132,11 +132,7 @@ export class CurrentClient {
     const signed = (request: StoreRequest): StoreRequest => {
       invariant(request.origin === bucket, 'a store gets only paths of its own bucket');
       const headers = Object.assign({}, request.headers, payer);
-      const placed = Object.assign({}, request, {
-        origin,
-        target: prefix + request.target,
-        headers,
-      });
+      const placed = { ...request, origin, target: prefix + request.target, headers };
       Object.assign(headers, signatureOf?.(placed));
       return placed;
     };

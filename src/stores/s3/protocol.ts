@@ -19,6 +19,7 @@ import { sumHeadersOf, sumIn } from './checksum.ts';
 import type { CurrentClient } from './current-client.ts';
 import { S3_DIALECT } from './errors.ts';
 import type { S3Mount } from './kind.ts';
+import { WriteSums } from './write-sums.ts';
 
 /** Asks the store to send the checksum that it has for the whole object. */
 export const WITH_CHECKSUM = { 'x-amz-checksum-mode': 'ENABLED' };
@@ -37,6 +38,7 @@ export class S3Protocol implements StoreProtocol {
   readonly hasLateErrors = true;
   readonly sumHeaders: NonNullable<StoreProtocol['sumHeaders']>;
   readonly current: CurrentClient;
+  readonly writeSums = new WriteSums();
   readonly #checksums: S3Mount['responseChecksums'];
   /** What a request for an object needs to get the bytes as they are stored. */
   #encoding: Headers = {};
@@ -58,6 +60,7 @@ export class S3Protocol implements StoreProtocol {
 
   refusalOf(head: ResponseHead, body: string): Refusal {
     this.observe(head);
+    this.writeSums.observe(head.status, body);
     const code = /<Code>([A-Za-z0-9.]{1,128})<\/Code>/.exec(body)?.[1];
     const requestId = head.headers['x-amz-request-id'];
     return { code: code ?? (head.status === 404 ? 'NotFound' : 'Unknown'), requestId };

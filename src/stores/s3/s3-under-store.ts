@@ -1,4 +1,5 @@
 /** S3 and S3-compatible stores as under stores: listings, and descriptions of objects. */
+import { toRingloadError } from '../../base/errors.ts';
 import { attributesIn } from '../../base/object-attributes.ts';
 import { MIB } from '../../base/units.ts';
 import type { Scope } from '../../ufs/cancel.ts';
@@ -12,6 +13,7 @@ import type { StoreDocument, Upload } from '../kit/http-store.ts';
 import { KeyStore, type KeyEntry, type KeyQuery } from '../kit/key-store.ts';
 import type { StorePage } from '../kit/listing-order.ts';
 import { factsIn, type Headers, type StoreRequest } from '../kit/protocol.ts';
+import { hasPageType } from '../kit/web-pages.ts';
 import { xmlOf } from '../kit/xml.ts';
 import { objectChecksumIn } from './checksum.ts';
 import { CurrentClient } from './current-client.ts';
@@ -49,9 +51,12 @@ export class S3UnderStore extends KeyStore {
     // The checksum costs no extra request, and S3 clients may ask for it.
     const asked = this.mount.responseChecksums === 'ignore' ? {} : WITH_CHECKSUM;
     const headers = await this.#describe('stat', path, asked, signal);
+    if (hasPageType(headers) && !('x-amz-request-id' in headers))
+      await this.#checkSender(path, signal);
     const facts = factsIn(headers, path);
     const version = versionFrom(headers['etag'], facts.mtimeMs);
-    return { ...facts, version, attributes: attributesIn(headers) };
+    const object = { ...facts, version, attributes: attributesIn(headers) };
+    return objectChecksumIn(headers) ? { ...object, mayHaveChecksum: true } : object;
   }
 
   async part(
@@ -82,13 +87,15 @@ export class S3UnderStore extends KeyStore {
     signal: AbortSignal,
     read?: (document: StoreDocument) => T,
   ): Promise<T> {
-    const { body, headers = {}, timeoutMs = this.limits.listTimeoutMs } = request;
+    const { body, timeoutMs = this.limits.listTimeoutMs } = request;
     if (!(body instanceof Uint8Array)) await this.#protocol.current.learnRegion();
-    // Node writes a head with `Expect` as UTF-8, and not with one byte for each character.
-    const isAscii = !/[\x80-\xff]/.test(Object.values(headers).join());
-    const isAsked = isAscii && Number(headers['content-length']) >= EXPECT_MIN_BYTES;
-    const all = { ...headers, ...(isAsked && { expect: '100-continue' }) };
-    return super.upload(action, { ...request, headers: all, timeoutMs }, signal, read);
+    return this.#protocol.writeSums.send(request, ({ headers = {}, ...sent }) => {
+      // Node writes a head with `Expect` as UTF-8, and not with one byte for each character.
+      const isAscii = !/[\x80-\xff]/.test(Object.values(headers).join());
+      const isAsked = isAscii && Number(headers['content-length']) >= EXPECT_MIN_BYTES;
+      const all = { ...headers, ...(isAsked && { expect: '100-continue' }) };
+      return super.upload(action, { ...sent, headers: all, timeoutMs }, signal, read);
+    });
   }
 
   override close(): Promise<void> {
@@ -103,6 +110,13 @@ export class S3UnderStore extends KeyStore {
     return this.document(`${level ? 'browse' : 'list'} ${prefix}`, request, signal, (document) =>
       pageIn(xmlOf(document), query, this.mount.responseChecksums === 'thorough'),
     );
+  }
+
+  /** An object may be a page too. But a proxy that sends its own page sends it for a listing as well. */
+  async #checkSender(path: string, signal: AbortSignal): Promise<void> {
+    await this.page({ prefix: path, limit: 1 }, signal).catch((thrown: unknown) => {
+      if (toRingloadError(thrown).code !== 'ufs_forbidden') throw thrown;
+    });
   }
 
   #describe(

@@ -23,6 +23,7 @@ export interface SigningPlace {
 
 type Field = readonly [name: string, value: string];
 
+const PAYLOAD = 'x-amz-content-sha256';
 const EMPTY_SHA256 = hash('sha256', '');
 /**
  * Reads sign only what they have to, so that all objects share most of the work. `Accept-Encoding` is
@@ -44,7 +45,7 @@ export function signatures(
   function prepare(method: string, query: string, own: readonly Field[], payload: string) {
     const added = {
       host,
-      'x-amz-content-sha256': payload,
+      [PAYLOAD]: payload,
       'x-amz-date': time,
       ...(sessionToken !== undefined && { 'x-amz-security-token': sessionToken }),
     };
@@ -57,27 +58,38 @@ export function signatures(
     });
     const names = fields.map(([name]) => name).join(';');
     const start = `AWS4-HMAC-SHA256 Credential=${accessKeyId}/${scope},SignedHeaders=${names},Signature=`;
+    const blank = { authorization: '', ...added };
     return (path: string): Headers => {
-      const authorization = start + signatureOf(signing, stringToSign(signing, canonical(path)));
-      return Object.assign({ authorization }, added);
+      const headers = { ...blank };
+      headers.authorization = start + signatureOf(signing, stringToSign(signing, canonical(path)));
+      return headers;
     };
   }
 
-  let last: { readonly shape: string; readonly sign: (path: string) => Headers } | undefined;
+  let last: { readonly shape: string[]; readonly sign: (path: string) => Headers } | undefined;
   return ({ method = 'GET', target, headers = {}, body }) => {
-    const [path = '', query = ''] = target.split('?');
+    const mark = target.indexOf('?');
+    const query = mark < 0 ? '' : target.slice(mark + 1);
     const signed = body ? SIGNED_IN_WRITES : SIGNED_IN_READS;
-    const names = Object.keys(headers).filter((name) => signed.test(name));
-    const isStream = body !== undefined && !(body instanceof Uint8Array);
-    const payload = isStream ? 'UNSIGNED-PAYLOAD' : body ? hash('sha256', body) : EMPTY_SHA256;
-    let shape = `${method}\n${query}\n${payload}`;
-    for (const name of names) shape += `\n${name}:${headers[name] ?? ''}`;
-    if (last?.shape !== shape) {
-      const own = names.map((name): Field => [name, canonicalValue(headers[name] ?? '')]);
+    const payload = payloadOf(body, headers);
+    const shape = [method, query, payload];
+    for (const name in headers) if (signed.test(name)) shape.push(name, headers[name] ?? '');
+    if (last?.shape.length !== shape.length || last.shape.some((part, at) => part !== shape[at])) {
+      const own = Object.entries(headers)
+        .filter(([name]) => signed.test(name) && name !== PAYLOAD)
+        .map(([name, value]): Field => [name, canonicalValue(value)]);
       last = { shape, sign: prepare(method, query, own, payload) };
     }
-    return last.sign(path);
+    return last.sign(mark < 0 ? target : target.slice(0, mark));
   };
+}
+
+/** A stream may name its form itself. */
+function payloadOf(body: StoreRequest['body'], headers: Headers): string {
+  if (body === undefined) return EMPTY_SHA256;
+  return body instanceof Uint8Array
+    ? hash('sha256', body)
+    : (headers[PAYLOAD] ?? 'UNSIGNED-PAYLOAD');
 }
 
 /** Only blanks and tabs are white space: a value has one character for each byte. */

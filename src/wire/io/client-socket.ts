@@ -10,6 +10,7 @@ import { connect as connectTls, type ConnectionOptions } from 'node:tls';
 import { descriptorOf } from '../../base/descriptors.ts';
 import { peerOptions } from '../../tls/certificates.ts';
 import type { Endpoint } from '../endpoint.ts';
+import { ADDRESS_BOOK, type DialOptions } from './address-book.ts';
 import { trustIn } from './authorities.ts';
 import { openTunnel } from './tunnel.ts';
 
@@ -20,6 +21,8 @@ export interface ClientSocket {
   resume(): void;
   /** Valid in this turn of the event loop only. Undefined with TLS, and when the socket is closed. */
   descriptor?(): number | undefined;
+  /** Whether the name of the endpoint has changed its addresses since the socket was opened. */
+  isOutdated?(): boolean;
   ref(): void;
   unref(): void;
   destroy(): void;
@@ -41,36 +44,44 @@ export interface SocketReader {
 }
 
 export function connectSocket(endpoint: Endpoint, reader: SocketReader): ClientSocket {
-  const { address, port, tls, tunnel } = endpoint;
+  const { address, port, tls, tunnel, isStore } = endpoint;
+  const dial = (open: (options: DialOptions) => Socket): Socket =>
+    isStore ? ADDRESS_BOOK.connect(address, port, open) : open({ host: address, port });
   /** Undefined while a proxy opens the connection. */
   let socket: Socket | undefined;
   let tunnelRequest: ClientRequest | undefined;
   let reads: DecipheredReads | undefined;
   let isDestroyed = false;
+  /** Of a plain socket. Its `resume` goes through the whole stream, also when it reads already. */
+  let isPaused = false;
   const fail = (error: NodeJS.ErrnoException): void => {
     reader.closed(error.code ?? error.message, error.code);
   };
-  const secure = (options: ConnectionOptions): void => {
+  const secure = (options: ConnectionOptions): Socket => {
     socket = connectTls({ ...options, ...secureOptions(tls) }, reader.connected);
     reads = new DecipheredReads(socket.setNoDelay(true).on('error', fail), reader);
+    return socket;
   };
   if (tunnel) {
-    const request = { ...tunnel, address, ...trustIn(tls?.authorityFiles ?? []) };
+    const request = { ...tunnel, addresses: ADDRESS_BOOK, ...trustIn(tls?.authorityFiles ?? []) };
     tunnelRequest = openTunnel(request, (error, opened) => {
       if (error) fail(error);
       else if (isDestroyed) opened?.destroy();
       else secure({ socket: opened });
     });
   } else if (tls) {
-    secure({ host: address, port });
+    dial(secure);
   } else {
     // Node asks for the next buffer after each read, also before a pause.
     let target: Buffer;
     const onread = {
       buffer: () => (target = reader.target()),
-      callback: (byteCount: number) => reader.read(target.subarray(0, byteCount)),
+      callback: (byteCount: number) => {
+        isPaused = !reader.read(target.subarray(0, byteCount));
+        return !isPaused;
+      },
     };
-    socket = connectPlain({ host: address, port, noDelay: true, onread }, reader.connected);
+    socket = dial((to) => connectPlain({ ...to, noDelay: true, onread }, reader.connected));
     const ended = (): void => {
       reader.closed(ENDED);
     };
@@ -79,11 +90,16 @@ export function connectSocket(endpoint: Endpoint, reader: SocketReader): ClientS
   }
   return {
     write: (text) => socket?.write(text, 'latin1'),
-    resume: () => (reads ?? socket)?.resume(),
+    resume: () => {
+      if (isPaused) socket?.resume();
+      isPaused = false;
+      reads?.resume();
+    },
     descriptor: () => {
       const fd = descriptorOf(socket);
       return reads || fd < 0 ? undefined : fd;
     },
+    isOutdated: () => isStore === true && socket !== undefined && ADDRESS_BOOK.isOutdated(socket),
     ref: () => socket?.ref(),
     unref: () => socket?.unref(),
     destroy: () => {

@@ -73,6 +73,11 @@ export interface ScratchSizes {
   readonly firstBytes: number;
   /** Longest body that is collected. */
   readonly collectedMaxBytes: number;
+  /**
+   * Handlers use the bytes of a response before they return or resume any connection. Then the first
+   * bytes of all responses arrive in one buffer, and `firstBytes` costs no memory for each connection.
+   */
+  readonly isShared?: boolean;
 }
 
 const UNFIT = 'EUNFIT';
@@ -81,6 +86,8 @@ const ROOM_BYTES = 1024;
 const FREE_MAX_COUNT = 32;
 
 const freeScratches: Buffer[] = [];
+/** For {@link ScratchSizes.isShared}. */
+let sharedScratch = Buffer.alloc(0);
 
 export class HttpConnection {
   /** The name of the endpoint, for pools and messages. */
@@ -88,7 +95,10 @@ export class HttpConnection {
   readonly #sizes: ScratchSizes;
   readonly #socket: ClientSocket;
   readonly #onClosed: () => void;
+  readonly #shared: Buffer | undefined;
   #scratch: Buffer;
+  /** Beside a shared buffer, it has the start of a response that needs several reads. */
+  #ownScratch: Buffer | undefined;
   #usedBytes = ROOM_BYTES;
   /** Where the body begins in the scratch buffer; Infinity until the head has arrived. */
   #bodyAt = Infinity;
@@ -113,7 +123,8 @@ export class HttpConnection {
     this.endpoint = endpoint;
     this.#sizes = sizes;
     this.#onClosed = onClosed;
-    this.#scratch = newScratch(sizes);
+    this.#scratch = sizes.isShared === true ? sharedScratchFor(sizes) : newScratch(sizes);
+    this.#shared = sizes.isShared === true ? this.#scratch : undefined;
     this.#socket = connect({
       target: () => this.#nextTarget(),
       read: (bytes) => this.#read(bytes),
@@ -143,7 +154,7 @@ export class HttpConnection {
 
   /** Whether the connection may take another request after the body. */
   get mayReuse(): boolean {
-    return this.#keepAlive && !this.#isClosed;
+    return this.#keepAlive && !this.#isClosed && this.#socket.isOutdated?.() !== true;
   }
 
   /**
@@ -233,7 +244,17 @@ export class HttpConnection {
     const before = this.#usedBytes - ROOM_BYTES;
     this.#usedBytes += bytes.length;
     if (this.#collected) return this.#collect(this.#handler, this.#collected);
-    return this.#takeHead(this.#handler, before);
+    const isWanted = this.#takeHead(this.#handler, before);
+    if (this.#scratch === this.#shared) this.#keepUnfinished();
+    return isWanted;
+  }
+
+  /** Other connections overwrite the shared buffer. */
+  #keepUnfinished(): void {
+    if (!this.#handler || this.#usedBytes === ROOM_BYTES) return;
+    this.#ownScratch ??= newScratch(this.#sizes);
+    this.#scratch.copy(this.#ownScratch, ROOM_BYTES, ROOM_BYTES, this.#usedBytes);
+    this.#scratch = this.#ownScratch;
   }
 
   #takeHead(handler: ResponseHandler, before: number): boolean {
@@ -268,6 +289,7 @@ export class HttpConnection {
   /** The handler may end the pause, close the connection or begin the next request at once. */
   #resolve(handler: ResponseHandler, response: HttpResponse, pauses: boolean): boolean {
     this.#handler = undefined;
+    this.#scratch = this.#shared ?? this.#scratch;
     this.#isPaused = pauses;
     handler.resolve(response);
     return !this.#isPaused && !this.#isClosed;
@@ -277,6 +299,12 @@ export class HttpConnection {
     this.close(reason, code);
     return false;
   }
+}
+
+function sharedScratchFor({ firstBytes }: ScratchSizes): Buffer {
+  const byteCount = ROOM_BYTES + firstBytes;
+  if (sharedScratch.length < byteCount) sharedScratch = Buffer.allocUnsafeSlow(byteCount);
+  return sharedScratch;
 }
 
 function newScratch({ collectedMaxBytes }: ScratchSizes): Buffer {

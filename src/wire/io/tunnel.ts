@@ -1,9 +1,9 @@
 /** Opens a connection through an HTTP proxy with the method CONNECT (RFC 9110, section 9.3.6). */
-import { request as requestPlain, type ClientRequest } from 'node:http';
-import { request as requestSecure, type RequestOptions } from 'node:https';
-import { isIP, type LookupFunction, type Socket } from 'node:net';
-import type { SecureContext } from 'node:tls';
+import { type ClientRequest, request as httpRequest } from 'node:http';
+import { connect as connectPlain, isIP, type Socket } from 'node:net';
+import { connect as connectTls, type SecureContext } from 'node:tls';
 import { type HttpProxy, proxyHeaders } from '../endpoint.ts';
+import type { AddressBook } from './address-book.ts';
 
 /** The code of an error if the proxy answered and did not connect. */
 export const PROXY_REFUSAL = 'EPROXY';
@@ -19,34 +19,39 @@ export class ProxyRefusal extends Error {
   }
 }
 
-export interface TunnelOptions {
+export interface ProxyWay {
   readonly proxy: HttpProxy;
-  /** `host:port`, which the proxy resolves. */
-  readonly target: string;
-  /** Resolves the host of the proxy. Not needed with its `address`. */
-  readonly lookup?: LookupFunction;
-  readonly address?: string;
+  readonly addresses: AddressBook;
   /** For a proxy that is reached over TLS. */
   readonly secureContext?: SecureContext;
 }
 
+export function connectToProxy({ proxy, addresses, secureContext }: ProxyWay): Socket {
+  const { host, port, isTls } = proxy;
+  const servername = isIP(host) === 0 ? host : '';
+  return addresses
+    .connect(host, port, (to) =>
+      isTls ? connectTls({ ...to, servername, secureContext }) : connectPlain(to),
+    )
+    .setNoDelay(true);
+}
+
+export interface TunnelOptions extends ProxyWay {
+  /** `host:port`, which the proxy resolves. */
+  readonly target: string;
+}
+
 /** Calls back once. Destroy the request to give up. */
 export function openTunnel(
-  { proxy, target, lookup, address, secureContext }: TunnelOptions,
+  { target, ...way }: TunnelOptions,
   callback: (error: Error | null, socket?: Socket) => void,
 ): ClientRequest {
-  const { host, port, isTls } = proxy;
-  const options: RequestOptions = {
+  const request = httpRequest({
     method: 'CONNECT',
-    host: address ?? host,
-    port,
     path: target,
-    agent: false,
-    headers: { host: target, ...proxyHeaders(proxy) },
-    ...(lookup && { lookup }),
-    ...(isTls && { servername: isIP(host) === 0 ? host : '', secureContext }),
-  };
-  const request = isTls ? requestSecure(options) : requestPlain(options);
+    headers: { host: target, ...proxyHeaders(way.proxy) },
+    createConnection: () => connectToProxy(way),
+  });
   request
     .once('connect', ({ statusCode: status = 0 }, socket: Socket) => {
       if (status >= 200 && status < 300) {

@@ -170,3 +170,40 @@ test('group commit: nobody gathers who is about to close', async (t) => {
   await commits.idle();
   t.pass();
 });
+
+test('group commit: a record that nobody waits for shares the next sync, or goes alone later', async (t) => {
+  const { clock, groups, commit, commits, settle, sync, region } = stageOf();
+  const later = (name: string): void => {
+    commits.commitLater({ region, isAboutNewData: false, encode: () => Buffer.from(`${name};`) });
+  };
+  later('lease');
+  await settle();
+  const ahead = commit('ahead', false);
+  await settle();
+  await sync();
+  await ahead;
+  later('last lease');
+  for (let count = 0; count < 2; count++) {
+    clock.advance(50);
+    await settle();
+  }
+  t.deepEqual(groups, [['lease', 'ahead'], ['last lease']]);
+});
+
+test('group commit: records of a run share a promise, and each ends once if it fails', async (t) => {
+  const { commits, region } = stageOf();
+  const ended: number[] = [];
+  const commit = (number: number): Promise<void> =>
+    commits.commit({
+      ...{ region, isAboutNewData: false },
+      encode: () => Buffer.from(`${number};`),
+      apply: () => t.fail('a record that is not written takes no effect'),
+      ended: () => void ended.push(number),
+    });
+  const [first, second] = [commit(0), commit(1)];
+  t.is(first, second);
+  region.state = 'abandoned';
+  await t.throwsAsync(commit(2), { code: 'cache_io' });
+  await t.throwsAsync(first, { code: 'cache_io' });
+  t.deepEqual(ended, [2, 0, 1]);
+});

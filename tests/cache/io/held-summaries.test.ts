@@ -1,5 +1,5 @@
 import test from 'ava';
-import { jobId } from '../../../src/base/ids.ts';
+import { jobId, type JobId } from '../../../src/base/ids.ts';
 import { HeldSummaries } from '../../../src/cache/io/catalogue/held-summaries.ts';
 import { recordOf } from '../file-catalog-suite.ts';
 
@@ -27,4 +27,31 @@ test('held summaries: records are read again only after a change below the root'
   t.false(summaries.holdsAll(holder, 'r'), 'a count that a change has overtaken is not kept');
   t.deepEqual([await summaries.inventory(holder, 'r'), scanCount], [first, 3]);
   t.false(summaries.holdsAll(holder, 'r'));
+});
+
+test('held summaries: a pass that has inherited follows changes and reads no record', async (t) => {
+  const [first, second, third] = [jobId('a/1.1'), jobId('b/1.1'), jobId('c/1.1')];
+  const held = (path: string, ...heldBy: JobId[]) => ({ record: recordOf(path), heldBy });
+  const entries = [held('r/a', first), held('r/b', first)];
+  let scanCount = 0;
+  const summaries = new HeldSummaries(() => {
+    scanCount += 1;
+    return Promise.resolve(entries.map(({ record, heldBy }) => ({ ...record, heldBy })));
+  });
+  const change = (at: number, after: (typeof entries)[number]): void => {
+    summaries.forget([after.record.path]);
+    summaries.follow([{ before: entries[at], after }]);
+    entries[at] = after;
+  };
+  await summaries.inventory(first, 'r');
+  summaries.inherit(second, first);
+  change(1, held('r/b'));
+  t.false(summaries.holdsAll(second, 'r'));
+  change(1, { record: { ...recordOf('r/b'), version: 'next' }, heldBy: [second] });
+  summaries.inherit(third, second);
+  change(2, held('r/c', third));
+  const followed = await summaries.inventory(third, 'r');
+  t.deepEqual([followed.recordCount, summaries.holdsAll(third, 'r'), scanCount], [3, true, 1]);
+  summaries.forgetAll();
+  t.deepEqual([await summaries.inventory(third, 'r'), scanCount], [followed, 2]);
 });

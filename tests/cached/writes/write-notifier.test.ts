@@ -1,5 +1,5 @@
 /**
- * Reads after writes, through any of three peers: catalogues, what is remembered of heads, loads
+ * Reads after writes that are not ordered, through any of three peers: catalogues, what is remembered of heads, loads
  * that record what they listed before, and peers that are away, against a model.
  */
 import test from 'ava';
@@ -126,6 +126,7 @@ class World {
       calls: peerCalls(id, network),
       ...{ self: id, generation: 1, network, written, catalog, clock },
       members: () => NAMES,
+      isOrderedLater: () => false,
       isReachable: (peer) => !away.has(peer) && !away.has(id),
       generationOf: (peer) => this.generations.get(peer) ?? 1,
       journal: { stored: [], append: () => Promise.resolve(), replace: () => Promise.resolve() },

@@ -31,7 +31,7 @@ import { FakeWaits } from '../../http/fake-waits.ts';
 import { FakeCache } from '../../http/fake-cache.ts';
 import { fakeDoctor, fakeSupport } from '../../http/fake-doctor.ts';
 import { fakeHistory } from '../../http/fake-history.ts';
-import { FAKE_SETUP, fakeSchedules } from '../../http/fake-setup.ts';
+import { FAKE_SETUP, fakeSchedules, NO_SNAPSHOTS } from '../../http/fake-setup.ts';
 import { fakeMounts } from '../../http/fake-mounts.ts';
 import { piecesOf } from '../../support/threads.ts';
 
@@ -148,6 +148,7 @@ export class World {
     };
     return {
       schedules: fakeSchedules(),
+      snapshots: NO_SNAPSHOTS,
       setup: FAKE_SETUP,
       jobs: {
         submit: async (spec) => answer(() => this.#submit(spec)),

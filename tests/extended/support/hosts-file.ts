@@ -16,7 +16,7 @@ const BIND = [
 
 export class HostsFile {
   readonly #folder: string;
-  readonly #addresses = new Map<string, string>();
+  readonly #addresses = new Map<string, readonly string[]>();
 
   private constructor(folder: string) {
     this.#folder = folder;
@@ -43,8 +43,8 @@ export class HostsFile {
     return { host: '0.0.0.0', prefix: ['unshare', '-m', 'sh', '-c', BIND, this.#folder] };
   }
 
-  async set(name: string, address: string): Promise<void> {
-    this.#addresses.set(name, address);
+  async set(name: string, ...addresses: string[]): Promise<void> {
+    this.#addresses.set(name, addresses);
     await this.#write();
   }
 
@@ -56,7 +56,9 @@ export class HostsFile {
 
   /** Into the same file: another one would not be seen through the mount. */
   async #write(): Promise<void> {
-    const lines = [...this.#addresses].map(([name, address]) => `${address} ${name}`);
+    const lines = [...this.#addresses].flatMap(([name, all]) =>
+      all.map((each) => `${each} ${name}`),
+    );
     await writeFile(join(this.#folder, 'hosts'), ['127.0.0.1 localhost', ...lines, ''].join('\n'));
   }
 }

@@ -73,11 +73,8 @@ export class Namespaces implements AsyncDisposable {
     return shaper ? undefined : 'a kernel with token buckets (sch_tbf)';
   }
 
-  /**
-   * @param congestion TCP's congestion control. BBR takes a token bucket for a policer, and may keep a
-   * connection at a few kB/s for a minute after the bucket is gone.
-   */
-  static async create(count: number, congestion = 'cubic'): Promise<Namespaces> {
+  /** @param congestion TCP's congestion control. Default: that of the host. */
+  static async create(count: number, congestion?: string): Promise<Namespaces> {
     const namespaces = new Namespaces();
     try {
       await namespaces.#build(count, congestion);
@@ -202,7 +199,7 @@ export class Namespaces implements AsyncDisposable {
     await works('ip', ['link', 'del', this.#bridge]);
   }
 
-  async #build(count: number, congestion: string): Promise<void> {
+  async #build(count: number, congestion: string | undefined): Promise<void> {
     const bridge = this.#bridge;
     await run('ip', ['link', 'add', bridge, 'type', 'bridge']);
     for (const host of ['254', '253']) {
@@ -210,6 +207,7 @@ export class Namespaces implements AsyncDisposable {
     }
     await run('ip', ['link', 'set', bridge, 'up']);
     for (let index = 0; index < count; index++) await this.#addCell(index);
+    if (congestion === undefined) return;
     const route = ['route', 'replace', `${this.#network}.0/24`, 'congctl', congestion, 'dev'];
     await run('ip', [...route, bridge, 'src', `${this.#network}.254`]);
     for (const { name } of this.#cells) await run('ip', ['-n', name, ...route, 'eth0']);

@@ -136,6 +136,8 @@ test('paths: every documented request that names a path refuses one of others', 
         ...other,
         ...('pinned' in fields && { pinned: true }),
         ...('every' in fields && { every: '1m' }),
+        ...('id' in fields && { id: 'current' }),
+        ...('holder' in fields && { holder: 'host' }),
       };
       const { status, text } = await owner.call(
         method.toUpperCase(),

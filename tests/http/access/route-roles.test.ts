@@ -68,7 +68,7 @@ test('roles: every route of both ports lets in whom the table names, and nobody 
   t.true(count > 70, String(count));
 });
 
-test('roles: only probes are open, and readers may send nothing that changes something', (t) => {
+test('roles: only probes are open, and readers may change nothing but their own holds of snapshots', (t) => {
   const namesOf = (...roles: readonly RouteRole[]): string[] => {
     const all = Object.values(PORTS).flatMap((options) => tableOf(options));
     return [...new Set(all.filter(({ role }) => roles.includes(role)).map(({ name }) => name))];
@@ -79,6 +79,8 @@ test('roles: only probes are open, and readers may send nothing that changes som
     namesOf('read').filter((name) => !name.startsWith('GET ')),
     [
       'POST /v1/jobs/lookup',
+      'POST /v1/snapshots/hold',
+      'POST /v1/snapshots/release',
       'POST /v1/files/batch',
       'POST /hf/api/:kind/:org/:name/paths-info/:revision',
       'POST /hf/api/:kind/:name/paths-info/:revision',

@@ -212,18 +212,76 @@ test('coordinator: more jobs than may run wait, and the next one is the most urg
   lead();
   await pass(200);
   t.deepEqual(driven(), ['a', 'c']);
-  cluster.value(cluster.submit('d', 's3://b/d', { priority: 'high' }));
+  cluster.value(cluster.submit('d', 's3://b/d'));
   coordinator.reconcile(cluster.state);
-  t.deepEqual(driven(), ['a', 'c'], 'nobody is sent away');
-  cluster.value(cluster.stop('a'));
-  coordinator.reconcile(cluster.state);
-  t.deepEqual(driven(), ['c', 'd']);
-  t.false(coordinator.hasPlace(jobId('b')));
-  // Whoever leads next lets those go on that ran.
+  t.deepEqual(driven(), ['a', 'c'], 'an equal priority displaces nobody');
   cluster.value(cluster.submit('e', 's3://b/e', { priority: 'high' }));
-  cluster.value(cluster.checkpoint('c', 1, 1));
+  coordinator.reconcile(cluster.state);
+  t.deepEqual(driven(), ['a', 'e'], 'the youngest has given way');
+  const kept = coordinator.driverOf(JOB);
+  await pass(5000);
+  t.deepEqual(driven(), ['a', 'e']);
+  t.is(coordinator.driverOf(JOB), kept);
   lead(2);
-  t.deepEqual(driven(), ['c', 'd']);
+  t.deepEqual(driven(), ['a', 'e'], 'the next leader runs the same jobs');
+  t.deepEqual([...coordinator.queueOf(cluster.state).places.keys()].map(String), ['c', 'd', 'b']);
+  cluster.value(cluster.stop('e'));
+  coordinator.reconcile(cluster.state);
+  t.deepEqual(driven(), ['a', 'c']);
+});
+
+test('coordinator: a job that gives way goes on behind what it has loaded, with higher task ids', async (t) => {
+  const { coordinator, cluster, under, batches, cancelled, pass, lead } = open({
+    runningMaxCount: 1,
+  });
+  under.put('s3://b/x/2', new Uint8Array(10));
+  lead();
+  await pass(100);
+  const [first] = batches;
+  const digest = '0000000000000001';
+  const frame = {
+    ...{ jobId: JOB, run: 1, term: term(1), pass: 1, generation: 1 },
+    results: [{ id: first?.tasks[0]?.id ?? 0, status: 'loaded', digest, recordDigest: digest }],
+    tally: { segmentCount: 1, storedBytes: 10, ufsBytes: 10, copiedBytes: 0 },
+  } as const;
+  coordinator.takeResults(P1, frame);
+  t.is(cluster.state.jobs.get(JOB)?.checkpoint?.cursor, undefined);
+  cluster.value(cluster.submit('b', 's3://b/b', { priority: 'high' }));
+  coordinator.reconcile(cluster.state);
+  await pass(100);
+  t.like(cluster.state.jobs.get(JOB), { run: 1, checkpoint: { cursor: 's3://b/x/1' } });
+  t.deepEqual(cancelled, [], 'running fetches go on');
+  t.throws(
+    () => {
+      coordinator.takeResults(P1, frame);
+    },
+    { code: 'stale_term' },
+  );
+  cluster.value(cluster.stop('b'));
+  coordinator.reconcile(cluster.state);
+  await pass(100);
+  const again = batches.filter((batch) => batch.jobId === JOB).slice(1);
+  t.deepEqual(
+    again.flatMap(({ files }) => files.map(({ path }) => path)),
+    ['s3://b/x/2'],
+  );
+  t.true((again[0]?.tasks[0]?.id ?? 0) > (first?.tasks.at(-1)?.id ?? Infinity));
+});
+
+test('coordinator: a job whose driver is to be replaced gives way too', async (t) => {
+  const { coordinator, cluster, batches, world, pass, lead } = open({ runningMaxCount: 1 });
+  world.sendError = 'stale_term';
+  lead();
+  await pass(300);
+  world.sendError = undefined;
+  const spec = { ...JOB_DEFAULTS, path: 's3://b/b', priority: 'high' } as const;
+  cluster.value({ kind: 'job.submit', jobId: jobId('b'), spec, activeMaxCount: 9, atMs: 0 });
+  coordinator.reconcile(cluster.state);
+  await pass(2000);
+  t.deepEqual(
+    batches.map((batch) => String(batch.jobId)),
+    ['a', 'b'],
+  );
 });
 
 for (const [what, path] of [
@@ -254,3 +312,11 @@ for (const [what, path] of [
     t.deepEqual(verdicts, [0, 1, 2]);
   });
 }
+
+test('coordinator: a job that waits for its listing is limited by the store', async (t) => {
+  const { coordinator, under, pass, lead } = open();
+  under.onCall = () => new Promise(() => undefined);
+  lead();
+  await pass(2000);
+  t.is(coordinator.driverOf(JOB)?.bottlenecks.ofJob, 'store');
+});

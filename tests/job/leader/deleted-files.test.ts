@@ -87,3 +87,12 @@ for (const [waitMs, removedCount] of [
     t.is(removed.length, removedCount);
   });
 }
+
+test('deleted files: an empty page that is not the last proves no deletion', async (t) => {
+  const store = overriding<UnderStore>(new MemoryUnderStore(), () => ({
+    list: async () => ({ objects: [], done: false }),
+  }));
+  const { removed, kept } = check(store, 's3://b/d', ['there']);
+  t.like(await kept, { unsure: 1 });
+  t.deepEqual(removed, []);
+});

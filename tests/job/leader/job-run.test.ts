@@ -455,24 +455,21 @@ for (const [stormMs, state] of [
   });
 }
 
-test('job run: throttling shrinks the windows of all owners, then they recover', async (t) => {
+test('job run: tasks that a store refuses wait ever longer, and use up no attempt', async (t) => {
   const world = storyWorld({ spec: { replicaCount: 1 } });
   for (let n = 0; n < 12; n += 1) world.put(`f${String(n).padStart(2, '0')}`, 50);
-  const untilMs = 3000;
-  let active = 0;
-  let activeMax = 0;
+  const refusedCounts = [0, 0, 0];
   world.delayMs = (what) => (what === 'task' ? 100 : 1);
   world.fate = () => {
-    active += 1;
-    world.clock.setTimer(100, () => (active -= 1));
-    if (world.clock.nowMs() > untilMs - 500 && world.clock.nowMs() < untilMs)
-      activeMax = Math.max(activeMax, active);
-    return world.clock.nowMs() < untilMs ? { code: 'ufs_throttled', message: '503' } : undefined;
+    const second = Math.floor(world.clock.nowMs() / 1000);
+    if (second >= refusedCounts.length) return undefined;
+    refusedCounts[second]! += 1;
+    return { code: 'ufs_throttled', message: '503' };
   };
   world.lead();
   t.true(await world.finish());
   t.is(world.verdict?.state, 'SUCCEEDED');
-  t.true(activeMax >= 1 && activeMax <= 2, `${activeMax} tasks at once`);
+  t.true(refusedCounts[2]! <= refusedCounts[0]! / 2, refusedCounts.join(' '));
 });
 
 test('job run: a changed object is loaded as what it is now, and counted once', async (t) => {

@@ -1,10 +1,12 @@
 import test from 'ava';
 import type { PeerId } from '../../../src/base/ids.ts';
 import { epoch, term } from '../../../src/base/ids.ts';
+import { jobReportLines } from '../../../src/cli/job-report.ts';
 import type { ExpectedInventory, JobRecord, PeerTally } from '../../../src/cluster/job-record.ts';
-import { viewJob } from '../../../src/job/leader/job-view.ts';
+import { viewJob, type ViewContext } from '../../../src/job/leader/job-view.ts';
 import type { RunView } from '../../../src/job/leader/run-contract.ts';
 import { ZERO_COUNTERS, type FailedFile } from '../../../src/job/report/job-status.ts';
+import { JOB_DEFAULTS } from '../../../src/job/spec/spec.ts';
 import { idOf, jobOf, memberOf, stateOf } from '../../node/support/fakes.ts';
 
 const NOTHING = { segmentCount: 0, storedBytes: 0, ufsBytes: 0, copiedBytes: 0 };
@@ -24,6 +26,7 @@ function viewOf(
   holders: readonly string[],
   given: Partial<JobRecord> = { state: 'SUCCEEDED', digest: INVENTORY.digest },
   run?: RunView,
+  context: Partial<ViewContext> = {},
 ) {
   const expected = Object.fromEntries(holders.map((name) => [idOf(name), INVENTORY]));
   const checkpoint = {
@@ -35,6 +38,7 @@ function viewOf(
   return viewJob(record, run, {
     ...{ state, term: term(1), leaderId: undefined, elapsedMs: 1, stale: false },
     failuresSavedTo: undefined,
+    ...context,
   });
 }
 
@@ -80,4 +84,22 @@ test('job view: says when nearly all paths of a load do not exist', (t) => {
   t.is(warningAt(99, 99, 'ufs_not_found'), undefined, 'a short list is no matter');
   t.is(warningAt(200, 100, 'ufs_not_found'), undefined);
   t.is(warningAt(105, 100, 'ufs_forbidden'), undefined);
+});
+
+test('job view: a job that has run and has no place is waiting, with its counts', (t) => {
+  const view = viewOf({}, [], { state: 'VERIFYING' }, undefined, { queuePlace: 2 });
+  t.like(view, { state: 'WAITING', queuePlace: 2, counters: { loadedBytes: 100 } });
+});
+
+test('job view: the status and its report say what limits a running job and each peer', (t) => {
+  const run = { state: 'RUNNING', outCountOf: () => 1 } as unknown as RunView;
+  const bottlenecks = { ofJob: 'setting', ofOwner: () => 'disk' as const } as const;
+  const spec = { ...JOB_DEFAULTS, path: 's3://b/d', bandwidthBps: 1000 };
+  const view = (state: JobRecord['state'], storeWaitMs = 0) =>
+    viewOf({ [idOf('a')]: tally(60) }, [], { state, spec }, run, { bottlenecks, storeWaitMs });
+  const report = jobReportLines(view('RUNNING')).join('\n');
+  t.regex(report, /^limited by +a setting: the job's --bandwidth, or else ufs\.bandwidthBps/m);
+  t.regex(report, /LIMITED BY\n.* disk$/m);
+  t.is(view('RUNNING', 500).bottleneck, 'store');
+  t.notRegex(jobReportLines(view('STOPPED')).join('\n'), /limited by/i);
 });

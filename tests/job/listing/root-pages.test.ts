@@ -176,3 +176,26 @@ test('roots: a path touches those at, below and above it, and nothing beside it'
   for (const path of ['s3://a', 's3://b/a/xy', 's3://b/a/w', 's3://b/cc', 's3://b/e-', 's3://c'])
     t.false(touches(roots, path), path);
 });
+
+test('roots: one for which the store sends 500 fails alone, and many in a row fail the listing', async (t) => {
+  const store = new MemoryUnderStore();
+  const lines = Array.from({ length: 40 }, (_, at) => `s3://b/${at + 10}`);
+  for (const path of lines) store.put(path, new Uint8Array(1));
+  const listWith = (isBad: (path: string) => boolean, details: object = { status: 500 }) => {
+    store.onCall = ({ path }) => {
+      if (isBad(path))
+        throw new RingloadError('ufs_unavailable', 'bad', { details: { ...details } });
+    };
+    return entriesOf(() => pagesOf(store, lines), 7);
+  };
+  const isOdd = (path: string): boolean => /[13579]$/.test(path);
+  t.deepEqual(
+    await listWith(isOdd),
+    lines.map((path) => `${isOdd(path) ? 'x' : 'o'} ${path}`),
+  );
+  await t.throwsAsync(
+    listWith(() => true),
+    { code: 'ufs_unavailable' },
+  );
+  await t.throwsAsync(listWith(isOdd, { cause: 'ECONNREFUSED' }), { code: 'ufs_unavailable' });
+});

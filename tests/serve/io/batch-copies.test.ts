@@ -30,6 +30,7 @@ import {
   temporaryFolder,
 } from '../../cache/support/fixtures.ts';
 import { newMutes } from '../../data/support.ts';
+import { newControl } from '../../support/request-control.ts';
 
 const KIB = 1024;
 const DEADLINE_MS = 60_000;
@@ -128,6 +129,7 @@ async function start(t: ExecutionContext, knowsBatches = true): Promise<Stage> {
     stallTimeoutMs: DEADLINE_MS,
   };
   const threads = new LaneThreads({
+    control: newControl(),
     ...{ threadCount: 1, directIo: 'auto', laneMaxCount: 16 },
     socketMaxCount: { readers: 16, loads: 16 },
     openFileMaxCount: 16,

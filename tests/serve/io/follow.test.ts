@@ -25,6 +25,7 @@ import { waitFor } from '../../support/wait-for.ts';
 import { newMutes } from '../../data/support.ts';
 import { patientWatch } from '../../support/patient-watch.ts';
 import { DATA_THREAD } from '../../support/threads.ts';
+import { newControl } from '../../support/request-control.ts';
 
 const MIB = 1024 * 1024;
 /** The last block is a part of one; more than the memory that follows a fill. */
@@ -112,6 +113,7 @@ async function startPeer(
   const peers = { token, headTimeoutMs: DEADLINE_MS, stallTimeoutMs: DEADLINE_MS };
   const client = new SegmentClient({ ...peers, socketMaxCount: 4 });
   const threads = new LaneThreads({
+    control: newControl(),
     ...{ threadCount: 1, directIo: 'auto', laneMaxCount: 4 },
     socketMaxCount: { readers: 16, loads: 16 },
     openFileMaxCount: 16,

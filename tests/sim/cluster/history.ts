@@ -198,7 +198,9 @@ export class History {
     const world = this.#world;
     for (const [id, old] of before.jobs) {
       const now = this.state.jobs.get(id);
-      world.check('S4', now !== undefined, () => `job ${id} is gone`);
+      // Of a schedule, only the last jobs are kept.
+      const mayGo = old.scheduleId !== undefined && !isActiveState(old.state);
+      world.check('S4', now !== undefined || mayGo, () => `job ${id} is gone`);
       // Why the text: a peer that was restored from a snapshot has objects of its own.
       if (!now || now === old || JSON.stringify(now) === JSON.stringify(old)) continue;
       const isSameRun = now.run === old.run;

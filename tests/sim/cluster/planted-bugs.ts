@@ -27,7 +27,7 @@ export interface HuntedBug extends PlantedBug {
 }
 
 /** Puts `change` in place of a method until the returned function is called. */
-function replaced<Part extends object, Name extends keyof Part>(
+export function replaced<Part extends object, Name extends keyof Part>(
   part: Part,
   name: Name,
   change: (original: Part[Name]) => Part[Name],

@@ -43,7 +43,7 @@ export class RuleWatch {
   #settled = { what: '', sinceMs: 0 };
   readonly #totals = new Map<string, number>();
 
-  constructor(world: World, peers: readonly SimPeer[], { steps }: Plan) {
+  constructor(world: World, peers: readonly SimPeer[], { steps }: Pick<Plan, 'steps'>) {
     this.#world = world;
     this.#peers = peers;
     this.letsGo = steps.some(letsGo);

@@ -25,6 +25,18 @@ export class SimCatalog implements FileCatalog {
     this.#chance = chance;
   }
 
+  onReplaced(listener: (records: readonly FileRecord[]) => void): void {
+    this.#durable.onReplaced(listener);
+  }
+
+  inherit(holder: JobId, from: JobId): boolean {
+    return this.#durable.inherit(holder, from);
+  }
+
+  release(holder: JobId, paths: readonly string[]): Promise<readonly FileRecord[]> {
+    return this.#durable.release(holder, paths);
+  }
+
   getAll(paths: readonly string[]): Promise<readonly (FileRecord | undefined)[]> {
     return this.#durable.getAll(paths);
   }

@@ -20,6 +20,8 @@ import { NodeClusterService } from '../../../src/services/cluster-service.ts';
 import { formCluster, type LinkRules } from '../../../src/node/parts/form-cluster.ts';
 import { openJobParts, releaseEndedJobLeases } from '../../../src/node/parts/job-parts.ts';
 import { NodeJobService } from '../../../src/services/job-service.ts';
+import { NodeScheduleService } from '../../../src/services/schedule-service.ts';
+import { NodeSnapshotService } from '../../../src/services/snapshot-service.ts';
 import type { LocalParts } from '../../../src/node/parts/local-parts.ts';
 import { openSegment } from '../../../src/node/parts/open-segment.ts';
 import { ReadLink } from '../../../src/files/read-link.ts';
@@ -36,7 +38,8 @@ import { ObservedNetwork } from './observed-network.ts';
 import { ObservedState } from './observed-state.ts';
 import { CACHE_DIRECTORY, REGION_BYTES, type SimConfig } from './sim-config.ts';
 import { DurableCatalog, SimCatalog } from './sim-catalog.ts';
-import { openReading, type Reading } from './sim-reader.ts';
+import { memoryChangeFiles, openSimChanges, type SimChanges } from './sim-changes.ts';
+import { openReading, openSimSnapshots, type Reading } from './sim-reader.ts';
 import type { World } from './world.ts';
 import { SegmentLoader } from '../../../src/data/segment-loader.ts';
 
@@ -51,9 +54,13 @@ export interface Running {
 export interface Services extends Reading {
   readonly cluster: ClusterParts;
   readonly jobs: NodeJobService;
+  readonly schedules: NodeScheduleService;
+  readonly snapshots: NodeSnapshotService;
   readonly admin: NodeClusterService;
   readonly repair: RepairParts;
   readonly catalog: SimCatalog;
+  /** A write is `order.writes.begin`, a change of the store, and the `end` of the notice. */
+  readonly order: SimChanges;
 }
 
 export interface SimPeerOptions {
@@ -76,6 +83,7 @@ export class SimPeer {
   readonly raftDisk = new SimDisk();
   cacheDisk: SimCacheDisk;
   readonly catalog = new DurableCatalog();
+  readonly changeFiles = memoryChangeFiles();
   identity: Identity;
   running: Running | undefined;
   /** Removed, or its disk is lost: it does not come back. */
@@ -215,7 +223,7 @@ export class SimPeer {
         return openSegment(store, loader, request, signal);
       },
     };
-    const local: LocalParts = {
+    const opened: LocalParts = {
       hashSegment: () => Promise.reject(new Error('no object here has a hash')),
       clock,
       random: () => this.#chance.random,
@@ -230,13 +238,23 @@ export class SimPeer {
       dataServer: { port: 1, close: () => Promise.resolve() },
       cluster: { id: this.identity.membership?.clusterId },
     };
-    const cluster = await this.#formCluster(running, local, closer);
-    const readLink = new ReadLink({ ...local, ...cluster });
+    const cluster = await this.#formCluster(running, opened, closer);
+    const order = openSimChanges({
+      local: opened,
+      cluster,
+      files: this.changeFiles,
+      closer,
+      writtenNames: { written: (paths) => snapshots.writes.noteUnordered(paths) },
+    });
+    const local = { ...opened, catalog: order.catalog };
+    const readLink = new ReadLink({ ...local, ...cluster, written: order.written });
     loader.drainingEndpoints = () =>
       cluster.ring.drainingPeers().flatMap((peer) => cluster.endpointOf(peer) ?? []);
+    const snapshots = openSimSnapshots({ local, cluster, readLink, closer });
     const repair = openRepairParts({ local, cluster, readLink, closer, logger });
-    const { coordinator, times } = openJobParts({
+    const { coordinator, times, caches, owners } = openJobParts({
       ...{ local, cluster, repair, closer, logger },
+      writes: order.writes,
       readers: {
         forget: (path) => running.services?.reader.forget(path),
         readThroughBelow: (root) => running.services?.reader.readThroughBelow(root) ?? [],
@@ -251,23 +269,56 @@ export class SimPeer {
     const announcer = new Announcer({ ...cluster, clock, logger });
     announcer.start();
     const shared = { ...cluster, state: () => state.current, clock };
+    const loads = {
+      ...shared,
+      stores,
+      newJobId: () => world.history.newJobId(),
+      activeMaxCount: config.config.load.maxActiveJobs,
+      segmentMaxBytes: REGION_BYTES,
+    };
+    const duties = {
+      isLeading: () => coordinator.isLeading,
+      onChange: (listener: () => void) => state.onChange(listener),
+    };
+    const schedules = new NodeScheduleService({
+      ...{ ...loads, caches, owners, logger },
+      limits: config.run,
+      random: local.random(),
+      ...duties,
+    });
     running.services = {
+      snapshots: closer.own(
+        'holds',
+        new NodeSnapshotService({
+          ...shared,
+          ...duties,
+          names: snapshots.names,
+          newId: loads.newJobId,
+        }),
+      ),
+      schedules: closer.own('schedules', schedules),
       cluster,
       repair,
+      order,
       catalog,
       jobs: new NodeJobService({
-        ...shared,
+        ...loads,
         coordinator,
         times,
-        stores,
         verifier: { verify: () => Promise.resolve(nothingToVerify()) },
-        newJobId: () => world.history.newJobId(),
-        activeMaxCount: config.config.load.maxActiveJobs,
-        segmentMaxBytes: REGION_BYTES,
         failureListOf: (job) => job,
       }),
       admin: new NodeClusterService({ ...shared, store, catalog }),
-      ...openReading({ local, cluster, readLink, repair, config: config.config, closer }),
+      ...openReading({
+        local,
+        cluster,
+        readLink,
+        repair,
+        order,
+        snapshots,
+        config: config.config,
+        closer,
+      }),
     };
     void Promise.race([consensus.failed, announcer.overtaken, cluster.duplicateId.found]).then(
       (error) => {

@@ -7,11 +7,17 @@ import { RetentionKeeper } from '../../../src/cached/retention-keeper.ts';
 import type { LocalParts } from '../../../src/node/parts/local-parts.ts';
 import type { ReadLink } from '../../../src/files/read-link.ts';
 import type { RepairParts } from '../../../src/node/parts/repair-parts.ts';
+import {
+  openSnapshotParts,
+  type OpenSnapshotParts,
+} from '../../../src/node/parts/snapshot-parts.ts';
 import { RulesInForce } from '../../../src/cluster/rule-book.ts';
-import { FileReader } from '../../../src/files/file-reader.ts';
+import type { FileReader } from '../../../src/files/file-reader.ts';
 import { SegmentSources } from '../../../src/files/segment-sources.ts';
 import { SourceChoice } from '../../../src/files/source-choice.ts';
 import { NodeCacheService } from '../../../src/services/cache-service.ts';
+import { SnapshotReader, type SnapshotParts } from '../../../src/snapshots/snapshot-reader.ts';
+import type { SimChanges } from './sim-changes.ts';
 import type { SimConfig } from './sim-config.ts';
 
 export interface ReadingParts {
@@ -19,6 +25,8 @@ export interface ReadingParts {
   readonly cluster: ClusterParts;
   readonly readLink: ReadLink;
   readonly repair: RepairParts;
+  readonly order: SimChanges;
+  readonly snapshots: SnapshotParts;
   readonly config: SimConfig['config'];
   readonly closer: Closer;
 }
@@ -27,6 +35,14 @@ export interface Reading {
   readonly reader: FileReader;
   readonly rules: RulesInForce;
   readonly cache: NodeCacheService;
+}
+
+/** No serving thread has to be told. */
+export function openSimSnapshots(
+  parts: Pick<ReadingParts, 'local' | 'cluster' | 'readLink' | 'closer'>,
+): OpenSnapshotParts {
+  const shared = { forget: () => undefined, takeLease: () => undefined };
+  return openSnapshotParts({ ...parts, local: { ...parts.local, shared }, logger: silentLogger });
 }
 
 export function openReading(parts: ReadingParts): Reading {
@@ -53,7 +69,7 @@ export function openReading(parts: ReadingParts): Reading {
 }
 
 function openReader(
-  { local, cluster, readLink: network, config }: ReadingParts,
+  { local, cluster, readLink: network, order, snapshots, config }: ReadingParts,
   rules: RulesInForce,
 ): FileReader {
   const { ring, frees } = cluster;
@@ -63,23 +79,30 @@ function openReader(
   cluster.network.onLinkChange(({ peerId, connected }) => {
     if (connected) choice.noteAlive(peerId);
   });
-  const reader = new FileReader({
-    catalog: drainAwareCatalog({
-      catalog: local.catalog,
-      drainingPeers: () => ring.drainingPeers(),
-      recordAt: (peer, path) => network.recordAt(peer, path),
-    }),
-    stores,
-    sources: new SegmentSources({
-      ...{ store, loader, stores, network, placement, choice, clock },
-      logger: silentLogger,
-    }),
-    ...{ network, placement, clock },
-    segmentSizeBytes: config.load.segmentSizeBytes,
-    statTimeoutMs: config.ufs.listTimeoutMs,
-    freshnessOf: (path) => rules.explicitFreshnessOf(path),
-    isFreed: (record) => frees.isFreed(record),
-  });
+  const reader = new SnapshotReader(
+    {
+      catalog: drainAwareCatalog({
+        catalog: local.catalog,
+        drainingPeers: () => ring.drainingPeers(),
+        recordAt: (peer, path) => network.recordAt(peer, path),
+      }),
+      stores,
+      sources: new SegmentSources({
+        ...{ store, loader, stores, network, placement, choice, clock },
+        logger: silentLogger,
+      }),
+      ...{ network, placement, clock },
+      segmentSizeBytes: config.load.segmentSizeBytes,
+      statTimeoutMs: config.ufs.listTimeoutMs,
+      freshnessOf: (path) => rules.explicitFreshnessOf(path),
+      isFreed: (record) => frees.isFreed(record),
+      changes: cluster.changes,
+      currency: order.currency,
+      written: order.written,
+    },
+    snapshots,
+  );
+  order.tell(reader);
   frees.onFree((path) => {
     reader.forgetBelow(path);
   });

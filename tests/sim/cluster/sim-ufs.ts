@@ -141,6 +141,9 @@ export class SimUfs {
     return this.lies.some((lie) => lie.path === path && lie.atMs >= sinceMs);
   }
 
+  /** Whether peers take the mount for writable. Writers change the objects here by themselves. */
+  takesWrites = false;
+
   storesFor(peer: PeerId, life: Life): UnderStores {
     const store: UnderStore = {
       listsByKey: true,
@@ -154,10 +157,11 @@ export class SimUfs {
       checksum: () => Promise.resolve(undefined),
       close: () => Promise.resolve(),
     };
+    const writable = { ...store, writer: {} as NonNullable<UnderStore['writer']> };
     return {
       mounts: [MOUNT],
       storeOf: (path) => {
-        if (isAtOrBelow(MOUNT, path)) return store;
+        if (isAtOrBelow(MOUNT, path)) return this.takesWrites ? writable : store;
         throw new RingloadError('path_not_mounted', `${path} lies in no mount`);
       },
     };

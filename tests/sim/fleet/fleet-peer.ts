@@ -7,7 +7,6 @@ import { peerId, type PeerId } from '../../../src/base/ids.ts';
 import { nativeCrc32c } from '../../../src/cache/io/native-crc32c.ts';
 import { silentLogger as logger } from '../../../src/base/logger.ts';
 import type { FileSegmentStore } from '../../../src/cache/io/file-segment-store.ts';
-import { WriteNotifier } from '../../../src/cached/writes/write-notifier.ts';
 import { CLUSTER_FORMAT } from '../../../src/cluster/cluster-format.ts';
 import type { Announcement } from '../../../src/cluster/member.ts';
 import { loadConfig } from '../../../src/config/load.ts';
@@ -16,7 +15,6 @@ import { StreamDataPlane } from '../../../src/data/io/stream-data-plane.ts';
 import { SegmentLoader } from '../../../src/data/segment-loader.ts';
 import { SilentPeers } from '../../../src/data/silent-peers.ts';
 import { ReadLink } from '../../../src/files/read-link.ts';
-import { WrittenPaths } from '../../../src/files/written-paths.ts';
 import { Announcer } from '../../../src/member/announcer.ts';
 import type { ClusterParts } from '../../../src/member/cluster-parts.ts';
 import type { Identity } from '../../../src/member/membership.ts';
@@ -36,8 +34,9 @@ import type { MemoryPeerHub } from '../../support/memory/memory-peer-network.ts'
 import { MemorySegmentStore } from '../../support/memory/memory-segment-store.ts';
 import { SimDataClient, type DataEndpoint } from '../cluster/data-network.ts';
 import { Life } from '../cluster/life.ts';
+import { memoryChangeFiles, openSimChanges, type SimChanges } from '../cluster/sim-changes.ts';
 import { newIds } from '../cluster/sim-peer.ts';
-import { openReading, type Reading } from '../cluster/sim-reader.ts';
+import { openSimSnapshots, openReading, type Reading } from '../cluster/sim-reader.ts';
 import type { World } from '../cluster/world.ts';
 import { Chance } from '../raft/chance.ts';
 
@@ -58,8 +57,7 @@ interface Services extends Reading {
   readonly cluster: ClusterParts;
   readonly jobs: NodeJobService;
   readonly admin: NodeClusterService;
-  readonly writes: WriteNotifier;
-  readonly written: WrittenPaths;
+  readonly order: SimChanges;
   readonly isPlacementInOrder: () => boolean;
 }
 
@@ -79,6 +77,7 @@ export class FleetPeer {
   readonly log = new SlowLog();
   readonly catalog = new MemoryFileCatalog();
   readonly store = new MemorySegmentStore({ capacityBytes: CAPACITY_BYTES, crc32c: nativeCrc32c });
+  readonly changeFiles = memoryChangeFiles();
   identity: Identity;
   life: Life | undefined;
   endpoint: DataEndpoint | undefined;
@@ -130,16 +129,34 @@ export class FleetPeer {
   async #open(life: Life, join: readonly string[]): Promise<void> {
     const { clock } = life;
     const closer = new Closer(logger);
-    const local = this.#openLocal(life);
-    const cluster = await this.#formCluster(life, local, join, closer);
-    const { state, ring, calls } = cluster;
+    const opened = this.#openLocal(life);
+    const cluster = await this.#formCluster(life, opened, join, closer);
+    const order = openSimChanges({
+      local: opened,
+      cluster,
+      files: this.changeFiles,
+      closer,
+      writtenNames: { written: () => Promise.resolve() },
+    });
+    const local = { ...opened, catalog: order.catalog };
+    const { state, calls } = cluster;
     const readLink = new ReadLink({ ...local, ...cluster });
     const repair = openRepairParts({ local, cluster, readLink, closer, logger });
-    const reading = openReading({ local, cluster, readLink, repair, config: CONFIG, closer });
+    const reading = openReading({
+      snapshots: openSimSnapshots({ local, cluster, readLink, closer }),
+      local,
+      cluster,
+      readLink,
+      repair,
+      order,
+      config: CONFIG,
+      closer,
+    });
     const parts = { local, cluster, repair, closer, logger };
     const { coordinator, times, isPlacementInOrder } = openJobParts({
       ...parts,
       readers: reading.reader,
+      writes: order.writes,
       config: CONFIG,
       limits: { run: runLimits(CONFIG.load), owner: ownerLimits(CONFIG.load) },
       failuresOf: () => ({ append: () => undefined }),
@@ -150,12 +167,11 @@ export class FleetPeer {
     calls.facts.handle(() => {
       return { version: 'simulated', startedAtMs: 0, settings: {}, mounts: [], troubles: [] };
     });
-    const written = new WrittenPaths(clock);
     const shared = { ...local, ...cluster, state: () => state.current, logger };
     this.services = {
       ...reading,
       cluster,
-      written,
+      order,
       isPlacementInOrder,
       admin: new NodeClusterService(shared),
       jobs: new NodeJobService({
@@ -167,18 +183,6 @@ export class FleetPeer {
         activeMaxCount: CONFIG.load.maxActiveJobs,
         segmentMaxBytes: CAPACITY_BYTES,
         failureListOf: (job) => job,
-      }),
-      writes: new WriteNotifier({
-        ...shared,
-        written,
-        generation: this.identity.generation,
-        members: () => ring.readPlacement().members,
-        isReachable: (peer) => ring.readPlacement().isReachable(peer),
-        generationOf: (peer) => state.current.members.get(peer)?.generation ?? 0,
-        names: { written: () => Promise.resolve() },
-        journal: { stored: [], append: () => Promise.resolve(), replace: () => Promise.resolve() },
-        isInUse: () => false,
-        versionAtStore: (path) => Promise.resolve(this.#around.world.ufs.current(path)?.version),
       }),
     };
     const ends = [cluster.consensus.failed, announcer.overtaken, cluster.duplicateId.found];

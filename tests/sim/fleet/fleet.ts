@@ -20,6 +20,8 @@ export class Fleet {
   readonly peers: FleetPeer[] = [];
   /** By address. Frames, pings and the two halves of a handshake are one packet each. */
   readonly packets = new Map<string, number>();
+  /** The address of a peer whose packets are all lost. */
+  isolated: string | undefined;
   readonly #hub: MemoryPeerHub;
   readonly #byAddress = new Map<string, FleetPeer>();
 
@@ -39,7 +41,7 @@ export class Fleet {
       random: new Chance(seed, 9).random,
       fate: (from, to) => {
         for (const end of [from, to]) this.packets.set(end, (this.packets.get(end) ?? 0) + 1);
-        return fate();
+        return from === this.isolated || to === this.isolated ? { copies: 0, delayMs: 0 } : fate();
       },
     });
   }

@@ -1,6 +1,6 @@
 /**
- * The life of a fleet: it starts, responds to a status and a write, loads while peers die, join
- * and restart and the leader is lost, frees the load, and idles. Each step checks its result.
+ * The life of a fleet: it starts, responds to a status, loads while peers die, join
+ * and restart and the leader is lost, frees the load, idles, and takes a write. Each step checks its result.
  */
 import assert from 'node:assert/strict';
 import { isActiveState } from '../../../src/cluster/job-record.ts';
@@ -68,14 +68,6 @@ const STEPS: Record<string, (fleet: Fleet, peerCount: number) => Promise<void>> 
     assert.equal(view.repair.length, fleet.running.length);
     assert(view.members.every(({ version, reachable }) => version !== undefined && reachable));
   },
-  write: async (fleet) => {
-    const path = `${MOUNT}/written`;
-    const states = () => new Set(fleet.running.map((p) => p.services!.written.stateOf(path)));
-    const notice = await fleet.settle('the start of a write', client(fleet).writes.begin([path]));
-    assert.deepEqual(states(), new Set(['open']));
-    await fleet.settle('the end of a write', notice.end(true));
-    assert.deepEqual(states(), new Set(['noted']));
-  },
   'load and churn': loadWithChurn,
   repair: async (fleet) => {
     await fleet.pass(100);
@@ -100,6 +92,22 @@ const STEPS: Record<string, (fleet: Fleet, peerCount: number) => Promise<void>> 
   },
   rest: (fleet) => fleet.pass(REST_MS),
   idle: (fleet) => fleet.pass(IDLE_MS),
+  write: async (fleet) => {
+    const path = `${MOUNT}/written`;
+    const peers = fleet.running.map(({ services }) => services!);
+    fleet.world.ufs.takesWrites = true;
+    for (const { order } of peers) order.lease.takeMounts();
+    await fleet.until('all hold leases', () => peers.every(({ order }) => order.lease.leftMs > 0));
+    const { writes } = client(fleet).order;
+    const notice = await fleet.settle('the start of a write', writes.begin([path]));
+    assert(peers.every(({ cluster }) => cluster.changes.isOpen(path)));
+    await fleet.settle('the end of a write', notice.end(true));
+    assert(
+      peers.every(({ cluster: { changes } }) => !changes.isOpen(path) && changes.doubts({ path })),
+    );
+  },
+  'rest again': (fleet) => fleet.pass(REST_MS),
+  'idle, leases': (fleet) => fleet.pass(IDLE_MS),
 };
 
 /** Links that were opened on demand close within this time. */
@@ -201,7 +209,7 @@ function shareRings(): () => void {
 /** What has grown from the smaller fleet to the larger one, and must not. */
 export function growthBetween(small: readonly Step[], large: readonly Step[]): string[] {
   return large.flatMap(({ name, nonVoter, busiestNonVoter }, at) => {
-    if (name !== 'idle') return [];
+    if (!name.startsWith('idle')) return [];
     const before = small[at]!;
     const pairs = {
       packets: [before.nonVoter.packetsPerSecond, nonVoter.packetsPerSecond],

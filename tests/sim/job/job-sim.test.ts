@@ -2,6 +2,8 @@
 import { hash } from 'node:crypto';
 import test, { type ExecutionContext } from 'ava';
 import { RingloadError } from '../../../src/base/errors.ts';
+import { jobId } from '../../../src/base/ids.ts';
+import { JOB_DEFAULTS } from '../../../src/job/spec/spec.ts';
 import { isActiveState, type JobRecord } from '../../../src/cluster/job-record.ts';
 import { canonicalPaths } from '../../../src/job/spec/path-list.ts';
 import { isAtOrBelow } from '../../../src/ufs/path.ts';
@@ -212,6 +214,50 @@ test('job simulation: crashes, losses and elections cost no byte and no count', 
     await checkQuiet(sim);
     done(t, sim, replay);
   }
+});
+
+test('job simulation: a job that gives way again and again reads no byte twice', async (t) => {
+  t.timeout(120_000);
+  let waitCount = 0;
+  for (const seed of SEEDS) {
+    const replay = `SEED=${seed}`;
+    const sim = open(seed);
+    const { cluster } = sim;
+    const hasFaults = seed % 2 === 0;
+    const urgent = { ...JOB_DEFAULTS, path: 's3://b/urgent', priority: 'high' } as const;
+    cluster.under.put(urgent.path, new Uint8Array(0));
+    cluster.submit();
+    if (hasFaults) addFaults(sim, 3000, false);
+    for (let turn = 0; turn < 8 && !isOver(sim); turn += 1) {
+      await cluster.advance(10 + cluster.pick(100));
+      cluster.submit(jobId(`urgent-${turn}`), urgent);
+      await cluster.advance(10);
+      if (!hasFaults && !isOver(sim) && !cluster.leader?.coordinator.driverOf(JOB)) waitCount += 1;
+      await cluster.advance(cluster.pick(200));
+    }
+    if (hasFaults) await cluster.advance(3000);
+    endFaults(sim);
+    const hasEnded = (): boolean =>
+      [...cluster.state.jobs.values()].every(({ state }) => !isActiveState(state));
+    t.true(await cluster.until(hasEnded, 240_000), `${replay}: no end`);
+    if (hasFaults && cluster.job?.state === 'FAILED') {
+      cluster.retry();
+      t.true(await cluster.until(hasEnded, 240_000), `${replay}: no end of the retry`);
+    }
+    t.is(cluster.job?.state, 'SUCCEEDED', replay);
+    if (!hasFaults) {
+      const again = [...cluster.reads].filter(
+        ([name, count]) => count > 1 && name.startsWith('s3://b/d/'),
+      );
+      t.deepEqual(again, [], replay);
+      const total = filesOf(sim).reduce((sum, [, { bytes }]) => sum + bytes.length, 0);
+      t.is(cluster.job?.checkpoint?.counters['loadedBytes'], total, replay);
+      t.is(cluster.job?.checkpoint?.pass, cluster.spec.verify ? 2 : 1, replay);
+    }
+    await checkQuiet(sim);
+    done(t, sim, replay);
+  }
+  t.true(waitCount > 0 || SEEDS.every((seed) => seed % 2 === 0), 'jobs have given way');
 });
 
 test('job simulation: after a stop nothing is read, and a resume completes the job', async (t) => {

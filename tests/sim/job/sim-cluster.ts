@@ -117,8 +117,7 @@ export class SimCluster {
     return this.state.jobs.get(JOB);
   }
 
-  submit(jobId = JOB): CommandResult {
-    const { spec } = this;
+  submit(jobId = JOB, spec = this.spec): CommandResult {
     return this.#apply({
       kind: 'job.submit',
       jobId,
@@ -294,7 +293,8 @@ export class SimCluster {
     if (state === this.state) return result;
     this.state = state;
     if ('checkpoint' in command) this.#checkAccount(command.checkpoint);
-    if (command.kind === 'job.finish' && result.ok && this.job) void this.onVerdict(this.job);
+    if (command.kind === 'job.finish' && result.ok && command.jobId === JOB && this.job)
+      void this.onVerdict(this.job);
     for (const peer of this.peers) {
       const { generation } = peer;
       const delayMs = peer === this.leader ? 0 : this.pick(this.faults.delayMaxMs);

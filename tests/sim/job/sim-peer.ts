@@ -109,7 +109,7 @@ export class SimPeer {
       commit: (command) => commit(this, command),
       failuresOf: () => ({ append: () => undefined }),
       limits: runLimits,
-      runningMaxCount: 10,
+      runningMaxCount: 1,
       clock,
       random,
       logger: silentLogger,

@@ -196,12 +196,14 @@ test('azure: Content-MD5 is the hash of a blob, unless checksums are ignored', a
     objects.map(({ hash }) => hash?.value),
     ['0'.repeat(32), undefined, createHash('md5').update(BYTE).digest('hex')],
   );
+  for (const { path, hash } of objects) t.deepEqual((await store.stat(path, never)).hash, hash);
   const whole = { ...objects[0]!, offset: 0, length: 1 };
   const expected = /^ufs_corrupt: .*md5.*client.*false.*responseChecksums=ignore/;
   t.regex(await outcomeOf(lanes.read(store, whole, never)), expected);
   t.regex(await outcomeOf(read(store, whole, 0, 1)), expected);
   await using lax = await open(`${fake.mount},responseChecksums=ignore`, fake.env);
   t.false((await listAll(lax, MOUNT, 9)).some(({ hash }) => hash));
+  t.is((await lax.stat(whole.path, never)).hash, undefined);
   t.deepEqual(await lanes.read(lax, whole, never), BYTE);
 });
 

@@ -229,18 +229,15 @@ test('hub: a used-up quota is waited for, and the listing goes on at its page', 
   await store.close();
 });
 
-test('hub: a link to a page on another host gets no token', async (t) => {
+test('hub: further pages are asked of the endpoint, whatever host their link names', async (t) => {
   await using hub = await TestHub.start();
   await using other = await TestHub.start();
   for (const each of [hub, other]) each.commit('org/model', FILES);
   hub.linkOrigin = other.url;
   const store = openStore(hub, {}, { HF_TOKEN: 'secret' });
   t.is((await listed(store, ROOT, 1000)).length, 5);
-  t.like(hub.requests, [{ authorization: 'Bearer secret' }]);
-  t.deepEqual(
-    other.requests.map(({ authorization }) => authorization),
-    [undefined],
-  );
+  t.is(hub.count('/tree/'), 2);
+  t.deepEqual(other.requests, []);
   await store.close();
 });
 

@@ -53,6 +53,15 @@ const status =
   (_request, response) =>
     response.writeHead(code, { ...headers, 'content-length': 0 }).end();
 
+const OTHER_BYTES = randomBytes(BYTES.length);
+
+const breakOff =
+  (bytes: Buffer): RequestListener =>
+  (_request, response) =>
+    response
+      .writeHead(200, { 'content-length': bytes.length })
+      .write(bytes.subarray(0, 300_000), () => response.socket?.end());
+
 /** Request number n gets listener number n, or the last one. */
 async function serve(listeners: readonly RequestListener[], tls?: Identity) {
   const requests: IncomingMessage[] = [];
@@ -91,8 +100,12 @@ for (const way of ['stream', 'lanes'] as const) {
       protocol,
     );
     const lanes = await LaneReader.open();
-    const read = async (offset = 0, length = BYTES.length - offset): Promise<Buffer> => {
-      const range = { ...OBJECT, offset, length };
+    const read = async (
+      offset = 0,
+      length = BYTES.length - offset,
+      object = OBJECT,
+    ): Promise<Buffer> => {
+      const range = { ...object, offset, length };
       if (way === 'lanes') return lanes.read(store, range, signal);
       const chunks: Uint8Array[] = [];
       for await (const chunk of store.readRange(range, signal)) chunks.push(chunk);
@@ -189,6 +202,30 @@ for (const way of ['stream', 'lanes'] as const) {
     await using reader = await open(own.origin);
     t.true((await reader.read()).equals(BYTES));
     t.regex(own.requests[1]?.headers.range ?? '', /^bytes=[1-9]\d+-399999$/);
+  });
+
+  test(`kit, ${way}: without a validator the bytes of two responses are never joined`, async (t) => {
+    await using own = await serve([breakOff(OTHER_BYTES), sendFile]);
+    await using reader = await open(own.origin);
+    const reading = reader.read(0, BYTES.length, { ...OBJECT, version: `mtime:0-${BYTES.length}` });
+    if (way === 'lanes') t.true((await reading).equals(BYTES));
+    else await t.throwsAsync(reading, { code: 'ufs_unavailable' });
+  });
+
+  test(`kit, ${way}: a continuation in another encoding is refused`, async (t) => {
+    const packed: RequestListener = ({ headers }, response) => {
+      const from = Number(/\d+/.exec(headers.range ?? '')?.[0]);
+      response
+        .writeHead(206, {
+          'content-encoding': 'gzip',
+          'content-length': BYTES.length - from,
+          'content-range': `bytes ${from}-${BYTES.length - 1}/${BYTES.length}`,
+        })
+        .end(OTHER_BYTES.subarray(from));
+    };
+    await using own = await serve([breakOff(BYTES), packed, sendFile]);
+    await using reader = await open(own.origin);
+    t.true((await reader.read()).equals(BYTES));
   });
 
   test(`kit, ${way}: nothing is sent during a wait that the store has announced`, async (t) => {

@@ -108,13 +108,13 @@ test('tree lister: a page whose time is over ends with a cursor, also among empt
   t.deepEqual(pathsIn(pages), [`${ROOT}/e`]);
 });
 
-test('tree lister: what is denied is named once, and what is gone is left out', async (t) => {
+test('tree lister: what is denied or gone is named once', async (t) => {
   const keys = ['a-gone', 'b-denied', 'c', 'denied/x', 'e'];
   const pages = await pagesOf(() => treeOf(keys).lister, 1);
   t.deepEqual(pathsIn(pages), [`${ROOT}/c`, `${ROOT}/e`]);
   t.deepEqual(
     pages.flatMap(({ unlisted = [] }) => unlisted.map(({ path }) => path)),
-    [`${ROOT}/b-denied`, `${ROOT}/denied/`],
+    [`${ROOT}/a-gone`, `${ROOT}/b-denied`, `${ROOT}/denied/`],
   );
   await t.throwsAsync(treeOf(keys).lister.list({ root: ROOT, limit: 9 }, never), {
     code: 'ufs_forbidden',
@@ -136,4 +136,26 @@ test('tree lister: a quota that is smaller than a page lets the listing end', as
     );
   }
   t.deepEqual(pathsIn(pages), sorted);
+});
+
+test('tree lister: a directory that fails behind the cursor fails the listing', async (t) => {
+  const { lister } = treeOf(['denied/a', 'denied/b', 'e']);
+  const from = (key: string) =>
+    lister.list({ root: ROOT, after: `${ROOT}/${key}`, limit: 9, namesUnlisted: true }, never);
+  await t.throwsAsync(from('denied/a'), { code: 'ufs_forbidden' });
+  t.deepEqual(pathsIn([await from('denied/')]), [`${ROOT}/e`]);
+});
+
+test('tree lister: batches that go round in a circle end the listing', async (t) => {
+  const lister = new TreeLister(
+    {
+      stat: () => Promise.reject(new RingloadError('ufs_not_found', 'missing')),
+      batch: async (directory, token) => ({
+        entries: [{ path: `${directory}x` }],
+        next: { token: token === 'a' ? 'b' : 'a', floor: directory },
+      }),
+    },
+    { clock: systemClock, pageTimeoutMs: Infinity },
+  );
+  await t.throwsAsync(lister.list({ root: ROOT, limit: 9 }, never), { message: /is repeated/ });
 });

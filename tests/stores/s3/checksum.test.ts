@@ -69,6 +69,11 @@ test.serial('s3 checksum: the listing says of which objects, a HEAD tells it', a
   t.is(await fixture.store.checksum(object, fixture.signal), undefined);
   fixture.origin.checksums = { algorithm: 'crc64nvme' };
   t.deepEqual(await list(), [true, true]);
+  // A file that has changed during a load is known only from its stat.
+  t.deepEqual(
+    [object.mayHaveChecksum, (await fixture.stat('plain')).mayHaveChecksum],
+    [undefined, true],
+  );
   const sum = new ExtraSum('crc64nvme');
   sum.update(fixture.origin.expectedBytes('plain'));
   t.deepEqual(await fixture.store.checksum(object, fixture.signal), {

@@ -125,6 +125,12 @@ const cases: readonly Case[] = [
     fault: 'an HTML page with 200',
     action: { kind: 'status', status: 200, body: '<html><body>maintenance</body></html>' },
     expect: 'ufs_bad_response',
+    message: /is a web page/,
+  },
+  {
+    fault: 'another document with 200',
+    action: { kind: 'status', status: 200, body: '<Status>maintenance</Status>' },
+    expect: 'ufs_bad_response',
     message: /not a listing/,
   },
   {

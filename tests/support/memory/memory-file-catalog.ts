@@ -3,6 +3,8 @@ import type { JobId } from '../../../src/base/ids.ts';
 import { addDigests, formatDigest, recordDigest } from '../../../src/cache/digest.ts';
 import {
   catalogRange,
+  isSameContent,
+  nameOf,
   withHolder,
   type FileCatalog,
   type FileRecord,
@@ -17,6 +19,24 @@ export class MemoryFileCatalog implements FileCatalog {
   /** The sorted paths. The first scan after a path was added or removed sorts them again. */
   #sortedPaths: string[] | undefined;
   readonly #holders = new Map<string, readonly JobId[]>();
+  #onReplaced: (records: readonly FileRecord[]) => void = () => undefined;
+
+  onReplaced(listener: (records: readonly FileRecord[]) => void): void {
+    this.#onReplaced = listener;
+  }
+
+  inherit(holder: JobId, from: JobId): boolean {
+    for (const [path, holders] of this.#holders)
+      if (holders.includes(from)) this.#holders.set(path, withHolder(holders, holder));
+    return true;
+  }
+
+  release(holder: JobId, paths: readonly string[]): Promise<readonly FileRecord[]> {
+    const held = paths.filter((path) => this.#holders.get(path)?.includes(holder));
+    for (const path of held)
+      this.#holders.set(path, this.#holders.get(path)?.filter((each) => each !== holder) ?? []);
+    return Promise.resolve(held.flatMap((path) => this.#records.get(path) ?? []));
+  }
 
   get(path: string): Promise<FileRecord | undefined> {
     return Promise.resolve(this.#records.get(path));
@@ -28,8 +48,10 @@ export class MemoryFileCatalog implements FileCatalog {
 
   putAll(records: readonly FileRecord[]): Promise<void> {
     for (const record of records) {
-      if (!this.#records.has(record.path)) this.#sortedPaths = undefined;
-      this.#records.set(record.path, { ...record });
+      if (!this.#records.has(nameOf(record))) this.#sortedPaths = undefined;
+      const before = this.#records.get(nameOf(record));
+      this.#records.set(nameOf(record), { ...record });
+      if (before && !isSameContent(before, record)) this.#onReplaced([before]);
     }
     return Promise.resolve();
   }
@@ -37,11 +59,11 @@ export class MemoryFileCatalog implements FileCatalog {
   async hold(held: readonly HeldRecord[]): Promise<void> {
     await this.putAll(
       held.flatMap(({ record, isNew }) =>
-        isNew || !this.#records.has(record.path) ? [record] : [],
+        isNew || !this.#records.has(nameOf(record)) ? [record] : [],
       ),
     );
     for (const { record, holder } of held) {
-      const { path } = record;
+      const path = nameOf(record);
       this.#holders.set(path, withHolder(this.#holders.get(path) ?? [], holder));
     }
   }
@@ -50,7 +72,7 @@ export class MemoryFileCatalog implements FileCatalog {
     let recordCount = 0;
     let digest = 0n;
     for (const record of await this.scan({ root, limit: Infinity })) {
-      if (!this.#holders.get(record.path)?.includes(holder)) continue;
+      if (!this.#holders.get(nameOf(record))?.includes(holder)) continue;
       recordCount++;
       digest = addDigests(digest, recordDigest(record));
     }
@@ -63,7 +85,9 @@ export class MemoryFileCatalog implements FileCatalog {
 
   deleteAll(paths: readonly string[]): Promise<void> {
     for (const path of paths) {
+      const before = this.#records.get(path);
       if (this.#records.delete(path)) this.#sortedPaths = undefined;
+      if (before) this.#onReplaced([before]);
       this.#holders.delete(path);
     }
     return Promise.resolve();

@@ -111,7 +111,6 @@ export class MemorySegmentStore implements SegmentStore {
         await Promise.resolve();
         this.#checkOpen();
         this.#commit({ key: { ...key }, offset, checksums, loadedBy, admission });
-        return segmentDigest(key, lengthBytes, checksums.crc32c);
       },
       abort: () => {
         if (this.#contents.reserved.delete(offset)) this.#contents.takenBytes -= space;
@@ -204,6 +203,15 @@ export class MemorySegmentStore implements SegmentStore {
 
   releaseLease(job: JobId): void {
     for (const held of this.#contents.segments.values()) held.leases.delete(job);
+  }
+
+  leasesOf(key: SegmentKey): JobId[] {
+    return [...(this.#contents.find(key)?.leases ?? [])];
+  }
+
+  /** This cache outlasts no process, so it has no leases to wait for. */
+  awaitLeases(): void {
+    this.#checkOpen();
   }
 
   /** Jobs that hold leases here. */

@@ -12,8 +12,8 @@ export class FakePort {
     this.#server = createServer({ keepAliveTimeout: 120_000 }, listener);
   }
 
-  static async open(listener: RequestListener): Promise<FakePort> {
-    const opened = new FakePort(await freePort(), listener);
+  static async open(listener: RequestListener, port?: number): Promise<FakePort> {
+    const opened = new FakePort(port ?? (await freePort()), listener);
     await opened.start();
     return opened;
   }
@@ -31,6 +31,10 @@ export class FakePort {
     const closed = new Promise((resolve) => this.#server.close(resolve));
     this.#server.closeAllConnections();
     await closed;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
   }
 }
 

@@ -76,6 +76,8 @@ export class FakeGcs implements StoreServer {
   payer: string | undefined;
   /** Called for each request. It may refuse it with a status. */
   onRequest: ((request: IncomingMessage) => number | undefined) | undefined;
+  /** Called for each object that is stored, or deleted. */
+  onChange: ((name: string, bytes: Buffer | undefined) => void) | undefined;
   sentBytes = 0;
   throttledCount = 0;
   #throttledUntilMs = 0;
@@ -100,8 +102,7 @@ export class FakeGcs implements StoreServer {
   }
 
   async delete(key: string): Promise<void> {
-    this.objects.delete(`${ROOT}/${key}`);
-    this.#sorted = undefined;
+    this.#remove(`${ROOT}/${key}`);
   }
 
   damage(key: string): void {
@@ -197,8 +198,7 @@ export class FakeGcs implements StoreServer {
     const { bytes, resource } = this.#find(key);
     if (request.method === 'GET') return json(resource);
     if (request.method === 'DELETE') {
-      this.objects.delete(key);
-      this.#sorted = undefined;
+      this.#remove(key);
       return [204, {}];
     }
     if (verb !== 'rewriteTo') throw new Refusal(400, 'invalid', '');
@@ -344,6 +344,12 @@ export class FakeGcs implements StoreServer {
     if (isOther || query.get('ifGenerationNotMatch') === generation) throw unmet();
   }
 
+  #remove(name: string): void {
+    this.objects.delete(name);
+    this.#sorted = undefined;
+    this.onChange?.(name, undefined);
+  }
+
   #store(name: string, bytes: Buffer, own: Editable): Stored {
     const sum = Buffer.alloc(4);
     sum.writeUInt32BE(crc32c(bytes));
@@ -370,6 +376,7 @@ export class FakeGcs implements StoreServer {
     };
     if (!this.objects.has(name)) this.#sorted = undefined;
     this.objects.set(name, { bytes, resource });
+    this.onChange?.(name, bytes);
     return { bytes, resource };
   }
 }

@@ -35,8 +35,22 @@ export interface FakeHdfs extends StoreServer {
   intercept: (query: URLSearchParams, path: string) => Thrown | undefined;
 }
 
-export async function startHdfs(listLimit = 100): Promise<FakeHdfs> {
+export interface HdfsHabits {
+  /** Default: that of a name node. HttpFS has `startAfter`. */
+  readonly cursorName?: string;
+  /** What precedes `/webhdfs/v1`, as at Knox. */
+  readonly basePath?: string;
+  /** The header that the name nodes demand. */
+  readonly authorization?: string;
+  /** True: the name nodes send the bytes, as HttpFS does. */
+  readonly sendsBytes?: boolean;
+  /** A name that listings lack, and that its directory counts. */
+  readonly lostName?: string;
+}
+
+export async function startHdfs(listLimit = 100, habits: HdfsHabits = {}): Promise<FakeHdfs> {
   const files = new Map<string, File>();
+  const api = `${habits.basePath ?? ''}/webhdfs/v1`;
   let tick = 16_386;
   let sentBytes = 0;
 
@@ -61,7 +75,7 @@ export async function startHdfs(listLimit = 100): Promise<FakeHdfs> {
     Buffer.from(Buffer.from(name).map((byte) => byte ^ 0x80));
   const parse = ({ url = '' }: IncomingMessage) => {
     const [target = '', search] = url.split('?');
-    const path = decodeURIComponent(target.slice('/webhdfs/v1'.length)).replace(/\/$/, '');
+    const path = decodeURIComponent(target.slice(api.length)).replace(/\/$/, '');
     return { path, query: new URLSearchParams(search) };
   };
   const refuse = (response: ServerResponse, [status, exception, message]: Thrown): unknown => {
@@ -97,6 +111,9 @@ export async function startHdfs(listLimit = 100): Promise<FakeHdfs> {
     (request: IncomingMessage, response: ServerResponse): unknown => {
       const { path, query } = parse(request);
       server.requests.push({ node, path, query });
+      if (!request.url?.startsWith(api)) return refuse(response, [404, '', '']);
+      if (request.headers.authorization !== habits.authorization)
+        return refuse(response, [401, '', '']);
       if (node !== server.active)
         return refuse(response, [
           403,
@@ -110,10 +127,13 @@ export async function startHdfs(listLimit = 100): Promise<FakeHdfs> {
       if (names.length === 0 && path !== '/data/root') return refuse(response, missing);
       const send = (document: object): unknown => response.end(JSON.stringify(document));
       const op = query.get('op');
-      if (op === 'GETFILESTATUS') return send({ FileStatus: statusOf('', file) });
+      const childrenNum = file ? 0 : names.length;
+      if (op === 'GETFILESTATUS')
+        return send({ FileStatus: { ...statusOf('', file), childrenNum } });
       if (op === 'GET_BLOCK_LOCATIONS')
         return send({ LocatedBlocks: { locatedBlocks: [{ locations }] } });
       if (op === 'OPEN') {
+        if (habits.sendsBytes) return dataNode(request, response);
         const excluded = query.get('excludedatanodes')?.split(',') ?? [];
         const chosen = locations.find(
           ({ ipAddr, xferPort }) => !excluded.includes(`${ipAddr}:${xferPort}`),
@@ -127,14 +147,16 @@ export async function startHdfs(listLimit = 100): Promise<FakeHdfs> {
           })
           .end();
       }
-      const after = signed(query.get('startafter') ?? '');
+      const after = signed(query.get(habits.cursorName ?? 'startafter') ?? '');
       const left = names
+        .filter((name) => name !== habits.lostName)
         .map((name) => ({ name: name.replace(/\/$/, ''), order: signed(name.replace(/\/$/, '')) }))
         .filter(({ order }) => file !== undefined || order.compare(after) > 0)
         .sort((one, other) => one.order.compare(other.order));
       const FileStatus = left
-        .splice(0, listLimit)
+        .splice(0, op === 'LISTSTATUS' ? Infinity : listLimit)
         .map(({ name }) => statusOf(name, file ?? files.get(`${path}/${name}`)));
+      if (op === 'LISTSTATUS') return send({ FileStatuses: { FileStatus } });
       return send({
         DirectoryListing: {
           partialListing: { FileStatuses: { FileStatus } },

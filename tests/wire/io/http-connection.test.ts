@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import test, { type ExecutionContext } from 'ava';
 import { peerEndpoint, type Endpoint } from '../../../src/wire/endpoint.ts';
 import { ConnectionPool, type PoolOptions } from '../../../src/wire/io/connection-pool.ts';
-import type { HttpConnection } from '../../../src/wire/io/http-connection.ts';
+import { HttpConnection } from '../../../src/wire/io/http-connection.ts';
 import { CertificateFiles } from '../../support/certificate-files.ts';
 import { tempFolder } from '../../support/temp-folder.ts';
 import { waitFor } from '../../support/wait-for.ts';
@@ -138,4 +138,46 @@ test('connection pool: idle connections are bounded in number and time, and end 
   server.closeAllConnections();
   await waitFor(() => pool.idleCount() === 0, { what: 'the end of the idle connection' });
   t.is(pool.takeIdle('a'), undefined);
+});
+
+test('http connection: responses that arrive in turns in a shared buffer do not mix', (t) => {
+  const sizes = { firstBytes: 80_000, collectedMaxBytes: 16_384, isShared: true };
+  const bodies: string[] = [];
+  const [first, second] = [0, 1].map(() => {
+    let receive: (text: string) => void = () => undefined;
+    const nothing = (): void => undefined;
+    const connection = new HttpConnection(
+      'staged',
+      (reader) => {
+        // As a socket does, it asks for its next buffer right after a read.
+        let target = reader.target();
+        receive = (text) => {
+          reader.read(target.subarray(0, target.write(text)));
+          target = reader.target();
+        };
+        return { write: nothing, resume: nothing, ref: nothing, unref: nothing, destroy: nothing };
+      },
+      sizes,
+      nothing,
+    );
+    const ask = (): void => {
+      connection.begin('', {
+        isWhole: true,
+        resolve: ({ head, rest }) => bodies.push(`${head.status} ${rest.toString()}`),
+        reject: ({ message }) => t.fail(message),
+      });
+    };
+    return { ask, receive };
+  });
+  const one = 'HTTP/1.1 503 Slow\r\ncontent-length: 5\r\n\r\nfirst';
+  const other = 'HTTP/1.1 404 Not Found\r\ncontent-length: 6\r\n\r\nsecond';
+  for (let cut = 1; cut < one.length; cut++) {
+    first?.ask();
+    second?.ask();
+    first?.receive(one.slice(0, cut));
+    second?.receive(other.slice(0, cut));
+    first?.receive(one.slice(cut));
+    second?.receive(other.slice(cut));
+    t.deepEqual(bodies.splice(0), ['503 first', '404 second'], `cut after ${cut} bytes`);
+  }
 });

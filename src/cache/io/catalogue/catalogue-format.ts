@@ -8,6 +8,7 @@ import { crc32c } from '@node-rs/crc32';
 import { RingloadError } from '../../../base/errors.ts';
 import type { JobId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
+import { hexOfWord } from '../../digest.ts';
 import { endOfPrefix, withHolder, type FileRecord, type HeldRecord } from '../../file-catalog.ts';
 import { cacheIoError } from '../regions/disk.ts';
 import { openLevel, type Level } from './open-level.ts';
@@ -23,23 +24,28 @@ const FORMAT_VERSION = 2;
 export type Entry = FileRecord & { readonly heldBy?: readonly JobId[] };
 export type EntryChange = Omit<HeldRecord, 'holder'> & { readonly holder: JobId | undefined };
 
-export function changedEntry(
-  known: Entry | undefined,
-  { record, holder, isNew }: EntryChange,
-): Entry {
-  if (!known) return holder === undefined ? record : { heldBy: [holder], ...record };
-  const heldBy = known.heldBy ?? [];
-  const content = isNew ? record : recordOf(known);
-  const holders = holder === undefined ? heldBy : withHolder(heldBy, holder);
-  return holders.length === 0 ? content : { heldBy: holders, ...content };
+/** An entry that is about to be stored. */
+export interface ChangedEntry {
+  readonly record: FileRecord;
+  readonly heldBy: readonly JobId[];
 }
 
-/**
- * Tells from the start of its stored text, without parsing it, that an entry has only this holder.
- */
-export function heldOnlyBy(holder: JobId): (sealed: string) => boolean {
-  const start = `{"heldBy":${JSON.stringify([holder])},`;
-  return (sealed) => sealed.startsWith(start, SEAL_LENGTH);
+export function changedEntry(
+  known: ChangedEntry | undefined,
+  { record, holder, isNew }: EntryChange,
+): ChangedEntry {
+  if (!known) return { record, heldBy: holder === undefined ? [] : [holder] };
+  const heldBy = holder === undefined ? known.heldBy : withHolder(known.heldBy, holder);
+  return { record: isNew ? record : known.record, heldBy };
+}
+
+const HOLDERS_START = '{"heldBy":["';
+
+/** The first holder of an entry, from the start of its stored text and without parsing it. */
+export function firstHolderOf(sealed: string): JobId | undefined {
+  if (!sealed.startsWith(HOLDERS_START, SEAL_LENGTH)) return undefined;
+  const start = SEAL_LENGTH + HOLDERS_START.length;
+  return sealed.slice(start, sealed.indexOf('"', start)) as JobId;
 }
 
 export function recordOf(entry: Entry): FileRecord {
@@ -87,20 +93,23 @@ async function recount(level: Level): Promise<number> {
 
 const SEAL_LENGTH = 8;
 
-export function sealEntry(key: string, value: unknown): string {
-  const text = JSON.stringify(value);
-  return sealOf(key, text) + text;
+/** The holders come first: see {@link firstHolderOf}. */
+export function sealEntry(key: string, { record, heldBy }: ChangedEntry): string {
+  const own = JSON.stringify(record);
+  const text = heldBy.length === 0 ? own : `{"heldBy":${JSON.stringify(heldBy)},${own.slice(1)}`;
+  return hexOfWord(sealOf(key, text)) + text;
 }
 
 /** Undefined when the checksum does not match. */
 export function openEntry(key: string, sealed: string): unknown {
   const text = sealed.slice(SEAL_LENGTH);
-  return sealed.startsWith(sealOf(key, text)) ? (JSON.parse(text) as unknown) : undefined;
+  return sealed.startsWith(hexOfWord(sealOf(key, text)))
+    ? (JSON.parse(text) as unknown)
+    : undefined;
 }
 
-function sealOf(key: string, text: string): string {
+function sealOf(key: string, text: string): number {
   // The zero byte separates key and text, so that moving characters from one to the other changes
   // the checksum.
-  const crc = crc32c(`${key}\0${text}`);
-  return crc.toString(16).padStart(SEAL_LENGTH, '0');
+  return crc32c(`${key}\0${text}`);
 }

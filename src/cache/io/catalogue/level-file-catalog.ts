@@ -15,6 +15,8 @@ import type { JobId } from '../../../base/ids.ts';
 import {
   catalogRange,
   endOfPrefix,
+  isSameContent,
+  nameOf,
   type FileCatalog,
   type FileRecord,
   type HeldRecord,
@@ -28,15 +30,16 @@ import {
   changedEntry,
   COUNT_KEY,
   FILE,
-  heldOnlyBy,
+  firstHolderOf,
   openDatabase,
   recordOf,
+  type ChangedEntry,
   type Entry,
   type EntryChange,
   openEntry,
   sealEntry,
 } from './catalogue-format.ts';
-import { HeldSummaries } from './held-summaries.ts';
+import { HeldSummaries, type EntryStep } from './held-summaries.ts';
 import { isCorruption, lockLevel, writeBatch, type Level, type Operation } from './open-level.ts';
 
 /** Bytes of entries that one call of the database reads. Its default is room for 50 entries. */
@@ -51,6 +54,7 @@ interface PlannedChange {
   readonly isDurable: boolean;
   /** The records that the operations store. */
   readonly records?: readonly FileRecord[];
+  readonly steps: readonly EntryStep[];
 }
 
 interface ReadEntries {
@@ -68,6 +72,7 @@ export interface CatalogListeners {
 }
 
 export class LevelFileCatalog implements FileCatalog {
+  #onReplaced: (records: readonly FileRecord[]) => void = () => undefined;
   readonly #directoryPath: string;
   readonly #logger: Logger;
   readonly #lock: Level;
@@ -148,6 +153,34 @@ export class LevelFileCatalog implements FileCatalog {
     return this.#held.inventory(holder, root);
   }
 
+  onReplaced(listener: (records: readonly FileRecord[]) => void): void {
+    this.#onReplaced = listener;
+  }
+
+  inherit(holder: JobId, from: JobId): boolean {
+    return this.#held.inherit(holder, from);
+  }
+
+  async release(holder: JobId, paths: readonly string[]): Promise<readonly FileRecord[]> {
+    const names = this.#held.namesOf(holder);
+    let steps: { before: ChangedEntry; after: ChangedEntry }[] = [];
+    await this.#change(async () => {
+      const known = await this.#readSealed(paths);
+      steps = paths.flatMap((path, position) => {
+        const before = this.#unchanged(path, known[position]);
+        const heldBy = before?.heldBy.filter((name) => !names.has(name)) ?? [];
+        const isHeld = before && heldBy.length < before.heldBy.length;
+        return isHeld ? { before, after: { ...before, heldBy } } : [];
+      });
+      const changed = steps.map(({ after }) => after);
+      const records = changed.map(({ record }) => record);
+      const operations = changed.map(putOf);
+      const released = records.map(({ path }) => path);
+      return { operations, paths: released, steps, records, addedCount: 0, isDurable: false };
+    });
+    return steps.map(({ before }) => before.record);
+  }
+
   async delete(path: string): Promise<void> {
     await this.deleteAll([path]);
   }
@@ -155,15 +188,19 @@ export class LevelFileCatalog implements FileCatalog {
   async deleteAll(paths: readonly string[]): Promise<void> {
     await this.#change(async () => {
       const operations: Operation[] = [];
-      for (const path of new Set(paths)) {
-        const key = FILE + path;
-        if (await this.#level.has(key)) operations.push({ type: 'del', key });
-      }
+      const steps: EntryStep[] = [];
+      const distinct = [...new Set(paths)];
+      const known = await this.#readSealed(distinct);
+      distinct.forEach((path, position) => {
+        if (known[position] !== undefined) operations.push({ type: 'del', key: FILE + path });
+        const before = this.#unchanged(path, known[position]);
+        if (before) steps.push({ before, after: undefined });
+      });
       // Also for paths that are not in this catalogue: readers get the records of such files from
       // draining peers.
       this.#forget(paths);
       if (operations.length === 0) return undefined;
-      return { operations, paths, addedCount: -operations.length, isDurable: true };
+      return { operations, paths, steps, addedCount: -operations.length, isDurable: true };
     });
   }
 
@@ -191,10 +228,10 @@ export class LevelFileCatalog implements FileCatalog {
    */
   async #scan(request: ScanRequest): Promise<readonly Entry[]> {
     const { root, limit, notHeldBy } = request;
+    const names = notHeldBy && this.#held.namesOf(notHeldBy);
+    const isHolder = (name: JobId | undefined): boolean => !!name && names?.has(name) === true;
     const isWanted = (entry: Entry | undefined): entry is Entry =>
-      entry !== undefined &&
-      (notHeldBy === undefined || entry.heldBy?.includes(notHeldBy) !== true);
-    const isSkipped = notHeldBy === undefined ? undefined : heldOnlyBy(notHeldBy);
+      entry !== undefined && !(names && entry.heldBy?.some(isHolder));
     const { exact, prefix } = catalogRange(root);
     const after = request.after === undefined ? undefined : FILE + request.after;
     const found: Entry[] = [];
@@ -212,11 +249,11 @@ export class LevelFileCatalog implements FileCatalog {
       const page = await this.#attempt('scan the file catalog', () =>
         this.#level.iterator(range).all(),
       );
-      for (const [key, sealed] of page) {
-        if (isSkipped?.(sealed) === true) continue;
+      page.forEach(([key, sealed]) => {
+        if (names && isHolder(firstHolderOf(sealed))) return;
         const entry = this.#open(key.slice(FILE.length), sealed);
         if (isWanted(entry)) found.push(entry);
-      }
+      });
       const last = page.at(-1)?.[0];
       if (last === undefined || page.length < range.limit) break;
       start = { gt: last };
@@ -247,6 +284,11 @@ export class LevelFileCatalog implements FileCatalog {
     return sealed === undefined ? undefined : this.#open(path, sealed);
   }
 
+  #unchanged(path: string, sealed: string | undefined): ChangedEntry | undefined {
+    const entry = this.#openKnown(path, sealed);
+    return entry && { record: recordOf(entry), heldBy: entry.heldBy ?? [] };
+  }
+
   /** Undefined, with a warning in the log, when the entry is damaged. */
   #open(path: string, sealed: string): Entry | undefined {
     const entry = openEntry(path, sealed) as Entry | undefined;
@@ -261,30 +303,26 @@ export class LevelFileCatalog implements FileCatalog {
   async #put(changes: readonly EntryChange[]): Promise<void> {
     if (changes.length === 0) return;
     await this.#change(async () => {
-      const paths = [...new Set(changes.map(({ record }) => record.path))];
+      const paths = [...new Set(changes.map(({ record }) => nameOf(record)))];
       const known = await this.#readSealed(paths);
-      const entries = new Map<string, Entry>();
-      const records = new Map<string, FileRecord>();
-      let isDurable = false;
-      for (const change of changes) {
-        const { path } = change.record;
+      const entries = new Map<string, ChangedEntry>();
+      const steps: EntryStep[] = [];
+      changes.forEach((change) => {
+        const path = nameOf(change.record);
         // `paths` has the order in which the paths come first.
-        const before = entries.get(path) ?? this.#openKnown(path, known[entries.size]);
-        const entry = changedEntry(before, change);
-        entries.set(path, entry);
-        records.set(path, before && !change.isNew ? recordOf(entry) : change.record);
-        isDurable ||= change.isNew;
-      }
+        const before = entries.get(path) ?? this.#unchanged(path, known[entries.size]);
+        const after = changedEntry(before, change);
+        entries.set(path, after);
+        steps.push({ before, after });
+      });
+      const changed = [...entries.values()];
       return {
-        operations: paths.map((path): Operation => ({
-          type: 'put',
-          key: FILE + path,
-          value: sealEntry(path, entries.get(path)),
-        })),
+        operations: changed.map(putOf),
         paths,
+        steps,
         addedCount: known.filter((sealed) => sealed === undefined).length,
-        isDurable,
-        records: [...records.values()],
+        isDurable: changes.some(({ isNew }) => isNew),
+        records: changed.map(({ record }) => record),
       };
     });
   }
@@ -307,6 +345,7 @@ export class LevelFileCatalog implements FileCatalog {
           await writeBatch(this.#level, operations, { sync });
         } catch (error) {
           this.#mustMend = true;
+          this.#held.forgetAll();
           this.#mended.reason = String(error);
           throw error;
         } finally {
@@ -315,6 +354,9 @@ export class LevelFileCatalog implements FileCatalog {
           this.#forget(planned.paths);
         }
         if (planned.records) this.#listeners?.onStored(planned.records);
+        this.#held.follow(planned.steps);
+        const replaced = replacedIn(planned.steps);
+        if (replaced.length > 0) this.#onReplaced(replaced);
         failpoint('catalog.batch.written');
         this.#count = count;
       });
@@ -388,6 +430,20 @@ export class LevelFileCatalog implements FileCatalog {
       });
     return this.#mending;
   }
+}
+
+function putOf(entry: ChangedEntry): Operation {
+  const path = nameOf(entry.record);
+  return { type: 'put', key: FILE + path, value: sealEntry(path, entry) };
+}
+
+/** The records that are deleted, or replaced by other content. */
+function replacedIn(steps: readonly EntryStep[]): FileRecord[] {
+  const replaced: FileRecord[] = [];
+  for (const { before, after } of steps)
+    if (before && !(after && isSameContent(before.record, after.record)))
+      replaced.push(before.record);
+  return replaced;
 }
 
 function isAfter(left: string, right: string): boolean {

@@ -3,12 +3,13 @@
  * to the sidecar, and one sync of the sidecar. Then the records take effect. While one group is
  * synced, the next one collects records, so a record waits for at most two syncs.
  *
- * Two waits make groups larger or give way to readers:
+ * Three waits make groups larger or give way to readers:
  * - A group in which no reader waits for a segment is held back for up to 100 ms while a reader
  *   waits for any fill. The commit of that fill then finds no sync in progress, and the held
  *   records are written with it.
  * - After a group of fewer than 16 records the next group collects for up to 20 ms, because a sync
  *   costs the same for one large segment as for several.
+ * - Records that nobody waits for, such as leases, wait for up to 50 ms for one that needs a sync.
  *
  * Invariant: a record takes effect only after its data and the record itself are durable. A failed
  * sync is never repeated: the group fails, and its region is not written to any more. If the disk
@@ -22,14 +23,10 @@ import type { Region } from '../../regions/region.ts';
 import { isDiskFull } from './disk.ts';
 import type { RegionFiles } from './region-files.ts';
 
-/** Largest number of records in a group, which bounds the memory of one append. */
-const GROUP_MAX_COUNT = 4096;
-
-/**
- * Number of records that take effect in one turn of the event loop: each of them starts further
- * work.
- */
-const TURN_MAX_COUNT = 32;
+/** Most records of a run. Each of them starts further work when it takes effect. */
+const RUN_MAX_COUNT = 32;
+/** Most runs in a group, which bounds the memory of one append. */
+const GROUP_MAX_COUNT = 128;
 /**
  * How long a group is held back for readers at most, and how often it checks whether readers still
  * wait.
@@ -39,6 +36,7 @@ const LOOK_MS = 4;
 /** How long the next group collects records after a group with fewer than `FEW_COUNT`. */
 const GATHER_MS = 20;
 const FEW_COUNT = 16;
+const LAZY_MS = 50;
 
 export interface NewRecord {
   readonly region: Region;
@@ -50,6 +48,8 @@ export interface NewRecord {
   encode(): Uint8Array;
   /** Makes the durable record take effect. */
   apply?(recordOffset: number): void;
+  /** Called once, when the record has taken effect or has failed. */
+  ended?(): void;
 }
 
 /** Whether a reader waits at this moment. */
@@ -75,15 +75,39 @@ export interface CommitTarget {
   unpin(region: Region): void;
 }
 
-interface PendingRecord {
-  readonly record: NewRecord;
-  readonly resolve: () => void;
-  readonly reject: (error: RingloadError) => void;
+/** Records of one region that share a promise, and take effect in one turn of the event loop. */
+class RecordRun {
+  readonly region: Region;
+  readonly records: NewRecord[] = [];
+  readonly done: Promise<void>;
+  /** Those of the records that somebody waits for. */
+  readonly awaited: NewRecord[] = [];
+  #settle: ((error?: RingloadError) => void) | undefined;
+
+  constructor(region: Region) {
+    this.region = region;
+    this.done = new Promise((resolve, reject) => {
+      this.#settle = (error) => (error ? reject(error) : resolve());
+    });
+  }
+
+  /** Only the first call counts. */
+  end(error?: RingloadError): void {
+    if (this.#settle) this.records.forEach((record) => record.ended?.());
+    this.#settle?.(error);
+    this.#settle = undefined;
+  }
 }
 
 export class GroupCommit {
   readonly #directory: CommitTarget;
-  #pending: PendingRecord[] = [];
+  readonly #pending: RecordRun[] = [];
+  /** Of the pending records, those that somebody waits for. */
+  #pendingCount = 0;
+  /** So many of them end the current pause. */
+  #awaitedCount = 0;
+  /** Callers of {@link idle} that wait: no group is held back then. */
+  #idleCount = 0;
   #running: Promise<void> | undefined;
   readonly #rest: CommitRest | undefined;
   #wake: () => void = () => undefined;
@@ -94,34 +118,51 @@ export class GroupCommit {
     this.#rest = rest;
   }
 
-  /** Resolves when the record is durable and applied. @throws cache_io */
+  /**
+   * Resolves when the record is durable and applied. Records that follow each other may get the same
+   * promise.
+   * @throws cache_io
+   */
   commit(record: NewRecord): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const { state, id } = record.region;
-      if (state !== 'open' && state !== 'sealed') {
-        reject(new RingloadError('cache_io', `cannot write to region ${id}: it is ${state}`));
-        return;
-      }
-      record.region.pinCount++;
-      this.#pending.push({ record, resolve, reject });
-      if (!isAhead(record) || this.#pending.length === FEW_COUNT) this.#wake();
-      this.#running ??= this.#run();
-    });
+    return this.#add(record, false);
   }
 
   /**
    * Writes the record with the next group. Errors are ignored here: the directory has counted them.
    */
   commitLater(record: NewRecord): void {
-    this.commit(record).catch(() => undefined);
+    this.#add(record, true).catch(() => undefined);
+  }
+
+  #add(record: NewRecord, isLazy: boolean): Promise<void> {
+    const { region } = record;
+    const { state, id } = region;
+    if (state !== 'open' && state !== 'sealed') {
+      record.ended?.();
+      const message = `cannot write to region ${id}: it is ${state}`;
+      return Promise.reject(new RingloadError('cache_io', message));
+    }
+    let run = this.#pending.at(-1);
+    if (run?.region !== region || run.records.length === RUN_MAX_COUNT) {
+      run = new RecordRun(region);
+      region.pinCount++;
+      this.#pending.push(run);
+    }
+    run.records.push(record);
+    if (!isLazy) {
+      run.awaited.push(record);
+      if (++this.#pendingCount === this.#awaitedCount || !isAhead(record)) this.#wake();
+    }
+    this.#running ??= this.#run();
+    return run.done;
   }
 
   /** Resolves when nothing is pending. */
   async idle(): Promise<void> {
-    while (this.#running) {
-      this.#wake();
-      await this.#running;
-    }
+    this.#idleCount++;
+    this.#wake();
+    while (this.#running) await this.#running;
+    this.#idleCount--;
   }
 
   async #run(): Promise<void> {
@@ -129,34 +170,34 @@ export class GroupCommit {
     // group.
     await new Promise((resolve) => setImmediate(resolve));
     while (this.#pending.length > 0) {
-      await this.#letReadersGoFirst();
+      if (this.#pendingCount === 0) await this.#pause(LAZY_MS, 1);
+      for (let restedMs = 0; restedMs < REST_MAX_MS && this.#mayRest(); restedMs += LOOK_MS) {
+        await this.#pause(LOOK_MS, FEW_COUNT);
+      }
       const group = this.#pending.splice(0, GROUP_MAX_COUNT);
-      await this.#writeGroup(group);
-      if (group.length < FEW_COUNT) await this.#gather();
+      const count = group.reduce((sum, { awaited }) => sum + awaited.length, 0);
+      this.#pendingCount -= count;
+      const byRegion = groupBy(group, ({ region }) => [region]);
+      await Promise.all([...byRegion].map(([region, runs]) => this.#writeRegion(region, runs)));
+      const areFew = count > 0 && count < FEW_COUNT && this.#pendingCount < FEW_COUNT;
+      if (areFew && this.#areAllAhead()) await this.#pause(GATHER_MS, FEW_COUNT);
     }
     this.#running = undefined;
   }
 
-  async #letReadersGoFirst(): Promise<void> {
-    if (!this.#rest) return;
-    const { clock, demands } = this.#rest;
-    const mayRest = (): boolean =>
-      demands.value > 0 && this.#pending.every(({ record }) => isAhead(record));
-    for (let restedMs = 0; restedMs < REST_MAX_MS && mayRest(); restedMs += LOOK_MS) {
-      await this.#pause(clock, LOOK_MS);
-    }
+  #mayRest(): boolean {
+    return this.#rest !== undefined && this.#rest.demands.value > 0 && this.#areAllAhead();
   }
 
-  /** Waits until there are more records, or one for which a reader waits. */
-  async #gather(): Promise<void> {
-    if (!this.#rest || this.#pending.length >= FEW_COUNT) return;
-    if (this.#pending.every(({ record }) => isAhead(record))) {
-      await this.#pause(this.#rest.clock, GATHER_MS);
-    }
+  #areAllAhead(): boolean {
+    return this.#pending.every(({ awaited }) => awaited.every(isAhead));
   }
 
-  /** Waits for `ms`, or until a call of `#wake`. */
-  async #pause(clock: Clock, ms: number): Promise<void> {
+  /** Waits for `ms`, for so many pending records, or for one that a reader waits for. */
+  async #pause(ms: number, awaitedCount: number): Promise<void> {
+    const clock = this.#rest?.clock;
+    if (!clock || this.#idleCount > 0) return;
+    this.#awaitedCount = awaitedCount;
     await new Promise<void>((resolve) => {
       const timer = clock.setTimer(ms, resolve);
       this.#wake = () => {
@@ -167,29 +208,26 @@ export class GroupCommit {
     this.#wake = () => undefined;
   }
 
-  async #writeGroup(group: readonly PendingRecord[]): Promise<void> {
-    const byRegion = groupBy(group, ({ record }) => [record.region]);
-    await Promise.all([...byRegion].map(([region, records]) => this.#writeRegion(region, records)));
-  }
-
-  async #writeRegion(region: Region, group: readonly PendingRecord[]): Promise<void> {
+  async #writeRegion(region: Region, runs: readonly RecordRun[]): Promise<void> {
     try {
-      const encoded = group.map(({ record }) => record.encode());
-      const isAboutNewData = group.some(({ record }) => record.isAboutNewData);
-      let recordOffset = await this.#append(region, Buffer.concat(encoded), isAboutNewData);
-      for (const [position, { record, resolve }] of group.entries()) {
-        if (position > 0 && position % TURN_MAX_COUNT === 0) {
+      const encoded = runs.map(({ records }) => records.map((record) => record.encode()));
+      const isAboutNewData = runs.some(({ records }) => records.some((one) => one.isAboutNewData));
+      let recordOffset = await this.#append(region, Buffer.concat(encoded.flat()), isAboutNewData);
+      for (const [position, run] of runs.entries()) {
+        if (position > 0) {
           await new Promise((next) => setImmediate(next));
           this.#directory.checkServing();
         }
-        record.apply?.(recordOffset);
-        recordOffset += encoded[position]?.length ?? 0;
-        resolve();
+        run.records.forEach((record, at) => {
+          record.apply?.(recordOffset);
+          recordOffset += encoded[position]?.[at]?.length ?? 0;
+        });
+        run.end();
       }
     } catch (error) {
-      for (const { reject } of group) reject(error as RingloadError);
+      for (const run of runs) run.end(error as RingloadError);
     } finally {
-      for (let count = 0; count < group.length; count++) this.#directory.unpin(region);
+      runs.forEach(() => this.#directory.unpin(region));
     }
   }
 

@@ -23,7 +23,7 @@ const RECORD_BYTES = 64;
 export class LeaseRecords {
   readonly #crc32c: Crc32c;
   /** Offsets that the next group writes, by region and job. */
-  readonly #open = new Map<string, number[]>();
+  readonly #open = new Map<Region, Map<JobId, number[]>>();
 
   constructor(crc32c: Crc32c) {
     this.#crc32c = crc32c;
@@ -36,8 +36,7 @@ export class LeaseRecords {
     readonly job: JobId;
   }): void {
     const { directory, region, job } = copy;
-    const name = `${region.slot}:${job}`;
-    const gathered = this.#open.get(name);
+    const gathered = this.#open.get(region)?.get(job);
     const costBytes = gathered ? OFFSET_BYTES : OFFSET_BYTES + RECORD_BYTES;
     const maxBytes = Math.max(RECORDS_MIN_BYTES, region.sizeBytes * RECORDS_MAX_SHARE);
     if (region.leaseRecordBytes + costBytes > maxBytes) return;
@@ -47,12 +46,14 @@ export class LeaseRecords {
       return;
     }
     const offsets = [copy.recordOffset];
-    this.#open.set(name, offsets);
+    const open = this.#open.get(region) ?? new Map<JobId, number[]>();
+    this.#open.set(region, open.set(job, offsets));
     directory.commits.commitLater({
       region,
       isAboutNewData: false,
       encode: () => {
-        if (this.#open.get(name) === offsets) this.#open.delete(name);
+        if (open.get(job) === offsets) open.delete(job);
+        if (open.size === 0 && this.#open.get(region) === open) this.#open.delete(region);
         return encodeLeaseRecord(job, offsets, { salt: region.salt, crc32c: this.#crc32c });
       },
     });

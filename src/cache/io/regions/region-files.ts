@@ -34,6 +34,8 @@ export class RegionFiles {
   readonly #disk: Disk;
   readonly #pool: FilePool<DiskFile>;
   readonly #crc32c: Crc32c;
+  /** Each segment of a load asks for the same path, and a text that is known has its hash already. */
+  #lastData: { readonly id: number; readonly path: string } | undefined;
   readonly #keptFreeBytes: number;
 
   constructor(parts: {
@@ -56,7 +58,9 @@ export class RegionFiles {
   }
 
   dataPath(region: { readonly id: number }): string {
-    return dataPathOf(this.directoryPath, region.id);
+    if (this.#lastData?.id !== region.id)
+      this.#lastData = { id: region.id, path: dataPathOf(this.directoryPath, region.id) };
+    return this.#lastData.path;
   }
 
   sidecarPath(region: { readonly id: number }): string {

@@ -130,7 +130,7 @@ export class CopyBatches {
     copies: readonly Copy[],
   ): Promise<LaneReport> {
     const stop = new StopController();
-    const urgency = new Urgency(false);
+    const urgency = new Urgency(false, copies[0]?.command.urgency?.share);
     const signals = new Set(copies.map(({ signal }) => signal));
     let wantedCount = signals.size;
     const cancel = (): void => {

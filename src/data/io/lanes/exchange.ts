@@ -7,7 +7,7 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { SumAlgorithm } from '../../../base/checksums/crc-combine.ts';
-import type { DirectRequest } from '../../../ufs/under-store.ts';
+import { SLOW_CONNECTION } from '../../../ufs/under-store.ts';
 import { HEAD_MAX_BYTES, type ResponseHead } from '../../../wire/http-head.ts';
 import type {
   BodyTaker,
@@ -18,6 +18,7 @@ import type {
   ScratchSizes,
 } from '../../../wire/io/http-connection.ts';
 import type { BandwidthBuckets, BucketShare } from '../../bandwidth-buckets.ts';
+import { BATCHED_MAX_BYTES } from '../../batch-request.ts';
 import type { DemandPause } from './demand-pause.ts';
 import type { LaneNews, LaneOrder, LaneReport } from './lane-orders.ts';
 import { BatchSink } from './batch-sink.ts';
@@ -25,6 +26,9 @@ import { copyInto, TargetSink, type BodySink, type SinkParts } from './target-si
 
 /** `other`: the response does not have the range. */
 type State = 'connect' | 'head' | 'body' | 'tail' | 'other' | 'over';
+
+/** Why receiving has paused. */
+export type Pause = 'disk' | 'bandwidth' | 'reader';
 
 export interface ExchangeParts extends SinkParts {
   readonly bandwidth: BandwidthBuckets;
@@ -36,9 +40,10 @@ export interface ExchangeParts extends SinkParts {
 /** Most bytes behind a range: a checksum needs few. */
 const TAIL_MAX_BYTES = 64;
 
-/** No error of a store is longer than a head may be. */
+/** One read takes a small object with its head. No error of a store is longer than a head may be. */
 export const LANE_SCRATCH: ScratchSizes = {
-  firstBytes: HEAD_MAX_BYTES,
+  firstBytes: HEAD_MAX_BYTES + BATCHED_MAX_BYTES,
+  isShared: true,
   collectedMaxBytes: HEAD_MAX_BYTES,
 };
 
@@ -46,6 +51,11 @@ export class Exchange implements ResponseHandler, BodyTaker {
   readonly order: LaneOrder;
   /** Resolves with the report. No write to the target is under way then. */
   readonly report: Promise<LaneReport>;
+  /** When the head of the response arrived. */
+  respondedMs: number | undefined;
+  /** A limit of bandwidth or a reader has made it rest, so its time says nothing about the endpoint. */
+  wasHeldBack = false;
+  waitsForDisk = false;
   readonly #parts: ExchangeParts;
   readonly #sink: BodySink;
   /** The same sink, where the body is one range. */
@@ -68,6 +78,7 @@ export class Exchange implements ResponseHandler, BodyTaker {
   #waitedMs = 0;
   #restCount = 0;
   #isPrefetch: boolean;
+  #pause: Pause | undefined;
 
   /** @param onFree called when the exchange has ended: the connection is closed, or may be used again */
   constructor(
@@ -82,7 +93,8 @@ export class Exchange implements ResponseHandler, BodyTaker {
     this.#onFree = onFree;
     this.#parts = parts;
     const { target } = order;
-    this.#range = 'path' in target ? new TargetSink(target, order.start, parts) : undefined;
+    this.#range =
+      'path' in target ? new TargetSink(target, order.start, parts, order.carried) : undefined;
     this.#sink = this.#range ?? new BatchSink('path' in target ? [target] : target, parts);
     if (order.trail) this.#range?.follow(order.trail);
     this.#sink.isAhead = order.isPrefetch;
@@ -100,6 +112,45 @@ export class Exchange implements ResponseHandler, BodyTaker {
     return this.#sink.receivedBytes + this.#unusedBytes;
   }
 
+  get missingBytes(): number {
+    return this.#sink.missingBytes;
+  }
+
+  get hasBody(): boolean {
+    return this.#state === 'body';
+  }
+
+  /** The response blames the server, or the number of requests. */
+  get hasFailed(): boolean {
+    const status = this.#head?.status ?? 0;
+    return status === 429 || status >= 500;
+  }
+
+  get isPrefetch(): boolean {
+    return this.#isPrefetch;
+  }
+
+  /** Whether another request could bring what is missing, and nothing twice. */
+  get mayBeReplaced(): boolean {
+    const { isReplaceable } = this.order.request;
+    if (this.#state === 'head') return isReplaceable !== false;
+    if (this.#state !== 'body' || !this.#head) return false;
+    const { status, headers } = this.#head;
+    return isReplaceable ?? (status === 206 || headers['accept-ranges'] === 'bytes');
+  }
+
+  /** Why it has paused since the last call, if it has. */
+  takePause(): Pause | undefined {
+    const pause = this.#pause;
+    if (this.#restCount === 0 && !this.waitsForDisk) this.#pause = undefined;
+    return pause;
+  }
+
+  /** Gives up a connection that is slow. What it has brought is kept. */
+  replace(): void {
+    if (!this.isOver) this.#connection.close('it is slow', SLOW_CONNECTION);
+  }
+
   onSent(): void {
     this.#state = 'head';
     this.#sentMs = this.#parts.nowMs();
@@ -107,6 +158,7 @@ export class Exchange implements ResponseHandler, BodyTaker {
 
   streams(head: ResponseHead, bodyBytes: number): boolean {
     this.#head = head;
+    this.respondedMs = this.#parts.nowMs();
     this.#tailBytes = this.#tailOf(head);
     const isGood = head.status === 200 || head.status === 206;
     this.#state = isGood && this.#sink.takes(bodyBytes - this.#tailBytes) ? 'body' : 'other';
@@ -142,9 +194,13 @@ export class Exchange implements ResponseHandler, BodyTaker {
   }
 
   broke(_reason: string, systemCode: string): void {
+    const head = this.#state === 'body' || this.#state === 'tail' ? this.#head : undefined;
     this.#end(async (facts) => {
-      const keptBytes = await this.#sink.stop();
-      return { ...facts, kind: 'broken', systemCode, keptBytes, ...this.#sink.facts(keptBytes) };
+      const carried = this.#range?.partOfBlock();
+      const writtenBytes = await this.#sink.stop();
+      const keptBytes = writtenBytes + (carried?.length ?? 0);
+      const kept = { keptBytes, ...(carried && { carried }), ...(head && { head }) };
+      return { ...facts, kind: 'broken', systemCode, ...kept, ...this.#sink.facts(writtenBytes) };
     });
   }
 
@@ -204,10 +260,8 @@ export class Exchange implements ResponseHandler, BodyTaker {
   #beginBody({ headers }: ResponseHead, rest: Buffer, bodyBytes: number): void {
     this.#windowMs = this.#parts.nowMs();
     this.#windowBytes = rest.length;
-    const isWhole = this.order.start === 0 && headers['content-range'] === undefined;
-    const algorithm =
-      this.order.sum ?? (isWhole ? sumToCompute(this.order.request, headers) : undefined);
-    if (algorithm !== undefined && this.order.start === 0) this.#range?.computeSum(algorithm);
+    const algorithm = this.order.sum ?? sumToCompute(this.order, headers);
+    if (algorithm !== undefined) this.#range?.computeSum(algorithm);
     const body = rest.subarray(0, bodyBytes);
     if (this.order.tellsBegin === true) this.#parts.tell({ kind: 'begun', id: this.order.id });
     const isWanted =
@@ -223,21 +277,30 @@ export class Exchange implements ResponseHandler, BodyTaker {
   #tookBody(byteCount: number, busy: Promise<void> | undefined, behind?: Buffer): boolean {
     const { buckets, tellsMiddle, id } = this.order;
     const restMs = buckets ? this.#parts.bandwidth.charge(buckets, byteCount) : 0;
-    if (this.#sink.isFull) {
-      this.#state = 'tail';
-      return this.#takeTail(behind);
-    }
     if (tellsMiddle === true && !this.#isMiddleTold) {
       this.#isMiddleTold = true;
       this.#parts.tell({ kind: 'middle', id });
     }
+    if (this.#sink.isFull) {
+      this.#state = 'tail';
+      return this.#takeTail(behind);
+    }
     const isPaused = this.#isPrefetch && this.#parts.pause.isOn;
+    if (busy) this.#waitForDisk(busy);
     if (restMs <= 0 && !isPaused) return this.#pauseUntil(busy);
+    this.wasHeldBack = true;
+    this.#pause = restMs > 0 ? 'bandwidth' : 'reader';
     const rested = this.#rest(async () => {
       if (isPaused) await this.#parts.pause.rest(() => this.isOver || !this.#isPrefetch);
       if (buckets) await this.#pay(buckets, restMs);
     });
     return this.#pauseUntil(busy ? busy.then(() => rested) : rested);
+  }
+
+  #waitForDisk(busy: Promise<void>): void {
+    this.#pause ??= 'disk';
+    this.waitsForDisk = true;
+    void busy.then(() => (this.waitsForDisk = false));
   }
 
   /** Time in which receiving was paused does not count: a new window begins after it. */
@@ -298,10 +361,13 @@ export class Exchange implements ResponseHandler, BodyTaker {
 
 /** The sum that the store has of a whole object, besides CRC32C, which is computed anyway. */
 function sumToCompute(
-  { sum, endpoint: { sumHeaders = {} } }: DirectRequest,
+  { request, start }: LaneOrder,
   headers: ResponseHead['headers'],
 ): SumAlgorithm | undefined {
-  let algorithm = sum;
+  // The request for the rest of an object names the sum that its first response had.
+  if (start === 0 && headers['content-range'] !== undefined) return undefined;
+  const sumHeaders = start === 0 ? (request.endpoint.sumHeaders ?? {}) : {};
+  let algorithm = request.sum;
   // The sum of an object in parts ends with their number, and is no sum of its bytes.
   for (const name in sumHeaders)
     if (headers[name]?.includes('-') === false) algorithm ??= sumHeaders[name];

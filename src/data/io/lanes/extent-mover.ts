@@ -2,9 +2,11 @@
 import { cancellation, type StopSignal } from '../../../base/stop-signal.ts';
 import type { CombinableSum } from '../../../base/checksums/crc-combine.ts';
 import type { RingloadError } from '../../../base/errors.ts';
+import { invariant } from '../../../base/invariant.ts';
 import { CHECKSUM_BLOCK_BYTES, type SegmentChecksums } from '../../../cache/segment-store.ts';
 import type {
   AnswerWatch,
+  DirectEndpoint,
   DirectRequest,
   MoveOutcome,
   RangeMover,
@@ -22,6 +24,8 @@ export interface MoverParts {
   /** Takes the checksums of the blocks that are written. */
   readonly kept?: KeptBlocks | undefined;
   readonly run: (order: UnnumberedOrder, signal: StopSignal) => Promise<LaneReport>;
+  /** Tells the controller of an endpoint that it has refused a request. */
+  readonly refused?: (endpoint: DirectEndpoint) => void;
   /** Reports a failed write to the cache. Returns the error to throw. */
   readonly writeFailed: (systemCode: string, message: string) => RingloadError;
 }
@@ -31,6 +35,9 @@ export class ExtentMover implements RangeMover {
   readonly #blocks: Uint32Array;
   #receivedBytes = 0;
   #sum: string | undefined;
+  #endpoint: DirectEndpoint | undefined;
+  /** What a body that broke off has brought of its last block. */
+  #carried: Uint8Array | undefined;
 
   constructor(parts: MoverParts) {
     this.#parts = parts;
@@ -50,9 +57,16 @@ export class ExtentMover implements RangeMover {
     signal: StopSignal,
   ): Promise<MoveOutcome> {
     const { target, buckets, sum, run } = this.#parts;
+    const carried = start % CHECKSUM_BLOCK_BYTES > 0 ? this.#carried : undefined;
+    invariant(
+      start % CHECKSUM_BLOCK_BYTES === (carried?.length ?? 0),
+      'a range goes on at the border of a block, or where it broke off',
+    );
+    this.#endpoint = request.endpoint;
     const order = {
       request,
       start,
+      ...(carried && { carried }),
       watch,
       target,
       ...(buckets && { buckets }),
@@ -71,12 +85,17 @@ export class ExtentMover implements RangeMover {
         if (report.sum?.algorithm === sum) this.#sum = report.sum?.value;
         return report;
       case 'broken':
+        this.#carried = report.carried;
         this.#keep(report.blocks);
         return report;
       case 'answered':
       case 'unfit':
         return report;
     }
+  }
+
+  refused(): void {
+    if (this.#endpoint) this.#parts.refused?.(this.#endpoint);
   }
 
   /** The second checksum in hex digits, if one was requested. */

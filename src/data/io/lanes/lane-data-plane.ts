@@ -29,7 +29,7 @@ import {
 } from '../../data-plane.ts';
 import { checksumsOf } from '../checksummer.ts';
 import { ExtentMover } from './extent-mover.ts';
-import type { LaneReport, LaneTarget } from './lane-orders.ts';
+import { columnsOf, type LaneReport, type LaneTarget } from './lane-orders.ts';
 import type { LaneThreads, Outcome } from './lane-threads.ts';
 import type { PeerAccess } from '../data-endpoint.ts';
 import { CopyBatches } from './copy-batches.ts';
@@ -143,9 +143,10 @@ export class LaneDataPlane implements DataPlane {
     const order = {
       endpoint: hop.endpoint,
       watch: reads.watch,
+      share: sent[0]?.urgency?.share,
       heads,
-      targets,
-      ...(sums && { sums }),
+      targets: columnsOf(targets),
+      ...(sums?.some((sum) => sum !== undefined) && { sums }),
     };
     const hurry = threads.runAll(order, signal, (outcomes, firstId) => {
       this.#takeOutcomes(outcomes, (id) => sent[id - firstId], group);
@@ -295,6 +296,7 @@ export class LaneDataPlane implements DataPlane {
     return new ExtentMover({
       target: this.#targetOf(placer.place(extent)),
       run: async (order, signal) => known.pop() ?? threads.run(order, signal, { urgency, trail }),
+      refused: (endpoint) => threads.refused(endpoint),
       writeFailed: (systemCode, message) => placer.writeFailed(extent, systemCode, message),
       sum,
       kept,

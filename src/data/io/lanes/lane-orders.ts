@@ -1,8 +1,10 @@
 /** Messages between the main thread and a lane thread. Plain values: they are cloned. */
+import type { Share } from '../../../base/fair-queue.ts';
 import type { CombinableSum } from '../../../base/checksums/crc-combine.ts';
 import type { AnswerWatch, DirectRequest, ObjectSum } from '../../../ufs/under-store.ts';
 import type { ResponseHead } from '../../../wire/http-head.ts';
 import type { BucketShare } from '../../bandwidth-buckets.ts';
+import type { Sample } from '../../control/request-meter.ts';
 
 /** Order to send one request and to receive its answer into a part of a file. */
 export interface LaneOrder {
@@ -14,12 +16,16 @@ export interface LaneOrder {
    * many small segments, see `batch-sink.ts`.
    */
   readonly target: LaneTarget | readonly LaneTarget[];
-  /** Bytes of the target that are written already, a multiple of the checksum block. */
+  /** Bytes of the target that were received already. They are written, except for `carried`. */
   readonly start: number;
+  /** The bytes between the last border of a checksum block and `start`. */
+  readonly carried?: Uint8Array;
   /** A second checksum to compute of the body, beside CRC32C. */
   readonly sum?: CombinableSum;
   /** No reader waits for the bytes: the body pauses while readers wait for others. */
   readonly isPrefetch: boolean;
+  /** Its share of the lanes, by the priority of its job (`FairQueue`). */
+  readonly share?: Share | undefined;
   /** Send a message when a part of the body was received, for failpoints. */
   readonly tellsMiddle?: boolean;
   /** Send a message when a body of the expected length begins: other peers may follow it then. */
@@ -34,12 +40,12 @@ export interface LaneOrder {
 export type UnnumberedOrder = Omit<LaneOrder, 'id' | 'isPrefetch'>;
 
 /** Orders for small objects of one endpoint, which no reader waits for. Their ids follow `id`. */
-export interface GroupOrder extends Pick<LaneOrder, 'id' | 'watch'> {
+export interface GroupOrder extends Pick<LaneOrder, 'id' | 'watch' | 'share'> {
   readonly endpoint: DirectRequest['endpoint'];
   readonly heads: readonly string[];
   /** The `sum` of each request, if the store names any. */
   readonly sums?: readonly DirectRequest['sum'][];
-  readonly targets: readonly LaneTarget[];
+  readonly targets: TargetColumns;
   readonly tellsMiddle: boolean;
 }
 
@@ -53,9 +59,46 @@ export interface LaneTarget {
   readonly isDirect: boolean;
 }
 
+/** Targets as columns. A list of objects costs many times as much in a message between threads. */
+export interface TargetColumns {
+  /** Each file once. */
+  readonly paths: readonly string[];
+  /** For each target: the number of its file, its offset, its length, and its flags. */
+  readonly numbers: readonly number[];
+}
+
+const NUMBER_COUNT = 4;
+const OWNS_PAGES = 1;
+const IS_DIRECT = 2;
+
+export function columnsOf(targets: readonly LaneTarget[]): TargetColumns {
+  const paths: string[] = [];
+  const numbers: number[] = [];
+  targets.forEach(({ path, offset, length, ownsPages, isDirect }) => {
+    const known = paths.indexOf(path);
+    const flags = (ownsPages ? OWNS_PAGES : 0) | (isDirect ? IS_DIRECT : 0);
+    numbers.push(known < 0 ? paths.push(path) - 1 : known, offset, length, flags);
+  });
+  return { paths, numbers };
+}
+
+export function targetAt({ paths, numbers }: TargetColumns, position: number): LaneTarget {
+  const at = position * NUMBER_COUNT;
+  const flags = numbers[at + 3] ?? 0;
+  return {
+    path: paths[numbers[at] ?? 0] ?? '',
+    offset: numbers[at + 1] ?? 0,
+    length: numbers[at + 2] ?? 0,
+    ownsPages: (flags & OWNS_PAGES) !== 0,
+    isDirect: (flags & IS_DIRECT) !== 0,
+  };
+}
+
 export type LaneRequest =
-  | { readonly kind: 'order'; readonly order: LaneOrder }
-  | { readonly kind: 'group'; readonly order: GroupOrder }
+  | { readonly kind: 'order'; readonly order: LaneOrder; readonly limit: number }
+  | { readonly kind: 'group'; readonly order: GroupOrder; readonly limit: number }
+  /** The thread's part of the limit of the endpoint with that name. Orders bring it along, too. */
+  | { readonly kind: 'limit'; readonly name: string; readonly limit: number }
   | { readonly kind: 'cancel'; readonly id: number }
   /** A reader waits for the order now. */
   | { readonly kind: 'hurry'; readonly id: number }
@@ -106,6 +149,9 @@ export type LaneReport =
         readonly systemCode: string;
         readonly keptBytes: number;
         readonly blocks: BlockRun;
+        /** For {@link LaneOrder.carried}. */
+        readonly carried?: Uint8Array;
+        readonly head?: ResponseHead;
       })
   | (Received & { readonly kind: 'unfit'; readonly why: string })
   | (Received & {
@@ -121,6 +167,23 @@ export type LaneNews =
   | { readonly kind: 'begun'; readonly id: number }
   /** A part of the body was received. */
   | { readonly kind: 'middle'; readonly id: number };
+
+/** What the lanes of a thread to one endpoint have done since their last sample. */
+export interface LaneSample {
+  readonly name: string;
+  readonly sample: Sample;
+  /** Orders that run or wait. */
+  readonly orderCount: number;
+  /** Connections that were replaced because they were slow. */
+  readonly replacedCount: number;
+}
+
+/** A message of its own, beside the lists of {@link FromLanes}. */
+export interface ThreadSample {
+  /** The share of its time in which the thread has worked. */
+  readonly busyShare: number;
+  readonly endpoints: readonly LaneSample[];
+}
 
 export type FromLanes =
   | LaneReport
@@ -140,7 +203,7 @@ export interface LaneThreadOptions {
   /** Memory of {@link BandwidthBuckets}. */
   readonly bandwidth: SharedArrayBuffer;
   readonly directIo: 'auto' | 'off';
-  /** Most connections to one endpoint, for each crew. */
+  /** Most connections to one endpoint, whatever its controller says. */
   readonly laneMaxCount: number;
   /** Most files that stay open after they were written. */
   readonly openFileMaxCount: number;

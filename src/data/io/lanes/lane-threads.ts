@@ -1,6 +1,7 @@
 /**
  * Lane threads, as the main thread sees them: each order ends with one report. Threads start when
- * they are first needed, so an idle peer has none.
+ * they are first needed, so an idle peer has none. A crew gets a further thread when all of its threads
+ * are busy. The limit of an endpoint's controller is divided among them by the orders that they have.
  *
  * Orders that readers wait for have threads of their own (a crew), with a higher priority than the
  * threads that load ahead. When a reader begins to wait for an order that has no lane yet, the
@@ -12,6 +13,10 @@ import { areFailpointsArmed } from '../../../base/failpoint.ts';
 import { inGroups } from '../../../base/in-groups.ts';
 import { partReceived } from '../../data-plane.ts';
 import type { Logger } from '../../../base/logger.ts';
+import type { DirectEndpoint } from '../../../ufs/under-store.ts';
+import { nameOf } from '../../../wire/endpoint.ts';
+import type { RequestControl } from '../../control/request-control.ts';
+import type { RequestLimit } from '../../control/request-limit.ts';
 import type { FillTrail } from '../../fill-trail.ts';
 import type { Urgency } from '../../urgency.ts';
 import { AHEAD_WRITE_MAX_COUNT } from '../../write-turns.ts';
@@ -24,6 +29,7 @@ import type {
   LaneReport,
   LaneRequest,
   LaneThreadOptions,
+  ThreadSample,
   UnnumberedOrder,
 } from './lane-orders.ts';
 
@@ -33,6 +39,13 @@ import type {
  * 50 ms of processor time and 12 MB, which shorter loads save.
  */
 const READERS_EXPECTED_MS = 2_000;
+
+/** A thread that works for more than this share of its time needs another one beside it. */
+const BUSY_SHARE = 0.7;
+/** The weight of one sample in that share. */
+const SMOOTHING = 0.3;
+/** Lanes of readers, unless their endpoint refuses requests: a reader does not wait for a trial. */
+const READERS_MIN_COUNT = 16;
 
 /** How an order ends in a thread. */
 export type Outcome = Exclude<FromLanes, LaneNews>;
@@ -50,6 +63,10 @@ export interface OrderWatchers {
 }
 
 class LaneThread {
+  /** The share of its time in which it has worked lately. */
+  busyShare = 0;
+  /** By name of the endpoint: the orders that it had in its last sample. */
+  readonly orderCounts = new Map<string, number>();
   readonly #worker: Worker;
   readonly #pending = new Map<number, Pending>();
   readonly #post = inGroups<LaneRequest>(queueMicrotask, (all) => this.#worker.postMessage(all));
@@ -57,11 +74,20 @@ class LaneThread {
   constructor(
     options: LaneThreadOptions & { readonly crew: LaneCrew },
     onLost: (error: Error) => void,
+    onSample: (sample: ThreadSample) => void,
   ) {
     const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js';
     const file = new URL(`./lane-worker.${extension}`, import.meta.url);
     this.#worker = new Worker(file, { workerData: options, name: `lanes of ${options.crew}` });
-    this.#worker.on('message', (news: readonly FromLanes[]) => {
+    this.#worker.on('message', (news: readonly FromLanes[] | ThreadSample) => {
+      if ('endpoints' in news) {
+        this.busyShare += SMOOTHING * (news.busyShare - this.busyShare);
+        if (news.endpoints.length === 0) this.busyShare = 0;
+        this.orderCounts.clear();
+        for (const { name, orderCount } of news.endpoints) this.orderCounts.set(name, orderCount);
+        onSample(news);
+        return;
+      }
       for (const each of news) {
         if (each.kind === 'middle') partReceived();
         else if (each.kind === 'begun') this.#pending.get(each.id)?.begun();
@@ -83,7 +109,16 @@ class LaneThread {
     return this.#pending.size;
   }
 
-  run(order: LaneOrder, signal: StopSignal, { urgency, trail }: OrderWatchers): Promise<Outcome> {
+  setLimit(name: string, limit: number): void {
+    this.#post({ kind: 'limit', name, limit });
+  }
+
+  run(
+    order: LaneOrder,
+    limit: number,
+    signal: StopSignal,
+    { urgency, trail }: OrderWatchers,
+  ): Promise<Outcome> {
     return new Promise((resolve) => {
       const cancel = (): void => {
         this.#post({ kind: 'cancel', id: order.id });
@@ -110,12 +145,19 @@ class LaneThread {
       };
       this.#pending.set(order.id, { begun, settle });
       if (this.#pending.size === 1) this.#worker.ref();
-      this.#post({ kind: 'order', order });
+      this.#post({ kind: 'order', order, limit });
     });
   }
 
-  runAll(order: GroupOrder, signal: StopSignal, onOutcomes: (outcomes: Outcome[]) => void): void {
-    const ids = order.targets.map((_, position) => order.id + position);
+  runAll(
+    order: GroupOrder,
+    limit: number,
+    signal: StopSignal,
+    onOutcomes: (outcomes: Outcome[]) => void,
+  ): void {
+    // No callback refers to the order, which would keep its heads in memory until the group ends.
+    const { id: firstId } = order;
+    const ids = order.heads.map((_, position) => firstId + position);
     const outcomes: Outcome[] = [];
     let openCount = ids.length;
     const cancel = (): void => {
@@ -137,7 +179,7 @@ class LaneThread {
     signal.addEventListener('abort', cancel, { once: true });
     for (const id of ids) this.#pending.set(id, pending);
     this.#worker.ref();
-    this.#post({ kind: 'group', order });
+    this.#post({ kind: 'group', order, limit });
   }
 
   hurry(id: number): void {
@@ -160,8 +202,11 @@ export interface LaneThreadsOptions extends Omit<
   LaneThreadOptions,
   'socketMaxCount' | 'writeMaxCount'
 > {
-  /** Threads of each crew. */
+  /** Most threads of each crew. */
   readonly threadCount: number;
+  readonly control: RequestControl;
+  /** Called with the number of slow connections that were replaced. */
+  readonly onReplaced?: (count: number) => void;
   /** Most connections of one thread, by crew. */
   readonly socketMaxCount: Readonly<Record<LaneCrew, number>>;
   readonly logger: Logger;
@@ -200,14 +245,17 @@ export class LaneThreads {
       const memory = trail?.memory;
       const numbered = {
         isPrefetch,
+        share: urgency?.share,
         id,
         ...order,
         ...told,
         ...(trail && { tellsBegin: true }),
         ...(memory && { trail: memory }),
       };
-      const thread = this.#leastBusy(isPrefetch ? 'loads' : 'readers');
-      const outcome = await thread.run(numbered, signal, watchers);
+      const crew = isPrefetch ? 'loads' : 'readers';
+      const thread = this.#leastBusy(crew);
+      const limit = this.#limitFor(order.request.endpoint, crew, thread);
+      const outcome = await thread.run(numbered, limit, signal, watchers);
       if (outcome.kind === 'moved') this.#expectReaders();
       if (outcome.kind !== 'recalled') return outcome;
     }
@@ -225,15 +273,26 @@ export class LaneThreads {
     onOutcomes: (outcomes: readonly Outcome[], firstId: number) => void,
   ): (position: number) => void {
     const id = this.#nextId;
-    this.#nextId += group.targets.length;
+    this.#nextId += group.heads.length;
     const thread = this.#leastBusy('loads');
-    thread.runAll({ id, tellsMiddle: areFailpointsArmed(), ...group }, signal, (outcomes) => {
-      this.#expectReaders();
-      onOutcomes(outcomes, id);
-    });
+    const limit = this.#limitFor(group.endpoint, 'loads', thread);
+    thread.runAll(
+      { id, tellsMiddle: areFailpointsArmed(), ...group },
+      limit,
+      signal,
+      (outcomes) => {
+        this.#expectReaders();
+        onOutcomes(outcomes, id);
+      },
+    );
     return (position) => {
       thread.hurry(id + position);
     };
+  }
+
+  /** The endpoint has refused a request, and asks for fewer of them. */
+  refused(endpoint: DirectEndpoint): void {
+    this.#options.control.refused(nameOf(endpoint));
   }
 
   /** Ends the threads. Their orders end as cancelled. */
@@ -255,23 +314,51 @@ export class LaneThreads {
 
   #leastBusy(crew: LaneCrew): LaneThread {
     const threads = this.#crews[crew];
-    let least: LaneThread | undefined;
+    let least = (threads[0] ??= this.#start(crew, 0));
+    let areAllBusy = true;
     for (let index = 0; index < this.#options.threadCount; index++) {
+      if (!threads[index] && !areAllBusy) continue;
       const thread = (threads[index] ??= this.#start(crew, index));
-      if (!least || thread.pendingCount < least.pendingCount) least = thread;
-      if (least.pendingCount === 0) break;
+      areAllBusy &&= thread.busyShare > BUSY_SHARE;
+      if (thread.pendingCount < least.pendingCount) least = thread;
     }
-    return least ?? this.#start(crew, 0);
+    return least;
+  }
+
+  #limitFor(endpoint: DirectEndpoint, crew: LaneCrew, thread: LaneThread): number {
+    const name = nameOf(endpoint);
+    const limit = this.#options.control.limitOf(name, endpoint.isPeer === true ? 'peer' : 'store');
+    return this.#partOf(limit, name, crew, thread);
+  }
+
+  /** Each crew has the whole limit, because loads rest while readers wait. */
+  #partOf(limit: RequestLimit, name: string, crew: LaneCrew, thread: LaneThread): number {
+    const leastCount = crew === 'loads' ? 0 : limit.isRefused ? 2 : READERS_MIN_COUNT;
+    const ownCount = Math.max(1, thread.orderCounts.get(name) ?? 0);
+    let orderCount = ownCount;
+    for (const other of this.#crews[crew])
+      if (other !== thread) orderCount += other?.orderCounts.get(name) ?? 0;
+    return (Math.max(leastCount, limit.value) * ownCount) / orderCount;
   }
 
   #start(crew: LaneCrew, index: number): LaneThread {
-    const { logger, threadCount, ...options } = this.#options;
+    const { logger, control, onReplaced, ...options } = this.#options;
     const socketMaxCount = options.socketMaxCount[crew];
-    const writeMaxCount = Math.max(1, Math.floor(AHEAD_WRITE_MAX_COUNT / threadCount));
-    return new LaneThread({ ...options, socketMaxCount, writeMaxCount, crew }, (error) => {
+    const writeMaxCount = Math.max(1, Math.floor(AHEAD_WRITE_MAX_COUNT / (index + 1)));
+    const onLost = (error: Error): void => {
       // The next order starts a new thread.
       logger.error('a lane thread has failed', { reason: error.message });
       this.#crews[crew][index] = undefined;
-    });
+    };
+    const onSample = ({ endpoints }: ThreadSample): void => {
+      for (const { name, sample, replacedCount } of endpoints) {
+        const limit = control.take(name, sample, thread);
+        if (limit) thread.setLimit(name, this.#partOf(limit, name, crew, thread));
+        if (replacedCount > 0) onReplaced?.(replacedCount);
+      }
+    };
+    const own = { ...options, socketMaxCount, writeMaxCount, crew };
+    const thread = new LaneThread(own, onLost, onSample);
+    return thread;
   }
 }

@@ -3,34 +3,37 @@
  * neither segments nor jobs. Orders and reports are sent in groups, because each message between
  * threads has a price.
  */
+import { performance } from 'node:perf_hooks';
 import { parentPort, workerData } from 'node:worker_threads';
 import type { DirectEndpoint } from '../../../ufs/under-store.ts';
 import { nameOf } from '../../../wire/endpoint.ts';
 import { ConnectionPool } from '../../../wire/io/connection-pool.ts';
 import { BandwidthBuckets } from '../../bandwidth-buckets.ts';
+import { SAMPLE_MS } from '../../control/request-meter.ts';
 import { NICENESS, lowerPriority } from '../thread-priority.ts';
 import { DemandCount } from '../../demand-count.ts';
 import { WriteTurns } from '../../write-turns.ts';
 import { DemandPause } from './demand-pause.ts';
 import { LANE_SCRATCH } from './exchange.ts';
-import { LaneLimit } from './lane-limit.ts';
 import type {
   FromLanes,
   GroupOrder,
   LaneCrew,
   LaneRequest,
   LaneThreadOptions,
+  ThreadSample,
 } from './lane-orders.ts';
+import { targetAt } from './lane-orders.ts';
 import { LaneSet } from './lane-set.ts';
 import { PageBuffers } from './page-buffers.ts';
 import { TargetFiles } from './target-files.ts';
 
-const CHECK_MS = 250;
 /** Reports of a group wait for others, so that the main thread handles many at once. */
 const GATHER_MS = 40;
 const GATHER_MAX_COUNT = 128;
 /** Object stores close idle connections after 10 to 60 s. */
 const IDLE_MAX_MS = 8000;
+const IDLE_CHECK_MS = 1000;
 
 const options = workerData as LaneThreadOptions & { readonly crew: LaneCrew };
 lowerPriority(NICENESS[options.crew]);
@@ -57,6 +60,7 @@ const parts = {
   bandwidth: new BandwidthBuckets(options.bandwidth),
   pause,
   pool,
+  laneMaxCount: options.laneMaxCount,
   nowMs: () => performance.now(),
   tell,
 };
@@ -65,6 +69,9 @@ let reports: FromLanes[] = [];
 const grouped = new Set<number>();
 let sending: NodeJS.Immediate | undefined;
 let gathering: NodeJS.Timeout | undefined;
+/** Runs while the thread has orders. */
+let sampling: NodeJS.Timeout | undefined;
+let utilization = performance.eventLoopUtilization();
 
 parentPort?.on('message', (requests: readonly LaneRequest[]) => {
   for (const request of requests) {
@@ -77,21 +84,32 @@ parentPort?.on('message', (requests: readonly LaneRequest[]) => {
     } else if (request.kind === 'follow') {
       for (const set of sets.values()) set.exchangeOf(request.id)?.follow(request.trail);
     } else if (request.kind === 'group') {
-      runGroup(request.order);
+      runGroup(request.order, request.limit);
+    } else if (request.kind === 'limit') {
+      sets.get(request.name)?.setLimit(request.limit);
     } else {
-      setOf(request.order.request.endpoint).run(request.order, tell);
+      setOf(request.order.request.endpoint, request.limit).run(request.order, tell);
     }
   }
 });
 
 setInterval(() => {
-  const nowMs = parts.nowMs();
   pool.closeIdle();
-  for (const [name, set] of sets) {
-    set.check(nowMs);
-    if (set.isUnused) sets.delete(name);
+  for (const [name, set] of sets) if (set.isUnused) sets.delete(name);
+}, IDLE_CHECK_MS).unref();
+
+function sample(): void {
+  const nowMs = parts.nowMs();
+  const endpoints = [...sets.values()].flatMap((set) => set.check(nowMs) ?? []);
+  const before = utilization;
+  utilization = performance.eventLoopUtilization();
+  const busyShare = performance.eventLoopUtilization(utilization, before).utilization;
+  if (endpoints.length === 0) {
+    clearInterval(sampling);
+    sampling = undefined;
   }
-}, CHECK_MS).unref();
+  parentPort?.postMessage({ busyShare, endpoints } satisfies ThreadSample);
+}
 
 function tell(report: FromLanes): void {
   reports.push(report);
@@ -109,7 +127,12 @@ function send(): void {
 function gather(report: FromLanes): void {
   grouped.delete(report.id);
   const isAwaited = report.kind === 'recalled' || pause.isOn;
-  if (isAwaited || grouped.size === 0 || reports.length + 1 >= GATHER_MAX_COUNT) {
+  if (
+    isAwaited ||
+    report.kind !== 'moved' ||
+    grouped.size === 0 ||
+    reports.length + 1 >= GATHER_MAX_COUNT
+  ) {
     tell(report);
     return;
   }
@@ -117,26 +140,40 @@ function gather(report: FromLanes): void {
   gathering ??= setTimeout(send, GATHER_MS);
 }
 
-function runGroup({ id, endpoint, watch, heads, sums, targets, tellsMiddle }: GroupOrder): void {
-  const set = setOf(endpoint);
-  for (let position = 0; position < targets.length; position++) grouped.add(id + position);
-  targets.forEach((target, position) => {
+function runGroup(group: GroupOrder, limit: number): void {
+  const { id, endpoint, watch, share, heads, sums, targets, tellsMiddle } = group;
+  const set = setOf(endpoint, limit);
+  for (let position = 0; position < heads.length; position++) grouped.add(id + position);
+  heads.forEach((head, position) => {
+    const target = targetAt(targets, position);
     const sum = sums?.[position];
-    const request = { endpoint, head: heads[position] ?? '', ...(sum && { sum }) };
+    const request = sum ? { endpoint, head, sum } : { endpoint, head };
     set.run(
-      { id: id + position, request, watch, target, start: 0, isPrefetch: true, tellsMiddle },
+      {
+        id: id + position,
+        request,
+        watch,
+        target,
+        start: 0,
+        isPrefetch: true,
+        share,
+        tellsMiddle,
+      },
       gather,
     );
   });
 }
 
-function setOf(endpoint: DirectEndpoint): LaneSet {
-  const name = nameOf(endpoint);
-  let set = sets.get(name);
-  if (!set) {
-    const maxCount = Math.min(options.laneMaxCount, endpoint.laneMaxCount ?? Infinity);
-    set = new LaneSet(name, endpoint, new LaneLimit(maxCount), parts);
-    sets.set(name, set);
+function setOf(endpoint: DirectEndpoint, limit: number): LaneSet {
+  if (!sampling) {
+    // The time without orders belongs to no sample.
+    for (const set of sets.values()) set.check(parts.nowMs());
+    utilization = performance.eventLoopUtilization();
+    sampling = setInterval(sample, SAMPLE_MS).unref();
   }
+  const name = nameOf(endpoint);
+  const set = sets.get(name) ?? new LaneSet(name, endpoint, limit, parts);
+  sets.set(name, set);
+  set.setLimit(limit);
   return set;
 }

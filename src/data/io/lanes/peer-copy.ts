@@ -7,6 +7,7 @@ import type {
   MoveOutcome,
   RangeMover,
 } from '../../../ufs/under-store.ts';
+import { SLOW_CONNECTION } from '../../../ufs/under-store.ts';
 import { peerEndpoint } from '../../../wire/endpoint.ts';
 import { formatSegmentRequest, TAIL_HEADER } from '../../segment-request.ts';
 import type { FillSource } from '../../data-plane.ts';
@@ -26,9 +27,6 @@ export type PeerCopy = Extract<FillSource, { kind: 'peer' }> & {
   readonly offset?: number;
 };
 
-/** A few connections between two peers fill any line; each costs the other peer a descriptor. */
-const LANE_MAX_COUNT = 16;
-
 /**
  * False: a lane cannot read the response; a stream has to.
  * @throws peer_unreachable, deadline_exceeded, segment_corrupt, or what the peer answered.
@@ -39,9 +37,16 @@ export async function copyFromPeer(
   access: PeerAccess,
   signal: StopSignal,
 ): Promise<boolean> {
-  const target = formatSegmentRequest({ key, offset, ...(follows && { follows }) });
-  const request = requestTo({ endpoint, target, isAhead }, access);
-  const outcome = await mover.move(request, offset, watchOf(access), signal);
+  const move = (start: number): Promise<MoveOutcome> => {
+    const target = formatSegmentRequest({ key, offset: start, ...(follows && { follows }) });
+    // A copy that follows a fill is as slow as that fill.
+    const request = requestTo({ endpoint, target, isAhead }, access, follows !== true);
+    return mover.move(request, start, watchOf(access), signal);
+  };
+  let outcome = await move(offset);
+  while (outcome.kind === 'broken' && outcome.systemCode === SLOW_CONNECTION)
+    outcome = await move(outcome.keptBytes);
+  if (outcome.kind === 'answered' && outcome.head.status === 503) mover.refused();
   if (outcome.kind === 'unfit') return false;
   if (checksumOf(outcome, endpoint) === mover.crc32c()) return true;
   const message = 'a peer sent a segment that does not match its checksum';
@@ -58,12 +63,17 @@ export function watchOf(timeouts: PeerTimeouts): AnswerWatch {
   };
 }
 
-export function requestTo(asked: Omit<DataRequest, 'token'>, access: PeerAccess): DirectRequest {
+export function requestTo(
+  asked: Omit<DataRequest, 'token'>,
+  access: PeerAccess,
+  isReplaceable = false,
+): DirectRequest {
   const endpoint = peerEndpoint(asked.endpoint, access.tls);
   return {
-    endpoint: { ...endpoint, laneMaxCount: LANE_MAX_COUNT },
+    endpoint: { ...endpoint, isPeer: true },
     head: formatDataRequest({ ...asked, token: access.token() }),
     tailHeader: TAIL_HEADER,
+    isReplaceable,
   };
 }
 

@@ -13,6 +13,9 @@ import { LARGE_BUFFER_BYTES, PAGE_BYTES } from './page-buffers.ts';
 
 export type DirectIo = 'auto' | 'off';
 
+/** So long a small write that no reader waits for may wait for its neighbours. */
+const HOLD_MS = 15;
+
 export class TargetFiles {
   readonly #directIo: DirectIo;
   readonly #files: OpenFiles;
@@ -42,9 +45,12 @@ export class TargetFiles {
   ): Promise<void> {
     const file = this.#use(path, direct && !this.#isRefused);
     try {
-      const fd = file.fd ?? (await file.opened);
-      if (bytes.length < LARGE_BUFFER_BYTES) await this.#gathererOf(file).write(bytes, position);
-      else await this.#inTurn(() => writeAll(fd, [bytes], position), isAhead);
+      if (bytes.length < LARGE_BUFFER_BYTES) {
+        await this.#gathererOf(file).write(bytes, position, isAhead() ? HOLD_MS : 0);
+      } else {
+        const fd = file.fd ?? (await file.opened);
+        await this.#inTurn(() => writeAll(fd, [bytes], position), isAhead);
+      }
     } catch (error) {
       if (!direct || this.#isRefused || !isRefusal(error)) throw error;
       this.#isRefused = true;
@@ -149,9 +155,9 @@ interface Waiting {
 }
 
 /**
- * Combines small writes to one file. Writes that arrive while others are under way wait; then
- * neighbours leave in one piece, so that a dozen small segments side by side cost the disk one
- * request.
+ * Combines small writes to one file. Writes wait while others are under way, and for as long as they
+ * may be held; then neighbours leave in one piece, so that a dozen small segments side by side cost
+ * the disk and the thread pool one request.
  *
  * Writes must not overlap. They may finish in any order, and each caller is told when its bytes are
  * written.
@@ -159,25 +165,44 @@ interface Waiting {
 export class WriteGatherer {
   readonly #writeRun: WriteRun;
   #waiting: Waiting[] = [];
+  #waitingBytes = 0;
   #isWriting = false;
+  /** What waits is not held any longer. */
+  #isDue = false;
+  #holding: NodeJS.Timeout | undefined;
 
   constructor(writeRun: WriteRun) {
     this.#writeRun = writeRun;
   }
 
-  /** Resolves when all of `bytes` is written. @throws the error of the combined write */
-  write(bytes: Uint8Array, position: number): Promise<void> {
+  /**
+   * Resolves when all of `bytes` is written.
+   * @param holdMs so long it waits for further writes, unless they fill a run
+   * @throws the error of the combined write
+   */
+  write(bytes: Uint8Array, position: number, holdMs = 0): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#waiting.push({ bytes, position, resolve, reject });
-      if (!this.#isWriting) void this.#drain();
+      this.#waitingBytes += bytes.length;
+      if (holdMs === 0 || this.#waitingBytes >= RUN_MAX_BYTES) this.#release();
+      else this.#holding ??= setTimeout(this.#release, holdMs);
     });
   }
 
+  readonly #release = (): void => {
+    this.#isDue = true;
+    if (!this.#isWriting) void this.#drain();
+  };
+
   async #drain(): Promise<void> {
     this.#isWriting = true;
-    while (this.#waiting.length > 0) {
+    while (this.#isDue) {
       const runs = runsOf(this.#waiting);
+      clearTimeout(this.#holding);
+      this.#holding = undefined;
       this.#waiting = [];
+      this.#waitingBytes = 0;
+      this.#isDue = false;
       await Promise.all(runs.map((run) => this.#write(run)));
     }
     this.#isWriting = false;

@@ -2,10 +2,11 @@
  * Receives one body into buffers that the socket fills directly, checksums the bytes while they are
  * in the processor's cache, and writes them to their place in the region file.
  *
- * It uses at most two buffers: one is written while the other is filled. While both are being
- * written, nothing is received. Invariant: bytes are written in order, and no write is under way
+ * One buffer is written while the next is filled. While two are being written, nothing is received.
+ * Invariant: bytes are written in order, and no write is under way
  * after `finish` or `stop`.
  */
+import { createReadStream } from 'node:fs';
 import type { SumAlgorithm } from '../../../base/checksums/crc-combine.ts';
 import { CHECKSUM_BLOCK_BYTES } from '../../../cache/segment-store.ts';
 import type { ObjectSum } from '../../../ufs/under-store.ts';
@@ -70,7 +71,9 @@ export function copyInto(sink: BodySink, bytes: Uint8Array): Promise<void> | und
 
 export class TargetSink implements BodySink {
   readonly #target: LaneTarget;
+  /** The border of a block from which on this sink writes, and where its body begins behind that. */
   readonly #start: number;
+  readonly #bodyStart: number;
   readonly #parts: SinkParts;
   /** CRC32C of the blocks from the start on, which is the border of a block. */
   readonly #checksums: number[] = [];
@@ -86,26 +89,29 @@ export class TargetSink implements BodySink {
   #position: number;
   #bufferStart: number;
   #current: Buffer | undefined;
-  /** The buffer that is being written, or was written last. */
+  /** The last full buffer, until it is written. */
   #other: Buffer | undefined;
   #otherStart: number;
   #writing: Promise<void> | undefined;
-  #isWriting = false;
   #failure: NodeJS.ErrnoException | undefined;
 
-  constructor(target: LaneTarget, start: number, parts: SinkParts) {
+  /** @param carried the bytes between the last border of a block and `bodyStart` */
+  constructor(target: LaneTarget, bodyStart: number, parts: SinkParts, carried?: Uint8Array) {
+    const start = bodyStart - (carried?.length ?? 0);
     this.#target = target;
     this.#start = start;
+    this.#bodyStart = bodyStart;
     this.#parts = parts;
     this.#position = start;
     this.#bufferStart = start;
     this.#writtenTo = start;
     this.#otherStart = start;
     this.#isDirect = parts.files.canGoDirect(target.offset, target.isDirect);
+    if (carried) void copyInto(this, carried);
   }
 
   takes(bodyBytes: number): boolean {
-    return bodyBytes === this.#target.length - this.#start;
+    return bodyBytes === this.#target.length - this.#bodyStart;
   }
 
   get isFull(): boolean {
@@ -117,12 +123,12 @@ export class TargetSink implements BodySink {
   }
 
   get receivedBytes(): number {
-    return this.#position - this.#start;
+    return this.#position - this.#bodyStart;
   }
 
-  /** May be called only before the first byte, and only when the whole target is received. */
+  /** Of the whole target. May be called only before the first byte of the body. */
   computeSum(algorithm: SumAlgorithm): void {
-    this.#sum = new ExtraSum(algorithm, this.missingBytes);
+    this.#sum = new ExtraSum(algorithm, this.#target.length);
   }
 
   /**
@@ -145,12 +151,12 @@ export class TargetSink implements BodySink {
   get room(): Buffer {
     const used = this.#position - this.#bufferStart;
     const missing = this.#target.length - this.#position;
-    this.#current ??= this.#parts.buffers.take(missing);
+    this.#current ??= this.#parts.buffers.takeShared(missing);
     return this.#current.subarray(used, Math.min(this.#current.length, used + missing));
   }
 
   received(byteCount: number): Promise<void> | undefined {
-    this.#sum?.update(this.room.subarray(0, byteCount));
+    if (this.#bodyStart === 0) this.#sum?.update(this.room.subarray(0, byteCount));
     const before = this.#position;
     this.#position += byteCount;
     this.#checkBlocks();
@@ -160,21 +166,27 @@ export class TargetSink implements BodySink {
   }
 
   async finish(): Promise<void> {
-    await this.#writing;
-    this.#giveBack();
-    if (this.#failure) throw this.#failure;
+    await this.#settle();
+    if (!this.#sum || this.#bodyStart === 0) return;
+    // Earlier bodies have brought the first bytes, and a running sum cannot be handed on.
+    const { path, offset: start, length } = this.#target;
+    for await (const chunk of createReadStream(path, { start, end: start + length - 1 }))
+      this.#sum.update(chunk as Buffer);
   }
 
-  /**
-   * Whole blocks are kept and written, unless a second checksum is computed: it covers the whole
-   * body only.
-   */
+  /** A copy of the bytes behind the last whole block, which `stop` does not write. */
+  partOfBlock(): Uint8Array | undefined {
+    const isPart = !this.isFull && this.#position % CHECKSUM_BLOCK_BYTES > 0;
+    const part = isPart ? this.#bytesOf(wholeBlocks(this.#position)) : undefined;
+    return part && new Uint8Array(part);
+  }
+
+  /** Whole blocks are kept and written. */
   async stop(): Promise<number> {
-    const whole = this.#position - (this.#position % CHECKSUM_BLOCK_BYTES);
-    const keptBytes = this.#sum ? this.#start : Math.max(this.#start, whole);
-    if (keptBytes > this.#bufferStart && !this.isFull)
-      void this.#flush(keptBytes - this.#bufferStart);
-    await this.finish();
+    const keptBytes = wholeBlocks(this.#position) * CHECKSUM_BLOCK_BYTES;
+    if (keptBytes > this.#bufferStart) void this.#flush(keptBytes - this.#bufferStart);
+    this.#sum = undefined;
+    await this.#settle();
     return keptBytes;
   }
 
@@ -217,35 +229,37 @@ export class TargetSink implements BodySink {
     const end = Math.min(at + CHECKSUM_BLOCK_BYTES, this.#position);
     if (at >= this.#bufferStart)
       return this.#current?.subarray(at - this.#bufferStart, end - this.#bufferStart);
-    if (at < this.#otherStart || !this.#isWriting) return undefined;
+    if (at < this.#otherStart) return undefined;
     return this.#other?.subarray(at - this.#otherStart, end - this.#otherStart);
   }
 
+  /** @returns the write before this one, if that is still under way */
   #flush(byteCount: number): Promise<void> | undefined {
     const full = this.#current;
-    const before = this.#isWriting ? this.#writing : undefined;
-    if (full) {
-      const at = this.#target.offset + this.#bufferStart;
-      const end = this.#bufferStart + byteCount;
-      const write = (): Promise<void> => this.#write(full, byteCount, at);
-      this.#isWriting = true;
-      const writing = (before ? before.then(write) : write()).then(
-        () => {
-          if (this.#writing === writing) this.#isWriting = false;
-          if (this.#failure) return;
-          this.#writtenTo = end;
-          this.#trail?.written(wholeBlocks(end));
-        },
-        (error: unknown) => {
-          this.#failure ??= error as NodeJS.ErrnoException;
-          if (this.#writing === writing) this.#isWriting = false;
-        },
-      );
-      this.#writing = writing;
-    }
+    if (!full) return undefined;
+    const before = this.#other && this.#writing;
+    const at = this.#target.offset + this.#bufferStart;
+    const end = this.#bufferStart + byteCount;
+    const write = (): Promise<void> => this.#write(full, byteCount, at);
+    const release = (): void => {
+      if (this.#other === full) this.#other = undefined;
+      this.#parts.buffers.giveBack(full);
+    };
+    this.#writing = (before ? before.then(write) : write()).then(
+      () => {
+        release();
+        if (this.#failure) return;
+        this.#writtenTo = end;
+        this.#trail?.written(wholeBlocks(end));
+      },
+      (error: unknown) => {
+        release();
+        this.#failure ??= error as NodeJS.ErrnoException;
+      },
+    );
     this.#otherStart = this.#bufferStart;
-    this.#bufferStart += byteCount;
-    this.#current = this.#other;
+    this.#bufferStart = end;
+    this.#current = undefined;
     this.#other = full;
     return before;
   }
@@ -266,12 +280,12 @@ export class TargetSink implements BodySink {
     return this.#parts.files.write(path, padded, position, { direct: true, isAhead });
   }
 
-  #giveBack(): void {
-    for (const buffer of [this.#current, this.#other]) {
-      if (buffer) this.#parts.buffers.giveBack(buffer);
-    }
+  /** @throws the error of a failed write */
+  async #settle(): Promise<void> {
+    await this.#writing;
+    if (this.#current) this.#parts.buffers.giveBack(this.#current);
     this.#current = undefined;
-    this.#other = undefined;
+    if (this.#failure) throw this.#failure;
   }
 }
 

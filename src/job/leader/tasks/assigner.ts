@@ -17,7 +17,7 @@ import type { OwnerQueue } from './owner-queue.ts';
 import type { PaceLimits } from './pace-watch.ts';
 import { hasSameOwners, type Placement } from '../../placement.ts';
 import { METADATA_ONLY_INDEX, type RunningNews } from '../../protocol.ts';
-import { type RetryDelays, RetryQueue, Throttle } from './back-off.ts';
+import { type RetryDelays, RetryQueue } from './back-off.ts';
 import { type AnsweredTask, PassTasks } from './pass-tasks.ts';
 import { addOnce, lacksSum, taskFor, type PassTask, type Unit, without } from './unit.ts';
 import { OwnerLookup } from './owner-lookup.ts';
@@ -56,7 +56,6 @@ export class Assigner {
   readonly #tasks: PassTasks;
   readonly #fetchers: FetcherChoice;
   readonly #chains: CopyChains;
-  readonly #throttle = new Throttle();
   readonly #lookup: OwnerLookup;
   readonly #units = new Set<Unit>();
   readonly #retryQueue: RetryQueue;
@@ -192,7 +191,7 @@ export class Assigner {
       const wasIdle = queue.out.size === 0;
       const hadFetches = queue.outFetchCount > 0;
       const fetchMaxCount = this.#fetchers.fetchMaxCountOf(queue.owner);
-      const tasks = queue.takeBatch({ maxCount, fetchMaxCount }, this.#throttle.share, nowMs);
+      const tasks = queue.takeBatch({ maxCount, fetchMaxCount }, nowMs);
       if (tasks.length === 0) continue;
       if (wasIdle) queue.lastHeardMs = nowMs;
       if (!hadFetches && queue.outFetchCount > 0) this.#fetchers.begin(queue.owner, nowMs);
@@ -244,7 +243,8 @@ export class Assigner {
   }
 
   /** Takes what an owner reports about tasks that still run. */
-  takeNews(from: PeerId, { begun = [], progress = [] }: RunningNews): void {
+  takeNews(from: PeerId, { begun = [], progress = [], window }: RunningNews): void {
+    if (window) this.acknowledge(from, window);
     for (const task of this.#tasks.outOf(from, begun)) this.#chains.begun(task);
     for (const [id, receivedBytes] of progress)
       for (const task of this.#tasks.outOf(from, [id])) this.#chains.progress(task, receivedBytes);
@@ -284,19 +284,26 @@ export class Assigner {
     unit.dueMs = Infinity;
   }
 
-  /** The under store asked to slow down: the windows of all owners become smaller. */
-  slowDown(nowMs: number): void {
-    this.#throttle.slowDown(nowMs);
+  /** Ends {@link park} without using up an attempt. */
+  resume(unit: Unit): void {
+    if (unit.dueMs === Infinity) unit.dueMs = 0;
+    this.#advance(unit);
+  }
+
+  /** No unit has a task or waits for a retry. */
+  get isIdle(): boolean {
+    for (const { tasks, dueMs } of this.#units)
+      if (tasks.length > 0 || (dueMs > 0 && dueMs < Infinity)) return false;
+    return true;
   }
 
   /**
-   * Resumes units whose waiting time is over, and enlarges windows again after throttling. Tasks
+   * Resumes units whose waiting time is over. Tasks
    * without an answer for too long are sent to the same owner again; there they join the work that
    * still runs.
    * @returns the sent tasks of owners that fell silent. The caller counts them as failed.
    */
   tick(nowMs: number): PassTask[] {
-    this.#throttle.recover(nowMs);
     for (const unit of this.#retryQueue.takeDue(nowMs)) this.#advance(unit);
     const silent: PassTask[] = [];
     const { silentAfterMs, answerTimeoutMs } = this.#limits;

@@ -102,18 +102,16 @@ export class OwnerQueue {
 
   /**
    * Takes the next batch out of the queue: at most `maxCount` tasks, at most `fetchMaxCount`
-   * outstanding fetches, and no more than the window scaled by `throttle` (0 to 1) allows. When
+   * outstanding fetches, and no more than the window allows. When
    * nothing is outstanding, one task always fits, whatever its size.
    */
   takeBatch(
     { maxCount, fetchMaxCount }: { readonly maxCount: number; readonly fetchMaxCount: number },
-    throttle: number,
     nowMs: number,
   ): PassTask[] {
     const batch: PassTask[] = [];
     let textLength = 0;
-    const taskRoom = Math.max(1, Math.floor(this.windowTasks * throttle));
-    const byteRoom = this.windowBytes * throttle;
+    const { windowTasks: taskRoom, windowBytes: byteRoom } = this;
     if (taskRoom - this.out.size < Math.min(maxCount, taskRoom * BATCH_MIN_SHARE)) return batch;
     while (batch.length < maxCount && this.out.size < taskRoom) {
       const next = this.#peek(fetchMaxCount, taskRoom, byteRoom);

@@ -76,6 +76,7 @@ export function buildBatch(context: BatchContext, { tasks }: OwnerBatch): TaskBa
       ...copiesOf(spec),
       metadataOnly: spec.metadataOnly,
       reload: spec.reload,
+      switchesRecords: true,
       deepVerify: spec.verify && pass.pass > 1,
       // The last attempt must be free to use the under store, so the smaller number counts.
       patientAttemptCount: Math.min(PATIENT_ATTEMPT_COUNT, context.taskRetryMaxCount),
@@ -83,6 +84,7 @@ export function buildBatch(context: BatchContext, { tasks }: OwnerBatch): TaskBa
       // still has.
       ...(hasSeveralCopies(spec) && !spec.reload && { followMinBytes: context.followMinBytes }),
       ...(spec.bandwidthBps !== undefined && { bandwidthBps: spec.bandwidthBps }),
+      ...(spec.priority !== undefined && { priority: spec.priority }),
     },
   };
 }

@@ -15,6 +15,8 @@ export interface TaskFailuresOptions {
   readonly incidents: IncidentLog;
   readonly failJob: (error: WireError) => void;
   readonly failFile: (file: PassFile, error: WireError) => void;
+  /** Called when the owner's cache is full. True: the unit waits for room. */
+  readonly waitsForRoom: (task: PassTask, error: WireError) => boolean;
   /** Called when the object has changed or is gone. */
   readonly restat: (task: PassTask, error: WireError) => void;
 }
@@ -33,7 +35,6 @@ export class TaskFailures {
   take(task: PassTask, error: WireError, nowMs: number): void {
     const { assigner, failJob, restat } = this.#options;
     const { unit } = task;
-    if (error.code === 'ufs_throttled') assigner.slowDown(nowMs);
     if (unit.closed || unit.file.failure) return;
     // A failed `follow` task costs nothing: the owner copies the unit when a peer holds it.
     if (task.kind === 'follow') {
@@ -51,6 +52,7 @@ export class TaskFailures {
       assigner.again(unit);
       return;
     }
+    if (error.code === 'cache_full' && this.#options.waitsForRoom(task, error)) return;
     if (action === 'restat') restat(task, error);
     else if (action === 'fail-job') failJob(error);
     else if (action === 'fail-file') this.fail(task, error);

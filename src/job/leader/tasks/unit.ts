@@ -154,8 +154,13 @@ export function cutUnit(
   metadataOnly: boolean,
 ): Unit {
   const { sizeBytes } = file.object;
-  if (metadataOnly || sizeBytes === 0) return openUnit(file, METADATA_ONLY_INDEX, 0);
+  if (metadataOnly || sizeBytes === 0) return recordUnit(file);
   return openUnit(file, position, segmentLengthOf({ sizeBytes, segmentSizeBytes }, position));
+}
+
+/** A unit that only stores the record of the file. */
+export function recordUnit(file: PassFile): Unit {
+  return openUnit(file, METADATA_ONLY_INDEX, 0);
 }
 
 /** Whether the unit's owners are also the homes of the file's metadata. */

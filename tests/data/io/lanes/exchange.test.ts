@@ -207,20 +207,21 @@ test('exchange: the rest of a range goes behind what is there', async (t) => {
   await feed(first, answer(body).subarray(0, 3 * BLOCK_BYTES + 5000));
   first.connection.close('the test cuts it');
   const broken = await reportOf(t, first, 'broken');
-  t.is(broken.keptBytes % BLOCK_BYTES, 0);
-  t.true(broken.keptBytes > 2 * BLOCK_BYTES);
-  t.is(broken.blocks.crc32c.length, broken.keptBytes / BLOCK_BYTES);
+  t.is(broken.keptBytes, broken.receivedBytes, 'no byte has to come twice');
+  t.is(broken.blocks.crc32c.length, 3);
 
   const start = broken.keptBytes;
-  const second = stage.exchange(body.length, { start });
+  const second = stage.exchange(body.length, { start, carried: broken.carried! });
   await feed(second, answer(body.subarray(start), '206 Partial Content'));
-  const { blocks } = await reportOf(t, second, 'moved');
-  t.is(blocks.first, start / BLOCK_BYTES);
+  const { blocks, receivedBytes } = await reportOf(t, second, 'moved');
+  t.is(receivedBytes, body.length - start);
+  t.is(blocks.first, 3);
+  t.is(blocks.crc32c[0], crc32c(body.subarray(3 * BLOCK_BYTES, 4 * BLOCK_BYTES)));
   t.is(blocks.crc32c.at(-1), crc32c(body.subarray(5 * BLOCK_BYTES)));
   t.true((await stage.written(body.length)).equals(body));
 });
 
-test('exchange: with a CRC-32 to compare, a broken body is begun anew', async (t) => {
+test('exchange: a CRC-32 to compare covers the whole object, also after a break', async (t) => {
   await using stage = await Stage.open();
   const body = randomBytes(3 * BLOCK_BYTES);
   const bytes = answer(body, '200 OK', 'x-amz-checksum-crc32: AAAAAA==');
@@ -233,7 +234,31 @@ test('exchange: with a CRC-32 to compare, a broken body is begun anew', async (t
   const half = stage.exchange(body.length);
   await feed(half, bytes.subarray(0, 2 * BLOCK_BYTES));
   half.connection.close('the test cuts it');
-  t.is((await reportOf(t, half, 'broken')).keptBytes, 0);
+  const { keptBytes: start, carried } = await reportOf(t, half, 'broken');
+  const request = { ...half.order.request, sum: 'crc32' } as const;
+  const rest = stage.exchange(body.length, { request, start, carried: carried! });
+  await feed(rest, answer(body.subarray(start), '206 Partial Content'));
+  t.deepEqual((await reportOf(t, rest, 'moved')).sum, (await reportOf(t, whole, 'moved')).sum);
+});
+
+test('exchange: nothing is received while two buffers wait for the disk', async (t) => {
+  await using stage = await Stage.open();
+  const body = randomBytes(3 * 1024 * 1024);
+  const bytes = answer(body);
+  const exchange = stage.exchange(body.length);
+  let [at, pause] = [0, undefined as Promise<void> | undefined];
+  // No write can end before this loop does.
+  while (!pause && at < bytes.length) {
+    const count = bytes.copy(exchange.socket.target, 0, at);
+    at += count;
+    pause = exchange.received(count);
+  }
+  t.is(exchange.receivedBytes, 2 * 1024 * 1024);
+  t.true(exchange.waitsForDisk);
+  await pause;
+  await feed(exchange, bytes.subarray(at));
+  await reportOf(t, exchange, 'moved');
+  t.true((await stage.written(body.length)).equals(body));
 });
 
 test('exchange: errors come with their body, other lengths without', async (t) => {

@@ -20,6 +20,7 @@ import { openMount } from '../../../support/stores/open-mount.ts';
 import { TestHub } from '../../../support/test-hub.ts';
 import { waitFor } from '../../../support/wait-for.ts';
 import { Gate, newMutes } from '../../support.ts';
+import { newControl } from '../../../support/request-control.ts';
 
 const KIB = 1024;
 const SIZES = [100, 64 * KIB, 200_001, 4096, 64 * KIB - 1, 1, 70_000, 3000];
@@ -67,6 +68,7 @@ async function startLoader(
   const folder = await temporaryFolder();
   const store = await openSmallStore(folder.path, { regionSizeBytes, regionCount: 32 });
   const threads = new LaneThreads({
+    control: newControl(),
     ...{ threadCount: 1, directIo: 'auto', laneMaxCount: 2 },
     socketMaxCount: { readers: 16, loads: 16 },
     openFileMaxCount: 16,

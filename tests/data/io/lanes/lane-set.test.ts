@@ -4,7 +4,6 @@ import { type AddressInfo, createServer } from 'node:net';
 import test from 'ava';
 import { BandwidthBuckets } from '../../../../src/data/bandwidth-buckets.ts';
 import { LANE_SCRATCH } from '../../../../src/data/io/lanes/exchange.ts';
-import { LaneLimit } from '../../../../src/data/io/lanes/lane-limit.ts';
 import type { LaneReport } from '../../../../src/data/io/lanes/lane-orders.ts';
 import { LaneSet, UNWRITTEN_MAX_BYTES } from '../../../../src/data/io/lanes/lane-set.ts';
 import { PageBuffers } from '../../../../src/data/io/lanes/page-buffers.ts';
@@ -43,7 +42,8 @@ test('lane set: orders wait while much is unwritten, and go on with the disk', a
   const files = new HeldFiles('off', 1);
   const limits = { maxCount: 1, idleMaxCount: 1, idleMaxMs: 60_000 };
   const pool = new ConnectionPool({ ...LANE_SCRATCH, ...limits, nowMs: () => 0 });
-  const set = new LaneSet('store', endpoint, new LaneLimit(1), {
+  const set = new LaneSet('store', endpoint, 1, {
+    laneMaxCount: 1,
     ...{ files, buffers: new PageBuffers(), bandwidth: new BandwidthBuckets() },
     ...{ nowMs: () => 0, tell: () => undefined, pool },
     pause: { isOn: false, rest: () => Promise.resolve() },

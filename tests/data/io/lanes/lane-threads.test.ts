@@ -13,6 +13,7 @@ import { Urgency } from '../../../../src/data/urgency.ts';
 import { tempFolder } from '../../../support/temp-folder.ts';
 import { waitFor } from '../../../support/wait-for.ts';
 import { patientWatch } from '../../../support/patient-watch.ts';
+import { newControl } from '../../../support/request-control.ts';
 
 const DEADLINE_MS = 60_000;
 
@@ -49,6 +50,7 @@ async function stageOf(
   await once(server, 'listening');
   const { port } = server.address() as AddressInfo;
   const threads = new LaneThreads({
+    control: newControl(),
     threadCount: 1,
     directIo: 'off',
     laneMaxCount,
@@ -126,4 +128,53 @@ test('lane threads: what a reader begins to wait for overtakes what was ordered 
   }, 5);
   t.deepEqual(new Set(await Promise.all(ends)), new Set(['moved']));
   clearInterval(answering);
+});
+
+test('lane threads: a busy thread gets another one beside it, up to the bound', async (t) => {
+  const length = 8 * 1024 * 1024;
+  const response = Buffer.concat([
+    Buffer.from(`HTTP/1.1 200 OK\r\ncontent-length: ${length}\r\n\r\n`),
+    Buffer.alloc(length),
+  ]);
+  const server = createServer((socket) => {
+    socket.on('error', () => undefined).on('data', () => socket.write(response));
+  }).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const control = newControl();
+  const samplers = new Set<unknown>();
+  const take = control.take.bind(control);
+  control.take = (name, sample, source) => {
+    if (sample.bytes > 0) samplers.add(source);
+    return take(name, sample, source);
+  };
+  const threads = new LaneThreads({
+    control,
+    threadCount: 2,
+    directIo: 'off',
+    laneMaxCount: 4,
+    socketMaxCount: { readers: 4, loads: 4 },
+    openFileMaxCount: 4,
+    bandwidth: new BandwidthBuckets().memory,
+    demands: new DemandCount().memory,
+    logger: silentLogger,
+  });
+  t.teardown(async () => {
+    await threads.close();
+    server.close();
+  });
+  const endpoint = { address: '127.0.0.1', port: (server.address() as AddressInfo).port };
+  const order = {
+    request: { endpoint, head: 'GET' },
+    watch: patientWatch(DEADLINE_MS),
+    target: { path: '/dev/null', offset: 0, length, ownsPages: false, isDirect: false },
+    start: 0,
+    // This sum is computed in JavaScript, and more slowly than the server sends.
+    sum: 'crc64nvme',
+  } as const;
+  const keepBusy = async (): Promise<void> => {
+    for (let count = 0; count < 200 && samplers.size < 2; count++)
+      t.is((await threads.run(order, new AbortController().signal)).kind, 'moved');
+  };
+  await Promise.all(Array.from({ length: 4 }, keepBusy));
+  t.is(samplers.size, 2);
 });

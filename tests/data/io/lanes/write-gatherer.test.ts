@@ -72,3 +72,29 @@ test('gatherer: a failure is told to those of its piece, and the next piece is w
   await disk.answer();
   await t.notThrowsAsync(second);
 });
+
+test('gatherer: held writes leave with one that is not held, or when they fill a piece', async (t) => {
+  const disk = new SlowDisk();
+  const gatherer = new WriteGatherer(disk.write);
+  const hourMs = 3_600_000;
+  const writes = [gatherer.write(Buffer.from('b'), 1, hourMs)];
+  await disk.answer();
+  t.is(disk.calls.length, 0);
+  writes.push(gatherer.write(Buffer.from('a'), 0));
+  t.deepEqual(disk.calls, [{ position: 0, text: 'ab' }]);
+  const half = Buffer.alloc(512 * 1024);
+  writes.push(gatherer.write(half, 2, hourMs));
+  await disk.answer();
+  t.is(disk.calls.length, 1, 'the end of a write releases nothing that is held');
+  writes.push(gatherer.write(half, 2 + half.length, hourMs));
+  t.is(disk.calls[1]?.text.length, 2 * half.length);
+  await disk.answer();
+  await Promise.all(writes);
+});
+
+test('gatherer: a held write without neighbours leaves after its time', async (t) => {
+  const positions: number[] = [];
+  const gatherer = new WriteGatherer((_buffers, at) => Promise.resolve(void positions.push(at)));
+  await gatherer.write(Buffer.from('a'), 7, 1);
+  t.deepEqual(positions, [7]);
+});

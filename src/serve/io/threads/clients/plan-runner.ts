@@ -63,7 +63,11 @@ export class PlanRunner {
       this.#watch();
       exchange.start();
     } else {
-      const uses = this.#usesOf(() => this.#runningCount--, ends);
+      const release = answer.body?.keep?.();
+      const uses = this.#usesOf(() => {
+        this.#runningCount--;
+        release?.();
+      }, ends);
       this.#runningCount++;
       new StreamedRead(response, answer, this.#parts, uses).start();
     }

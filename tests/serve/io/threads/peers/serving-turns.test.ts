@@ -114,6 +114,7 @@ test('serving turns: a copy says so when it is asked for, a reader does not', as
         asked.push(request);
         return Promise.resolve({ kind: 'unfit', why: 'it is a test' } as const);
       },
+      refused: () => undefined,
       crc32c: () => 0,
       receivedBytes: 0,
     };

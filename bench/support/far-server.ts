@@ -1,0 +1,210 @@
+/**
+ * The sample store as if it were in a cloud: each response begins late, a connection has a top rate, and
+ * some connections crawl. It shares the processor with what is measured, so it speaks HTTP on bare
+ * sockets, and all objects are views of one buffer. Requests have no body.
+ */
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { type IncomingMessage, STATUS_CODES } from 'node:http';
+import { type AddressInfo, createServer, type Socket } from 'node:net';
+import { KIB, MIB } from '../../src/base/units.ts';
+import { ObjectSet } from '../../src/sample/object-set.ts';
+import { answer, type Bucket, type SampleReply } from '../../src/sample/s3-answer.ts';
+import { readRequest } from '../../src/sample/s3-request.ts';
+
+export interface FarStoreOptions {
+  readonly bucket: string;
+  readonly count: number;
+  readonly sizeBytes: number;
+  /** Until the head of a response about an object. */
+  readonly responseMs: number;
+  /** Until a page of a listing. */
+  readonly listMs: number;
+  /** Of one connection. */
+  readonly bytesPerSecond: number;
+  /** Every so many connections one has this rate, for as long as it lives. */
+  readonly bad?: { readonly every: number; readonly bytesPerSecond: number } | undefined;
+}
+
+/** Since the last request for them, which also lets the count of connections begin anew. */
+export interface FarTotals {
+  /** Bytes of objects that were written to sockets. */
+  sentBytes: number;
+  /** Most requests for objects under way at the same time. */
+  atOnceCount: number;
+  /** Bad connections that were asked for bytes. */
+  badCount: number;
+  cpuSeconds: number;
+}
+
+export const TOTALS_PATH = '/_totals';
+const CONTENT = randomBytes(MIB);
+/** One write has what a connection may send in this time. */
+const PIECE = { ms: 50, minBytes: 8 * KIB };
+/** A shorter wait is not worth a timer. */
+const WAIT_MIN_MS = 2;
+const BACKLOG = 4096;
+
+export function keyOf(number: number): string {
+  return `object-${String(number).padStart(10, '0')}`;
+}
+
+export class FarServer implements AsyncDisposable {
+  readonly #options: FarStoreOptions;
+  readonly #objects = new ObjectSet();
+  readonly #sockets = new Set<Socket>();
+  readonly #server = createServer({ noDelay: true }, (socket) => {
+    this.#accept(socket);
+  });
+  #totals: FarTotals = { sentBytes: 0, atOnceCount: 0, badCount: 0, cpuSeconds: 0 };
+  #cpuBefore = process.cpuUsage();
+  #connectionCount = 0;
+  #runningCount = 0;
+
+  constructor(options: FarStoreOptions) {
+    this.#options = options;
+    for (let number = 0; number < options.count; number++) {
+      // As after an upload in parts, so that no client takes it for an MD5.
+      this.#objects.put(keyOf(number), options.sizeBytes, `${'0'.repeat(32)}-2`);
+    }
+  }
+
+  /** @returns the endpoint */
+  async listen(): Promise<string> {
+    await once(this.#server.listen(0, '127.0.0.1', BACKLOG), 'listening');
+    return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const socket of this.#sockets) socket.destroy();
+    await once(this.#server.close(), 'close');
+  }
+
+  #accept(socket: Socket): void {
+    const { bucket: name, bad, bytesPerSecond, responseMs, listMs } = this.#options;
+    const isBad = ++this.#connectionCount % (bad?.every ?? Infinity) === 0;
+    const sender = new Sender(socket, isBad && bad ? bad.bytesPerSecond : bytesPerSecond);
+    const bucket: Bucket = { name, objects: this.#objects, contentOf: sender.contentOf };
+    let text = '';
+    let isMet = false;
+    let isRunning = false;
+    const ended = (): void => {
+      if (isRunning) this.#runningCount--;
+      isRunning = false;
+    };
+    const count = (byteCount: number): void => void (this.#totals.sentBytes += byteCount);
+    this.#sockets.add(socket);
+    socket.on('error', () => undefined);
+    socket.once('close', () => {
+      this.#sockets.delete(socket);
+      ended();
+    });
+    socket.on('data', (bytes) => {
+      text += bytes.toString('latin1');
+      if (!text.endsWith('\r\n\r\n')) return;
+      const incoming = parseRequest(text);
+      text = '';
+      const request = readRequest(incoming);
+      if (incoming.url === TOTALS_PATH) socket.end(this.#takeTotals());
+      else if (!request) socket.destroy();
+      else if (request.key === '') {
+        sender.send(answer(request, bucket), request.operation === 'list' ? listMs : 0);
+      } else {
+        ended();
+        isRunning = true;
+        this.#totals.atOnceCount = Math.max(this.#totals.atOnceCount, ++this.#runningCount);
+        if (isBad && !isMet && request.operation === 'get') {
+          isMet = true;
+          this.#totals.badCount++;
+        }
+        sender.send(answer(request, bucket), responseMs, { count, ended });
+      }
+    });
+  }
+
+  #takeTotals(): string {
+    const { user, system } = process.cpuUsage(this.#cpuBefore);
+    const body = JSON.stringify({ ...this.#totals, cpuSeconds: (user + system) / 1e6 });
+    this.#totals = { sentBytes: 0, atOnceCount: 0, badCount: 0, cpuSeconds: 0 };
+    this.#cpuBefore = process.cpuUsage();
+    this.#connectionCount = 0;
+    const headers = { connection: 'close', 'content-length': String(body.length) };
+    return headOf({ status: 200, headers }) + body;
+  }
+}
+
+interface PacedBody {
+  readonly count: (byteCount: number) => void;
+  readonly ended: () => void;
+}
+
+/** The responses of one connection. A piece is written when the rate has allowed all of it. */
+class Sender {
+  readonly #socket: Socket;
+  readonly #bytesPerMs: number;
+
+  constructor(socket: Socket, bytesPerSecond: number) {
+    this.#socket = socket;
+    this.#bytesPerMs = bytesPerSecond / 1000;
+  }
+
+  readonly contentOf: Bucket['contentOf'] = (_object, offset, length) =>
+    piecesOf(offset, length, Math.max(PIECE.minBytes, Math.ceil(this.#bytesPerMs * PIECE.ms)));
+
+  /** @param paced absent for a document, which has no limit of rate */
+  send(reply: SampleReply, delayMs: number, paced?: PacedBody): void {
+    const socket = this.#socket;
+    const pieces = (reply.body as Iterable<Uint8Array>)[Symbol.iterator]();
+    let dueMs = 0;
+    const write = (piece: Uint8Array): void => {
+      if (socket.destroyed) return;
+      paced?.count(piece.length);
+      socket.write(piece, next);
+    };
+    const next = (): void => {
+      const step = pieces.next();
+      if (step.done === true) {
+        paced?.ended();
+        return;
+      }
+      if (paced) dueMs += step.value.length / this.#bytesPerMs;
+      const waitMs = dueMs - performance.now();
+      if (waitMs > WAIT_MIN_MS) setTimeout(write, waitMs, step.value).unref();
+      else write(step.value);
+    };
+    setTimeout(() => {
+      dueMs = performance.now();
+      // The head and a short body leave in one system call.
+      socket.cork();
+      socket.write(headOf(reply), 'latin1');
+      next();
+      socket.uncork();
+    }, delayMs);
+  }
+}
+
+function* piecesOf(offset: number, length: number, maxBytes: number): Generator<Uint8Array> {
+  for (let at = offset; at < offset + length;) {
+    const begin = at % CONTENT.length;
+    const piece = CONTENT.subarray(begin, begin + Math.min(maxBytes, offset + length - at));
+    at += piece.length;
+    yield piece;
+  }
+}
+
+function parseRequest(head: string): IncomingMessage {
+  const [first = '', ...lines] = head.slice(0, -4).split('\r\n');
+  const [method, url] = first.split(' ');
+  const headers: Record<string, string> = {};
+  for (const line of lines) {
+    const colon = line.indexOf(':');
+    headers[line.slice(0, colon).toLowerCase()] = line.slice(colon + 1).trim();
+  }
+  return { method, url, headers } as IncomingMessage;
+}
+
+function headOf({ status, headers }: Omit<SampleReply, 'body'>): string {
+  let head = `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ''}\r\n`;
+  for (const name in headers) head += `${name}: ${headers[name] ?? ''}\r\n`;
+  return `${head}\r\n`;
+}

@@ -1,0 +1,89 @@
+"""Snapshots of a directory: what ``load(path, snapshot=True)`` has made. See docs/SNAPSHOTS.md."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from datetime import datetime, timezone
+from typing import Any
+
+from ringload.paths import full_path
+from ringload.peers import Peers
+
+
+class Snapshot:
+    """One version of a directory, as it was when it was returned."""
+
+    def __init__(self, status: dict[str, Any]) -> None:
+        #: Snapshot in docs/REST.md.
+        self.status = status
+        self.id: str = status["id"]
+        #: The path that was loaded.
+        self.root: str = status["root"]
+        #: The read-only path that shows exactly the files of this snapshot.
+        self.path: str = status["path"]
+        self.current: bool = status["current"]
+        self.created = datetime.fromtimestamp(status["createdAtMs"] / 1000, timezone.utc)
+        self.file_count: int = status["fileCount"]
+        self.bytes: int = status["bytes"]
+        self.holders: list[str] = [each["name"] for each in status["holders"]]
+
+    def __repr__(self) -> str:
+        return f"Snapshot({self.path!r}, current={self.current})"
+
+
+def snapshots(
+    path: str | None = None,
+    *,
+    peer: str | Sequence[str] | Peers | None = None,
+    token: str | None = None,
+    ca_file: str | os.PathLike[str] | None = None,
+) -> list[Snapshot]:
+    """The snapshots that the caller may see, oldest first.
+
+    :param path: a root, or a path below it; default: all roots
+    """
+    query = None if path is None else {"path": full_path(path)}
+    found = Peers.of(peer, token, ca_file).call("GET", "/v1/snapshots", query)
+    return [Snapshot(each) for each in found["snapshots"]]
+
+
+def rollback(
+    path: str,
+    id: str | int | None = None,
+    *,
+    peer: str | Sequence[str] | Peers | None = None,
+    token: str | None = None,
+    ca_file: str | os.PathLike[str] | None = None,
+) -> Snapshot:
+    """Makes another snapshot the current one, and returns it. The schedule of the path pauses.
+
+    :param id: an id, or the number that it begins with; default: the one before the current one
+    """
+    peers = Peers.of(peer, token, ca_file)
+    return Snapshot(peers.call("POST", "/v1/snapshots/rollback", body=_naming(path, id)))
+
+
+def remove_snapshots(
+    path: str,
+    id: str | int | None = None,
+    *,
+    all: bool = False,
+    force: bool = False,
+    peer: str | Sequence[str] | Peers | None = None,
+    token: str | None = None,
+    ca_file: str | os.PathLike[str] | None = None,
+) -> list[str]:
+    """Removes the snapshot with this id, or all of the path. Returns their ids.
+
+    :param all: also the current one, and the load and the schedule that would make more
+    :param force: also those that somebody holds
+    """
+    request = {**_naming(path, id), "force": force, **({"all": True} if all else {})}
+    peers = Peers.of(peer, token, ca_file)
+    removed: list[str] = peers.call("POST", "/v1/snapshots/remove", body=request)["removed"]
+    return removed
+
+
+def _naming(path: str, id: str | int | None) -> dict[str, object]:
+    return {"path": full_path(path), **({} if id is None else {"id": str(id)})}

@@ -1,0 +1,59 @@
+/** Commands for snapshots of directories. */
+import type { CommandSpec } from '../command.ts';
+
+const PATH = { name: '<path>', description: 'a path that was loaded with --snapshot' } as const;
+
+export const snapshot: CommandSpec = {
+  name: 'snapshot',
+  summary: 'versions of a whole directory, made by load --snapshot: list, rollback, remove',
+  examples: [
+    { line: 'snapshot list s3://bucket/data', does: 'its snapshots, each with its own path' },
+    { line: 'snapshot rollback s3://bucket/data', does: 'show the one before' },
+  ],
+  subcommands: [
+    {
+      name: 'list',
+      summary: 'list snapshots, oldest first: id, time, files, bytes, holders and path',
+      examples: [
+        { line: 'snapshot list', does: 'of all paths' },
+        { line: 'snapshot list s3://bucket/data --check', does: 'exit 1 if files are lost' },
+      ],
+      arguments: [{ ...PATH, name: '[path]' }],
+      options: [{ flags: '--check', description: 'look for every file on the peers' }],
+      run: async (context, input) =>
+        (await import('../commands/snapshot.ts')).runSnapshotList(context, input),
+    },
+    {
+      name: 'rollback',
+      summary: 'let a path show another of its snapshots, and pause its schedule',
+      examples: [
+        { line: 'snapshot rollback s3://bucket/data', does: 'to the one before the current one' },
+        {
+          line: 'snapshot rollback s3://bucket/data 7',
+          does: 'to the one whose id begins with 7-',
+        },
+      ],
+      arguments: [PATH, { name: '[id]', description: 'id of a snapshot, or its number' }],
+      run: async (context, input) =>
+        (await import('../commands/snapshot.ts')).runSnapshotRollback(context, input),
+    },
+    {
+      name: 'remove',
+      summary: 'remove a snapshot; the under store is not changed',
+      examples: [
+        { line: 'snapshot remove s3://bucket/data 7', does: 'one that is not current' },
+        { line: 'snapshot remove s3://bucket/data --all', does: 'make it a plain path again' },
+      ],
+      arguments: [PATH, { name: '[id]', description: 'id of a snapshot, or its number' }],
+      options: [
+        {
+          flags: '--all',
+          description: 'all snapshots, with the load and the schedule that make more',
+        },
+        { flags: '--force', description: 'also snapshots that somebody holds' },
+      ],
+      run: async (context, input) =>
+        (await import('../commands/snapshot.ts')).runSnapshotRemove(context, input),
+    },
+  ],
+};

@@ -1,0 +1,58 @@
+/** Opens what the engine needs to serve snapshots. */
+import type { ReadLink } from '../../files/read-link.ts';
+import type { ClusterParts } from '../../member/cluster-parts.ts';
+import { catchUp } from '../../services/catch-up.ts';
+import { LaterWrites } from '../../snapshots/later-writes.ts';
+import { SnapshotNames } from '../../snapshots/snapshot-names.ts';
+import type { SnapshotParts } from '../../snapshots/snapshot-reader.ts';
+import { StepLease } from '../../snapshots/snapshot-steps.ts';
+import type { Wiring } from './cluster-parts.ts';
+import type { LocalParts } from './local-parts.ts';
+
+interface Context extends Pick<Wiring, 'closer' | 'logger'> {
+  readonly cluster: ClusterParts;
+  readonly local: Pick<LocalParts, 'clock' | 'catalog'> & {
+    readonly shared: Pick<Wiring['local']['shared'], 'forget' | 'takeLease'>;
+  };
+  readonly readLink: ReadLink;
+}
+
+export interface OpenSnapshotParts extends SnapshotParts {
+  readonly names: SnapshotNames;
+  readonly writes: LaterWrites;
+}
+
+export function openSnapshotParts(context: Context): OpenSnapshotParts {
+  const { local, cluster, readLink, closer, logger } = context;
+  const { clock, catalog, shared } = local;
+  const state = () => cluster.state.current;
+  const placement = () => cluster.ring.readPlacement();
+  const names = new SnapshotNames({ state, catalog, network: readLink, placement, clock });
+  cluster.network.onLinkChange(({ peerId, connected }) => {
+    if (connected) names.noteAlive(peerId);
+  });
+  const writes = new LaterWrites({
+    state: cluster.state,
+    changes: cluster.changes,
+    catalog,
+    others: () => {
+      const { members, self, isReachable } = placement();
+      const all = new Set([cluster.leader() ?? self, ...members]);
+      return [...all].filter((peer) => peer !== self && isReachable(peer));
+    },
+    scanAt: (peer, request) => readLink.listAt(peer, request),
+    forget: (path) => {
+      shared.forget(path);
+    },
+    logger,
+  });
+  const lease = new StepLease({
+    state,
+    catchUp: () => catchUp({ ...cluster, clock }),
+    onLease: (taken) => {
+      shared.takeLease(taken, 'snapshots');
+    },
+    clock,
+  });
+  return { state, names, writes: closer.own('marks of writes', writes), lease };
+}

@@ -1,0 +1,46 @@
+/** A folder that stays on one snapshot, with real mounts of real peers. */
+import { SnapshotStage } from '../fault/snapshot-stage.ts';
+import { requires } from '../support/requires.ts';
+import { waitFor } from '../support/wait-for.ts';
+import { Folder, NO_FUSE, ringload } from './folder.ts';
+
+const test = requires(NO_FUSE);
+const KEYS = ['set/a', 'set/sub/b', 'set/sub/c', 'set/unread'];
+
+test('fuse: a folder stays on its snapshot, holds it, and fails when it is gone', async (t) => {
+  await using scene = await SnapshotStage.open({ quick: true });
+  const [root, peer] = [scene.pathOf('set'), scene.peers[0].restUrl];
+  const holders = async (): Promise<number[]> =>
+    (await scene.snapshots(root)).map((each) => each.holders.length);
+  await scene.put(KEYS, 'one');
+  await using folder = await Folder.create();
+  const refusal = async (path: string, ...flags: string[]): Promise<string> =>
+    (await folder.tryMount(peer, path, ['--snapshot', 'current', ...flags])).stderr;
+  t.regex(await refusal(root), /has no snapshot 'current'/);
+  const first = await scene.publish(root, { keepSnapshots: 1 });
+  t.regex(await refusal(root, '--write'), /a snapshot is read-only/);
+  t.regex(await refusal(`${root}/a`), /is a file/);
+  t.deepEqual(await holders(), [0]);
+
+  t.is(await refusal(root), '');
+  await using below = await Folder.mount(peer, `${root}/sub`, ['--snapshot', first.id]);
+  await scene.put([...KEYS, 'set/new'], 'two');
+  await scene.publish(root, { keepSnapshots: 1 });
+  t.deepEqual(await holders(), [2, 0]);
+  t.is(await below.sh('cat "$M"/*'), 'oneone');
+  process.kill(below.pid!, 'SIGTERM');
+  await waitFor(async () => (await holders())[0] === 1, { what: 'the release at a signal' });
+
+  process.kill((await folder.status()).daemonPid, 'SIGKILL');
+  await folder.until('grep -q \'"restarts":1\' "$M/~ringload-status"');
+  t.is(await folder.sh('cd "$M"; ls; cat a sub/b'), 'a\nsub\nunread\noneone');
+  t.regex((await folder.try('touch "$M/x"')).stderr, /Read-only file system/);
+  t.is((await folder.status()).state, 'connected');
+
+  t.is((await scene.run(['snapshot', 'remove', root, first.id, '--force'])).exitCode, 0);
+  await folder.until('! cat "$M/unread" "$M/new" 2>"$T/why"; grep -q "Input/output" "$T/why"');
+  await folder.until('grep -q \'"state":"lost"\' "$M/~ringload-status"');
+  await folder.until('! cat "$M/a"');
+  t.is((await ringload(['fuse', 'status', folder.path])).code, 1);
+  t.regex(folder.log(), /the snapshot is gone/);
+});

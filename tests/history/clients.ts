@@ -1,0 +1,132 @@
+/** Clients that write, delete, copy, read and list at random peers, and tell the checker of it. */
+import { randomInt, type Random } from '../../src/base/random.ts';
+import { nameOf, type Checker } from './checker.ts';
+import { ABSENT, type Contents } from './contents.ts';
+
+/** A cluster as its clients see it. A request that fails throws. */
+export interface Target {
+  readonly peerCount: number;
+  put(peer: number, key: string, bytes: Buffer): Promise<void>;
+  delete(peer: number, key: string): Promise<void>;
+  copy(peer: number, source: string, key: string): Promise<void>;
+  /** Undefined: the file does not exist. */
+  read(peer: number, key: string): Promise<Uint8Array | undefined>;
+  /** The size of each file, by its key. Absent: this cluster has no door that lists. */
+  list?(peer: number, directory: string): Promise<ReadonlyMap<string, number>>;
+  sleep(ms: number): Promise<void>;
+}
+
+export interface ClientsOptions {
+  readonly target: Target;
+  readonly checker: Checker;
+  readonly contents: Contents;
+  readonly random: Random;
+  readonly readPublished: (peer: number) => Promise<void>;
+  readonly count: (what: string) => void;
+}
+
+/** Schedules load the first two, one of them with snapshots. The third is loaded between the rounds. */
+export const [SCHEDULED, VERSIONED, LOADED] = ['scheduled', 'versioned', 'loaded'];
+const FILE_COUNT = 10;
+const keysIn = (directory: string): string[] =>
+  Array.from({ length: FILE_COUNT }, (_, number) => `${directory}/f${number}`);
+export const KEYS = [SCHEDULED, VERSIONED, LOADED].flatMap(keysIn);
+
+/** A slow request holds up nobody, as long as no more than these are open at its peer. */
+const OPEN_MAX_COUNT = 6;
+
+export class Clients {
+  readonly #options: ClientsOptions;
+  readonly #open = new Map<Promise<void>, number>();
+
+  constructor(options: ClientsOptions) {
+    this.#options = options;
+  }
+
+  /** Begins a request every `pauseMs` on average. */
+  async run(isOver: () => boolean, pauseMs: number): Promise<void> {
+    const { target, random, count } = this.#options;
+    while (!isOver()) {
+      await target.sleep(2 * pauseMs * random.next());
+      const peer = randomInt(random, target.peerCount);
+      if ([...this.#open.values()].filter((each) => each === peer).length >= OPEN_MAX_COUNT)
+        continue;
+      const [kind, request] = this.#draw(peer);
+      const ended: Promise<void> = request
+        .then(
+          () => count(kind),
+          () => count(`${kind}.failed`),
+        )
+        .finally(() => this.#open.delete(ended));
+      this.#open.set(ended, peer);
+    }
+  }
+
+  get openCount(): number {
+    return this.#open.size;
+  }
+
+  /** Reads every file at every peer. @returns what is not as the store has it */
+  async differences(): Promise<string[]> {
+    const { target, checker } = this.#options;
+    const peers = Array.from({ length: target.peerCount }, (_, peer) => peer);
+    const differences: string[] = [];
+    for (const key of KEYS) {
+      const results = peers.map((peer) => this.#read(peer, key).then(nameOf, String));
+      for (const [peer, got] of (await Promise.all(results)).entries()) {
+        const stored = nameOf(checker.of(key).current);
+        if (got !== stored) differences.push(`peer ${peer} gives ${got} for ${key}, not ${stored}`);
+      }
+    }
+    return differences;
+  }
+
+  #draw(peer: number): [kind: string, request: Promise<unknown>] {
+    const { target, checker, contents, random } = this.#options;
+    const anyKey = (): string => KEYS[randomInt(random, KEYS.length)]!;
+    const key = anyKey();
+    const changed = async (request: () => Promise<void>, acknowledged: () => void) => {
+      await request();
+      acknowledged();
+      // The likeliest moment for an old state.
+      for (let at = 0; at < target.peerCount; at++) this.#read(at, key).catch(() => undefined);
+    };
+    const lot = random.next();
+    if (lot < 0.1) {
+      const value = contents.next();
+      const put = () => target.put(peer, key, contents.bytesOf(value));
+      return ['writes', changed(put, checker.write(peer, key, value))];
+    }
+    if (lot < 0.13)
+      return ['deletes', changed(() => target.delete(peer, key), checker.write(peer, key, ABSENT))];
+    const source = anyKey();
+    if (lot < 0.16 && source !== key) {
+      const copy = () => target.copy(peer, source, key);
+      return ['copies', changed(copy, checker.copy(peer, source, key))];
+    }
+    if (lot < 0.21 && target.list) return ['listings', this.#list(peer, key.split('/')[0]!)];
+    if (lot > 0.7) return ['reads.published', this.#options.readPublished(peer)];
+    return ['reads', this.#read(peer, key)];
+  }
+
+  async #read(peer: number, key: string): Promise<number> {
+    const { target, checker, contents } = this.#options;
+    const check = checker.read(peer, key);
+    const value = contents.valueIn(await target.read(peer, key));
+    check(nameOf(value), (state) => state === value);
+    return value;
+  }
+
+  async #list(peer: number, directory: string): Promise<void> {
+    const { target, checker, contents } = this.#options;
+    const checks = keysIn(directory).map((key) => [key, checker.read(peer, key)] as const);
+    const sizes = await target.list!(peer, directory);
+    for (const [key, check] of checks) {
+      const size = sizes.get(key);
+      check(
+        size === undefined ? 'a listing without it' : `a listing with ${size} bytes`,
+        (state) => size === (state === ABSENT ? undefined : contents.sizeOf(state)),
+      );
+    }
+  }
+}

@@ -1,0 +1,177 @@
+/** Three real peers behind fault proxies, with a store that takes writes. Clients use the S3 port. */
+import { setTimeout as delay } from 'node:timers/promises';
+import { KIB } from '../../src/base/units.ts';
+import type { SnapshotService } from '../../src/http/snapshot-services.ts';
+import { Cluster } from '../support/cluster.ts';
+import { startGcs, type FakeGcs } from '../support/stores/gcs.ts';
+import type { PeerFault, Scene } from './rounds.ts';
+
+const SEGMENT_BYTES = 64 * KIB;
+const REQUEST_MAX_MS = 30_000;
+
+type SnapshotList = Awaited<ReturnType<SnapshotService['list']>>;
+
+export class ProcessScene implements Scene, AsyncDisposable {
+  readonly peerCount = 3;
+  readonly segmentBytes = SEGMENT_BYTES;
+  readonly cluster: Cluster;
+  readonly #store: FakeGcs;
+  /** Of all keys in the bucket. */
+  readonly #prefix: string;
+
+  private constructor(cluster: Cluster, store: FakeGcs) {
+    this.cluster = cluster;
+    this.#store = store;
+    this.#prefix = `${store.root.slice('gs://bucket/'.length)}/`;
+  }
+
+  /** @param env further settings of all peers */
+  static async open(env: Readonly<Record<string, number>> = {}): Promise<ProcessScene> {
+    const store = await startGcs();
+    const cluster = await Cluster.start({
+      proxied: true,
+      cacheCapacity: '64MiB',
+      mounts: [`${store.mount},writes=through`],
+      env: {
+        ...store.env,
+        RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: SEGMENT_BYTES,
+        RINGLOAD_LOAD_RETRY_DELAY_MAX_MS: 500,
+        RINGLOAD_UFS_RETRY_MAX_COUNT: 1,
+        RINGLOAD_UFS_RETRY_DELAY_MS: 20,
+        ...env,
+      },
+    }).catch(async (error: unknown) => {
+      await store.stop();
+      throw error;
+    });
+    return new ProcessScene(cluster, store);
+  }
+
+  async put(peer: number, key: string, body: Buffer): Promise<void> {
+    await this.#ask(peer, `/${this.#prefix}${key}`, { method: 'PUT', body });
+  }
+
+  async delete(peer: number, key: string): Promise<void> {
+    await this.#ask(peer, `/${this.#prefix}${key}`, { method: 'DELETE' });
+  }
+
+  async copy(peer: number, source: string, key: string): Promise<void> {
+    const headers = { 'x-amz-copy-source': `bucket/${this.#prefix}${source}` };
+    const body = await this.#ask(peer, `/${this.#prefix}${key}`, { method: 'PUT', headers });
+    // S3 may report the failure of a copy with status 200.
+    if (!body?.includes('<CopyObjectResult')) throw new Error(`no copy: ${String(body)}`);
+  }
+
+  read(peer: number, key: string): Promise<Buffer | undefined> {
+    return this.#ask(peer, `/${this.#prefix}${key}`);
+  }
+
+  async list(peer: number, directory: string): Promise<ReadonlyMap<string, number>> {
+    const page = await this.#ask(peer, `?list-type=2&prefix=${this.#prefix}${directory}/`);
+    const entries = [...String(page).matchAll(/<Key>(.*?)<.*?<Size>(\d+)/g)];
+    return new Map(entries.map(([, key, size]) => [key!.slice(this.#prefix.length), Number(size)]));
+  }
+
+  store(key: string, bytes: Buffer): void {
+    void this.#store.put(key, bytes);
+  }
+
+  onStored(listener: (key: string, bytes: Uint8Array | undefined) => void): void {
+    this.#store.onChange = (name, bytes) => listener(name.slice(this.#prefix.length), bytes);
+  }
+
+  async load(directory: string, replicas: number): Promise<void> {
+    const id = await this.cluster.submit({ path: `${this.#store.root}/${directory}`, replicas });
+    await this.cluster.waitForState(id, 'SUCCEEDED');
+  }
+
+  async schedule(directory: string, options: object): Promise<void> {
+    const request = {
+      path: `${this.#store.root}/${directory}`,
+      replicas: 2,
+      every: '1s',
+      ...options,
+    };
+    const { api } = this.cluster.peers[0]!;
+    await this.cluster.waitFor(() => api.json('POST', '/v1/schedules', request), 'a schedule');
+  }
+
+  async publish(directory: string): Promise<string> {
+    const path = `${this.#store.root}/${directory}`;
+    const id = await this.cluster.submit({ path, replicas: 2, snapshot: true, keepSnapshots: 4 });
+    await this.cluster.waitForState(id, 'SUCCEEDED');
+    const target = `/v1/snapshots?path=${encodeURIComponent(path)}`;
+    return this.cluster.waitFor(async () => {
+      const { api } = await this.cluster.waitForLeader();
+      const { snapshots, stale } = await api.json<SnapshotList>('GET', target);
+      return !stale && snapshots.find(({ current }) => current)?.id;
+    }, 'the current snapshot');
+  }
+
+  async rollBack(directory: string, id: string): Promise<void> {
+    const request = { path: `${this.#store.root}/${directory}`, id };
+    const { api } = this.cluster.peers[0]!;
+    const rollBack = () => api.json('POST', '/v1/snapshots/rollback', request);
+    await this.cluster.waitFor(rollBack, 'a rollback');
+  }
+
+  async leadingPeer(): Promise<number> {
+    return (await this.cluster.waitForLeader()).index;
+  }
+
+  async strike(fault: PeerFault, index: number): Promise<() => void | Promise<void>> {
+    const { cluster } = this;
+    const peer = cluster.peers[index]!;
+    if (fault === 'kill') {
+      await peer.kill();
+      return () => peer.start();
+    }
+    if (fault === 'pause') {
+      peer.pause();
+      return () => peer.resume();
+    }
+    cluster.partition(
+      [peer],
+      cluster.peers.filter((each) => each !== peer),
+    );
+    return () => cluster.heal();
+  }
+
+  async takeStoreAway(): Promise<() => Promise<void>> {
+    await this.#store.stop();
+    return () => this.#store.start();
+  }
+
+  async calm(): Promise<void> {
+    const { peers } = this.cluster;
+    await this.cluster.waitFor(async () => {
+      const views = await Promise.all(peers.map(({ api }) => api.cluster()));
+      return views.every(
+        ({ stale, members }) => !stale && members.every(({ state }) => state === 'up'),
+      );
+    }, 'every member to be up');
+  }
+
+  sleep(ms: number): Promise<void> {
+    return delay(ms);
+  }
+
+  nowMs(): number {
+    return performance.now();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.cluster.stop();
+    await this.#store.stop();
+  }
+
+  /** Undefined: a GET of a file that does not exist. */
+  async #ask(peer: number, target: string, init: RequestInit = {}): Promise<Buffer | undefined> {
+    const url = `${this.cluster.peers[peer]!.s3Url}/bucket${target}`;
+    const response = await fetch(url, { ...init, signal: AbortSignal.timeout(REQUEST_MAX_MS) });
+    const body = Buffer.from(await response.arrayBuffer());
+    if (response.ok) return body;
+    if (init.method === undefined && body.includes('<Code>NoSuchKey<')) return undefined;
+    throw new Error(`status ${response.status}: ${String(body)}`);
+  }
+}

@@ -1,0 +1,109 @@
+/**
+ * Publishes versions of a directory as snapshots, and checks what readers get of it. The files are changed
+ * directly in the store, and all files of a version have the same content, which names the version.
+ */
+import { randomInt, type Random } from '../../src/base/random.ts';
+import { nameOf, Timeline, type Verdict } from './checker.ts';
+import type { Target } from './clients.ts';
+import { ABSENT, type Contents, type Value } from './contents.ts';
+
+export interface SnapshotTarget extends Target {
+  /** Changes the store itself. */
+  store(key: string, bytes: Buffer): void;
+  /** Loads the directory with a snapshot, and resolves to the id of that. @throws if the load fails */
+  publish(directory: string): Promise<string>;
+  rollBack(directory: string, id: string): Promise<void>;
+}
+
+export interface PublisherOptions {
+  readonly target: SnapshotTarget;
+  readonly contents: Contents;
+  readonly random: Random;
+  readonly verdict: Verdict;
+  readonly count: (what: string) => void;
+  /** The result tells whether the peer has reached the leader all the time since. */
+  readonly watchLeader: (peer: number) => () => boolean;
+}
+
+export const PUBLISHED = 'published';
+const NAMES = ['a', 'b', 'c', 'd'];
+
+export class Publisher {
+  readonly #options: PublisherOptions;
+  /** A step is added before it is asked for, and promised when it is acknowledged or seen. */
+  readonly #steps = new Timeline();
+  readonly #stored = new Set<Value>();
+  /** The newest two. */
+  #snapshots: { readonly id: string; readonly value: Value }[] = [];
+
+  constructor(options: PublisherOptions) {
+    this.#options = options;
+  }
+
+  /** Resolves when a load of a new version has SUCCEEDED. */
+  async publish(): Promise<void> {
+    const { target, contents, count } = this.#options;
+    const value = contents.next();
+    this.#stored.add(value);
+    for (const name of NAMES) target.store(`${PUBLISHED}/${name}`, contents.bytesOf(value));
+    // Readers get a while to see the new bytes too early.
+    await target.sleep(200);
+    this.#steps.add(value);
+    for (;;) {
+      const id = await target.publish(PUBLISHED).catch(() => undefined);
+      if (id === undefined) {
+        count('snapshots.failed');
+        await target.sleep(200);
+        continue;
+      }
+      this.#snapshots = [...this.#snapshots.slice(-1), { id, value }];
+      this.#steps.promise(this.#steps.position);
+      count('snapshots');
+      void this.#readEverywhere();
+      return;
+    }
+  }
+
+  /** Only in a calm cluster: a rollback without a response might still come after the next step. */
+  async rollBack(): Promise<void> {
+    const [older, newer] = this.#snapshots;
+    if (!older || !newer) return;
+    this.#steps.add(older.value);
+    await this.#options.target.rollBack(PUBLISHED, older.id);
+    this.#steps.promise(this.#steps.position);
+    this.#snapshots = [newer];
+    this.#options.count('rollbacks');
+    await this.#readEverywhere();
+  }
+
+  /** Reads one file, below the root or below the own path of a snapshot. */
+  async read(peer: number): Promise<void> {
+    const { target, contents, random, verdict, watchLeader } = this.#options;
+    const name = NAMES[randomInt(random, NAMES.length)]!;
+    const own = this.#snapshots[randomInt(random, 2 * NAMES.length)];
+    const key = own ? `${PUBLISHED}/.snapshot/${own.id}/${name}` : `${PUBLISHED}/${name}`;
+    const [promised, reachedLeader] = [this.#steps.promisedAt(peer), watchLeader(peer)];
+    const value = contents.valueIn(await target.read(peer, key));
+    const got = `peer ${peer} gave ${nameOf(value)} for ${key}`;
+    if (own) {
+      // A peer that does not know the snapshot yet takes its path for any other.
+      const isHeld = value === own.value || (value === ABSENT && !reachedLeader());
+      verdict('a snapshot stays', isHeld, () => `${got}, not ${nameOf(own.value)}`);
+      return;
+    }
+    if (!reachedLeader()) {
+      // It serves the snapshot that it knows, or, since the mount takes writes, what the store has.
+      verdict('one version', this.#stored.has(value), () => got);
+      return;
+    }
+    const position = this.#steps.find(promised, (step) => step === value);
+    verdict('one step', position >= 0, () => `${got}; ${this.#steps.describe(promised)}`);
+    this.#steps.promise(position);
+  }
+
+  /** Right after a step is the likeliest moment for the state before it. */
+  async #readEverywhere(): Promise<void> {
+    const { peerCount } = this.#options.target;
+    await Promise.allSettled(Array.from({ length: peerCount }, (_, peer) => this.read(peer)));
+  }
+}

@@ -1,0 +1,168 @@
+/**
+ * A history is made of rounds. Each loads the files, lets the clients work during one drawn fault or two,
+ * ends the faults, and waits until every peer shows what the store has.
+ */
+import { randomInt, type Random } from '../../src/base/random.ts';
+import { Checker, type Verdict, type Weather } from './checker.ts';
+import { Clients, KEYS, LOADED, SCHEDULED, VERSIONED } from './clients.ts';
+import { Contents } from './contents.ts';
+import { Publisher, type SnapshotTarget } from './publisher.ts';
+
+export type PeerFault = 'kill' | 'pause' | 'cut';
+type Undo = () => void | Promise<void>;
+
+/** A cluster with its store, and what can be done to them. */
+export interface Scene extends SnapshotTarget {
+  readonly segmentBytes: number;
+  /** The listener hears of each change at the moment when the store makes it. */
+  onStored(listener: (key: string, bytes: Uint8Array | undefined) => void): void;
+  /** Resolves when the load has SUCCEEDED. */
+  load(directory: string, replicas: number): Promise<void>;
+  schedule(directory: string, options: { readonly snapshot?: true }): Promise<void>;
+  leadingPeer(): Promise<number>;
+  strike(fault: PeerFault, peer: number): Undo | Promise<Undo>;
+  takeStoreAway(): Undo | Promise<Undo>;
+  /** Resolves when all members are up under one leader. */
+  calm(): Promise<void>;
+  nowMs(): number;
+}
+
+export interface RoundsOptions {
+  readonly random: Random;
+  readonly verdict: Verdict;
+  readonly count: (what: string) => void;
+  readonly say: (line: string) => void;
+}
+
+export interface Round {
+  /** `other` is a second peer, so that no quorum of three is left. */
+  readonly faults: readonly (readonly [PeerFault, 'leader' | 'follower' | 'other'] | 'store')[];
+  readonly forMs: number;
+}
+
+const PEER_FAULTS = ['kill', 'pause', 'cut'] as const;
+const REQUEST_PAUSE_MS = 25;
+const BEFORE_MS = 400;
+const AFTER_MS = 1_500;
+/** Beyond the time for which a store that was away is left alone. */
+const AGREE_MAX_MS = 90_000;
+
+export function drawRound(random: Random): Round {
+  const fault = () => PEER_FAULTS[randomInt(random, PEER_FAULTS.length)]!;
+  const first = [fault(), random.next() < 0.5 ? 'leader' : 'follower'] as const;
+  const lot = random.next();
+  const forMs = 500 + randomInt(random, 8_000);
+  if (lot < 0.1) return { faults: ['store'], forMs };
+  if (lot < 0.2) return { faults: [first, 'store'], forMs };
+  return { faults: lot < 0.4 ? [first, [fault(), 'other']] : [first], forMs };
+}
+
+export class Rounds implements Weather {
+  readonly #scene: Scene;
+  readonly #options: RoundsOptions;
+  readonly #checker: Checker;
+  readonly #contents: Contents;
+  readonly #clients: Clients;
+  readonly #publisher: Publisher;
+  /** Of this round, until the cluster is calm again. */
+  #struck = { peers: new Set<number>(), hasLeader: false, isStoreAway: false };
+
+  constructor(scene: Scene, options: RoundsOptions) {
+    this.#scene = scene;
+    this.#options = options;
+    const checker = (this.#checker = new Checker(this, options.verdict));
+    const contents = (this.#contents = new Contents(scene.segmentBytes));
+    const parts = { ...options, target: scene, checker, contents };
+    this.#publisher = new Publisher({ ...parts, watchLeader: (peer) => this.#watchLeader(peer) });
+    this.#clients = new Clients({ ...parts, readPublished: (peer) => this.#publisher.read(peer) });
+    scene.onStored((key, bytes) => {
+      checker.of(key).add(contents.valueIn(bytes));
+    });
+  }
+
+  watchQuorum(peer: number): () => boolean {
+    const { peers } = this.#struck;
+    return () => !peers.has(peer) && 2 * peers.size < this.#scene.peerCount;
+  }
+
+  /** Without a leader no peer knows that it is current, so one struck peer may be enough. */
+  watchKnowledge(): () => boolean {
+    const struck = this.#struck;
+    return () => !struck.isStoreAway || struck.peers.size === 0;
+  }
+
+  async begin(): Promise<void> {
+    for (const key of KEYS) this.#scene.store(key, this.#contents.bytesOf(this.#contents.next()));
+    this.#checker.settle();
+    await this.#scene.schedule(SCHEDULED, {});
+    await this.#scene.schedule(VERSIONED, { snapshot: true });
+    // Two, so that the first round can roll back.
+    await this.#publisher.publish();
+    await this.#publisher.publish();
+  }
+
+  async play({ faults, forMs }: Round): Promise<void> {
+    const scene = this.#scene;
+    const { random, say, count } = this.#options;
+    await scene.load(LOADED, 1 + randomInt(random, scene.peerCount));
+    const leader = await scene.leadingPeer();
+    const follower = (leader + 1 + randomInt(random, scene.peerCount - 1)) % scene.peerCount;
+    let isOver = false;
+    const working = this.#clients.run(() => isOver, REQUEST_PAUSE_MS);
+    await this.#publisher.rollBack();
+    const publishing = this.#publishUntil(() => isOver);
+    const undos: Undo[] = [];
+    for (const fault of faults) {
+      await scene.sleep(BEFORE_MS * (1 + random.next()));
+      if (fault === 'store') {
+        say('the store is away');
+        count('faults.store');
+        this.#struck.isStoreAway = true;
+        undos.push(await scene.takeStoreAway());
+        continue;
+      }
+      const [kind, who] = fault;
+      const other = this.#struck.peers.has(leader) ? follower : leader;
+      const peer = { leader, follower, other }[who];
+      say(`${kind} peer ${peer}, which ${peer === leader ? 'leads' : 'follows'}`);
+      count(`faults.${kind}`);
+      this.#struck.peers.add(peer);
+      this.#struck.hasLeader ||= peer === leader;
+      undos.push(await scene.strike(kind, peer));
+    }
+    await scene.sleep(forMs);
+    say('the faults end');
+    for (const undo of undos) await undo();
+    await scene.calm();
+    await scene.sleep(AFTER_MS);
+    isOver = true;
+    await publishing;
+    await working;
+    await this.#agree();
+    this.#struck = { peers: new Set(), hasLeader: false, isStoreAway: false };
+    count('rounds');
+  }
+
+  #watchLeader(peer: number): () => boolean {
+    const [struck, hadQuorum] = [this.#struck, this.watchQuorum(peer)];
+    return () => hadQuorum() && !struck.hasLeader;
+  }
+
+  async #publishUntil(isOver: () => boolean): Promise<void> {
+    while (!isOver()) await this.#publisher.publish();
+  }
+
+  /** Writes without a quorum, and those of a writer that died, have to reach every peer, too. */
+  async #agree(): Promise<void> {
+    const scene = this.#scene;
+    const untilMs = scene.nowMs() + AGREE_MAX_MS;
+    let left: string[];
+    do {
+      await scene.sleep(100);
+      left =
+        this.#clients.openCount > 0 ? ['a request is open'] : await this.#clients.differences();
+    } while (left.length > 0 && scene.nowMs() < untilMs);
+    this.#options.verdict('all agree', left.length === 0, () => left.slice(0, 5).join('; '));
+    if (left.length === 0) this.#checker.settle();
+  }
+}

@@ -1,0 +1,212 @@
+/**
+ * A simulated cluster for the checker of histories. A write takes the steps of production around a change
+ * of the simulated store; a killed peer may also lose power, or die
+ * between two of its next operations, or right after its next change of the store.
+ */
+import { sleep } from '../../../src/base/clock.ts';
+import { RingloadError, toRingloadError } from '../../../src/base/errors.ts';
+import { isActiveState } from '../../../src/cluster/job-record.ts';
+import { readRange } from '../../../src/files/door.ts';
+import { JOB_DEFAULTS, type JobSpec } from '../../../src/job/spec/spec.ts';
+import type { PeerFault, Scene } from '../../history/rounds.ts';
+import type { Life } from '../cluster/life.ts';
+import { SimCluster } from '../cluster/sim-cluster.ts';
+import { SEGMENT_BYTES } from '../cluster/sim-config.ts';
+import type { Services } from '../cluster/sim-peer.ts';
+import { MOUNT } from '../cluster/sim-ufs.ts';
+import { Chance } from '../raft/chance.ts';
+
+const GROUND = { electionTicks: 10, regionCount: 24, ufsLatencyMs: 20, steps: [] };
+const SNAPSHOT = { snapshot: true, keepSnapshots: 4, madeBy: '' } as const;
+const WAIT_MAX_MS = 120_000;
+
+const pathOf = (key: string): string => `${MOUNT}/${key}`;
+
+export class SimScene extends SimCluster implements Scene {
+  readonly peerCount: number;
+  readonly segmentBytes = SEGMENT_BYTES;
+  readonly #chance: Chance;
+  readonly #doomed = new Set<Life>();
+  #listener: (key: string, bytes: Uint8Array | undefined) => void = () => undefined;
+
+  constructor(seed: number, log?: (line: string) => void) {
+    super(seed, GROUND, log ? { log } : {});
+    this.#chance = new Chance(seed, 20);
+    this.peerCount = seed % 4 === 0 ? 5 : 3;
+    this.world.ufs.takesWrites = true;
+    for (let count = 0; count < this.peerCount; count++) this.addPeer();
+  }
+
+  put(peer: number, key: string, bytes: Buffer): Promise<void> {
+    return this.#write(peer, key, () => bytes);
+  }
+
+  delete(peer: number, key: string): Promise<void> {
+    return this.#write(peer, key, () => undefined);
+  }
+
+  copy(peer: number, source: string, key: string): Promise<void> {
+    return this.#write(peer, key, () => {
+      const found = this.world.ufs.current(pathOf(source));
+      if (!found) throw new RingloadError('ufs_not_found', `${source} does not exist`);
+      return found.bytes;
+    });
+  }
+
+  read(peer: number, key: string): Promise<Uint8Array | undefined> {
+    return this.#ask(peer, async ({ reader }) => {
+      const opened = await readRange(reader, pathOf(key)).catch((thrown: unknown) => {
+        if (toRingloadError(thrown).code !== 'ufs_not_found') throw thrown;
+      });
+      if (!opened) return undefined;
+      const chunks: Uint8Array[] = [];
+      for await (const chunk of opened.body) chunks.push(chunk.slice());
+      return Buffer.concat(chunks);
+    });
+  }
+
+  store(key: string, bytes: Uint8Array | undefined): void {
+    const { ufs } = this.world;
+    if (!bytes) ufs.delete(pathOf(key));
+    const version = bytes && ufs.put(pathOf(key), bytes).version;
+    this.world.say(`the store has ${key} as ${version ?? 'absent'}`);
+    this.#listener(key, bytes);
+  }
+
+  onStored(listener: (key: string, bytes: Uint8Array | undefined) => void): void {
+    this.#listener = listener;
+  }
+
+  load(directory: string, replicas: number): Promise<void> {
+    return this.#load(this.#specOf(directory, replicas));
+  }
+
+  async schedule(directory: string, options: { readonly snapshot?: true }): Promise<void> {
+    const spec = { ...this.#specOf(directory, 2), ...(options.snapshot && SNAPSHOT) };
+    const set = () => this.#ask(0, ({ schedules }) => schedules.set({ spec, everyMs: 1000 }));
+    await this.#waitFor(set, 'a schedule');
+  }
+
+  async publish(directory: string): Promise<string> {
+    await this.#load({ ...this.#specOf(directory, 2), ...SNAPSHOT });
+    return this.world.history.state.snapshots.get(pathOf(directory))!.current;
+  }
+
+  /** At the leader, whose response comes before the others know of the step. */
+  async rollBack(directory: string, id: string): Promise<void> {
+    const leader = await this.leadingPeer();
+    await this.#ask(leader, ({ snapshots }) => snapshots.rollBack(pathOf(directory), id));
+  }
+
+  async leadingPeer(): Promise<number> {
+    return this.peers.indexOf(await this.#waitFor(() => this.leader(), 'a leader'));
+  }
+
+  strike(fault: PeerFault, index: number): () => void {
+    const peer = this.peers[index]!;
+    const { life } = peer.running!;
+    if (fault === 'kill') {
+      if (this.#chance.hit(0.4)) this.#doomed.add(life);
+      else if (this.#chance.hit(0.5)) life.lightFuse(this.#chance.whole(1, 20));
+      else peer.crash(this.#chance.hit(0.5));
+      return () => {
+        peer.crash(false);
+        peer.start();
+      };
+    }
+    if (fault === 'pause') {
+      life.pause();
+      return () => life.resume();
+    }
+    const { network } = this.world;
+    const lines = this.peers
+      .filter((other) => other !== peer)
+      .flatMap(({ address }) => [
+        [address, peer.address] as const,
+        [peer.address, address] as const,
+      ]);
+    for (const [from, to] of lines) network.cut(from, to);
+    return () => {
+      for (const [from, to] of lines) network.mend(from, to);
+    };
+  }
+
+  takeStoreAway(): () => void {
+    this.world.ufs.isDead = true;
+    return () => (this.world.ufs.isDead = false);
+  }
+
+  async calm(): Promise<void> {
+    const isCalm = (): boolean =>
+      this.peers.every(({ services }) => {
+        const { cluster } = services ?? {};
+        if (!cluster || cluster.leader() !== this.leader()?.id) return false;
+        const members = [...cluster.state.current.members.values()];
+        const isUp = members.filter(({ state }) => state === 'up').length === this.peerCount;
+        return isUp && cluster.leader() !== undefined;
+      });
+    await this.#waitFor(isCalm, 'every member to be up');
+  }
+
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.world.time.after(ms, resolve));
+  }
+
+  nowMs(): number {
+    return this.world.time.nowMs;
+  }
+
+  async #load(spec: JobSpec): Promise<void> {
+    const submit = () =>
+      this.#ask(this.peers.indexOf(this.leader()!), ({ jobs }) => jobs.submit(spec));
+    const { jobId } = await this.#waitFor(submit, 'a load to be accepted');
+    const job = () => this.world.history.state.jobs.get(jobId)!;
+    await this.#waitFor(() => !isActiveState(job().state), 'the end of a load');
+    if (job().state !== 'SUCCEEDED') throw new Error(`a load: ${JSON.stringify(job())}`);
+  }
+
+  #specOf(directory: string, replicaCount: number): JobSpec {
+    const path = pathOf(directory);
+    return { ...JOB_DEFAULTS, path, segmentSizeBytes: SEGMENT_BYTES, batchSize: 2, replicaCount };
+  }
+
+  #write(peer: number, key: string, bytesOf: () => Uint8Array | undefined): Promise<void> {
+    return this.#ask(peer, async ({ order }, life) => {
+      const notice = await order.writes.begin([pathOf(key)]);
+      const wayMs = () => sleep(life.clock, this.#chance.between(1, 30));
+      let mayHaveChanged = false;
+      try {
+        await wayMs();
+        if (!life.begin() || this.world.ufs.isDead) throw new Error('the store was not reached');
+        this.store(key, bytesOf());
+        mayHaveChanged = true;
+        if (this.#doomed.has(life)) this.peers[peer]!.crash(false);
+        await wayMs();
+      } finally {
+        if (!life.isOver) await notice.end(mayHaveChanged);
+      }
+    });
+  }
+
+  /** A paused process takes the request when it goes on; one that ends fails it. */
+  #ask<T>(peer: number, request: (services: Services, life: Life) => Promise<T>): Promise<T> {
+    const { services, life } = this.peers[peer]?.running ?? {};
+    if (!services || !life) return Promise.reject(new Error('the peer does not run'));
+    const response = new Promise<T>((resolve) => {
+      life.deliver(() => resolve(request(services, life)));
+    });
+    return Promise.race([life.ended, response]);
+  }
+
+  async #waitFor<T>(
+    probe: () => T | false | undefined | Promise<T>,
+    what: string,
+  ): Promise<Awaited<T>> {
+    for (const untilMs = this.nowMs() + WAIT_MAX_MS; this.nowMs() < untilMs;) {
+      const found = await Promise.resolve(probe()).catch(() => undefined);
+      if (found !== undefined && found !== false) return found;
+      await this.sleep(50);
+    }
+    throw new Error(`waited in vain for ${what}`);
+  }
+}

@@ -1,0 +1,8 @@
+import type { Clock } from '../../src/base/clock.ts';
+import { RequestControl } from '../../src/data/control/request-control.ts';
+import { systemClock } from '../../src/node/system.ts';
+
+/** The controllers of a peer without settings. */
+export function newControl(clock: Clock = systemClock): RequestControl {
+  return new RequestControl({ clock, startCount: 16, maxCount: 1024 });
+}

@@ -1,0 +1,72 @@
+/** The snapshots that a directory is in, newest first, with who holds them and a button to go back. */
+import type { JSX } from 'preact';
+import { formatSize, plural } from '../../src/cli/format.ts';
+import type { SnapshotStatus } from '../../src/http/snapshot-services.ts';
+import { ask, query } from '../state/api.ts';
+import { useAnswer, useDeed } from '../state/use-answer.ts';
+import { ago } from '../words/time.ts';
+import { Problem } from './problem.tsx';
+
+export function Snapshots({
+  path,
+  turn,
+  onChange,
+}: {
+  readonly path: string;
+  /** Another number reads the snapshots again. */
+  readonly turn: number;
+  readonly onChange: () => void;
+}): JSX.Element | null {
+  const address = `v1/snapshots${query({ path })}`;
+  const { value } = useAnswer<{ readonly snapshots: readonly SnapshotStatus[] }>(address, turn);
+  const { run, isBusy, error } = useDeed();
+  const all = value?.snapshots ?? [];
+  if (!all[0]) return null;
+  const { root } = all[0];
+  const rollBack = (id: string): void => {
+    const effect = 'A running load of it stops, and its schedule pauses.';
+    if (!confirm(`Show snapshot ${id} to all readers of ${root}? ${effect}`)) return;
+    run(async () => {
+      await ask('v1/snapshots/rollback', { method: 'POST', body: { path: root, id } });
+      onChange();
+    });
+  };
+  return (
+    <section aria-labelledby="snapshots-title">
+      <h2 id="snapshots-title">Snapshots{root !== path && ` of ${root}`}</h2>
+      <ul class="card rows">
+        {all
+          .toReversed()
+          .map(({ id, current, createdAtMs, fileCount, bytes, holders, path: own }) => (
+            <li key={id} class="snapshot-row">
+              <span class="path" title={own}>
+                {id}
+              </span>
+              <span class="soft" title={new Date(createdAtMs).toLocaleString()}>
+                {ago(createdAtMs)}, {plural(fileCount, 'file')}, {formatSize(bytes)}
+              </span>
+              {current ? (
+                <span class="is-good">current</span>
+              ) : (
+                <button
+                  type="button"
+                  disabled={isBusy}
+                  onClick={() => {
+                    rollBack(id);
+                  }}
+                >
+                  Roll back to it
+                </button>
+              )}
+              {holders.length > 0 && (
+                <span class="snapshot-holders soft">
+                  held by {holders.map(({ name }) => name).join(', ')}
+                </span>
+              )}
+            </li>
+          ))}
+      </ul>
+      {error && <Problem error={error} />}
+    </section>
+  );
+}
