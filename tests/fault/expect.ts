@@ -113,6 +113,17 @@ export function expectFewFetches(
   t.true(fetches - segments <= allowance.repeatedMaxCount, context);
 }
 
+/**
+ * Requests that peers have sent again, because the origin held them for seconds. They have brought no
+ * bytes. Released builds send none again.
+ */
+export async function replacedCountOf({ cluster }: Stage): Promise<number> {
+  const name = 'ringload_connections_replaced_total';
+  return sum(
+    await Promise.all(cluster.peers.map(async (peer) => (await metricOf(peer, name)) || 0)),
+  );
+}
+
 /** What was asked for more than once, and when, in milliseconds since the first request. */
 function repeatedOf({ stage, files }: Load): string {
   const gets = stage.origin.getsBelow(files.prefix);

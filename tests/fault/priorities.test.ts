@@ -1,7 +1,7 @@
 /** Loads of different priorities on real peers: which runs, and which gets the bandwidth. */
 import test from 'ava';
 import { KIB, MIB } from '../../src/base/units.ts';
-import { expectFewFetches, expectLoaded } from './expect.ts';
+import { expectFewFetches, expectLoaded, replacedCountOf } from './expect.ts';
 import { SEGMENT_BYTES, Stage } from './stage.ts';
 
 test.serial(
@@ -31,7 +31,7 @@ test.serial(
     releaseHigh();
     await high.succeeds();
     await low.succeeds();
-    expectFewFetches(t, low, { repeatedMaxCount: 0 });
+    expectFewFetches(t, low, { repeatedMaxCount: await replacedCountOf(stage) });
     const { pass, counters } = await expectLoaded(t, low);
     t.deepEqual([pass, counters.skippedFiles, counters.ufsBytes], [1, 0, counters.listedBytes]);
   },

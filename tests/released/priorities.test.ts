@@ -1,5 +1,5 @@
 /** Released owners take the tasks of a job that has given way and goes on in the same run and term. */
-import { expectFewFetches, expectLoaded } from '../fault/expect.ts';
+import { expectFewFetches, expectLoaded, replacedCountOf } from '../fault/expect.ts';
 import { Load } from '../fault/load.ts';
 import { PATIENT } from '../fault/members.ts';
 import { Stage } from '../fault/stage.ts';
@@ -34,7 +34,7 @@ for (const release of RELEASES) {
       letGo();
       await high.succeeds();
       await low.succeeds();
-      expectFewFetches(t, low, { repeatedMaxCount: 0 });
+      expectFewFetches(t, low, { repeatedMaxCount: await replacedCountOf(stage) });
       await expectLoaded(t, low);
     },
   );

@@ -204,11 +204,15 @@ export class Exchange implements ResponseHandler, BodyTaker {
     });
   }
 
-  /** Ends the exchange when it exceeds a timeout. @returns true when it did */
-  check(nowMs: number): boolean {
-    if (this.#restCount > 0 || !this.#isLate(nowMs)) return false;
+  /**
+   * Ends the exchange when it exceeds a timeout.
+   * @param stalledMs time since the last call in which this thread could not hear the other side
+   */
+  check(nowMs: number, stalledMs: number): void {
+    this.#sentMs = Math.min(nowMs, this.#sentMs + stalledMs);
+    this.#windowMs = Math.min(nowMs, this.#windowMs + stalledMs);
+    if (this.#restCount > 0 || !this.#isLate(nowMs)) return;
     this.#connection.close('a timeout has passed', 'ETIMEDOUT');
-    return true;
   }
 
   /** A reader waits for the body now. */

@@ -22,6 +22,8 @@ const PATIENCE_MS = 30_000;
  */
 export const UNWRITTEN_MAX_BYTES = 8 * LARGE_BUFFER_BYTES;
 const KEPT_MS = 10_000;
+/** Time between two checks beyond this is a stall of the thread, and counts for no timeout. */
+const CHECK_GAP_MAX_MS = 400;
 /** Lanes beyond the limit for an order that would wait for those of a lower priority to end. */
 const URGENT_EXTRA_COUNT = 4;
 
@@ -85,6 +87,7 @@ export class LaneSet {
   /** The lowest weight that had a lane since the last sample. */
   #leastWeight = Infinity;
   #usedMs = 0;
+  #checkedMs: number;
   /** Of orders that have given their lane back and have no report yet. */
   #unwrittenBytes = 0;
 
@@ -93,6 +96,7 @@ export class LaneSet {
     this.#name = name;
     this.#endpoint = endpoint;
     this.#meter = new RequestMeter(limit, parts.nowMs());
+    this.#checkedMs = parts.nowMs();
     this.#parts = parts;
   }
 
@@ -155,7 +159,9 @@ export class LaneSet {
     meter.payingCount = payingCount;
     const slow = this.#stragglers.find(lanes, meter.limit, nowMs);
     for (const { exchange } of slow) exchange.replace();
-    for (const { exchange } of lanes) exchange.check(nowMs);
+    const stalledMs = Math.max(0, nowMs - this.#checkedMs - CHECK_GAP_MAX_MS);
+    this.#checkedMs = nowMs;
+    for (const { exchange } of lanes) exchange.check(nowMs, stalledMs);
     this.startWaiting();
     const orderCount = this.#busy.size + this.#waiting.length;
     if (orderCount === 0 && sample.requestMs === 0) return undefined;
