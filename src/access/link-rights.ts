@@ -15,7 +15,7 @@ import { RingloadError, toRingloadError } from '../base/errors.ts';
 import { isAmong } from '../ufs/path.ts';
 import type { LinkLimit, UnderStores } from '../ufs/under-store.ts';
 import type { Principal } from './principal.ts';
-import { kindOf } from '../stores/table.ts';
+import { hasLinks } from '../stores/table.ts';
 import { livePathOf } from '../base/snapshot-path.ts';
 
 /** The path that links lead this one to now. Undefined if they leave the mount. Never rejects. */
@@ -39,10 +39,6 @@ export function linkResolver(stores: UnderStores, clock: Clock): ResolveLinks {
     ).catch((thrown: unknown) =>
       toRingloadError(thrown).code === 'ufs_forbidden' ? undefined : path,
     );
-}
-
-function hasLinks(path: string): boolean {
-  return kindOf(path)?.isDirectory === true;
 }
 
 /** Whether the record alone shows that no link leads a file outside the paths of the principal. */

@@ -14,13 +14,13 @@ import type { ClusterState } from '../cluster/cluster-state.ts';
 import { isActiveState, type JobRecord, rootsOf } from '../cluster/job-record.ts';
 import type { FilePage } from '../files/door.ts';
 import type { LeftOut } from '../files/names.ts';
-import { kindOf } from '../stores/table.ts';
+import { hasLinks, kindOf } from '../stores/table.ts';
 import { browseByList, isWithinLimit, keptPage, pagesOf } from '../ufs/browse.ts';
 import { isAtOrBelow } from '../ufs/path.ts';
 import type { BrowsePage, BrowseRequest, ListPage, ListRequest } from '../ufs/under-store.ts';
 
 export interface KnownNamesOptions {
-  readonly state: () => Pick<ClusterState, 'jobs' | 'lastFree'>;
+  readonly state: () => Pick<ClusterState, 'jobs' | 'lastFree' | 'changes'>;
   /** Records of the whole cluster below a path, in order, 1,000 at most. */
   readonly list: (request: ScanRequest, leftOut?: LeftOut) => Promise<FilePage>;
   /** The members that `list` asks. */
@@ -178,7 +178,8 @@ export class KnownNames {
 
   #counted({ job, root }: { readonly job: JobRecord; readonly root: string }): Promise<boolean> {
     const atMs = this.#options.clock.nowMs();
-    const view = this.#view();
+    // A change anywhere in its mount may take away the record of a symbolic link.
+    const view = `${this.#view()} ${hasLinks(root) ? this.#options.state().changes.last : ''}`;
     const kept = this.#counts.get(root);
     const isSame = kept?.job === job && kept.view === view;
     if (isSame && atMs - kept.atMs < COUNT_KEPT_MS) return kept.isComplete;

@@ -7,12 +7,13 @@ interface Source {
   onChange(listener: () => void): unknown;
 }
 
-/** `afterChange`, `isDoubted` and `space` as in `FileRecord`. */
+/** As in `FileRecord`. */
 interface Stamped {
   readonly path: string;
   readonly afterChange?: number;
   readonly isDoubted?: true;
   readonly space?: string;
+  readonly linkTarget?: string | undefined;
 }
 
 export interface LaterChanges {
@@ -64,10 +65,18 @@ export class ChangesInForce {
   }
 
   /** Whether the file may have changed after its load: the record counts only if the store confirms it. */
-  doubts({ path, afterChange = 0, isDoubted, space }: Stamped): boolean {
+  doubts(record: Stamped): boolean {
+    const { path, afterChange = 0, isDoubted, space } = record;
     // No change alters a snapshot.
     if (space !== undefined) return false;
-    return isDoubted ?? (this.log.last > afterChange && this.numberOf(path) > afterChange);
+    if (isDoubted) return true;
+    if (this.log.last <= afterChange) return false;
+    return this.numberOf(path) > afterChange || this.doubtsTarget(record);
+  }
+
+  /** Whether the file that symbolic links lead to may have changed after the load. */
+  doubtsTarget({ linkTarget, afterChange = 0 }: Stamped): boolean {
+    return !!linkTarget && this.numberOf(linkTarget) > afterChange;
   }
 
   /** Whether this very file was changed after its load had begun. */

@@ -38,6 +38,11 @@ export class Currency {
     return lease.mountOf(path) === undefined || lease.leftMs > 0;
   }
 
+  /** Whether a write of another path may change the file: it is reached through a symbolic link. */
+  followsWrites({ path, linkTarget }: { path: string; linkTarget?: string }): boolean {
+    return !!linkTarget && this.#options.lease.mountOf(path) !== undefined;
+  }
+
   /** What `ask` gets from the store. Undefined: the store cannot tell. @throws ufs_not_found */
   async fromStore<T>(path: string, ask: () => Promise<T>): Promise<T | undefined> {
     const { lease, clock, onRead } = this.#options;

@@ -61,7 +61,7 @@ export interface FileFinderOptions {
   /** The ordered changes of files. Absent: there are none. */
   readonly changes?: { isOpen(path: string): boolean; doubts(record: FileRecord): boolean };
   /** Absent: this peer knows of all changes. */
-  readonly currency?: Pick<Currency, 'isCurrent' | 'fromStore'>;
+  readonly currency?: Pick<Currency, 'isCurrent' | 'fromStore' | 'followsWrites'>;
   /** Paths of writes that this peer was told of outside that order. Absent: no such writes. */
   readonly written?: Pick<WrittenPaths, 'stateOf' | 'trusts'>;
 }
@@ -126,7 +126,9 @@ export class FileFinder {
     const { record, isOwn } = await this.#cachedRecord(path);
     if (record && isCorrupt(record)) return this.#otherVersionThan(record);
     const written = this.#options.written?.stateOf(path);
-    if (written === 'open' || changes?.isOpen(path)) return this.#validate(path, record, 0);
+    const isLinked = record !== undefined && currency?.followsWrites(record) === true;
+    const isOpen = changes?.isOpen(path) === true || changes?.isOpen(record?.linkTarget ?? '');
+    if (written === 'open' || isOpen) return this.#validate(path, record, 0);
     if (!isCurrent) {
       const found = await currency.fromStore(path, () => this.#validate(path, record, 0));
       if (found) return found;
@@ -139,7 +141,7 @@ export class FileFinder {
     // Where the rule says that files never change, the first answer of the store is valid for ever.
     const maxAgeMs = said === 'immutable' ? Infinity : (this.#options.metadataMaxAgeMs ?? 0);
     const found = await this.#statImmutable(path, record, maxAgeMs);
-    const isServed = isOwn && record?.version !== this.#incomplete.get(path);
+    const isServed = isOwn && !isLinked && record?.version !== this.#incomplete.get(path);
     return mark && isServed ? { ...found, mark } : found;
   }
 
@@ -184,10 +186,12 @@ export class FileFinder {
    * peer, until {@link SharedRecords} forgets it.
    */
   isServed(record: FileRecord): boolean {
-    const { written, changes, placement, stores } = this.#options;
+    const { written, changes, currency, placement, stores } = this.#options;
     const { path, version } = record;
     if (!stores.mounts.some((mount) => isAtOrBelow(mount, path))) return false;
     if (!this.mayTrustCaches(path) || isCorrupt(record)) return false;
+    // A change makes the threads forget its own path only.
+    if (currency?.followsWrites(record)) return false;
     if (changes && (changes.isOpen(path) || changes.doubts(record))) return false;
     if (written?.stateOf(path) !== undefined || this.#incomplete.get(path) === version)
       return false;

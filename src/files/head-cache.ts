@@ -11,6 +11,7 @@
 import { BoundedMap } from '../base/bounded-map.ts';
 import type { Clock } from '../base/clock.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
+import { hasLinks } from '../stores/table.ts';
 import { isAtOrBelow } from '../ufs/path.ts';
 import type { UfsObject } from '../ufs/under-store.ts';
 
@@ -41,6 +42,8 @@ export class HeadCache {
   readonly #entries = new BoundedMap<string, Entry>(ENTRY_MAX_COUNT);
   /** Answers to questions from before this time are not remembered. */
   #forgotMs = Number.NEGATIVE_INFINITY;
+  /** When a file of a store with symbolic links was last forgotten. Any link may lead to it. */
+  #targetForgotMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock, ask: (path: string) => Promise<UfsObject>) {
     this.#clock = clock;
@@ -53,7 +56,8 @@ export class HeadCache {
     const nowMs = this.#clock.nowMs();
     const entry = this.#entries.get(path);
     const entryMaxAgeMs = entry?.object ? maxAgeMs : Math.min(maxAgeMs, absentMaxAgeMs);
-    if (entry && !isOutdated(entry, loadedVersion) && nowMs - entry.askedMs < entryMaxAgeMs) {
+    const isFresh = entry !== undefined && nowMs - entry.askedMs < entryMaxAgeMs;
+    if (isFresh && !isOutdated(entry, loadedVersion) && !this.#mayLeadToForgotten(path, entry)) {
       this.#entries.use(path);
       if (entry.object) return entry.object;
       throw new RingloadError(
@@ -86,14 +90,21 @@ export class HeadCache {
   }
 
   forget(path: string): void {
+    if (hasLinks(path)) this.#targetForgotMs = this.#clock.nowMs();
     this.#entries.set(path, { askedMs: this.#clock.nowMs(), isForgotten: true });
   }
 
   /** Forgets all files at or below `root`. Answers to questions under way are ignored, too. */
   forgetBelow(root: string): void {
     this.#forgotMs = this.#clock.nowMs();
+    if (hasLinks(root)) this.#targetForgotMs = this.#forgotMs;
     for (const path of [...this.#entries.keys()])
       if (isAtOrBelow(root, path)) this.#entries.delete(path);
+  }
+
+  #mayLeadToForgotten(path: string, { askedMs, object }: Entry): boolean {
+    if (askedMs > this.#targetForgotMs) return false;
+    return object ? !!object.linkTarget : hasLinks(path);
   }
 
   #remember(path: string, entry: Entry): void {

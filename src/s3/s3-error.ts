@@ -2,7 +2,7 @@
  * The errors that S3 clients get: a table of S3's error codes, and the conversion of Ringload's errors
  * to these codes.
  */
-import { toRingloadError, type ErrorCode, type RingloadError } from '../base/errors.ts';
+import { toRingloadError, type ErrorCode } from '../base/errors.ts';
 import type { Field } from '../base/http/header-map.ts';
 
 /** HTTP status and default message of each error code. */
@@ -169,12 +169,4 @@ export function toWriteError(thrown: unknown): S3Error {
     return new S3Error('PreconditionFailed', error.message, { cause: error });
   }
   return toS3Error(error);
-}
-
-/** Whether the store refused the write without changing anything. */
-export function isRefusal(thrown: unknown): boolean {
-  const { details }: RingloadError = toRingloadError(thrown);
-  const status = details['status'];
-  if (typeof status !== 'number' || status < 400) return false;
-  return status === 501 || (status < 500 && status !== 408 && status !== 409 && status !== 429);
 }

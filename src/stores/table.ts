@@ -52,3 +52,8 @@ export function respelled(text: string): string {
 export function isOwnFile(path: string): boolean {
   return kindOf(path)?.isOwnFile?.(path) === true;
 }
+
+/** Whether symbolic links may lead this path to another one. */
+export function hasLinks(path: string): boolean {
+  return kindOf(path)?.isDirectory === true;
+}

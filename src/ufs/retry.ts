@@ -10,6 +10,7 @@ import type { StopSignal } from '../base/stop-signal.ts';
 import type { RingloadError } from '../base/errors.ts';
 import { jitter, type Random } from '../base/random.ts';
 import { cancellation, throwIfCancelled } from './cancel.ts';
+import { inDoubt, leftUntouched } from './write-outcome.ts';
 
 /** An error with its error code, and whether the call may be tried again. */
 export interface Failure {
@@ -62,6 +63,8 @@ export class RetryLoop {
   #count = 0;
   #wasCorrected = false;
   #wasMoved = false;
+  /** The store may have carried out an earlier attempt. */
+  #mayHaveArrived = false;
 
   constructor(policy: RetryPolicy) {
     this.#policy = policy;
@@ -84,8 +87,9 @@ export class RetryLoop {
     const { waitMs = 0 } = failure;
     const isOver = this.#count >= retryMaxCount || waitMs > retryDelayMaxMs;
     if (failure.again === 'never' || isOver || !this.#mayRetry(failure)) {
-      throw failure.error;
+      throw this.#mayHaveArrived ? inDoubt(failure.error) : failure.error;
     }
+    this.#mayHaveArrived ||= !leftUntouched(failure.error);
     const factor = failure.again === 'later' ? THROTTLED_FACTOR : 1;
     const delayMs = backoff(++this.#count, retryDelayMs * factor, retryDelayMaxMs);
     try {

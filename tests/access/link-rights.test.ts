@@ -2,6 +2,7 @@ import test from 'ava';
 import { LinkRights, staysWithin } from '../../src/access/link-rights.ts';
 import type { Principal } from '../../src/access/principal.ts';
 import { KnownNames } from '../../src/cached/known-names.ts';
+import { NO_CHANGES } from '../../src/cluster/changes.ts';
 import { systemClock } from '../support/ufs-dependencies.ts';
 
 const principal: Principal = { name: 'a', role: 'read', paths: ['file:///d/A', 's3://b/A'] };
@@ -49,7 +50,7 @@ test('link rights: a listing from the caches names nothing behind a foreign link
     { ...facts, path: 'file:///d/A/own', linkTarget: '' },
   ];
   const names = new KnownNames({
-    state: () => ({ jobs: new Map(), lastFree: 0 }),
+    state: () => ({ jobs: new Map(), lastFree: 0, changes: NO_CHANGES }),
     // One record for each page.
     list: ({ after = '' }) => {
       const [first, second] = records.filter(({ path }) => path > after);

@@ -6,6 +6,8 @@
  * it. A record that comes late is flagged as it is stored, and `RecordSweep` sees to those that are
  * there. So the catalogue can vouch for a record under a mark of its directory: it hands the record out
  * with the number `swept`, and no peer doubts it.
+ *
+ * No sweep finds the symbolic links to a changed file. Their records are flagged as they are read.
  */
 import type { JobId } from '../../base/ids.ts';
 import type {
@@ -100,10 +102,8 @@ export class SweptCatalog implements FileCatalog {
    */
   judged(record: FileRecord, swept = this.swept): FileRecord {
     if (!this.#changes.doubts(record)) return record;
-    if (!record.isDoubted && this.#changes.numberOf(record.path) <= swept) {
-      return { ...record, afterChange: swept };
-    }
-    if (record.isDoubted) this.onDoubted(record.path);
+    if (record.isDoubted ?? this.#changes.doubtsTarget(record)) this.onDoubted(record.path);
+    else if (this.#changes.numberOf(record.path) <= swept) return { ...record, afterChange: swept };
     return { ...record, isDoubted: true };
   }
 
@@ -155,8 +155,8 @@ export class SweptCatalog implements FileCatalog {
   /** The record with the flag that its number calls for. The same object if it has that. */
   #admitted(record: FileRecord): FileRecord {
     if (record.space !== undefined) return record;
-    const { path, afterChange = 0 } = record;
-    const isDoubted = this.#changes.doubts({ path, afterChange });
+    const { path, afterChange = 0, linkTarget } = record;
+    const isDoubted = this.#changes.doubts({ path, afterChange, linkTarget });
     if (isDoubted) this.onDoubted(path);
     if (isDoubted === (record.isDoubted ?? false)) return record;
     const { isDoubted: _, ...plain } = record;

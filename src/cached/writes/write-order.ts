@@ -27,6 +27,8 @@ export interface WriteOrderOptions {
   /** Whether all members know ordered changes. */
   readonly mayOrder: () => boolean;
   readonly mountOf: (path: string) => string | undefined;
+  /** Where those of the paths lead that are symbolic links. */
+  readonly targetsOf: (paths: readonly string[]) => Promise<readonly string[]>;
   /** Called for a write that ends before it is ordered. */
   readonly onUnordered: (paths: readonly string[]) => void;
 }
@@ -56,6 +58,20 @@ export class WriteOrder {
 
   /** Resolves when the store may be touched. */
   async begin(paths: readonly string[]): Promise<Notice> {
+    const { queue, mayOrder, targetsOf } = this.#options;
+    const notice = await this.#begin(paths);
+    const targets = await targetsOf(paths);
+    if (targets.length === 0) return notice;
+    return {
+      // Links that led through a replaced link know only its target. A mark has them compared.
+      end: async (mayHaveChanged) => {
+        const marks = mayHaveChanged && mayOrder() ? inSteps('trees', targets) : [];
+        await Promise.all([queue.add(marks), notice.end(mayHaveChanged)]);
+      },
+    };
+  }
+
+  async #begin(paths: readonly string[]): Promise<Notice> {
     const { queue, notifier, mayOrder, onUnordered } = this.#options;
     if (!mayOrder()) {
       const notice = await notifier.begin(paths);

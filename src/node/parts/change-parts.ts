@@ -2,6 +2,7 @@
  * Opens the order of changes on this peer: its lease, its catalogue as changes leave it, and the steps of
  * writes. Works over any transport and any files.
  */
+import { linkResolver } from '../../access/link-rights.ts';
 import { withTimeout } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
@@ -27,6 +28,7 @@ import type { WrittenPaths } from '../../files/written-paths.ts';
 import type { ClusterParts } from '../../member/cluster-parts.ts';
 import type { Metrics } from '../../obs/metrics.ts';
 import { votersSeen } from '../../services/health-service.ts';
+import { hasLinks } from '../../stores/table.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
 import type { Closer } from '../closer.ts';
 import type { LocalParts } from './local-parts.ts';
@@ -118,12 +120,21 @@ export function openChangeParts(context: Context): ChangeParts {
     const { count, reachableCount } = votersSeen({ ...sight, voters: consensus.status().voters });
     return 2 * reachableCount > count;
   };
+  const resolve = linkResolver(stores, clock);
+  const targetOf = async (path: string): Promise<string | undefined> => {
+    const target = await resolve(path);
+    return target === path ? undefined : target;
+  };
   const writes = new WriteOrder({
     queue: closer.own('order of changes', new ChangeQueue({ ...parts, reachesMajority })),
     notifier,
     journal: files.unordered,
     mayOrder,
     mountOf: (path) => lease.mountOf(path),
+    targetsOf: async (paths) => {
+      const targets = await Promise.all(paths.filter(hasLinks).map(targetOf));
+      return targets.flatMap((target) => target ?? []);
+    },
     onUnordered: () => {
       metrics.count('writes_unordered_total', {});
     },

@@ -8,7 +8,8 @@ import type {
 import { type LongAnswer, type S3Answer, xmlAnswer } from '../message.ts';
 import { partNumberFrom } from '../parameters.ts';
 import { queryValue } from '../target.ts';
-import { isRefusal, S3Error } from '../s3-error.ts';
+import { isRefusal } from '../../ufs/write-outcome.ts';
+import { S3Error } from '../s3-error.ts';
 import { CopySource, NEVER_ABORTS } from './copy-source.ts';
 import { checkObjectChecksum, type StoredPart } from './object-checksum.ts';
 import { conditionFields, digestFields, objectFields, sizeFields } from './write-fields.ts';

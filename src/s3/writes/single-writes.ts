@@ -1,6 +1,7 @@
 /** Writes that take one request: PutObject, CopyObject, DeleteObject and DeleteObjects. */
 import { createHash } from 'node:crypto';
 import { forEachAtOnce } from '../../base/work-limit.ts';
+import { leftUntouched } from '../../ufs/write-outcome.ts';
 import type { Call } from '../authenticator.ts';
 import type { Bucket } from '../buckets.ts';
 import { xmlAnswer, type LongAnswer, type S3Answer } from '../message.ts';
@@ -76,17 +77,18 @@ export async function deleteObjects(
     }
   }
   const paths = subjects.map(({ path }) => path);
+  let untouchedCount = 0;
   const remove = async ({ path, name: { key }, writer }: Subject): Promise<void> => {
     try {
       await writer.delete(path, NEVER_ABORTS);
       outcomes.set(key, { key });
     } catch (thrown) {
+      if (leftUntouched(thrown)) untouchedCount += 1;
       outcomes.set(key, { key, error: toWriteError(thrown) });
     }
   };
-  await noticed(options, paths, undefined, () =>
-    forEachAtOnce(subjects, DELETES_IN_FLIGHT, remove),
-  );
+  const removeAll = () => forEachAtOnce(subjects, DELETES_IN_FLIGHT, remove);
+  await noticed(options, paths, undefined, removeAll, () => untouchedCount < paths.length);
   const told = keys.flatMap((key) => outcomes.get(key) ?? []);
   return xmlAnswer(200, deletedXml(told, isQuiet));
 }

@@ -7,10 +7,11 @@ import { kindOf } from '../../stores/table.ts';
 import { mountOf } from '../../ufs/path.ts';
 import type { StoreWriter, WriteAnswer } from '../../ufs/store-writer.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
+import { leftUntouched } from '../../ufs/write-outcome.ts';
 import { principalOf, type Call } from '../authenticator.ts';
 import { pathOf, type Bucket } from '../buckets.ts';
 import { type LongAnswer, type S3Answer, xmlAnswer } from '../message.ts';
-import { isRefusal, S3Error, toWriteError } from '../s3-error.ts';
+import { S3Error, toWriteError } from '../s3-error.ts';
 import { OBJECT_MAX_BYTES, type CopySource } from './copy-source.ts';
 import { Payload, type PayloadParts } from './payload.ts';
 import { copyXml } from './write-xml.ts';
@@ -98,6 +99,7 @@ export function refused(mount: string): S3Error {
 
 /**
  * Writes, and tells all peers before and after the write.
+ * @param mayHaveChanged is asked when `write` has resolved
  * @throws the error of the write, after no peer serves the version that the write may have replaced
  */
 export async function noticed<T>(
@@ -105,16 +107,17 @@ export async function noticed<T>(
   paths: readonly string[],
   payload: Payload | undefined,
   write: () => Promise<T>,
+  mayHaveChanged: () => boolean = () => true,
 ): Promise<T> {
   if (paths.length === 0) return write();
   const notice = await options.notices.begin(paths);
   try {
     const result = await write();
-    await notice.end(true);
+    await notice.end(mayHaveChanged());
     return result;
   } catch (thrown) {
     // If a body fails a check, its last piece is never sent, so the store has not changed.
-    const isUntouched = payload?.isComplete === false || isRefusal(thrown);
+    const isUntouched = payload?.isComplete === false || leftUntouched(thrown);
     await notice.end(!isUntouched);
     throw thrown;
   }

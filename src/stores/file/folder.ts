@@ -168,7 +168,7 @@ export class MountedFolder {
     const location = name && (await scope.race(resolved(name)).catch(unlessMissing));
     if (location !== undefined) return location === '/' ? '' : location;
     const message = `cannot ${scope.action}: the directory of ${this.#mountPath} does not exist`;
-    throw new RingloadError('ufs_unavailable', message);
+    throw new RingloadError('ufs_unavailable', message, { details: { cause: 'ENOENT' } });
   }
 
   /**

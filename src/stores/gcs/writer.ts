@@ -6,6 +6,7 @@ import { randomUUID } from 'node:crypto';
 import { RingloadError } from '../../base/errors.ts';
 import type { CompleteRequest, CopyRequest, PutRequest } from '../../ufs/store-writer.ts';
 import type { StoreWriter, WriteAnswer, WriteField } from '../../ufs/store-writer.ts';
+import { inDoubt } from '../../ufs/write-outcome.ts';
 import { badResponse, unlessMissing } from '../kit/failures.ts';
 import { jsonOf, type HttpStore } from '../kit/http-store.ts';
 import { namesOf } from '../kit/key-store.ts';
@@ -106,9 +107,10 @@ export class GcsWriter extends XmlUploads<Store> implements StoreWriter {
     });
     const { headers } = await super.complete({ path, uploadId, parts, fields: [] }, signal);
     const generation = headers?.['x-goog-generation'];
-    return writtenAs(
-      generation ? { version: versionOf(generation) } : await this.store.stat(path, signal),
-    );
+    if (generation) return writtenAs({ version: versionOf(generation) });
+    return this.store.stat(path, signal).then(writtenAs, (thrown: unknown) => {
+      throw inDoubt(thrown);
+    });
   }
 
   protected to(path: string, query: string, fields: readonly WriteField[]): StoreRequest {

@@ -207,12 +207,14 @@ export class Exchange implements ResponseHandler, BodyTaker {
   /**
    * Ends the exchange when it exceeds a timeout.
    * @param stalledMs time since the last call in which this thread could not hear the other side
+   * @returns true when it did
    */
-  check(nowMs: number, stalledMs: number): void {
+  check(nowMs: number, stalledMs = 0): boolean {
     this.#sentMs = Math.min(nowMs, this.#sentMs + stalledMs);
     this.#windowMs = Math.min(nowMs, this.#windowMs + stalledMs);
-    if (this.#restCount > 0 || !this.#isLate(nowMs)) return;
+    if (this.#restCount > 0 || !this.#isLate(nowMs)) return false;
     this.#connection.close('a timeout has passed', 'ETIMEDOUT');
+    return true;
   }
 
   /** A reader waits for the body now. */
