@@ -186,6 +186,7 @@ const GROUPS = {
       'ufs/path.ts',
       'ufs/store-writer.ts',
       'ufs/under-store.ts',
+      'ufs/wrap-stores.ts',
     ],
     ioOf: ['base', 'data'],
     packages: [],

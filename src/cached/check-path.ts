@@ -1,7 +1,7 @@
 /**
  * Reports how much of a path is cached: by file, by number of copies, by peer. The files come from
  * the listing of the under store. If the under store is not asked or does not answer, they come
- * from the catalogues.
+ * from the catalogues. The own path of a snapshot has exactly the files of that snapshot.
  *
  * Memory is bounded: one page of the listing, one page of each catalogue, and the segments of one
  * request.
@@ -13,7 +13,8 @@ import type { PeerId } from '../base/ids.ts';
 import { compareUtf8 } from '../base/text/utf8-order.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import { segmentKeyOf, segmentLengthOf, type SegmentKey } from '../cache/segment-store.ts';
-import { sortedObjects } from '../ufs/browse.ts';
+import type { FileService } from '../files/door.ts';
+import { pagesOf, sortedObjects } from '../ufs/browse.ts';
 import type { LinkLimit, UfsObject, UnderStore } from '../ufs/under-store.ts';
 import {
   MergedCatalogue,
@@ -29,6 +30,8 @@ export interface CheckOptions extends LinkLimit {
   readonly shows?: ((record: FileRecord) => Promise<boolean>) | undefined;
   /** Absent: the under store is not asked. */
   readonly store?: UnderStore;
+  /** Present if the path is in a snapshot. It lists the files, in place of the store and the catalogues. */
+  readonly snapshot?: Pick<FileService, 'list'>;
   readonly network: CatalogueNetwork & {
     /** The response is in the order of `keys`. @throws peer_unreachable, … */
     holds(peer: PeerId, keys: readonly SegmentKey[]): Promise<readonly boolean[]>;
@@ -56,9 +59,11 @@ export async function* checkPath(
   const query = new CopyQuery(options);
   const total = new CheckTotals(options.path);
   let storeError: string | undefined;
-  const files = foundFiles(options, query, signal, (reason) => {
-    storeError = reason;
-  });
+  const files = options.snapshot
+    ? snapshotFiles(options.snapshot, options.path, signal)
+    : foundFiles(options, query, signal, (reason) => {
+        storeError = reason;
+      });
   for await (const found of files) {
     const isCached = found.state !== 'not-loaded';
     if (isCached && options.shows && !(await options.shows(found.record))) continue;
@@ -78,6 +83,19 @@ export async function* checkPath(
       ...(storeError !== undefined && { storeError }),
     },
   };
+}
+
+async function* snapshotFiles(
+  snapshot: Pick<FileService, 'list'>,
+  root: string,
+  signal: AbortSignal,
+): AsyncGenerator<FoundFile> {
+  for await (const page of pagesOf((after) =>
+    snapshot.list({ root, after, limit: PAGE_MAX_COUNT }),
+  )) {
+    signal.throwIfAborted();
+    for (const record of page.files) yield { record, state: 'loaded' };
+  }
 }
 
 /** Files in order of paths. */

@@ -143,6 +143,8 @@ export class FreeExecutor {
 export interface FreeingParts {
   readonly store: Pick<SegmentStore, 'segments' | 'free'>;
   readonly catalog: Pick<FileCatalog, 'scan' | 'deleteAll'>;
+  /** Whether a snapshot has the segment. Default: none has. */
+  readonly isInSnapshot?: (key: SegmentKey) => boolean;
 }
 
 const PAGE_MAX_COUNT = 500;
@@ -215,7 +217,7 @@ async function freeSegments(
 }
 
 async function freeOne(
-  { store }: FreeingParts,
+  { store, isInSnapshot }: FreeingParts,
   { key, lengthBytes }: { readonly key: SegmentKey; readonly lengthBytes: number },
   meant: readonly FreeSum[],
 ): Promise<void> {
@@ -224,8 +226,10 @@ async function freeOne(
     // A segment that moves during the walk may be seen twice. It is still deleted and counted only
     // once.
     if (outcome === 'missing') continue;
-    const amount = plus(sum.amounts[outcome], { segments: 1, bytes: lengthBytes });
-    sum.amounts = { ...sum.amounts, [outcome]: amount };
+    const segment = { segments: 1, bytes: lengthBytes };
+    sum.amounts = { ...sum.amounts, [outcome]: plus(segment, sum.amounts[outcome]) };
+    if (outcome === 'leased' && isInSnapshot?.(key))
+      sum.amounts = { ...sum.amounts, inSnapshots: plus(segment, sum.amounts.inSnapshots) };
     if (outcome === 'freed') return;
   }
 }

@@ -92,12 +92,14 @@ async function freedAt(
 }
 
 function reportOf(path: string, files: number, peers: readonly FreedAtPeer[]): FreeReport {
-  const sum = (name: 'freed' | 'leased' | 'pinned'): Amount =>
+  const sum = (name: 'freed' | 'leased' | 'inSnapshots' | 'pinned'): Amount =>
     peers.reduce((total, peer) => plus(total, peer[name]), NOTHING_FREED.freed);
   const [freed, leased, pinned] = [sum('freed'), sum('leased'), sum('pinned')];
   const isKept = leased.segments + pinned.segments > 0;
   const complete = !isKept && peers.every(({ error }) => error === undefined);
-  return { path, files, freed, leased, pinned, peers, complete };
+  const inSnapshots = sum('inSnapshots');
+  const part = inSnapshots.segments > 0 && { inSnapshots };
+  return { path, files, freed, leased, ...part, pinned, peers, complete };
 }
 
 /** Most paths that are stored. */

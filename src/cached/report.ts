@@ -12,8 +12,10 @@ export interface FreedAmounts {
   /** Number of files whose record was deleted. */
   readonly records: number;
   readonly freed: Amount;
-  /** Kept because a running job needs it. */
+  /** Kept because a running job or a snapshot needs it. */
   readonly leased: Amount;
+  /** The part of `leased` that snapshots need. Absent: none. */
+  readonly inSnapshots?: Amount;
   /** Kept because a rule pins it. */
   readonly pinned: Amount;
 }
@@ -28,7 +30,7 @@ export const NOTHING_FREED: FreedAmounts = {
   pinned: NO_SEGMENTS,
 };
 
-export function plus(a: Amount, b: Amount): Amount {
+export function plus(a: Amount, b: Amount = NO_SEGMENTS): Amount {
   return { segments: a.segments + b.segments, bytes: a.bytes + b.bytes };
 }
 
@@ -47,6 +49,7 @@ export interface FreeReport {
   /** Sums over all peers: each copy counts. */
   readonly freed: Amount;
   readonly leased: Amount;
+  readonly inSnapshots?: Amount;
   readonly pinned: Amount;
   readonly peers: readonly FreedAtPeer[];
   /** True when everything was deleted on all peers. */

@@ -61,6 +61,12 @@ export function withoutLostWrites(state: ClusterState): ClusterState {
   return { ...state, changes: { ...numbered(state, changed), writers } };
 }
 
+/** Counts any file below these directories as changed, so that the store has to confirm its record. */
+export function withChangedTrees(state: ClusterState, trees: readonly string[]): ClusterState {
+  if (trees.length === 0) return state;
+  return { ...state, changes: numbered(state, { written: [], removed: [], trees }) };
+}
+
 function pathsOf({ intents }: Writer): string[] {
   return intents.flatMap(({ paths }) => paths);
 }

@@ -38,6 +38,11 @@ export function setSchedule(state: ClusterState, command: CommandOf<'schedule.se
     const message = `schedule ${settings.spec.path}: the cluster has ${String(SCHEDULE_MAX_COUNT)} schedules already`;
     return refuse(state, 'conflict', message);
   }
+  // A setup, which starts no run, shows its changes before it makes them.
+  if (start && known?.spec.snapshot && !settings.spec.snapshot) {
+    const message = `schedule ${settings.spec.path}: its schedule makes snapshots, and a plain one would make no more; add --snapshot, or end it first with 'ringload job unschedule'`;
+    return refuse(state, 'conflict', message);
+  }
   const revision = (known?.revision ?? 0) + 1;
   const schedule: ScheduleRecord =
     known && !known.isPaused && isSameWork(known, settings)

@@ -2,6 +2,7 @@
 import { copiesOf } from '../base/copies.ts';
 import { snapshotIdOf } from '../base/snapshot-path.ts';
 import { isAtOrBelow } from '../ufs/path.ts';
+import { withChangedTrees } from './apply-change.ts';
 import { done, refuse, type Applied, type ClusterState } from './cluster-state.ts';
 import type { CommandOf } from './commands.ts';
 import type { JobRecord, RecordedSpec } from './job-record.ts';
@@ -80,7 +81,8 @@ export function withNewRun(state: ClusterState, begun: JobRecord): ClusterState 
 
 /**
  * Makes the snapshot of a job that has SUCCEEDED the current one. A run of a schedule that has found the
- * files of the current snapshot renews it, so that such runs push out no other.
+ * files of the current snapshot renews it, so that such runs push out no other. A principal renews and
+ * pushes out only what it has made itself.
  */
 export function publish(
   state: ClusterState,
@@ -102,29 +104,36 @@ export function publish(
     madeBy,
   };
   const current = set && currentOf(set);
-  const same = job.scheduleId && current?.digest === listed.digest ? current : undefined;
+  const isSame = current?.digest === listed.digest && current.madeBy === madeBy;
+  const same = job.scheduleId && isSame ? current : undefined;
   const { id, createdAtMs, holders } = same ?? {
     id: snapshotIdOf(root, number, jobId),
     createdAtMs: atMs,
     holders: [],
   };
   const others = set?.snapshots.filter((each) => each !== same) ?? [];
-  const snapshots = [...others, { id, createdAtMs, ...content, holders }];
-  return withSet(state, { root, current: id, keepCount, snapshots });
+  const all = [...others, { id, createdAtMs, ...content, holders }];
+  const own = all.filter((each) => each.madeBy === madeBy);
+  const surplus = own.slice(0, -keepCount);
+  const snapshots = all.map((each) =>
+    own.includes(each) ? withSurplus(each, surplus.includes(each)) : each,
+  );
+  return withSet(state, { root, current: id, snapshots });
 }
 
 /** Stops the load of a newer snapshot and pauses the schedule: either would undo the rollback. */
 export function rollBack(state: ClusterState, command: CommandOf<'snapshot.rollback'>): Applied {
   const { root, id, atMs } = command;
   const set = state.snapshots.get(root);
-  if (!set?.snapshots.some((each) => each.id === id)) return missing(state, command);
+  const wanted = set?.snapshots.find((each) => each.id === id);
+  if (!set || !wanted) return missing(state, command);
   const schedules = new Map(state.schedules);
   for (const schedule of schedules.values()) {
     if (!schedule.spec.snapshot || schedule.spec.path !== root) continue;
     schedules.set(schedule.id, { ...schedule, isPaused: true, revision: schedule.revision + 1 });
   }
   const stopped = withoutLoads({ ...state, schedules }, (path) => path === root, atMs);
-  return done(withSet(stopped, { ...set, current: id }), null);
+  return done(withSnapshot(stopped, { ...set, current: id }, withSurplus(wanted, false)), null);
 }
 
 export function removeSnapshot(
@@ -152,7 +161,10 @@ export function removeSnapshot(
   return done(withSet(state, { ...set, snapshots }), null);
 }
 
-/** Ends the arrangement of these roots: their snapshots, and the loads and schedules that make more. */
+/**
+ * Ends the arrangement of these roots: their snapshots, and the loads and schedules that make more. The
+ * plain records that the snapshots have hidden may be older than what readers have seen, so they are doubted.
+ */
 export function withoutRoots(
   state: ClusterState,
   isMeant: (root: string) => boolean,
@@ -165,7 +177,8 @@ export function withoutRoots(
   const schedules = new Map(
     [...state.schedules].filter(([, { spec }]) => !spec.snapshot || !isMeant(spec.path)),
   );
-  return withoutLoads({ ...state, snapshots, schedules }, isMeant, atMs);
+  const doubted = withChangedTrees(state, [...state.snapshots.keys()].filter(isMeant));
+  return withoutLoads({ ...doubted, snapshots, schedules }, isMeant, atMs);
 }
 
 function withoutLoads(
@@ -221,11 +234,17 @@ function withSnapshot(state: ClusterState, set: SnapshotSet, next: SnapshotRecor
   return withSet(state, { ...set, snapshots });
 }
 
-/** Keeps the newest snapshots, the current one, and those that somebody holds. */
+function withSurplus(
+  { isSurplus: _, ...snapshot }: SnapshotRecord,
+  isSurplus: boolean,
+): SnapshotRecord {
+  return { ...snapshot, ...(isSurplus && { isSurplus }) };
+}
+
+/** Drops the surplus snapshots that nobody holds. */
 function withSet(state: ClusterState, set: SnapshotSet): ClusterState {
   const snapshots = set.snapshots.filter(
-    ({ id, holders }, at, all) =>
-      at >= all.length - set.keepCount || id === set.current || holders.length > 0,
+    ({ isSurplus, holders }) => !isSurplus || holders.length > 0,
   );
   return { ...state, snapshots: new Map(state.snapshots).set(set.root, { ...set, snapshots }) };
 }

@@ -41,6 +41,8 @@ export interface SnapshotRecord extends Copies {
   /** The principal. */
   readonly madeBy: string;
   readonly holders: readonly SnapshotHolder[];
+  /** Newer ones of its maker have pushed it out: it goes with its last holder. Never the current one. */
+  readonly isSurplus?: true;
 }
 
 /** The snapshots of one root. No root is below another one. */
@@ -48,7 +50,6 @@ export interface SnapshotSet {
   readonly root: string;
   /** Id of the snapshot that the root shows. */
   readonly current: string;
-  readonly keepCount: number;
   /** Oldest first; never empty. */
   readonly snapshots: readonly SnapshotRecord[];
 }

@@ -17,6 +17,7 @@ export interface ScheduleStatus {
   readonly running: boolean;
   readonly behind: boolean;
   readonly paused?: boolean;
+  readonly warning?: string;
   readonly jobId?: JobId;
   readonly lastRunAtMs?: number;
   readonly failure?: RunFailure;

@@ -3,8 +3,11 @@
  * part of the frees that other peers started.
  */
 import { type Clock, pollUntil } from '../base/clock.ts';
+import { invalidArgument } from '../base/errors.ts';
+import type { JobId } from '../base/ids.ts';
+import { snapshotPlaceOf } from '../base/snapshot-path.ts';
 import type { FileCatalog } from '../cache/file-catalog.ts';
-import type { SegmentStore } from '../cache/segment-store.ts';
+import type { SegmentKey, SegmentStore } from '../cache/segment-store.ts';
 import type { Logger } from '../base/logger.ts';
 import { type CheckOptions, checkPath, listed } from '../cached/check-path.ts';
 import { type FreeParts, freePath, type FreeRequest, SubmittedFrees } from '../cached/free-path.ts';
@@ -17,6 +20,8 @@ import type { UnderStores } from '../ufs/under-store.ts';
 import type { ReadLink } from '../files/read-link.ts';
 import type { PathRule, RuleChanges } from '../base/path-rule.ts';
 import type { RulesInForce } from '../cluster/rule-book.ts';
+import type { FileService } from '../files/door.ts';
+import { isSpace } from '../snapshots/spaces.ts';
 import { isAtOrBelow } from '../ufs/path.ts';
 
 /** Longest time to wait until this peer has applied the change that the leader committed. */
@@ -29,7 +34,9 @@ export interface CachedPathOptions extends Pick<
   readonly rules: RulesInForce;
   readonly readLink: ReadLink;
   readonly catalog: FileCatalog;
-  readonly store: SegmentStore;
+  readonly store: SegmentStore & { leasesOf(key: SegmentKey): JobId[] };
+  /** Lists the own paths of snapshots. */
+  readonly files: Pick<FileService, 'list'>;
   readonly stores: UnderStores;
   /** Start generation of this process. */
   readonly generation: number;
@@ -51,7 +58,7 @@ export class NodeCacheService implements CacheService {
     this.#duty = new FreeExecutor({
       ...options,
       state: () => state.current,
-      parts: { store, catalog },
+      parts: { store, catalog, isInSnapshot: (key) => store.leasesOf(key).some(isSpace) },
       tell: (number) => this.#tell(number),
     });
     state.onChange(() => {
@@ -64,8 +71,8 @@ export class NodeCacheService implements CacheService {
 
   /** @throws path_not_mounted */
   free(request: FreeRequest, signal: AbortSignal): AsyncGenerator<FreeEvent> {
-    const { stores, ring } = this.#options;
-    stores.storeOf(request.path);
+    const { ring } = this.#options;
+    this.#requireFreeable(request.path);
     const parts = {
       network: this.#asNetwork(),
       placement: ring.readPlacement(),
@@ -79,7 +86,7 @@ export class NodeCacheService implements CacheService {
    */
   submitFree(request: FreeRequest): FreeStatus {
     const { path } = request;
-    this.#options.stores.storeOf(path);
+    this.#requireFreeable(path);
     return this.#frees.start(path, (signal) => this.free(request, signal));
   }
 
@@ -105,12 +112,13 @@ export class NodeCacheService implements CacheService {
 
   /** @throws path_not_mounted */
   check(request: CheckRequest, signal: AbortSignal): AsyncGenerator<CheckEvent> {
-    const { stores, ring, segmentSizeBytes, jobOrder } = this.#options;
+    const { stores, ring, segmentSizeBytes, jobOrder, files } = this.#options;
     const store = stores.storeOf(request.path);
     const events = checkPath(
       {
         path: request.path,
         ...(request.asksStore && { store }),
+        ...(snapshotPlaceOf(request.path) && { snapshot: files }),
         linksWithin: request.linksWithin,
         shows: request.shows,
         network: this.#asNetwork(),
@@ -148,6 +156,14 @@ export class NodeCacheService implements CacheService {
   close(): void {
     this.#frees.close();
     this.#duty.close();
+  }
+
+  #requireFreeable(path: string): void {
+    this.#options.stores.storeOf(path);
+    const place = snapshotPlaceOf(path);
+    if (!place) return;
+    const advice = `'ringload snapshot remove ${place.root} ${place.id}' removes it`;
+    throw invalidArgument(`free ${path}: it is the path of a snapshot; ${advice}`);
   }
 
   #asNetwork(): CheckOptions['network'] & FreeParts['network'] {

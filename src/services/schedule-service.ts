@@ -6,6 +6,7 @@ import { isBehind, type ScheduleRecord } from '../cluster/schedule-record.ts';
 import type { ScheduleRequest, ScheduleService, ScheduleStatus } from '../http/setup-services.ts';
 import { Scheduler, type SchedulerOptions } from '../job/leader/scheduler.ts';
 import { JobPreflight, type PreflightOptions } from '../job/listing/job-preflight.ts';
+import { hiddenWarnings } from '../job/report/warnings.ts';
 import type { JobSpec } from '../job/spec/spec.ts';
 import type { ClusterParts } from '../member/cluster-parts.ts';
 import { catchUp, type CatchUpOptions } from './catch-up.ts';
@@ -84,6 +85,7 @@ export class NodeScheduleService implements ScheduleService {
 
   #statusOf(record: ScheduleRecord): ScheduleStatus {
     const { id, spec, everyMs, sinceMs, jobId, isRunning, lastRun, lastSuccess } = record;
+    const [warning] = hiddenWarnings(spec as JobSpec, this.#options.state());
     return {
       id,
       spec: spec as JobSpec,
@@ -92,6 +94,7 @@ export class NodeScheduleService implements ScheduleService {
       running: isRunning === true,
       behind: isBehind(record, this.#options.clock.wallMs()),
       ...(record.isPaused && { paused: true }),
+      ...(warning !== undefined && { warning }),
       ...(jobId !== undefined && { jobId }),
       ...(lastRun && { lastRunAtMs: lastRun.endedAtMs }),
       ...(lastRun?.failure && { failure: lastRun.failure }),

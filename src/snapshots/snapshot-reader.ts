@@ -200,7 +200,7 @@ export class SnapshotReader extends FileReader {
     if (inStore) return inStore;
     if (!kept) {
       await lease.ensure();
-      throw new RingloadError('ufs_not_found', `${path} does not exist in snapshot ${snapshot.id}`);
+      throw new RingloadError('ufs_not_found', `snapshot ${snapshot.id} has no file ${path}`);
     }
     const found: MarkedFile = {
       ...kept,

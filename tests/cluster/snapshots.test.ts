@@ -86,6 +86,34 @@ test('snapshot state: a run of a schedule with the same files pushes out no snap
   t.true(isDeadSpace(world.state, before.space));
 });
 
+test('snapshot state: a principal pushes out only its own snapshots', (t) => {
+  const world = new Snapshots().found('p1').publish('a');
+  const ofOther = (id: string): CommandOf<'job.submit'> => {
+    const load = world.load(id);
+    return { ...load, spec: { ...load.spec, keepSnapshots: 1, madeBy: 'other' } };
+  };
+  const { id } = currentOf(world.set);
+  const holder = { name: 'host', by: 'other', leaseMs: 1000, renewedAtMs: 1 };
+  const hold = { kind: 'snapshot.hold', root: ROOT, id, holder } as const;
+  const release = { kind: 'snapshot.release', root: ROOT, id, name: 'host', by: 'other' } as const;
+  world.value(hold);
+  world.publish('b', 'c');
+  world.value({ kind: 'snapshot.rollback', root: ROOT, id, atMs: 9 });
+  world.value(release);
+  for (const job of ['x', 'y'])
+    for (const command of [ofOther(job), world.succeed(job), hold, release]) world.value(command);
+  t.deepEqual(world.kept, ['a', 'b', 'c', 'y']);
+  world.publish('d');
+  t.deepEqual(world.kept, ['c', 'y', 'd']);
+
+  const { spec } = ofOther('');
+  const start = { jobId: jobId('11111111-2222-4333-8444-555555555555'), spec, activeMaxCount: 9 };
+  world.value({ kind: 'schedule.set', id: 's', settings: { spec, everyMs: 1000 }, start, atMs: 5 });
+  const run = world.state.schedules.get('s')?.jobId ?? '';
+  world.value(world.succeed(run, 'd'));
+  t.deepEqual(world.kept, ['c', 'd', run], 'a run with the same files takes over no snapshot');
+});
+
 test('snapshot state: a space is dead only once no snapshot can get it', (t) => {
   const world = new Snapshots().found('p1');
   const spaces = ['@1.a.1', '@1.a.2', '@2.b.1', '@3.b.1'];

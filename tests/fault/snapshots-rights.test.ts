@@ -3,6 +3,7 @@ import { symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
 import { hashOf } from '../../src/access/access-list.ts';
+import type { JobState } from '../../src/job/report/job-status.ts';
 import { signed } from '../s3/support.ts';
 import { PeerAnswerError, PeerApi } from '../support/peer-api.ts';
 import { tempFolder } from '../support/temp-folder.ts';
@@ -98,6 +99,19 @@ test('snapshots: rights of files, of links, and of changes', async (t) => {
   t.is(await post('other', '/v1/snapshots/remove', { id: first.id }), 403);
   t.is(await post('other', '/v1/cache/free', { evenPinned: true }), 403);
   t.is(await post('maker', '/v1/snapshots/rollback', {}), 200);
+
+  const load = async (who: string, fields: object, state: JobState): Promise<string> => {
+    const body = { path, snapshot: true, keepSnapshots: 1, ...fields };
+    const { jobId } = await as(who).json<{ jobId: string }>('POST', '/v1/jobs', body);
+    await world.stage.cluster.waitForState(jobId, state);
+    return jobId;
+  };
+  await load('other', {}, 'SUCCEEDED');
+  const makers = (await world.snapshots(path)).map(({ madeBy }) => madeBy);
+  t.deepEqual(makers, ['maker', 'maker', 'other']);
+  const retry = `/v1/jobs/${await load('maker', { include: ['none'] }, 'FAILED')}/retry`;
+  t.is(await statusOf(as('other').json('POST', retry)), 403);
+  t.is(await statusOf(as('maker').json('POST', retry)), 200);
   t.is(await post('admin', '/v1/snapshots/remove', { all: true }), 409);
   t.is(await post('admin', '/v1/snapshots/remove', { all: true, force: true }), 200);
   t.deepEqual(await world.snapshots(path), []);

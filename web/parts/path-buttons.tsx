@@ -25,6 +25,7 @@ export function PathButtons({
   const [isAsking, setAsking] = useState(false);
   const [freed, setFreed] = useState<FreeReport | undefined>(undefined);
   const pinnedBy = rules.value?.rules.findLast(({ pinned }) => pinned === true)?.path;
+  const inLoadBytes = (freed?.leased.bytes ?? 0) - (freed?.inSnapshots?.bytes ?? 0);
   const pin = (): void => {
     run(async () => {
       const pinned = pinnedBy === path ? null : true;
@@ -80,7 +81,8 @@ export function PathButtons({
         <p class="soft" role="status">
           {formatSize(freed.freed.bytes)} were freed.
           {freed.pinned.bytes > 0 && ` ${formatSize(freed.pinned.bytes)} are pinned and stay.`}
-          {freed.leased.bytes > 0 && ` ${formatSize(freed.leased.bytes)} belong to a running load.`}
+          {inLoadBytes > 0 && ` ${formatSize(inLoadBytes)} belong to a running load.`}
+          {freed.inSnapshots && ` ${formatSize(freed.inSnapshots.bytes)} belong to snapshots.`}
           {!freed.complete && ' Peers that did not answer free their part when they are back.'}
         </p>
       )}

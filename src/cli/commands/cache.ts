@@ -54,7 +54,11 @@ export async function runJobFree(context: CliContext, input: CommandInput): Prom
 }
 
 function freeLines(report: FreeReport, nameOf: NameOf): string[] {
-  const { files, freed, leased, pinned, peers } = report;
+  const { files, freed, leased, inSnapshots, pinned, peers } = report;
+  const inLoads = {
+    segments: leased.segments - (inSnapshots?.segments ?? 0),
+    bytes: leased.bytes - (inSnapshots?.bytes ?? 0),
+  };
   const amountText = ({ segments, bytes }: Amount): string =>
     `${plural(segments, 'segment')}, ${formatSize(bytes)}`;
   return [
@@ -62,7 +66,11 @@ function freeLines(report: FreeReport, nameOf: NameOf): string[] {
       ['path', printable(report.path)],
       ['files', formatCount(files)],
       ['freed', amountText(freed)],
-      leased.segments > 0 && ['kept', `${amountText(leased)}: a running load needs them`],
+      inLoads.segments > 0 && ['kept', `${amountText(inLoads)}: a running load needs them`],
+      inSnapshots !== undefined && [
+        'kept',
+        `${amountText(inSnapshots)}: snapshots need them ('ringload snapshot list' shows these, and 'snapshot remove' ends them)`,
+      ],
       pinned.segments > 0 && [
         'kept',
         `${amountText(pinned)}: pinned by a rule (--even-pinned frees them, too)`,

@@ -2,7 +2,7 @@
 import { stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { EVERY_PEER } from '../../base/copies.ts';
-import { invalidArgument, toRingloadError } from '../../base/errors.ts';
+import { invalidArgument, RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { FilePlacement } from '../../http/services.ts';
@@ -99,10 +99,26 @@ export async function runGet(context: CliContext, input: CommandInput): Promise<
   if (input.flag('recursive')) return getTree(context, withoutSlash(path), target ?? '.');
   const file = await destinationOf(path, target);
   const client = await context.connect();
-  const bytes = await downloadFile(client, path, file);
+  const bytes = await downloadFile(client, path, file).catch(async (thrown: unknown) => {
+    throw (await directoryError(client, path, thrown)) ?? thrown;
+  });
   if (context.json) await context.terminal.writeJson({ path, file, bytes });
   else context.terminal.message(`saved ${printable(file)} (${formatSize(bytes)})`);
   return 0;
+}
+
+/** Undefined unless the file was not found because the path has cached files below it. */
+async function directoryError(
+  client: RingloadClient,
+  path: string,
+  thrown: unknown,
+): Promise<RingloadError | undefined> {
+  const { code } = toRingloadError(thrown);
+  if (code !== 'not_found' && code !== 'ufs_not_found') return undefined;
+  const root = withoutSlash(path);
+  const page = await client.listFiles({ root, limit: 1 }).catch(() => undefined);
+  if (!page?.files[0]?.path.startsWith(`${root}/`)) return undefined;
+  return new RingloadError(code, `${root} is a directory: 'ringload get -r' saves its files`);
 }
 
 export async function runExplain(context: CliContext, input: CommandInput): Promise<number> {

@@ -50,9 +50,15 @@ export function scheduleLines(schedules: readonly ScheduleStatus[]): string[] {
   const failures = schedules.flatMap(({ spec, failure }) =>
     failure ? printable(`the last run of ${loadedText(spec)} failed: ${failure.message}`) : [],
   );
+  const warnings = schedules.flatMap(({ spec, warning }) =>
+    warning === undefined
+      ? []
+      : printable(`the schedule of ${loadedText(spec)} makes no snapshots, so ${warning}`),
+  );
   return [
     ...tableLines(['SCHEDULE ID', 'STATE', '>EVERY', 'LAST SUCCESS', 'PATH'], rows),
     ...failures,
+    ...warnings,
   ];
 }
 

@@ -16,13 +16,14 @@ export async function runSnapshotList(context: CliContext, input: CommandInput):
     formatTime(each.createdAtMs).replace(/\.\d+Z$/, 'Z'),
     formatCount(each.fileCount),
     formatSize(each.bytes),
+    printable(each.madeBy),
     printable(each.holders.map(({ name }) => name).join(', ')) || '-',
     printable(each.path),
   ]);
   const lost = snapshots.filter(isIncomplete);
   await context.print(list, () => [
     ...(rows.length > 0
-      ? tableLines(['ID', 'TIME', '>FILES', '>BYTES', 'HOLDERS', 'PATH'], rows)
+      ? tableLines(['ID', 'TIME', '>FILES', '>BYTES', 'MAKER', 'HOLDERS', 'PATH'], rows)
       : ["no snapshots: 'ringload load PATH --snapshot' makes one"]),
     ...lostLines(lost),
     ...(stale ? ['no leader could be asked, so the list may be old'] : []),

@@ -13,7 +13,7 @@ export const snapshot: CommandSpec = {
   subcommands: [
     {
       name: 'list',
-      summary: 'list snapshots, oldest first: id, time, files, bytes, holders and path',
+      summary: 'list snapshots, oldest first: id, time, files, bytes, maker, holders and path',
       examples: [
         { line: 'snapshot list', does: 'of all paths' },
         { line: 'snapshot list s3://bucket/data --check', does: 'exit 1 if files are lost' },

@@ -61,6 +61,7 @@ export class CallerJobs implements JobService {
   async retry(ref: JobRef): ReturnType<JobService['retry']> {
     const own = await this.#own(ref);
     if (!own) throw missing(ref);
+    await this.#requireMaker(own);
     const answer = await this.#jobs.retry(own, mayLoad(this.#use));
     this.#use.note({ action: 'retry', subject: refText(ref), details: answer.jobId });
     return answer;
@@ -95,6 +96,14 @@ export class CallerJobs implements JobService {
     if (!this.#isLimited) return ref;
     const status = await this.#find(ref);
     return status && { id: status.id };
+  }
+
+  /** A retry publishes in the name of who has submitted the job, and so pushes out snapshots of that one. */
+  async #requireMaker(ref: JobRef): Promise<void> {
+    const { name, role } = this.#use.caller;
+    const job = role === 'admin' ? undefined : await this.#jobs.status(ref);
+    const maker = job?.spec.madeBy ?? name;
+    if (maker !== name) requireAdmin(this.#use, `retry a load that makes a snapshot for ${maker}`);
   }
 
   async #shown(job: JobStatus): Promise<JobStatus> {
@@ -154,8 +163,9 @@ export class CallerJobs implements JobService {
 /** A caller sets, sees and ends a schedule if it may submit, see and stop its jobs. */
 export function schedulesFor(schedules: ScheduleService, use: Use): ScheduleService {
   const { caller, note } = use;
-  const shown = ({ failure, ...schedule }: ScheduleStatus): ScheduleStatus => ({
+  const shown = ({ failure, warning, ...schedule }: ScheduleStatus): ScheduleStatus => ({
     ...schedule,
+    ...(warning !== undefined && { warning: textFor(caller, warning) }),
     spec: shownSpec(schedule.spec),
     ...(failure && { failure: messageFor(caller, failure) }),
   });

@@ -100,7 +100,8 @@ export const batchRequest = named('BatchRequest', {
 export const lineError = object({ code: text, detail: text });
 
 const amount = object(counts('segments', 'bytes'));
-const amounts = { freed: amount, leased: amount, pinned: amount };
+const inSnapshots = optional(amount, 'the part of `leased` that snapshots need');
+const amounts = { freed: amount, leased: amount, inSnapshots, pinned: amount };
 const freeProgress = optional(object(counts('files', 'peersDone', 'peersAsked')));
 const freeReport = optional(
   object({

@@ -34,6 +34,7 @@ const schedule = named('Schedule', {
   running: described(flag, 'true while the job of a run is active'),
   behind: described(flag, 'true if two runs should have succeeded since the last success'),
   paused: optional(flag, 'true after the rollback of a snapshot, until the schedule is set again'),
+  warning: optional(text, 'present if readers stay on a snapshot, whatever the runs load'),
   jobId: optional(jobId, 'the newest job; a run that finds no change needs none'),
   lastRunAtMs: optional(count, 'when the last run ended'),
   failure: optional(object({ code: text, message: text }), 'why the last run did not succeed'),

@@ -2,6 +2,8 @@
 import { selectionText } from '../../base/copies.ts';
 import type { WireError } from '../../base/errors.ts';
 import type { Placement } from '../placement.ts';
+import type { JobCounters } from '../report/job-status.ts';
+import { noMatchWarning } from '../report/warnings.ts';
 import type { JobSpec } from '../spec/spec.ts';
 
 /** Undefined when there are enough peers for all replicas. */
@@ -39,4 +41,20 @@ export function lackOfCapacity(
   if (neededBytes <= capacityBytes) return undefined;
   const message = `the load needs at least ${String(neededBytes)} bytes of cache, but the peers have only ${String(capacityBytes)}`;
   return { code: 'cache_full', message };
+}
+
+/**
+ * An empty snapshot would hide all files of its root, and a wrong filter or endpoint looks the same.
+ * @param counters of a complete listing
+ */
+export function lackOfFiles(
+  spec: JobSpec,
+  counters: Pick<JobCounters, 'listedFiles' | 'filteredFiles'>,
+): WireError | undefined {
+  if (!spec.snapshot) return undefined;
+  const start = `no snapshot of ${spec.path} can be made`;
+  const noMatch = noMatchWarning(spec, counters);
+  if (noMatch !== undefined) return { code: 'invalid_argument', message: `${start}: ${noMatch}` };
+  if (counters.listedFiles > 0) return undefined;
+  return { code: 'ufs_not_found', message: `${start}: the store lists no file there` };
 }

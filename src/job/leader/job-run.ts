@@ -26,7 +26,7 @@ import {
   withWorkOf,
   ZERO_TALLY,
 } from './counters.ts';
-import { lackOfCapacity, lackOfPeers, lackOfSelected } from './feasibility.ts';
+import { lackOfCapacity, lackOfFiles, lackOfPeers, lackOfSelected } from './feasibility.ts';
 import { FileWindow } from './file-window.ts';
 import { IncidentLog } from './incident-log.ts';
 import type { FailedFile, JobCounters, TaskIncident } from '../report/job-status.ts';
@@ -342,7 +342,9 @@ export class JobRun implements RunView {
 
   #takeListing(listed: Listed | undefined): void {
     this.#listed = listed;
-    if (listed) this.#beginRemoval();
+    const empty = listed && lackOfFiles(this.#start.spec, this.#pass.window.settled);
+    if (empty) this.#fail(empty);
+    else if (listed) this.#beginRemoval();
     else if (++this.#changedCount < CHANGED_PASS_MAX_COUNT) this.#nextPass();
     else this.#fail(changingError(this.#start.spec));
   }

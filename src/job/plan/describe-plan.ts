@@ -3,7 +3,7 @@ import type { PeerId } from '../../base/ids.ts';
 import { formatSize } from '../../base/units.ts';
 import type { ClusterState } from '../../cluster/cluster-state.ts';
 import { runElapsedOf, type JobRecord } from '../../cluster/job-record.ts';
-import { lackOfCapacity, lackOfPeers } from '../leader/feasibility.ts';
+import { lackOfCapacity, lackOfFiles, lackOfPeers } from '../leader/feasibility.ts';
 import type { Placement } from '../placement.ts';
 import {
   hiddenWarnings,
@@ -150,6 +150,7 @@ function obstaclesOf(
 ): string[] {
   const general = [
     lackOfPeers(spec, placement),
+    outcome.isWhole ? lackOfFiles(spec, outcome.counters) : undefined,
     lackOfCapacity(spec, outcome.counters.listedBytes, placement),
   ].flatMap((error) => error?.message ?? []);
   const lacking = rows.filter(({ lackingBytes }) => lackingBytes > 0);
@@ -169,7 +170,9 @@ function remarksOf(
 ): string[] {
   const nameOf = (id: PeerId): string => state.members.get(id)?.address ?? id;
   const remarks = [...hiddenWarnings(spec, state), ...singleCopyWarnings(spec)];
-  const noMatch = outcome.isWhole ? noMatchWarning(spec, outcome.counters) : undefined;
+  // For a snapshot that is an obstacle.
+  const noMatch =
+    outcome.isWhole && !spec.snapshot ? noMatchWarning(spec, outcome.counters) : undefined;
   if (noMatch !== undefined) remarks.push(noMatch);
   if (listing.lister.warning !== undefined) remarks.push(listing.lister.warning);
   if (!outcome.isWhole) {

@@ -146,6 +146,7 @@ export function openServices(context: Context): Services {
     ...parts,
     state,
     rules,
+    files,
     generation: local.identity.generation,
     segmentSizeBytes: load.segmentSizeBytes,
   });

@@ -17,6 +17,7 @@ import type { ServedRecords } from '../../files/served-records.ts';
 import { Authenticator } from '../../s3/authenticator.ts';
 import { newRequestId, refusalAnswer } from '../../s3/message.ts';
 import { S3Error } from '../../s3/s3-error.ts';
+import { handleSnapshotReads } from '../../s3/io/thread-snapshots.ts';
 import { ThreadWrites } from '../../s3/io/thread-writes.ts';
 import { S3Service } from '../../s3/service.ts';
 import type { Writes } from '../../s3/writes/object-writes.ts';
@@ -65,6 +66,7 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
     wallMs: () => local.clock.wallMs(),
   });
   const writes = new ThreadWrites(local.storeThread, context.notices);
+  handleSnapshotReads(local.storeThread, context.files);
   const service = createService(context, authenticator, writes);
   const { descriptors, peerReads } = local;
   const threadMaxCount = s3ThreadCount(config.s3, descriptors);

@@ -4,6 +4,7 @@
  * The source is the object that the under store has now, not a cached version. Rights and conditions are
  * checked here, once, and the copy is then bound to the version that passed. Within one mount the store
  * copies if it can. Otherwise the bytes are read from one store and written to the other, past the caches.
+ * For the own path of a snapshot, the engine stands in for the store: see `../io/thread-snapshots.ts`.
  */
 import { linkResolver, LinkRights } from '../../access/link-rights.ts';
 import { mayUse } from '../../access/principal.ts';

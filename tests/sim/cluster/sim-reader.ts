@@ -59,13 +59,15 @@ export function openReading(parts: ReadingParts): Reading {
     share: () => ring.ring().shares().get(self) ?? 0,
   });
   closer.add('retention', () => keeper.close());
+  const reader = openReader(parts, rules);
   const cache = new NodeCacheService({
     ...{ ...local, ...cluster, readLink, jobOrder: repair.jobOrder, logger: silentLogger, rules },
+    files: reader,
     generation: local.identity.generation,
     segmentSizeBytes: config.load.segmentSizeBytes,
   });
   closer.add('frees', () => cache.close());
-  return { reader: openReader(parts, rules), rules, cache };
+  return { reader, rules, cache };
 }
 
 function openReader(
