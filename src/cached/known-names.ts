@@ -106,20 +106,26 @@ export class KnownNames {
     return outcomeOf(cached ?? (await asked));
   }
 
-  /** What `read` gets from the same members that were counted. Undefined: not all names are known. */
+  /**
+   * What `read` gets from the same members that were counted. Undefined: not all names are known, or
+   * they were not until `read` ended.
+   */
   async #ifKnown<T>(path: string, read: () => Promise<T>): Promise<Settled<T> | undefined> {
     for (let attempt = 0; attempt < ATTEMPT_MAX_COUNT; attempt++) {
-      const view = this.#view();
-      const end = (await this.areKnown(path)) ? await settled(read()) : undefined;
-      if (this.#view() === view) return end;
+      const view = this.#view(path);
+      const load = await this.#loadThatKnows(path);
+      const end = load && (await settled(read()));
+      if (load && this.#options.isOutdated(load, path)) return undefined;
+      if (this.#view(path) === view) return end;
     }
     return undefined;
   }
 
-  /** The newest free, and the members that are asked. */
-  #view(): string {
-    const { state, reachable } = this.#options;
-    return [state().lastFree, ...reachable().filter((peer) => !this.#leftOut.has(peer))].join(' ');
+  /** The newest free, and the members that are asked. A change elsewhere may outdate a symbolic link. */
+  #view(path: string): string {
+    const { lastFree, changes } = this.#options.state();
+    const asked = this.#options.reachable().filter((peer) => !this.#leftOut.has(peer));
+    return [lastFree, hasLinks(path) ? changes.last : 0, ...asked].join(' ');
   }
 
   /**
@@ -170,16 +176,18 @@ export class KnownNames {
 
   /** Whether the cluster knows every name at and below a path. */
   async areKnown(path: string): Promise<boolean> {
-    if (!this.#options.mayTell(path)) return false;
-    const load = this.#newestLoad(path);
-    if (!load) return false;
-    return (await this.#counted(load)) && !this.#options.isOutdated(load.job, path);
+    return (await this.#loadThatKnows(path)) !== undefined;
+  }
+
+  async #loadThatKnows(path: string): Promise<JobRecord | undefined> {
+    const load = this.#options.mayTell(path) ? this.#newestLoad(path) : undefined;
+    if (!load || !(await this.#counted(load))) return undefined;
+    return this.#options.isOutdated(load.job, path) ? undefined : load.job;
   }
 
   #counted({ job, root }: { readonly job: JobRecord; readonly root: string }): Promise<boolean> {
     const atMs = this.#options.clock.nowMs();
-    // A change anywhere in its mount may take away the record of a symbolic link.
-    const view = `${this.#view()} ${hasLinks(root) ? this.#options.state().changes.last : ''}`;
+    const view = this.#view(root);
     const kept = this.#counts.get(root);
     const isSame = kept?.job === job && kept.view === view;
     if (isSame && atMs - kept.atMs < COUNT_KEPT_MS) return kept.isComplete;
