@@ -16,7 +16,7 @@ function namesOfOneFile(isOvertaken: boolean): KnownNames {
   const job = {
     ...{ id: 'job', state: 'SUCCEEDED', createdAtMs: 1, spec: { path: ROOT } },
     checkpoint: { counters: { listedFiles: 1 } },
-  } as JobRecord;
+  } as unknown as JobRecord;
   const record = { path: FILE, loadedBy: job.id } as FileRecord;
   let listCount = 0;
   const isWritten = (): boolean => isOvertaken && listCount > 1;
