@@ -185,6 +185,7 @@ const GROUPS = {
       'ufs/bucket-names.ts',
       'ufs/path.ts',
       'ufs/store-writer.ts',
+      'ufs/write-outcome.ts',
       'ufs/under-store.ts',
       'ufs/wrap-stores.ts',
     ],
