@@ -12,10 +12,10 @@ import { Peers } from './peers.ts';
 import { notifications, OP } from './protocol.ts';
 import { Reader } from './reader.ts';
 import { Counters, type DaemonOrder, type DaemonStatus, DEVICE_FD, TABLE_FD } from './settings.ts';
-import { Spool } from './spool.ts';
+import { Spool } from './writing/spool.ts';
 import { cloneDevice, listMounts } from './system.ts';
 import { Tree } from './tree.ts';
-import type { Uploads } from './uploads.ts';
+import type { Uploads } from './writing/uploads.ts';
 
 const HEARTBEAT_MS = 1000;
 /** Longest wait for the rules of the cluster before requests are served. */
@@ -84,8 +84,8 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   if (settings.write) {
     // Checksums need a native module, which a mount that reads does without.
     const [{ Uploads }, { writingOperations }] = await Promise.all([
-      import('./uploads.ts'),
-      import('./writing.ts'),
+      import('./writing/uploads.ts'),
+      import('./writing/operations.ts'),
     ]);
     const { device } =
       listMounts().findLast((each) => each.mountpoint === settings.mountpoint) ?? {};

@@ -10,14 +10,14 @@
  * marked in the table and listed before the store's names.
  */
 import { constants } from 'node:fs';
-import { BoundedMap } from '../base/bounded-map.ts';
-import { RingloadError } from '../base/errors.ts';
-import type { RingloadClient } from '../cli/client/client.ts';
-import { ERRNO, type FuseRequest, Refusal } from './channel.ts';
+import { BoundedMap } from '../../base/bounded-map.ts';
+import { RingloadError } from '../../base/errors.ts';
+import type { RingloadClient } from '../../cli/client/client.ts';
+import { ERRNO, type FuseRequest, Refusal } from '../channel.ts';
 import { Draft, type DraftParts } from './drafts.ts';
-import { shownName } from './names.ts';
-import { directoryFacts, nameOf, type Node } from './node-table.ts';
-import type { Overlay, ReadingParts } from './operations.ts';
+import { shownName } from '../names.ts';
+import { directoryFacts, nameOf, type Node } from '../node-table.ts';
+import type { Overlay, ReadingParts } from '../operations.ts';
 import { processOf } from './processes.ts';
 import {
   type Attributes,
@@ -27,8 +27,8 @@ import {
   readName,
   readU64,
   ROOT_ID,
-} from './protocol.ts';
-import type { Entry } from './tree.ts';
+} from '../protocol.ts';
+import type { Entry } from '../tree.ts';
 import type { Uploads } from './uploads.ts';
 
 export interface WritingParts extends ReadingParts, DraftParts {

@@ -6,17 +6,17 @@
  * it out, after a later write that the program takes for stored.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import { errorFields, RingloadError, toRingloadError } from '../base/errors.ts';
-import { ExtraSum } from '../base/io/running-sum.ts';
-import type { Logger } from '../base/logger.ts';
-import type { RingloadClient } from '../cli/client/client.ts';
-import { Exchanger, type PeerRequest } from '../cli/client/exchange.ts';
-import { entityTagOf } from '../http/conditions.ts';
-import type { WriteOutcome } from '../http/services.ts';
-import type { Node } from './node-table.ts';
-import type { Peers } from './peers.ts';
-import { retried } from './retried.ts';
-import type { Counters, MountSettings } from './settings.ts';
+import { errorFields, RingloadError, toRingloadError } from '../../base/errors.ts';
+import { ExtraSum } from '../../base/io/running-sum.ts';
+import type { Logger } from '../../base/logger.ts';
+import type { RingloadClient } from '../../cli/client/client.ts';
+import { Exchanger, type PeerRequest } from '../../cli/client/exchange.ts';
+import { entityTagOf } from '../../http/conditions.ts';
+import type { WriteOutcome } from '../../http/services.ts';
+import type { Node } from '../node-table.ts';
+import type { Peers } from '../peers.ts';
+import { retried } from '../retried.ts';
+import type { Counters, MountSettings } from '../settings.ts';
 import type { SpoolFile } from './spool.ts';
 
 export interface UploadsOptions {

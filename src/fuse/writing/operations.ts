@@ -1,8 +1,8 @@
 /** The operations of a mount with `--write`, laid over those that read. */
-import { RingloadError } from '../base/errors.ts';
-import { ERRNO, type FuseRequest, type Operation, type Operations, Refusal } from './channel.ts';
+import { RingloadError } from '../../base/errors.ts';
+import { ERRNO, type FuseRequest, type Operation, type Operations, Refusal } from '../channel.ts';
 import type { Draft } from './drafts.ts';
-import { readingOperations } from './operations.ts';
+import { readingOperations } from '../operations.ts';
 import {
   attributesResponse,
   OP,
@@ -10,7 +10,7 @@ import {
   readU64,
   statfsResponse,
   writeResponse,
-} from './protocol.ts';
+} from '../protocol.ts';
 import {
   DRAFT_END_ID,
   DRAFT_FIRST_ID,

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { RingloadError } from '../base/errors.ts';
+import { RingloadError } from '../../base/errors.ts';
 
 export class Spool {
   readonly maxBytes: number;

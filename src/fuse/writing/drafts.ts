@@ -19,13 +19,13 @@
  * Drafts die with the daemon. Their ids are not used again, so the next daemon fails every request that
  * names one: an open writer gets an error, at the latest from `close`.
  */
-import { RingloadError, toRingloadError } from '../base/errors.ts';
-import type { Logger } from '../base/logger.ts';
-import type { Node } from './node-table.ts';
-import type { Peers } from './peers.ts';
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import type { Node } from '../node-table.ts';
+import type { Peers } from '../peers.ts';
 import { fateOf, holdsForWriting, processOf } from './processes.ts';
-import type { Attributes } from './protocol.ts';
-import type { MountSettings } from './settings.ts';
+import type { Attributes } from '../protocol.ts';
+import type { MountSettings } from '../settings.ts';
 import type { Spool, SpoolFile } from './spool.ts';
 import type { Uploads } from './uploads.ts';
 
