@@ -297,23 +297,33 @@ interface OfPart {
 
 export type WriteStep = { readonly path: string } & (
   | { readonly kind: 'check' | 'begin' }
-  | (OfPart & {
-      readonly kind: 'put';
-      /** The header Content-Length. */
-      readonly length: string;
-      readonly crc32c: string | undefined;
-      /** Undefined if the request has none, or no serving thread has its connection. */
-      readonly body: AsyncIterable<Uint8Array> | undefined;
-    })
+  | (OfPart &
+      Conditional & {
+        readonly kind: 'put';
+        /** The header Content-Length. */
+        readonly length: string;
+        readonly crc32c: string | undefined;
+        /** Undefined if the request has none, or no serving thread has its connection. */
+        readonly body: AsyncIterable<Uint8Array> | undefined;
+      })
   | (OfPart & {
       readonly kind: 'copy';
       readonly source: string;
       readonly match: string | undefined;
       readonly range: string | undefined;
     })
-  | { readonly kind: 'complete'; readonly upload: string; readonly etags: readonly string[] }
+  | (Conditional & {
+      readonly kind: 'complete';
+      readonly upload: string;
+      readonly etags: readonly string[];
+    })
   | { readonly kind: 'delete'; readonly upload: string | undefined }
 );
+
+interface Conditional {
+  /** The headers If-Match and If-None-Match, by their names in lower case. */
+  readonly conditions: Readonly<Record<string, string | undefined>>;
+}
 
 export interface WriteOutcome {
   readonly etag?: string;

@@ -58,6 +58,21 @@ export function testWriter({ name, open, oddKeys }: WriterSuite): void {
     t.deepEqual((await Promise.all(tries)).sort(), ['ufs_changed', 'ufs_changed', undefined]);
   });
 
+  test(`${name}: writes: a version is replaced once by writes that name it`, async (t) => {
+    await using fixture = await open();
+    await put(fixture, 'a', 'first');
+    const { version } = await fixture.store.stat(`${fixture.root}/a`, never);
+    const fields = [['if-match', `"${version}"`]] as const;
+    const tries = ['one', 'two', 'three'].map((text) =>
+      codeOf(put(fixture, 'a', text, { fields })),
+    );
+    t.deepEqual((await Promise.all(tries)).sort(), ['ufs_changed', 'ufs_changed', undefined]);
+    t.is(await codeOf(put(fixture, 'a', 'late', { fields })), 'ufs_changed');
+    t.not(await codeOf(put(fixture, 'missing', 'late', { fields })), undefined);
+    const { objects } = await fixture.store.list({ root: fixture.root, limit: 10 }, never);
+    t.is(objects.length, 1);
+  });
+
   test(`${name}: writes: what is cancelled before it begins does nothing`, async (t) => {
     await using fixture = await open();
     const aborted = AbortSignal.abort();

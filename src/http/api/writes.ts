@@ -34,7 +34,7 @@ export const WRITE_ROUTES = [
   route('PUT /v1/writes', {
     role: 'load',
     summary:
-      'Store the body as an object or as a part. It needs a Content-Length, of 5 GiB at most',
+      'Store the body as an object or as a part. It needs a Content-Length, of 5 GiB at most. An object obeys If-Match and If-None-Match: *',
     input: {
       path,
       ...ofPart,
@@ -45,7 +45,8 @@ export const WRITE_ROUTES = [
       const { ctx } = call;
       const length = ctx.get('Content-Length');
       const { body } = senderOf(ctx);
-      return write(call, { kind: 'put', path, upload, part, crc32c, length, body });
+      const conditions = conditionsOf(ctx);
+      return write(call, { kind: 'put', path, upload, part, crc32c, length, body, conditions });
     },
   }),
 
@@ -74,14 +75,14 @@ export const WRITE_ROUTES = [
 
   route('POST /v1/writes/complete', {
     role: 'load',
-    summary: 'Join the parts of an upload to the object',
+    summary: 'Join the parts of an upload to the object. It obeys If-Match and If-None-Match: *',
     input: { path, upload },
     body: fields(named('Completion', { etags: listOf(text, 'of the parts, from part 1 on') }), {
       etags: z.array(z.string('must be a list of texts'), 'must be a list of texts'),
     }),
     output,
     run: ({ path, upload, body: { etags } }, call) =>
-      write(call, { kind: 'complete', path, upload, etags }),
+      write(call, { kind: 'complete', path, upload, etags, conditions: conditionsOf(call.ctx) }),
   }),
 
   route('DELETE /v1/writes', {
@@ -92,6 +93,10 @@ export const WRITE_ROUTES = [
     run: ({ path, upload }, call) => write(call, { kind: 'delete', path, upload }),
   }),
 ] satisfies readonly Route[];
+
+function conditionsOf({ req: { headers } }: HttpContext) {
+  return { 'if-match': headers['if-match'], 'if-none-match': headers['if-none-match'] };
+}
 
 function write(
   { ctx, deps }: { readonly ctx: HttpContext; readonly deps: HttpDeps },

@@ -52,13 +52,16 @@ export class ObjectWrites implements Writes {
   async answer(call: Call, bucket: Bucket): Promise<S3Answer | LongWrite> {
     try {
       if (call.target.key === '') return await this.#bucket(call, bucket);
-      if (!removesDirectory(call, bucket)) {
+      if (!isOfDirectory(call, bucket)) {
         return await this.#object(call, subjectOf(this.#options, call, bucket, call.target.key));
       }
       const { path, writer } = subjectOf(this.#options, call, bucket, call.target.key.slice(0, -1));
-      await noticed(this.#options, [path], undefined, () =>
-        writer.delete(`${path}/`, NEVER_ABORTS),
+      const empty = { path: `${path}/`, sizeBytes: 0, body: new Uint8Array(), fields: [] };
+      const isPut = call.method === 'PUT';
+      const { fields } = await noticed(this.#options, [path], undefined, () =>
+        isPut ? writer.put(empty, NEVER_ABORTS) : writer.delete(empty.path, NEVER_ABORTS),
       );
+      if (isPut) return { status: 200, headers: [...fields, ['content-length', '0']] };
       return { status: 204, headers: [] };
     } catch (thrown) {
       throw toWriteError(thrown);
@@ -108,8 +111,10 @@ export class ObjectWrites implements Writes {
 }
 
 /** A file system has no path for `name/`, the key that stands for a directory. */
-function removesDirectory({ method, target }: Call, bucket: Bucket): boolean {
-  const isPlain = method === 'DELETE' && target.query.every(([name]) => name === 'x-id');
+function isOfDirectory({ method, target, headers }: Call, bucket: Bucket): boolean {
+  const isEmpty = headers.find('content-length') === '0' && headers.find(COPY_SOURCE) === undefined;
+  const changes = method === 'DELETE' || (method === 'PUT' && isEmpty);
+  const isPlain = changes && target.query.every(([name]) => name === 'x-id');
   return isPlain && target.key.endsWith('/') && kindOf(pathOf(bucket, ''))?.isDirectory === true;
 }
 

@@ -26,6 +26,10 @@ interface Translation {
   readonly document?: Uint8Array;
 }
 
+const CODE_OF_S3_CODE: Readonly<Record<string, ErrorCode>> = {
+  SlowDown: 'ufs_throttled',
+  ConditionalRequestConflict: 'ufs_changed',
+};
 const CODE_OF_STATUS: Readonly<Record<number, ErrorCode>> = {
   403: 'forbidden',
   404: 'ufs_not_found',
@@ -72,13 +76,17 @@ export class RestWrites {
       case 'check':
         return { method: 'HEAD', query: {} };
       case 'put': {
-        const { length, crc32c, body } = step;
+        const { length, crc32c, body, conditions } = step;
         if (length === '') throw invalidArgument('the request needs a Content-Length');
         if (!body && length !== '0') {
           const message = 'no serving thread has this connection: send the write on a new one';
           throw new RingloadError('overloaded', message);
         }
-        const headers = { 'content-length': length, 'x-amz-checksum-crc32c': crc32c };
+        const headers = {
+          ...conditions,
+          'content-length': length,
+          'x-amz-checksum-crc32c': crc32c,
+        };
         return { method: 'PUT', query: partOf(step), headers, body };
       }
       case 'copy': {
@@ -99,7 +107,7 @@ export class RestWrites {
         const document = new TextEncoder().encode(
           parent('CompleteMultipartUpload', parts.join('')),
         );
-        const headers = { 'content-length': document.length };
+        const headers = { ...step.conditions, 'content-length': document.length };
         return { method: 'POST', query: { uploadId: step.upload }, headers, document };
       }
       case 'delete':
@@ -138,7 +146,7 @@ function outcomeOf({ headers, body }: S3Answer): WriteOutcome {
 }
 
 function errorOf(cause: S3Error): RingloadError {
-  const code = cause.code === 'SlowDown' ? 'ufs_throttled' : CODE_OF_STATUS[cause.status];
+  const code = CODE_OF_S3_CODE[cause.code] ?? CODE_OF_STATUS[cause.status];
   const details = { s3Code: cause.code };
   return new RingloadError(code ?? 'invalid_argument', cause.message, { cause, details });
 }

@@ -2,20 +2,22 @@
  * Writes into a mounted directory. A new file gets a hidden name in its target directory first, and
  * its real name only after all of it is synced to the disk.
  *
- * Missing directories are created. A delete of `name/` removes a directory if it is empty. Content type, user metadata and other attributes
- * are not stored, because a file system has no place for them. If a crash interrupts a write, the
- * unfinished file stays under its hidden name.
+ * Missing directories are created. An empty object `name/` is a directory, and its delete removes the
+ * directory if that is empty. Content type, user metadata and other attributes are not stored, because a
+ * file system has no place for them. If a crash interrupts a write, the unfinished file stays under its
+ * hidden name.
  */
 import { createHash } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';
-import { link, lstat, mkdir, open, rename, rmdir, unlink, type FileHandle } from 'node:fs/promises';
+import { lstat, mkdir, open, rmdir, unlink, type FileHandle } from 'node:fs/promises';
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { randomInt, type Random } from '../../base/random.ts';
 import { throwIfCancelled, type Scope } from '../../ufs/cancel.ts';
 import type { UfsLimits } from '../../ufs/mounts.ts';
-import type { PutRequest, StoreWriter, WriteAnswer, WriteField } from '../../ufs/store-writer.ts';
+import type { PutRequest, StoreWriter, WriteAnswer } from '../../ufs/store-writer.ts';
+import { putInPlace, type Target } from './conditions.ts';
 import { classed, describe, type FileVersions } from './versions.ts';
 import {
   bytesOf,
@@ -40,12 +42,8 @@ export interface FileWriterParts {
   readonly closing: AbortSignal;
 }
 
-/** The directory and the name of a file, as latin1 strings with one character for each byte. */
-interface Target {
-  readonly directory: string;
-  readonly name: string;
-}
-
+/** What S3 gives an object without bytes. */
+const EMPTY_ETAG = '"d41d8cd98f00b204e9800998ecf8427e"';
 /** Errors that mean: something else already has the name, or no file can have it. */
 const IN_THE_WAY = new Set(['ENOTDIR', 'EEXIST', 'EISDIR', 'ENOTEMPTY', 'ENAMETOOLONG']);
 
@@ -93,14 +91,16 @@ export class FileWriter implements StoreWriter {
     scope: Scope,
     onBegin?: (location: string) => Promise<void>,
   ): Promise<WriteAnswer> {
-    const { path, fields } = request;
-    const isNew = isForNew(fields);
-    const place = await this.#placeFor(path, scope);
+    const { path, sizeBytes } = request;
+    const isDirectory = path.endsWith('/') && sizeBytes === 0;
+    const place = await this.#placeFor(isDirectory ? `${path}any` : path, scope);
+    if (isDirectory) return { fields: [['etag', EMPTY_ETAG]] };
     const unfinished = `${place.directory}/${UNFINISHED_PREFIX}${this.#newName()}`;
     await onBegin?.(unfinished);
     try {
       const written = describe(path, await this.#fill(unfinished, request, scope), path);
-      await this.#putInPlace(unfinished, place, isNew);
+      await putInPlace(unfinished, place, request, this.#parts.versions);
+      await sync(place.directory);
       const [{ version } = written] = await this.#parts.versions.agreed([written]);
       return { fields: [['etag', `"${version}"`]], mtimeMs: written.mtimeMs };
     } finally {
@@ -146,20 +146,6 @@ export class FileWriter implements StoreWriter {
     } finally {
       await file.close();
     }
-  }
-
-  async #putInPlace(unfinished: string, place: Target, isNew: boolean): Promise<void> {
-    const target = bytesOf(`${place.directory}/${place.name}`);
-    const written = bytesOf(unfinished);
-    if (isNew) {
-      await link(written, target).catch((thrown: unknown) => {
-        if ((thrown as NodeJS.ErrnoException).code === 'EEXIST') throw exists();
-        throw thrown;
-      });
-    } else {
-      await rename(written, target);
-    }
-    await sync(place.directory);
   }
 
   /** Creates missing directories one by one, so that none is created through a symbolic link. */
@@ -225,27 +211,6 @@ export class FileWriter implements StoreWriter {
     const { random } = this.#parts;
     return Array.from({ length: 4 }, () => randomInt(random, 2 ** 24).toString(36)).join('');
   }
-}
-
-/** Whether the write must fail if the file exists. @throws for conditions that are not supported */
-function isForNew(fields: readonly WriteField[]): boolean {
-  const asked = fields.filter(([name]) => name === 'if-match' || name === 'if-none-match');
-  const [first] = asked;
-  if (!first) return false;
-  if (asked.length === 1 && first[0] === 'if-none-match' && first[1] === '*') return true;
-  throw new RingloadError(
-    'method_not_allowed',
-    'a file system supports no condition except If-None-Match: *',
-    {
-      details: { s3Code: 'NotImplemented', status: 501 },
-    },
-  );
-}
-
-function exists(): RingloadError {
-  return new RingloadError('ufs_changed', 'the file exists already', {
-    details: { s3Code: 'PreconditionFailed', status: 412 },
-  });
 }
 
 function otherDigest(): RingloadError {
