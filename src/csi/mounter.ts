@@ -5,10 +5,10 @@
  * Each target has its own `fuse mount --foreground`, with its own token, and shares nothing. What is
  * mounted is asked of the kernel. Targets are never touched by this process, since a mount may hang.
  */
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdir, readFile, realpath, rename, rm, rmdir, writeFile } from 'node:fs/promises';
+import { mkdir, realpath, rename, rm, rmdir, writeFile } from 'node:fs/promises';
 import { createServer, type IncomingMessage } from 'node:http';
 import { basename, dirname, join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -35,7 +35,6 @@ import {
 
 /** After an unmount, a daemon may still have to submit the load of written files. */
 const END_WAIT_MS = 10_000;
-const STATFS_TIMEOUT_MS = 5000;
 
 export interface MounterOptions {
   readonly places: Places;
@@ -118,7 +117,7 @@ class Mounter {
 
   /** @returns false if nothing is mounted at the target */
   async #refresh(order: MounterCalls['refresh']): Promise<boolean> {
-    const { target, path, write, token } = order;
+    const { target, path, write } = order;
     const { allowsWrite, logger } = this.#options;
     if (write && !allowsWrite) {
       const message =
@@ -138,16 +137,9 @@ class Mounter {
       // The dead one stays: only a mount on top of it propagates into running containers.
       // The pod stays on its snapshot, whichever is current by now.
       await this.#start({ ...order, snapshot: place?.id });
-    } else if (
-      order.keepsToken !== true &&
-      'pid' in mount &&
-      mount.pid === this.#keepers.get(target)?.pid
-    ) {
-      const known = await readFile(this.#tokenFile(target), 'utf8').catch(() => undefined);
-      if (known === token || (write && (await hasSpooled(target)))) return true;
-      logger.info('the token has changed: the daemon starts again', { target });
+    } else if (order.keepsToken !== true) {
+      // The daemon follows the file.
       await this.#storeToken(order);
-      this.#keepers.get(target)?.kill('SIGHUP');
     }
     return true;
   }
@@ -252,14 +244,4 @@ function errorIn(line: string): WireError | undefined {
   } catch {
     return undefined;
   }
-}
-
-/** Whether files are being written, which a restart of the daemon would lose. True if that is unknown. */
-function hasSpooled(target: string): Promise<boolean> {
-  return new Promise((done) => {
-    const limit = { timeout: STATFS_TIMEOUT_MS, killSignal: 'SIGKILL' } as const;
-    execFile('stat', ['-f', '-c', '%b %f', target], limit, (error, blocks) => {
-      done(error !== null || new Set(blocks.trim().split(' ')).size > 1);
-    });
-  });
 }

@@ -84,8 +84,8 @@ export class Changes {
     });
   }
 
-  reconnect(): void {
-    this.#endStream?.(new RingloadError('unauthenticated', 'a peer has refused the token'));
+  reconnect(reason: string): void {
+    this.#endStream?.(new RingloadError('unauthenticated', reason));
   }
 
   /** The kernel keeps a listing without a timeout of its own. @param isComplete its end is sent next */

@@ -1,7 +1,7 @@
 /** The process that serves a mount. A successor misses only the files that are being written: see `keeper.ts`. */
 import { errorFields, errorText, toRingloadError } from '../base/errors.ts';
 import { RingloadClient } from '../cli/client/client.ts';
-import { accessOf } from './access.ts';
+import { followAccess } from './access.ts';
 import { Changes } from './changes.ts';
 import { Channel, type FuseRequest } from './channel.ts';
 import { Renewal } from './hold.ts';
@@ -15,7 +15,7 @@ import { Counters, type DaemonOrder, type DaemonStatus, DEVICE_FD, TABLE_FD } fr
 import { Spool } from './writing/spool.ts';
 import { cloneDevice, listMounts } from './system.ts';
 import { Tree } from './tree.ts';
-import type { Uploads } from './writing/uploads.ts';
+import type { Writing } from './writing/operations.ts';
 
 const HEARTBEAT_MS = 1000;
 /** Longest wait for the rules of the cluster before requests are served. */
@@ -27,7 +27,8 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   const { peers: origins, timeoutMs } = settings;
   const logger = mountLogger(settings);
   const counters = new Counters();
-  const access = accessOf(settings);
+  // It may have other paths, and a new stream of changes has all names looked up again.
+  const access = followAccess(settings, () => changes.reconnect('the token has changed'));
   const client = new RingloadClient({ peers: origins, timeoutMs: timeoutMs * 0.9, ...access });
   const table = new NodeTable(TABLE_FD, settings.path, mountedAtMs);
   let lastError: DaemonStatus['lastError'];
@@ -39,13 +40,13 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     logger.error('a request has failed', fields);
     const { code } = toRingloadError(thrown);
     // A stream that has begun outlives its token, and the mount would look connected.
-    if (code === 'unauthenticated') changes.reconnect();
+    if (code === 'unauthenticated') changes.reconnect('a peer has refused the token');
     if (code === 'snapshot_lost') void renewal?.renew();
   };
   // Without resending, the requests of a dead daemon would wait for ever. With a clone they fail.
   const fd = kernel.resends ? DEVICE_FD : (cloneDevice(DEVICE_FD) ?? DEVICE_FD);
-  let uploads: Uploads | undefined;
-  const onEnd = (): void => void Promise.resolve(uploads?.settle()).then(() => process.exit(0));
+  let writing: Writing | undefined;
+  const onEnd = (): void => void Promise.resolve(writing?.settle()).then(() => process.exit(0));
   const channel = new Channel({ fd, timeoutMs, counters, onFailure, onEnd });
   const shared = { settings, kernel, counters, logger, client, table, channel };
   const peers = new Peers({ ...shared, ...access });
@@ -80,23 +81,22 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     };
   };
   const parts = { ...shared, peers, tree, changes, reader, status };
-  let operations = readingOperations(parts);
   if (settings.write) {
     // Checksums need a native module, which a mount that reads does without.
-    const [{ Uploads }, { writingOperations }] = await Promise.all([
+    const [{ Uploads }, { startWriting }] = await Promise.all([
       import('./writing/uploads.ts'),
       import('./writing/operations.ts'),
     ]);
     const { device } =
       listMounts().findLast((each) => each.mountpoint === settings.mountpoint) ?? {};
     const spool = new Spool(settings.write.spoolDir, settings.write.spoolBytes);
-    uploads = new Uploads({ ...parts, ...access });
-    operations = writingOperations({ ...parts, spool, uploads, device });
+    const uploads = new Uploads({ ...parts, ...access });
+    writing = startWriting({ ...parts, spool, uploads, device });
   }
 
   await Promise.race([changes.follow(), new Promise((go) => setTimeout(go, RULES_WAIT_MS))]);
   if (restarts > 0 && kernel.resends) channel.send(notifications.resend());
-  channel.serve(operations);
+  channel.serve(writing?.operations ?? readingOperations(parts));
   if (restarts > 0) void renewal?.renew();
   const beat = (): void => {
     if (process.connected) process.send?.('serving', () => undefined);

@@ -23,7 +23,7 @@ import {
 } from './protocol.ts';
 import type { Reader } from './reader.ts';
 import { type Counters, type DaemonStatus, type MountSettings, STATUS_NAME } from './settings.ts';
-import type { Entry, Tree } from './tree.ts';
+import { compareKeys, type Entry, type Tree } from './tree.ts';
 
 export interface ReadingParts {
   readonly settings: MountSettings;
@@ -38,20 +38,19 @@ export interface ReadingParts {
 
 /** The names that a mount with `--write` has besides those of the store. */
 export interface Overlay {
-  /** The file that the caller is writing at this path. */
-  own(request: FuseRequest, path: string): Attributes | undefined;
-  /** What the caller gets for a path, given what the store has. */
-  shown(request: FuseRequest, path: string, entry: Entry | undefined): Attributes | undefined;
-  /** Whether any process is writing it, so that the name differs by caller. */
-  isWritten(path: string): boolean;
-  /** In the order of their ids. The store may have them too. */
-  directoriesIn(directory: Node): readonly Node[];
+  lookup(request: FuseRequest, parent: Node, name: string): Promise<Found>;
+  /** What a listing that the peers gave at that time may lack. These take the place of its entries. */
+  namesIn(directory: Node, sinceMs: number): readonly Node[];
+}
+
+/** A name of the store, one that only this mount has, or neither. */
+export interface Found {
+  readonly entry?: Entry | undefined;
+  readonly own?: Attributes | undefined;
 }
 
 /** The offsets behind `.` and `..`. Behind any other entry it is the id of its node. */
 const [AFTER_DOT, AFTER_DOTS] = [1, 2];
-/** The offset behind a directory of the overlay is this plus its id. */
-const AFTER_OVERLAID = 2 ** 32;
 /** Ids from here on are of the status file; the table has those below 2^32. */
 const STATUS_FIRST_ID = 2 ** 52;
 
@@ -77,18 +76,14 @@ export function readingOperations(parts: ReadingParts): Operations {
         return;
       }
       const parent = table.get(request.nodeId);
-      const path = `${parent.path}/${name}`;
-      const own = overlay?.own(request, path);
-      if (own) {
-        request.respond(entryResponse(own, settings, 0));
-        return;
-      }
       const stamp = tree.stamp();
-      const entry = await tree.lookup(parent, name, request.deadlineMs);
-      const validMs = entry ? tree.entryValidMs(entry, stamp) : tree.missingValidMs(path, stamp);
-      const node = overlay ? overlay.shown(request, path, entry) : entry?.node;
-      const isForAll = node === entry?.node && overlay?.isWritten(path) !== true;
-      request.respond(entryResponse(node, settings, isForAll ? validMs : 0));
+      const { entry, own }: Found = overlay
+        ? await overlay.lookup(request, parent, name)
+        : { entry: await tree.lookup(parent, name, request.deadlineMs) };
+      // Writers on several hosts wait for each other, and then expect each other's files.
+      const missingMs = overlay ? 0 : tree.missingValidMs(`${parent.path}/${name}`, stamp);
+      const validMs = entry ? tree.entryValidMs(entry, stamp) : missingMs;
+      request.respond(entryResponse(entry?.node ?? own, settings, validMs));
     },
 
     [OP.GETATTR]: (request) => {
@@ -130,30 +125,44 @@ async function list(
   maxBytes: number,
 ): Promise<void> {
   const directory = table.get(request.nodeId);
-  const after = offset > AFTER_DOTS && offset < AFTER_OVERLAID ? table.get(offset) : undefined;
-  const overlaid = overlay?.directoriesIn(directory) ?? [];
-  const overlaidIds = new Set(overlaid.map(({ id }) => id));
-  const isOverlaid = ({ node }: Entry): boolean => overlaidIds.has(node.id);
-  let { page, index } = await tree.list(directory, after, request.deadlineMs);
-  // An empty response would end the listing.
-  while (page.next !== undefined && page.entries.slice(index).every(isOverlaid)) {
-    ({ page, index } = await tree.list(directory, page.entries.at(-1)?.node, request.deadlineMs));
-  }
+  const after = offset > AFTER_DOTS ? table.get(offset) : undefined;
+  const { page, index } = await tree.list(directory, after, request.deadlineMs);
+  const stored = page.entries.slice(index);
+  const last = page.next === undefined ? undefined : stored.at(-1)?.node;
+  const all = overlay?.namesIn(directory, page.stamp.atMs) ?? [];
+  const own = all.filter(
+    (node) => (!after || compareKeys(node, after) > 0) && (!last || compareKeys(node, last) <= 0),
+  );
   const response = new DirectoryResponse(maxBytes, settings);
   if (offset < AFTER_DOT) response.add('.', directory, AFTER_DOT, 0);
   if (offset < AFTER_DOTS) response.add('..', table.get(directory.parentId), AFTER_DOTS, 0);
-  const hasRoom = (after ? [] : overlaid)
-    .filter(({ id }) => AFTER_OVERLAID + id > offset)
-    .every((node) => response.add(nameOf(node), node, AFTER_OVERLAID + node.id, 0));
-  for (const entry of hasRoom ? page.entries.slice(index) : []) {
-    if (isOverlaid(entry)) continue;
-    const isWritten = overlay?.isWritten(entry.node.path) === true;
-    const validMs = isWritten ? 0 : tree.entryValidMs(entry, page.stamp);
-    if (!response.add(entry.name, entry.node, entry.node.id, validMs)) break;
+  for (const entry of merged(stored, own)) {
+    const hasRoom =
+      'node' in entry
+        ? response.add(entry.name, entry.node, entry.node.id, tree.entryValidMs(entry, page.stamp))
+        : response.add(nameOf(entry), entry, entry.id, undefined);
+    if (!hasRoom) break;
   }
   const { bytes } = response;
-  changes.limitListing(directory, tree.listingValidMs(directory, page), bytes.length === 0);
+  // A file that is being written may go without a request for its directory.
+  const isWritten = all.some((node) => !node.isDirectory);
+  const validMs = isWritten ? 0 : tree.listingValidMs(directory, page);
+  changes.limitListing(directory, validMs, bytes.length === 0);
   request.respond(bytes);
+}
+
+/** In the order of the keys, so that a name keeps its place whichever of the two has it. */
+function* merged(stored: readonly Entry[], own: readonly Node[]): Generator<Entry | Node> {
+  const left = own.toSorted((a, b) => compareKeys(b, a));
+  for (const entry of stored) {
+    let isTaken = false;
+    for (let next; (next = left.at(-1)) && compareKeys(next, entry.node) <= 0; left.pop()) {
+      isTaken = compareKeys(next, entry.node) === 0;
+      yield next;
+    }
+    if (!isTaken) yield entry;
+  }
+  yield* left.reverse();
 }
 
 /** Each lookup of the status gets a node of its own, whose content does not change. */

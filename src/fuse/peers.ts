@@ -30,7 +30,7 @@ import type { Counters, MountSettings, PeerStatus } from './settings.ts';
 
 export interface PeersOptions {
   readonly settings: MountSettings;
-  readonly token: string | undefined;
+  readonly token: () => string | undefined;
   readonly ca: string | undefined;
   readonly counters: Counters;
   readonly logger: Logger;
@@ -43,8 +43,7 @@ interface WantedNode extends WantedFile {
 interface Peer {
   readonly origin: string;
   readonly endpoint: Endpoint;
-  /** The header lines of every request. */
-  readonly fields: string;
+  readonly host: string;
   readonly isLocal: boolean;
   isSuspect: boolean;
   /** Known while owners are spread over zones. */
@@ -188,7 +187,7 @@ export class Peers {
   async #range(peer: Peer, wanted: WantedRange): Promise<void> {
     const { node, offset, target } = wanted;
     const head =
-      `GET /v1/files/content?path=${encodeURIComponent(node.path)} HTTP/1.1\r\n${peer.fields}` +
+      `GET /v1/files/content?path=${encodeURIComponent(node.path)} HTTP/1.1\r\n${this.#fieldsFor(peer)}` +
       `If-Match: ${entityTagOf(node)}\r\nRange: bytes=${offset}-${offset + target.length - 1}\r\n\r\n`;
     this.#options.counters.rangeRequests++;
     await this.#send(peer, peer.origin, (connection) =>
@@ -261,7 +260,7 @@ export class Peers {
     const paths = files.map(({ node }) => node.path);
     const json = Buffer.from(JSON.stringify({ format: 'frames', files: paths }));
     const request =
-      `POST /v1/files/batch HTTP/1.1\r\n${peer.fields}Content-Type: application/json\r\n` +
+      `POST /v1/files/batch HTTP/1.1\r\n${this.#fieldsFor(peer)}Content-Type: application/json\r\n` +
       `Content-Length: ${json.length}\r\n\r\n${json.toString('latin1')}`;
     let body = new BatchBody(files, 0);
     const begin = (bodyBytes: number): BatchBody => (body = new BatchBody(files, bodyBytes));
@@ -308,6 +307,12 @@ export class Peers {
     });
   }
 
+  /** The header lines of every request. */
+  #fieldsFor({ host }: Peer): string {
+    const token = this.#options.token();
+    return `Host: ${host}\r\n${token === undefined ? '' : `Authorization: Bearer ${token}\r\n`}`;
+  }
+
   #count(peer: Peer, bytes: number): void {
     peer.fetchedBytes += bytes;
     this.#options.counters.fetchedBytes += bytes;
@@ -336,7 +341,7 @@ export class Peers {
   }
 
   #newPeer(origin: string): Peer {
-    const { token, settings } = this.#options;
+    const { settings } = this.#options;
     const { protocol, hostname, port } = new URL(origin);
     const address = hostname.replace(/^\[|\]$/g, '');
     const isTls = protocol === 'https:';
@@ -344,12 +349,11 @@ export class Peers {
       serverName: isIP(address) === 0 ? address : '',
       authorityFiles: settings.caFile === undefined ? [] : [settings.caFile],
     };
-    const authorization = token === undefined ? '' : `Authorization: Bearer ${token}\r\n`;
     const own = Object.values(networkInterfaces()).flatMap((list = []) => list);
     return {
       origin,
       endpoint: { address, port: Number(port || (isTls ? 443 : 80)), ...(isTls && { tls }) },
-      fields: `Host: ${addressOf(origin)}\r\n${authorization}`,
+      host: addressOf(origin),
       isLocal: ['localhost', hostName(), ...own.map((each) => each.address)].includes(address),
       isSuspect: false,
       isReachable: true,

@@ -1,5 +1,5 @@
 /** The messages of the kernel's FUSE protocol (`linux/fuse.h`), for little-endian hosts. No I/O. */
-import type { KernelFacts } from './settings.ts';
+import type { KernelFacts, MountSettings } from './settings.ts';
 
 export const OP = {
   LOOKUP: 1,
@@ -32,7 +32,7 @@ export const OP = {
 /** Requests that get no response. A request ends by its deadline, so an interrupt changes nothing. */
 export const UNANSWERED: ReadonlySet<number> = new Set([OP.FORGET, OP.BATCH_FORGET, OP.INTERRUPT]);
 
-export const OPEN_FLAG = { DIRECT_IO: 1 << 0, KEEP_CACHE: 1 << 1, NOFLUSH: 1 << 5 } as const;
+export const OPEN_FLAG = { KEEP_CACHE: 1 << 1, NOFLUSH: 1 << 5 } as const;
 
 const NOTIFY = { INVAL_INODE: 2, INVAL_ENTRY: 3, STORE: 4, RESEND: 7, INC_EPOCH: 8 } as const;
 
@@ -77,10 +77,7 @@ export interface Attributes {
   readonly mtimeMs: number;
 }
 
-export interface Owner {
-  readonly uid: number;
-  readonly gid: number;
-}
+export type Owner = Pick<MountSettings, 'uid' | 'gid' | 'fileMode' | 'dirMode'>;
 
 /** Exact below 2^53. */
 export function readU64(bytes: Buffer, at: number): number {
@@ -124,6 +121,10 @@ export function negotiate(body: Buffer): { response: Buffer; kernel: KernelFacts
   return { response, kernel: { minor, resends } };
 }
 
+export function modeOf(isDirectory: boolean, { fileMode = 0o644, dirMode = 0o755 }: Owner): number {
+  return isDirectory ? S_IFDIR | dirMode : S_IFREG | fileMode;
+}
+
 /** Writes a `fuse_attr` into zeros. */
 function writeAttributes(bytes: Buffer, at: number, node: Attributes, owner: Owner): void {
   const mtimeMs = Math.max(0, Math.floor(node.mtimeMs));
@@ -134,7 +135,7 @@ function writeAttributes(bytes: Buffer, at: number, node: Attributes, owner: Own
     writeU64(bytes, at + 24 + 8 * time, Math.floor(mtimeMs / 1000));
     bytes.writeUInt32LE((mtimeMs % 1000) * 1e6, at + 48 + 4 * time);
   }
-  bytes.writeUInt32LE(node.isDirectory ? S_IFDIR | 0o755 : S_IFREG | 0o644, at + 60);
+  bytes.writeUInt32LE(modeOf(node.isDirectory, owner), at + 60);
   // One link also for a directory: `find` would take 2 to mean that it has no subdirectories.
   bytes.writeUInt32LE(1, at + 64);
   bytes.writeUInt32LE(owner.uid, at + 68);
@@ -211,14 +212,18 @@ export class DirectoryResponse {
     return this.#bytes.subarray(0, this.#usedBytes);
   }
 
-  /** @param cookie the offset with which the kernel asks for what follows. @returns false: it is full */
-  add(name: string, node: Attributes, cookie: number, validMs: number): boolean {
+  /**
+   * @param cookie the offset with which the kernel asks for what follows
+   * @param validMs undefined: the kernel gets only the name, and looks it up when it is used
+   * @returns false: it is full
+   */
+  add(name: string, node: Attributes, cookie: number, validMs: number | undefined): boolean {
     const bytes = this.#bytes;
     const nameBytes = Buffer.byteLength(name);
     const at = this.#usedBytes + ENTRY_BYTES;
     const end = (at + DIRENT_BYTES + nameBytes + 7) & ~7;
     if (end > bytes.length) return false;
-    writeEntry(bytes, this.#usedBytes, node, this.#owner, validMs);
+    if (validMs !== undefined) writeEntry(bytes, this.#usedBytes, node, this.#owner, validMs);
     writeU64(bytes, at, node.id);
     writeU64(bytes, at + 8, cookie);
     bytes.writeUInt32LE(nameBytes, at + 16);

@@ -7,7 +7,7 @@ export interface MountSettings {
   readonly mountpoint: string;
   /** Origins of the peers that the user named. */
   readonly peers: readonly string[];
-  /** Replaces `token` whenever the daemon starts, if it can be read. */
+  /** The daemon follows it. It replaces `token` if it can be read. */
   readonly tokenFile: string | undefined;
   readonly token: string | undefined;
   readonly caFile: string | undefined;
@@ -20,6 +20,9 @@ export interface MountSettings {
   readonly allowOther: boolean;
   readonly uid: number;
   readonly gid: number;
+  /** The permission bits of all files, and of all directories. Default: 0644 and 0755. */
+  readonly fileMode?: number | undefined;
+  readonly dirMode?: number | undefined;
   /** Where the table of nodes lies, as a file without a name. */
   readonly stateDir: string;
   /** Undefined: the log goes to stderr. */

@@ -5,7 +5,7 @@ import { createRequire } from 'node:module';
 import { constants } from 'node:os';
 import { getSystemErrorName } from 'node:util';
 import { RingloadError } from '../base/errors.ts';
-import { TRANSFER_MAX_BYTES } from './protocol.ts';
+import { modeOf, TRANSFER_MAX_BYTES } from './protocol.ts';
 import type { MountSettings } from './settings.ts';
 
 interface Koffi {
@@ -70,7 +70,8 @@ function declare(koffi: Koffi) {
  * Mounts by the system call where that is allowed, else through `fusermount3`.
  * @returns the descriptor of the connection. Reads of it block until {@link stopBlocking}.
  */
-export function mountDevice({ path, mountpoint, allowOther, write }: MountSettings): number {
+export function mountDevice(settings: MountSettings): number {
+  const { path, mountpoint, allowOther, write } = settings;
   const { mount } = system();
   const options = [
     // INIT bounds a read in pages, which have up to 64 KiB.
@@ -82,7 +83,9 @@ export function mountDevice({ path, mountpoint, allowOther, write }: MountSettin
   const owner = `user_id=${process.getuid?.() ?? 0},group_id=${process.getgid?.() ?? 0}`;
   const flags = (write ? 0 : MS_RDONLY) | MS_NOSUID | MS_NODEV | MS_NOATIME;
   // The root keeps this mode if a notification overtakes the response to its first GETATTR.
-  const data = [`fd=${fd},rootmode=40755`, owner, ...options].join(',');
+  const data = [`fd=${fd},rootmode=${modeOf(true, settings).toString(8)}`, owner, ...options].join(
+    ',',
+  );
   const result = mount(path, mountpoint, TYPE, flags, data);
   if (result === 0) return fd;
   closeSync(fd);

@@ -265,7 +265,7 @@ export class Tree {
         ...listed.directories.map((path) => this.#directoryEntry(directory, path, paths.has(path))),
       ];
       if (listed.directories.length > 0) {
-        entries.sort((a, b) => compareUtf8(keyOf(a.node), keyOf(b.node)));
+        entries.sort((a, b) => compareKeys(a.node, b.node));
       }
       table.flush();
       counters.listedPages++;
@@ -351,7 +351,11 @@ export async function hasCachedBelow(
   return files.some((file) => file.path !== path);
 }
 
-/** What a listing is ordered by. */
+/** The order of a listing. */
+export function compareKeys(left: Node, right: Node): number {
+  return compareUtf8(keyOf(left), keyOf(right));
+}
+
 function keyOf({ path, isDirectory }: Node): string {
   return isDirectory ? `${path}/` : path;
 }

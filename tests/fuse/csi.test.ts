@@ -358,7 +358,7 @@ test('csi: mounts outlive the driver; those of a dead mounter are repaired or un
   t.deepEqual(await node.devices(), []);
 });
 
-test('csi: a pod of any user writes, and a new token waits for its open files', async (t) => {
+test('csi: a pod of any user writes, and its open files survive a new token', async (t) => {
   const attributes = { path: rootOf('runs'), write: 'true', keepWritten: 'true' };
   const volume = volumeOf('writer', { attributes });
   t.is(await node.publish(volume), 'OK');
@@ -374,14 +374,15 @@ test('csi: a pod of any user writes, and a new token waits for its open files', 
   const used = 'df --output=used "$M" | tail -n 1';
   await waitFor(async () => Number(await read(volume, used)) > 0, { what: 'the spool' });
   const renewed = { ...volume, token: 'token-of-successor' };
+  const { resets } = (await statusOf(volume)).counters;
   t.is(await node.publish(renewed), 'OK');
+  await waitFor(async () => (await statusOf(volume)).counters.resets > resets, {
+    what: 'the new token',
+  });
   await writeFile(go, '');
   t.is(await writing, 'open\n');
   t.is(await stored('open'), 'a\nb\n');
-  await waitFor(
-    async () => (await node.publish(renewed)) === 'OK' && (await statusOf(volume)).restarts === 1,
-    { what: 'the new token' },
-  );
+  t.is((await statusOf(volume)).restarts, 0);
 
   const readers = [
     { readonly: true },

@@ -81,7 +81,7 @@ test.serial(
       }),
     );
     const settings = { peers: [`http://${members[2]!.address}`] } as unknown as MountSettings;
-    const access = { token: undefined, ca: undefined };
+    const access = { token: () => undefined, ca: undefined };
     const peers = new Peers({
       settings,
       counters: new Counters(),

@@ -14,8 +14,8 @@ import { Folder, lacks, NO_FUSE, type Result } from './folder.ts';
 const MISSING = NO_FUSE ?? lacks('python3');
 const test = requires(MISSING);
 const PRELUDE = `
-import errno, mmap, os, shutil, signal, subprocess, sys, threading, time, zipfile
-M, S = os.environ['M'], os.environ['S']
+import errno, fcntl, mmap, os, shutil, signal, sqlite3, subprocess, sys, threading, time, zipfile
+M, N, S = os.environ['M'], os.environ['N'], os.environ['S']
 os.chdir(M)
 def read(path):
     with open(path, 'rb') as f: return f.read()
@@ -30,19 +30,29 @@ def fails(code, call, *args):
     except OSError as error: return same(errno.errorcode[error.errno], errno.errorcode[code])
     raise AssertionError(f'{call.__name__} has succeeded')
 def create(name): return os.open(name, os.O_RDWR | os.O_CREAT | os.O_TRUNC)
-def child(work):
+def start(work):
     pid = os.fork()
     if pid == 0:
         try: work()
         except BaseException as error: print(repr(error), file=sys.stderr); os._exit(99)
         os._exit(0)
-    return os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
+    return pid
+def wait(pid): return os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
+def child(work): return wait(start(work))
+def together(work, count=4):
+    same([wait(pid) for pid in [start(lambda: work(rank)) for rank in range(count)]], [0] * count)
+def until(holds):
+    while not holds(): time.sleep(0.02)
+def append(path, data):
+    with open(path, 'ab') as f: f.write(data)
 def die(): os.kill(os.getpid(), signal.SIGKILL)
 `;
 
 let store: TempFolder;
 let cluster: Cluster;
 let folder: Folder;
+/** It stands for another host. Scripts have it as `N`. */
+let second: Folder;
 const env = (token: string) => ({ env: { RINGLOAD_TOKEN: `token-of-${token}` } });
 const rootOf = (name: string): string => `file://${store.path}/${name}`;
 
@@ -67,10 +77,12 @@ ava.before(async () => {
     token: 'token-of-admin',
   });
   folder = await mount('open', ['--spool-size', '100MiB']);
+  second = await mount('open', []);
 });
 
 ava.after.always(async () => {
   await (folder as Folder | undefined)?.[Symbol.asyncDispose]();
+  await (second as Folder | undefined)?.[Symbol.asyncDispose]();
   await (cluster as Cluster | undefined)?.[Symbol.asyncDispose]();
   await (store as TempFolder | undefined)?.[Symbol.asyncDispose]();
 });
@@ -85,7 +97,11 @@ let scriptCount = 0;
 function python(source: string, at = folder, below = 'open'): Promise<Result> {
   const name = `case-${++scriptCount}`;
   const script = `mkdir "$S"; M="$M/${name}" python3 -c "$SOURCE"`;
-  const variables = { S: join(store.path, below, name), SOURCE: PRELUDE + source };
+  const variables = {
+    S: join(store.path, below, name),
+    N: join(second.path, name),
+    SOURCE: PRELUDE + source,
+  };
   const result = last.then(() => at.try(script, { env: variables }));
   last = result;
   return result;
@@ -98,15 +114,16 @@ function story(title: string, source: string): void {
 }
 
 story(
-  'a file appears at fsync and at close, which return when the store has it',
+  'all processes see an open file, and the store gets it at fsync and at close',
   `
 fd = create('a'); os.write(fd, b'one')
-same((stored('a'), os.listdir('.'), os.stat('a').st_size, read('a')), (None, [], 3, b'one'))
-same(child(lambda: fails(errno.ENOENT, read, 'a')), 0)
+same((stored('a'), os.listdir('.'), os.stat('a').st_size, read('a')), (None, ['a'], 3, b'one'))
+same(child(lambda: (os.chmod('a', 0o644), same(read('a'), b'one'))), 0)
 os.fsync(fd); same((stored('a'), os.listdir('.')), (b'one', ['a']))
 os.write(fd, b' two'); same(stored('a'), b'one')
-same(child(lambda: same(read('a'), b'one')), 0)
+same(child(lambda: same(read('a'), b'one two')), 0)
 os.close(fd); same((stored('a'), read('a')), (b'one two', b'one two'))
+os.utime('a', (1, 1)); assert abs(os.stat('a').st_mtime - os.stat(S + '/a').st_mtime) < 0.002
 for count in range(10):
     write('a', b'x' * count); same((stored('a'), read('a')), (b'x' * count,) * 2)
 write('ä +%41?#&', b''); same(stored('ä +%41?#&'), b'')
@@ -165,7 +182,7 @@ story(
   `
 write('source', b'bytes'); os.mkdir('d'); directory = os.open('d', os.O_RDONLY)
 fd = os.open('a', os.O_WRONLY | os.O_CREAT, dir_fd=directory); os.write(fd, b'x')
-write(f'{S}/d', b'a file is in the way')
+os.rmdir(f'{S}/d'); write(f'{S}/d', b'a file is in the way')
 fails(errno.EIO, os.fsync, fd); fails(errno.EIO, os.close, fd)
 os.mkdir(f'{S}/real'); os.symlink('real', f'{S}/link')
 fails(errno.EACCES, os.rename, 'source', 'link/target')
@@ -188,10 +205,11 @@ for has_threads in False, True:
     same(writer('a', lambda: os.kill(os.getpid(), signal.SIGTERM), has_threads), -15)
     same(writer('new', die, has_threads), -9)
     same(writer('a', lambda: os._exit(1), has_threads), 1)
-for shell in 'bash', 'sh':
-    subprocess.run([shell, '-c', 'sh -c "echo half; kill -9 \\\\$\\\\$" > a; true'], stderr=subprocess.DEVNULL)
-    subprocess.run([shell, '-c', 'sh -c "kill -9 \\\\$\\\\$" > a; true'], stderr=subprocess.DEVNULL)
-    subprocess.run([shell, '-c', 'exec > a; echo half; kill -9 $$'])
+def overlooked():
+    os.write(create('a'), b'half'); child(lambda: open('a', 'r+b').close())
+    child(lambda: os.write(os.open('a', os.O_WRONLY), b'H')); same(read('a'), b'Half'); die()
+same(child(overlooked), -9)
+fd = os.open('a', os.O_RDWR); same(writer('a', die), -9); os.close(fd)
 same((stored('a'), read('a'), stored('new'), os.listdir('.')), (b'old', b'old', None, ['a']))
 def synced():
     fd = create('a'); os.write(fd, b'synced'); os.fsync(fd); os.write(fd, b' and more'); die()
@@ -201,12 +219,11 @@ same((writer('a', lambda: os._exit(0), True), stored('a')), (0, b'half'))
 );
 
 story(
-  'a descriptor that a child has inherited publishes nothing',
+  'a child leaves a file to the process that has opened it, until that has closed it',
   `
 write('a', b'old'); fd = create('a'); os.write(fd, b'one')
 same([child(lambda: os.close(fd)), child(lambda: None), child(die)], [0, 0, -9])
-same(child(lambda: fails(errno.EIO, os.fsync, fd)), 0)
-subprocess.run(['true']); subprocess.run(['printf', ' two'], stdout=fd)
+subprocess.run(['true']); child(lambda: os.write(fd, b' two'))
 os.close(os.dup(fd)); same(stored('a'), b'old')
 closer = threading.Thread(target=os.close, args=[fd]); closer.start(); closer.join()
 same(stored('a'), b'one two')
@@ -215,17 +232,16 @@ fd = create('a'); child(lambda: (os.write(fd, b'half'), die()))
 fails(errno.EIO, os.close, fd); same(stored('a'), b'one two')
 
 fd = create('a'); os.write(fd, b'all')
-late = subprocess.Popen(['cat'], stdin=subprocess.PIPE, stdout=fd, stderr=subprocess.PIPE)
-os.close(fd)
-assert b'Input/output error' in late.communicate(b'late')[1]
-same(stored('a'), b'all')
+wake, waker = os.pipe(); late = start(lambda: (os.read(wake, 1), os.write(fd, b' and more')))
+os.close(fd); same(stored('a'), b'all')
+os.write(waker, b'x'); same((wait(late), stored('a')), (0, b'all and more'))
 `,
 );
 
 story(
   'rename, unlink and mkdir',
   `
-os.makedirs('x/y'); same((os.listdir('.'), os.listdir('x'), os.listdir(S)), (['x'], ['y'], []))
+os.makedirs('x/y'); same((os.listdir('.'), os.listdir('x'), os.listdir(S + '/x')), (['x'], ['y'], ['y']))
 write('x/y/a', b'one'); write('b', b'other'); same(read('b'), b'other')
 same((sorted(os.listdir('.')), os.listdir('x')), (['b', 'x'], ['y']))
 fails(errno.EEXIST, os.mkdir, 'x'); fails(errno.ENOTEMPTY, os.rmdir, 'x/y')
@@ -234,6 +250,8 @@ same((read('b'), stored('b'), stored('x/y/a'), os.listdir('x/y')), (b'one', b'on
 os.rename('b', 'c'); write('c', b'two'); same((stored('b'), stored('c')), (None, b'two'))
 fd = create('temporary'); os.write(fd, b'open'); os.rename('temporary', 'c'); same(stored('c'), b'open')
 os.write(fd, b' still'); os.close(fd); same((stored('temporary'), read('c')), (None, b'open still'))
+fd = create('c'); write('b', b'moved'); same(child(lambda: os.rename('b', 'c')), 0)
+os.write(fd, b'replaced'); os.close(fd); same((stored('c'), read('c')), (b'moved', b'moved'))
 os.unlink('c'); same(stored('c'), None); fails(errno.ENOENT, read, 'c'); fails(errno.ENOENT, os.unlink, 'c')
 os.mkdir('empty'); os.rmdir('empty'); fails(errno.ENOENT, os.stat, 'empty')
 names = [f'{count:03}' + 'n' * 200 for count in range(100)]
@@ -266,7 +284,127 @@ fd = create('a'); subprocess.run(['sh', '-c', 'echo filled > a'], check=True)
 same(read('a'), b'filled\\n'); os.close(fd); same(stored('a'), b'filled\\n')
 fd = os.open('a', os.O_WRONLY | os.O_APPEND); os.write(fd, b'mine')
 subprocess.run(['sh', '-c', 'echo theirs >> a'], check=True)
-fails(errno.ESTALE, os.close, fd); same(stored('a'), b'filled\\ntheirs\\n')
+os.close(fd); same(stored('a'), b'filled\\nminetheirs\\n')
+`,
+);
+
+story(
+  'locks exclude the other processes of the mount',
+  `
+for name, lock in ('flock', fcntl.flock), ('lockf', fcntl.lockf):
+    for _ in 'new', 'stored':
+        fd = os.open(name, os.O_RDWR | os.O_CREAT); lock(fd, fcntl.LOCK_EX)
+        same(child(lambda: fails(errno.EAGAIN, lock, create(name), fcntl.LOCK_EX | fcntl.LOCK_NB)), 0)
+        os.close(fd)
+write('count', b'0')
+def count(rank):
+    for _ in range(10):
+        fd = create('flock'); fcntl.flock(fd, fcntl.LOCK_EX)
+        write('count', b'%d' % (int(read('count')) + 1)); os.close(fd)
+together(count); same(stored('count'), b'40')
+`,
+);
+
+story(
+  'processes append to one file, while others read it',
+  `
+def work(rank):
+    for line in range(15):
+        append('log', b'%d-%d ' % (rank, line)); assert b'%d-%d' % (rank, line) in stored('log').split()
+        assert b'%d-%d' % (rank, line) in read('log').split(); os.stat('log'); same(os.listdir('.'), ['log'])
+together(work); same(len(stored('log').split()), 60)
+with open('followed', 'wb', buffering=0) as f: f.write(b'one'); tail = open('followed', 'rb', buffering=0)
+same(tail.read(), b'one'); child(lambda: append('followed', b'two')); same(tail.read(), b'two')
+write(N + '/followed', b'other host'); until(lambda: read('followed') == b'other host')
+same(os.pread(tail.fileno(), 99, 0), b'onetwo')
+`,
+);
+
+story(
+  'shared mappings are one memory, and reach the store',
+  `
+fd = create('a'); os.ftruncate(fd, 8192); view = mmap.mmap(fd, 8192); os.close(fd)
+def other():
+    with open('a', 'r+b') as f: mmap.mmap(f.fileno(), 0)[5000:5005] = b'other'
+view[:3] = b'own'; same(child(other), 0); same((view[5000:5005], read('a')[:3]), (b'other', b'own'))
+view.flush(); same(stored('a'), view[:])
+view[:4] = b'last'; view.close(); until(lambda: stored('a')[:4] == b'last')
+for journal in 'delete', 'wal':
+    connect = lambda: sqlite3.connect(journal, timeout=80, isolation_level=None)
+    db = connect(); db.execute(f'pragma journal_mode={journal}'); db.execute('create table t(a)'); db.close()
+    def insert(rank):
+        db = connect()
+        for _ in range(3): db.execute('insert into t values (1)')
+        db.close()
+    together(insert); db = connect(); db.execute('select * from t').fetchall(); db.close()
+    copy = shutil.copy(f'{S}/{journal}', os.environ['T'])
+    same(sqlite3.connect(copy).execute('select count(*) from t').fetchone(), (12,))
+`,
+);
+
+story(
+  'output is stored whatever becomes of its program, and while it grows',
+  `
+growing = os.open('growing', os.O_WRONLY | os.O_CREAT | os.O_APPEND); os.write(growing, b'one')
+for shell in 'bash', 'sh':
+    for script, output in [
+        ('sh -c "echo half; kill -9 \\\\$\\\\$" > a; true', b'half\\n'), ('sh -c "exit 1" > a; true', b''),
+        ('sh -c "echo failed >&2; exit 1" 2> a; true', b'failed\\n'), ('exec > a; echo half; kill -9 $$', b'half\\n'),
+    ]:
+        write('a', b'old'); subprocess.run([shell, '-c', script], stderr=subprocess.DEVNULL); same(stored('a'), output)
+def logs():
+    fd = os.open('log', os.O_WRONLY | os.O_CREAT | os.O_APPEND)
+    child(lambda: (os.write(fd, b'worker '), die())); os.write(fd, b'end'); die()
+same((child(logs), stored('log')), (-9, b'worker end'))
+with open('launched', 'w') as f: late = subprocess.Popen(['sh', '-c', 'cat; exit 1'], stdin=subprocess.PIPE, stdout=f)
+late.communicate(b'late'); same(stored('launched'), b'late')
+fd = os.open('full', os.O_WRONLY | os.O_CREAT | os.O_APPEND); os.write(fd, b'fits')
+other = create('other'); os.ftruncate(other, shutil.disk_usage('.').free - 2**20)
+fails(errno.ENOSPC, lambda: [os.write(fd, bytes(2**16)) for _ in range(99)])
+os.close(fd); same(stored('full')[:4], b'fits'); os.unlink('other'); os.close(other)
+until(lambda: stored('growing') == b'one')
+`,
+);
+
+story(
+  'a host does not undo what another one has stored',
+  `
+write('a', b'head '); until(lambda: os.path.exists(N + '/a'))
+for name, head in ('a', b'head '), ('new', b''):
+    fd = os.open(name, os.O_WRONLY | os.O_CREAT | os.O_APPEND); os.write(fd, b'1 ')
+    append(f'{N}/{name}', b'2 '); os.fsync(fd); same(stored(name), head + b'2 1 ')
+    os.write(fd, b'3 '); append(f'{N}/{name}', b'4 '); os.rename(name, 'moved'); os.write(fd, b'5'); os.close(fd)
+    same((stored(name), stored('moved'), read('moved')), (None,) + (head + b'2 1 4 3 5',) * 2)
+write('b', b'old'); fd = os.open('b', os.O_WRONLY | os.O_APPEND); write(N + '/b', b'theirs')
+os.write(fd, b' mine'); os.close(fd); same(stored('b'), b'theirs mine')
+fd = os.open('b', os.O_WRONLY); os.write(fd, b'T'); write(N + '/b', b'again')
+fails(errno.ESTALE, os.close, fd); same((stored('b'), read('b')), (b'again',) * 2)
+fd = os.open('c', os.O_WRONLY | os.O_CREAT | os.O_EXCL); os.write(fd, b'mine'); write(N + '/c', b'theirs')
+fails(errno.ESTALE, os.close, fd); same(stored('c'), b'theirs')
+together(lambda rank: [append(f'{[M, N][rank % 2]}/log', b'%d-%d ' % (rank, line)) for line in range(5)])
+same(sorted(stored('log').split()), [b'%d-%d' % (rank, line) for rank in range(4) for line in range(5)])
+`,
+);
+
+story(
+  'a directory that one host has made is there for the others',
+  `
+assert not os.path.exists(N + '/step'); os.makedirs('step/empty')
+write(N + '/step/rank-1', b'weights'); same(read('step/rank-1'), b'weights'); os.unlink('step/rank-1')
+fails(errno.ENOTEMPTY, os.rmdir, N + '/step'); os.rmdir(N + '/step/empty'); os.rmdir(N + '/step')
+same(os.listdir(S), [])
+`,
+);
+
+story(
+  'a listing is whole while files in it are closed, and files below it are deleted',
+  `
+names = [f'{count:04}' for count in range(1100)]
+for name in names: os.mkdir(f'{S}/{name}')
+write(f'{S}/1099/a', b''); first, last = create('0000-open'), create('0900-open')
+listing = os.scandir('.'); listed = [next(listing).name]
+os.unlink('1099/a'); os.close(first); os.close(last)
+same(sorted(listed + [entry.name for entry in listing]), sorted(names + ['0000-open', '0900-open']))
 `,
 );
 
@@ -287,8 +425,6 @@ fails(errno.EPERM, os.link, 'a', 'b'); fails(errno.EPERM, os.symlink, 'a', 'b');
 fails(errno.EXDEV, os.rename, 'd', 'e')
 for name in b'\\xff', 'a~ringload-0123456789abcdef': fails(errno.EINVAL, create, name)
 os.chmod('a', 0o600); os.utime('a', (1, 1)); same(os.stat('a').st_mode & 0o777, 0o644)
-fd = create('mapped'); os.ftruncate(fd, 10); fails(errno.ENODEV, mmap.mmap, fd, 10)
-fails(errno.EBUSY, os.rename, 'a', 'mapped'); os.close(fd)
 same((stored('a'), stored('d/a')), (b'bytes', b'a'))
 `,
 );
@@ -317,6 +453,32 @@ print(S)
     const file = (await (await rest('GET', `/v1/files?path=${path}`)).json()) as object;
     return 'loadedBy' in file;
   }, 'the load of the written file');
+});
+
+test('an open file survives a new token, and --file-mode lets scripts run', async (t) => {
+  await using own = await Folder.create();
+  const tokenFile = join(own.scratch, 'token');
+  await writeFile(tokenFile, 'token-of-trainer', { mode: 0o600 });
+  const attempt = (...modes: string[]) =>
+    own.tryMount(cluster.peers[0]!.restUrl, rootOf('open/own'), [
+      '--write',
+      '--token-file',
+      tokenFile,
+      ...modes,
+    ]);
+  t.regex((await attempt('--file-mode', '4755')).stderr, /4755: must be three octal digits/);
+  t.is((await attempt('--file-mode', '755', '--dir-mode', '0750')).code, 0);
+  const source = `
+def syncs():
+    try: os.write(fd, b'\\n'); return os.fsync(fd) is None
+    except PermissionError: return False
+fd = create('run'); os.write(fd, b'#!/bin/sh\\nexit 7')
+write(os.environ['T'] + '/token', b'token-of-reader'); until(lambda: not syncs())
+write(os.environ['T'] + '/token', b'token-of-admin'); until(syncs); os.close(fd)
+same((subprocess.run(['./run']).returncode, os.stat('.').st_mode & 0o777), (7, 0o750))
+`;
+  t.like(await python(source, own, 'open/own'), { code: 0, stderr: '' }, own.log());
+  t.is((await own.status()).restarts, 0);
 });
 
 function rest(method: string, target: string, token = 'admin', body?: string): Promise<Response> {
@@ -353,8 +515,11 @@ test('writes need the role, the path and writes=through, and right bytes', async
   t.is(await (await rest('GET', `/v1/files/content?${other}`)).text(), 'bytes');
 });
 
-for (const [name, start] of Object.entries({ Azure: startAzure, Google: startGcs })) {
-  test(`${name} takes small files and parts, renames and deletes`, async (t) => {
+for (const [name, start] of Object.entries({
+  Azure: startAzure,
+  Google: startGcs,
+})) {
+  test(`${name} takes small files and parts, appends, directories, renames and deletes`, async (t) => {
     await using server = await start();
     await using peers = await Cluster.start({
       peers: 1,
@@ -365,10 +530,18 @@ for (const [name, start] of Object.entries({ Azure: startAzure, Google: startGcs
     await using writer = await Folder.mount(peer, server.root, ['--write']);
     await writer.sh(`cd "$M"; head -c 17M /dev/urandom > "$T/large"; mkdir step
       cp "$T/large" step/partial; mv step/partial step/large
-      echo old > small; echo new > small; echo gone > gone; rm gone`);
+      echo old > small; echo new > small; echo gone > gone; rm gone
+      mkdir empty removed; rmdir removed; echo end | tee -a "$T/large" >> step/large`);
+    await using other = await Folder.mount(peer, server.root, ['--write']);
+    const env = { N: other.path };
+    const both = `exec 3>> "$M/$F"; echo a >&3; echo b >> "$N/$F"; exec 3>&-`;
+    await writer.sh(
+      `for F in small step/large; do ${both}; done; printf 'b\\na\\n' >> "$T/large"`,
+      { env },
+    );
     await using reader = await Folder.mount(peer, server.root);
-    const script = `cd "$M"; cmp step/large "${writer.scratch}/large"; find . -type f; cat small`;
-    t.is(await reader.sh(script), './small\n./step/large\nnew\n');
+    const script = `cd "$M"; cmp step/large "${writer.scratch}/large"; find . -type f -o -empty; cat small`;
+    t.is(await reader.sh(script), './empty\n./small\n./step/large\nnew\nb\na\n');
   });
 }
 

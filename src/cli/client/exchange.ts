@@ -53,6 +53,9 @@ export interface ExchangeLimits {
   readonly signal: AbortSignal | undefined;
 }
 
+/** A function is asked for each request. */
+export type Token = string | undefined | (() => string | undefined);
+
 /**
  * The connections of one command. They are closed with the command, so that the process can end.
  */
@@ -61,12 +64,12 @@ export class Exchanger {
   /** Undefined before the first request over TLS: most commands need none. */
   #https: HttpsAgent | undefined;
   readonly #ca: string | undefined;
-  readonly #authorization: string | undefined;
+  readonly #token: () => string | undefined;
 
   /** @param access.ca authorities for `https:` origins, in PEM form. Default: those of Node. */
-  constructor({ token, ca }: Partial<Record<'token' | 'ca', string | undefined>>) {
+  constructor({ token, ca }: { readonly token?: Token; readonly ca?: string | undefined }) {
     this.#ca = ca;
-    this.#authorization = token === undefined ? undefined : `Bearer ${token}`;
+    this.#token = typeof token === 'function' ? token : () => token;
   }
 
   /**
@@ -106,7 +109,8 @@ export class Exchanger {
 
   async #request(origin: string, request: PeerRequest, limits: ExchangeLimits): Promise<PeerReply> {
     const headers: Record<string, string> = { accept: 'application/json', ...request.headers };
-    if (this.#authorization !== undefined) headers['authorization'] = this.#authorization;
+    const token = this.#token();
+    if (token !== undefined) headers['authorization'] = `Bearer ${token}`;
     if (request.body !== undefined) headers['content-type'] = 'application/json';
     const url = new URL(origin);
     const https = url.protocol === 'https:' ? await import('node:https') : undefined;

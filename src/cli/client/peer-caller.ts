@@ -10,7 +10,13 @@ import { cluster } from '../../http/schemas/cluster.ts';
 import type { Schema } from '../../http/schemas/json-schema.ts';
 import type { ClusterView } from '../../http/services.ts';
 import { checked, MalformedAnswer } from './answers.ts';
-import { Exchanger, type PeerReply, type PeerRequest, transportError } from './exchange.ts';
+import {
+  Exchanger,
+  type PeerReply,
+  type PeerRequest,
+  transportError,
+  type Token,
+} from './exchange.ts';
 import {
   addressOf,
   describeFailure,
@@ -34,7 +40,7 @@ const REACH_TIMEOUT_MS = 3000;
 export interface ClientOptions {
   /** Origins of the peers to ask, at least one. */
   readonly peers: readonly string[];
-  readonly token?: string | undefined;
+  readonly token?: Token;
   /** Authorities for `https:` origins, in PEM form. Default: those of Node. */
   readonly ca?: string | undefined;
   /** Longest time for one call, over all peers and rounds. */

@@ -80,10 +80,18 @@ async function settingsOf(
     allowOther: input.flag('allowOther'),
     uid: input.integer('uid', ID_BOUNDS) ?? process.getuid?.() ?? 0,
     gid: input.integer('gid', ID_BOUNDS) ?? process.getgid?.() ?? 0,
+    fileMode: modeOf('--file-mode', input.text('fileMode')),
+    dirMode: modeOf('--dir-mode', input.text('dirMode')),
     stateDir: resolve(input.text('stateDir') ?? '/var/tmp'),
     logFile: absolute(input.text('logFile')),
     write: writeSettingsOf(input, input.text('stateDir') ?? '/var/tmp'),
   };
+}
+
+function modeOf(flag: string, typed: string | undefined): number | undefined {
+  if (typed === undefined) return undefined;
+  if (/^0?[0-7]{3}$/.test(typed)) return parseInt(typed, 8);
+  throw invalidArgument(`${flag} ${printable(typed)}: must be three octal digits, such as 755`);
 }
 
 function writeSettingsOf(input: CommandInput, stateDir: string): WriteSettings | undefined {

@@ -11,6 +11,8 @@ const MOUNT_OPTIONS: readonly OptionSpec[] = [
   },
   { flags: '--uid <number>', description: 'owner of all files (default: who mounts)' },
   { flags: '--gid <number>', description: 'group of all files (default: that of who mounts)' },
+  { flags: '--file-mode <octal>', description: 'of all files (default 644); 755 lets scripts run' },
+  { flags: '--dir-mode <octal>', description: 'of all directories (default 755)' },
   {
     flags: '--refresh <duration>',
     description: 'how long names are trusted that were never loaded (default 1m)',

@@ -1,248 +1,259 @@
 /**
- * Files that are being written. A draft belongs to the process that has opened it, and only that process
- * finds it by name. All others find what the store has, until the draft is published.
+ * Which draft a name stands for, and how long a draft lives.
  *
- * | event                                              | result                                     |
- * |----------------------------------------------------|--------------------------------------------|
- * | the writer calls `fsync`                           | published; it stays open                   |
- * | the writer closes its last descriptor, or exits 0  | published and finished                     |
- * | the writer is killed, or exits with another status | finished; nothing is published             |
- * | another process closes an inherited descriptor     | nothing                                    |
- * | a write fails, or a process that wrote is killed   | spoiled: every later call fails            |
+ * A node of the table is one version of a file, and readers may have it open, so it is never written. An
+ * open for writing needs a draft instead. The kernel does not offer that, but it repeats an open that
+ * fails with ESTALE, and looks each name up again for it. So that open fails once, and the next lookup of
+ * its thread gets the draft. The kernel repeats an open only once, so the draft is kept for that thread.
  *
- * A draft that continues a stored version reads that version until its first change, which copies it into
- * the spool. It has the inode number of that version, because editors check that it stays.
- *
- * A finished draft refuses writes, since nothing would publish them. The calls for one draft run one
- * after the other, so an upload sees bytes that do not change.
- *
- * Drafts die with the daemon. Their ids are not used again, so the next daemon fails every request that
- * names one: an open writer gets an error, at the latest from `close`.
+ * A draft has its name as long as any process has it open, so that they all share its locks. It loses the
+ * name when it is deleted, when its changes are lost, or when it has only readers and the store has
+ * another version.
  */
-import { RingloadError, toRingloadError } from '../../base/errors.ts';
-import type { Logger } from '../../base/logger.ts';
+import { constants } from 'node:fs';
+import { BoundedMap } from '../../base/bounded-map.ts';
+import { RingloadError } from '../../base/errors.ts';
+import { ERRNO, type FuseRequest, Refusal } from '../channel.ts';
 import type { Node } from '../node-table.ts';
-import type { Peers } from '../peers.ts';
-import { fateOf, holdsForWriting, processOf } from './processes.ts';
-import type { Attributes } from '../protocol.ts';
-import type { MountSettings } from '../settings.ts';
-import type { Spool, SpoolFile } from './spool.ts';
-import type { Uploads } from './uploads.ts';
+import type { ReadingParts } from '../operations.ts';
+import type { Entry } from '../tree.ts';
+import { type Caller, Draft, type DraftOwner, type DraftParts } from './draft.ts';
+import { processOf } from './processes.ts';
 
-export interface DraftParts {
-  readonly spool: Spool;
-  readonly uploads: Pick<Uploads, 'put' | 'delete'>;
-  readonly peers: Pick<Peers, 'read'>;
-  readonly settings: MountSettings;
-  /** Of the mount, as `mountinfo` has it. */
-  readonly device: string | undefined;
-  readonly logger: Logger;
+/** Between the ids of the table and those of the status file. */
+export const [DRAFT_FIRST_ID, DRAFT_END_ID] = [2 ** 51, 2 ** 52];
+/** How long the kernel may take to repeat an open. */
+const REOPEN_MAX_MS = 60_000;
+const ENDED_MAX_COUNT = 4096;
+const { O_WRONLY, O_RDWR, O_TRUNC, O_APPEND } = constants;
+
+interface Reopen {
+  readonly writes: boolean;
+  readonly timer: NodeJS.Timeout;
+  draft?: Draft | undefined;
 }
 
-const COPY_BYTES = 1024 * 1024;
+export class Drafts implements DraftOwner {
+  readonly #parts: DraftParts & ReadingParts;
+  /** By id, with the number of handles and reopens that keep each. */
+  readonly #held = new Map<number, { readonly draft: Draft; count: number }>();
+  /** By path. */
+  readonly #named = new Map<string, Draft>();
+  /** By id. A `stat` may still be on its way. */
+  readonly #ended = new BoundedMap<number, Draft>(ENDED_MAX_COUNT);
+  /** By path, the last upload. What the peers were asked before it is out of date. */
+  readonly #uploads = new BoundedMap<string, { atMs: number; parentId: number }>(ENDED_MAX_COUNT);
+  /** By thread: its open is being repeated. */
+  readonly #reopens = new Map<number, Reopen>();
+  /** Of drafts and handles. Above the ids that earlier daemons have given out. */
+  #lastId = DRAFT_FIRST_ID + Date.now() * 100;
 
-export class Draft implements Attributes {
-  readonly id: number;
-  readonly inode: number;
-  readonly isDirectory = false;
-  /** The process of the writer. */
-  readonly owner: number;
-  path: string;
-  mtimeMs: number;
-  /** Opens that the kernel has not released. */
-  handleCount = 0;
-  /** How often it was opened for writing. */
-  writerCount = 0;
-  isFinished = false;
-  /** It was deleted or replaced while it was open. */
-  isUnlinked = false;
-  /** The store does not have these bytes. */
-  isDirty: boolean;
-  /** Another draft of its path was stored while this one had no bytes of its own. */
-  isOvertaken = false;
-  readonly #parts: DraftParts;
-  /** The processes that have written, by thread. */
-  readonly #authors = new Map<number, number | undefined>();
-  /** The version that it continues, until it is emptied. */
-  #base: Node | undefined;
-  #file: SpoolFile | undefined;
-  #failure: RingloadError | undefined;
-  #last: Promise<unknown> = Promise.resolve();
-
-  constructor(parts: DraftParts, id: number, owner: number, path: string, base?: Node) {
+  constructor(parts: DraftParts & ReadingParts) {
     this.#parts = parts;
-    this.id = id;
-    this.inode = base?.id ?? id;
-    this.mtimeMs = base?.mtimeMs ?? Date.now();
-    this.isDirty = !base;
-    this.#base = base;
-    this.owner = owner;
-    this.path = path;
   }
 
-  get sizeBytes(): number {
-    return (this.#file ?? this.#base)?.sizeBytes ?? 0;
+  get(id: number): Draft | undefined {
+    return this.#held.get(id)?.draft;
   }
 
-  /** Runs after all earlier calls. */
-  inTurn<T>(work: () => Promise<T> | T): Promise<T> {
-    const result = this.#last.then(work);
-    this.#last = result.catch(() => undefined);
-    return result;
+  ended(id: number): Draft | undefined {
+    return this.#ended.get(id);
   }
 
-  read(offset: number, length: number): Promise<Buffer> {
-    return this.inTurn(async () => {
-      if (this.#base && !this.#file) return this.#readStored(this.#base, offset, length);
-      return (await this.#spooled()).read(offset, length);
-    });
+  at(path: string): Draft | undefined {
+    return this.#named.get(path);
   }
 
-  write(threadId: number, bytes: Buffer, offset: number): Promise<void> {
-    return this.#change(threadId, async () => (await this.#spooled()).write(bytes, offset));
-  }
-
-  resize(threadId: number, sizeBytes: number): Promise<void> {
-    return this.#change(threadId, async () => {
-      if (sizeBytes === 0) this.#base = undefined;
-      await (await this.#spooled()).resize(sizeBytes);
-    });
-  }
-
-  /** Another draft of its path has been stored. This one must not undo that with old or no bytes. */
-  overtake(): void {
-    if (this.#base) {
-      this.#failure ??= new RingloadError(
-        'ufs_changed',
-        `${this.path} was stored by another writer while this one continued it`,
-      );
-    } else if (this.sizeBytes > 0) return;
-    else this.isDirty = false;
-    this.isOvertaken = true;
-  }
-
-  #change(threadId: number, work: () => Promise<void>): Promise<void> {
-    if (!this.#authors.has(threadId)) this.#authors.set(threadId, processOf(threadId));
-    return this.inTurn(async () => {
-      if (this.isFinished) throw this.#refusal('its writer has closed it');
-      try {
-        this.isDirty = true;
-        this.isOvertaken = false;
-        await work();
-        this.mtimeMs = Date.now();
-      } catch (thrown) {
-        throw (this.#failure ??= toRingloadError(thrown));
-      }
-    });
-  }
-
-  /** For `fsync`. @returns whether the store has changed */
-  sync(threadId: number): Promise<boolean> {
-    const isOwn = processOf(threadId) === this.owner;
-    return this.inTurn(() => {
-      if (isOwn && !this.isFinished) return this.#publish();
-      if (!this.isDirty) return false;
-      throw this.#refusal('only the process that has opened it can store it');
-    });
-  }
-
-  /** For a descriptor that goes away. @returns whether the store has changed */
-  async close(threadId: number): Promise<boolean> {
-    if (this.isFinished) return false;
-    const closer = processOf(threadId);
-    if (closer === undefined) {
-      // A child may have changed its user.
-      if (threadId !== this.owner && !this.#authors.has(threadId)) return false;
-      throw (this.#failure ??= this.#refusal('the daemon may not inspect a process that wrote it'));
+  /** The files of a directory that a listing from that time may lack, or have in another version. */
+  pathsIn({ id }: Node, sinceMs: number): Set<string> {
+    const paths = new Set<string>();
+    for (const [path, { parentId }] of this.#named) if (parentId === id) paths.add(path);
+    for (const [path, { parentId, atMs }] of this.#uploads) {
+      if (parentId === id && atMs >= sinceMs) paths.add(path);
     }
-    const fate = fateOf(threadId);
-    if (closer !== this.owner) {
-      // Some shells open the file of a redirection themselves, for a child that has yet to write.
-      const isAuthor = this.sizeBytes === 0 || [...this.#authors.values()].includes(closer);
-      if (fate === 'killed' && isAuthor) {
-        this.#failure ??= this.#refusal('a process that wrote it was killed');
-      }
-      return false;
+    return paths;
+  }
+
+  /** What a name stands for. @param ask asks the peers */
+  async find(
+    threadId: number,
+    path: string,
+    ask: () => Promise<Entry | undefined>,
+  ): Promise<Draft | Entry | undefined> {
+    for (;;) {
+      const busy = this.at(path);
+      if (busy?.isIdle === false) return this.#keptFor(threadId, busy);
+      const askedAtMs = performance.now();
+      const entry = await ask();
+      if (this.at(path)?.isIdle === false) continue;
+      if ((this.#uploads.get(path)?.atMs ?? 0) >= askedAtMs) continue;
+      const stored = entry?.node.isDirectory === false && entry.node.path === path;
+      const draft = this.#current(threadId, path, stored ? entry.node : undefined);
+      if (draft) return this.#keptFor(threadId, draft);
+      if (!stored || this.#reopens.get(threadId)?.writes !== true) return entry;
+      return this.#keptFor(threadId, this.#add(entry.node, entry.node));
     }
-    const isLast = fate !== 'running' || !holdsForWriting(threadId, this.#parts.device, this.inode);
-    // A shell closes the first descriptor of a redirection before the program has written a byte.
-    if (!isLast && this.writerCount < 2) return false;
-    return this.inTurn(async () => {
-      if (this.isFinished) return false;
-      try {
-        if (fate === 'running' || fate === 'exited') return await this.#publish();
-        if (this.isDirty && !this.isUnlinked) {
-          const fields = { path: this.path, pid: this.owner, writer: fate };
-          this.#parts.logger.warn('a file is dropped: its writer has not closed it', fields);
-        }
-        return false;
-      } finally {
-        this.isFinished = isLast;
-      }
-    });
   }
 
-  /** Stores it under the new name, and then deletes the old one. */
-  move(path: string): Promise<void> {
-    const { uploads } = this.#parts;
-    return this.inTurn(async () => {
-      if (this.isFinished) throw new RingloadError('ufs_changed', `${this.path} was closed`);
-      await uploads.put(path, await this.#spooled());
-      await uploads.delete(this.path);
-      this.path = path;
-      this.isDirty = false;
-    });
+  /** Makes the kernel repeat an open. */
+  reopen(request: FuseRequest, flags: number): Refusal {
+    const { pid } = request;
+    if (writes(flags)) writerOf(request);
+    this.endReopen(pid);
+    const timer = setTimeout(() => this.endReopen(pid), REOPEN_MAX_MS);
+    this.#reopens.set(pid, { writes: writes(flags), timer });
+    return new Refusal(ERRNO.ESTALE);
   }
 
-  /** Frees its place in the spool. */
-  drop(): Promise<void> {
-    return this.inTurn(async () => {
-      this.isFinished = true;
-      this.#failure ??= this.#refusal('it is closed');
-      await this.#file?.close();
-    });
+  /** @returns whether the open of this thread was a repeated one, for writing */
+  endReopen(threadId: number): boolean {
+    const reopen = this.#reopens.get(threadId);
+    this.#reopens.delete(threadId);
+    clearTimeout(reopen?.timer);
+    if (reopen?.draft) this.#hold(reopen.draft, -1);
+    return reopen?.writes === true;
   }
 
-  async #publish(): Promise<boolean> {
-    if (!this.isDirty || this.isUnlinked) return false;
+  /** @returns the id of the handle */
+  async open(request: FuseRequest, flags: number): Promise<number> {
+    const draft = this.get(request.nodeId);
+    if (!draft || (this.at(draft.path) !== draft && !draft.isUnlinked)) {
+      throw this.reopen(request, flags);
+    }
+    const handleId = ++this.#lastId;
+    if (writes(flags)) draft.open(handleId, writerOf(request));
+    return this.#opened(draft, { handleId, threadId: request.pid }, flags);
+  }
+
+  async create(request: FuseRequest, place: Place, flags: number) {
+    const opener = writerOf(request);
+    const [draft, handleId] = [this.#add(place), ++this.#lastId];
+    draft.create(handleId, opener, (flags & O_APPEND) !== 0);
+    await this.#opened(draft, { handleId, threadId: request.pid }, flags);
+    return { draft, handleId };
+  }
+
+  async release(id: number, handleId: number): Promise<void> {
+    const draft = this.get(id);
+    if (!draft) return;
+    const releasing = draft.release(handleId);
+    this.#hold(draft, -1);
+    await releasing;
+  }
+
+  /** Deletes or replaces the object at a path. Its draft, if it has one, is not stored any more. */
+  async remove(path: string, work: () => Promise<void>): Promise<void> {
+    await (this.at(path)?.unlink(work) ?? work());
+    this.#uploads.delete(path);
+    // A repeated open may have made one of the old version meanwhile.
+    const late = this.at(path);
+    if (late?.isIdle === true) this.#named.delete(path);
+  }
+
+  async move(draft: Draft, { parentId, path }: Place): Promise<void> {
+    const from = draft.path;
+    this.#hold(draft, 1);
     try {
-      await this.#parts.uploads.put(this.path, await this.#spooled());
-    } catch (thrown) {
-      const error = toRingloadError(thrown);
-      // A disk reports a lost write only once.
-      if (error.code === 'data_dir_io' || error.code === 'cache_full') this.#failure ??= error;
-      throw error;
+      await this.remove(path, () => draft.move(parentId, path));
+      this.#named.delete(from);
+      this.#uploads.delete(from);
+      this.#named.set(path, draft);
+      this.onStored(path);
+    } finally {
+      this.#hold(draft, -1);
     }
-    this.isDirty = false;
-    return true;
   }
 
-  async #spooled(): Promise<SpoolFile> {
-    if (this.#failure) throw this.#failure;
-    if (this.#file) return this.#file;
-    const [file, base] = [await this.#parts.spool.create(), this.#base];
+  /** After the unmount: stores what is still due. */
+  async settle(): Promise<void> {
+    const closed = [...this.#named.values()].filter((draft) => !draft.hasWriters);
+    await Promise.all(closed.map((draft) => draft.storeUnasked()));
+  }
+
+  async findStored({ parentId, path }: Draft): Promise<Node | undefined> {
+    const { table, tree, settings } = this.#parts;
+    const name = path.slice(path.lastIndexOf('/') + 1);
+    const deadlineMs = performance.now() + settings.timeoutMs;
+    const node = (await tree.lookup(table.get(parentId), name, deadlineMs))?.node;
+    return node?.isDirectory === false ? node : undefined;
+  }
+
+  onStored(path: string): void {
+    const draft = this.at(path);
+    if (draft) this.#uploads.set(path, { atMs: performance.now(), parentId: draft.parentId });
+    // The kernel may hold the lock of the directory for a call that waits for this one.
+    this.#parts.changes.report(path);
+  }
+
+  onSettled(draft: Draft): void {
+    const isEnded = this.#held.get(draft.id)?.count === 0 && draft.isIdle;
+    const isNamed = !isEnded && !draft.isUnlinked && !draft.isLost;
+    if (!isNamed && this.at(draft.path) === draft) this.#named.delete(draft.path);
+    if (!isEnded) return;
+    this.#held.delete(draft.id);
+    this.#ended.set(draft.id, draft);
+    void draft.drop();
+  }
+
+  /** The idle draft of a path, unless the store has another version. */
+  #current(threadId: number, path: string, stored: Node | undefined): Draft | undefined {
+    const draft = this.at(path);
+    if (!draft) return undefined;
+    if (stored && draft.content.continues(stored)) {
+      draft.mtimeMs = stored.mtimeMs;
+      return draft;
+    }
+    // The open of another thread is on its way to this draft, and cannot be repeated again.
+    const isAwaited = [...this.#reopens].some(([id, it]) => id !== threadId && it.draft === draft);
+    if (stored && isAwaited) return draft;
+    this.#named.delete(path);
+    return undefined;
+  }
+
+  #keptFor(threadId: number, draft: Draft): Draft {
+    const reopen = this.#reopens.get(threadId);
+    if (!reopen) return draft;
+    this.#hold(draft, 1);
+    if (reopen.draft) this.#hold(reopen.draft, -1);
+    return (reopen.draft = draft);
+  }
+
+  #add({ parentId, path }: Place, base?: Node): Draft {
+    const draft = new Draft(this.#parts, this, { id: ++this.#lastId, parentId, path }, base);
+    this.#held.set(draft.id, { draft, count: 0 });
+    this.#named.set(path, draft);
+    return draft;
+  }
+
+  async #opened(draft: Draft, by: Caller, flags: number): Promise<number> {
+    this.#hold(draft, 1);
+    this.endReopen(by.threadId);
     try {
-      // A file that does not fit fails before it is fetched.
-      if (base) await file.resize(base.sizeBytes);
-      for (let at = 0; base && at < base.sizeBytes; at += COPY_BYTES) {
-        await file.write(await this.#readStored(base, at, COPY_BYTES), at);
-      }
+      if ((flags & O_TRUNC) !== 0) await draft.resize(by, 0);
     } catch (thrown) {
-      await file.close();
+      await this.release(draft.id, by.handleId);
       throw thrown;
     }
-    return (this.#file = file);
+    return by.handleId;
   }
 
-  async #readStored(base: Node, offset: number, length: number): Promise<Buffer> {
-    const { peers, settings } = this.#parts;
-    const bytes = Buffer.allocUnsafe(Math.max(0, Math.min(length, base.sizeBytes - offset)));
-    const deadlineMs = performance.now() + settings.timeoutMs;
-    if (bytes.length > 0) await peers.read(base, offset, bytes, deadlineMs);
-    return bytes;
+  #hold(draft: Draft, change: number): void {
+    const held = this.#held.get(draft.id);
+    if (held) held.count += change;
+    if (change < 0) this.onSettled(draft);
   }
+}
 
-  #refusal(reason: string): RingloadError {
-    return new RingloadError('conflict', `${this.path} cannot be written: ${reason}`);
-  }
+type Place = Pick<Node, 'parentId' | 'path'>;
+
+export function writes(flags: number): boolean {
+  return (flags & (O_WRONLY | O_RDWR | O_TRUNC)) !== 0;
+}
+
+/** @throws forbidden if the daemon could not tell this process's close from its death */
+function writerOf({ pid }: FuseRequest): number {
+  const owner = processOf(pid);
+  if (owner !== undefined) return owner;
+  const message = `the daemon may not inspect the writer (thread ${pid}): it needs the writer's namespace of process ids, and its user or CAP_SYS_PTRACE`;
+  throw new RingloadError('forbidden', message);
 }

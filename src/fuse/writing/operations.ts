@@ -1,28 +1,34 @@
 /** The operations of a mount with `--write`, laid over those that read. */
+import { constants } from 'node:fs';
 import { RingloadError } from '../../base/errors.ts';
 import { ERRNO, type FuseRequest, type Operation, type Operations, Refusal } from '../channel.ts';
-import type { Draft } from './drafts.ts';
 import { readingOperations } from '../operations.ts';
 import {
   attributesResponse,
   OP,
+  OPEN_FLAG,
+  openResponse,
   readName,
   readU64,
   statfsResponse,
   writeResponse,
 } from '../protocol.ts';
-import {
-  DRAFT_END_ID,
-  DRAFT_FIRST_ID,
-  HANDLE,
-  type WritingParts,
-  WrittenFolder,
-} from './written-folder.ts';
+import type { Caller, Draft } from './draft.ts';
+import { DRAFT_END_ID, DRAFT_FIRST_ID, Drafts } from './drafts.ts';
+import { type WritingParts, WrittenFolder } from './written-folder.ts';
+
+export interface Writing {
+  readonly operations: Operations;
+  /** After the unmount: resolves when nothing is left to store or to load. */
+  settle(): Promise<void>;
+}
 
 const FATTR_SIZE = 1 << 3;
+/** The flag of a write that comes from a mapping. */
+const WRITE_CACHE = 1 << 0;
 const WRITE_HEAD_BYTES = 40;
 
-export function writingOperations(given: WritingParts): Operations {
+export function startWriting(given: WritingParts): Writing {
   const settings = { ...given.settings };
   const parts = { ...given, settings };
   /** The kernel lets only the owner set an ACL, as `cp -p` does, even where modes stop no user. */
@@ -32,64 +38,60 @@ export function writingOperations(given: WritingParts): Operations {
       if (settings.write?.isForAll === true && request.uid !== 0) settings.uid = request.uid;
       return operation(request, body);
     };
-  const folder = new WrittenFolder(parts);
+  const drafts = new Drafts(parts);
+  const folder = new WrittenFolder(parts, drafts);
   const reading = readingOperations({ ...parts, overlay: folder });
   const { spool } = parts;
-  /** For requests that name a file. The deadline is left to the requests to peers. */
+  /** For requests that name an open file. The deadline is left to the requests to peers. */
   const ofDraft =
     (
-      run: (draft: Draft, request: FuseRequest, body: Buffer) => Promise<void> | void,
+      run: (draft: Draft, request: FuseRequest, body: Buffer) => Promise<void>,
       otherwise: Operation | undefined,
-      errnoIfGone?: number,
     ): Operation =>
     (request, body) => {
-      const { nodeId } = request;
-      if (nodeId < DRAFT_FIRST_ID || nodeId >= DRAFT_END_ID) return otherwise?.(request, body);
-      const draft = folder.drafts.get(nodeId);
-      if (!draft && errnoIfGone !== undefined) throw new Refusal(errnoIfGone);
+      if (!isOfDraft(request)) return otherwise?.(request, body);
+      const draft = drafts.get(request.nodeId);
       if (!draft) throw new RingloadError('conflict', 'a restart of the daemon has lost the file');
       request.deadlineMs = Infinity;
       return run(draft, request, body);
     };
   const done: Operation = (request) => request.respond();
   const refuse: Operation = (request) => request.fail(ERRNO.EPERM);
-  const attributes = (draft: Draft, request: FuseRequest): void =>
-    request.respond(attributesResponse(draft, settings, 0));
-  const published = async (draft: Draft, request: FuseRequest, storing: Promise<boolean>) => {
-    // The kernel forgets the old version first, so that the next open finds the new one.
-    if (await storing) {
-      folder.overtakeOthers(draft);
-      await parts.changes.invalidate(draft.path);
-    }
-    request.respond();
+  /** For requests that may come by name, after the draft has ended. */
+  const draftOf = ({ nodeId }: FuseRequest): Draft => {
+    const draft = drafts.get(nodeId) ?? drafts.ended(nodeId);
+    if (!draft) throw new Refusal(ERRNO.ESTALE);
+    return draft;
   };
 
-  return {
+  const operations: Operations = {
     ...reading,
-    [OP.GETATTR]: ofDraft(attributes, reading[OP.GETATTR], ERRNO.ESTALE),
+    [OP.GETATTR]: (request, body) => {
+      if (!isOfDraft(request)) return reading[OP.GETATTR]?.(request, body);
+      request.respond(attributesResponse(draftOf(request), settings, 0));
+    },
     // Modes, owners and times are accepted, and not stored.
-    [OP.SETATTR]: ofDraft(
-      async (draft, request, body) => {
-        const sizeBytes = sizeSetBy(body);
-        if (sizeBytes !== undefined) {
-          await draft.resize(request.pid, sizeBytes);
-        }
-        attributes(draft, request);
-      },
-      (request, body) => {
-        const sizeBytes = sizeSetBy(body);
-        if (request.nodeId >= DRAFT_END_ID) throw new Refusal(ERRNO.EACCES);
-        const node = parts.table.get(request.nodeId);
-        if ((sizeBytes ?? node.sizeBytes) !== node.sizeBytes) throw new Refusal(ERRNO.ENOTSUP);
-        request.respond(attributesResponse(node, settings));
-      },
-      ERRNO.ESTALE,
-    ),
-    [OP.OPEN]: ofDraft(
-      (draft, request, body) => folder.openDraft(draft, request, body.readUInt32LE(0)),
-      (request, body) => folder.openStored(request, body.readUInt32LE(0)),
-      ERRNO.ESTALE,
-    ),
+    [OP.SETATTR]: async (request, body) => {
+      if (request.nodeId >= DRAFT_END_ID) throw new Refusal(ERRNO.EACCES);
+      const draft = isOfDraft(request) ? draftOf(request) : undefined;
+      const node = draft ?? parts.table.get(request.nodeId);
+      const sizeBytes = (body.readUInt32LE(0) & FATTR_SIZE) === 0 ? undefined : readU64(body, 16);
+      if (sizeBytes !== undefined && draft?.hasWriters === true) {
+        request.deadlineMs = Infinity;
+        await draft.resize({ handleId: readU64(body, 8), threadId: request.pid }, sizeBytes);
+      } else if ((sizeBytes ?? node.sizeBytes) !== node.sizeBytes) throw new Refusal(ERRNO.ENOTSUP);
+      request.respond(attributesResponse(node, settings, draft ? 0 : Infinity));
+    },
+    [OP.OPEN]: async (request, body) => {
+      const flags = body.readUInt32LE(0);
+      if (!isOfDraft(request)) {
+        folder.openStored(request, flags);
+        return;
+      }
+      request.deadlineMs = Infinity;
+      // Every change of a draft passes the page cache, so its pages stay true.
+      request.respond(openResponse(await drafts.open(request, flags), OPEN_FLAG.KEEP_CACHE));
+    },
     [OP.CREATE]: owning((request, body) => folder.create(request, body)),
     [OP.READ]: ofDraft(async (draft, request, body) => {
       request.respond(await draft.read(readU64(body, 8), body.readUInt32LE(16)));
@@ -97,27 +99,25 @@ export function writingOperations(given: WritingParts): Operations {
     [OP.WRITE]: ofDraft(async (draft, request, body) => {
       const [offset, length] = [readU64(body, 8), body.readUInt32LE(16)];
       const bytes = Buffer.from(body.subarray(WRITE_HEAD_BYTES, WRITE_HEAD_BYTES + length));
-      await draft.write(request.pid, bytes, offset);
+      const isMapped = (body.readUInt32LE(20) & WRITE_CACHE) !== 0;
+      const appends = (body.readUInt32LE(32) & constants.O_APPEND) !== 0;
+      const by = isMapped ? undefined : { ...callerOf(request, body), appends };
+      await draft.write(by, bytes, offset);
       request.respond(writeResponse(length));
     }, refuse),
-    [OP.FSYNC]: ofDraft(
-      (draft, request) => published(draft, request, draft.sync(request.pid)),
-      done,
-    ),
-    [OP.FLUSH]: ofDraft((draft, request, body) => {
-      if (readU64(body, 0) === HANDLE.READS) {
-        request.respond();
-        return;
-      }
-      return published(draft, request, draft.close(request.pid));
-    }, done),
-    [OP.RELEASE]: (request) => {
+    [OP.FSYNC]: ofDraft(async (draft, request) => {
+      await draft.sync();
       request.respond();
-      return folder.release(request.nodeId);
+    }, done),
+    [OP.FLUSH]: ofDraft(async (draft, request, body) => {
+      await draft.close(callerOf(request, body));
+      request.respond();
+    }, done),
+    [OP.RELEASE]: (request, body) => {
+      request.respond();
+      return drafts.release(request.nodeId, readU64(body, 0));
     },
-    [OP.MKDIR]: owning((request, body) => {
-      folder.makeDirectory(request, body);
-    }),
+    [OP.MKDIR]: owning((request, body) => folder.makeDirectory(request, body)),
     [OP.RMDIR]: (request, body) => folder.removeDirectory(request, readName(body)),
     [OP.UNLINK]: (request, body) => folder.unlink(request, readName(body)),
     [OP.RENAME]: (request, body) => folder.rename(request, body),
@@ -126,8 +126,13 @@ export function writingOperations(given: WritingParts): Operations {
     [OP.MKNOD]: refuse,
     [OP.STATFS]: (request) => request.respond(statfsResponse(spool.maxBytes, spool.usedBytes)),
   };
+  return { operations, settle: () => drafts.settle().then(() => parts.uploads.settle()) };
 }
 
-function sizeSetBy(body: Buffer): number | undefined {
-  return (body.readUInt32LE(0) & FATTR_SIZE) === 0 ? undefined : readU64(body, 16);
+function isOfDraft({ nodeId }: FuseRequest): boolean {
+  return nodeId >= DRAFT_FIRST_ID && nodeId < DRAFT_END_ID;
+}
+
+function callerOf({ pid }: FuseRequest, body: Buffer): Caller {
+  return { handleId: readU64(body, 0), threadId: pid };
 }

@@ -10,9 +10,15 @@ import { constants, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 /** `failed`: it exits with a status other than 0. */
 export type Fate = 'running' | 'exited' | 'failed' | 'killed';
 
+export interface WrittenFile {
+  /** Of the mount, as `mountinfo` has it. */
+  readonly device: string | undefined;
+  readonly inode: number;
+}
+
 const PF_EXITING = 4;
 /** Fields of `stat`, counted from the one behind the name. */
-const [FLAGS_AT, EXIT_CODE_AT] = [6, 49];
+const [PARENT_AT, FLAGS_AT, EXIT_CODE_AT] = [1, 6, 49];
 
 /** The id of a thread's process. Undefined: the daemon may not inspect it. */
 export function processOf(threadId: number): number | undefined {
@@ -28,36 +34,55 @@ export function processOf(threadId: number): number | undefined {
 
 /** @throws if the thread is gone */
 export function fateOf(threadId: number): Fate {
-  const stat = readFileSync(`/proc/${threadId}/stat`, 'latin1');
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  const fields = statOf(threadId);
   if ((Number(fields[FLAGS_AT]) & PF_EXITING) === 0) return 'running';
   const code = Number(fields[EXIT_CODE_AT]);
   if (code === 0) return 'exited';
   return (code & 0x7f) === 0 ? 'failed' : 'killed';
 }
 
-/** Whether a thread still has a descriptor that can write the file (Linux 5.14). @throws if the thread is gone */
-export function holdsForWriting(
-  threadId: number,
-  device: string | undefined,
-  inode: number,
-): boolean {
-  return readdirSync(`/proc/${threadId}/fd`).some((fd) => {
-    try {
-      const info = readFileSync(`/proc/${threadId}/fdinfo/${fd}`, 'latin1');
-      const flags = parseInt(/^flags:\s*(\d+)/m.exec(info)?.[1] ?? '0', 8);
-      if ((flags & (constants.O_WRONLY | constants.O_RDWR)) === 0) return false;
-      if (Number(/^ino:\s*(\d+)/m.exec(info)?.[1]) !== inode) return false;
-      // Another file system may have the same number. A mount that is not listed was unmounted lazily.
-      const mountId = /^mnt_id:\s*(\d+)/m.exec(info)?.[1] ?? '';
-      const mounts = readFileSync(`/proc/${threadId}/mountinfo`, 'latin1').split('\n');
-      const found = mounts.find((line) => line.startsWith(`${mountId} `))?.split(' ')[2];
-      return found === undefined
-        ? readlinkSync(`/proc/${threadId}/fd/${fd}`).startsWith('/')
-        : found === device;
-    } catch {
-      // Another thread has closed it.
-      return false;
-    }
+/** 0 if the thread is gone. */
+export function parentOf(threadId: number): number {
+  return orElse(0, () => Number(statOf(threadId)[PARENT_AT]));
+}
+
+/** Whether a thread has a descriptor that can write the file (Linux 5.14). */
+export function holdsForWriting(threadId: number, file: WrittenFile): boolean {
+  const fds = orElse([], () => readdirSync(`/proc/${threadId}/fd`));
+  return fds.some((fd) => writesTo(threadId, fd, file));
+}
+
+/** Whether the file is the thread's standard output, or its standard error. */
+export function hasAsOutput(threadId: number, file: WrittenFile): boolean {
+  return writesTo(threadId, '1', file) || writesTo(threadId, '2', file);
+}
+
+/** Another thread may close the descriptor at any time. */
+function writesTo(threadId: number, fd: string, { device, inode }: WrittenFile): boolean {
+  return orElse(false, () => {
+    const info = readFileSync(`/proc/${threadId}/fdinfo/${fd}`, 'utf8');
+    const flags = parseInt(/^flags:\s*(\d+)/m.exec(info)?.[1] ?? '0', 8);
+    if ((flags & (constants.O_WRONLY | constants.O_RDWR)) === 0) return false;
+    if (Number(/^ino:\s*(\d+)/m.exec(info)?.[1]) !== inode) return false;
+    // Another file system may have the same number. A mount that is not listed was unmounted lazily.
+    const mountId = /^mnt_id:\s*(\d+)/m.exec(info)?.[1] ?? '';
+    const mounts = readFileSync(`/proc/${threadId}/mountinfo`, 'latin1').split('\n');
+    const found = mounts.find((line) => line.startsWith(`${mountId} `))?.split(' ')[2];
+    return found === undefined
+      ? readlinkSync(`/proc/${threadId}/fd/${fd}`).startsWith('/')
+      : found === device;
   });
+}
+
+function statOf(threadId: number): string[] {
+  const stat = readFileSync(`/proc/${threadId}/stat`, 'latin1');
+  return stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+}
+
+function orElse<T>(otherwise: T, read: () => T): T {
+  try {
+    return read();
+  } catch {
+    return otherwise;
+  }
 }

@@ -23,7 +23,7 @@ export class Spool {
   }
 }
 
-/** Calls that change it must not overlap with any other. All throw cache_full or data_dir_io. */
+/** A change must not overlap with another, or with a read of the same bytes. All throw cache_full or data_dir_io. */
 export class SpoolFile {
   sizeBytes = 0;
   readonly #spool: Spool;
@@ -35,10 +35,16 @@ export class SpoolFile {
   }
 
   async write(bytes: Buffer, offset: number): Promise<void> {
-    this.#count(Math.max(this.sizeBytes, offset + bytes.length));
-    for (let at = 0; at < bytes.length;) {
-      at += (await onDisk(this.#file.write(bytes, at, bytes.length - at, offset + at)))
-        .bytesWritten;
+    const { sizeBytes } = this;
+    this.#count(Math.max(sizeBytes, offset + bytes.length));
+    try {
+      for (let at = 0; at < bytes.length;) {
+        at += (await onDisk(this.#file.write(bytes, at, bytes.length - at, offset + at)))
+          .bytesWritten;
+      }
+    } catch (thrown) {
+      this.#count(sizeBytes);
+      throw thrown;
     }
   }
 

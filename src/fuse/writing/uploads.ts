@@ -21,13 +21,18 @@ import type { SpoolFile } from './spool.ts';
 
 export interface UploadsOptions {
   readonly settings: MountSettings;
-  readonly token: string | undefined;
+  readonly token: () => string | undefined;
   readonly ca: string | undefined;
   readonly peers: Pick<Peers, 'status'>;
-  readonly client: Pick<RingloadClient, 'submit'>;
+  readonly client: Pick<RingloadClient, 'submit' | 'stat'>;
   readonly counters: Counters;
   readonly logger: Logger;
 }
+
+export type Source = Pick<SpoolFile, 'sizeBytes' | 'read' | 'confirm'>;
+
+/** What the store must have at a path for an upload to take its place. */
+export type Expected = 'anything' | 'nothing' | { readonly etag: string };
 
 type Query = Readonly<Record<string, string>>;
 
@@ -38,6 +43,12 @@ interface Step extends Omit<PeerRequest, 'target'> {
   readonly workBytes?: number;
   /** It leaves the object as it is. */
   readonly isHarmless?: boolean;
+}
+
+interface Target {
+  readonly path: string;
+  readonly sizeBytes: number;
+  readonly expected: Expected;
 }
 
 const MIB = 1024 * 1024;
@@ -68,8 +79,11 @@ export class Uploads {
     this.#exchanger = new Exchanger(options);
   }
 
-  /** Resolves when the store has all of the file, which must not change meanwhile. */
-  async put(path: string, file: SpoolFile): Promise<void> {
+  /**
+   * Resolves when the store has all of the file, which must not change meanwhile.
+   * @returns what the next upload has to expect. @throws ufs_changed if the store has something else
+   */
+  async put(path: string, file: Source, expected: Expected): Promise<Expected> {
     const { sizeBytes } = file;
     const stepOf = async (offset: number, length: number, query: Query): Promise<Step> => {
       const bytes = await file.read(offset, length);
@@ -79,19 +93,26 @@ export class Uploads {
       const crc32c = Buffer.from(sum.result(), 'hex').toString('base64');
       return { method: 'PUT', route: '', query: { ...query, crc32c }, bytes, workBytes: length };
     };
-    await this.#store(path, sizeBytes, PUT_PART_BYTES, stepOf);
+    const { etag } = await this.#store({ path, sizeBytes, expected }, PUT_PART_BYTES, stepOf);
     this.#options.counters.storedFiles++;
     this.#options.counters.storedBytes += sizeBytes;
+    return etag === undefined ? 'anything' : { etag };
   }
 
   /** @throws ufs_changed if the store has another version of the source */
-  copy(source: Node, path: string): Promise<void> {
+  async copy(source: Node, path: string): Promise<void> {
     const from = { source: source.path, match: entityTagOf(source) };
-    return this.#store(path, source.sizeBytes, COPY_PART_BYTES, (offset, length, query) => {
+    const target = { path, sizeBytes: source.sizeBytes, expected: 'anything' } as const;
+    await this.#store(target, COPY_PART_BYTES, (offset, length, query) => {
       const range = 'part' in query && { range: `bytes=${offset}-${offset + length - 1}` };
       const all = { ...query, ...from, ...range };
       return Promise.resolve({ method: 'POST', route: '/copy', query: all, workBytes: length });
     });
+  }
+
+  async makeDirectory(path: string): Promise<void> {
+    const query = { path: `${path}/` };
+    await this.#run(() => ({ method: 'PUT', route: '', query, bytes: Buffer.alloc(0) }));
   }
 
   async delete(path: string): Promise<void> {
@@ -105,29 +126,55 @@ export class Uploads {
   }
 
   async #store(
-    path: string,
-    sizeBytes: number,
+    target: Target,
     leastBytes: number,
     stepOf: (offset: number, length: number, query: Query) => Promise<Step>,
-  ): Promise<void> {
+  ): Promise<WriteOutcome> {
+    const { path, sizeBytes } = target;
     const partBytes = Math.max(leastBytes, Math.ceil(sizeBytes / PART_MAX_COUNT / MIB) * MIB);
-    if (sizeBytes <= partBytes) await this.#run(() => stepOf(0, sizeBytes, { path }));
-    else {
-      await this.#inParts(path, sizeBytes, Math.ceil(sizeBytes / partBytes), (index, query) =>
-        stepOf(index * partBytes, Math.min(partBytes, sizeBytes - index * partBytes), query),
-      );
+    const outcome = await (sizeBytes <= partBytes
+      ? this.#commit(target, () => stepOf(0, sizeBytes, { path }))
+      : this.#inParts(target, Math.ceil(sizeBytes / partBytes), (index, query) =>
+          stepOf(index * partBytes, Math.min(partBytes, sizeBytes - index * partBytes), query),
+        ));
+    if (this.#options.settings.write?.keepsWritten === true) {
+      this.#unloaded.add(path);
+      this.#loading ??= this.#load();
     }
-    if (this.#options.settings.write?.keepsWritten !== true) return;
-    this.#unloaded.add(path);
-    this.#loading ??= this.#load();
+    return outcome;
+  }
+
+  /** Runs the step that changes the object. */
+  async #commit({ path, expected }: Target, prepare: () => Step | Promise<Step>) {
+    if (expected === 'anything') return this.#run(prepare);
+    const etag = expected === 'nothing' ? undefined : expected.etag;
+    const headers = etag === undefined ? { 'if-none-match': '*' } : { 'if-match': etag };
+    try {
+      return await this.#run(async () => ({ ...(await prepare()), headers }));
+    } catch (cause) {
+      const { code } = toRingloadError(cause);
+      // A store that takes no condition for this write is asked just before it.
+      if (code === 'method_not_allowed') {
+        if ((await this.#etagOf(path)) === etag) return this.#run(prepare);
+      } else if (code !== 'ufs_changed' && code !== 'ufs_not_found') throw cause;
+      const message = `${path} was stored or deleted by another host while it was open`;
+      throw new RingloadError('ufs_changed', message, { cause });
+    }
+  }
+
+  #etagOf(path: string): Promise<string | undefined> {
+    return this.#options.client.stat(path).then(entityTagOf, (thrown: unknown) => {
+      if (toRingloadError(thrown).code === 'ufs_not_found') return undefined;
+      throw thrown;
+    });
   }
 
   async #inParts(
-    path: string,
-    sizeBytes: number,
+    target: Target,
     count: number,
     stepOf: (index: number, query: Query) => Promise<Step>,
-  ): Promise<void> {
+  ): Promise<WriteOutcome> {
+    const { path, sizeBytes } = target;
     const begin = { method: 'POST', route: '/begin', query: { path }, isHarmless: true } as const;
     const { upload } = await this.#run(() => begin);
     if (upload === undefined) throw new RingloadError('peer_refused', 'the upload has no id');
@@ -154,7 +201,8 @@ export class Uploads {
       await Promise.all(senders);
       const body = { etags };
       const workBytes = sizeBytes / 16;
-      await this.#run(() => ({ method: 'POST', route: '/complete', query, body, workBytes }));
+      const complete = { method: 'POST', route: '/complete', query, body, workBytes } as const;
+      return await this.#commit(target, () => complete);
     } catch (thrown) {
       const abort = { method: 'DELETE', route: '', query, isHarmless: true } as const;
       this.#run(() => abort).catch((cause: unknown) => {

@@ -1,0 +1,376 @@
+/**
+ * A file that is open for writing: one node with one spool, for all processes of the mount. This module
+ * decides when the store gets it.
+ *
+ * *Output* is what is written with O_APPEND, or as descriptor 1 or 2. An *author* is a process whose
+ * changes the store does not have. The *replacer* is the one that has emptied the file.
+ *
+ * | event                                           | output | any other file                          |
+ * |-------------------------------------------------|--------|-----------------------------------------|
+ * | `fsync`                                         | stored | stored                                  |
+ * | an author closes its last descriptor, or exits 0 | stored | stored, unless another is the replacer  |
+ * | an author is killed, or fails                   | stored | abandoned; spoiled if it's the replacer |
+ * | the kernel releases the last writable handle    | stored | stored, unless it is abandoned          |
+ * | time passes                                     | stored |                                         |
+ *
+ * A child leaves all that to the process from which it has the descriptor, as long as that one has it.
+ * An abandoned file is stored only for a further change. A spoiled one fails every call until it is
+ * emptied.
+ *
+ * Drafts die with the daemon. Their ids are not used again, so the next daemon fails every request that
+ * names one: an open writer gets an error, at the latest from `close`.
+ */
+import { type ErrorCode, errorFields, RingloadError, toRingloadError } from '../../base/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import type { Node } from '../node-table.ts';
+import type { Attributes } from '../protocol.ts';
+import { Content, type ContentParts } from './content.ts';
+import {
+  type Fate,
+  fateOf,
+  hasAsOutput,
+  holdsForWriting,
+  parentOf,
+  processOf,
+  type WrittenFile,
+} from './processes.ts';
+
+export interface DraftParts extends ContentParts {
+  /** Of the mount, as `mountinfo` has it. */
+  readonly device: string | undefined;
+  readonly logger: Logger;
+}
+
+export interface DraftOwner {
+  findStored(draft: Draft): Promise<Node | undefined>;
+  /** The store may have another version of the path. */
+  onStored(path: string): void;
+  /** Something has ended that may have kept the draft, or its name. */
+  onSettled(draft: Draft): void;
+}
+
+/** One open for writing. Children inherit it. */
+interface Handle {
+  readonly opener: number;
+  /** The opener has no descriptor of it left. */
+  isClosed: boolean;
+}
+
+/** Output is stored this long after a change, and a second later for each MiB that it has. */
+const OUTPUT_WAIT_MS = 5000;
+const OUTPUT_BYTES_PER_MS = (1024 * 1024) / 1000;
+/** Besides those that are `retryable`: a timeout, and a token that is about to be renewed. */
+const PASSING: readonly ErrorCode[] = ['cancelled', 'unauthenticated'];
+
+/** Runs calls one after the other. */
+class Turns {
+  count = 0;
+  #last: Promise<unknown> = Promise.resolve();
+
+  run<T>(work: () => Promise<T> | T): Promise<T> {
+    this.count++;
+    const result = this.#last.then(work).finally(() => this.count--);
+    this.#last = result.catch(() => undefined);
+    return result;
+  }
+}
+
+export class Draft implements Attributes {
+  readonly id: number;
+  /** That of the version which it continues, because editors check that it stays. */
+  readonly inode: number;
+  readonly isDirectory = false;
+  readonly content: Content;
+  parentId: number;
+  path: string;
+  mtimeMs: number;
+  /** It was deleted or replaced while it was open. */
+  isUnlinked = false;
+  readonly #parts: DraftParts;
+  readonly #owner: DraftOwner;
+  readonly #file: WrittenFile;
+  readonly #calls = new Turns();
+  /** What changes the store. These take a turn of the calls, never the other way round. */
+  readonly #stores = new Turns();
+  readonly #handles = new Map<number, Handle>();
+  readonly #authors = new Set<number>();
+  #replacer: number | undefined;
+  #isOutput = false;
+  #isAbandoned = false;
+  #failure: RingloadError | undefined;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(
+    parts: DraftParts,
+    owner: DraftOwner,
+    place: Pick<Node, 'id' | 'parentId' | 'path'>,
+    base?: Node,
+  ) {
+    this.#parts = parts;
+    this.#owner = owner;
+    this.id = place.id;
+    this.parentId = place.parentId;
+    this.path = place.path;
+    this.inode = base?.id ?? place.id;
+    this.mtimeMs = base?.mtimeMs ?? Date.now();
+    this.content = new Content(parts, base);
+    this.#file = { device: parts.device, inode: this.inode };
+  }
+
+  get sizeBytes(): number {
+    return this.content.sizeBytes;
+  }
+
+  get hasWriters(): boolean {
+    return this.#handles.size > 0;
+  }
+
+  /** The store has all of it that it will get, unless it is opened for writing again. */
+  get isIdle(): boolean {
+    return !this.hasWriters && this.#stores.count === 0 && this.#timer === undefined;
+  }
+
+  /** Its changes will not be stored, and no process that has opened it for writing is left to alter that. */
+  get isLost(): boolean {
+    if (!this.#failure && !this.#isAbandoned) return false;
+    return [...this.#handles.values()].every(({ isClosed }) => isClosed);
+  }
+
+  open(handleId: number, opener: number): void {
+    this.#handles.set(handleId, { opener, isClosed: false });
+  }
+
+  /** A new file is a change by the process that has opened it. */
+  create(handleId: number, opener: number, appends: boolean): void {
+    this.open(handleId, opener);
+    this.#authors.add(opener);
+    if (appends) this.#markOutput();
+  }
+
+  read(offset: number, length: number): Promise<Buffer> {
+    return this.#calls.run(() => {
+      if (this.#failure) throw this.#failure;
+      return this.content.read(offset, length);
+    });
+  }
+
+  /** @param by undefined: the bytes are of a mapping, which any writer may have changed */
+  write(by: (Caller & { appends: boolean }) | undefined, bytes: Buffer, offset: number) {
+    const isOutput =
+      by !== undefined && (this.#isOutput || by.appends || hasAsOutput(by.threadId, this.#file));
+    // Output does not outlive the next truncation, so its authors do not matter.
+    const authors = isOutput ? [] : this.#authorsOf(by);
+    return this.#calls.run(() =>
+      this.#change(authors, isOutput, () => this.content.write(bytes, offset)),
+    );
+  }
+
+  resize(by: Caller, sizeBytes: number): Promise<void> {
+    const authors = this.#authorsOf(by);
+    return this.#calls.run(async () => {
+      // Those who wait for a lock empty its file again and again.
+      const isSame = sizeBytes === this.sizeBytes && (sizeBytes > 0 || this.#handles.size > 1);
+      if (sizeBytes === 0 && !this.isLost) this.#failure = undefined;
+      if (!isSame) await this.#change(authors, false, () => this.content.resize(sizeBytes));
+      if (sizeBytes > 0) return;
+      this.#replacer = authors.at(-1);
+      if (!isSame) this.#isOutput = false;
+    });
+  }
+
+  /** For `fsync`. */
+  sync(): Promise<void> {
+    return this.#store(() => true);
+  }
+
+  /** For a descriptor that goes away. */
+  async close({ handleId, threadId }: Caller): Promise<void> {
+    const handle = this.#handles.get(handleId);
+    if (!handle) return;
+    const known = processOf(threadId);
+    // A child may have changed its user. Its close cannot be told from its death.
+    const [closer, fate]: [number, Fate] =
+      known === undefined ? [threadId, 'killed'] : [known, fateOf(threadId)];
+    const own = [...this.#handles.values()].filter((it) => it.opener === closer && !it.isClosed);
+    const isLast = fate !== 'running' || !holdsForWriting(threadId, this.#file);
+    // A shell closes the first descriptor of a redirection before the program has written a byte.
+    if (!isLast && this.sizeBytes === 0 && hasAsOutput(threadId, this.#file)) this.#markOutput();
+    if (!isLast && own.length < 2) return;
+    if (isLast) for (const each of own) each.isClosed = true;
+    try {
+      const isInherited = own.length === 0;
+      if (isInherited && (!handle.isClosed || holdsForWriting(parentOf(threadId), this.#file))) {
+        if (fate === 'killed' && !this.#isOutput && this.#authors.has(closer)) this.#spoil(closer);
+      } else if (this.#isOutput || fate === 'running' || fate === 'exited') {
+        await this.#storeFor(closer);
+      } else if (this.#authors.has(closer)) {
+        if (this.#replacer === closer && this.sizeBytes > 0) this.#spoil(closer);
+        else this.#isAbandoned = this.content.isDirty;
+      }
+    } finally {
+      if (isLast) this.#authors.delete(closer);
+      if (isLast && this.#replacer === closer) this.#replacer = undefined;
+      this.#owner.onSettled(this);
+    }
+  }
+
+  /** The last descriptor and the last mapping of an open have gone. No program waits for this. */
+  async release(handleId: number): Promise<void> {
+    if (!this.#handles.delete(handleId) || this.hasWriters) return;
+    if (this.content.isDirty && !this.isLost) await this.storeUnasked();
+  }
+
+  /** Never rejects. */
+  async storeUnasked(): Promise<void> {
+    await this.#store(() => !this.isLost).catch((thrown: unknown) => {
+      const error = toRingloadError(thrown);
+      const fields = { path: this.path, ...errorFields(error) };
+      this.#parts.logger.warn('a file could not be stored', fields);
+      const mayPass = this.#isOutput && (error.retryable || PASSING.includes(error.code));
+      if (mayPass || this.hasWriters) return;
+      this.#failure ??= error;
+      this.#schedule();
+      this.#owner.onSettled(this);
+    });
+  }
+
+  move(parentId: number, path: string): Promise<void> {
+    const findStored = () => this.#owner.findStored(this);
+    return this.#alone(async () => {
+      if (this.#failure) throw this.#failure;
+      await this.content.move(this.path, path, findStored, this.#isOutput);
+      this.parentId = parentId;
+      this.path = path;
+      this.#authors.clear();
+      this.#replacer = undefined;
+    });
+  }
+
+  /** @param remove deletes or replaces the object. No upload of this draft overtakes it */
+  unlink(remove: () => Promise<void>): Promise<void> {
+    return this.#alone(async () => {
+      await remove();
+      this.isUnlinked = true;
+    });
+  }
+
+  /** Frees its place in the spool. */
+  drop(): Promise<void> {
+    if (this.content.isDirty && !this.isUnlinked) {
+      const reason = this.#failure?.message ?? 'its writer has died, or its close has failed';
+      this.#parts.logger.warn('changes of a file are dropped', { path: this.path, reason });
+    }
+    return this.#calls.run(() => this.content.close());
+  }
+
+  /** The process of the thread, and last the one that will close the handle for it. */
+  #authorsOf(by: Caller | undefined): number[] {
+    const handles = by ? [this.#handles.get(by.handleId)] : [...this.#handles.values()];
+    const openers = handles.flatMap((handle) => (handle?.isClosed === false ? handle.opener : []));
+    return by ? [processOf(by.threadId) ?? by.threadId, ...openers] : openers;
+  }
+
+  async #change(authors: number[], isOutput: boolean, work: () => Promise<void>): Promise<void> {
+    try {
+      if (this.isLost) this.#failure ??= this.#refusal('the process that has opened it has died');
+      if (this.#failure) throw this.#failure;
+      await work();
+      this.mtimeMs = Date.now();
+      this.#isAbandoned = false;
+      if (isOutput) this.#markOutput();
+    } catch (thrown) {
+      const error = toRingloadError(thrown);
+      // Output is worth storing up to the write that has failed.
+      if (!isOutput) this.#failure ??= error;
+      throw error;
+    } finally {
+      for (const author of authors) this.#authors.add(author);
+    }
+  }
+
+  async #storeFor(closer: number): Promise<void> {
+    const isDue = (): boolean => {
+      if (this.#isOutput) return true;
+      if (!this.#authors.has(closer)) {
+        return this.#authors.size === 0 && !this.#isAbandoned && !this.#failure;
+      }
+      return this.#failure !== undefined || (this.#replacer ?? closer) === closer;
+    };
+    await this.#store(isDue).catch((thrown: unknown) => {
+      // The program is told that it is not stored.
+      if (!this.#isOutput) this.#isAbandoned = true;
+      throw thrown;
+    });
+  }
+
+  /** @param isDue asked when the bytes are taken, which may be long after this call */
+  #store(isDue: () => boolean): Promise<void> {
+    const findStored = () => this.#owner.findStored(this);
+    return this.#changeStore(async () => {
+      const upload = await this.#calls.run(() => {
+        if (!isDue()) return undefined;
+        if (this.#failure) throw this.#failure;
+        if (!this.content.isDirty || this.isUnlinked) return undefined;
+        return { done: this.content.store(this.path, findStored, this.#isOutput) };
+      });
+      if (!upload) return;
+      try {
+        await upload.done;
+      } catch (thrown) {
+        const error = toRingloadError(thrown);
+        // A disk reports a lost write only once.
+        if (error.code === 'data_dir_io' || error.code === 'cache_full') this.#failure ??= error;
+        throw error;
+      } finally {
+        this.#owner.onStored(this.path);
+      }
+      this.#replacer = undefined;
+      this.#isAbandoned = false;
+      if (!this.content.isDirty) this.#authors.clear();
+    });
+  }
+
+  #alone(work: () => Promise<void>): Promise<void> {
+    return this.#changeStore(() => this.#calls.run(work));
+  }
+
+  #changeStore(work: () => Promise<void>): Promise<void> {
+    return this.#stores.run(work).finally(() => {
+      this.#schedule();
+      this.#owner.onSettled(this);
+    });
+  }
+
+  #markOutput(): void {
+    this.#isOutput = true;
+    this.#schedule();
+  }
+
+  /** The timer runs as long as there is output to store. */
+  #schedule(): void {
+    if (!this.#isOutput || !this.content.isDirty || this.isUnlinked || this.#failure) {
+      clearTimeout(this.#timer);
+      this.#timer = undefined;
+    } else if (this.#stores.count === 0) {
+      const waitMs = OUTPUT_WAIT_MS + this.sizeBytes / OUTPUT_BYTES_PER_MS;
+      this.#timer ??= setTimeout(() => {
+        this.#timer = undefined;
+        if (this.#isOutput) void this.storeUnasked();
+        else this.#owner.onSettled(this);
+      }, waitMs);
+    }
+  }
+
+  #spoil(pid: number): void {
+    this.#failure ??= this.#refusal(`the process ${pid} has died while it wrote the file`);
+  }
+
+  #refusal(reason: string): RingloadError {
+    return new RingloadError('conflict', `${this.path} cannot be written: ${reason}`);
+  }
+}
+
+export interface Caller {
+  readonly handleId: number;
+  readonly threadId: number;
+}
