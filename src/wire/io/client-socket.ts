@@ -75,7 +75,7 @@ export function connectSocket(endpoint: Endpoint, reader: SocketReader): ClientS
     // Node asks for the next buffer after each read, also before a pause.
     let target: Buffer;
     const onread = {
-      buffer: () => (target = reader.target()),
+      buffer: () => forOnread((target = reader.target())),
       callback: (byteCount: number) => {
         isPaused = !reader.read(target.subarray(0, byteCount));
         return !isPaused;
@@ -111,6 +111,15 @@ export function connectSocket(endpoint: Endpoint, reader: SocketReader): ClientS
   };
 }
 
+/**
+ * Node 26 asks the `buffer` of a target whether it is detached, and throws if that is shared memory. The
+ * read itself does not use this property, so Node gets a view that has a plain one there.
+ */
+function forOnread(target: Buffer): Buffer {
+  if (!(target.buffer instanceof SharedArrayBuffer)) return target;
+  return Object.defineProperty(target.subarray(), 'buffer', { value: NEVER_DETACHED });
+}
+
 function secureOptions(tls: Endpoint['tls']): ConnectionOptions {
   const { serverName = '', authorityFiles = [], peer } = tls ?? {};
   if (peer) return peerOptions(peer, serverName);
@@ -119,6 +128,7 @@ function secureOptions(tls: Endpoint['tls']): ConnectionOptions {
   return { ...name, ALPNProtocols: ['http/1.1'], ...trustIn(authorityFiles) };
 }
 
+const NEVER_DETACHED = new ArrayBuffer(0);
 const ENDED = 'the connection ended';
 /** So many bytes are read at once, without a wait for the end of the turn. */
 const GATHERED_MAX_BYTES = 256 * 1024;
