@@ -104,3 +104,5 @@ csi:
 nodeSelector: {}
 tolerations: []
 annotations: {}
+# Workload identity on AKS needs { azure.workload.identity/use: 'true' }.
+podLabels: {}

@@ -4,6 +4,7 @@
 {{- $name := $csi.name | default "csi.ringload" }}
 {{- $kubelet := $csi.kubeletDir | default "/var/lib/kubelet" | trimSuffix "/" }}
 {{- $isSecure := eq (include "ringload.scheme" .) "HTTPS" }}
+{{- $priority := dig "priorityClassName" "system-node-critical" $csi }}
 {{- $account := printf "%s-csi" .Release.Name }}
 {{- $role := printf "%s-%s" .Release.Namespace $account }}
 apiVersion: storage.k8s.io/v1
@@ -45,6 +46,20 @@ metadata:
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $role }} }
 subjects:
   - { kind: ServiceAccount, name: {{ $account }}, namespace: {{ .Release.Namespace }} }
+{{- if hasPrefix "system-" $priority }}
+---
+# GKE admits pods of such a class outside kube-system only with a quota for it. This one limits nothing.
+apiVersion: v1
+kind: ResourceQuota
+metadata:
+  name: {{ $account }}
+  labels: {{- include "ringload.labels" . | nindent 4 }}
+spec:
+  hard: { pods: 1G }
+  scopeSelector:
+    matchExpressions:
+      - { scopeName: PriorityClass, operator: In, values: [{{ $priority | quote }}] }
+{{- end }}
 {{- range $part := list "driver" "mounter" }}
 {{- $isDriver := eq $part "driver" }}
 ---
@@ -76,7 +91,7 @@ spec:
       {{- end }}
       {{- end }}
       enableServiceLinks: false
-      priorityClassName: {{ dig "priorityClassName" "system-node-critical" $csi | quote }}
+      priorityClassName: {{ $priority | quote }}
       nodeSelector: {{- merge (deepCopy ($csi.nodeSelector | default dict)) (dict "kubernetes.io/os" "linux") | toYaml | nindent 8 }}
       tolerations: {{- dig "tolerations" (list (dict "operator" "Exists")) $csi | toYaml | nindent 8 }}
       {{- with $.Values.image.pullSecrets }}

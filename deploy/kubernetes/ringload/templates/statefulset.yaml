@@ -13,6 +13,9 @@ spec:
   template:
     metadata:
       labels: {{- include "ringload.labels" . | nindent 8 }}
+        {{- with .Values.podLabels }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       annotations:
         # Changed settings restart the peers one by one; more replicas restart none.
         checksum/settings: {{ include "ringload.settings" . | sha256sum }}
