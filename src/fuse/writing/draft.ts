@@ -267,7 +267,8 @@ export class Draft implements Attributes {
   #authorsOf(by: Caller | undefined): number[] {
     const handles = by ? [this.#handles.get(by.handleId)] : [...this.#handles.values()];
     const openers = handles.flatMap((handle) => (handle?.isClosed === false ? handle.opener : []));
-    return by ? [processOf(by.threadId) ?? by.threadId, ...openers] : openers;
+    if (!by || openers.includes(by.threadId)) return openers;
+    return [processOf(by.threadId) ?? by.threadId, ...openers];
   }
 
   async #change(authors: number[], isOutput: boolean, work: () => Promise<void>): Promise<void> {
