@@ -1,6 +1,8 @@
 /** A directory with snapshots changes in one step, and keeps its versions whatever the store does. */
 import { rm } from 'node:fs/promises';
+import { setTimeout as delay } from 'node:timers/promises';
 import test from 'ava';
+import { LEASE_MS } from '../../src/cached/writes/read-lease.ts';
 import type { ScheduleStatus } from '../../src/http/setup-services.ts';
 import { sha256 } from '../support/faulty-origin.ts';
 import { followerOf } from './members.ts';
@@ -86,6 +88,20 @@ test.serial(
     t.is(await read, 'one');
   },
 );
+
+test.serial('snapshots: a slow or dead leader shows nobody unpublished bytes', async (t) => {
+  const { cluster } = world.stage;
+  await world.put(['slow/a'], 'published');
+  await world.publish(world.pathOf('slow'), { replicas: 'all' });
+  await world.put(['slow/a'], 'unpublished');
+  const leader = await cluster.waitForLeader();
+  const follower = await followerOf(world.stage);
+  leader.pause();
+  // Until the follower has no lease.
+  await delay(LEASE_MS);
+  t.is(await world.read(follower, 'slow/a'), 'published');
+  leader.resume();
+});
 
 test.serial('snapshots: own paths, listings, and what the store has under .snapshot', async (t) => {
   const [peer] = world.peers;

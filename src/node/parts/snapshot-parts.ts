@@ -1,13 +1,16 @@
 /** Opens what the engine needs to serve snapshots. */
 import type { ReadLink } from '../../files/read-link.ts';
 import type { ClusterParts } from '../../member/cluster-parts.ts';
-import { catchUp } from '../../services/catch-up.ts';
+import { catchUpWithin } from '../../services/catch-up.ts';
 import { LaterWrites } from '../../snapshots/later-writes.ts';
 import { SnapshotNames } from '../../snapshots/snapshot-names.ts';
 import type { SnapshotParts } from '../../snapshots/snapshot-reader.ts';
 import { StepLease } from '../../snapshots/snapshot-steps.ts';
 import type { Wiring } from './cluster-parts.ts';
 import type { LocalParts } from './local-parts.ts';
+
+/** A reader of a root waits so long for a slow leader or an election, and is not shown another state. */
+const LEADER_WAIT_MS = 20_000;
 
 interface Context extends Pick<Wiring, 'closer' | 'logger'> {
   readonly cluster: ClusterParts;
@@ -46,9 +49,15 @@ export function openSnapshotParts(context: Context): OpenSnapshotParts {
     },
     logger,
   });
+  const mayReachLeader = (): boolean => {
+    const { members, isReachable } = placement();
+    const leader = cluster.leader();
+    if (leader !== undefined && leader !== cluster.self && isReachable(leader)) return true;
+    return 2 * members.filter(isReachable).length > members.length;
+  };
   const lease = new StepLease({
     state,
-    catchUp: () => catchUp({ ...cluster, clock }),
+    catchUp: () => catchUpWithin({ ...cluster, clock }, LEADER_WAIT_MS, mayReachLeader),
     onLease: (taken) => {
       shared.takeLease(taken, 'snapshots');
     },
