@@ -139,7 +139,7 @@ export const PEER_CALLS = {
   repairPaths: call<readonly string[]>('repair.look', 10_000),
   repairCopy: call<CopyOrder, number>('repair.copy', 300_000),
   repairHandOver: call<Records, Records>('repair.handOver', 10_000),
-  repairKeep: call<Records>('repair.keep', WHOLE_CACHE_MS),
+  repairKeep: call<Records, readonly (readonly number[])[]>('repair.keep', WHOLE_CACHE_MS),
   /** The deadline is enough to read the segments from a slow disk that is in use. */
   verifyCheck: call<readonly SegmentList[], readonly SegmentCheck[]>('verify.check', 300_000),
   verifyRestore: call<RestoreOrder, readonly Restored[]>('verify.restore', 300_000),

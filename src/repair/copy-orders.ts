@@ -249,6 +249,8 @@ export interface CopyOptions {
   readonly logger: Logger;
   /** Called for each segment that was not on this peer before. */
   readonly onCopied: () => void;
+  /** Protects a segment of a snapshot from eviction. Absent: there are no snapshots. */
+  readonly keep?: (record: FileRecord, index: number) => Promise<unknown>;
 }
 
 /**
@@ -276,6 +278,7 @@ export async function copySegments(options: CopyOptions, order: CopyOrder): Prom
       const load = (signal: AbortSignal) => loader.load(request, signal);
       const { filled } = await withTimeout(clock, shareMs, load);
       if (filled) onCopied();
+      if (record.space) await options.keep?.(record, index);
       copiedCount += 1;
     } catch (thrown) {
       // Why the loop continues: one failed segment must not stop the others; the next round of repair

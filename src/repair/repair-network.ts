@@ -24,8 +24,14 @@ export interface RepairNetwork {
    * the peer has instead.
    */
   handOver(peer: PeerId, records: readonly FileRecord[]): Promise<readonly FileRecord[]>;
-  /** Lets the peer keep the segments that it has of these files of snapshots. Absent: there are none. */
-  readonly keep?: (peer: PeerId, records: readonly FileRecord[]) => Promise<void>;
+  /**
+   * Lets the peer keep the segments that it has of these files of snapshots. Resolves with their indexes,
+   * for each record. Absent: there are no snapshots.
+   */
+  readonly keep?: (
+    peer: PeerId,
+    records: readonly FileRecord[],
+  ) => Promise<readonly (readonly number[])[]>;
 }
 
 export interface RepairPlacement extends Owners {

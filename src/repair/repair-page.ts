@@ -73,7 +73,8 @@ export class PageRepair {
   readonly #unfinished = new Set<string>();
   /** Files with a newer record elsewhere: the record here says nothing about their segments. */
   readonly #outdated = new Set<string>();
-  #missingCount = 0;
+  /** Segments that no answering peer holds. */
+  readonly #missingCounts = new Map<FileRecord, number>();
   #handedOverCount = 0;
 
   /** @param signal stops the repair between two steps. */
@@ -103,7 +104,7 @@ export class PageRepair {
     await this.#forget(files.filter(({ role, record }) => role === 'none' && !record.space));
     return {
       unfinished: this.#unfinished,
-      missingCount: this.#missingCount,
+      missingCount: [...this.#missingCounts.values()].reduce((sum, count) => sum + count, 0),
       handedOverCount: this.#handedOverCount,
     };
   }
@@ -165,21 +166,40 @@ export class PageRepair {
     await this.#keep(records.filter(({ space }) => space !== undefined));
   }
 
-  /** An owner may have got a segment of a snapshot for another snapshot, or for a reader. */
+  /**
+   * An owner may have got a segment of a snapshot for another snapshot, or for a reader, and can evict it
+   * until it keeps it. So such a file is finished only if its owners keep all that any peer had.
+   */
   async #keep(records: readonly FileRecord[]): Promise<void> {
-    const byOwner = groupBy(records, (record) => {
+    const { keep } = this.#options.network;
+    if (!keep) return;
+    const ownersOf = (record: FileRecord): (readonly PeerId[])[] => {
       const { path, segmented } = record;
-      const ownersOf = (_: unknown, index: number): readonly PeerId[] =>
-        ownersOfCopies(this.#ring, { path, index, segmented }, record);
-      return [...new Set(Array.from({ length: segmentCountOf(record) }, ownersOf).flat())];
-    });
-    await forEachAtOnce([...byOwner], PEERS_AT_ONCE, async ([owner, kept]) => {
+      return Array.from({ length: segmentCountOf(record) }, (_, index) =>
+        ownersOfCopies(this.#ring, { path, index, segmented }, record),
+      );
+    };
+    const owners = new Map(records.map((record) => [record, ownersOf(record)]));
+    const lacking = new Map(records.map((record) => [record, new Set<number>()]));
+    const byOwner = groupBy(records, (record) => [...new Set(owners.get(record)?.flat())]);
+    await forEachAtOnce([...byOwner], PEERS_AT_ONCE, async ([owner, owned]) => {
       // The file is unfinished already, because that owner has not told what it holds.
       if (!this.#ring.isReachable(owner)) return;
-      await this.#options.network.keep?.(owner, kept).catch((thrown: unknown) => {
-        for (const record of kept) this.#postpone(record, thrown);
-      });
+      try {
+        const kept = await keep(owner, owned);
+        for (const [at, record] of owned.entries()) {
+          const indexes = new Set(kept[at]);
+          owners.get(record)?.forEach((peers, index) => {
+            if (peers.includes(owner) && !indexes.has(index)) lacking.get(record)?.add(index);
+          });
+        }
+      } catch (thrown) {
+        for (const record of owned) this.#postpone(record, thrown);
+      }
     });
+    if (this.#care !== 'restore') return;
+    for (const [record, { size }] of lacking)
+      if (size > (this.#missingCounts.get(record) ?? 0)) this.#unfinished.add(nameOf(record));
   }
 
   /** True when every owner has every segment that any peer holds. */
@@ -193,7 +213,7 @@ export class PageRepair {
       const length = Math.min(SEGMENTS_AT_ONCE, count - start);
       const indexes = Array.from({ length }, (_unused, at) => start + at);
       const plan = await planCopies(record, indexes, this.#ring, network);
-      this.#missingCount += plan.missingCount;
+      this.#missingCounts.set(record, (this.#missingCounts.get(record) ?? 0) + plan.missingCount);
       if (this.#care === 'count') continue;
       isComplete &&= !plan.isWaiting;
       if (plan.isWaiting)

@@ -56,8 +56,12 @@ export class SnapshotKeeper {
     this.#follow();
   }
 
-  /** Keeps the segments that this peer has of these files of snapshots. @param indexes default: all */
-  async keep(records: readonly FileRecord[], indexes?: readonly number[]): Promise<void> {
+  /**
+   * Keeps the segments that this peer has of these files of snapshots.
+   * @param indexes default: all
+   * @returns the indexes that are kept, for each record
+   */
+  async keep(records: readonly FileRecord[], indexes?: readonly number[]): Promise<number[][]> {
     const { catalog, state } = this.#options;
     const live = records.filter(({ space }) => space && !isDeadSpace(state.current, space));
     const parts = live.map((record) => ({ ...record, space: partsSpaceOf(record.space ?? '') }));
@@ -65,7 +69,9 @@ export class SnapshotKeeper {
     await catalog.putAll(
       parts.filter(({ version }, at) => !known[at] && known[live.length + at]?.version !== version),
     );
-    for (const record of live) await this.#lease(record, indexes);
+    const kept = new Map<FileRecord, number[]>();
+    for (const record of live) kept.set(record, await this.#lease(record, indexes));
+    return records.map((record) => kept.get(record) ?? []);
   }
 
   async close(): Promise<void> {
@@ -110,14 +116,17 @@ export class SnapshotKeeper {
     }
   }
 
-  async #lease(record: FileRecord, indexes?: readonly number[]): Promise<void> {
+  async #lease(record: FileRecord, indexes?: readonly number[]): Promise<number[]> {
     const { store } = this.#options;
     const holder = passSpaceOf(record.space ?? '') as JobId;
+    const leased: number[] = [];
     for (const key of indexes?.map((index) => segmentKeyOf(record, index)) ??
       segmentKeysOf(record)) {
       // After a start a look-up brings the segment into the index.
-      if (!store.lease(key, holder) && (await store.lookup(key))) store.lease(key, holder);
+      if (store.lease(key, holder) || ((await store.lookup(key)) && store.lease(key, holder)))
+        leased.push(key.index);
     }
+    return leased;
   }
 
   /** Deletes the records of dead spaces. */

@@ -155,7 +155,7 @@ export const pathOf = (key: string): string => `s3://origin/${key}`;
 export async function inTurns<T>(
   items: readonly T[],
   parallelCount: number,
-  work: (item: T, position: number) => Promise<void>,
+  work: (item: T, position: number) => Promise<unknown>,
 ): Promise<void> {
   const entries = items.entries();
   const lane = async (): Promise<void> => {

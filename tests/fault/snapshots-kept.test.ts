@@ -3,7 +3,7 @@ import { rm } from 'node:fs/promises';
 import test from 'ava';
 import { KIB, MIB } from '../../src/base/units.ts';
 import type { Peer } from '../support/peer-process.ts';
-import { metricOf } from './expect.ts';
+import { inTurns, metricOf } from './expect.ts';
 import { memberIdOf, waitForRoles, waitUntilInOrder } from './members.ts';
 import { numbered, SnapshotStage } from './snapshot-stage.ts';
 
@@ -117,4 +117,28 @@ test.serial('snapshots: repair and drain move them, and a lost one fails loudly'
   t.is((await world.run(['snapshot', 'list', '--check'], leader)).exitCode, 1);
   await world.publish(root);
   t.deepEqual(await world.readAll(keys), ['newer']);
+});
+
+test.serial('snapshots: a drain loses nothing in a cache that readers turn over', async (t) => {
+  await using world = await SnapshotStage.open({ ...SMALL_CACHE, peers: 2 });
+  const { cluster } = world.stage;
+  const [staying, leaving] = world.peers;
+  const keys = numbered('ds/', 10);
+  await world.put(keys, 'one', MIB);
+  await world.publish(world.pathOf('ds'));
+  await world.put(keys, 'unpublished');
+  const others = world.stage.addFiles({ count: 30, sizeBytes: MIB });
+  const readOthers = () => inTurns(others.keys, 4, (key) => world.read(staying, key, 'origin'));
+  await readOthers();
+  await waitUntilInOrder(world.stage);
+
+  await staying.api.removeMember(await memberIdOf(leaving));
+  const hasLeft = cluster.waitFor(() => !leaving.running, 'the drained peer to end', 120_000);
+  const drain = { isOver: false };
+  void hasLeft.catch(() => undefined).finally(() => (drain.isOver = true));
+  while (!drain.isOver) await readOthers();
+  await hasLeft;
+  cluster.drop(leaving);
+  await readOthers();
+  t.deepEqual(await world.readAll(keys), ['one']);
 });

@@ -67,6 +67,7 @@ export function openRepairParts(context: Context): RepairParts {
     clock: local.clock,
     logger,
     mayStore: (record: FileRecord) => frees.mayStore(record) && !isFreed(record),
+    keep: (record: FileRecord, index: number) => keeper.keep([record], [index]),
     onCopied: () => {
       copiedSegmentCount += 1;
     },
@@ -119,11 +120,7 @@ export function openRepairParts(context: Context): RepairParts {
     if (taken.length > 0) repairer.request(taken.map(nameOf));
     return kept;
   });
-  calls.repairCopy.handle(async (order) => {
-    const copiedCount = await copySegments(copying, order);
-    if (order.record.space) await keeper.keep([order.record], order.indexes);
-    return copiedCount;
-  });
+  calls.repairCopy.handle((order) => copySegments(copying, order));
   return { repairer, report, jobOrder, removed, copiedSegmentCount: () => copiedSegmentCount };
 }
 
