@@ -191,7 +191,11 @@ export class KnownNames {
     const kept = this.#counts.get(root);
     const isSame = kept?.job === job && kept.view === view;
     if (isSame && atMs - kept.atMs < COUNT_KEPT_MS) return kept.isComplete;
-    const isComplete = this.#isComplete(job).catch(() => false);
+    // A member that has come back meanwhile may have had some of the records.
+    const isComplete = this.#isComplete(job).then(
+      (is) => is && this.#view(root) === view,
+      () => false,
+    );
     this.#counts.set(root, { job, view, atMs, isComplete });
     return isComplete;
   }

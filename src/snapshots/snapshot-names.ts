@@ -42,15 +42,16 @@ export interface MissingFiles {
 
 const PAGE_MAX_COUNT = 1000;
 const EXAMPLE_MAX_COUNT = 10;
-const COUNT_MAX_COUNT = 1000;
+const PROOF_MAX_COUNT = 1000;
 /** A member that has failed to list is left out for this time. */
 const LEFT_OUT_MS = 5000;
 const ATTEMPT_MAX_COUNT = 3;
 
 export class SnapshotNames {
   readonly #options: SnapshotNamesOptions;
-  /** By space and members: whether these have all records. */
-  readonly #counts = new BoundedMap<string, Promise<boolean>>(COUNT_MAX_COUNT);
+  /** By space and members: the number of the proof that these have all records. */
+  readonly #proofs = new BoundedMap<string, Promise<number | undefined>>(PROOF_MAX_COUNT);
+  #proofCount = 0;
   readonly #silentUntilMs = new Map<PeerId, number>();
   readonly #leftOut: LeftOut = {
     has: (peer) => this.#options.clock.nowMs() < (this.#silentUntilMs.get(peer) ?? -Infinity),
@@ -73,16 +74,14 @@ export class SnapshotNames {
     const search = { network, placement: placement(), isFreed: () => false };
     const found = (await catalog.get(name)) ?? (await recordAtHomes(search, path, name));
     if (found) return found;
-    const page = await this.#scan(snapshot, { root: path, limit: 1 });
-    if (page.files[0]?.path === path) return page.files[0];
-    await this.#requireWhole(snapshot, page, path);
-    return undefined;
+    const hasFile = ({ files }: FilePage): boolean => files[0]?.path === path;
+    const page = await this.#wholePage(snapshot, { root: path, limit: 1 }, hasFile);
+    return hasFile(page) ? page.files[0] : undefined;
   }
 
   /** @throws snapshot_lost, peer_unreachable */
   async list(snapshot: SnapshotRecord, request: ScanRequest): Promise<Run<FileRecord>> {
-    const page = await this.#scan(snapshot, request);
-    await this.#requireWhole(snapshot, page, request.root);
+    const page = await this.#wholePage(snapshot, request);
     return { items: page.files, end: page.next };
   }
 
@@ -110,45 +109,84 @@ export class SnapshotNames {
     return keys;
   }
 
-  async #requireWhole(
+  /**
+   * A page from members that are known to have had all records when it began.
+   * @param suffices whether a page will do without that proof
+   */
+  async #wholePage(
     snapshot: SnapshotRecord,
-    { unanswered = [] }: FilePage,
-    path: string,
-  ): Promise<void> {
-    const state = this.#options.state();
-    const starts = startsDigestOf(state);
-    if (unanswered.length === 0 && starts === snapshot.starts) return;
-    const name = [snapshot.space, starts, ...unanswered].join(' ');
-    const counted = this.#counts.get(name) ?? this.#count(snapshot, path);
-    this.#counts.set(name, counted);
-    // Records may have been on their way between peers, so only a whole count is kept.
-    const isWhole = await counted.catch(() => false);
-    if (isWhole) return;
-    this.#counts.delete(name);
-    const what = `snapshot ${snapshot.id} cannot tell the names at ${path}`;
-    if (unanswered.length === 0) {
-      throw new RingloadError('snapshot_lost', `${what}: some of them were on a peer that is gone`);
+    request: ScanRequest,
+    suffices?: (page: FilePage) => boolean,
+  ): Promise<FilePage> {
+    let failed: string | undefined;
+    for (let attempt = 1; ; attempt++) {
+      const proofCount = this.#proofCount;
+      const page = await this.#scan(snapshot, request);
+      const { unanswered = [] } = page;
+      const starts = startsDigestOf(this.#options.state());
+      if (suffices?.(page) || (unanswered.length === 0 && starts === snapshot.starts)) return page;
+      const name = [snapshot.space, starts, ...unanswered].join(' ');
+      if (name === failed || attempt > ATTEMPT_MAX_COUNT)
+        throw this.#notWhole(snapshot, unanswered, request.root);
+      const counted = this.#proofs.get(name) ?? this.#prove(snapshot, request.root, unanswered);
+      this.#proofs.set(name, counted);
+      const proof = await counted.catch(() => undefined);
+      if (proof !== undefined && proof <= proofCount) return page;
+      if (proof !== undefined) continue;
+      // Records may have been on their way between peers, so only a whole count is kept.
+      this.#proofs.delete(name);
+      failed = name;
     }
-    const away = unanswered.map((peer) => state.members.get(peer)?.address ?? peer).join(', ');
-    throw new RingloadError('peer_unreachable', `${what}: some of them are only on ${away}`);
   }
 
-  async #count(snapshot: SnapshotRecord, path: string): Promise<boolean> {
+  #notWhole({ id }: SnapshotRecord, unanswered: readonly PeerId[], path: string): RingloadError {
+    const what = `snapshot ${id} cannot tell the names at ${path}`;
+    if (unanswered.length === 0) {
+      return new RingloadError(
+        'snapshot_lost',
+        `${what}: some of them were on a peer that is gone`,
+      );
+    }
+    const { members } = this.#options.state();
+    const away = unanswered.map((peer) => members.get(peer)?.address ?? peer).join(', ');
+    return new RingloadError('peer_unreachable', `${what}: some of them are only on ${away}`);
+  }
+
+  /** Counts the records without these members. Resolves with the number of the proof, if all are there. */
+  async #prove(
+    snapshot: SnapshotRecord,
+    path: string,
+    without: readonly PeerId[],
+  ): Promise<number | undefined> {
     let count = 0;
     const scheme = path.slice(0, path.indexOf('://') + 3);
-    for await (const { files } of this.#pagesOf(snapshot, scheme)) count += files.length;
-    return count === snapshot.fileCount;
+    for await (const { files } of this.#pagesOf(snapshot, scheme, without)) count += files.length;
+    return count === snapshot.fileCount ? ++this.#proofCount : undefined;
   }
 
-  #pagesOf(snapshot: SnapshotRecord, root: string): AsyncGenerator<FilePage> {
-    return pagesOf((after) => this.#scan(snapshot, { root, after, limit: PAGE_MAX_COUNT }));
+  #pagesOf(
+    snapshot: SnapshotRecord,
+    root: string,
+    without?: readonly PeerId[],
+  ): AsyncGenerator<FilePage> {
+    return pagesOf((after) =>
+      this.#scan(snapshot, { root, after, limit: PAGE_MAX_COUNT }, without),
+    );
   }
 
   /** A member that has just fallen silent still counts as reachable: the next attempt is without it. */
-  async #scan({ space }: SnapshotRecord, request: ScanRequest): Promise<FilePage> {
+  async #scan(
+    { space }: SnapshotRecord,
+    request: ScanRequest,
+    without: readonly PeerId[] = [],
+  ): Promise<FilePage> {
+    const leftOut: LeftOut = {
+      ...this.#leftOut,
+      has: (peer) => without.includes(peer) || this.#leftOut.has(peer),
+    };
     for (let attempt = 1; ; attempt++) {
       try {
-        return await listFiles(this.#options, scanIn(space, request), this.#leftOut);
+        return await listFiles(this.#options, scanIn(space, request), leftOut);
       } catch (thrown) {
         if (attempt === ATTEMPT_MAX_COUNT) throw thrown;
       }
