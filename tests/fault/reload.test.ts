@@ -141,6 +141,41 @@ test.serial(
   },
 );
 
+/** Stops a load of a new version when every peer has all its segments but the one at `heldAt`. */
+async function loadInPart(name: string, sizeBytes: number, heldAt: number, expectedCount: number) {
+  stage.script({
+    operation: 'get',
+    when: ({ headers }) => headers.range?.startsWith(`bytes=${String(heldAt)}-`) === true,
+    action: { kind: 'hold', until: new Promise<void>(() => undefined) },
+  });
+  const load = await stage.load(put(name, 1, sizeBytes), { replicas: 3 });
+  await load.reaches(
+    ({ counters }) => counters.loadedBytes === sizeBytes - SEGMENT_BYTES,
+    'all segments but one',
+  );
+  await comesTo(expectedCount);
+  await somePeer().api.stop(load.id);
+  await load.ends('STOPPED');
+  stage.calm();
+}
+
+test.serial('the part of a version that never got the record goes with the next one', async (t) => {
+  await pin(pathOf('part'));
+  // Without its first segment the file has no record at all.
+  await loadInPart('part', 5 * SEGMENT_BYTES, 0, 3 * 4);
+  const files = put('part', 1, 2 * SEGMENT_BYTES);
+  await (await stage.load(files, { replicas: 3 })).succeeds();
+  await comesTo(3 * 2);
+  const old = await readAll(files, somePeer());
+
+  await loadInPart('part', 4 * SEGMENT_BYTES, 3 * SEGMENT_BYTES, 3 * (2 + 3));
+  await loadInPart('part', 3 * SEGMENT_BYTES, 2 * SEGMENT_BYTES, 3 * (2 + 2));
+  t.deepEqual(await readAll(files, somePeer()), old);
+
+  await (await stage.load(put('part', 1, 100), { replicas: 3 })).succeeds();
+  await comesTo(3);
+});
+
 test.serial('a response that has begun gets its version to the end', async (t) => {
   const request = { segmentSize: '512KiB' };
   const files = put('read', 1, 24 * MIB);

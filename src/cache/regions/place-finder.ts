@@ -129,7 +129,7 @@ export class PlaceFinder<Directory extends ReclaimedDirectory> {
     return new RingloadError(
       'cache_full',
       `no space in the cache for ${lengthBytes} bytes: ${causes.join('')}of ${capacityBytes} ` +
-        `bytes, running loads lease ${leasedBytes} and rules pin ${pinnedBytes}${pinned}; the rest is in use`,
+        `bytes, running loads and snapshots hold ${leasedBytes} and rules pin ${pinnedBytes}${pinned}; the rest is in use`,
       { details: { lengthBytes, capacityBytes, leasedBytes, pinnedBytes, ...fullDisks[0] } },
     );
   }

@@ -5,6 +5,8 @@
  * - A home that replaces or deletes a record reports it to all peers, which look its segments up.
  * - A file that was only read through has no record, and the index has no names. So after writes the
  *   index logs are searched for the written paths.
+ * - Nor has a version that was loaded only in part. So the logs are searched for reported paths too,
+ *   and a home also reports that the load of another version has begun.
  * - Nothing of this is stored. Instead a peer *sweeps* all its segments when a member has started or
  *   left, which may have lost reports, and when a home says that it could not reach this peer.
  *
@@ -20,7 +22,10 @@ import type { FileRecord } from '../../cache/file-catalog.ts';
 import { segmentKeyOf, segmentName, type SegmentStore } from '../../cache/segment-store.ts';
 import type { CachedVersion, VersionJudge } from './version-judge.ts';
 
-type Replaced = Pick<FileRecord, 'path' | 'version' | 'sizeBytes' | 'segmentSizeBytes'>;
+interface Replaced extends Pick<FileRecord, 'path' | 'version' | 'sizeBytes' | 'segmentSizeBytes'> {
+  /** The version that a load has begun. Then the size is 0, because `version` is still in force. */
+  readonly loading?: string;
+}
 
 /** Null: the receiver has missed reports. */
 export type ReplacedReport = readonly Replaced[] | null;
@@ -32,6 +37,7 @@ export interface DeadVersionsOptions {
   readonly placement: () => Pick<Owners, 'members' | 'isReachable'>;
   /** Whether the peer knows reports. */
   readonly takesReports: (peer: PeerId) => boolean;
+  readonly isPinned: (path: string) => boolean;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -54,7 +60,8 @@ export class DeadVersions {
   /** Reported since the last round, and before it. */
   #fresh: Replaced[] = [];
   #due: Replaced[] = [];
-  #written = new Set<string>();
+  /** Paths to search for, each with the versions that the search leaves alone. */
+  #wanted = new Map<string, readonly string[]>();
   #isSweepWanted = false;
   #searchAtMs = 0;
   /** Versions whose verdict is open, or that a job leases. */
@@ -71,16 +78,27 @@ export class DeadVersions {
     options.calls.versionsReplaced.handle((report) => {
       if (report && this.#fresh.length < WAITING_MAX_COUNT) this.#fresh.push(...report);
       else this.#isSweepWanted = true;
+      for (const { path, version, loading = version } of report ?? [])
+        this.#want(path, [version, loading]);
       this.#wake();
     });
   }
 
   /** The catalogue of this peer no longer has these records. */
   replaced(records: readonly FileRecord[]): void {
-    const wasEmpty = this.#unreported.length === 0;
     for (const { path, version, sizeBytes, segmentSizeBytes } of records)
-      if (sizeBytes > 0) this.#unreported.push({ path, version, sizeBytes, segmentSizeBytes });
-    if (wasEmpty) this.#reporting = this.#reporting.then(() => this.#report());
+      this.#tell({ path, version, sizeBytes, segmentSizeBytes });
+  }
+
+  /**
+   * A load stores a file of which this home has the record `old`, or none. Resolves when all
+   * reachable peers know it. A first load of a path that is not pinned is not worth a search.
+   */
+  async loading({ path, version, segmentSizeBytes }: FileRecord, old?: FileRecord): Promise<void> {
+    if (!old && !this.#options.isPinned(path)) return;
+    const inForce = old?.version ?? version;
+    this.#tell({ path, version: inForce, sizeBytes: 0, segmentSizeBytes, loading: version });
+    await this.#reporting;
   }
 
   /** Resolves when all reachable peers know what has been replaced here so far. */
@@ -89,8 +107,7 @@ export class DeadVersions {
   }
 
   written(path: string): void {
-    if (this.#written.size < WAITING_MAX_COUNT) this.#written.add(path);
-    else this.#isSweepWanted = true;
+    this.#want(path, []);
     this.#wake();
   }
 
@@ -113,6 +130,18 @@ export class DeadVersions {
     this.#isClosed = true;
     this.#timer?.cancel();
     return Promise.resolve();
+  }
+
+  #want(path: string, spared: readonly string[]): void {
+    // After a write no version is spared.
+    if (this.#wanted.get(path)?.length === 0) return;
+    if (this.#wanted.size < WAITING_MAX_COUNT) this.#wanted.set(path, spared);
+    else this.#isSweepWanted = true;
+  }
+
+  #tell(replaced: Replaced): void {
+    if (this.#unreported.push(replaced) === 1)
+      this.#reporting = this.#reporting.then(() => this.#report());
   }
 
   async #report(): Promise<void> {
@@ -140,7 +169,7 @@ export class DeadVersions {
 
   /** No timer runs while nothing waits. */
   #wake(): void {
-    const counts = [this.#fresh.length, this.#due.length, this.#written.size, this.#later.size];
+    const counts = [this.#fresh.length, this.#due.length, this.#wanted.size, this.#later.size];
     const isIdle = !this.#isSweepWanted && this.#missed.size === 0 && counts.every((n) => n === 0);
     if (isIdle || this.#isClosed) return;
     this.#timer ??= this.#options.clock.setTimer(ROUND_MS, () => {
@@ -170,10 +199,10 @@ export class DeadVersions {
     await this.#judgeAll(this.#residentAmong(reported));
     const { clock } = this.#options;
     const beganMs = clock.nowMs();
-    if (!this.#isSweepWanted && this.#written.size === 0) return;
+    if (!this.#isSweepWanted && this.#wanted.size === 0) return;
     if (!isHurried && beganMs < this.#searchAtMs) return;
-    const found = this.#search(this.#written, this.#isSweepWanted);
-    this.#written = new Set();
+    const found = this.#search(this.#wanted, this.#isSweepWanted);
+    this.#wanted = new Map();
     this.#isSweepWanted = false;
     const judgingMs = await this.#judgeAll(found);
     this.#searchAtMs = clock.nowMs() + SEARCH_PAUSE_FACTOR * (clock.nowMs() - beganMs - judgingMs);
@@ -198,10 +227,13 @@ export class DeadVersions {
   }
 
   /** Each segment by itself: those of a file do not follow each other in the index logs. */
-  async *#search(written: ReadonlySet<string>, isSweep: boolean): AsyncGenerator<CachedVersion> {
+  async *#search(
+    wanted: ReadonlyMap<string, readonly string[]>,
+    isSweep: boolean,
+  ): AsyncGenerator<CachedVersion> {
     for await (const { key, loadedBy } of this.#options.store.segments()) {
       if (this.#isClosed) return;
-      const cause = written.has(key.path) ? 'written' : 'sweep';
+      const cause = wanted.get(key.path)?.includes(key.version) === false ? 'changed' : 'sweep';
       if (cause === 'sweep' && !isSweep) continue;
       const { index, ...file } = key;
       yield { ...file, indexes: [index], cause, loadedBy };

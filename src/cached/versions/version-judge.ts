@@ -26,8 +26,8 @@ export interface CachedVersion extends VersionName {
   readonly segmentSizeBytes: number;
   /** Of the segments here. */
   readonly indexes: readonly number[];
-  /** Why it is looked at: a home has given up its record, a client has written the path, or neither. */
-  readonly cause: 'replaced' | 'written' | 'sweep';
+  /** Why it is looked at: a home has given up its record, a write or a load has changed the file, or neither. */
+  readonly cause: 'replaced' | 'changed' | 'sweep';
   readonly loadedBy?: JobId | undefined;
 }
 

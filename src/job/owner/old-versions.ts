@@ -18,6 +18,8 @@ export interface OldVersionsOptions {
   readonly deadVersions?: {
     /** Resolves when the other peers know what this catalogue has replaced. */
     reported(): Promise<void>;
+    /** Resolves when the peers know that parts of any third version are dead. Never rejects. */
+    loading(record: FileRecord, old?: FileRecord): Promise<void>;
     /** True if a segment was dropped. Never rejects. */
     makeRoom(): Promise<boolean>;
   };
@@ -30,14 +32,19 @@ export class OldVersions {
     this.#options = options;
   }
 
-  /** A peer that has just become a home of the file goes by the record of the task's source. */
+  /**
+   * Also reports the load of a version that has no record yet. A peer that has just become a home of
+   * the file goes by the record of the task's source.
+   */
   async isReplacedBy({ task, record }: { task: Task; record: FileRecord }): Promise<boolean> {
-    const { catalog, recordAt } = this.#options;
+    const { catalog, recordAt, deadVersions } = this.#options;
     const source = task.fetcher ?? task.sources[0];
     const known =
       (await catalog.get(record.path)) ??
       (source && (await recordAt?.(source, record.path).catch(() => undefined)));
-    return known !== undefined && !isCorrupt(known) && !isSameContent(known, record);
+    if (known && isSameContent(known, record)) return false;
+    await deadVersions?.loading(record, known);
+    return known !== undefined && !isCorrupt(known);
   }
 
   /** Whether readers get an older version than the damaged one, so that it needs no mark. */

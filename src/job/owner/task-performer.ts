@@ -212,11 +212,11 @@ export class TaskPerformer {
   /** Loads the segment again if dead versions have made room. Never rejects. */
   async #takeFull(group: TaskGroup, work: Work, error: RingloadError): Promise<void> {
     const { task } = work;
+    const isReplacing = task.record && (await this.old.isReplacedBy(work).catch(() => false));
     if (++work.loadCount < LOAD_MAX_COUNT && (await this.#options.deadVersions?.makeRoom())) {
       this.#load(group, [{ ...work }]);
       return;
     }
-    const isReplacing = task.record && (await this.old.isReplacedBy(work).catch(() => false));
     group.onEnded([{ task, result: error, ...(isReplacing && { isReplacing }) }]);
   }
 

@@ -46,6 +46,7 @@ export function openDeadVersions({
     () => state.current,
     () => NO_MOUNTS,
   );
+  const isPinned = (path: string): boolean => rules.book.effective(path).pinned === true;
   const judge = new VersionJudge({
     self,
     calls,
@@ -55,7 +56,7 @@ export function openDeadVersions({
     jobOrder: repair.jobOrder,
     isHeld: (version) =>
       version.indexes.some((index) => store.leasesOf(segmentKeyOf(version, index)).some(isSpace)),
-    isPinned: (path) => rules.book.effective(path).pinned === true,
+    isPinned,
     isJobActive: (id) => isActiveState(state.current.jobs.get(id)?.state ?? 'STOPPED'),
     versionAtStore: versionsAt(stores, clock),
   });
@@ -64,6 +65,7 @@ export function openDeadVersions({
     judge,
     store,
     placement,
+    isPinned,
     takesReports: (peer) => {
       const member = state.current.members.get(peer);
       return member !== undefined && readsFormat(member, REPORT_FORMAT);

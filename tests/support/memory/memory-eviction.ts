@@ -150,7 +150,7 @@ export class MemoryEviction {
     const { capacityBytes } = this.#contents;
     throw new RingloadError(
       'cache_full',
-      `no space in the cache for ${space} bytes: of ${capacityBytes} bytes, running loads lease ` +
+      `no space in the cache for ${space} bytes: of ${capacityBytes} bytes, running loads and snapshots hold ` +
         `${leasedBytes} and rules pin ${pinnedBytes}`,
       { details: { lengthBytes: space, capacityBytes, leasedBytes, pinnedBytes } },
     );
