@@ -140,7 +140,11 @@ inNamespaces('trust: a peer alone says so, serves, and knows who may ask', async
   t.is(await alone.api.obstacle('reads'), undefined);
   const peer = alone.restUrl.replace('http:', 'https:');
   const args = ['cluster', 'status', '--peer', peer, '--ca-file', files.caFile];
-  const { stdout } = await runInside(args, { env: { RINGLOAD_TOKEN: 'ops' } });
+  // Each link has a timeout of its own, which may end after the leader is lost.
+  const stdout = await stage.cluster.waitFor(async () => {
+    const status = await runInside(args, { env: { RINGLOAD_TOKEN: 'ops' } });
+    return status.stdout.includes('2 unreachable') && status.stdout;
+  }, 'both links to end');
   t.regex(stdout, /no quorum: 1 of 3 voters reachable from here/);
   await allow('ops');
   await stage.cluster.waitFor(async () => {

@@ -38,7 +38,7 @@ const DEFECTS: readonly Defect[] = [
   {
     name: 'the store is touched without an intent',
     fault: 'kill',
-    firstSeed: 39,
+    firstSeed: 69,
     plant: replaced(ChangeQueue.prototype, 'add', (original) => {
       return function (this: ChangeQueue, steps) {
         return steps[0]?.kind === 'begun' ? Promise.resolve(true) : original.call(this, steps);
