@@ -7,6 +7,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { closeSync, openSync, readFileSync, unlinkSync, writeFileSync, writevSync } from 'node:fs';
+import { access, constants as modes } from 'node:fs/promises';
 import { constants } from 'node:os';
 import { join, resolve } from 'node:path';
 import { backoff } from '../base/clock.ts';
@@ -25,6 +26,7 @@ import {
 import type { DaemonOrder, KernelFacts, MountSettings } from './settings.ts';
 import { listMounts, mountDevice, stopBlocking, system, unmountDevice } from './system.ts';
 
+const ROOT_ATTEMPT_MAX_COUNT = 10;
 const CHECK_MS = 100;
 /** A daemon that sends no heartbeat for this time, and for the deadline of a request, is killed. */
 const SILENCE_MIN_MS = 10_000;
@@ -65,7 +67,9 @@ export async function keep(settings: MountSettings, onReady: () => void): Promis
       throw new RingloadError('config_invalid', message);
     }
     logger.info('mounted', { path: settings.path, pid: process.pid });
-    await new Keeper({ settings, kernel, deviceFd, tableFd, logger }).run(onReady);
+    await new Keeper({ settings, kernel, deviceFd, tableFd, logger }).run(() => {
+      void untilRootHasMode(settings.mountpoint).then(onReady);
+    });
   } finally {
     if (device !== undefined && mounted()?.device === device) {
       unmountDevice(settings.mountpoint, true);
@@ -256,5 +260,21 @@ function hasEnded({ pid, exitCode, signalCode }: ChildProcess): boolean {
     return fields[0] === 'Z' && Number(fields[49]) !== 0;
   } catch {
     return false;
+  }
+}
+
+/**
+ * `fusermount3` mounts with a root that nobody may enter. The kernel takes the mode from a GETATTR, unless a
+ * notification overtakes the response. So the first access is made here, and not by a program.
+ */
+async function untilRootHasMode(mountpoint: string): Promise<void> {
+  if (process.getuid?.() === 0) return;
+  for (let count = 0; count < ROOT_ATTEMPT_MAX_COUNT; count++) {
+    try {
+      await access(mountpoint, modes.X_OK);
+      return;
+    } catch (thrown) {
+      if ((thrown as NodeJS.ErrnoException).code !== 'EACCES') return;
+    }
   }
 }
