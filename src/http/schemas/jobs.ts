@@ -167,6 +167,7 @@ export const jobSpec = named('JobSpec', {
   partialListing: flag,
   keepDeleted: optional(flag),
   evenPinned: optional(flag),
+  fit: optional(either(flag, count)),
   snapshot: optional(flag),
   keepSnapshots: optional(count),
   when: optional(text),
