@@ -16,7 +16,7 @@ export interface OwnedKey {
 }
 
 export class AccessList {
-  readonly principalCount: number;
+  readonly principals: readonly Principal[];
   /** Equal for equal principals with equal tokens and key pairs. */
   readonly digest: string;
   /** By {@link hashOf} their tokens. */
@@ -27,12 +27,12 @@ export class AccessList {
   /** @param entries no two have the same token or access key id. */
   constructor(entries: readonly AccessEntry[]) {
     const keys = new Map<string, OwnedKey>();
-    for (const { tokenHashes, keys: own, ...principal } of entries) {
+    this.principals = entries.map(({ tokenHashes, keys: own, ...principal }) => {
       for (const hash of tokenHashes) this.byTokenHash.set(hash, principal);
       for (const [id, secret] of own) keys.set(id, { secret, principal });
-    }
+      return principal;
+    });
     this.keys = keys;
-    this.principalCount = entries.length;
     this.digest = hashOf(JSON.stringify(entries.map((entry) => [entry, ...entry.keys])));
   }
 

@@ -59,9 +59,10 @@ export interface FileSource {
   /**
    * Resolves when the first piece is open, so that an early failure can still get an error response.
    * @param via the serving thread, which reads from other peers itself
+   * @param reader the principal for which the bytes count
    * @throws ufs_changed if that version cannot be read any more
    */
-  open(found: MarkedFile, range: ByteRange, via?: HeldReads): Promise<OpenRange>;
+  open(found: MarkedFile, range: ByteRange, via?: HeldReads, reader?: string): Promise<OpenRange>;
 }
 
 export interface SegmentPlacement {

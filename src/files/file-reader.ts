@@ -26,12 +26,15 @@ import { AHEAD_MAX_BYTES } from './read-ahead.ts';
 import { listFiles, type LeftOut, storeBrowser, type BrowserOptions } from './names.ts';
 import type { SegmentSources } from './segment-sources.ts';
 import { livePathOf } from '../base/snapshot-path.ts';
+import type { ReadHints, ServedFrom } from './source-ways.ts';
 
 export interface FileReaderOptions extends FileFinderOptions, StoreRanges, BrowserOptions {
   readonly catalog: Pick<FileCatalog, 'get' | 'scan'>;
   readonly sources: SegmentSources;
   /** Called with each file that is found, and again with attributes that its record lacks. */
   readonly onFound?: (found: MarkedFile, learned?: ObjectAttributes) => void;
+  /** Called for each segment, or part of one, that a principal has got. */
+  readonly onRead?: (reader: string, path: string, from: ServedFrom, bytes: number) => void;
   /** Called with the bytes of each range of a file that is never cached, for metrics. */
   readonly onPassedThrough?: (bytes: number) => void;
 }
@@ -72,12 +75,16 @@ export class FileReader extends FileFinder implements FileService {
     { source: _source, attributes: _attributes, mark: _mark, ...record }: MarkedFile,
     { offset, length }: ByteRange,
     via?: HeldReads,
+    reader?: string,
   ): Promise<OpenRange> {
     const controller = new AbortController();
+    const onSent: ReadHints['onSent'] = (from, bytes) => {
+      if (reader !== undefined) this.#options.onRead?.(reader, record.path, from, bytes);
+    };
     const isSkipped = !record.snapshot && this.#options.freshnessOf?.(record.path) === 'skip';
     const given = isSkipped
-      ? this.#passThrough(record, offset, length, controller)
-      : this.#stitch({ record, offset, length, ...(via && { via }) }, controller);
+      ? this.#passThrough(record, { offset, length }, onSent, controller)
+      : this.#stitch({ record, offset, length, onSent, ...(via && { via }) }, controller);
     const pieces = new RangePieces(await given.next(), given, controller);
     return { record, offset, length, body: new RangeBody(pieces), pieces };
   }
@@ -147,8 +154,8 @@ export class FileReader extends FileFinder implements FileService {
   /** Reads from the under store, past all caches. */
   async *#passThrough(
     record: FileRecord,
-    offset: number,
-    length: number,
+    { offset, length }: ByteRange,
+    onSent: NonNullable<ReadHints['onSent']>,
     { signal }: AbortController,
   ): Pieces {
     if (length === 0) return;
@@ -159,6 +166,7 @@ export class FileReader extends FileFinder implements FileService {
       piece = await storePiece(this.#options, range, signal);
       const { failure, sentBytes } = yield piece;
       this.#options.onPassedThrough?.(sentBytes);
+      onSent('ufs', sentBytes);
       if (failure) throw failure;
     } catch (thrown) {
       if (toRingloadError(thrown).code === 'ufs_changed') this.forgetHead(path);
@@ -169,7 +177,7 @@ export class FileReader extends FileFinder implements FileService {
   }
 
   async *#stitch(
-    range: Pick<StitchOptions, 'record' | 'offset' | 'length' | 'via'>,
+    range: Pick<StitchOptions, 'record' | 'offset' | 'length' | 'via' | 'onSent'>,
     controller: AbortController,
   ): Pieces {
     const { sources, shared } = this.#options;

@@ -153,7 +153,7 @@ export class PermittedFiles extends PermittedNames implements FileService {
 
   /** The rights were checked when that version of the file was found. */
   open(found: MarkedFile, range: ByteRange, via?: HeldReads): Promise<OpenRange> {
-    return this.#files.open(found, range, via);
+    return this.#files.open(found, range, via, this.principal.name);
   }
 
   async placement(path: string, from?: number): Promise<FilePlacement> {

@@ -6,8 +6,9 @@ import type { HeldReads, Piece, Pieces, PieceFlow, PieceReport } from '../data/p
 import { ReadAhead } from './read-ahead.ts';
 import { slicesOf, type SegmentSlice } from './segment-slice.ts';
 import type { SegmentSources } from './segment-sources.ts';
+import type { ReadHints } from './source-ways.ts';
 
-export interface StitchOptions {
+export interface StitchOptions extends Pick<ReadHints, 'onSent'> {
   readonly record: FileRecord;
   readonly offset: number;
   readonly length: number;
@@ -60,7 +61,7 @@ export async function* stitch(options: StitchOptions, controller: AbortControlle
 }
 
 function begin(
-  { sources, via }: StitchOptions,
+  { sources, via, onSent }: StitchOptions,
   slices: Generator<SegmentSlice>,
   signal: AbortSignal,
 ): BegunSegment | undefined {
@@ -69,7 +70,7 @@ function begin(
   const onMiss = (): void => {
     begun.wasMissed = true;
   };
-  const pieces = sources.pieces(next.value, signal, { ...(via && { via }), onMiss });
+  const pieces = sources.pieces(next.value, signal, { ...(via && { via }), onMiss, onSent });
   const first = pieces.next();
   // A failure is thrown when the segment's turn comes. Without this handler Node would report it as
   // unhandled before that.

@@ -58,7 +58,7 @@ export class SegmentSources {
       source ??= await this.#openOther(progress, ways, signal, failure);
       failure = undefined;
       try {
-        const report = yield* this.#give(source, slice);
+        const report = yield* this.#give(source, progress);
         progress.done += report.sentBytes;
         if (report.failure) throw report.failure;
         if (progress.done < slice.length) throw endedEarly(slice);
@@ -89,14 +89,17 @@ export class SegmentSources {
 
   async *#give(
     source: OpenSource,
-    slice: SegmentSlice,
+    { slice, hints }: ReadProgress,
   ): AsyncGenerator<Piece, PieceReport, PieceReport> {
     try {
       const report = yield source;
       const isWhole = report.sentBytes === source.length && !report.failure;
       if (source.from !== 'ufs') this.#ways.noteHit(slice.record.path);
       if (source.peer) this.#options.onRelayed?.(source.peer, report.sentBytes);
-      if (isWhole) this.#options.onServed?.(source.from, source.length, slice, 1);
+      if (isWhole) {
+        this.#options.onServed?.(source.from, source.length, slice, 1);
+        hints.onSent?.(source.from, source.length);
+      }
       return report;
     } finally {
       source.close();

@@ -54,6 +54,8 @@ export interface ReadHints {
   readonly via?: HeldReads;
   /** Called when the segment is in no cache. */
   readonly onMiss?: () => void;
+  /** Called with the bytes that a source has given out in whole. */
+  readonly onSent?: ((from: ServedFrom, bytes: number) => void) | undefined;
 }
 
 /** One read of a slice: how many bytes were given out, and what went wrong. */

@@ -15,6 +15,7 @@
 import { staysWithin } from '../access/link-rights.ts';
 import { mayUse } from '../access/principal.ts';
 import { BoundedMap } from '../base/bounded-map.ts';
+import { ReadTally } from '../base/read-tally.ts';
 import type { FileSegment } from '../base/placement.ts';
 import { decodeRecord } from '../cache/index/record-text.ts';
 import type { OpenReads } from '../cache/index/open-reads.ts';
@@ -84,6 +85,8 @@ const DIRECTORY_MAX_COUNT = 10_000;
 const MISSED_BYTES = 1024 * 1024;
 
 export class ThreadFiles {
+  /** Whoever sends bytes of a file in this thread without a plan counts them here. */
+  readonly tally = new ReadTally();
   readonly #options: ThreadFilesOptions;
   #entries: number[] = [];
   #entryBytes = 0;
@@ -119,22 +122,23 @@ export class ThreadFiles {
     this.#entries = [];
     this.#entryBytes = this.#crossZoneBytes = 0;
     this.#reads = new Map();
-    return { entries, entryBytes, distant, crossZoneBytes };
+    return { entries, entryBytes, distant, crossZoneBytes, tallied: this.tally.take() };
   }
 
   #fromRecord(record: DescribedFile, request: FileRequest): ReadPlan | undefined {
     const { head, within } = headOf(record, request);
     if (!within) return head;
     const { from, length } = within;
-    const here = this.#localPart(record, within);
+    const reader = request.principal.name;
+    const here = this.#localPart(record, within, reader);
     const isShort = length <= REMOTE_MAX_BYTES && from + length <= record.segmentSizeBytes;
-    if (!here && isShort) return this.#fromOwner(record, within, head);
-    const first = here ?? this.#remotePart(record, within);
+    if (!here && isShort) return this.#fromOwner(record, within, head, reader);
+    const first = here ?? this.#remotePart(record, within, reader);
     if (!first) return undefined;
     const begin = within.index * record.segmentSizeBytes + from;
     const next = (sentBytes: number): LocalPart | RemotePart | undefined => {
       const rest = withinOf(record, begin + sentBytes, length - sentBytes);
-      return this.#localPart(record, rest) ?? this.#remotePart(record, rest);
+      return this.#localPart(record, rest, reader) ?? this.#remotePart(record, rest, reader);
     };
     const { status, headers } = head;
     const { version } = record;
@@ -145,7 +149,7 @@ export class ThreadFiles {
   }
 
   /** The part of the range that is in its first segment; undefined: it is not in this cache. */
-  #localPart(record: DescribedFile, within: Within): LocalPart | undefined {
+  #localPart(record: DescribedFile, within: Within, reader: string): LocalPart | undefined {
     const { index, from } = within;
     const length = Math.min(within.length, record.segmentSizeBytes - from);
     const held = this.#options.openSegment(keyOf({ record, index }));
@@ -157,12 +161,18 @@ export class ThreadFiles {
       onSent: () => {
         this.#entries.push(held.id);
         this.#entryBytes += length;
+        this.tally.count(reader, record.path, 'hit', length);
       },
     };
   }
 
-  #fromOwner(record: DescribedFile, within: Within, head: PlannedHead): RemotePlan | undefined {
-    const part = this.#remotePart(record, within);
+  #fromOwner(
+    record: DescribedFile,
+    within: Within,
+    head: PlannedHead,
+    reader: string,
+  ): RemotePlan | undefined {
+    const part = this.#remotePart(record, within, reader);
     return (
       part && {
         target: formatSegmentRequest(part.request),
@@ -173,7 +183,7 @@ export class ThreadFiles {
   }
 
   /** The part of the range that is in its first segment, from an owner of that segment. */
-  #remotePart(record: DescribedFile, within: Within): RemotePart | undefined {
+  #remotePart(record: DescribedFile, within: Within, reader: string): RemotePart | undefined {
     const { path, segmented } = record;
     const { index, from } = within;
     const length = Math.min(within.length, record.segmentSizeBytes - from);
@@ -184,7 +194,7 @@ export class ThreadFiles {
       peer,
       request: { key: keyOf({ record, index }), offset: from, length },
       onSent: () => {
-        this.#count(peer.endpoint, record, { index, from, length });
+        this.#count(peer.endpoint, record, { index, from, length }, reader);
       },
     };
   }
@@ -244,7 +254,7 @@ export class ThreadFiles {
         return this.#fromRecord(record, request);
       },
       onSent: () => {
-        if (sent) this.#count(endpoint, sent.record, sent.within);
+        if (sent) this.#count(endpoint, sent.record, sent.within, request.principal.name);
         else this.#options.choice.noteAlive(endpoint);
       },
     };
@@ -267,7 +277,8 @@ export class ThreadFiles {
     return { endpoint, token, begin: () => choice.begin(endpoint), onFailed };
   }
 
-  #count(endpoint: string, record: DescribedFile, { index, length }: Within): void {
+  #count(endpoint: string, record: DescribedFile, { index, length }: Within, reader: string): void {
+    this.tally.count(reader, record.path, 'peer', length);
     this.#options.choice.noteAlive(endpoint);
     const name = `${record.path}\0${index}`;
     let read = this.#reads.get(name);

@@ -58,7 +58,7 @@ export class RequestLimits {
       files: {
         browse: (request) => files.browse(request),
         find: (path) => files.find(path),
-        open: (found, range, via) => files.open(found, range, via),
+        open: (...read) => files.open(...read),
         placement: (path, from) => this.#run(this.#files, () => files.placement(path, from)),
         list: (request) => this.#run(this.#files, () => files.list(request)),
       } satisfies FileService,

@@ -135,7 +135,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
   };
   const snapshots = openSnapshotParts({ ...wiring, readLink });
   const late: { write?: ClientThreads['write'] } = {};
-  const { files, served, noteReads, services, changes } = openServices({
+  const { files, served, noteReads, readBook, services, changes } = openServices({
     ...wiring,
     ...jobs,
     write: (step, client) =>
@@ -167,6 +167,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     files,
     served,
     noteReads,
+    readBook,
     notices: order.writes,
   });
   s3.endpoint = s3Endpoint;

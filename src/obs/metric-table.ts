@@ -3,7 +3,7 @@
  * and the reference page is generated from it.
  *
  * Metrics use base units; names of counters end in `_total`. Label values come from fixed lists or
- * from the configuration and the schedules, never from the path of a file, a key or a job.
+ * from the configuration, the access file and the schedules, never from the path of a file, a key or a job.
  */
 
 interface MetricRow {
@@ -16,6 +16,10 @@ interface MetricRow {
 }
 
 const SCHEDULE = { schedule: 'id of the schedule', path: 'its first path, or its index file' };
+const BY_PRINCIPAL = {
+  principal: 'its name, or `(others)` after the first 100 that have read',
+  result: 'hit, peer, miss',
+};
 const CODES = 'ok or an error code';
 
 export const METRIC_TABLE = {
@@ -33,6 +37,16 @@ export const METRIC_TABLE = {
     labels: {
       result: 'hit (on this peer), peer (on another peer), miss (read from the under store)',
     },
+  },
+  principal_requests_total: {
+    type: 'counter',
+    help: 'Segments read for clients of this peer, by principal. A principal sees its own series, an admin all, and a request without a token none.',
+    labels: BY_PRINCIPAL,
+  },
+  principal_read_bytes_total: {
+    type: 'counter',
+    help: 'Bytes read for clients of this peer, by principal. They are shown as `principal_requests_total` is.',
+    labels: BY_PRINCIPAL,
   },
   cache_bytes: { type: 'gauge', help: 'Bytes used in the cache directories.' },
   cache_capacity_bytes: { type: 'gauge', help: 'Bytes that the cache directories may use.' },
@@ -284,6 +298,8 @@ export function metricRow(name: MetricName): MetricRow {
 export const COUNTED = [
   'cache_requests_total',
   'read_bytes_total',
+  'principal_requests_total',
+  'principal_read_bytes_total',
   'cross_zone_bytes_total',
   'ufs_requests_total',
   'ufs_bytes_total',

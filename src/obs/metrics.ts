@@ -11,6 +11,7 @@ import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import type { DiskShortage } from '../base/disk-shortage.ts';
 import type { ErrorCode } from '../base/errors.ts';
+import type { TalliedReads } from '../base/read-tally.ts';
 import {
   type Counted,
   COUNTED,
@@ -92,6 +93,9 @@ export interface HttpExchange {
  */
 const ROUTE_MAX_COUNT = 200;
 const OTHER = 'other';
+const PRINCIPAL_MAX_COUNT = 100;
+/** No principal can have this name. */
+const OTHER_PRINCIPALS = '(others)';
 const METHODS = ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS'];
 
 /**
@@ -113,6 +117,7 @@ export class Metrics {
   readonly #registry = new Registry();
   readonly #sources: Partial<MetricSources> = {};
   readonly #routes = new Set<string>();
+  readonly #principals = new Set<string>();
   readonly #eventLoopDelay = monitorEventLoopDelay({ resolution: LAG_RESOLUTION_MS });
 
   readonly #counters = new Map(COUNTED.map((name) => [name, this.#counter(name)]));
@@ -146,6 +151,15 @@ export class Metrics {
     return counted
       .filter(({ labels }) => label === '' || values.includes(String(labels[label])))
       .reduce((sum, { value }) => sum + value, 0);
+  }
+
+  principalReads({ principal: name, counts, bytes }: TalliedReads): void {
+    if (this.#principals.size < PRINCIPAL_MAX_COUNT) this.#principals.add(name);
+    const principal = this.#principals.has(name) ? name : OTHER_PRINCIPALS;
+    for (const result of ['hit', 'peer', 'miss'] as const) {
+      this.count('principal_requests_total', { principal, result }, counts[result]);
+      this.count('principal_read_bytes_total', { principal, result }, bytes[result]);
+    }
   }
 
   ufsRequest({ op, code, seconds }: UfsRequest): void {

@@ -5,6 +5,7 @@
  */
 import type { RingloadError } from '../base/errors.ts';
 import type { Field } from '../base/http/header-map.ts';
+import type { TalliedReads } from '../base/read-tally.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import {
   blocksFrom,
@@ -101,6 +102,8 @@ export interface CountedReads {
   readonly distant: readonly RemoteReads[];
   /** Those bytes of `distant` that came from other zones. */
   readonly crossZoneBytes: number;
+  /** All these reads, by principal and path. */
+  readonly tallied: readonly TalliedReads[];
 }
 
 /** Reads of one segment of another peer. */

@@ -88,11 +88,16 @@ export class SnapshotReader extends FileReader {
     return isPlain && super.isServed(record);
   }
 
-  override async open(found: MarkedFile, range: ByteRange, via?: HeldReads): Promise<OpenRange> {
+  override async open(
+    found: MarkedFile,
+    range: ByteRange,
+    via?: HeldReads,
+    reader?: string,
+  ): Promise<OpenRange> {
     const { path, snapshot } = found;
-    if (snapshot === undefined) return super.open(found, range, via);
+    if (snapshot === undefined) return super.open(found, range, via, reader);
     try {
-      const opened = await super.open({ ...found, path: livePathOf(path) }, range, via);
+      const opened = await super.open({ ...found, path: livePathOf(path) }, range, via, reader);
       return { ...opened, record: { ...opened.record, path } };
     } catch (cause) {
       const { code } = toRingloadError(cause);

@@ -66,7 +66,7 @@ export class AccessWatch {
     if (!isNew) return;
     this.#list = list;
     const { file, logger } = this.#options;
-    logger.info('the access file was read again', { file, principals: list.principalCount });
+    logger.info('the access file was read again', { file, principals: list.principals.length });
     for (const listener of this.#listeners) listener();
   }
 

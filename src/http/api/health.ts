@@ -1,6 +1,6 @@
 /** Routes for orchestrators and monitoring: health, readiness, metrics, version. */
 import * as z from 'zod';
-import { NOBODY, textFor } from '../../access/principal.ts';
+import { NOBODY, textFor, type Principal } from '../../access/principal.ts';
 import { RETRY_AFTER_S } from '../problem.ts';
 import { replyText } from '../reply.ts';
 import { json, raw, route, type Route } from '../route.ts';
@@ -18,6 +18,14 @@ const liveness = {
 
 /** One text serves all requests that arrive while it is rendered. */
 const rendering = new WeakMap<MetricsService, Promise<string>>();
+
+const SERIES_OF_PRINCIPAL = /^ringload_principal_\w+\{principal="([^"]*)".*\n/gm;
+
+/** Only an admin sees the series of other principals. */
+function metricsFor(caller: Principal | undefined, text: string): string {
+  if (caller?.role === 'admin') return text;
+  return text.replace(SERIES_OF_PRINCIPAL, (line, name) => (name === caller?.name ? line : ''));
+}
 
 export const HEALTH_ROUTES = [
   route('GET /healthz', liveness),
@@ -61,7 +69,7 @@ export const HEALTH_ROUTES = [
       const text =
         rendering.get(metrics) ?? metrics.render().finally(() => rendering.delete(metrics));
       rendering.set(metrics, text);
-      replyText(ctx, metrics.contentType, await text);
+      replyText(ctx, metrics.contentType, metricsFor(ctx.state.caller, await text));
     },
   }),
 

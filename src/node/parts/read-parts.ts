@@ -22,9 +22,12 @@ import type { ChangeParts } from './change-parts.ts';
 import type { Wiring } from './cluster-parts.ts';
 import { BROWSE, OPEN } from './store-calls.ts';
 import { SnapshotReader, type SnapshotParts } from '../../snapshots/snapshot-reader.ts';
+import type { ReadBook } from '../../cached/usage/read-book.ts';
+import { openReadBook } from './usage-parts.ts';
 
 /** Time to copy one segment. It is long because readers have priority. */
 const HOT_COPY_TIMEOUT_MS = 60_000;
+const RESULTS = { local: 'hit', peer: 'peer', ufs: 'miss' } as const;
 
 interface Context extends Wiring {
   readonly readLink: ReadLink;
@@ -37,6 +40,7 @@ interface Context extends Wiring {
 export interface ReadParts {
   readonly files: FileReader;
   readonly served: ServedRecords;
+  readonly readBook: ReadBook;
   /** Serving threads have read these segments, by the number of their entries in the index. */
   readonly noteReads: (entries: Uint32Array, bytes: number) => void;
 }
@@ -142,7 +146,7 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
   const hot = openHotCopies(context, choice);
   const onServed: SourceOptions['onServed'] = (from, bytes, slice, count) => {
     if (from !== 'ufs') hot.served(from, slice, bytes);
-    const result = from === 'local' ? 'hit' : from === 'peer' ? 'peer' : 'miss';
+    const result = RESULTS[from];
     metrics.count('cache_requests_total', { result }, count);
     metrics.count('read_bytes_total', { result }, bytes);
   };
@@ -164,6 +168,7 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
     },
   });
   const { load, ufs } = loaded.config;
+  const readBook = openReadBook(context);
   const files: FileReader = new SnapshotReader(
     {
       names,
@@ -172,6 +177,9 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
         served.found(found, learned);
       },
       openStoreRange,
+      onRead: (reader, path, from, bytes) => {
+        readBook.count(reader, path, RESULTS[from], bytes);
+      },
       onPassedThrough: (bytes) => {
         metrics.count('read_bytes_total', { result: 'miss' }, bytes);
       },
@@ -234,7 +242,7 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
     let read: ReadonlySet<number> | undefined;
     hot.servedHere((key) => (read ??= new Set(entries)).has(store.entryOf(key)));
   };
-  return { files, served, noteReads };
+  return { files, served, noteReads, readBook };
 }
 
 type ReadCatalog = Pick<FileCatalog, 'get' | 'scan'>;

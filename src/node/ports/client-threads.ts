@@ -33,6 +33,7 @@ import { nameHandlers } from './name-calls.ts';
 import { ownNames } from './listen.ts';
 import { cacheThread, type SharedCache } from './shared-cache.ts';
 import type { Wiring } from '../parts/cluster-parts.ts';
+import type { ReadBook } from '../../cached/usage/read-book.ts';
 
 const DEFAULT_REGION = 'us-east-1';
 /** With a lower limit of open files there are none to spare for a second thread. */
@@ -42,6 +43,7 @@ interface Context extends Wiring {
   readonly files: FileReader;
   readonly served: ServedRecords;
   readonly noteReads: (entries: Uint32Array, bytes: number) => void;
+  readonly readBook: ReadBook;
   readonly notices: WriteNotices;
 }
 
@@ -108,12 +110,21 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
       handleNames(thread);
       handleLogs(thread, logger);
     },
-    onReport: ({ entries, entryBytes, distant, crossZoneBytes, requests, warmUpCount }) => {
+    onReport: ({
+      entries,
+      entryBytes,
+      distant,
+      crossZoneBytes,
+      tallied,
+      requests,
+      warmUpCount,
+    }) => {
       if (warmUpCount) logger.debug('a serving thread is warmed up', { readCount: warmUpCount });
       for (const { seconds: all, ...request } of requests) {
         for (const seconds of all) metrics.httpRequest({ ...request, seconds });
       }
       context.noteReads(entries, entryBytes);
+      context.readBook.add(tallied);
       if (crossZoneBytes > 0)
         metrics.count('cross_zone_bytes_total', { kind: 'read' }, crossZoneBytes);
       for (const read of distant) context.files.noteRead(read);
@@ -165,7 +176,7 @@ function s3ThreadCount(
 
 /** Tells the threads about mounts, about the owners of files, whom they ask by themselves, and clients. */
 function tellThreads(
-  { local, cluster, loaded, access, served }: Context,
+  { local, cluster, loaded, access, served, readBook }: Context,
   server: ClientServer,
   authenticator: Authenticator,
 ): void {
@@ -189,6 +200,7 @@ function tellThreads(
       token: local.peerReads.token(),
       view,
       clients,
+      usagePaths: readBook.list,
     };
     server.tell({ ...news, warmUpPaths });
   };
@@ -222,6 +234,7 @@ function tellThreads(
     tell();
   });
   local.mounted.onChange(tell);
+  readBook.onPaths(tell);
   tell();
 }
 

@@ -36,6 +36,7 @@ import { namesFrom } from './name-calls.ts';
 import { openSharedCache, type SharedCache } from './shared-cache.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
 import { livePathOf } from '../../base/snapshot-path.ts';
+import { UsagePaths, type UsagePathList } from '../../base/read-tally.ts';
 
 type Mounts = Pick<UnderStores, 'mounts' | 'named'>;
 
@@ -57,6 +58,7 @@ export interface OthersNews extends Mounts {
   readonly view: string;
   /** Who may ask; `number` counts the changes of the access file. */
   readonly clients?: Clients;
+  readonly usagePaths?: UsagePathList;
   /** Small files with which the thread is to warm up. */
   readonly warmUpPaths?: readonly string[] | undefined;
 }
@@ -146,6 +148,7 @@ const engine: ThreadEngine = {
     }
     others = news as OthersNews;
     ({ mounts } = others);
+    files.tally.paths = new UsagePaths(others.usagePaths);
     buckets = bucketsOf(others);
     if (others.warmUpPaths) void warmUp(others.warmUpPaths);
   },
@@ -154,7 +157,7 @@ const engine: ThreadEngine = {
   },
   takeReport: () => {
     const report = { ...files.takeReads(), requests: doors.takeCounted() };
-    const count = report.entries.length + report.distant.length + report.requests.length;
+    const count = report.tallied.length + report.requests.length;
     return count === 0 ? undefined : report;
   },
 };

@@ -160,6 +160,7 @@ export class Dispatcher {
       entryBytes: 0,
       crossZoneBytes: 0,
       distant: [],
+      tallied: [],
       requests: [],
     };
     tell({ kind: 'report', report: { ...none, warmUpCount } });
