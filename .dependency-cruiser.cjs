@@ -158,7 +158,10 @@ module.exports = {
     error(
       'io-only-from-node',
       'only src/node wires io files together',
-      { path: '^src/', pathNot: ['^src/(node|stores|fuse)/', '^src/.+/io/'] },
+      {
+        path: '^src/',
+        pathNot: ['^src/(node|stores|fuse)/', '^src/cli/client/peers\\.ts$', '^src/.+/io/'],
+      },
       { path: '^src/.+/io/' },
     ),
     ...Object.entries(GROUPS).map(([group, row]) => ioRule(group, row)),

@@ -8,7 +8,7 @@
  */
 import type { Channel } from './channel.ts';
 import type { Node } from './node-table.ts';
-import type { Peers } from './peers.ts';
+import type { Peers } from '../cli/client/peers.ts';
 import { TRANSFER_MAX_BYTES } from './protocol.ts';
 import type { MountSettings } from './settings.ts';
 

@@ -17,7 +17,7 @@ import type { FileChanges } from '../http/services.ts';
 import type { Channel } from './channel.ts';
 import { shownName } from './names.ts';
 import { directoryFacts, nameOf, type Node, type NodeTable } from './node-table.ts';
-import type { Peers } from './peers.ts';
+import type { Peers } from '../cli/client/peers.ts';
 import { MINOR, notifications } from './protocol.ts';
 import type { Counters, KernelFacts } from './settings.ts';
 import type { Tree } from './tree.ts';

@@ -8,7 +8,7 @@ import { Renewal } from './hold.ts';
 import { mountLogger } from './log.ts';
 import { NodeTable } from './node-table.ts';
 import { readingOperations } from './operations.ts';
-import { Peers } from './peers.ts';
+import { Peers } from '../cli/client/peers.ts';
 import { notifications, OP } from './protocol.ts';
 import { Reader } from './reader.ts';
 import { Counters, type DaemonOrder, type DaemonStatus, DEVICE_FD, TABLE_FD } from './settings.ts';

@@ -15,19 +15,9 @@ import { fstatSync, ftruncateSync, readSync, writeSync } from 'node:fs';
 import { BoundedMap } from '../base/bounded-map.ts';
 import { hashOfText } from '../base/change-marks.ts';
 import { RingloadError } from '../base/errors.ts';
+import type { Layout } from '../cli/client/peers.ts';
 import { shownName } from './names.ts';
 import { ROOT_ID, TRANSFER_MAX_BYTES } from './protocol.ts';
-
-/** Where the bytes of a file are. A wrong value costs a detour and nothing else. */
-export interface Layout {
-  /** 0: unknown, or all segments are with the first one. */
-  segmentSizeBytes: number;
-  /** 0: the file is not loaded. {@link ON_SELECTED}: it has copies beside those of the ring. */
-  replicaCount: number;
-}
-
-/** More copies than a load can ask for by number. */
-export const ON_SELECTED = 255;
 
 export interface NodeFacts extends Layout {
   readonly parentId: number;

@@ -1,4 +1,5 @@
 /** What a mount is told and what it reports. Plain values: they pass between its processes. */
+import type { PeerStatus } from '../cli/client/peers.ts';
 
 export interface MountSettings {
   /** The directory of the cluster, without a trailing slash. */
@@ -103,13 +104,6 @@ export class Counters {
   /** Uploads of written files that the store has confirmed. */
   storedFiles = 0;
   storedBytes = 0;
-}
-
-export interface PeerStatus {
-  readonly address: string;
-  readonly isLocal: boolean;
-  readonly isReachable: boolean;
-  readonly fetchedBytes: number;
 }
 
 export interface DaemonStatus {

@@ -20,12 +20,13 @@ import type { Logger } from '../base/logger.ts';
 import { compareUtf8 } from '../base/text/utf8-order.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import type { RingloadClient } from '../cli/client/client.ts';
+import { ON_SELECTED } from '../cli/client/peers.ts';
 import { RuleBook } from '../cluster/rule-book.ts';
 import type { ChildrenPage } from '../http/services.ts';
 import { isAtOrBelow } from '../ufs/path.ts';
 import { isAlias } from './names.ts';
-import { directoryFacts, nameOf, ON_SELECTED, type Node, type NodeTable } from './node-table.ts';
-import { retried } from './retried.ts';
+import { directoryFacts, nameOf, type Node, type NodeTable } from './node-table.ts';
+import { retried } from '../cli/client/retried.ts';
 import type { Counters, MountSettings } from './settings.ts';
 
 export interface TreeOptions {

@@ -7,14 +7,9 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import type { PeerId } from '../../src/base/ids.ts';
 import { silentLogger } from '../../src/base/logger.ts';
-import { BatchBody } from '../../src/fuse/batch-body.ts';
-import {
-  directoryFacts,
-  type NodeFacts,
-  NodeTable,
-  ON_SELECTED,
-} from '../../src/fuse/node-table.ts';
-import { Peers } from '../../src/fuse/peers.ts';
+import { BatchBody } from '../../src/cli/client/batch-body.ts';
+import { directoryFacts, type NodeFacts, NodeTable } from '../../src/fuse/node-table.ts';
+import { ON_SELECTED, Peers } from '../../src/cli/client/peers.ts';
 import { readU64, statfsResponse } from '../../src/fuse/protocol.ts';
 import { Counters, type MountSettings } from '../../src/fuse/settings.ts';
 import { FRAMES } from '../../src/http/doors/batch-formats.ts';

@@ -13,7 +13,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { entityTagOf } from '../../http/conditions.ts';
 import type { Node } from '../node-table.ts';
-import type { Peers } from '../peers.ts';
+import type { Peers } from '../../cli/client/peers.ts';
 import type { MountSettings } from '../settings.ts';
 import type { Spool, SpoolFile } from './spool.ts';
 import type { Expected, Source, Uploads } from './uploads.ts';

@@ -14,8 +14,8 @@ import { Exchanger, type PeerRequest } from '../../cli/client/exchange.ts';
 import { entityTagOf } from '../../http/conditions.ts';
 import type { WriteOutcome } from '../../http/services.ts';
 import type { Node } from '../node-table.ts';
-import type { Peers } from '../peers.ts';
-import { retried } from '../retried.ts';
+import type { Peers } from '../../cli/client/peers.ts';
+import { retried } from '../../cli/client/retried.ts';
 import type { Counters, MountSettings } from '../settings.ts';
 import type { SpoolFile } from './spool.ts';
 

@@ -1,8 +1,8 @@
-/** Retries within the deadline of a request of the kernel. */
+/** Retries within a deadline. */
 import { setTimeout as delay } from 'node:timers/promises';
-import { backoff } from '../base/clock.ts';
-import { errorFields, toRingloadError } from '../base/errors.ts';
-import type { Logger } from '../base/logger.ts';
+import { backoff } from '../../base/clock.ts';
+import { errorFields, toRingloadError } from '../../base/errors.ts';
+import type { Logger } from '../../base/logger.ts';
 
 /** How often connections are checked for silence. A shorter attempt could not end in time. */
 export const CHECK_MS = 250;

@@ -2,12 +2,11 @@
  * Reads the body of a batch as it arrives, and copies each file into its memory: the frames of `FRAMES`,
  * inside the chunks of HTTP/1.1 if the body has no length. No I/O.
  */
-import { FRAME_LENGTHS_BYTES } from '../http/doors/batch-formats.ts';
-import type { Node } from './node-table.ts';
+import { FRAME_LENGTHS_BYTES } from '../../http/doors/batch-formats.ts';
 
 /** A whole file, and the memory for it. */
 export interface WantedFile {
-  readonly node: Pick<Node, 'version'>;
+  readonly node: { readonly version: string };
   readonly bytes: Buffer;
   /** Called once. False: the bytes are not there; a range request tells why. */
   readonly done: (isFilled: boolean) => void;

@@ -10,34 +10,58 @@
 import { isIP } from 'node:net';
 import { hostname as hostName, networkInterfaces } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
-import { errorFields, errorText, RingloadError } from '../base/errors.ts';
-import type { Epoch } from '../base/ids.ts';
-import type { Logger } from '../base/logger.ts';
-import { livePathOf } from '../base/snapshot-path.ts';
-import { Exchanger, problemOf, transportError } from '../cli/client/exchange.ts';
-import { addressOf } from '../cli/client/peer-list.ts';
-import { entityTagOf } from '../http/conditions.ts';
-import type { RingPeer } from '../http/services.ts';
-import { placementKey } from '../ring/hash-points.ts';
-import { Ring } from '../ring/ring.ts';
-import type { Endpoint } from '../wire/endpoint.ts';
-import { ConnectionPool } from '../wire/io/connection-pool.ts';
-import type { BodyTaker, HttpConnection, HttpResponse } from '../wire/io/http-connection.ts';
+import { errorFields, errorText, RingloadError } from '../../base/errors.ts';
+import type { Epoch } from '../../base/ids.ts';
+import type { Logger } from '../../base/logger.ts';
+import { livePathOf } from '../../base/snapshot-path.ts';
+import { Exchanger, problemOf, transportError } from './exchange.ts';
+import { addressOf } from './peer-list.ts';
+import { entityTagOf } from '../../http/conditions.ts';
+import type { RingPeer } from '../../http/services.ts';
+import { placementKey } from '../../ring/hash-points.ts';
+import { Ring } from '../../ring/ring.ts';
+import type { Endpoint } from '../../wire/endpoint.ts';
+import { ConnectionPool } from '../../wire/io/connection-pool.ts';
+import type { BodyTaker, HttpConnection, HttpResponse } from '../../wire/io/http-connection.ts';
 import { BatchBody, copyInto, type WantedFile } from './batch-body.ts';
-import { ON_SELECTED, type Node } from './node-table.ts';
 import { CHECK_MS, retried } from './retried.ts';
-import type { Counters, MountSettings, PeerStatus } from './settings.ts';
+
+/** Where the bytes of a file are. A wrong value costs a detour and nothing else. */
+export interface Layout {
+  /** 0: unknown, or all segments are with the first one. */
+  segmentSizeBytes: number;
+  /** 0: the file is not loaded. {@link ON_SELECTED}: it has copies beside those of the ring. */
+  replicaCount: number;
+}
+
+/** More copies than a load can ask for by number. */
+export const ON_SELECTED = 255;
+
+/** One version of a file. */
+export interface PlacedFile extends Layout {
+  readonly path: string;
+  readonly version: string;
+  readonly sizeBytes: number;
+  readonly mtimeMs: number;
+}
+
+export interface PeerStatus {
+  readonly address: string;
+  readonly isLocal: boolean;
+  readonly isReachable: boolean;
+  readonly fetchedBytes: number;
+}
 
 export interface PeersOptions {
-  readonly settings: MountSettings;
+  readonly settings: { readonly peers: readonly string[]; readonly caFile: string | undefined };
   readonly token: () => string | undefined;
   readonly ca: string | undefined;
-  readonly counters: Counters;
+  readonly counters: { rangeRequests: number; batchRequests: number; fetchedBytes: number };
   readonly logger: Logger;
 }
 
 interface WantedNode extends WantedFile {
-  readonly node: Node;
+  readonly node: PlacedFile;
 }
 
 interface Peer {
@@ -128,7 +152,7 @@ export class Peers {
    * Fills `target` with bytes of the node's version.
    * @throws ufs_changed if that version is gone, and what peers or connections report
    */
-  read(node: Node, offset: number, target: Buffer, deadlineMs: number): Promise<void> {
+  read(node: PlacedFile, offset: number, target: Buffer, deadlineMs: number): Promise<void> {
     return retried(deadlineMs, this.#options.logger, async (round) => {
       let failure: RingloadError | undefined;
       for (const peer of this.#choices(node, offset)) {
@@ -159,7 +183,7 @@ export class Peers {
   }
 
   /** All peers, the best first. Mostly only the first one is taken. */
-  *#choices({ path, segmentSizeBytes, replicaCount }: Node, offset: number): Generator<Peer> {
+  *#choices({ path, segmentSizeBytes, replicaCount }: PlacedFile, offset: number): Generator<Peer> {
     const index = segmentSizeBytes > 0 ? Math.floor(offset / segmentSizeBytes) : 0;
     const key = placementKey({ path: livePathOf(path), index, segmented: true });
     const isOnSelected = replicaCount === ON_SELECTED;
@@ -363,7 +387,7 @@ export class Peers {
 }
 
 interface WantedRange {
-  readonly node: Node;
+  readonly node: PlacedFile;
   readonly offset: number;
   readonly target: Buffer;
   readonly silenceMs: number;
@@ -383,7 +407,7 @@ function isLocal(peer: Peer): boolean {
   return peer.isLocal;
 }
 
-function refusalOf(origin: string, node: Node, { head, rest }: HttpResponse): RingloadError {
+function refusalOf(origin: string, node: PlacedFile, { head, rest }: HttpResponse): RingloadError {
   if (![206, 404, 412, 416].includes(head.status)) {
     return problemOf({ origin, ...head }, rest.toString());
   }
