@@ -171,6 +171,7 @@ const files: readonly CommandSpec[] = [
       { line: 'get s3://bucket/data/part-0', does: 'to ./part-0' },
       { line: 'get s3://bucket/data/part-0 /tmp/x', does: 'to that file or directory' },
       { line: 'get -r s3://bucket/data ./data', does: 'everything cached below the path' },
+      { line: 'get -r --sync s3://bucket/data ./data', does: 'all files that differ' },
     ],
     arguments: [
       FILE_ARGUMENT,
@@ -180,7 +181,11 @@ const files: readonly CommandSpec[] = [
         completes: 'file',
       },
     ],
-    options: [{ flags: '-r, --recursive', description: 'every cached file below the path' }],
+    options: [
+      { flags: '-r, --recursive', description: 'every cached file below the path' },
+      { flags: '--sync', description: 'with -r: every file of the directory, cached or not, unless it is there with the same size and time' },
+      { flags: '--delete', description: 'with --sync: remove local files that the directory does not have' },
+    ],
     run: async (context, input) => (await import('./commands/files.ts')).runGet(context, input),
   },
   {

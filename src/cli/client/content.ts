@@ -6,7 +6,7 @@
  * body that is too short or too long is always detected.
  */
 import { randomBytes } from 'node:crypto';
-import { type FileHandle, mkdir, open, rename, rm } from 'node:fs/promises';
+import { type FileHandle, open, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { invalidArgument, RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { RingloadClient } from './client.ts';
@@ -181,15 +181,6 @@ export async function downloadFile(
   }
 }
 
-/** Creates a directory, and its parents. */
-export async function makeFolder(path: string): Promise<void> {
-  try {
-    await mkdir(path, { recursive: true });
-  } catch (error) {
-    throw localError(path, error);
-  }
-}
-
 /**
  * Returns the local path below `directory` for a file below `root`. Keys are arbitrary text; a key
  * that would leave the directory or is not a valid file name is refused.
@@ -214,7 +205,7 @@ export function lastComponent(path: string): string {
   return path.slice(path.lastIndexOf('/') + 1);
 }
 
-function temporaryName(file: string): string {
+export function temporaryName(file: string): string {
   const name = Buffer.from(basename(file))
     .subarray(0, TMP_NAME_MAX_BYTES)
     .toString('hex')
@@ -222,7 +213,7 @@ function temporaryName(file: string): string {
   return join(dirname(file), `.ringload-${name}-${randomBytes(6).toString('hex')}.tmp`);
 }
 
-function localError(file: string, thrown: unknown): RingloadError {
+export function localError(file: string, thrown: unknown): RingloadError {
   if (thrown instanceof RingloadError) return thrown;
   const isSystem = thrown instanceof Error && 'syscall' in thrown;
   if (!isSystem) return toRingloadError(thrown);

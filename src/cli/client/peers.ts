@@ -58,6 +58,8 @@ export interface PeersOptions {
   readonly ca: string | undefined;
   readonly counters: { rangeRequests: number; batchRequests: number; fetchedBytes: number };
   readonly logger: Logger;
+  /** Ends all requests and probes. */
+  readonly signal?: AbortSignal;
 }
 
 interface WantedNode extends WantedFile {
@@ -115,7 +117,12 @@ export class Peers {
       this.#pool.closeIdle();
     };
     // The sockets are read first: a stall of this process is not the silence of a peer.
-    setInterval(() => setImmediate(check, performance.now()), CHECK_MS).unref();
+    const timer = setInterval(() => setImmediate(check, performance.now()), CHECK_MS).unref();
+    options.signal?.addEventListener('abort', () => {
+      clearInterval(timer);
+      check(Infinity);
+      this.#pool.closeIdle(0);
+    });
   }
 
   setMembers(members: readonly RingPeer[]): void {
@@ -154,6 +161,7 @@ export class Peers {
    */
   read(node: PlacedFile, offset: number, target: Buffer, deadlineMs: number): Promise<void> {
     return retried(deadlineMs, this.#options.logger, async (round) => {
+      this.#options.signal?.throwIfAborted();
       let failure: RingloadError | undefined;
       for (const peer of this.#choices(node, offset)) {
         const leftMs = deadlineMs - performance.now();
@@ -227,6 +235,7 @@ export class Peers {
     exchange: (connection: HttpConnection) => Promise<void>,
   ): Promise<void> {
     for (;;) {
+      this.#options.signal?.throwIfAborted();
       const connection = this.#pool.takeIdle(name) ?? this.#pool.open(name, endpoint);
       try {
         await exchange(connection);
@@ -353,9 +362,11 @@ export class Peers {
   }
 
   async #probe(peer: Peer): Promise<void> {
-    const limits = { headersTimeoutMs: PROBE_MS, bodyTimeoutMs: PROBE_MS, signal: undefined };
+    const { signal } = this.#options;
+    const limits = { headersTimeoutMs: PROBE_MS, bodyTimeoutMs: PROBE_MS, signal };
     while (!peer.isReachable && this.#peers.get(peer.origin) === peer) {
-      await delay(PROBE_MS);
+      await delay(PROBE_MS, undefined, { signal }).catch(() => undefined);
+      if (signal?.aborted === true) return;
       const probe = { method: 'GET', target: '/livez' } as const;
       peer.isReachable = await this.#exchanger.sendForJson(peer.origin, probe, limits).then(
         () => true,

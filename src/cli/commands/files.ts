@@ -1,6 +1,6 @@
 /** `ls`, `stat`, `cat`, `get`, `explain`: show and read the files of the cluster. */
 import { stat } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { EVERY_PEER } from '../../base/copies.ts';
 import { invalidArgument, RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
@@ -12,8 +12,6 @@ import {
   type ByteRange,
   downloadFile,
   lastComponent,
-  localPathOf,
-  makeFolder,
   openContent,
 } from '../client/content.ts';
 import { type CommandInput, withoutSlash } from '../input.ts';
@@ -31,11 +29,9 @@ import {
   printable,
   tableLines,
 } from '../format.ts';
+import { cachedFiles } from '../get/cached-files.ts';
 
-const PAGE_SIZE = 1_000;
-const PARALLEL_DOWNLOADS = 4;
 const SEGMENTS_SHOWN_MAX = 20;
-const FAILURES_KEPT_MAX = 1_000;
 
 export async function runLs(context: CliContext, input: CommandInput): Promise<number> {
   const root = withoutSlash(input.argument(0));
@@ -96,7 +92,14 @@ export async function runCat(context: CliContext, input: CommandInput): Promise<
 export async function runGet(context: CliContext, input: CommandInput): Promise<number> {
   const path = input.argument(0);
   const target = input.args[1];
-  if (input.flag('recursive')) return getTree(context, withoutSlash(path), target ?? '.');
+  const [syncs, deletes] = [input.flag('sync'), input.flag('delete')];
+  if (syncs && !input.flag('recursive')) throw invalidArgument('--sync needs -r');
+  if (deletes && !syncs) throw invalidArgument('--delete needs -r --sync');
+  if (deletes && !target) throw invalidArgument('--delete needs the local directory: name it');
+  if (input.flag('recursive')) {
+    const { getTree } = await import('../get/get-tree.ts');
+    return getTree(context, { root: withoutSlash(path), directory: target ?? '.', syncs, deletes });
+  }
   const file = await destinationOf(path, target);
   const client = await context.connect();
   const bytes = await downloadFile(client, path, file).catch(async (thrown: unknown) => {
@@ -178,23 +181,6 @@ export function rangeOf(text: string | undefined): ByteRange | undefined {
   return lastByte === undefined ? { firstByte } : { firstByte, lastByte };
 }
 
-/** @param silent receives the members that could not be asked. */
-async function* cachedFiles(
-  client: RingloadClient,
-  root: string,
-  silent: Set<string> = new Set(),
-): AsyncIterable<FileRecord> {
-  let after: string | undefined;
-  do {
-    const page = await client.listFiles({ root, after, limit: PAGE_SIZE });
-    for (const peer of page.unanswered ?? []) silent.add(peer);
-    yield* page.files;
-    // Why: if the cursor does not advance, the same page would be listed forever.
-    if (page.next === after) return;
-    after = page.next;
-  } while (after !== undefined);
-}
-
 function longLine(file: FileRecord): string {
   const copies = file.on
     ? `on ${printable(file.on.join(' ').replace(EVERY_PEER, 'all'))}`
@@ -235,63 +221,4 @@ async function destinationOf(path: string, target: string | undefined): Promise<
     throw invalidArgument(`'${path}' does not end in a file name: name the file to write`);
   }
   return isDirectory ? join(target, name) : name;
-}
-
-interface TreeResult {
-  files: number;
-  bytes: number;
-  readonly failed: { path: string; message: string }[];
-  failedCount: number;
-}
-
-/** Downloads all files cached below `root`; when one fails, the others continue. */
-async function getTree(context: CliContext, root: string, directory: string): Promise<number> {
-  const { terminal } = context;
-  const result: TreeResult = { files: 0, bytes: 0, failed: [], failedCount: 0 };
-  const client = await context.connect();
-  const files = cachedFiles(client, root)[Symbol.asyncIterator]();
-  const worker = async (): Promise<void> => {
-    for (let next = await files.next(); !next.done; next = await files.next()) {
-      await getOne(context, client, { root, directory, record: next.value, result });
-    }
-  };
-  await Promise.all(Array.from({ length: PARALLEL_DOWNLOADS }, worker));
-  const { failedCount, ...shown } = result;
-  if (context.json) await terminal.writeJson({ root, directory, ...shown, failedCount });
-  else {
-    terminal.message(
-      `saved ${plural(result.files, 'file')} (${formatSize(result.bytes)}) in ${printable(directory)}`,
-    );
-  }
-  return failedCount === 0 ? 0 : 1;
-}
-
-async function getOne(
-  context: CliContext,
-  client: RingloadClient,
-  job: { root: string; directory: string; record: FileRecord; result: TreeResult },
-): Promise<void> {
-  const { root, directory, record, result } = job;
-  const { path } = record;
-  try {
-    if (record.sizeBytes === 0 && path.endsWith('/')) {
-      // S3 consoles make such objects for empty folders.
-      const folder = path.slice(0, -1);
-      await makeFolder(folder === root ? directory : localPathOf(directory, root, folder));
-      return;
-    }
-    const file = localPathOf(directory, root, path);
-    await makeFolder(dirname(file));
-    const bytes = await downloadFile(client, path, file);
-    result.files++;
-    result.bytes += bytes;
-  } catch (thrown) {
-    const error = toRingloadError(thrown);
-    if (error.code === 'cancelled') throw error;
-    result.failedCount++;
-    if (result.failed.length < FAILURES_KEPT_MAX) {
-      result.failed.push({ path, message: error.message });
-    }
-    context.terminal.error(`ringload: ${printable(path)}: ${printable(error.message)}`);
-  }
 }

@@ -1,0 +1,135 @@
+/** `get -r`: copies the files below a path into a directory. When one fails, the others continue. */
+import { dirname } from 'node:path';
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import { silentLogger } from '../../base/logger.ts';
+import { localPathOf } from '../client/content.ts';
+import { Peers } from '../client/peers.ts';
+import { authoritiesIn, type CliContext } from '../context.ts';
+import { formatCount, formatSize, plural, printable } from '../format.ts';
+import { cachedFiles } from './cached-files.ts';
+import { Copier, type Copy } from './copier.ts';
+import { allFiles, placed, ringOf } from './listing.ts';
+import { CopyProgress } from './progress.ts';
+import { Target } from './target.ts';
+
+export interface TreeRequest {
+  readonly root: string;
+  readonly directory: string;
+  readonly syncs: boolean;
+  readonly deletes: boolean;
+}
+
+const FAILURES_KEPT_MAX = 1_000;
+
+export async function getTree(context: CliContext, request: TreeRequest): Promise<number> {
+  const { root, directory, syncs, deletes } = request;
+  const { terminal } = context;
+  const client = await context.connect();
+  const stop = new AbortController();
+  const signal = AbortSignal.any([context.interrupt(), stop.signal]);
+  const target = new Target(directory);
+  using progress = new CopyProgress(terminal);
+  const failed: { path: string; message: string }[] = [];
+  const fail = (path: string, thrown: unknown): void => {
+    const { message } = toRingloadError(thrown);
+    if (progress.failedCount++ < FAILURES_KEPT_MAX) failed.push({ path, message });
+    terminal.error(`ringload: ${printable(path)}: ${printable(message)}`);
+  };
+
+  // The listing comes first: the bar needs its sums, and nothing may be deleted before it is whole.
+  const silent = new Set<string>();
+  const [files, folders]: [Copy[], Copy[]] = [[], []];
+  for await (const listed of syncs ? allFiles(client, root) : cachedFiles(client, root, silent)) {
+    // S3 consoles make such objects for empty folders.
+    const isFolder = listed.sizeBytes === 0 && listed.path.endsWith('/');
+    const path = isFolder ? listed.path.slice(0, -1) : listed.path;
+    try {
+      const file = isFolder && path === root ? target.path : localPathOf(target.path, root, path);
+      (isFolder ? folders : files).push({ node: placed(listed), file });
+      progress.wanted.files = files.length;
+      progress.wanted.bytes += listed.sizeBytes;
+    } catch (thrown) {
+      fail(listed.path, thrown);
+    }
+  }
+  progress.isListed = true;
+  if (deletes && files.length === 0) {
+    throw new RingloadError('conflict', `${root} lists no file: --delete has removed nothing`);
+  }
+  const names = (copies: Copy[]): string[] => copies.map(({ file }) => file);
+  const deleted = deletes ? await target.keepOnly(names(files), names(folders)) : 0;
+
+  const ring = await ringOf(client, root);
+  client.learnAddresses(ring.map(({ address }) => address));
+  const peers = await openPeers(context, signal);
+  peers.setMembers(ring);
+  const copier = new Copier({
+    client,
+    peers,
+    signal,
+    onBytes: (count) => (progress.arrivedBytes += count),
+    onSaved(sizeBytes) {
+      progress.saved.files++;
+      progress.saved.bytes += sizeBytes;
+    },
+    async onFailed(path, thrown) {
+      if (signal.aborted) return;
+      fail(path, thrown);
+      if (!toRingloadError(thrown).retryable) return;
+      // Without any peer, each further file would wait for its own timeout.
+      await client.listFiles({ root, limit: 1 }).catch((reason: unknown) => stop.abort(reason));
+    },
+  });
+  let unchanged = 0;
+  for (const { node, file } of folders) {
+    try {
+      target.makeFolder(file);
+    } catch (thrown) {
+      fail(node.path, thrown);
+    }
+  }
+  for (const copy of files) {
+    if (signal.aborted) break;
+    try {
+      target.makeFolder(dirname(copy.file));
+      if (syncs && target.has(copy.file, copy.node)) {
+        unchanged++;
+        progress.wanted.files--;
+        progress.wanted.bytes -= copy.node.sizeBytes;
+      } else await copier.add(copy);
+    } catch (thrown) {
+      fail(copy.node.path, thrown);
+    }
+  }
+  await copier.finish();
+  signal.throwIfAborted();
+  stop.abort();
+
+  const { saved, failedCount } = progress;
+  terminal.draw('');
+  if (silent.size > 0) {
+    terminal.message(`${formatCount(silent.size)} peers could not be asked: files may be missing`);
+  }
+  if (context.json) {
+    const synced = syncs && { unchanged, deleted };
+    await terminal.writeJson({ root, directory, ...saved, failed, failedCount, ...synced });
+  } else {
+    const rest = syncs ? `; ${formatCount(unchanged)} unchanged, ${formatCount(deleted)} deleted` : '';
+    terminal.message(
+      `saved ${plural(saved.files, 'file')} (${formatSize(saved.bytes)}) in ${printable(directory)}${rest}`,
+    );
+  }
+  return failedCount === 0 ? 0 : 1;
+}
+
+async function openPeers(context: CliContext, signal: AbortSignal): Promise<Peers> {
+  const { peers, token, caFile } = await context.access();
+  return new Peers({
+    settings: { peers, caFile },
+    token: () => token,
+    ca: caFile === undefined ? undefined : await authoritiesIn(caFile),
+    counters: { rangeRequests: 0, batchRequests: 0, fetchedBytes: 0 },
+    logger: silentLogger,
+    signal,
+  });
+}

@@ -1,0 +1,103 @@
+import test from 'ava';
+import { randomBytes } from 'node:crypto';
+import { mkdir, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { Cluster } from '../support/cluster.ts';
+import { tempFolder } from '../support/temp-folder.ts';
+import { waitFor } from './support/patient-wait.ts';
+import { runCli, RunningCli } from './support/run-cli.ts';
+import { TestPeer } from './support/test-peer.ts';
+import { World } from './support/world.ts';
+
+const LARGE = randomBytes(9_000_001);
+const namesIn = async (path: string): Promise<string[]> => (await readdir(path, { recursive: true })).sort();
+
+test.serial('get -r: of a cluster, with --sync, --delete, links and a dead owner', async (t) => {
+  await using temp = await tempFolder('get-tree');
+  const at = (name: string): string => join(temp.path, name);
+  for (const name of ['store/d/sub', 'store/none', 'outside']) await mkdir(at(name), { recursive: true });
+  await writeFile(at('store/d/large'), LARGE);
+  for (let n = 0; n < 20; n++) await writeFile(at(`store/d/sub/${n}`), 'x'.repeat(n));
+  const mount = `file://${at('store')}`;
+  const cluster = await Cluster.start({ peers: 3, mounts: [mount] });
+  try {
+    await cluster.waitForState(await cluster.submit({ path: `${mount}/d`, replicas: 2 }), 'SUCCEEDED');
+    const env = { RINGLOAD_PEER: new URL(cluster.peers[0]?.restUrl ?? '').host };
+    const get = async (from: string, to: string, ...flags: string[]): Promise<Record<string, unknown>> => {
+      const words = ['get', '-r', `${mount}/${from}`, at(to), '--json', ...flags];
+      const { exitCode, stdout } = await runCli(words, { env });
+      return { exitCode, ...(JSON.parse(stdout || '{}') as object) };
+    };
+    await writeFile(at('store/d/new'), 'not cached');
+    t.like(await get('d', 'copy'), { exitCode: 0, files: 21 });
+    t.true(LARGE.equals(await readFile(at('copy/large'))));
+
+    await writeFile(at('copy/sub/3'), 'odd');
+    await writeFile(at('copy/extra'), '');
+    t.like(await get('d', 'copy', '--sync'), { exitCode: 0, files: 2, unchanged: 20, deleted: 0 });
+    t.is(await readFile(at('copy/sub/3'), 'utf8'), 'xxx');
+
+    const before = await namesIn(at('copy'));
+    for (const from of ['none', 'missing']) t.not((await get(from, 'copy', '--sync', '--delete'))['exitCode'], 0);
+    t.deepEqual(await namesIn(at('copy')), before);
+
+    await writeFile(at('outside/kept'), '');
+    await rm(at('copy/sub'), { recursive: true });
+    await symlink(at('outside'), at('copy/sub'));
+    t.like(await get('d', 'copy'), { exitCode: 1, failedCount: 20 });
+    t.like(await get('d', 'copy', '--sync', '--delete'), { exitCode: 0, files: 20, deleted: 2 });
+    t.deepEqual(await namesIn(at('outside')), ['kept']);
+    t.deepEqual(await namesIn(at('copy')), await namesIn(at('store/d')));
+
+    await cluster.peers[2]?.kill();
+    await waitFor(async () => (await get('d', 'again'))['exitCode'] === 0, { what: 'a listing without the dead peer' });
+    t.true(LARGE.equals(await readFile(at('again/large'))));
+  } finally {
+    await cluster.stop();
+  }
+});
+
+test.serial('get -r: files that change during the copy arrive in one version', async (t) => {
+  const world = new World();
+  world.addFile('s3://b/d/large', LARGE);
+  world.addFile('s3://b/d/small', 'old');
+  const next = randomBytes(LARGE.length);
+  await using peer = await TestPeer.start(world);
+  peer.fault = ({ method, headers }) => {
+    if (method === 'POST') world.addFile('s3://b/d/small', 'newer', { version: 'v2' });
+    if (headers.range?.endsWith(`-${LARGE.length - 1}`) === true) world.addFile('s3://b/d/large', next, { version: 'v2' });
+    return false;
+  };
+  await using folder = await tempFolder('get-tree');
+  const result = await runCli(['get', '-r', 's3://b/d', folder.path, '--peer', peer.address]);
+  t.is(result.exitCode, 0, result.stderr);
+  t.true(next.equals(await readFile(join(folder.path, 'large'))));
+  t.is(await readFile(join(folder.path, 'small'), 'utf8'), 'newer');
+  t.deepEqual(await namesIn(folder.path), ['large', 'small']);
+});
+
+test.serial('get -r: a peer that dies in a range is replaced, and a signal leaves no part', async (t) => {
+  const world = new World();
+  world.addFile('s3://b/d/large', LARGE);
+  await using dying = await TestPeer.start(world);
+  await using peer = await TestPeer.start(world);
+  dying.fault = ({ headers }, response) => {
+    if (headers.range === undefined) return false;
+    response.writeHead(206, { 'content-length': 4 * 2 ** 20 });
+    response.write(Buffer.alloc(1000), () => void dying.die());
+    return true;
+  };
+  await using folder = await tempFolder('get-tree');
+  const words = ['get', '-r', 's3://b/d', folder.path, '--peer', `${dying.address},${peer.address}`];
+  t.is((await runCli(words)).exitCode, 0);
+  t.true(LARGE.equals(await readFile(join(folder.path, 'large'))));
+
+  await writeFile(join(folder.path, 'large'), 'old');
+  peer.fault = ({ url }) => url?.startsWith('/v1/files/content') === true;
+  const cli = new RunningCli(words);
+  await waitFor(async () => (await namesIn(folder.path)).length > 1, { what: 'a temporary file' });
+  cli.process.kill('SIGTERM');
+  t.is((await cli.result).exitCode, 143);
+  t.deepEqual(await namesIn(folder.path), ['large']);
+  t.is(await readFile(join(folder.path, 'large'), 'utf8'), 'old');
+});
