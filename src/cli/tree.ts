@@ -183,8 +183,15 @@ const files: readonly CommandSpec[] = [
     ],
     options: [
       { flags: '-r, --recursive', description: 'every cached file below the path' },
-      { flags: '--sync', description: 'with -r: every file of the directory, cached or not, unless it is there with the same size and time' },
-      { flags: '--delete', description: 'with --sync: remove local files that the directory does not have' },
+      {
+        flags: '--sync',
+        description:
+          'with -r: every file of the directory, cached or not, unless it is there with the same size and time',
+      },
+      {
+        flags: '--delete',
+        description: 'with --sync: remove local files that the directory does not have',
+      },
     ],
     run: async (context, input) => (await import('./commands/files.ts')).runGet(context, input),
   },

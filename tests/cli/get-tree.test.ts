@@ -10,20 +10,29 @@ import { TestPeer } from './support/test-peer.ts';
 import { World } from './support/world.ts';
 
 const LARGE = randomBytes(9_000_001);
-const namesIn = async (path: string): Promise<string[]> => (await readdir(path, { recursive: true })).sort();
+const namesIn = async (path: string): Promise<string[]> =>
+  (await readdir(path, { recursive: true })).sort();
 
 test.serial('get -r: of a cluster, with --sync, --delete, links and a dead owner', async (t) => {
   await using temp = await tempFolder('get-tree');
   const at = (name: string): string => join(temp.path, name);
-  for (const name of ['store/d/sub', 'store/none', 'outside']) await mkdir(at(name), { recursive: true });
+  for (const name of ['store/d/sub', 'store/none', 'outside'])
+    await mkdir(at(name), { recursive: true });
   await writeFile(at('store/d/large'), LARGE);
   for (let n = 0; n < 20; n++) await writeFile(at(`store/d/sub/${n}`), 'x'.repeat(n));
   const mount = `file://${at('store')}`;
   const cluster = await Cluster.start({ peers: 3, mounts: [mount] });
   try {
-    await cluster.waitForState(await cluster.submit({ path: `${mount}/d`, replicas: 2 }), 'SUCCEEDED');
+    await cluster.waitForState(
+      await cluster.submit({ path: `${mount}/d`, replicas: 2 }),
+      'SUCCEEDED',
+    );
     const env = { RINGLOAD_PEER: new URL(cluster.peers[0]?.restUrl ?? '').host };
-    const get = async (from: string, to: string, ...flags: string[]): Promise<Record<string, unknown>> => {
+    const get = async (
+      from: string,
+      to: string,
+      ...flags: string[]
+    ): Promise<Record<string, unknown>> => {
       const words = ['get', '-r', `${mount}/${from}`, at(to), '--json', ...flags];
       const { exitCode, stdout } = await runCli(words, { env });
       return { exitCode, ...(JSON.parse(stdout || '{}') as object) };
@@ -38,7 +47,8 @@ test.serial('get -r: of a cluster, with --sync, --delete, links and a dead owner
     t.is(await readFile(at('copy/sub/3'), 'utf8'), 'xxx');
 
     const before = await namesIn(at('copy'));
-    for (const from of ['none', 'missing']) t.not((await get(from, 'copy', '--sync', '--delete'))['exitCode'], 0);
+    for (const from of ['none', 'missing'])
+      t.not((await get(from, 'copy', '--sync', '--delete'))['exitCode'], 0);
     t.deepEqual(await namesIn(at('copy')), before);
 
     await writeFile(at('outside/kept'), '');
@@ -50,7 +60,9 @@ test.serial('get -r: of a cluster, with --sync, --delete, links and a dead owner
     t.deepEqual(await namesIn(at('copy')), await namesIn(at('store/d')));
 
     await cluster.peers[2]?.kill();
-    await waitFor(async () => (await get('d', 'again'))['exitCode'] === 0, { what: 'a listing without the dead peer' });
+    await waitFor(async () => (await get('d', 'again'))['exitCode'] === 0, {
+      what: 'a listing without the dead peer',
+    });
     t.true(LARGE.equals(await readFile(at('again/large'))));
   } finally {
     await cluster.stop();
@@ -65,7 +77,8 @@ test.serial('get -r: files that change during the copy arrive in one version', a
   await using peer = await TestPeer.start(world);
   peer.fault = ({ method, headers }) => {
     if (method === 'POST') world.addFile('s3://b/d/small', 'newer', { version: 'v2' });
-    if (headers.range?.endsWith(`-${LARGE.length - 1}`) === true) world.addFile('s3://b/d/large', next, { version: 'v2' });
+    if (headers.range?.endsWith(`-${LARGE.length - 1}`) === true)
+      world.addFile('s3://b/d/large', next, { version: 'v2' });
     return false;
   };
   await using folder = await tempFolder('get-tree');
@@ -76,28 +89,40 @@ test.serial('get -r: files that change during the copy arrive in one version', a
   t.deepEqual(await namesIn(folder.path), ['large', 'small']);
 });
 
-test.serial('get -r: a peer that dies in a range is replaced, and a signal leaves no part', async (t) => {
-  const world = new World();
-  world.addFile('s3://b/d/large', LARGE);
-  await using dying = await TestPeer.start(world);
-  await using peer = await TestPeer.start(world);
-  dying.fault = ({ headers }, response) => {
-    if (headers.range === undefined) return false;
-    response.writeHead(206, { 'content-length': 4 * 2 ** 20 });
-    response.write(Buffer.alloc(1000), () => void dying.die());
-    return true;
-  };
-  await using folder = await tempFolder('get-tree');
-  const words = ['get', '-r', 's3://b/d', folder.path, '--peer', `${dying.address},${peer.address}`];
-  t.is((await runCli(words)).exitCode, 0);
-  t.true(LARGE.equals(await readFile(join(folder.path, 'large'))));
+test.serial(
+  'get -r: a peer that dies in a range is replaced, and a signal leaves no part',
+  async (t) => {
+    const world = new World();
+    world.addFile('s3://b/d/large', LARGE);
+    await using dying = await TestPeer.start(world);
+    await using peer = await TestPeer.start(world);
+    dying.fault = ({ headers }, response) => {
+      if (headers.range === undefined) return false;
+      response.writeHead(206, { 'content-length': 4 * 2 ** 20 });
+      response.write(Buffer.alloc(1000), () => void dying.die());
+      return true;
+    };
+    await using folder = await tempFolder('get-tree');
+    const words = [
+      'get',
+      '-r',
+      's3://b/d',
+      folder.path,
+      '--peer',
+      `${dying.address},${peer.address}`,
+    ];
+    t.is((await runCli(words)).exitCode, 0);
+    t.true(LARGE.equals(await readFile(join(folder.path, 'large'))));
 
-  await writeFile(join(folder.path, 'large'), 'old');
-  peer.fault = ({ url }) => url?.startsWith('/v1/files/content') === true;
-  const cli = new RunningCli(words);
-  await waitFor(async () => (await namesIn(folder.path)).length > 1, { what: 'a temporary file' });
-  cli.process.kill('SIGTERM');
-  t.is((await cli.result).exitCode, 143);
-  t.deepEqual(await namesIn(folder.path), ['large']);
-  t.is(await readFile(join(folder.path, 'large'), 'utf8'), 'old');
-});
+    await writeFile(join(folder.path, 'large'), 'old');
+    peer.fault = ({ url }) => url?.startsWith('/v1/files/content') === true;
+    const cli = new RunningCli(words);
+    await waitFor(async () => (await namesIn(folder.path)).length > 1, {
+      what: 'a temporary file',
+    });
+    cli.process.kill('SIGTERM');
+    t.is((await cli.result).exitCode, 143);
+    t.deepEqual(await namesIn(folder.path), ['large']);
+    t.is(await readFile(join(folder.path, 'large'), 'utf8'), 'old');
+  },
+);

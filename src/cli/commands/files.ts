@@ -8,12 +8,7 @@ import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { FilePlacement } from '../../http/services.ts';
 import { ifNotFound } from '../client/answers.ts';
 import type { RingloadClient } from '../client/client.ts';
-import {
-  type ByteRange,
-  downloadFile,
-  lastComponent,
-  openContent,
-} from '../client/content.ts';
+import { type ByteRange, downloadFile, lastComponent, openContent } from '../client/content.ts';
 import { type CommandInput, withoutSlash } from '../input.ts';
 import type { CliContext } from '../context.ts';
 import { explainFile } from '../explain.ts';

@@ -20,4 +20,3 @@ export async function* cachedFiles(
     after = page.next;
   } while (after !== undefined);
 }
-

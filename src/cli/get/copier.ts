@@ -36,7 +36,9 @@ const RANGE_DEADLINE_MS = 30_000;
 
 export class Copier {
   readonly #options: CopierOptions;
-  readonly #free = Array.from({ length: BUFFER_COUNT }, (): Buffer => Buffer.allocUnsafeSlow(BUFFER_BYTES));
+  readonly #free = Array.from({ length: BUFFER_COUNT }, (): Buffer =>
+    Buffer.allocUnsafeSlow(BUFFER_BYTES),
+  );
   readonly #waiting: ((buffer: Buffer) => void)[] = [];
   readonly #tasks = new Set<Promise<void>>();
   #batch: Copy[] = [];
@@ -157,7 +159,8 @@ export class Copier {
 /** No range crosses the end of a segment, so each has one owner. */
 function* rangesOf({ sizeBytes, segmentSizeBytes }: PlacedFile): Generator<[number, number]> {
   for (let offset = 0, length; offset < sizeBytes; offset += length) {
-    const inSegment = segmentSizeBytes > 0 ? segmentSizeBytes - (offset % segmentSizeBytes) : Infinity;
+    const inSegment =
+      segmentSizeBytes > 0 ? segmentSizeBytes - (offset % segmentSizeBytes) : Infinity;
     length = Math.min(BUFFER_BYTES, inSegment, sizeBytes - offset);
     yield [offset, length];
   }

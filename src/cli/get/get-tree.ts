@@ -114,7 +114,9 @@ export async function getTree(context: CliContext, request: TreeRequest): Promis
     const synced = syncs && { unchanged, deleted };
     await terminal.writeJson({ root, directory, ...saved, failed, failedCount, ...synced });
   } else {
-    const rest = syncs ? `; ${formatCount(unchanged)} unchanged, ${formatCount(deleted)} deleted` : '';
+    const rest = syncs
+      ? `; ${formatCount(unchanged)} unchanged, ${formatCount(deleted)} deleted`
+      : '';
     terminal.message(
       `saved ${plural(saved.files, 'file')} (${formatSize(saved.bytes)}) in ${printable(directory)}${rest}`,
     );

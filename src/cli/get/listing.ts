@@ -41,7 +41,8 @@ export async function ringOf(client: RingloadClient, root: string): Promise<read
   const reply = await client.openChanges(root).catch(() => undefined);
   if (!reply) return [];
   try {
-    for await (const line of linesOf(reply.body)) return (JSON.parse(line) as FileChanges).ring ?? [];
+    for await (const line of linesOf(reply.body))
+      return (JSON.parse(line) as FileChanges).ring ?? [];
     return [];
   } catch {
     return [];
