@@ -1,9 +1,11 @@
 /**
  * Parses and edits the access file: a YAML list of principals.
  *
+ *   - defaults: { maxJobs: 4 }
  *   - name: trainer
  *     role: load
  *     paths: [s3://data/train]
+ *     maxKept: 2TiB
  *     tokens: [sha256:…]
  *     keys: [ACCESSKEYID:secret]
  *
@@ -21,18 +23,22 @@ import {
   type ParsedNode,
   parseDocument,
   type YAMLError,
+  type YAMLMap,
 } from 'yaml';
 import { invalidArgument, RingloadError, toRingloadError } from '../base/errors.ts';
 import { decodeSavedText } from '../base/text/saved-text.ts';
 import { canonicalRoot, isAtOrBelow } from '../ufs/path.ts';
-import type { AccessEntry } from './access-list.ts';
+import { LIMIT_NAMES, parseLimit, type PrincipalLimits } from '../base/principal-limits.ts';
+import { AccessList, type AccessEntry } from './access-list.ts';
+import { limitTexts } from './file-limits.ts';
 import { type Role, ROLES } from './principal.ts';
 import { kindOf } from '../stores/table.ts';
 
 const ACCESS_FILE_MAX_BYTES = 4 * 1024 * 1024;
 const PRINCIPAL_NAME = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$/;
 const NAME_RULE = '1 to 64 letters, digits, . _ @ -, the first a letter or digit';
-const FIELDS = ['name', 'role', 'paths', 'tokens', 'keys'] as const;
+const FIELDS = ['name', 'role', 'paths', 'tokens', 'keys', ...LIMIT_NAMES] as const;
+const DEFAULTS = 'defaults';
 const TOKEN_HASH = /^sha256:([0-9a-f]{64})$/i;
 /** A key pair of an S3 client: `id:secret`. */
 export const KEY_PAIR = /^([A-Za-z0-9._-]{3,128}):([!-+\--~]{8,256})$/;
@@ -44,6 +50,7 @@ type Field = (typeof FIELDS)[number];
 /** An access file with its lines, so that a command can add to it without losing comments. */
 export interface AccessDocument {
   readonly entries: readonly AccessEntry[];
+  readonly defaults: PrincipalLimits | undefined;
   readonly document: Document;
 }
 
@@ -53,9 +60,18 @@ export interface AccessDocument {
  *   everybody out
  */
 export function parseAccessFile(bytes: Uint8Array, file: string): readonly AccessEntry[] {
-  const { entries } = openAccessDocument(bytes, file);
-  if (entries.length === 0) throw invalid(`${file} has no principal`, { file });
-  return entries;
+  return withPrincipals(openAccessDocument(bytes, file), file).entries;
+}
+
+/** The principals with their limits in force. @throws as {@link parseAccessFile} */
+export function parseAccessList(bytes: Uint8Array, file: string): AccessList {
+  const { entries, defaults } = withPrincipals(openAccessDocument(bytes, file), file);
+  return new AccessList(entries, defaults);
+}
+
+function withPrincipals(opened: AccessDocument, file: string): AccessDocument {
+  if (opened.entries.length === 0) throw invalid(`${file} has no principal`, { file });
+  return opened;
 }
 
 /** As {@link parseAccessFile}, but a file without principals is valid. */
@@ -75,7 +91,8 @@ function openAccessDocument(bytes: Uint8Array, file: string): AccessDocument {
     });
     const fault = document.errors[0] ?? document.warnings[0];
     if (fault) throw reader.refused(fault.pos[0], ruleOf(fault, text));
-    return { entries: reader.entries(document.contents), document };
+    const entries = reader.entries(document.contents);
+    return { entries, defaults: reader.defaults, document };
   } catch (thrown) {
     if (thrown instanceof RangeError) throw invalid(`${file} is nested too deeply`, { file });
     throw thrown;
@@ -99,6 +116,7 @@ function decode(bytes: Uint8Array, file: string): string {
 }
 
 class Reader {
+  defaults: PrincipalLimits | undefined;
   readonly #file: string;
   readonly #lines: LineCounter;
 
@@ -113,22 +131,47 @@ class Reader {
       throw this.refused(contents, "expected a list of principals: begin each with '- name: …'");
     }
     const seen = new Map<string, string>();
-    return contents.items.map((item) => this.#entry(item, seen));
+    return contents.items.flatMap((item) => {
+      if (!isMap(item) || !item.has(DEFAULTS)) return this.#entry(item, seen);
+      if (this.defaults) throw this.refused(item, 'repeats the defaults');
+      const limits = item.get(DEFAULTS, true);
+      if (!isMap(limits) || item.items.length > 1) {
+        throw this.refused(item, `expected '- defaults:' with ${LIMIT_NAMES.join(', ')} indented below it`);
+      }
+      this.defaults = this.#limits(this.#fields(limits, LIMIT_NAMES));
+      return [];
+    });
+  }
+
+  #fields(item: YAMLMap, known: readonly Field[]): Map<Field, Node> {
+    const fields = new Map<Field, Node>();
+    for (const pair of item.items) {
+      const name = isScalar(pair.key) ? String(pair.key.value) : '';
+      const field = known.find((each) => each === name);
+      if (field === undefined) {
+        const rule = `unknown field ${JSON.stringify(name)}: use ${known.join(', ')}`;
+        throw this.refused(pair.key, rule);
+      }
+      if (pair.value !== null) fields.set(field, pair.value as Node);
+    }
+    return fields;
+  }
+
+  #limits(fields: ReadonlyMap<Field, Node>): PrincipalLimits {
+    const limits = LIMIT_NAMES.flatMap((name) => {
+      const node = fields.get(name);
+      if (node === undefined) return [];
+      const text = this.#text(node, `a value of ${name}, or none`);
+      return [[name, this.#parsed(node, () => parseLimit(name, text))] as const];
+    });
+    return Object.fromEntries(limits);
   }
 
   /** @param seen names, tokens and key ids so far, each with what it is */
   #entry(item: ParsedNode, seen: Map<string, string>): AccessEntry {
     if (!isMap(item)) throw this.refused(item, "expected a principal: '- name: …'");
-    const fields = new Map<Field, Node>();
-    for (const pair of item.items) {
-      const name = isScalar(pair.key) ? String(pair.key.value) : '';
-      const field = FIELDS.find((known) => known === name);
-      if (field === undefined) {
-        const rule = `unknown field ${JSON.stringify(name)}: use ${FIELDS.join(', ')}`;
-        throw this.refused(pair.key, rule);
-      }
-      if (pair.value !== null) fields.set(field, pair.value);
-    }
+    const fields = this.#fields(item, FIELDS);
+    const limits = this.#limits(fields);
     const name = this.#name(fields.get('name') ?? item);
     const once = (node: Node, what: string, value: string): string => {
       const known = seen.get(`${what} ${value}`);
@@ -142,6 +185,7 @@ class Reader {
       name,
       role: this.#role(fields.get('role') ?? item),
       ...(paths && { paths }),
+      ...(Object.keys(limits).length > 0 && { limits }),
       tokenHashes: this.#texts(fields.get('tokens')).map(({ node, text }) =>
         once(node, 'token', this.#tokenHash(node, text)),
       ),
@@ -169,7 +213,7 @@ class Reader {
 
   #paths(node: Node | undefined): readonly string[] | undefined {
     if (node === undefined) return undefined;
-    const paths = this.#texts(node).map((each) => this.#path(each.node, each.text));
+    const paths = this.#texts(node).map((each) => this.#parsed(each.node, () => accessPath(each.text)));
     // An empty list may mean all paths or none.
     if (paths.length === 0) throw this.refused(node, 'paths is empty: leave it out for all paths');
     const isInside = (path: string): boolean =>
@@ -177,9 +221,9 @@ class Reader {
     return [...new Set(paths.filter((path) => !isInside(path)))];
   }
 
-  #path(node: Node, text: string): string {
+  #parsed<T>(node: Node, parse: () => T): T {
     try {
-      return accessPath(text);
+      return parse();
     } catch (thrown) {
       throw this.refused(node, toRingloadError(thrown).message);
     }
@@ -257,6 +301,8 @@ export interface Credential {
   readonly role?: Role;
   /** Canonical. Empty: all paths, or those that a known principal has. */
   readonly paths: readonly string[];
+  /** For a known principal they must be those that it has. */
+  readonly limits?: PrincipalLimits;
   /** The item to add: `sha256:…` to `tokens`, or `id:secret` to `keys`. */
   readonly field: 'tokens' | 'keys';
   readonly item: string;
@@ -270,21 +316,21 @@ export interface Credential {
  * @throws config_invalid for a broken file; invalid_argument when the credential does not fit to it
  */
 export function withCredential(bytes: Uint8Array, file: string, added: Credential): string {
-  const { name, role, paths, field, item } = added;
+  const { name, role, paths, limits = {}, field, item } = added;
   if (!PRINCIPAL_NAME.test(name)) {
     throw invalidArgument(`name ${JSON.stringify(name)} must be ${NAME_RULE}`);
   }
   const { entries, document } = openAccessDocument(bytes, file);
-  const at = entries.findIndex((entry) => entry.name === name);
-  const known = entries[at];
-  if (known) {
+  const known = entries.find((entry) => entry.name === name);
+  if (known && isSeq(document.contents)) {
+    const at = document.contents.items.findIndex((each) => isMap(each) && each.get('name') === name);
     checkSame(known, added, file);
     const list = document.getIn([at, field], true);
     if (isSeq(list)) document.addIn([at, field], item);
     else document.setIn([at, field], document.createNode([...itemsOf(known, field), item]));
   } else {
     if (role === undefined) throw invalidArgument(`--role is missing: ${ROLES.join(', ')}`);
-    const entry = { name, role, ...(paths.length > 0 && { paths }), [field]: [item] };
+    const entry = { name, role, ...(paths.length > 0 && { paths }), ...Object.fromEntries(limitTexts(limits)), [field]: [item] };
     if (!isSeq(document.contents)) document.contents = document.createNode([]);
     document.add(document.createNode(entry));
   }
@@ -292,7 +338,9 @@ export function withCredential(bytes: Uint8Array, file: string, added: Credentia
 }
 
 /** Rights are changed in the file, where the other tokens of the principal can be seen. */
-function checkSame(known: AccessEntry, { name, role, paths }: Credential, file: string): void {
+function checkSame(known: AccessEntry, { name, role, paths, limits = {} }: Credential, file: string): void {
+  const other = LIMIT_NAMES.find((each) => each in limits && limits[each] !== known.limits?.[each]);
+  if (other) throw invalidArgument(`${name} has another ${other} in ${file}: change it there`);
   if (role !== undefined && role !== known.role) {
     throw invalidArgument(`${name} has the role ${known.role} in ${file}: change it there`);
   }

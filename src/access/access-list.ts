@@ -1,5 +1,7 @@
 /** All principals of a cluster, found by what they present: a token, or a key pair of an S3 client. */
 import { createHash } from 'node:crypto';
+import { finiteLimits, type PrincipalLimits } from '../base/principal-limits.ts';
+import { withDefaults } from './file-limits.ts';
 import type { Principal } from './principal.ts';
 
 export interface AccessEntry extends Principal {
@@ -23,9 +25,14 @@ export class AccessList {
   readonly byTokenHash = new Map<string, Principal>();
   /** By access key id. */
   readonly keys: ReadonlyMap<string, OwnedKey>;
+  readonly #limits: ReadonlyMap<string, PrincipalLimits | undefined>;
+  readonly #defaults: PrincipalLimits | undefined;
 
-  /** @param entries no two have the same token or access key id. */
-  constructor(entries: readonly AccessEntry[]) {
+  /** @param given no two have the same token or access key id. */
+  constructor(given: readonly AccessEntry[], defaults: PrincipalLimits = {}) {
+    const entries = given.map((entry) => withDefaults(entry, defaults));
+    this.#limits = new Map(entries.map(({ name, limits }) => [name, limits]));
+    this.#defaults = finiteLimits(defaults);
     const keys = new Map<string, OwnedKey>();
     this.principals = entries.map(({ tokenHashes, keys: own, ...principal }) => {
       for (const hash of tokenHashes) this.byTokenHash.set(hash, principal);
@@ -33,7 +40,13 @@ export class AccessList {
       return principal;
     });
     this.keys = keys;
-    this.digest = hashOf(JSON.stringify(entries.map((entry) => [entry, ...entry.keys])));
+    const described = entries.map((entry) => [entry, ...entry.keys]);
+    this.digest = hashOf(JSON.stringify(this.#defaults ? [described, this.#defaults] : described));
+  }
+
+  /** The jobs and pins of a principal that has left the file have the defaults. */
+  limitsOf(name: string): PrincipalLimits | undefined {
+    return this.#limits.has(name) ? this.#limits.get(name) : this.#defaults;
   }
 
   ofToken(token: string): Principal | undefined {

@@ -1,5 +1,6 @@
 /** A person or program that uses the cluster: its role, and the paths that it may use and see. */
 import { RingloadError } from '../base/errors.ts';
+import type { PrincipalLimits } from '../base/principal-limits.ts';
 import { comparePaths, isAtOrBelow } from '../ufs/path.ts';
 import { asSeenFrom, livePathOf } from '../base/snapshot-path.ts';
 
@@ -19,6 +20,8 @@ export interface Principal {
    * every path.
    */
   readonly paths?: readonly string[];
+  /** Absent: it has none. */
+  readonly limits?: PrincipalLimits;
 }
 
 /** Everybody, as long as nobody has to present a token. */

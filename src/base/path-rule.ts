@@ -30,7 +30,7 @@ export interface PathRule {
   readonly freshness?: Freshness;
   /**
    * Set by a load with `keep`: the rule pins the path until this wall-clock time in milliseconds. Absent
-   * from a rule that pins for ever.
+   * from a rule that pins for ever. Without `pinned`, the pin exceeds the limit of its owner and is lifted.
    */
   readonly keepUntilMs?: number;
 }

@@ -48,6 +48,21 @@ export function keepPath(
   return withRule(state, path, fields);
 }
 
+/** The rule with the pin that loads have set. A time without `pinned` is a pin that is lifted. */
+export function withKeptRule(
+  state: ClusterState,
+  path: string,
+  isPinned: boolean,
+  untilMs: number | undefined,
+): ClusterState {
+  const { path: _, pinned, keepUntilMs, ...others } = state.rules.get(path) ?? { path };
+  if ((pinned === true) === isPinned && keepUntilMs === untilMs) return state;
+  const fields = new Map<string, unknown>(Object.entries(others));
+  if (isPinned) fields.set('pinned', true);
+  if (untilMs !== undefined) fields.set('keepUntilMs', untilMs);
+  return withRule(state, path, fields).state;
+}
+
 function withRule(
   state: ClusterState,
   path: string,

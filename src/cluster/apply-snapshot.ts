@@ -92,7 +92,7 @@ export function publish(
   const { spec, snapshotNumber: number, id: jobId } = job;
   const space = spaceOfPass(job, checkpoint.pass);
   if (job.state !== 'SUCCEEDED' || !listed || !space || number === undefined) return state;
-  const { path: root, keepSnapshots: keepCount = 1, madeBy = '' } = spec;
+  const { path: root, keepSnapshots: keepCount = 1, owner: madeBy = '' } = spec;
   const set = state.snapshots.get(root);
   const content = {
     number,

@@ -5,7 +5,7 @@
 import { invariant, unreachable } from '../base/invariant.ts';
 import { orderChanges, withoutLostWrites } from './apply-change.ts';
 import { free, freed, withOvertakenFrees, withoutGoneMembers } from './apply-free.ts';
-import { checkpoint, finish, prune, retry, stop, submit } from './apply-job.ts';
+import { checkpoint, finish, prune, retry, stop } from './apply-job.ts';
 import {
   admitJoiner,
   announce,
@@ -17,7 +17,7 @@ import {
   useFormat,
 } from './apply-member.ts';
 import { addMount, removeMount, setMount } from './apply-mount.ts';
-import { keepPath, setRule } from './apply-rule.ts';
+import { claim, endPin, keep, measurePins, setOwnedRule, submitAndKeep, withoutRefusedPins } from './apply-pin.ts';
 import { removeSchedule, runSchedule, setSchedule, withEndedRuns } from './apply-schedule.ts';
 import type { ClusterState, Applied } from './cluster-state.ts';
 import type { Command, CommandOf } from './commands.ts';
@@ -31,9 +31,14 @@ import {
   rollBack,
   withoutRoots,
 } from './apply-snapshot.ts';
+import { withinLimits } from './owner-limits.ts';
 import { isAtOrBelow } from '../ufs/path.ts';
 
 export function apply(state: ClusterState, command: Command): Applied {
+  return withinLimits(state, command, applyKind(state, command));
+}
+
+function applyKind(state: ClusterState, command: Command): Applied {
   switch (command.kind) {
     case 'cluster.create':
       return createCluster(state, command);
@@ -57,7 +62,9 @@ export function apply(state: ClusterState, command: Command): Applied {
     case 'member.prune':
       return pruneMembers(state, command);
     case 'job.submit':
-      return followedBy(withOvertakenFrees, submit(state, command));
+      return followedBy(withOvertakenFrees, submitAndKeep(state, command));
+    case 'job.claim':
+      return claim(state, command);
     case 'job.retry':
       return followedBy(withOvertakenFrees, retry(state, command));
     case 'job.stop':
@@ -65,7 +72,7 @@ export function apply(state: ClusterState, command: Command): Applied {
     case 'job.checkpoint':
       return checkpoint(state, command);
     case 'job.finish':
-      return followedBy(withEndedRuns, asStep(state, command, finish));
+      return followedBy((next) => withoutRefusedPins(withEndedRuns(next), command.jobId), asStep(state, command, finish));
     case 'job.prune':
       return prune(state, command);
     case 'schedule.set':
@@ -87,9 +94,13 @@ export function apply(state: ClusterState, command: Command): Applied {
     case 'snapshot.release':
       return release(state, command);
     case 'rule.set':
-      return setRule(state, command);
+      return setOwnedRule(state, command);
     case 'rule.keep':
-      return keepPath(state, command);
+      return keep(state, command);
+    case 'pin.end':
+      return endPin(state, command);
+    case 'pin.measure':
+      return measurePins(state, command);
     case 'mount.add':
       return addMount(state, command);
     case 'mount.set':

@@ -20,6 +20,7 @@ import { CHANGES_FORMAT } from './changes.ts';
 import type { Command } from './commands.ts';
 import { isPresent, type Announcement, type Member } from './member.ts';
 import type { MountChanges } from './mount-record.ts';
+import { OWNERS_FORMAT } from './pin-record.ts';
 
 /** Format of the first release, whose peers do not announce a format. */
 export const FIRST_FORMAT = 1;
@@ -44,6 +45,9 @@ const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
   'changes.order': CHANGES_FORMAT,
   'cluster.place': 5,
   'member.prune': PRUNE_FORMAT,
+  'job.claim': OWNERS_FORMAT,
+  'pin.end': OWNERS_FORMAT,
+  'pin.measure': OWNERS_FORMAT,
   'snapshot.announce': 6,
   'snapshot.withdraw': 6,
   'snapshot.rollback': 6,
@@ -56,10 +60,16 @@ const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
 export function formatNeededBy(command: Command): number {
   if (command.kind === 'mount.add') return formatOfMount(command.mount.path, command.mount);
   if (command.kind === 'mount.set') return formatOfMount(command.path, command.changes);
+  if (command.limits ?? ownsPins(command)) return OWNERS_FORMAT;
   if (makesSnapshots(command)) return 6;
   if (selectsPeers(command)) return COPIES_FORMAT;
   if (command.kind === 'cache.freed' && command.others) return 5;
   return FORMAT_OF_KIND[command.kind] ?? FIRST_FORMAT;
+}
+
+function ownsPins(command: Command): boolean {
+  if (command.kind === 'rule.set') return command.owner !== undefined;
+  return command.kind === 'job.submit' && command.keepUntilMs !== undefined;
 }
 
 function makesSnapshots(command: Command): boolean {

@@ -22,10 +22,11 @@ import {
 } from './job-record.ts';
 import type { Member } from './member.ts';
 import type { MountRecord } from './mount-record.ts';
+import type { PinState } from './pin-record.ts';
 import type { ScheduleRecord } from './schedule-record.ts';
 import type { SnapshotState, SnapshotSet } from './snapshot-record.ts';
 
-export interface ClusterState extends SnapshotState {
+export interface ClusterState extends SnapshotState, PinState {
   /** The cluster format in use; see `cluster-format.ts`. */
   readonly format: number;
   /** Absent before `cluster.create` is applied. */
@@ -74,6 +75,8 @@ export const EMPTY_STATE: ClusterState = {
   snapshots: new Map(),
   lastSnapshot: 0,
   snapshotSteps: [],
+  pins: [],
+  claims: [],
 };
 
 /** The active job that loads the same; if there is none, the job of it that was created last. */
@@ -128,6 +131,8 @@ export function serializeState(state: ClusterState): string {
     ...(state.changes.revision > 0 && { changes: state.changes }),
     ...(state.mounts.size > 0 && { mounts: [...state.mounts.values()] }),
     ...(state.schedules.size > 0 && { schedules: [...state.schedules.values()] }),
+    ...(state.pins.length > 0 && { pins: state.pins }),
+    ...(state.claims.length > 0 && { claims: state.claims }),
     ...(state.lastRun > 0 && { lastRun: state.lastRun }),
     ...(state.lastSnapshot > 0 && {
       lastSnapshot: state.lastSnapshot,
@@ -156,6 +161,8 @@ export function parseState(serialized: string): ClusterState {
     mounts?: MountRecord[];
     schedules?: ScheduleRecord[];
     lastRun?: number;
+    pins?: PinState['pins'];
+    claims?: PinState['claims'];
     snapshots?: SnapshotSet[];
     lastSnapshot?: number;
     snapshotSteps?: ClusterState['snapshotSteps'];
@@ -178,6 +185,8 @@ export function parseState(serialized: string): ClusterState {
     mounts: new Map((raw.mounts ?? []).map((mount) => [mount.path, mount])),
     schedules: new Map((raw.schedules ?? []).map((schedule) => [schedule.id, schedule])),
     lastRun: raw.lastRun ?? 0,
+    pins: raw.pins ?? [],
+    claims: raw.claims ?? [],
     snapshots: new Map((raw.snapshots ?? []).map((set) => [set.root, set])),
     lastSnapshot: raw.lastSnapshot ?? 0,
     snapshotSteps: raw.snapshotSteps ?? [],

@@ -7,6 +7,7 @@ import type { WireError } from '../base/errors.ts';
 import type { ClusterId, JobId, PeerId, Term } from '../base/ids.ts';
 import type { RuleChanges } from '../base/path-rule.ts';
 import type { PlacementKind } from '../base/placement.ts';
+import type { PrincipalLimits } from '../base/principal-limits.ts';
 import type { ChangeGroup } from './changes.ts';
 import type { JobCheckpoint, RecordedSpec, RecordedState } from './job-record.ts';
 import type { Announcement } from './member.ts';
@@ -14,7 +15,12 @@ import type { MountChanges, MountRecord } from './mount-record.ts';
 import type { RunFailure, ScheduleRecord, ScheduleSettings } from './schedule-record.ts';
 import type { SnapshotHolder, SnapshotRecord } from './snapshot-record.ts';
 
-export type Command =
+export type Command = Change & {
+  /** The command is refused if it takes the principal beyond these. The proposer adds them. */
+  readonly limits?: PrincipalLimits & { readonly owner: string };
+};
+
+type Change =
   | {
       readonly kind: 'cluster.create';
       readonly clusterId: ClusterId;
@@ -55,8 +61,12 @@ export type Command =
       readonly jobId: JobId;
       readonly spec: RecordedSpec;
       readonly activeMaxCount: number;
+      /** Pins the paths until then, on the account of the job's owner. */
+      readonly keepUntilMs?: number;
       readonly atMs: number;
     }
+  /** The job will keep so many bytes from eviction: see `pin-record.ts`. */
+  | { readonly kind: 'job.claim'; readonly jobId: JobId; readonly run: number; readonly bytes: number }
   | {
       readonly kind: 'job.stop';
       readonly jobId: JobId;
@@ -155,7 +165,18 @@ export type Command =
       readonly by: string;
       readonly renewedAtMs?: number;
     }
-  | { readonly kind: 'rule.set'; readonly path: string; readonly changes: RuleChanges }
+  | { readonly kind: 'rule.set'; readonly path: string; readonly changes: RuleChanges;
+      /** Of the pin that it sets. */
+      readonly owner?: string }
+  | { readonly kind: 'pin.end'; readonly path: string; readonly owner: string }
+  | {
+      readonly kind: 'pin.measure';
+      readonly owner: string;
+      readonly sizes: readonly (readonly [path: string, bytes: number])[];
+      /** Jobs with claims that had ended before the caches were asked. */
+      readonly settled: readonly JobId[];
+      readonly maxKept?: number;
+    }
   /** Pins the path until a time. Null: takes back the pin whose time is over. */
   | {
       readonly kind: 'rule.keep';

@@ -23,10 +23,11 @@ export interface RecordedSpec extends Copies {
   readonly segmentSizeBytes?: number;
   /** False: all segments of a file are placed together. */
   readonly segmented?: boolean;
-  /** The load makes a snapshot of `path`, of which so many are kept, for that principal. */
+  /** The load makes a snapshot of `path`, of which so many are kept. */
   readonly snapshot?: true;
   readonly keepSnapshots?: number;
-  readonly madeBy?: string;
+  /** The principal on whose account the job runs. */
+  readonly owner?: string;
 }
 
 export type RecordedState =

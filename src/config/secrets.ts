@@ -1,8 +1,8 @@
 /** The secrets of a peer. They come from the environment or from files that the configuration names. */
 import { textOf } from '../base/text/saved-text.ts';
-import { AccessList } from '../access/access-list.ts';
+import type { AccessList } from '../access/access-list.ts';
 import { configInvalid, lowerFirst } from './sources/layer.ts';
-import { KEY_PAIR, parseAccessFile } from '../access/access-file.ts';
+import { KEY_PAIR, parseAccessList } from '../access/access-file.ts';
 import { readPrivateFile, readSecretFile } from './sources/files.ts';
 import { configSchema, type ParsedConfig } from './schema/schema.ts';
 
@@ -96,7 +96,7 @@ export async function readSecrets({
 
 /** Reads the file of `access.file`. @throws config_invalid with the line and the rule. */
 export async function readAccess(path: string): Promise<AccessList> {
-  return new AccessList(parseAccessFile(await readPrivateFile(path, 'access.file'), path));
+  return parseAccessList(await readPrivateFile(path, 'access.file'), path);
 }
 
 async function readSecret(

@@ -17,6 +17,8 @@ import { checkReach } from './peer-checks.ts';
 import type { ClusterParts } from '../member/cluster-parts.ts';
 import { gather } from '../base/peer-call.ts';
 import type { DoctorReport } from '../member/peer-calls.ts';
+import type { Principal } from '../access/principal.ts';
+import { checkTeams } from './team-checks.ts';
 
 /** For each group of checks. */
 const GROUP_MAX_MS = 6000;
@@ -31,6 +33,8 @@ export interface DoctorOptions extends Pick<
   /** Checks of this peer's own surroundings; the network is looked at besides. */
   readonly groups: readonly Group[];
   readonly schedules: () => readonly ScheduleStatus[];
+  /** Default: there is no access file. */
+  readonly principals?: () => readonly Principal[];
   readonly stalls: StallWatch;
   readonly clock: Clock;
 }
@@ -70,7 +74,7 @@ export class NodeDoctorService implements DoctorService {
     ]);
     return {
       atMs: clock.wallMs(),
-      cluster: [...checkCluster(view, offsets), ...checkSchedules(this.#options.schedules())],
+      cluster: [...checkCluster(view, offsets), ...checkSchedules(this.#options.schedules()), ...checkTeams(this.#options.principals?.() ?? [], state.current.pins)],
       peers: [...responses].map(([id, checks]) => ({ peerId: id, address: addressOf(id), checks })),
       unanswered: failed,
     };

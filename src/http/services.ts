@@ -149,7 +149,9 @@ export interface CacheService {
   /** The rules that apply to a path. */
   rulesFor(path: string): readonly PathRule[];
   /** Null if the rule has no fields left. @throws path_not_mounted, conflict, no_leader */
-  setRule(path: string, changes: RuleChanges): Promise<PathRule | null>;
+  setRule(path: string, changes: RuleChanges, owner?: string): Promise<PathRule | null>;
+  /** Ends the pin that a load of the principal has set. @returns undefined if there is no such pin */
+  endPin(path: string, owner: string): Promise<PathRule | null | undefined>;
 }
 
 /** The last changes that clients made at any peer, oldest first. */

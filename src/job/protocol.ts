@@ -6,7 +6,7 @@
  * knows.
  */
 import type { Bottleneck } from '../base/bottleneck.ts';
-import { WEIGHTS } from '../base/fair-queue.ts';
+import { WEIGHTS, type Share } from '../base/fair-queue.ts';
 import type { Copies } from '../base/copies.ts';
 import type { CombinableSum, HashAlgorithm } from '../base/checksums/crc-combine.ts';
 import type { WireError } from '../base/errors.ts';
@@ -98,6 +98,8 @@ export interface TaskOptions extends Copies {
   readonly bandwidthBps?: number;
   /** Default: medium. */
   readonly priority?: keyof typeof WEIGHTS;
+  /** On whose account the job runs. */
+  readonly principal?: string;
   /**
    * When a fetch of at least this size begins, the owner reports it, so that others can follow it.
    * Absent: no fetch is followed.
@@ -246,9 +248,10 @@ export interface LeaderTransport {
   sendResults(to: PeerId, frame: ResultFrame): Promise<void>;
 }
 
-/** The share that a job gets of an owner, beside other jobs. */
-export function weightOf({ priority = 'medium' }: TaskOptions): number {
-  return WEIGHTS[priority];
+/** The share that a job gets of an owner. The jobs of one principal and priority have one together. */
+export function shareOf(jobId: JobId, { priority = 'medium', principal }: TaskOptions): Share {
+  const id = principal === undefined ? jobId : `${principal} ${priority}`;
+  return { id, weight: WEIGHTS[priority] };
 }
 
 /** The key of an owner's leases for one pass. */

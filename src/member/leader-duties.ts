@@ -277,8 +277,13 @@ export class LeaderDuties {
   async #endKeeping(): Promise<void> {
     const { clock, state, commit } = this.#options;
     const atMs = clock.wallMs();
-    for (const { path, keepUntilMs = Infinity } of state().rules.values()) {
-      if (keepUntilMs <= atMs) await commit({ kind: 'rule.keep', path, untilMs: null, atMs });
+    const { rules, pins } = state();
+    const over = [
+      ...[...rules.values()].filter(({ keepUntilMs = Infinity }) => keepUntilMs <= atMs),
+      ...pins.filter(({ untilMs = Infinity }) => untilMs <= atMs),
+    ];
+    for (const path of new Set(over.map((each) => each.path))) {
+      await commit({ kind: 'rule.keep', path, untilMs: null, atMs });
     }
   }
 

@@ -19,6 +19,7 @@ import type { FileRecord, ScanRequest } from '../cache/file-catalog.ts';
 import type { CacheUsage, SegmentCheck, SegmentKey } from '../cache/segment-store.ts';
 import type { VersionName } from '../cache/index/open-reads.ts';
 import type { ReplacedReport } from '../cached/versions/dead-versions.ts';
+import type { SpaceByRule } from '../cached/usage/pin-meter.ts';
 import type { FreedAmounts, FreeStatus } from '../cached/report.ts';
 import type { WriteBegin, WriteEnd, WriteNote } from '../cached/written-names.ts';
 import type { PlacementKind } from '../base/placement.ts';
@@ -120,6 +121,9 @@ export const PEER_CALLS = {
   isLoading: call<SegmentKey, boolean>('segments.loading', 2000),
   freed: call<{ number: number }, FreedAmounts>('cache.freed', WHOLE_CACHE_MS),
   freeStatus: call<{ path: string }, FreeStatus | undefined>('cache.freeStatus', 3000),
+
+  // Usage
+  spaceByRule: call<null, SpaceByRule>('usage.spaceByRule', 2000),
 
   // Changes of files
   /** The leader responds when the group is committed, and every current peer has applied it. */

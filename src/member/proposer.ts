@@ -4,10 +4,12 @@
  * been lost is repeated.
  *
  * A command that needs a newer cluster format is appended only when every member reads that format.
+ * A command on the account of a principal gets the limits that this peer knows, or else those of the leader.
  */
 import { sleep, type Clock } from '../base/clock.ts';
 import { fromWireError, RingloadError, toRingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
+import type { LimitsOf } from '../base/principal-limits.ts';
 import { areZonesDue } from '../cluster/apply-member.ts';
 import {
   FIRST_FORMAT,
@@ -19,6 +21,8 @@ import {
 import type { ClusterState } from '../cluster/cluster-state.ts';
 import type { Command, CommandOf, CommandResult } from '../cluster/commands.ts';
 import { presentIds } from '../cluster/member.ts';
+import { accountOf } from '../cluster/owner-limits.ts';
+import { OWNERS_FORMAT } from '../cluster/pin-record.ts';
 import { checkRoom } from '../cluster/state-limits.ts';
 import type { Consensus } from '../raft/consensus.ts';
 import { JoinPace } from './entering/join-pace.ts';
@@ -41,6 +45,8 @@ export interface ProposerOptions {
   readonly leader: () => PeerId | undefined;
   readonly self: PeerId;
   readonly state: () => ClusterState;
+  /** Absent: no principal has limits. */
+  readonly limitsOf?: LimitsOf;
 }
 
 export class Proposer {
@@ -62,7 +68,8 @@ export class Proposer {
    * @throws the error that applying it gave; no_leader, with the detail `logFull` when the leader takes no
    *   more commands for the moment; conflict when some member is too old for it
    */
-  async commit(command: Command, deadlineMs = COMMIT_DEADLINE_MS): Promise<unknown> {
+  async commit(given: Command, deadlineMs = COMMIT_DEADLINE_MS): Promise<unknown> {
+    const command = this.#limited(given);
     const { clock } = this.#options;
     const untilMs = clock.nowMs() + deadlineMs;
     for (;;) {
@@ -100,6 +107,20 @@ export class Proposer {
     if (!mayUseFormat(this.#options.state(), format)) throw this.#tooOld(format);
   }
 
+  readonly limitsOf: LimitsOf = (name) => this.#options.limitsOf?.(name);
+
+  /** Beside older members a pin has no owner. @throws conflict then, if the principal has limits */
+  mayOwnPins(owner: string): boolean {
+    if (this.limitsOf(owner)) this.requireFormat(OWNERS_FORMAT);
+    return mayUseFormat(this.#options.state(), OWNERS_FORMAT);
+  }
+
+  #limited(command: Command): Command {
+    const owner = command.limits ? undefined : accountOf(this.#options.state(), command);
+    const limits = owner !== undefined && this.limitsOf(owner);
+    return limits ? { ...command, limits: { owner, ...limits } } : command;
+  }
+
   #attempt(command: Command, leftMs: number): Promise<CommandResult> {
     const { leader, self, calls } = this.#options;
     const to = leader();
@@ -114,14 +135,15 @@ export class Proposer {
   }
 
   async #propose(
-    command: Command,
+    given: Command,
     format: number,
     deadlineMs = this.#options.calls.propose.deadlineMs,
   ): Promise<CommandResult> {
     const { state } = this.#options;
+    const command = this.#limited(given);
     // First, so that no peer of a second zone comes up, and no load begins, under the old placement.
     if (areZonesDue(state())) await this.#placeByZone();
-    await this.#useFormat(format, deadlineMs);
+    await this.#useFormat(command.limits ? Math.max(format, OWNERS_FORMAT) : format, deadlineMs);
     if (command.kind === 'cache.freed') return this.#appendFreed(command, deadlineMs);
     const result = await this.#append(command, deadlineMs);
     if (areZonesDue(state())) void this.#placeByZone();

@@ -23,13 +23,15 @@ import type { RulesInForce } from '../cluster/rule-book.ts';
 import type { FileService } from '../files/door.ts';
 import { isSpace } from '../snapshots/spaces.ts';
 import { isAtOrBelow } from '../ufs/path.ts';
+import type { CommandOf } from '../cluster/commands.ts';
+import { catchUp } from './catch-up.ts';
 
 /** Longest time to wait until this peer has applied the change that the leader committed. */
 const APPLY_WAIT_MS = 2000;
 
 export interface CachedPathOptions extends Pick<
   ClusterParts,
-  'self' | 'calls' | 'state' | 'proposer' | 'ring'
+  'self' | 'calls' | 'state' | 'proposer' | 'ring' | 'consensus' | 'leader'
 > {
   readonly rules: RulesInForce;
   readonly readLink: ReadLink;
@@ -139,10 +141,23 @@ export class NodeCacheService implements CacheService {
     return this.rules().filter((rule) => isAtOrBelow(rule.path, path));
   }
 
-  async setRule(path: string, changes: RuleChanges): Promise<PathRule | null> {
-    const { proposer, stores, state, clock } = this.#options;
+  async setRule(path: string, changes: RuleChanges, owner?: string): Promise<PathRule | null> {
+    const { proposer, stores } = this.#options;
     stores.storeOf(path);
-    const command = { kind: 'rule.set', path, changes } as const;
+    const isOwned = changes.pinned === true && owner !== undefined && proposer.mayOwnPins(owner);
+    return this.#changeRule({ kind: 'rule.set', path, changes, ...(isOwned && { owner }) });
+  }
+
+  async endPin(path: string, owner: string): Promise<PathRule | null | undefined> {
+    await catchUp(this.#options);
+    const own = this.#options.state.current.pins.filter((pin) => pin.owner === owner);
+    if (!own.some((pin) => pin.path === path && pin.untilMs !== undefined)) return undefined;
+    return this.#changeRule({ kind: 'pin.end', path, owner });
+  }
+
+  async #changeRule(command: CommandOf<'rule.set' | 'pin.end'>): Promise<PathRule | null> {
+    const { proposer, state, clock } = this.#options;
+    const { path } = command;
     const { rule } = (await proposer.commit(command)) as {
       rule: PathRule | null;
     };

@@ -67,13 +67,15 @@ export class NodeJobService implements JobService {
     if (parsed) await parsed;
     const { proposer, clock, activeMaxCount, newJobId } = this.#options;
     const { keepMs, ...submitted } = checked;
+    const isOwned = keepMs !== undefined && spec.owner !== undefined && proposer.mayOwnPins(spec.owner);
     // Before the load, so that nothing of it is evicted while it runs.
-    if (keepMs !== undefined) await this.#keep(checked.paths ?? [checked.path], keepMs);
+    if (keepMs !== undefined && !isOwned) await this.#keep(checked.paths ?? [checked.path], keepMs);
     const command = {
       kind: 'job.submit',
       jobId: newJobId(),
       spec: submitted,
       activeMaxCount,
+      ...(isOwned && { keepUntilMs: clock.wallMs() + keepMs }),
       atMs: clock.wallMs(),
     } as const;
     const result = (await proposer.commit(command)) as SubmitResult;

@@ -31,6 +31,7 @@ export class NodeScheduleService implements ScheduleService {
     this.#preflight = new JobPreflight(options);
     this.#scheduler = new Scheduler({
       ...options,
+      limitsOf: options.proposer.limitsOf,
       prepare: (schedule) => this.#prepare(schedule),
       commit: (command) => options.proposer.commitAsLeader(command),
     });

@@ -90,7 +90,7 @@ test('snapshot state: a principal pushes out only its own snapshots', (t) => {
   const world = new Snapshots().found('p1').publish('a');
   const ofOther = (id: string): CommandOf<'job.submit'> => {
     const load = world.load(id);
-    return { ...load, spec: { ...load.spec, keepSnapshots: 1, madeBy: 'other' } };
+    return { ...load, spec: { ...load.spec, keepSnapshots: 1, owner: 'other' } };
   };
   const { id } = currentOf(world.set);
   const holder = { name: 'host', by: 'other', leaseMs: 1000, renewedAtMs: 1 };

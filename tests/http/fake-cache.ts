@@ -83,6 +83,10 @@ export class FakeCache implements CacheService {
     return this.rules().filter((rule) => isAtOrBelow(rule.path, path));
   }
 
+  endPin(): Promise<undefined> {
+    return Promise.resolve(undefined);
+  }
+
   setRule(path: string, changes: RuleChanges): Promise<PathRule | null> {
     if (path.startsWith('s3://other'))
       throw new RingloadError('path_not_mounted', `${path} lies outside every mount`);

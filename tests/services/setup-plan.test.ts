@@ -215,12 +215,12 @@ test('setup: a schedule of snapshots keeps its maker, and its pause until it is 
   t.is(formatNeededBy(command), 6);
   world.value(command);
   const exported = setupOf(world.state);
-  t.deepEqual(exported.schedules, [{ ...entry, madeBy: 'ann' }]);
+  t.deepEqual(exported.schedules, [{ ...entry, owner: 'ann' }]);
   const empty = new World().found('a');
   applied(empty, exported);
   t.deepEqual(setupOf(empty.state), exported);
-  t.deepEqual(plan({ madeBy: 'bob' }, 'ann')[0]?.change.fields, ['madeBy']);
-  t.throws(() => plan({ madeBy: 7 }, 'ann'), { message: /madeBy.*name of a principal/ });
+  t.deepEqual(plan({ owner: 'bob' }, 'ann')[0]?.change.fields, ['owner']);
+  t.throws(() => plan({ owner: 7 }, 'ann'), { message: /owner.*name of a principal/ });
 
   const schedules = new Map(
     [...world.state.schedules].map(([id, each]) => [id, { ...each, isPaused: true as const }]),
@@ -230,7 +230,7 @@ test('setup: a schedule of snapshots keeps its maker, and its pause until it is 
   t.deepEqual(plan({}, 'bob', paused), []);
   const { state } = apply(paused, plan({ every: '2h' }, 'bob', paused)[0]!.command);
   t.deepEqual(
-    [...state.schedules.values()].map(({ isPaused, spec }) => [isPaused, spec.madeBy]),
+    [...state.schedules.values()].map(({ isPaused, spec }) => [isPaused, spec.owner]),
     [[undefined, 'ann']],
   );
 });

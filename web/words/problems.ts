@@ -20,6 +20,10 @@ const MEANINGS: Readonly<Partial<Record<ErrorCode | 'unreachable', Meaning>>> = 
     help: 'Ask an operator for another role or path.',
   },
   invalid_argument: { title: 'The request is not right' },
+  limit_exceeded: {
+    title: 'This exceeds a limit of your team',
+    help: 'The page Usage shows what counts toward it. Unpin or remove something, or ask an operator.',
+  },
   no_leader: { title: 'There is no leader at the moment', help: AGAIN },
   not_found: { title: 'There is nothing with this name' },
   overloaded: { title: 'This peer has much to do', help: AGAIN },

@@ -430,6 +430,11 @@ export class FileSegmentStore implements SegmentStore {
     return serving.reduce((sum, { configuredBytes }) => sum + configuredBytes, 0);
   }
 
+  /** Bytes by the group of their paths (see `retention.ts`). */
+  spaceByGroup(): ReadonlyMap<string, number> {
+    return this.#parts.table.spaceByGroup();
+  }
+
   usage(): CacheUsage {
     const { table, counters, directories } = this.#parts;
     return {

@@ -9,6 +9,7 @@ import { exists, readPrivateFile } from '../../config/sources/files.ts';
 import type { CliContext } from '../context.ts';
 import { systemWords } from '../format.ts';
 import type { CommandInput } from '../input.ts';
+import { LIMIT_NAMES, parseLimit } from '../../base/principal-limits.ts';
 
 const TOKEN_BYTES = 32;
 const KEY_ID_BYTES = 9;
@@ -59,7 +60,7 @@ async function add(
   return { file };
 }
 
-function credentialOf(input: CommandInput): Pick<Credential, 'name' | 'role' | 'paths'> {
+function credentialOf(input: CommandInput): Pick<Credential, 'name' | 'role' | 'paths' | 'limits'> {
   const name = input.argument(0);
   const text = input.text('role');
   const role = ROLES.find((known) => known === text?.toLowerCase());
@@ -73,7 +74,12 @@ function credentialOf(input: CommandInput): Pick<Credential, 'name' | 'role' | '
       throw invalidArgument(`--path: ${toRingloadError(thrown).message}`);
     }
   });
-  return { name, paths, ...(role !== undefined && { role }) };
+  const limits = LIMIT_NAMES.flatMap((limit) => {
+    const given = input.text(limit);
+    const flag = `--max-${limit.slice('max'.length).toLowerCase()}`;
+    return given === undefined ? [] : [[limit, parseLimit(limit, given, flag)] as const];
+  });
+  return { name, paths, limits: Object.fromEntries(limits), ...(role !== undefined && { role }) };
 }
 
 /** A peer that reads the file meanwhile gets the old or the new text. Mode and owner stay. */

@@ -240,7 +240,7 @@ function ruleTable(rules: readonly RuleAnswer[]): string[] {
 }
 
 function pinnedText(isPinned = false, untilMs?: number): string {
-  if (untilMs !== undefined) return `until ${formatTime(untilMs)}`;
+  if (untilMs !== undefined) return isPinned ? `until ${formatTime(untilMs)}` : 'lifted';
   return isPinned ? 'yes' : '-';
 }
 

@@ -70,6 +70,9 @@ const OPTIONS: readonly OptionSpec[] = [
     description: 'only this path and what lies below it; may be repeated (default: all paths)',
     repeatable: true,
   },
+  { flags: '--max-kept <size>', description: 'most bytes in its pins and snapshots, with all copies; or none' },
+  { flags: '--max-jobs <count>', description: 'most jobs that run or wait; or none' },
+  { flags: '--max-schedules <count>', description: 'most schedules; or none' },
   {
     flags: '--file <file>',
     description: 'access file to change or create (also: RINGLOAD_ACCESS_FILE)',

@@ -1,13 +1,13 @@
 /** The caches as one caller may use them. */
-import { mayUse } from '../../access/principal.ts';
-import type { PathRule } from '../../base/path-rule.ts';
+import { ANYONE, mayUse } from '../../access/principal.ts';
+import type { PathRule, RuleChanges } from '../../base/path-rule.ts';
 import type { FreeStatus } from '../../cached/report.ts';
 import { adminPinsOf } from '../../cluster/rule-book.ts';
 import type { CacheService, CheckRequest, FreeRequest } from '../services.ts';
 import { requireAdmin, requirePath, type Use } from './use.ts';
 import type { CallerSnapshots } from './caller-snapshots.ts';
 
-export class CallerCache implements CacheService {
+export class CallerCache implements Omit<CacheService, 'endPin'> {
   readonly #cache: CacheService;
   readonly #use: Use;
   readonly #snapshots: CallerSnapshots;
@@ -72,10 +72,17 @@ export class CallerCache implements CacheService {
     return this.#cache.rulesFor(path);
   }
 
-  async setRule(...request: Parameters<CacheService['setRule']>): Promise<PathRule | null> {
-    const [path, changes] = request;
+  async setRule(path: string, changes: RuleChanges): Promise<PathRule | null> {
+    const { caller } = this.#use;
+    const isUnpin = changes.pinned === null && Object.keys(changes).length === 1;
+    if (!isUnpin) requireAdmin(this.#use, 'change a rule');
     requirePath(this.#use, path);
-    const rule = await this.#cache.setRule(path, changes);
+    // The role load may end the pins of its own loads.
+    let rule = caller.role === 'admin' ? undefined : await this.#cache.endPin(path, caller.name);
+    if (rule === undefined) {
+      requireAdmin(this.#use, `unpin ${path}, which none of its loads has pinned`);
+      rule = await this.#cache.setRule(path, changes, caller === ANYONE ? undefined : caller.name);
+    }
     this.#use.note({ action: 'rule', subject: path, details: JSON.stringify(changes) });
     return rule;
   }

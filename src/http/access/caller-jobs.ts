@@ -3,7 +3,7 @@
  * but these; any other job does not exist for it. A load by index file belongs to the path of that file.
  * An alias names the newest job that the caller sees, so nobody can take over the alias of another.
  */
-import { mayUse, messageFor, textFor } from '../../access/principal.ts';
+import { ANYONE, mayUse, messageFor, textFor } from '../../access/principal.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { formatExactDuration } from '../../base/units.ts';
 import { refText, type JobRef } from '../../cluster/job-record.ts';
@@ -102,7 +102,7 @@ export class CallerJobs implements JobService {
   async #requireMaker(ref: JobRef): Promise<void> {
     const { name, role } = this.#use.caller;
     const job = role === 'admin' ? undefined : await this.#jobs.status(ref);
-    const maker = job?.spec.madeBy ?? name;
+    const maker = (job?.spec.snapshot && job.spec.owner) ?? name;
     if (maker !== name) requireAdmin(this.#use, `retry a load that makes a snapshot for ${maker}`);
   }
 
@@ -244,7 +244,8 @@ async function specFor(use: Use, spec: JobSpec): Promise<JobSpec> {
   for (const path of roots) await use.links.require({ path });
   // An index file may list any path of the caller.
   const limit = await use.links.limit(spec.index ? undefined : roots);
-  return { ...spec, ...limit, ...(spec.snapshot && { madeBy: use.caller.name }) };
+  const isOwned = use.caller !== ANYONE || spec.snapshot;
+  return { ...spec, ...limit, ...(isOwned && { owner: use.caller.name }) };
 }
 
 /** Others may see the job, and must not learn the paths of who submitted it. */

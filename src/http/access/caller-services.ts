@@ -31,7 +31,8 @@ export type GuardedServices = Omit<
   'limits' | 'health' | 'metrics' | 'waits' | 'resolveLinks' | 'pathOfBucket' | 'write'
 >;
 
-export type CallerServices = Omit<GuardedServices, 'snapshots'> & {
+export type CallerServices = Omit<GuardedServices, 'snapshots' | 'cache'> & {
+  readonly cache: CallerCache;
   readonly files: PermittedFiles;
   readonly snapshots: CallerSnapshots;
 };

@@ -66,8 +66,8 @@ export const CACHE_ROUTES = [
   }),
 
   route('POST /v1/cache/rules', {
-    role: 'admin',
-    summary: "Change a path's cache rule. null removes a field; a rule without fields is deleted",
+    role: 'load',
+    summary: "Change a path's cache rule, with the role admin. null removes a field; a rule without fields is deleted. The role load may unpin what its own loads have pinned",
     body: fields(schemas.ruleChange, {
       path,
       pinned: z.boolean('must be true, false or null').nullish(),

@@ -171,7 +171,7 @@ export const jobSpec = named('JobSpec', {
   snapshot: optional(flag),
   keepSnapshots: optional(count),
   when: optional(text),
-  madeBy: optional(text, 'the principal that asks for the snapshot'),
+  owner: optional(text, 'the principal that has submitted it'),
   fileFilterRegex: optional(text),
   include: optional(listOf(text)),
   exclude: optional(listOf(text)),

@@ -1,6 +1,6 @@
 /**
  * Runs on the leader and keeps one driver for each job that has a place to run. A driver stops when
- * the run ends, when the job gives way to one of a higher priority, or when another peer leads.
+ * the run ends, when the job gives way to another one (`job-queue.ts`), or when another peer leads.
  */
 import type { Timer } from '../../base/clock.ts';
 import { toRingloadError, RingloadError } from '../../base/errors.ts';
@@ -16,15 +16,19 @@ import type { ResultFrame } from '../protocol.ts';
 import { queueOf, type JobQueue } from './job-queue.ts';
 import type { RunListings } from './runs/run-listings.ts';
 import type { JobSpec } from '../spec/spec.ts';
+import type { LimitsOf } from '../../base/principal-limits.ts';
+import { claimOf } from './kept-claim.ts';
 
 export interface CoordinatorOptions extends Omit<
   DriverOptions,
-  'start' | 'failures' | 'onGiveUp' | 'listing'
+  'start' | 'failures' | 'onGiveUp' | 'listing' | 'claim'
 > {
   /** Absent: each job of a schedule looks at every file. */
   readonly listings?: RunListings;
   readonly failuresOf: (jobId: JobId) => FailureSink;
   readonly limits: RunLimits;
+  /** Absent: no principal has limits. */
+  readonly limitsOf?: LimitsOf;
   /** Number of jobs that may run at once. Further jobs wait in the queue. */
   readonly runningMaxCount: number;
 }
@@ -155,7 +159,7 @@ export class Coordinator {
     const placement = this.#placement;
     if (term === undefined || !placement) return;
     const spec = record.spec as JobSpec;
-    const { limits } = this.#options;
+    const { limits, limitsOf } = this.#options;
     const stretch = Math.max(1, placement.memberCount / CHECKPOINT_MEMBER_COUNT);
     const logger = this.#options.logger.child({ job: record.id });
     try {
@@ -177,6 +181,7 @@ export class Coordinator {
           firstTaskId: 1 + this.#driverCount++ * TASK_IDS_PER_DRIVER,
           ...(record.lastFree !== undefined && { lastFree: record.lastFree }),
         },
+        claim: () => this.#state && limitsOf && claimOf(this.#state, { jobId: record.id, run: record.run }, limitsOf),
         onGiveUp: (error) => {
           this.#restart(record, term, error);
         },

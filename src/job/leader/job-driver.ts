@@ -58,6 +58,8 @@ export interface DriverOptions {
   readonly listing?: RunListing | undefined;
   /** Where files that the store has deleted are removed. Absent: they stay. */
   readonly caches?: Caches;
+  /** Gives what makes the claim for a page, if the job has to claim what it keeps. */
+  readonly claim?: () => ((listedBytes: number) => Command) | undefined;
   /** Called when peers that are not the owners hold copies, which repair has to move later. */
   readonly onDisplaced?: () => void;
   /** Called when the driver stops without a verdict: it was deposed, or its own state is broken. */
@@ -269,10 +271,23 @@ export class JobDriver {
       const list = this.#lister.next.bind(this.#lister);
       const page = await (listing?.next(after, limit, list) ?? list(after, limit));
       this.#isListing = false;
+      const claim = this.#options.claim?.();
+      if (claim) await this.#claim(claim, page.objects);
       this.#dispatch({ kind: 'page', page });
     } catch (thrown) {
       this.#listFailed(thrown);
     }
+  }
+
+  /** @throws limit_exceeded */
+  async #claim(claim: (bytes: number) => Command, objects: readonly UfsObject[]): Promise<void> {
+    const { start, commit } = this.#options;
+    const sizes = objects.map((object) => (start.accepts(object) ? object.sizeBytes : 0));
+    const listedBytes = sizes.reduce((sum, bytes) => sum + bytes, this.#run.listedBytes);
+    await commit(claim(listedBytes)).catch((thrown: unknown) => {
+      if (toRingloadError(thrown).code === 'limit_exceeded') throw thrown;
+      this.#giveUp(thrown);
+    });
   }
 
   async #listAgain({ expected }: Extract<RunEffect, { kind: 'list-again' }>): Promise<void> {

@@ -109,6 +109,10 @@ export class JobRun implements RunView {
     if (!this.#lastPassCounters) return live;
     return withWorkOf(countersFrom(this.#lastPassCounters), live);
   }
+  /** Of this pass, settled or not. */
+  get listedBytes(): number {
+    return this.#pass.window.listedBytes;
+  }
   get retryQueueLength(): number {
     return this.#pass.retryQueueLength;
   }

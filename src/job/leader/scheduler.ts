@@ -20,6 +20,8 @@ import { mountOf } from '../../ufs/path.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import { TaskSignals } from '../task-signals.ts';
 import { isStillCurrent, type RunCheckOptions } from './run-check.ts';
+import type { LimitsOf } from '../../base/principal-limits.ts';
+import { activeJobsOf } from '../../cluster/owner-limits.ts';
 
 export interface SchedulerOptions extends RunCheckOptions {
   /** True once this peer leads and has applied all that was committed before. */
@@ -30,6 +32,8 @@ export interface SchedulerOptions extends RunCheckOptions {
   readonly prepare: (schedule: Schedule) => Promise<JobSpec>;
   readonly newJobId: () => JobId;
   readonly activeMaxCount: number;
+  /** Absent: no principal has limits. */
+  readonly limitsOf?: LimitsOf;
   /** Called when the job of a run is committed. */
   readonly onJob?: (spec: JobSpec) => void;
 }
@@ -119,10 +123,14 @@ export class Scheduler {
     return end.atMs + everyMs;
   }
 
-  /** Also while a job that a user has submitted loads the same. */
+  /** Also while a job that a user has submitted loads the same, and while its owner may have no further job. */
   #isBusy({ id, spec, isPaused }: Schedule): boolean {
     if (isPaused) return true;
-    const job = newestJobOf(this.#options.state(), spec);
+    const { state, limitsOf } = this.#options;
+    const { owner } = spec;
+    const maxJobs = owner === undefined ? undefined : limitsOf?.(owner)?.maxJobs;
+    if (maxJobs !== undefined && activeJobsOf(state(), owner ?? '').length >= maxJobs) return true;
+    const job = newestJobOf(state(), spec);
     return this.#checks.has(id) || (job !== undefined && isActiveState(job.state));
   }
 

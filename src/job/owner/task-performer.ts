@@ -28,7 +28,7 @@ import { checkValidatorKept, lacksValidator } from '../../ufs/validators.ts';
 import {
   leaseOf,
   METADATA_ONLY_INDEX,
-  weightOf,
+  shareOf,
   type PassRef,
   type Task,
   type TaskBatch,
@@ -379,7 +379,7 @@ export class TaskPerformer {
       follows: task.follows,
       isChained: task.isChained,
       onBegun: isFollowed ? onBegun.bind(undefined, task) : undefined,
-      share: { id: jobId, weight: weightOf(options) },
+      share: shareOf(jobId, options),
       bandwidthBps,
       bandwidthGroup: bandwidthBps === undefined ? undefined : jobId,
       task,

@@ -1,7 +1,7 @@
 /**
  * The tasks of all jobs on an owner: those that wait, and the places of those that run (`intake.ts`).
  *
- * Jobs share the places by priority. A job may always use its share, also while others still use more than
+ * Jobs share the places by priority and principal (`shareOf`). A job may always use its share, also while others still use more than
  * theirs, so it does not wait for their tasks to end. A job with a limit of bandwidth runs what it can
  * receive in a second, and takes nobody's place. Under a set `load.concurrency`, the jobs whose limits
  * make their tasks long leave a part of that bound free.
@@ -15,7 +15,8 @@
 import { isSmallObject } from '../../data/load-request.ts';
 import { UrgentFirst } from '../fifo.ts';
 import type { JobId, PeerId } from '../../base/ids.ts';
-import { weightOf, type PassRef, type Task, type TaskBatch } from '../protocol.ts';
+import { COMMON_SHARE, type Share } from '../../base/fair-queue.ts';
+import { shareOf, type PassRef, type Task, type TaskBatch } from '../protocol.ts';
 import type { TaskSignals } from '../task-signals.ts';
 import { FULL_SEGMENT_BYTES, type Intake, type Room } from './intake.ts';
 import type { ResultOutbox } from './result-outbox.ts';
@@ -105,6 +106,8 @@ interface Use {
 /** The tasks of one job. */
 interface Line extends Use {
   readonly waiting: UrgentFirst<QueuedTask>;
+  share: Share;
+  /** Its part of the share's weight. */
   weight: number;
   bandwidthBps: number | undefined;
 }
@@ -130,11 +133,11 @@ class Places {
     const { jobId, options } = queued.batch;
     let line = this.#lines.get(jobId);
     if (!line) {
-      line = { waiting: new UrgentFirst(), count: 0, bytes: 0, weight: 0, bandwidthBps: undefined };
+      line = { waiting: new UrgentFirst(), count: 0, bytes: 0, share: COMMON_SHARE, weight: 0, bandwidthBps: undefined };
       this.#lines.set(jobId, line);
     }
     // A job that is resumed may have other options.
-    line.weight = weightOf(options);
+    line.share = shareOf(jobId, options);
     line.bandwidthBps = options.bandwidthBps;
     line.waiting.push(queued, queued.task.copy);
   }
@@ -172,6 +175,7 @@ class Places {
       if (line.count === 0 && !nextOf(line)) this.#lines.delete(jobId);
     }
     if (this.#lines.size === 0) return;
+    this.#divideShares();
     const { room, most } = this.#intake;
     for (let turn = this.#nextTurn(room); turn; turn = this.#nextTurn(room)) {
       const { line, first, own } = turn;
@@ -194,6 +198,16 @@ class Places {
         tasks.push(next.task);
       }
       this.#run(order, batch, tasks);
+    }
+  }
+
+  #divideShares(): void {
+    const counts = new Map<string, number>();
+    for (const { share, bandwidthBps } of this.#lines.values()) {
+      if (bandwidthBps === undefined) counts.set(share.id, (counts.get(share.id) ?? 0) + 1);
+    }
+    for (const line of this.#lines.values()) {
+      line.weight = line.share.weight / (counts.get(line.share.id) ?? 1);
     }
   }
 

@@ -48,8 +48,8 @@ export interface JobSpec extends Copies {
   readonly keepSnapshots?: number;
   /** The snapshot waits until the store has this file. Relative to the path. */
   readonly when?: string;
-  /** The principal that asks for the snapshot. Clients do not send it. */
-  readonly madeBy?: string;
+  /** The principal that has submitted the job. Clients do not send it. */
+  readonly owner?: string;
   /** Start before the listing ends; the total stays unknown until then. */
   readonly partialListing: boolean;
   /** RE2 pattern that a file's last path component must match fully. */

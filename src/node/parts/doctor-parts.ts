@@ -24,7 +24,7 @@ interface Context extends Wiring {
   };
 }
 
-export function openDoctor({ loaded, local, cluster, troubles, services }: Context): DoctorService {
+export function openDoctor({ loaded, local, cluster, access, troubles, services }: Context): DoctorService {
   const { clock, store, stores, health, mounted } = local;
   const { dataDir } = loaded.config.peer;
   const checkReadiness = (): readonly CheckResult[] => [
@@ -39,6 +39,7 @@ export function openDoctor({ loaded, local, cluster, troubles, services }: Conte
     ...cluster,
     cluster: services.cluster,
     schedules: () => services.schedules.known(),
+    principals: () => access.list?.principals ?? [],
     stalls: local.stalls,
     clock,
     groups: [

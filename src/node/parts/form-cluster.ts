@@ -39,6 +39,7 @@ import {
   DuplicateIdWatch,
 } from '../../member/duplicate-id-watch.ts';
 import type { ClusterParts } from '../../member/cluster-parts.ts';
+import type { AccessWatch } from '../../access/io/access-watch.ts';
 
 /** Rules that decide which peers may connect. */
 export interface LinkRules {
@@ -64,6 +65,8 @@ export interface FormOptions extends EnterOptions {
   /** Must be new. */
   readonly state: ReplicatedState;
   readonly closer: Closer;
+  /** Absent: no principal has limits. */
+  readonly access?: Pick<AccessWatch, 'list'>;
   /** Characters of the cluster state in one message of a snapshot. Default 512 Ki. */
   readonly snapshotPieceMaxChars?: number;
 }
@@ -166,7 +169,7 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
     clock,
     logger,
   };
-  const proposer = new Proposer({ ...shared, consensus, self });
+  const proposer = new Proposer({ ...shared, consensus, self, limitsOf: (name) => options.access?.list?.limitsOf(name) });
   admitJoiners({ ...shared, proposer });
   // These bring members back together: after a move to other addresses, and after a lost disk.
   const search = new MemberSearch({

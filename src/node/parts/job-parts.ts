@@ -121,6 +121,7 @@ export function openJobParts(context: Context): {
     commit,
     failuresOf: context.failuresOf,
     limits: context.limits.run,
+    limitsOf: proposer.limitsOf,
     runningMaxCount: config.load.maxRunningJobs,
     onDisplaced: () => {
       duties.disturbPlacement();

@@ -55,6 +55,7 @@ import type { Wiring } from './cluster-parts.ts';
 import { NodeSnapshotService } from '../../services/snapshot-service.ts';
 import type { OpenSnapshotParts } from './snapshot-parts.ts';
 import { snapshotSetAt } from '../../cluster/snapshot-record.ts';
+import { openPinMeter } from './usage-parts.ts';
 
 interface Context extends Wiring {
   readonly listings: RunListings;
@@ -92,6 +93,7 @@ export function openServices(context: Context): Services {
   const rules = new RulesInForce(readState, () => local.mounted.inForce);
   const book = () => rules.book;
   closer.own('retention', new RetentionKeeper({ store, state, book, share, clock, logger }));
+  openPinMeter(context, () => context.coordinator.isLeading);
   const reads = openReadParts(context, rules);
   const { files } = reads;
   const isCached = async (root: string): Promise<boolean> =>

@@ -1,6 +1,7 @@
-/** Opens the book of reads, and keeps its paths current. */
+/** Opens what knows who uses the caches: the book of reads, and the meter of pins. */
 import { ReadBook } from '../../cached/usage/read-book.ts';
 import { namedPaths } from '../../cached/usage/named-paths.ts';
+import { PinMeter } from '../../cached/usage/pin-meter.ts';
 import type { Wiring } from './cluster-parts.ts';
 
 export function openReadBook({ local, cluster: { state }, access, metrics }: Wiring): ReadBook {
@@ -24,4 +25,22 @@ export function openReadBook({ local, cluster: { state }, access, metrics }: Wir
   local.mounted.onChange(look);
   look();
   return book;
+}
+
+export function openPinMeter(
+  { local, cluster, closer, logger }: Wiring,
+  isLeading: () => boolean,
+): void {
+  const { state, calls, proposer } = cluster;
+  calls.spaceByRule.handle(() => [...local.store.spaceByGroup()]);
+  const meter = new PinMeter({
+    state,
+    isLeading,
+    limitsOf: proposer.limitsOf,
+    ask: async (peers) => (await calls.spaceByRule.askAll(peers, null)).responses,
+    commit: (command) => proposer.commitAsLeader(command),
+    clock: local.clock,
+    logger,
+  });
+  closer.own('pin meter', meter);
 }

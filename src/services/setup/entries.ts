@@ -132,21 +132,18 @@ export function scheduleEntry({ spec, everyMs, indexWithin }: ScheduleRequest): 
   };
 }
 
-const SCHEDULE_NAMES = ['every', 'linksWithin', 'indexWithin', 'madeBy'];
+const SCHEDULE_NAMES = ['every', 'linksWithin', 'indexWithin', 'owner'];
 
 /** @throws invalid_argument */
 export function parseScheduleEntry(entry: SetupEntry, bounds: SpecBounds): ScheduleRequest {
   const isKnown = (name: string): boolean => SCHEDULE_NAMES.includes(name) || !!specFieldOf(name);
   refuseUnknown(entry, isKnown, ['every', ...SPEC_FIELDS.filter((name) => name !== 'keep')]);
-  const { linksWithin, indexWithin, madeBy, ...request } = entry;
+  const { linksWithin, indexWithin, owner, ...request } = entry;
   const { spec: given, everyMs } = parseSchedule(request, bounds);
-  if (madeBy !== undefined && !(given.snapshot && typeof madeBy === 'string' && madeBy !== '')) {
-    throw refused(
-      { name: 'madeBy', value: madeBy },
-      'needs snapshot, and must be the name of a principal',
-    );
+  if (owner !== undefined && !(typeof owner === 'string' && owner !== '')) {
+    throw refused({ name: 'owner', value: owner }, 'must be the name of a principal');
   }
-  const spec = typeof madeBy === 'string' ? { ...given, madeBy } : given;
+  const spec = typeof owner === 'string' ? { ...given, owner } : given;
   const roots = (name: string, value: unknown): string[] =>
     texts({ name, value }).map(canonicalRoot);
   return {

@@ -21,6 +21,7 @@ import type { SpecBounds } from '../../job/spec/parse-spec.ts';
 import type { JobSpec } from '../../job/spec/spec.ts';
 import { isAtOrBelow } from '../../ufs/path.ts';
 import * as entries from './entries.ts';
+import { ANYONE } from '../../access/principal.ts';
 
 export interface PlanOptions extends SpecBounds {
   /** Remove what the setup does not have. */
@@ -203,8 +204,9 @@ class SetupPlan {
     const { configured, segmentMaxBytes, newId, atMs, by } = this.#options;
     const { spec } = given;
     const known = scheduleOf(this.#state, spec) as ScheduleRequest | undefined;
-    const madeBy = spec.snapshot && (spec.madeBy ?? known?.spec.madeBy ?? by);
-    const settings = madeBy ? { ...given, spec: { ...spec, madeBy } } : given;
+    const isAdopted = spec.snapshot ?? (!known && by !== ANYONE.name);
+    const owner = spec.owner ?? known?.spec.owner ?? (isAdopted ? by : undefined);
+    const settings = owner ? { ...given, spec: { ...spec, owner } } : given;
     const before = known && entries.scheduleEntry(known);
     const change = changeOf('schedule', spec.path, before, entries.scheduleEntry(settings));
     if (!change) return;

@@ -17,7 +17,7 @@ import { MOUNT } from '../cluster/sim-ufs.ts';
 import { Chance } from '../raft/chance.ts';
 
 const GROUND = { electionTicks: 10, regionCount: 24, ufsLatencyMs: 20, steps: [] };
-const SNAPSHOT = { snapshot: true, keepSnapshots: 4, madeBy: '' } as const;
+const SNAPSHOT = { snapshot: true, keepSnapshots: 4, owner: '' } as const;
 const WAIT_MAX_MS = 120_000;
 
 const pathOf = (key: string): string => `${MOUNT}/${key}`;

@@ -85,6 +85,7 @@ export function buildBatch(context: BatchContext, { tasks }: OwnerBatch): TaskBa
       ...(hasSeveralCopies(spec) && !spec.reload && { followMinBytes: context.followMinBytes }),
       ...(spec.bandwidthBps !== undefined && { bandwidthBps: spec.bandwidthBps }),
       ...(spec.priority !== undefined && { priority: spec.priority }),
+      ...(spec.owner !== undefined && { principal: spec.owner }),
     },
   };
 }
