@@ -324,6 +324,7 @@ const GROUPS = {
       'http/schemas/jobs.ts',
       'http/schemas/setup.ts',
       'http/schemas/snapshots.ts',
+      'http/schemas/usage.ts',
       'job/spec/glob.ts',
       'obs/logger.ts',
       's3/buckets.ts',

@@ -7,6 +7,7 @@ import { LoadPage } from './pages/load.tsx';
 import { LoadsPage } from './pages/loads.tsx';
 import { NewLoadPage } from './pages/new-load.tsx';
 import { TimePage } from './pages/time.tsx';
+import { UsagePage } from './pages/usage.tsx';
 import { Icon, type IconName } from './parts/icon.tsx';
 import { LostLink } from './parts/lost-link.tsx';
 import { TokenDoor } from './parts/token-door.tsx';
@@ -21,6 +22,7 @@ const PAGES: readonly { readonly path: string; readonly name: string; readonly i
     { path: '', name: 'Cluster', icon: 'ring' },
     { path: 'loads', name: 'Loads', icon: 'load' },
     { path: 'data', name: 'Data', icon: 'folder' },
+    { path: 'usage', name: 'Usage', icon: 'pin' },
     { path: 'time', name: 'Time', icon: 'time' },
   ];
 
@@ -105,6 +107,7 @@ function Page({ parts: [name, id] }: { readonly parts: readonly string[] }): JSX
   if (name === 'loads' && id !== undefined) return <LoadPage id={id} />;
   if (name === 'loads') return <LoadsPage />;
   if (name === 'data') return <DataPage />;
+  if (name === 'usage') return <UsagePage />;
   if (name === 'time') return <TimePage />;
   return <ClusterPage />;
 }

@@ -136,7 +136,10 @@ class Reader {
       if (this.defaults) throw this.refused(item, 'repeats the defaults');
       const limits = item.get(DEFAULTS, true);
       if (!isMap(limits) || item.items.length > 1) {
-        throw this.refused(item, `expected '- defaults:' with ${LIMIT_NAMES.join(', ')} indented below it`);
+        throw this.refused(
+          item,
+          `expected '- defaults:' with ${LIMIT_NAMES.join(', ')} indented below it`,
+        );
       }
       this.defaults = this.#limits(this.#fields(limits, LIMIT_NAMES));
       return [];
@@ -213,7 +216,9 @@ class Reader {
 
   #paths(node: Node | undefined): readonly string[] | undefined {
     if (node === undefined) return undefined;
-    const paths = this.#texts(node).map((each) => this.#parsed(each.node, () => accessPath(each.text)));
+    const paths = this.#texts(node).map((each) =>
+      this.#parsed(each.node, () => accessPath(each.text)),
+    );
     // An empty list may mean all paths or none.
     if (paths.length === 0) throw this.refused(node, 'paths is empty: leave it out for all paths');
     const isInside = (path: string): boolean =>
@@ -323,14 +328,22 @@ export function withCredential(bytes: Uint8Array, file: string, added: Credentia
   const { entries, document } = openAccessDocument(bytes, file);
   const known = entries.find((entry) => entry.name === name);
   if (known && isSeq(document.contents)) {
-    const at = document.contents.items.findIndex((each) => isMap(each) && each.get('name') === name);
+    const at = document.contents.items.findIndex(
+      (each) => isMap(each) && each.get('name') === name,
+    );
     checkSame(known, added, file);
     const list = document.getIn([at, field], true);
     if (isSeq(list)) document.addIn([at, field], item);
     else document.setIn([at, field], document.createNode([...itemsOf(known, field), item]));
   } else {
     if (role === undefined) throw invalidArgument(`--role is missing: ${ROLES.join(', ')}`);
-    const entry = { name, role, ...(paths.length > 0 && { paths }), ...Object.fromEntries(limitTexts(limits)), [field]: [item] };
+    const entry = {
+      name,
+      role,
+      ...(paths.length > 0 && { paths }),
+      ...Object.fromEntries(limitTexts(limits)),
+      [field]: [item],
+    };
     if (!isSeq(document.contents)) document.contents = document.createNode([]);
     document.add(document.createNode(entry));
   }
@@ -338,7 +351,11 @@ export function withCredential(bytes: Uint8Array, file: string, added: Credentia
 }
 
 /** Rights are changed in the file, where the other tokens of the principal can be seen. */
-function checkSame(known: AccessEntry, { name, role, paths, limits = {} }: Credential, file: string): void {
+function checkSame(
+  known: AccessEntry,
+  { name, role, paths, limits = {} }: Credential,
+  file: string,
+): void {
   const other = LIMIT_NAMES.find((each) => each in limits && limits[each] !== known.limits?.[each]);
   if (other) throw invalidArgument(`${name} has another ${other} in ${file}: change it there`);
   if (role !== undefined && role !== known.role) {

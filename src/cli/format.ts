@@ -133,3 +133,14 @@ export function systemWords(thrown: unknown): string {
   const message = thrown instanceof Error ? thrown.message : String(thrown);
   return message.replace(/^[A-Z0-9_]+: /, '').replace(/, \w+(?: '[^]*)?$/, '');
 }
+
+/** As {@link tableLines}. If any row has an owner, the owners stand before the last column. */
+export function ownedTableLines(
+  columns: readonly string[],
+  rows: readonly (readonly string[])[],
+  owned: readonly { readonly spec: { readonly owner?: string } }[],
+): string[] {
+  if (owned.every(({ spec }) => spec.owner === undefined)) return tableLines(columns, rows);
+  const withOwners = rows.map((row, at) => row.toSpliced(-1, 0, printable(owned[at]?.spec.owner ?? '-')));
+  return tableLines(columns.toSpliced(-1, 0, 'OWNER'), withOwners);
+}

@@ -17,7 +17,15 @@ import {
   useFormat,
 } from './apply-member.ts';
 import { addMount, removeMount, setMount } from './apply-mount.ts';
-import { claim, endPin, keep, measurePins, setOwnedRule, submitAndKeep, withoutRefusedPins } from './apply-pin.ts';
+import {
+  claim,
+  endPin,
+  keep,
+  measurePins,
+  setOwnedRule,
+  submitAndKeep,
+  withoutRefusedPins,
+} from './apply-pin.ts';
 import { removeSchedule, runSchedule, setSchedule, withEndedRuns } from './apply-schedule.ts';
 import type { ClusterState, Applied } from './cluster-state.ts';
 import type { Command, CommandOf } from './commands.ts';
@@ -72,7 +80,10 @@ function applyKind(state: ClusterState, command: Command): Applied {
     case 'job.checkpoint':
       return checkpoint(state, command);
     case 'job.finish':
-      return followedBy((next) => withoutRefusedPins(withEndedRuns(next), command.jobId), asStep(state, command, finish));
+      return followedBy(
+        (next) => withoutRefusedPins(withEndedRuns(next), command.jobId),
+        asStep(state, command, finish),
+      );
     case 'job.prune':
       return prune(state, command);
     case 'schedule.set':

@@ -66,7 +66,12 @@ type Change =
       readonly atMs: number;
     }
   /** The job will keep so many bytes from eviction: see `pin-record.ts`. */
-  | { readonly kind: 'job.claim'; readonly jobId: JobId; readonly run: number; readonly bytes: number }
+  | {
+      readonly kind: 'job.claim';
+      readonly jobId: JobId;
+      readonly run: number;
+      readonly bytes: number;
+    }
   | {
       readonly kind: 'job.stop';
       readonly jobId: JobId;
@@ -165,9 +170,13 @@ type Change =
       readonly by: string;
       readonly renewedAtMs?: number;
     }
-  | { readonly kind: 'rule.set'; readonly path: string; readonly changes: RuleChanges;
+  | {
+      readonly kind: 'rule.set';
+      readonly path: string;
+      readonly changes: RuleChanges;
       /** Of the pin that it sets. */
-      readonly owner?: string }
+      readonly owner?: string;
+    }
   | { readonly kind: 'pin.end'; readonly path: string; readonly owner: string }
   | {
       readonly kind: 'pin.measure';

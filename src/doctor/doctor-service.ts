@@ -74,7 +74,11 @@ export class NodeDoctorService implements DoctorService {
     ]);
     return {
       atMs: clock.wallMs(),
-      cluster: [...checkCluster(view, offsets), ...checkSchedules(this.#options.schedules()), ...checkTeams(this.#options.principals?.() ?? [], state.current.pins)],
+      cluster: [
+        ...checkCluster(view, offsets),
+        ...checkSchedules(this.#options.schedules()),
+        ...checkTeams(this.#options.principals?.() ?? [], state.current.pins),
+      ],
       peers: [...responses].map(([id, checks]) => ({ peerId: id, address: addressOf(id), checks })),
       unanswered: failed,
     };

@@ -25,6 +25,7 @@ export function checkTeams(
   if (names.length === 0) return [...lifted, ok(TEAMS, 'all principals that load have limits')];
   const shown = [...names.slice(0, NAMED_MAX_COUNT), ...(names[NAMED_MAX_COUNT] ? ['…'] : [])];
   const text = `principals without limits can pin the whole cache and take all schedules: ${shown.join(', ')}`;
-  const remedy = 'give them maxKept, maxJobs and maxSchedules in the access file, or set its defaults';
+  const remedy =
+    'give them maxKept, maxJobs and maxSchedules in the access file, or set its defaults';
   return [...lifted, note(TEAMS, text, remedy)];
 }

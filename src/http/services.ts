@@ -20,6 +20,7 @@ import type { ScheduleService, SetupService } from './setup-services.ts';
 import type * as schemas from './schemas/cluster.ts';
 import type { ValueOf } from './schemas/json-schema.ts';
 import type { SnapshotService } from './snapshot-services.ts';
+import type { UsageService } from './usage-services.ts';
 
 export type { JobRef, MountRecord };
 
@@ -352,6 +353,7 @@ export interface HttpServices {
   readonly events: EventService;
   readonly changes: ChangeService;
   readonly history: HistoryService;
+  readonly usage: UsageService;
   readonly doctor: DoctorService;
   readonly support: SupportService;
   readonly mounts: MountService;

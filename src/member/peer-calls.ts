@@ -19,6 +19,7 @@ import type { FileRecord, ScanRequest } from '../cache/file-catalog.ts';
 import type { CacheUsage, SegmentCheck, SegmentKey } from '../cache/segment-store.ts';
 import type { VersionName } from '../cache/index/open-reads.ts';
 import type { ReplacedReport } from '../cached/versions/dead-versions.ts';
+import type { PeerUsage } from '../cached/usage/cached-bytes.ts';
 import type { SpaceByRule } from '../cached/usage/pin-meter.ts';
 import type { FreedAmounts, FreeStatus } from '../cached/report.ts';
 import type { WriteBegin, WriteEnd, WriteNote } from '../cached/written-names.ts';
@@ -123,6 +124,8 @@ export const PEER_CALLS = {
   freeStatus: call<{ path: string }, FreeStatus | undefined>('cache.freeStatus', 3000),
 
   // Usage
+  /** The peer reads the index files of its cache. */
+  usage: call<null, PeerUsage>('usage.view', 120_000),
   spaceByRule: call<null, SpaceByRule>('usage.spaceByRule', 2000),
 
   // Changes of files

@@ -67,7 +67,8 @@ export class NodeJobService implements JobService {
     if (parsed) await parsed;
     const { proposer, clock, activeMaxCount, newJobId } = this.#options;
     const { keepMs, ...submitted } = checked;
-    const isOwned = keepMs !== undefined && spec.owner !== undefined && proposer.mayOwnPins(spec.owner);
+    const isOwned =
+      keepMs !== undefined && spec.owner !== undefined && proposer.mayOwnPins(spec.owner);
     // Before the load, so that nothing of it is evicted while it runs.
     if (keepMs !== undefined && !isOwned) await this.#keep(checked.paths ?? [checked.path], keepMs);
     const command = {

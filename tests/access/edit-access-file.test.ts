@@ -1,5 +1,5 @@
 import test from 'ava';
-import { type Credential, parseAccessFile, withCredential } from '../../src/access/access-file.ts';
+import { type Credential, parseAccessFile, parseAccessList, withCredential } from '../../src/access/access-file.ts';
 
 const TOKEN = `sha256:${'a'.repeat(64)}`;
 const OTHER = `sha256:${'b'.repeat(64)}`;
@@ -43,4 +43,28 @@ test('edit: rights of a known principal are not changed on the way', (t) => {
   });
   t.throws(() => edited(text, { name: 'new' }), { message: /^--role is missing/ });
   t.true(edited(text, { role: 'read', paths: ['s3://a'] }).includes(TOKEN));
+});
+
+test('edit: limits of a principal, beside the defaults', (t) => {
+  const limits = { maxKept: 2 * 1024 ** 4, maxJobs: Infinity };
+  const first = edited('- defaults: {maxJobs: 4, maxSchedules: 16}\n', { role: 'load', limits });
+  t.regex(first, /maxKept: 2TiB\n {2}maxJobs: none\n/);
+  const list = parseAccessList(Buffer.from(edited(first, { item: OTHER, limits })), 'access.yaml');
+  t.is(list.byTokenHash.size, 2);
+  t.deepEqual(list.limitsOf('ops'), { maxKept: limits.maxKept, maxSchedules: 16 });
+  t.deepEqual(list.limitsOf('gone'), { maxJobs: 4, maxSchedules: 16 });
+  t.throws(() => edited(first, { item: OTHER, limits: { maxJobs: 5 } }), {
+    message: 'ops has another maxJobs in access.yaml: change it there',
+  });
+});
+
+test('edit: a wrong limit is refused with its line', (t) => {
+  const refusals = {
+    '- name: a\n  role: load\n  maxJobs: -1\n': /line 3: maxJobs "-1" must be a whole number/,
+    '- defaults: {maxKept: much}\n': /line 1: maxKept "much" must be a size/,
+    '- defaults: {role: admin}\n': /line 1: unknown field "role": use maxKept/,
+    '- defaults:\n  maxJobs: 1\n': /line 1: expected '- defaults:' with/,
+    '- defaults: {}\n- defaults: {}\n': /line 2: repeats the defaults/,
+  };
+  for (const [text, message] of Object.entries(refusals)) t.throws(() => edited(text, {}), { message });
 });

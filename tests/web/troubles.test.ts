@@ -3,7 +3,7 @@ import { peerId } from '../../src/base/ids.ts';
 import type { ClusterView, MemberView } from '../../src/http/services.ts';
 import { ZERO_COUNTERS } from '../../src/job/report/job-status.ts';
 import { JOB_DEFAULTS } from '../../src/job/spec/spec.ts';
-import { troublesOf } from '../../web/words/troubles.ts';
+import { isLeading, troublesOf } from '../../web/words/troubles.ts';
 
 function view(
   members: readonly Partial<MemberView>[],
@@ -85,4 +85,13 @@ test('troubles: data that is missing and loads with failures count, in a cluster
       'warn: Not fully cached any more: s3://b/evicted',
     ],
   );
+});
+
+test('troubles: a leader that is dead, or that nobody confirms, is not shown as leading', (t) => {
+  const leads = (member: Partial<MemberView>, more: Partial<ClusterView> = {}): boolean => {
+    const seen = view([{ role: 'leader', ...member }, {}, {}], more);
+    return seen.members.some((each) => isLeading(each, seen));
+  };
+  t.true(leads({}));
+  t.false(leads({ reachable: false }) || leads({ state: 'down' }) || leads({}, { stale: true }));
 });

@@ -17,7 +17,7 @@ import { link } from '../state/book.ts';
 import { active, cluster } from '../state/polled.ts';
 import { isAtOrBelow, presence, shareThere } from '../state/presence.ts';
 import { rates } from '../state/rates.ts';
-import { troublesOf, type Trouble } from '../words/troubles.ts';
+import { isLeading, troublesOf, type Trouble } from '../words/troubles.ts';
 
 export function ClusterPage(): JSX.Element {
   const { value: view, error } = useCell(cluster);
@@ -67,7 +67,7 @@ function Verdict({
       ? 'warn'
       : 'good';
   const { members } = view;
-  const leader = members.find(({ id }) => id === view.leaderId);
+  const leader = members.find((member) => isLeading(member, view));
   const up = members.filter(({ state, reachable }) => state === 'up' && reachable !== false);
   const usedBytes = members.reduce((sum, member) => sum + (member.usedBytes ?? 0), 0);
   return (
@@ -80,7 +80,7 @@ function Verdict({
         {up.length === members.length
           ? `${plural(members.length, 'peer')} up`
           : `${up.length} of ${plural(members.length, 'peer')} up`}
-        {leader && !view.stale ? `, led by ${leader.address}` : ', no leader at the moment'}
+        {leader ? `, led by ${leader.address}` : ', no leader at the moment'}
         {`, ${formatSize(usedBytes)} in the caches`}
       </p>
       <DataVerdict />

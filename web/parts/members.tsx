@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks';
 import { formatPercent, formatSize, plural } from '../../src/cli/format.ts';
 import type { ClusterView, MemberView } from '../../src/http/services.ts';
 import { shortNames } from '../words/names.ts';
-import { standingOf, type Standing } from '../words/troubles.ts';
+import { isLeading, standingOf, type Standing } from '../words/troubles.ts';
 import { useCell } from '../state/cell.ts';
 import { recent } from '../state/history.ts';
 import { hueOf } from './hue.ts';
@@ -90,7 +90,7 @@ function Row({
   readonly isChosen: boolean;
   readonly onChoose: (id: string | undefined) => void;
 }): JSX.Element {
-  const { id, address, role, share } = member;
+  const { id, address, share, zone, labels = [] } = member;
   const { peers = [], stepMs = 1 } = useCell(recent).value ?? {};
   const standing = standingOf(member, view);
   const told = peers.find(({ peerId }) => peerId === id);
@@ -109,9 +109,15 @@ function Row({
       <div class="member-name">
         <strong title={`${address} ${id}`}>{name}</strong>
         <span class="tags">
-          {role === 'leader' && <span class="tag strong">leader</span>}
+          {isLeading(member, view) && <span class="tag strong">leader</span>}
           {standing !== 'up' && <span class="tag bad">{WORDS[standing]}</span>}
           {member.self && <span class="tag">this peer</span>}
+          {zone !== '' && <span class="tag">zone {zone}</span>}
+          {labels.map((label) => (
+            <span key={label} class="tag">
+              {label}
+            </span>
+          ))}
         </span>
       </div>
       <Disk member={member} />

@@ -5,7 +5,7 @@
 import type { JSX } from 'preact';
 import type { ClusterView, MemberView } from '../../src/http/services.ts';
 import { formatPercent, formatSize } from '../../src/cli/format.ts';
-import { standingOf, type Standing } from '../words/troubles.ts';
+import { isLeading, standingOf, type Standing } from '../words/troubles.ts';
 import { hueOf } from './hue.ts';
 
 const RADIUS = 150;
@@ -57,7 +57,7 @@ export function Ring({ view, inflow, chosen, onChoose }: RingProps): JSX.Element
             <path class="track" d={arcPath(from, to, RADIUS)} />
             {fill > 0 && <path class="fill" d={arcPath(from, from + (to - from) * fill, RADIUS)} />}
             {isFlowing && <path class="flow" d={ray(middle, INNER, RADIUS - 20)} />}
-            {member.role === 'leader' && <Crown at={middle} />}
+            {isLeading(member, view) && <Crown at={middle} />}
           </g>
         );
       })}
@@ -130,10 +130,10 @@ function ray(angle: number, from: number, to: number): string {
   return `M${x.toFixed(1)} ${y.toFixed(1)}L${endX.toFixed(1)} ${endY.toFixed(1)}`;
 }
 
-function altText({ members }: ClusterView): string {
-  const parts = members.map(
-    ({ address, share, role }) =>
-      `${address} ${formatPercent(share, 1)}${role === 'leader' ? ', leader' : ''}`,
+function altText(view: ClusterView): string {
+  const parts = view.members.map(
+    (member) =>
+      `${member.address} ${formatPercent(member.share, 1)}${isLeading(member, view) ? ', leader' : ''}`,
   );
   return `Shares of the ring: ${parts.join('; ')}`;
 }

@@ -235,3 +235,9 @@ export function namesOf(names: readonly string[]): string {
 function sum(numbers: readonly number[]): number {
   return numbers.reduce((total, each) => total + each, 0);
 }
+
+/** A peer remembers a leader that has died until it hears of another one. */
+export function isLeading(member: MemberView, view: ClusterView): boolean {
+  const isThere = member.reachable !== false && ['up', 'draining'].includes(standingOf(member, view));
+  return member.role === 'leader' && !view.stale && isThere;
+}

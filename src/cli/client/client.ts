@@ -32,6 +32,8 @@ import { type ClientOptions, type CallOptions, PeerCaller, wasRepeated } from '.
 import { call, readReport, send, type Call, type Routes } from './route-calls.ts';
 import { ScheduleCalls, SetupCalls } from './setup-calls.ts';
 import { SnapshotCalls } from './snapshot-calls.ts';
+import { usage } from '../../http/schemas/usage.ts';
+import type { Usage } from '../../http/usage-services.ts';
 
 /** Time for the peers to tell what would be evicted, after the listing has ended. */
 const PLAN_EXTRA_MS = 60_000;
@@ -273,6 +275,11 @@ export class RingloadClient implements AsyncDisposable {
         await options.onFile(line.file);
       },
     );
+  }
+
+  /** The peers read the index files of their caches for it. */
+  usage(): Promise<Usage> {
+    return this.#value(call('GET /v1/cache/usage', usage, {}), { timeoutMs: 130_000 });
   }
 
   async rules(path?: string): Promise<readonly RuleAnswer[]> {

@@ -18,7 +18,7 @@ import {
   formatSize,
   plural,
   printable,
-  tableLines,
+  ownedTableLines, tableLines,
   formatDuration,
   formatPercent,
 } from '../format.ts';
@@ -43,7 +43,7 @@ export async function runJobList(context: CliContext, input: CommandInput): Prom
   if (jobs.length === 0 && !context.json && !input.flag('ids')) context.terminal.message('no jobs');
   await context.print({ jobs, ...(schedules.length > 0 && { schedules }) }, () => {
     if (input.flag('ids')) return jobs.map((job) => job.id);
-    const lines = jobs.length > 0 ? tableLines(LIST_COLUMNS, jobs.map(listRow)) : [];
+    const lines = jobs.length > 0 ? ownedTableLines(LIST_COLUMNS, jobs.map(listRow), jobs) : [];
     return schedules.length > 0 ? [...lines, '', ...scheduleLines(schedules)] : lines;
   });
   return 0;

@@ -4,7 +4,7 @@ import { formatExactDuration } from '../../base/units.ts';
 import type { ScheduleStatus } from '../../http/setup-services.ts';
 import { jobPathOf } from '../../job/spec/canonical-path.ts';
 import type { CliContext } from '../context.ts';
-import { formatTime, printable, tableLines } from '../format.ts';
+import { formatTime, printable, ownedTableLines } from '../format.ts';
 import type { CommandInput } from '../input.ts';
 import { loadedText } from '../job-report.ts';
 
@@ -56,7 +56,7 @@ export function scheduleLines(schedules: readonly ScheduleStatus[]): string[] {
       : printable(`the schedule of ${loadedText(spec)} makes no snapshots, so ${warning}`),
   );
   return [
-    ...tableLines(['SCHEDULE ID', 'STATE', '>EVERY', 'LAST SUCCESS', 'PATH'], rows),
+    ...ownedTableLines(['SCHEDULE ID', 'STATE', '>EVERY', 'LAST SUCCESS', 'PATH'], rows, schedules),
     ...failures,
     ...warnings,
   ];

@@ -269,6 +269,12 @@ export const cache: CommandSpec = {
       run: async (context, input) => (await import('../commands/cache.ts')).runRule(context, input),
     },
     {
+      name: 'usage',
+      summary: 'show who uses the caches, by path and by owner',
+      examples: [{ line: 'cache usage', does: 'cached and pinned bytes, limits, reads' }],
+      run: async (context) => (await import('../commands/usage.ts')).runUsage(context),
+    },
+    {
       name: 'rules',
       summary: 'list the rules of all paths',
       examples: [{ line: 'cache rules --json', does: 'for programs' }],

@@ -70,7 +70,10 @@ const OPTIONS: readonly OptionSpec[] = [
     description: 'only this path and what lies below it; may be repeated (default: all paths)',
     repeatable: true,
   },
-  { flags: '--max-kept <size>', description: 'most bytes in its pins and snapshots, with all copies; or none' },
+  {
+    flags: '--max-kept <size>',
+    description: 'most bytes in its pins and snapshots, with all copies; or none',
+  },
   { flags: '--max-jobs <count>', description: 'most jobs that run or wait; or none' },
   { flags: '--max-schedules <count>', description: 'most schedules; or none' },
   {

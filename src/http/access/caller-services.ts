@@ -24,6 +24,7 @@ import { CallerCache } from './caller-cache.ts';
 import { CallerJobs, plansFor, schedulesFor } from './caller-jobs.ts';
 import { requirePath, type Use } from './use.ts';
 import { CallerSnapshots } from './caller-snapshots.ts';
+import type { Usage } from '../usage-services.ts';
 
 /** The services that rights apply to. */
 export type GuardedServices = Omit<
@@ -31,7 +32,8 @@ export type GuardedServices = Omit<
   'limits' | 'health' | 'metrics' | 'waits' | 'resolveLinks' | 'pathOfBucket' | 'write'
 >;
 
-export type CallerServices = Omit<GuardedServices, 'snapshots' | 'cache'> & {
+export type CallerServices = Omit<GuardedServices, 'snapshots' | 'cache' | 'usage'> & {
+  readonly usage: () => Promise<Usage>;
   readonly cache: CallerCache;
   readonly files: PermittedFiles;
   readonly snapshots: CallerSnapshots;
@@ -58,6 +60,7 @@ export function servicesFor(
     events: eventsFor(services.events, use),
     changes: changesFor(services.changes, use),
     history: services.history,
+    usage: () => services.usage.view(use.caller),
     doctor: doctorFor(services.doctor, use),
     support: supportFor(services.support, use),
   };

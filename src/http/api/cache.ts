@@ -1,4 +1,4 @@
-/** Routes for the caches: `/v1/cache/free`, `/check`, `/rules`. */
+/** Routes for the caches: `/v1/cache/free`, `/check`, `/usage`, `/rules`. */
 import * as z from 'zod';
 import {
   formatFreshness,
@@ -13,6 +13,7 @@ import { canonicalLoadPath } from '../../job/spec/canonical-path.ts';
 import { boolean, fields, json, lines, oneOf, route, type Route } from '../route.ts';
 import * as schemas from '../schemas/files.ts';
 import type { ValueOf } from '../schemas/json-schema.ts';
+import { usage } from '../schemas/usage.ts';
 
 const path = z
   .string('must be a path such as s3://bucket/data')
@@ -55,6 +56,13 @@ export const CACHE_ROUTES = [
         services.cache.check({ path, asksStore: store, list }, gone),
   }),
 
+  route('GET /v1/cache/usage', {
+    role: 'read',
+    summary: 'Show who uses the caches, by path and by owner. A principal sees its own, an admin all',
+    output: { 200: json(usage, 'usage') },
+    run: (_, { services }) => services.usage(),
+  }),
+
   route('GET /v1/cache/rules', {
     role: 'read',
     summary: 'List the cache rules of paths: pins, priorities, times to live, quotas, freshness',
@@ -67,7 +75,8 @@ export const CACHE_ROUTES = [
 
   route('POST /v1/cache/rules', {
     role: 'load',
-    summary: "Change a path's cache rule, with the role admin. null removes a field; a rule without fields is deleted. The role load may unpin what its own loads have pinned",
+    summary:
+      "Change a path's cache rule, with the role admin. null removes a field; a rule without fields is deleted. The role load may unpin what its own loads have pinned",
     body: fields(schemas.ruleChange, {
       path,
       pinned: z.boolean('must be true, false or null').nullish(),

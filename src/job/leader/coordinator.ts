@@ -181,7 +181,10 @@ export class Coordinator {
           firstTaskId: 1 + this.#driverCount++ * TASK_IDS_PER_DRIVER,
           ...(record.lastFree !== undefined && { lastFree: record.lastFree }),
         },
-        claim: () => this.#state && limitsOf && claimOf(this.#state, { jobId: record.id, run: record.run }, limitsOf),
+        claim: () =>
+          this.#state &&
+          limitsOf &&
+          claimOf(this.#state, { jobId: record.id, run: record.run }, limitsOf),
         onGiveUp: (error) => {
           this.#restart(record, term, error);
         },

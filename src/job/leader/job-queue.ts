@@ -40,7 +40,9 @@ export function queueOf(
       const rank = JOB_PRIORITIES.indexOf(priority);
       return { job, rank, turn, claim, sinceMs: servedMs.get(owner) ?? 0 };
     })
-    .sort((a, b) => a.rank - b.rank || a.turn - b.turn || a.claim - b.claim || a.sinceMs - b.sinceMs)
+    .sort(
+      (a, b) => a.rank - b.rank || a.turn - b.turn || a.claim - b.claim || a.sinceMs - b.sinceMs,
+    )
     .map(({ job }) => job);
   return {
     running: jobs.slice(0, runningMaxCount),

@@ -133,7 +133,14 @@ class Places {
     const { jobId, options } = queued.batch;
     let line = this.#lines.get(jobId);
     if (!line) {
-      line = { waiting: new UrgentFirst(), count: 0, bytes: 0, share: COMMON_SHARE, weight: 0, bandwidthBps: undefined };
+      line = {
+        waiting: new UrgentFirst(),
+        count: 0,
+        bytes: 0,
+        share: COMMON_SHARE,
+        weight: 0,
+        bandwidthBps: undefined,
+      };
       this.#lines.set(jobId, line);
     }
     // A job that is resumed may have other options.

@@ -24,7 +24,14 @@ interface Context extends Wiring {
   };
 }
 
-export function openDoctor({ loaded, local, cluster, access, troubles, services }: Context): DoctorService {
+export function openDoctor({
+  loaded,
+  local,
+  cluster,
+  access,
+  troubles,
+  services,
+}: Context): DoctorService {
   const { clock, store, stores, health, mounted } = local;
   const { dataDir } = loaded.config.peer;
   const checkReadiness = (): readonly CheckResult[] => [

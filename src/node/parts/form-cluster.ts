@@ -169,7 +169,12 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
     clock,
     logger,
   };
-  const proposer = new Proposer({ ...shared, consensus, self, limitsOf: (name) => options.access?.list?.limitsOf(name) });
+  const proposer = new Proposer({
+    ...shared,
+    consensus,
+    self,
+    limitsOf: (name) => options.access?.list?.limitsOf(name),
+  });
   admitJoiners({ ...shared, proposer });
   // These bring members back together: after a move to other addresses, and after a lost disk.
   const search = new MemberSearch({

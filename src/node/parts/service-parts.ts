@@ -55,7 +55,7 @@ import type { Wiring } from './cluster-parts.ts';
 import { NodeSnapshotService } from '../../services/snapshot-service.ts';
 import type { OpenSnapshotParts } from './snapshot-parts.ts';
 import { snapshotSetAt } from '../../cluster/snapshot-record.ts';
-import { openPinMeter } from './usage-parts.ts';
+import { openPinMeter, openUsage } from './usage-parts.ts';
 
 interface Context extends Wiring {
   readonly listings: RunListings;
@@ -204,6 +204,7 @@ export function openServices(context: Context): Services {
     events,
     changes,
     history,
+    usage: openUsage(context, reads.readBook, rules),
     doctor: openDoctor({ ...context, services: { cluster: clusterService, health, schedules } }),
     support: new NodeSupportService({ ...parts, state, usage: () => store.usage() }),
     mounts,

@@ -1,8 +1,13 @@
-/** Opens what knows who uses the caches: the book of reads, and the meter of pins. */
+/** Opens what knows who uses the caches: the book of reads, the meter of pins, and the service. */
 import { ReadBook } from '../../cached/usage/read-book.ts';
 import { namedPaths } from '../../cached/usage/named-paths.ts';
 import { PinMeter } from '../../cached/usage/pin-meter.ts';
 import type { Wiring } from './cluster-parts.ts';
+import { CachedBytesCount } from '../../cached/usage/cached-bytes.ts';
+import type { RulesInForce } from '../../cluster/rule-book.ts';
+import { snapshotSetAt } from '../../cluster/snapshot-record.ts';
+import { NodeUsageService } from '../../services/usage-service.ts';
+import { isSpace } from '../../snapshots/spaces.ts';
 
 export function openReadBook({ local, cluster: { state }, access, metrics }: Wiring): ReadBook {
   const book = new ReadBook(local.clock, (reads) => {
@@ -43,4 +48,23 @@ export function openPinMeter(
     logger,
   });
   closer.own('pin meter', meter);
+}
+
+export function openUsage({ local, cluster, access }: Wiring, reads: ReadBook, rules: RulesInForce): NodeUsageService {
+  const { store, clock } = local;
+  const cached = new CachedBytesCount({
+    store,
+    clock,
+    paths: () => reads.paths,
+    isInSnapshot: (key) =>
+      snapshotSetAt(cluster.state.current, key.path) !== undefined && store.leasesOf(key).some(isSpace),
+  });
+  return new NodeUsageService({
+    ...cluster,
+    reads,
+    cached,
+    rules: () => rules.book,
+    principals: () => access.list?.principals ?? [],
+    limitsOf: cluster.proposer.limitsOf,
+  });
 }

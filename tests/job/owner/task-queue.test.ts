@@ -140,3 +140,11 @@ test('intake: a bound is the bottleneck, unless the disk or the processor would 
   demand.bottleneck = 'disk';
   t.is(of('job', true), 'disk');
 });
+
+test('task queue: principals get equal shares, however many jobs they have', (t) => {
+  const { add, countOf, end } = open(24);
+  for (const name of ['a1', 'a2', 'a3']) add(name, 1000, { principal: 'a' });
+  add('b', 1000, { principal: 'b' });
+  end(300);
+  t.deepEqual(['a1', 'a2', 'a3', 'b'].map(countOf), [4, 4, 4, 12]);
+});

@@ -1,0 +1,105 @@
+/** Who uses the caches, by owner and by path. */
+import type { ComponentChildren, JSX } from 'preact';
+import { formatSize } from '../../src/cli/format.ts';
+import { figuresOf, limitsOf, pinnedText } from '../../src/cli/usage-text.ts';
+import type { OwnerUsage, PathUsage, Usage } from '../../src/http/usage-services.ts';
+import { Problem } from '../parts/problem.tsx';
+import { ask } from '../state/api.ts';
+import { useCell } from '../state/cell.ts';
+import { Polled } from '../state/polled.ts';
+import { to } from '../state/route.ts';
+import { ago } from '../words/time.ts';
+
+/** Each answer lets all peers count what they hold. */
+const EVERY_MS = 15_000;
+const READS = ['last read', 'hits', 'from the store'];
+
+const usage = new Polled(
+  () => ask<Usage>('v1/cache/usage'),
+  () => EVERY_MS,
+);
+
+export function UsagePage(): JSX.Element {
+  const { value, error } = useCell(usage);
+  const { owners = [], paths = [], unanswered = [] } = value ?? {};
+  return (
+    <>
+      <h1>Usage</h1>
+      {error && <Problem error={error} />}
+      {!value && !error && <p class="soft">The peers count what they hold.</p>}
+      {value && paths.length === 0 && <p class="soft">Nothing is cached.</p>}
+      {unanswered.length > 0 && (
+        <p class="is-bad">The figures of {unanswered.join(', ')} are missing.</p>
+      )}
+      <Table
+        title="By owner"
+        columns={['owner', 'cached', 'pinned', 'kept', 'jobs', 'schedules', ...READS]}
+        rows={owners.map((row) => [
+          row.name,
+          formatSize(row.cachedBytes),
+          formatSize(row.pinnedBytes),
+          ...limitsOf(row),
+          ...readsOf(row),
+        ])}
+      />
+      <Table
+        title="By path"
+        columns={['path', 'owner', 'cached', 'pinned', 'quota', ...READS]}
+        rows={paths.map((row) => [
+          <a key={row.path} href={to('data', { path: row.path })}>
+            {row.path}
+          </a>,
+          row.owner ?? '-',
+          formatSize(row.cachedBytes),
+          pinnedText(row),
+          row.quotaBytes === undefined ? '-' : formatSize(row.quotaBytes),
+          ...readsOf(row),
+        ])}
+      />
+    </>
+  );
+}
+
+function readsOf(row: PathUsage | OwnerUsage): string[] {
+  return [row.lastReadAtMs === undefined ? '-' : ago(row.lastReadAtMs), ...figuresOf(row)];
+}
+
+interface TableProps {
+  readonly title: string;
+  readonly columns: readonly string[];
+  readonly rows: readonly (readonly ComponentChildren[])[];
+}
+
+function Table({ title, columns, rows }: TableProps): JSX.Element | null {
+  if (rows.length === 0) return null;
+  return (
+    <section aria-label={title}>
+      <h2>{title}</h2>
+      <div class="card table-frame" tabIndex={0}>
+        <table>
+          <thead>
+            <tr>
+              {columns.map((name, at) => (
+                <th key={name} scope="col" class={at > 0 ? 'number' : ''}>
+                  {name}
+                </th>
+              ))}
+            </tr>
+          </thead>
+          <tbody>
+            {rows.map(([name, ...cells], row) => (
+              <tr key={row}>
+                <th scope="row">{name}</th>
+                {cells.map((cell, at) => (
+                  <td key={at} class="number">
+                    {cell}
+                  </td>
+                ))}
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
+    </section>
+  );
+}
