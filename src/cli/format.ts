@@ -141,6 +141,8 @@ export function ownedTableLines(
   owned: readonly { readonly spec: { readonly owner?: string } }[],
 ): string[] {
   if (owned.every(({ spec }) => spec.owner === undefined)) return tableLines(columns, rows);
-  const withOwners = rows.map((row, at) => row.toSpliced(-1, 0, printable(owned[at]?.spec.owner ?? '-')));
+  const withOwners = rows.map((row, at) =>
+    row.toSpliced(-1, 0, printable(owned[at]?.spec.owner ?? '-')),
+  );
   return tableLines(columns.toSpliced(-1, 0, 'OWNER'), withOwners);
 }

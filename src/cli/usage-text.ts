@@ -9,7 +9,9 @@ export function figuresOf({ hits, misses, storeBytes }: PathUsage | OwnerUsage):
 }
 
 export function pinnedText({ pinnedBytes, pins }: PathUsage): string {
-  return pinnedBytes === 0 && pins.some(({ lifted }) => lifted) ? 'lifted' : formatSize(pinnedBytes);
+  return pinnedBytes === 0 && pins.some(({ lifted }) => lifted)
+    ? 'lifted'
+    : formatSize(pinnedBytes);
 }
 
 /** Kept bytes, jobs and schedules, each with its limit. */

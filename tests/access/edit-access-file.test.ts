@@ -1,5 +1,10 @@
 import test from 'ava';
-import { type Credential, parseAccessFile, parseAccessList, withCredential } from '../../src/access/access-file.ts';
+import {
+  type Credential,
+  parseAccessFile,
+  parseAccessList,
+  withCredential,
+} from '../../src/access/access-file.ts';
 
 const TOKEN = `sha256:${'a'.repeat(64)}`;
 const OTHER = `sha256:${'b'.repeat(64)}`;
@@ -66,5 +71,6 @@ test('edit: a wrong limit is refused with its line', (t) => {
     '- defaults:\n  maxJobs: 1\n': /line 1: expected '- defaults:' with/,
     '- defaults: {}\n- defaults: {}\n': /line 2: repeats the defaults/,
   };
-  for (const [text, message] of Object.entries(refusals)) t.throws(() => edited(text, {}), { message });
+  for (const [text, message] of Object.entries(refusals))
+    t.throws(() => edited(text, {}), { message });
 });

@@ -95,7 +95,10 @@ test('limits: loads that run together cannot claim the same room, and the refuse
   w.value(w.load('a', 1000));
   w.value(w.load('b', 1000));
   w.value(w.claim('a', 60));
-  t.regex(w.refusal(w.claim('b', 50)), /110 B .*: 60 B for the load of s3:..b.a, 50 B for the load/);
+  t.regex(
+    w.refusal(w.claim('b', 50)),
+    /110 B .*: 60 B for the load of s3:..b.a, 50 B for the load/,
+  );
   w.end('b', { state: 'FAILED', failure: { code: 'limit_exceeded', message: '' } });
   t.deepEqual(w.pinned, ['a']);
   w.measure({ a: 20 }, 'a');

@@ -23,7 +23,15 @@ test.before(async () => {
   const file = join(folder.path, 'access.yaml');
   const principal = `- {name: person, role: admin, tokens: ["sha256:${hashOf(TOKEN)}"]}\n`;
   await writeFile(file, principal, { mode: 0o600 });
-  stage = await Stage.open({ quick: true, token: TOKEN, env: { RINGLOAD_ACCESS_FILE: file, RINGLOAD_PEER_ZONE: 'west', RINGLOAD_PEER_LABELS: 'gpu=h100' } });
+  stage = await Stage.open({
+    quick: true,
+    token: TOKEN,
+    env: {
+      RINGLOAD_ACCESS_FILE: file,
+      RINGLOAD_PEER_ZONE: 'west',
+      RINGLOAD_PEER_LABELS: 'gpu=h100',
+    },
+  });
   browser = await ConsoleBrowser.open();
 });
 test.after.always(async () => {
@@ -107,10 +115,17 @@ declare('console: zones and labels of the peers, and usage by path and by owner'
   const files = stage.addFiles({ count: 1, sizeBytes: 10 });
   await (await stage.load(files)).succeeds();
   const page = await enter(stage.cluster.peers[0]!.api.url);
-  await page.locator('.member', { hasText: /zone west.*gpu=h100/ }).nth(2).waitFor();
+  await page
+    .locator('.member', { hasText: /zone west.*gpu=h100/ })
+    .nth(2)
+    .waitFor();
   await goTo(page, 'Usage');
   const rowOf = (table: string, text: string): Promise<string> =>
-    page.getByRole('region', { name: table }).getByRole('row').filter({ hasText: text }).innerText();
+    page
+      .getByRole('region', { name: table })
+      .getByRole('row')
+      .filter({ hasText: text })
+      .innerText();
   t.regex(await rowOf('By path', files.path), /person\s+68\.2 KiB/);
   t.regex(await rowOf('By owner', 'person'), /no limit/);
 });

@@ -26,11 +26,18 @@ test.before(async () => {
     calm: '--role load --path s3://origin/c',
   };
   for (const [name, flags] of Object.entries(principals)) {
-    const { stdout } = await runInside(['access', 'token', name, ...flags.split(' '), '--file', file]);
+    const { stdout } = await runInside([
+      'access',
+      'token',
+      name,
+      ...flags.split(' '),
+      '--file',
+      file,
+    ]);
     tokens.set(name, stdout.trim());
   }
   stage = await Stage.open({
-    cacheCapacity: '8MiB',
+    cacheCapacity: '16MiB',
     token: tokens.get('ops') ?? '',
     env: {
       RINGLOAD_ACCESS_FILE: file,
@@ -96,9 +103,12 @@ test('teams: one does its worst within its limits, and the loads and reads of th
   });
 
   // It pins nearly the whole cache, then three paths at once of which the limit has room for one.
-  const all = await load('greedy', { path: filesOf('g', 20 * MIB).path, keep: '366d' });
+  const all = await load('greedy', { path: filesOf('g', 40 * MIB).path, keep: '366d' });
   t.like(all, { failure: { code: 'limit_exceeded' }, counters: { ufsBytes: 0 } });
-  t.regex(all.failure?.message ?? '', /^greedy may keep 4.00 MiB .*maxKept.* 20.1 MiB for the load/);
+  t.regex(
+    all.failure?.message ?? '',
+    /^greedy may keep 4.00 MiB .*maxKept.* 40.1 MiB for the load/,
+  );
   const parts = [0, 1, 2].map(() => filesOf('g', 1.25 * MIB));
   const racing = await Promise.all(
     parts.map(({ path }, at) => load('greedy', { path, keep: '366d', replicas: 2 }, at)),
@@ -111,7 +121,10 @@ test('teams: one does its worst within its limits, and the loads and reads of th
   await readAll('greedy', added);
   const over = await usageOf('greedy', ({ paths }) => paths[0]?.pins[0]?.lifted, 'the lifted pin');
   t.like(over.paths[0], { path: won.path, owner: 'greedy' });
-  t.regex(JSON.stringify(await as('ops').json('GET', '/v1/doctor')), /exceeds the maxKept.*: calm"/);
+  t.regex(
+    JSON.stringify(await as('ops').json('GET', '/v1/doctor')),
+    /exceeds the maxKept.*: calm"/,
+  );
 
   // It takes all schedules, and all places with jobs that never end.
   const small = (more: object): object[] =>

@@ -324,7 +324,7 @@ export function fakeServices(): FakeServices {
         }),
     },
     history: fakeHistory(id),
-usage: { view: () => Promise.resolve({ paths: [], owners: [], unanswered: [] }) },
+    usage: { view: () => Promise.resolve({ paths: [], owners: [], unanswered: [] }) },
     doctor: fakeDoctor(id),
     support: fakeSupport(id),
     notReady: [],

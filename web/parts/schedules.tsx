@@ -42,7 +42,10 @@ function Row({ schedule }: { readonly schedule: ScheduleStatus }): JSX.Element {
         {spec.path}
         {more}
       </a>
-      <span class="soft">every {lasting(everyMs)}{spec.owner !== undefined && `, for ${spec.owner}`}</span>
+      <span class="soft">
+        every {lasting(everyMs)}
+        {spec.owner !== undefined && `, for ${spec.owner}`}
+      </span>
       {paused && (
         <strong title="ringload load --snapshot --every sets it again">paused by a rollback</strong>
       )}

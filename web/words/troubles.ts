@@ -238,6 +238,7 @@ function sum(numbers: readonly number[]): number {
 
 /** A peer remembers a leader that has died until it hears of another one. */
 export function isLeading(member: MemberView, view: ClusterView): boolean {
-  const isThere = member.reachable !== false && ['up', 'draining'].includes(standingOf(member, view));
+  const isThere =
+    member.reachable !== false && ['up', 'draining'].includes(standingOf(member, view));
   return member.role === 'leader' && !view.stale && isThere;
 }

@@ -18,7 +18,8 @@ import {
   formatSize,
   plural,
   printable,
-  ownedTableLines, tableLines,
+  ownedTableLines,
+  tableLines,
   formatDuration,
   formatPercent,
 } from '../format.ts';

@@ -58,7 +58,8 @@ export const CACHE_ROUTES = [
 
   route('GET /v1/cache/usage', {
     role: 'read',
-    summary: 'Show who uses the caches, by path and by owner. A principal sees its own, an admin all',
+    summary:
+      'Show who uses the caches, by path and by owner. A principal sees its own, an admin all',
     output: { 200: json(usage, 'usage') },
     run: (_, { services }) => services.usage(),
   }),

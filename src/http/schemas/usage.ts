@@ -1,5 +1,17 @@
 /** The response of the route for usage. */
-import { choice, count, counts, described, flag, listOf, named, object, optional, path, text } from './json-schema.ts';
+import {
+  choice,
+  count,
+  counts,
+  described,
+  flag,
+  listOf,
+  named,
+  object,
+  optional,
+  path,
+  text,
+} from './json-schema.ts';
 
 const figures = {
   cachedBytes: described(count, 'all copies on all peers'),
@@ -31,7 +43,9 @@ export const ownerUsage = named('OwnerUsage', {
   ...counts('jobs', 'schedules'),
   keptBytes: optional(count, 'what counts toward `maxKept`; only with that limit'),
   kept: optional(
-    listOf(object({ kind: choice(['pin', 'snapshot', 'held snapshot', 'load']), path, bytes: count })),
+    listOf(
+      object({ kind: choice(['pin', 'snapshot', 'held snapshot', 'load']), path, bytes: count }),
+    ),
   ),
   maxKept: optional(count),
   maxJobs: optional(count),

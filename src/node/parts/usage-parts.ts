@@ -50,14 +50,19 @@ export function openPinMeter(
   closer.own('pin meter', meter);
 }
 
-export function openUsage({ local, cluster, access }: Wiring, reads: ReadBook, rules: RulesInForce): NodeUsageService {
+export function openUsage(
+  { local, cluster, access }: Wiring,
+  reads: ReadBook,
+  rules: RulesInForce,
+): NodeUsageService {
   const { store, clock } = local;
   const cached = new CachedBytesCount({
     store,
     clock,
     paths: () => reads.paths,
     isInSnapshot: (key) =>
-      snapshotSetAt(cluster.state.current, key.path) !== undefined && store.leasesOf(key).some(isSpace),
+      snapshotSetAt(cluster.state.current, key.path) !== undefined &&
+      store.leasesOf(key).some(isSpace),
   });
   return new NodeUsageService({
     ...cluster,

@@ -183,7 +183,7 @@ export class World {
       events: new EventBook(new ReplicatedState()),
       changes: { follow: () => Readable.from([]) },
       history: fakeHistory(PEER_A),
-usage: { view: () => Promise.resolve({ paths: [], owners: [], unanswered: [] }) },
+      usage: { view: () => Promise.resolve({ paths: [], owners: [], unanswered: [] }) },
       doctor: fakeDoctor(PEER_A),
       support: fakeSupport(PEER_A),
       audit: {
