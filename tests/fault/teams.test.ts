@@ -122,7 +122,7 @@ test('teams: one does its worst within its limits, and the loads and reads of th
   const over = await usageOf('greedy', ({ paths }) => paths[0]?.pins[0]?.lifted, 'the lifted pin');
   t.like(over.paths[0], { path: won.path, owner: 'greedy' });
   t.regex(
-    JSON.stringify(await as('ops').json('GET', '/v1/doctor')),
+    JSON.stringify(await as('ops').json('POST', '/v1/doctor')),
     /exceeds the maxKept.*: calm"/,
   );
 
