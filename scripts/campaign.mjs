@@ -46,6 +46,11 @@ const OTHER_PROGRAMS = {
     programs: ['hub-libraries', 'seaweedfs', 'fuse'],
     files: ['fuse-torch', 'hub-libraries'],
   },
+  'programs that write through a folder': {
+    seconds: 120,
+    programs: ['folder-programs', 'seaweedfs', 'fuse'],
+    files: ['fuse-programs'],
+  },
   Hadoop: { seconds: 90, programs: ['hadoop'], files: ['hadoop'] },
   PyTorch: {
     seconds: 300,

@@ -10,43 +10,10 @@ import { startGcs } from '../support/stores/gcs.ts';
 import { startS3 } from '../support/stores/s3.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
 import { Folder, lacks, NO_FUSE, type Result } from './folder.ts';
+import { PRELUDE } from './scripts.ts';
 
 const MISSING = NO_FUSE ?? lacks('python3');
 const test = requires(MISSING);
-const PRELUDE = `
-import errno, fcntl, mmap, os, shutil, signal, sqlite3, subprocess, sys, threading, time, zipfile
-M, N, S = os.environ['M'], os.environ['N'], os.environ['S']
-os.chdir(M)
-def read(path):
-    with open(path, 'rb') as f: return f.read()
-def write(path, data):
-    with open(path, 'wb') as f: f.write(data)
-def stored(name):
-    return read(f'{S}/{name}') if os.path.exists(f'{S}/{name}') else None
-def same(got, wanted):
-    assert got == wanted, f'{got!r:.200} is not {wanted!r:.200}'
-def fails(code, call, *args):
-    try: call(*args)
-    except OSError as error: return same(errno.errorcode[error.errno], errno.errorcode[code])
-    raise AssertionError(f'{call.__name__} has succeeded')
-def create(name): return os.open(name, os.O_RDWR | os.O_CREAT | os.O_TRUNC)
-def start(work):
-    pid = os.fork()
-    if pid == 0:
-        try: work()
-        except BaseException as error: print(repr(error), file=sys.stderr); os._exit(99)
-        os._exit(0)
-    return pid
-def wait(pid): return os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
-def child(work): return wait(start(work))
-def together(work, count=4):
-    same([wait(pid) for pid in [start(lambda: work(rank)) for rank in range(count)]], [0] * count)
-def until(holds):
-    while not holds(): time.sleep(0.02)
-def append(path, data):
-    with open(path, 'ab') as f: f.write(data)
-def die(): os.kill(os.getpid(), signal.SIGKILL)
-`;
 
 let store: TempFolder;
 let cluster: Cluster;

@@ -6,6 +6,11 @@
  * stored. If the store has another version, bytes that were only appended go behind that one. The spool
  * does not get the other host's bytes: the kernel has its pages and its size.
  *
+ * An upload whose response is lost may have been carried out. If the store then has another version, it is
+ * searched for the bytes of that upload, so that they are not taken for another host's.
+ *
+ * A part goes ahead to the store when a write has reached its end.
+ *
  * Calls must not overlap, but for {@link Content.store}: reads and appends go on while it runs, and other
  * changes wait for it.
  */
@@ -15,18 +20,26 @@ import { entityTagOf } from '../../http/conditions.ts';
 import type { Node } from '../node-table.ts';
 import type { Peers } from '../../cli/client/peers.ts';
 import type { MountSettings } from '../settings.ts';
-import type { Spool, SpoolFile } from './spool.ts';
+import type { PartUpload } from './part-upload.ts';
+import { PART_BYTES, type Spool, type SpoolFile } from './spool.ts';
 import type { Expected, Source, Uploads } from './uploads.ts';
 
 export interface ContentParts {
   readonly spool: Spool;
-  readonly uploads: Pick<Uploads, 'put' | 'copy' | 'delete'>;
+  readonly uploads: Pick<Uploads, 'put' | 'copy' | 'delete' | 'beginAhead' | 'sendAhead' | 'drop'>;
   readonly peers: Pick<Peers, 'read'>;
   readonly settings: MountSettings;
 }
 
 /** The version of the file that the store has now. */
 export type FindStored = () => Promise<Node | undefined>;
+
+/** An upload of a range of the spool, which would be at `at` in the object. */
+interface Attempt {
+  readonly at: number;
+  readonly from: number;
+  readonly end: number;
+}
 
 const COPY_BYTES = 1024 * 1024;
 /** Hosts that append at the same time try again after a random part of this. */
@@ -48,6 +61,9 @@ export class Content {
   /** The version that it continues was replaced before these bytes were copied. */
   #lostBytes = 0;
   #upload: { readonly sizeBytes: number; readonly ended: Promise<unknown> } | undefined;
+  #ahead: PartUpload | undefined;
+  /** The conditional uploads whose end is unknown, the newest first. At most one was carried out. */
+  #doubted: Attempt[] = [];
 
   /** @param base undefined: a new file */
   constructor(parts: ContentParts, base: Node | undefined) {
@@ -79,12 +95,21 @@ export class Content {
     return (await this.#spooled()).read(offset, length);
   }
 
-  async write(bytes: Buffer, offset: number): Promise<void> {
+  /** @param path where parts may go ahead to */
+  async write(bytes: Buffer, offset: number, path: string | undefined): Promise<void> {
     if (offset < (this.#upload?.sizeBytes ?? 0)) await this.#upload?.ended;
     const file = await this.#spooled();
     const from = Math.min(offset, file.sizeBytes);
-    await file.write(bytes, offset);
+    const end = offset + bytes.length;
+    await file.write(bytes, offset).finally(() => this.#ahead?.changed(offset, end));
     this.#changedFrom = Math.min(this.#changedFrom, from);
+    if (this.#ahead?.path !== path) this.dropParts();
+    // A file of one part needs no upload in parts, so the first part waits for the byte behind it.
+    const index = Math.floor(end / PART_BYTES) - 1;
+    const reachedAt = Math.max((index + 1) * PART_BYTES, PART_BYTES + 1);
+    if (path === undefined || this.#isBehind || offset >= reachedAt || end < reachedAt) return;
+    const { uploads } = this.#parts;
+    uploads.sendAhead((this.#ahead ??= uploads.beginAhead(path)), file, index);
   }
 
   /** A file that is emptied continues nothing: it replaces whatever the store has. */
@@ -93,9 +118,11 @@ export class Content {
     if (sizeBytes === 0) this.#base = undefined;
     const file = await this.#spooled();
     const from = Math.min(sizeBytes, file.sizeBytes);
-    await file.resize(sizeBytes);
+    await file.resize(sizeBytes).finally(() => this.#ahead?.changed(from, Infinity));
     this.#changedFrom = Math.min(this.#changedFrom, from);
     if (sizeBytes > 0) return;
+    this.dropParts();
+    this.#doubted = [];
     this.#expected = 'anything';
     this.#isBehind = false;
     this.#storedBytes = this.#lostBytes = 0;
@@ -113,7 +140,7 @@ export class Content {
     this.#changedFrom = Infinity;
     const storing = (async () => {
       try {
-        await this.#put(path, sizeBytes, follows ? findStored : undefined);
+        await this.#put(path, sizeBytes, findStored, follows);
         this.#storedBytes = sizeBytes;
       } catch (thrown) {
         this.#changedFrom = Math.min(this.#changedFrom, changedFrom);
@@ -130,6 +157,7 @@ export class Content {
   async move(from: string, to: string, findStored: FindStored, mayFollow: boolean): Promise<void> {
     const { uploads } = this.#parts;
     const file = await this.#spooled();
+    this.dropParts();
     const stored = typeof this.#expected === 'object' ? await findStored() : undefined;
     if (this.#isBehind || (stored && !this.continues(stored))) {
       // Another host's bytes move too.
@@ -142,38 +170,92 @@ export class Content {
       this.#expected = await uploads.put(to, file, 'anything');
       this.#storedBytes = file.sizeBytes;
       this.#changedFrom = Infinity;
+      this.#doubted = [];
     }
     await uploads.delete(from);
   }
 
+  /** Removes the parts that have gone ahead from the store. */
+  dropParts(): void {
+    this.#parts.uploads.drop(this.#ahead);
+    this.#ahead = undefined;
+  }
+
   /** Frees its place in the spool. */
   async close(): Promise<void> {
+    this.dropParts();
     await this.#file?.close();
   }
 
-  async #put(path: string, sizeBytes: number, findStored: FindStored | undefined): Promise<void> {
-    const { uploads, settings } = this.#parts;
-    const deadlineMs = performance.now() + settings.timeoutMs;
+  async #put(path: string, end: number, findStored: FindStored, follows: boolean): Promise<void> {
+    const deadlineMs = performance.now() + this.#parts.settings.timeoutMs;
+    // The store has refused the version that this file continues.
+    let isRefused = false;
     for (let round = 1; ; round++) {
       try {
-        if (!this.#isBehind) {
-          const source = this.#joined(undefined, 0, sizeBytes);
-          this.#expected = await uploads.put(path, source, this.#expected);
-          return;
+        let stored: Node | undefined;
+        if (isRefused || this.#isBehind) {
+          if (!follows && this.#doubted.length === 0) throw replaced();
+          stored = await findStored();
+          const landed = stored && (await this.#landedIn(stored, end));
+          const isOwn = landed?.at === 0 && landed.from === 0 && landed.end === stored?.sizeBytes;
+          if (landed) [this.#storedBytes, this.#doubted] = [landed.end, []];
+          if (!follows && !isOwn) throw replaced();
+          this.#isBehind = !isOwn;
+          if (stored && isOwn) this.#expected = { etag: entityTagOf(stored) };
+          if (stored && end === this.#storedBytes) return;
         }
-        if (!findStored) throw replaced();
-        const stored = await findStored();
-        if (stored && sizeBytes === this.#storedBytes) return;
-        const source = this.#joined(stored, this.#storedBytes, sizeBytes);
-        await uploads.put(path, source, stored ? { etag: entityTagOf(stored) } : 'nothing');
+        await this.#send(path, end, stored);
         return;
       } catch (thrown) {
-        if (!findStored || toRingloadError(thrown).code !== 'ufs_changed') throw thrown;
-        this.#isBehind = true;
+        const mayGoOn = follows || (!isRefused && this.#doubted.length > 0);
+        if (!mayGoOn || toRingloadError(thrown).code !== 'ufs_changed') throw thrown;
+        isRefused = true;
         if (round > 1 && performance.now() > deadlineMs) throw thrown;
         if (round > 1) await delay(Math.random() * CONFLICT_PAUSE_MS);
       }
     }
+  }
+
+  /** @param stored what the new bytes go behind, if the store has another host's */
+  async #send(path: string, end: number, stored: Node | undefined): Promise<void> {
+    const { uploads } = this.#parts;
+    if (this.#isBehind) this.dropParts();
+    const ahead = this.#ahead;
+    this.#ahead = undefined;
+    const [head, from] = this.#isBehind ? [stored, this.#storedBytes] : [undefined, 0];
+    const ofHead = head ? { etag: entityTagOf(head) } : 'nothing';
+    const expected = this.#isBehind ? ofHead : this.#expected;
+    try {
+      const next = await uploads.put(path, this.#joined(head, from, end), expected, ahead);
+      if (!this.#isBehind) this.#expected = next;
+      this.#doubted = [];
+    } catch (thrown) {
+      const { code, details } = toRingloadError(thrown);
+      if (expected !== 'anything' && (code !== 'ufs_changed' || details['isRepeated'] === true)) {
+        const at = head?.sizeBytes ?? 0;
+        const others = this.#doubted.filter((it) => it.at !== at || it.end !== end);
+        this.#doubted = [{ at, from, end }, ...others];
+      }
+      throw thrown;
+    }
+  }
+
+  /** The doubted upload whose bytes this version has in their place. */
+  async #landedIn(stored: Node, sizeBytes: number): Promise<Attempt | undefined> {
+    const file = await this.#spooled();
+    for (const attempt of this.#doubted) {
+      const { at, from, end } = attempt;
+      let isSame = end <= sizeBytes && at + end - from <= stored.sizeBytes;
+      // From the end, where an append differs.
+      for (let left = end - from; isSame && left > 0; left -= COPY_BYTES) {
+        const offset = Math.max(0, left - COPY_BYTES);
+        const theirs = await this.#readStored(stored, at + offset, left - offset);
+        isSame = theirs.equals(await file.read(from + offset, left - offset));
+      }
+      if (isSame) return attempt;
+    }
+    return undefined;
   }
 
   /** A stored version, followed by a range of the spool. */
@@ -182,8 +264,9 @@ export class Content {
     const headBytes = head?.sizeBytes ?? 0;
     return {
       sizeBytes: headBytes + end - from,
-      confirm: async () => file?.confirm(),
-      read: async (offset, length) => {
+      confirm: async (offset, length, crc) => file?.confirm(offset, length, crc),
+      read: async (offset, length, into) => {
+        if (file && !head) return file.read(from + offset, length, into);
         const first = head ? await this.#readStored(head, offset, length) : Buffer.alloc(0);
         if (!file || first.length === length) return first;
         const rest = await file.read(from + Math.max(0, offset - headBytes), length - first.length);

@@ -161,7 +161,8 @@ export class Draft implements Attributes {
     // Output does not outlive the next truncation, so its authors do not matter.
     const authors = isOutput ? [] : this.#authorsOf(by);
     return this.#calls.run(() =>
-      this.#change(authors, isOutput, () => this.content.write(bytes, offset)),
+      this.#change(authors, isOutput, () =>
+ this.content.write(bytes, offset, this.isUnlinked ? undefined : this.path)),
     );
   }
 
@@ -210,6 +211,8 @@ export class Draft implements Attributes {
     } finally {
       if (isLast) this.#authors.delete(closer);
       if (isLast && this.#replacer === closer) this.#replacer = undefined;
+      // A reader may keep the draft for long.
+      if (this.isLost) this.content.dropParts();
       this.#owner.onSettled(this);
     }
   }

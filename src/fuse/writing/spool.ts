@@ -2,7 +2,11 @@
 import { randomUUID } from 'node:crypto';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
+import { crc32c } from '@node-rs/crc32';
 import { RingloadError } from '../../base/errors.ts';
+
+/** A file is uploaded in pieces of this size. */
+export const PART_BYTES = 16 * 1024 * 1024;
 
 export class Spool {
   readonly maxBytes: number;
@@ -28,6 +32,9 @@ export class SpoolFile {
   sizeBytes = 0;
   readonly #spool: Spool;
   readonly #file: FileHandle;
+  /** By part, the CRC32C of the bytes that were written in order from its beginning. */
+  readonly #sums = new Map<number, { readonly length: number; readonly crc: number }>();
+  #confirmed = Promise.resolve();
 
   constructor(spool: Spool, file: FileHandle) {
     this.#spool = spool;
@@ -37,6 +44,7 @@ export class SpoolFile {
   async write(bytes: Buffer, offset: number): Promise<void> {
     const { sizeBytes } = this;
     this.#count(Math.max(sizeBytes, offset + bytes.length));
+    this.#sum(bytes, offset);
     try {
       for (let at = 0; at < bytes.length;) {
         at += (await onDisk(this.#file.write(bytes, at, bytes.length - at, offset + at)))
@@ -54,8 +62,9 @@ export class SpoolFile {
   }
 
   /** Fewer bytes only at the end of the file. */
-  async read(offset: number, length: number): Promise<Buffer> {
-    const bytes = Buffer.allocUnsafe(Math.max(0, Math.min(length, this.sizeBytes - offset)));
+  async read(offset: number, length: number, into?: Buffer): Promise<Buffer> {
+    const count = Math.max(0, Math.min(length, this.sizeBytes - offset));
+    const bytes = into?.subarray(0, count) ?? Buffer.allocUnsafe(count);
     for (let at = 0; at < bytes.length;) {
       const { bytesRead } = await onDisk(
         this.#file.read(bytes, at, bytes.length - at, offset + at),
@@ -66,14 +75,30 @@ export class SpoolFile {
     return bytes;
   }
 
-  /** Throws if the disk has lost a write, after which reads may have returned other bytes. */
-  confirm(): Promise<void> {
-    return onDisk(this.#file.datasync());
+  /**
+   * Throws if the disk has lost a write, after which a read may have returned other bytes. Only a sync
+   * tells that, and only once. It is spared if the bytes that were read have the sum of those written.
+   */
+  confirm(offset: number, length: number, crc: number): Promise<void> {
+    const known = this.#sums.get(offset / PART_BYTES);
+    if (length === 0 || (known?.length === length && known.crc === crc)) return Promise.resolve();
+    return (this.#confirmed = this.#confirmed.then(() => onDisk(this.#file.datasync())));
   }
 
   async close(): Promise<void> {
     this.#count(0);
     await this.#file.close().catch(() => undefined);
+  }
+
+  #sum(bytes: Buffer, offset: number): void {
+    for (let at = 0; at < bytes.length;) {
+      const [index, from] = [Math.floor((offset + at) / PART_BYTES), (offset + at) % PART_BYTES];
+      const piece = bytes.subarray(at, at + PART_BYTES - from);
+      const before = from === 0 ? { length: 0, crc: 0 } : this.#sums.get(index);
+      if (before?.length !== from) this.#sums.delete(index);
+      else this.#sums.set(index, { length: from + piece.length, crc: crc32c(piece, before.crc) });
+      at += piece.length;
+    }
   }
 
   /** Holes count too: the store gets them as zeros. */

@@ -1,32 +1,19 @@
-/**
- * Stores, copies and deletes objects through the peers (`/v1/writes`), large ones in parts.
- *
- * A request goes to a peer on this host if there is one, and to the next peer if that one fails. A
- * request that changes the object is not sent again after a timeout: the silent peer could still carry
- * it out, after a later write that the program takes for stored.
- */
+/** Stores, copies and deletes objects through the peers, large ones in parts. */
 import { setTimeout as delay } from 'node:timers/promises';
-import { errorFields, RingloadError, toRingloadError } from '../../base/errors.ts';
-import { ExtraSum } from '../../base/io/running-sum.ts';
-import type { Logger } from '../../base/logger.ts';
+import { crc32c } from '@node-rs/crc32';
+import { type ErrorCode, errorFields, RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { RingloadClient } from '../../cli/client/client.ts';
-import { Exchanger, type PeerRequest } from '../../cli/client/exchange.ts';
 import { entityTagOf } from '../../http/conditions.ts';
 import type { WriteOutcome } from '../../http/services.ts';
 import type { Node } from '../node-table.ts';
-import type { Peers } from '../../cli/client/peers.ts';
-import { retried } from '../../cli/client/retried.ts';
-import type { Counters, MountSettings } from '../settings.ts';
-import type { SpoolFile } from './spool.ts';
+import type { Counters } from '../settings.ts';
+import { PART_MAX_COUNT, PartUpload, type SendPart } from './part-upload.ts';
+import { PART_BYTES, type SpoolFile } from './spool.ts';
+import { type Query, type Step, WriteRequests, type WriteRequestsOptions } from './write-requests.ts';
 
-export interface UploadsOptions {
-  readonly settings: MountSettings;
-  readonly token: () => string | undefined;
-  readonly ca: string | undefined;
-  readonly peers: Pick<Peers, 'status'>;
+export interface UploadsOptions extends WriteRequestsOptions {
   readonly client: Pick<RingloadClient, 'submit' | 'stat'>;
   readonly counters: Counters;
-  readonly logger: Logger;
 }
 
 export type Source = Pick<SpoolFile, 'sizeBytes' | 'read' | 'confirm'>;
@@ -34,16 +21,7 @@ export type Source = Pick<SpoolFile, 'sizeBytes' | 'read' | 'confirm'>;
 /** What the store must have at a path for an upload to take its place. */
 export type Expected = 'anything' | 'nothing' | { readonly etag: string };
 
-type Query = Readonly<Record<string, string>>;
-
-interface Step extends Omit<PeerRequest, 'target'> {
-  readonly route: '' | '/copy' | '/begin' | '/complete';
-  readonly query: Query;
-  /** How many bytes the peer has to move for it. */
-  readonly workBytes?: number;
-  /** It leaves the object as it is. */
-  readonly isHarmless?: boolean;
-}
+type StepOf = (offset: number, length: number, query: Query) => Promise<Step>;
 
 interface Target {
   readonly path: string;
@@ -52,48 +30,65 @@ interface Target {
 }
 
 const MIB = 1024 * 1024;
-const [PUT_PART_BYTES, COPY_PART_BYTES] = [16 * MIB, 64 * MIB];
-const PART_MAX_COUNT = 10_000;
-/** Requests under way, for all files together. Each may hold a part in memory. */
-const RUNNING_MAX_COUNT = 8;
-/** A request has `--timeout`, and the time that its bytes need at this rate. */
-const SLOWEST_BYTES_PER_MS = MIB / 1000;
-const PEER_MAX_COUNT = 3;
+const COPY_PART_BYTES = 64 * MIB;
+/** What stores say of an upload whose parts they have dropped. */
+const LOST_PARTS: readonly ErrorCode[] = ['ufs_not_found', 'invalid_argument'];
 /** Files are mostly written in groups, and many are renamed at once. */
 const LOAD_AFTER_MS = 1000;
 const LOAD_MAX_COUNT = 500;
 
 export class Uploads {
   readonly #options: UploadsOptions;
-  readonly #exchanger: Exchanger;
-  readonly #waiting: (() => void)[] = [];
-  /** When each peer has last failed. */
-  readonly #failedAtMs = new Map<string, number>();
+  /** Small writes do not wait behind the parts of large files. */
+  readonly #requests: WriteRequests;
+  readonly #partRequests: WriteRequests;
+  /** Begun ahead, and neither taken by {@link put} nor dropped. */
+  readonly #ahead = new Set<PartUpload>();
+  readonly #aborts = new Set<Promise<void>>();
+  /** Memory for parts. New pages cost more than the copy into them. */
+  readonly #spare: WeakRef<Buffer>[] = [];
   /** Stored paths that `--keep-written` has yet to load. */
   readonly #unloaded = new Set<string>();
   #loading: Promise<void> | undefined;
-  #runningCount = 0;
 
   constructor(options: UploadsOptions) {
     this.#options = options;
-    this.#exchanger = new Exchanger(options);
+    this.#requests = new WriteRequests(options);
+    this.#partRequests = new WriteRequests(options);
+  }
+
+  /** An upload for parts that go ahead. It has to be given to {@link put} or to {@link drop}. */
+  beginAhead(path: string): PartUpload {
+    const ahead = this.#newUpload(path, PART_BYTES);
+    this.#ahead.add(ahead);
+    return ahead;
+  }
+
+  sendAhead(ahead: PartUpload, file: Source, index: number): void {
+    if (index >= PART_MAX_COUNT) return;
+    ahead.offer(index, this.#partsOf(ahead.path, Infinity, PART_BYTES, this.#stepsOf(file)));
+  }
+
+  drop(ahead: PartUpload | undefined): void {
+    if (ahead && this.#ahead.delete(ahead)) this.#abort(ahead);
   }
 
   /**
    * Resolves when the store has all of the file, which must not change meanwhile.
-   * @returns what the next upload has to expect. @throws ufs_changed if the store has something else
+   * @returns what the next upload has to expect
+   * @throws ufs_changed if the store has something else; with `isRepeated` that may be this very file
    */
-  async put(path: string, file: Source, expected: Expected): Promise<Expected> {
+  async put(path: string, file: Source, expected: Expected, ahead?: PartUpload): Promise<Expected> {
     const { sizeBytes } = file;
-    const stepOf = async (offset: number, length: number, query: Query): Promise<Step> => {
-      const bytes = await file.read(offset, length);
-      await file.confirm();
-      const sum = new ExtraSum('crc32c');
-      sum.update(bytes);
-      const crc32c = Buffer.from(sum.result(), 'hex').toString('base64');
-      return { method: 'PUT', route: '', query: { ...query, crc32c }, bytes, workBytes: length };
-    };
-    const { etag } = await this.#store({ path, sizeBytes, expected }, PUT_PART_BYTES, stepOf);
+    const fits = sizeBytes > PART_BYTES && sizeBytes <= PART_BYTES * PART_MAX_COUNT;
+    if (!fits || ahead?.path !== path) this.drop(ahead);
+    const begun = ahead && this.#ahead.delete(ahead) ? ahead : undefined;
+    const store = (parts?: PartUpload) =>
+      this.#store({ path, sizeBytes, expected }, PART_BYTES, this.#stepsOf(file), parts);
+    const { etag } = await store(begun).catch((thrown: unknown) => {
+      if (!begun || !LOST_PARTS.includes(toRingloadError(thrown).code)) throw thrown;
+      return store();
+    });
     this.#options.counters.storedFiles++;
     this.#options.counters.storedBytes += sizeBytes;
     return etag === undefined ? 'anything' : { etag };
@@ -120,23 +115,40 @@ export class Uploads {
     this.#unloaded.delete(path);
   }
 
-  /** Resolves when the loads of `--keep-written` are submitted. */
+  /** After the unmount: resolves when no upload is open, and the loads of `--keep-written` are submitted. */
   async settle(): Promise<void> {
-    await this.#loading;
+    for (const ahead of this.#ahead) this.drop(ahead);
+    await Promise.all([this.#loading, ...this.#aborts]);
+  }
+
+  #stepsOf(file: Source): StepOf {
+    return async (offset, length, query) => {
+      const room = length === PART_BYTES ? this.#takeRoom() : undefined;
+      const bytes = await file.read(offset, length, room);
+      const sum = Buffer.alloc(4);
+      sum.writeUInt32BE(crc32c(bytes));
+      await file.confirm(offset, length, sum.readUInt32BE());
+      const all = { ...query, crc32c: sum.toString('base64') };
+      const onEnd = () => room && this.#spare.push(new WeakRef(room));
+      return { method: 'PUT', route: '', query: all, bytes, workBytes: length, onEnd };
+    };
+  }
+
+  #takeRoom(): Buffer {
+    return this.#spare.pop()?.deref() ?? Buffer.allocUnsafeSlow(PART_BYTES);
   }
 
   async #store(
     target: Target,
     leastBytes: number,
-    stepOf: (offset: number, length: number, query: Query) => Promise<Step>,
+    stepOf: StepOf,
+    begun?: PartUpload,
   ): Promise<WriteOutcome> {
     const { path, sizeBytes } = target;
     const partBytes = Math.max(leastBytes, Math.ceil(sizeBytes / PART_MAX_COUNT / MIB) * MIB);
     const outcome = await (sizeBytes <= partBytes
       ? this.#commit(target, () => stepOf(0, sizeBytes, { path }))
-      : this.#inParts(target, Math.ceil(sizeBytes / partBytes), (index, query) =>
-          stepOf(index * partBytes, Math.min(partBytes, sizeBytes - index * partBytes), query),
-        ));
+      : this.#inParts(target, partBytes, stepOf, begun));
     if (this.#options.settings.write?.keepsWritten === true) {
       this.#unloaded.add(path);
       this.#loading ??= this.#load();
@@ -152,13 +164,17 @@ export class Uploads {
     try {
       return await this.#run(async () => ({ ...(await prepare()), headers }));
     } catch (cause) {
-      const { code } = toRingloadError(cause);
+      const { code, details } = toRingloadError(cause);
       // A store that takes no condition for this write is asked just before it.
       if (code === 'method_not_allowed') {
         if ((await this.#etagOf(path)) === etag) return this.#run(prepare);
-      } else if (code !== 'ufs_changed' && code !== 'ufs_not_found') throw cause;
+      } else if (code === 'ufs_not_found') {
+        // What is missing may be the upload, and not the object.
+        if ((await this.#etagOf(path)) === etag) throw cause;
+      } else if (code !== 'ufs_changed') throw cause;
       const message = `${path} was stored or deleted by another host while it was open`;
-      throw new RingloadError('ufs_changed', message, { cause });
+      const isRepeated = details['isRepeated'] === true;
+      throw new RingloadError('ufs_changed', message, { cause, details: { isRepeated } });
     }
   }
 
@@ -171,103 +187,60 @@ export class Uploads {
 
   async #inParts(
     target: Target,
-    count: number,
-    stepOf: (index: number, query: Query) => Promise<Step>,
+    partBytes: number,
+    stepOf: StepOf,
+    parts = this.#newUpload(target.path, partBytes),
   ): Promise<WriteOutcome> {
     const { path, sizeBytes } = target;
-    const begin = { method: 'POST', route: '/begin', query: { path }, isHarmless: true } as const;
-    const { upload } = await this.#run(() => begin);
-    if (upload === undefined) throw new RingloadError('peer_refused', 'the upload has no id');
-    const query = { path, upload };
-    const etags: string[] = [];
-    let next = 0;
-    const sendParts = async (): Promise<void> => {
-      while (next < count) {
-        const index = next++;
-        const ofPart = { ...query, part: String(index + 1) };
-        try {
-          const part = async () => ({ ...(await stepOf(index, ofPart)), isHarmless: true });
-          etags[index] = (await this.#run(part)).etag ?? '';
-        } catch (thrown) {
-          next = count;
-          throw thrown;
-        }
-      }
-    };
     try {
-      const senders = Array.from({ length: RUNNING_MAX_COUNT }, sendParts);
-      // No part may be under way when the upload is aborted, or the file changes.
-      await Promise.allSettled(senders);
-      await Promise.all(senders);
-      const body = { etags };
-      const workBytes = sizeBytes / 16;
-      const complete = { method: 'POST', route: '/complete', query, body, workBytes } as const;
-      return await this.#commit(target, () => complete);
+      const send = this.#partsOf(path, sizeBytes, partBytes, stepOf);
+      const { upload, etags } = await parts.finish(Math.ceil(sizeBytes / partBytes), send);
+      const rest = { query: { path, upload }, body: { etags }, workBytes: sizeBytes / 16 };
+      return await this.#commit(target, () => ({ method: 'POST', route: '/complete', ...rest }));
     } catch (thrown) {
-      const abort = { method: 'DELETE', route: '', query, isHarmless: true } as const;
-      this.#run(() => abort).catch((cause: unknown) => {
-        const fields = { ...query, ...errorFields(cause) };
-        this.#options.logger.warn('the parts of a failed upload stay in the store', fields);
-      });
+      this.#abort(parts);
       throw thrown;
     }
   }
 
-  /** Prepares a request when it has its turn, and sends it. */
-  async #run(prepare: () => Step | Promise<Step>): Promise<WriteOutcome> {
-    if (this.#runningCount < RUNNING_MAX_COUNT) this.#runningCount++;
-    else await new Promise<void>((go) => this.#waiting.push(go));
-    try {
-      const step = await prepare();
-      const { settings, logger } = this.#options;
-      return await retried(performance.now() + settings.timeoutMs, logger, () => this.#send(step));
-    } finally {
-      const waiting = this.#waiting.shift();
-      if (waiting) waiting();
-      else this.#runningCount--;
-    }
+  #partsOf(path: string, sizeBytes: number, partBytes: number, stepOf: StepOf): SendPart {
+    return async (upload, index) => {
+      const query = { path, upload, part: String(index + 1) };
+      const length = Math.min(partBytes, sizeBytes - index * partBytes);
+      const { etag = '' } = await this.#partRequests.run(async () => ({
+        ...(await stepOf(index * partBytes, length, query)),
+        isHarmless: true,
+      }));
+      return etag;
+    };
   }
 
-  async #send({ route, query, workBytes = 0, isHarmless, ...rest }: Step): Promise<WriteOutcome> {
-    const pairs = Object.entries(query).map(
-      ([key, value]) => `${key}=${encodeURIComponent(value)}`,
-    );
-    const request = { ...rest, target: `/v1/writes${route}?${pairs.join('&')}` };
-    const waitMs = Math.ceil(this.#options.settings.timeoutMs + workBytes / SLOWEST_BYTES_PER_MS);
-    const limits = { headersTimeoutMs: waitMs, bodyTimeoutMs: waitMs, signal: undefined };
-    let failure: RingloadError | undefined;
-    for (const origin of this.#origins()) {
-      try {
-        return (await this.#exchanger.sendForJson(origin, request, limits)) as WriteOutcome;
-      } catch (thrown) {
-        const error = toRingloadError(thrown);
-        // A peer that lacks the route is of an older version.
-        const isOfPeer = 'systemCode' in error.details || error.code === 'not_found';
-        if (!isOfPeer && error.code !== 'overloaded') throw error;
-        this.#failedAtMs.set(origin, performance.now());
-        failure ??= error;
-        if (error.code === 'deadline_exceeded' && isHarmless !== true) {
-          throw new RingloadError('cancelled', `${error.message}: it may still write the file`);
-        }
-      }
-    }
-    throw failure ?? new RingloadError('peer_unreachable', 'no peer is known');
+  #newUpload(path: string, partBytes: number): PartUpload {
+    return new PartUpload(path, partBytes, {
+      begin: async () => {
+        const step = { method: 'POST', route: '/begin', query: { path } } as const;
+        const { upload } = await this.#run(() => ({ ...step, isHarmless: true }));
+        if (upload === undefined) throw new RingloadError('peer_refused', 'the upload has no id');
+        return upload;
+      },
+      abort: async (upload) => {
+        const step = { method: 'DELETE', route: '', query: { path, upload } } as const;
+        await this.#run(() => ({ ...step, isHarmless: true })).catch((cause: unknown) => {
+          if (toRingloadError(cause).code === 'ufs_not_found') return;
+          const fields = { path, upload, ...errorFields(cause) };
+          this.#options.logger.warn('the parts of a failed upload stay in the store', fields);
+        });
+      },
+    });
   }
 
-  /** The best first. Among equals the order is that of {@link Peers.status}: the named ones first. */
-  #origins(): string[] {
-    const { peers, settings } = this.#options;
-    const { protocol } = new URL(settings.peers[0] ?? '');
-    return peers
-      .status()
-      .map(({ address, isLocal, isReachable }) => {
-        const origin = `${protocol}//${address}`;
-        const failedAtMs = this.#failedAtMs.get(origin) ?? 0;
-        return { origin, failedAtMs, rank: 2 * Number(!isReachable) + Number(!isLocal) };
-      })
-      .sort((a, b) => a.failedAtMs - b.failedAtMs || a.rank - b.rank)
-      .slice(0, PEER_MAX_COUNT)
-      .map(({ origin }) => origin);
+  #abort(parts: PartUpload): void {
+    const aborting: Promise<void> = parts.abort().then(() => void this.#aborts.delete(aborting));
+    this.#aborts.add(aborting);
+  }
+
+  #run(prepare: () => Step | Promise<Step>): Promise<WriteOutcome> {
+    return this.#requests.run(prepare);
   }
 
   async #load(): Promise<void> {

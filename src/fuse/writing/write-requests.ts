@@ -1,0 +1,123 @@
+/**
+ * A queue of requests to `/v1/writes`, with its own connections.
+ *
+ * A request goes to a peer on this host if there is one, and to the next peer if that one fails. A
+ * request that changes the object is not sent again after a timeout: the silent peer could still carry
+ * it out, after a later write that the program takes for stored.
+ */
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import { Exchanger, type PeerRequest } from '../../cli/client/exchange.ts';
+import type { WriteOutcome } from '../../http/services.ts';
+import type { Peers } from '../../cli/client/peers.ts';
+import { retried } from '../../cli/client/retried.ts';
+import type { MountSettings } from '../settings.ts';
+
+export interface WriteRequestsOptions {
+  readonly settings: MountSettings;
+  readonly token: () => string | undefined;
+  readonly ca: string | undefined;
+  readonly peers: Pick<Peers, 'status'>;
+  readonly logger: Logger;
+}
+
+export type Query = Readonly<Record<string, string>>;
+
+export interface Step extends Omit<PeerRequest, 'target'> {
+  readonly route: '' | '/copy' | '/begin' | '/complete';
+  readonly query: Query;
+  /** How many bytes the peer has to move for it. */
+  readonly workBytes?: number;
+  /** It leaves the object as it is. */
+  readonly isHarmless?: boolean;
+  /** Its bytes are free again. */
+  readonly onEnd?: () => unknown;
+}
+
+/** Requests under way, for all files together. Each may hold a part in memory. */
+const RUNNING_MAX_COUNT = 8;
+/** A request has `--timeout`, and the time that its bytes need at this rate. */
+const SLOWEST_BYTES_PER_MS = (1024 * 1024) / 1000;
+const PEER_MAX_COUNT = 3;
+
+export class WriteRequests {
+  readonly #options: WriteRequestsOptions;
+  readonly #exchanger: Exchanger;
+  readonly #waiting: (() => void)[] = [];
+  /** When each peer has last failed. */
+  readonly #failedAtMs = new Map<string, number>();
+  #runningCount = 0;
+
+  constructor(options: WriteRequestsOptions) {
+    this.#options = options;
+    this.#exchanger = new Exchanger(options);
+  }
+
+  /**
+   * Prepares a request when it has its turn, and sends it.
+   * @throws with the detail `isRepeated` if an earlier attempt may have been carried out
+   */
+  async run(prepare: () => Step | Promise<Step>): Promise<WriteOutcome> {
+    if (this.#runningCount < RUNNING_MAX_COUNT) this.#runningCount++;
+    else await new Promise<void>((go) => this.#waiting.push(go));
+    let sentCount = 0;
+    try {
+      const { onEnd, ...step } = await prepare();
+      const { settings, logger } = this.#options;
+      const send = () => this.#send(step, () => sentCount++);
+      return await retried(performance.now() + settings.timeoutMs, logger, send).finally(onEnd);
+    } catch (cause) {
+      if (sentCount < 2) throw cause;
+      const { code, message, details } = toRingloadError(cause);
+      throw new RingloadError(code, message, { cause, details: { ...details, isRepeated: true } });
+    } finally {
+      const waiting = this.#waiting.shift();
+      if (waiting) waiting();
+      else this.#runningCount--;
+    }
+  }
+
+  async #send(step: Step, onSend: () => unknown): Promise<WriteOutcome> {
+    const { route, query, workBytes = 0, isHarmless, ...rest } = step;
+    const pairs = Object.entries(query).map(
+      ([key, value]) => `${key}=${encodeURIComponent(value)}`,
+    );
+    const request = { ...rest, target: `/v1/writes${route}?${pairs.join('&')}` };
+    const waitMs = Math.ceil(this.#options.settings.timeoutMs + workBytes / SLOWEST_BYTES_PER_MS);
+    const limits = { headersTimeoutMs: waitMs, bodyTimeoutMs: waitMs, signal: undefined };
+    let failure: RingloadError | undefined;
+    for (const origin of this.#origins()) {
+      onSend();
+      try {
+        return (await this.#exchanger.sendForJson(origin, request, limits)) as WriteOutcome;
+      } catch (thrown) {
+        const error = toRingloadError(thrown);
+        // A peer that lacks the route is of an older version.
+        const isOfPeer = 'systemCode' in error.details || error.code === 'not_found';
+        if (!isOfPeer && error.code !== 'overloaded') throw error;
+        this.#failedAtMs.set(origin, performance.now());
+        failure ??= error;
+        if (error.code === 'deadline_exceeded' && isHarmless !== true) {
+          throw new RingloadError('cancelled', `${error.message}: it may still write the file`);
+        }
+      }
+    }
+    throw failure ?? new RingloadError('peer_unreachable', 'no peer is known');
+  }
+
+  /** The best first. Among equals the order is that of {@link Peers.status}: the named ones first. */
+  #origins(): string[] {
+    const { peers, settings } = this.#options;
+    const { protocol } = new URL(settings.peers[0] ?? '');
+    return peers
+      .status()
+      .map(({ address, isLocal, isReachable }) => {
+        const origin = `${protocol}//${address}`;
+        const failedAtMs = this.#failedAtMs.get(origin) ?? 0;
+        return { origin, failedAtMs, rank: 2 * Number(!isReachable) + Number(!isLocal) };
+      })
+      .sort((a, b) => a.failedAtMs - b.failedAtMs || a.rank - b.rank)
+      .slice(0, PEER_MAX_COUNT)
+      .map(({ origin }) => origin);
+  }
+}

@@ -1,0 +1,210 @@
+/**
+ * A folder on S3. The store is the S3 port of another peer, whose files and open uploads a script sees
+ * in `$S`. `$M` reaches its peer through a relay that can lose a response.
+ */
+import { once } from 'node:events';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdir } from 'node:fs/promises';
+import { createServer, request, type Server } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import ava from 'ava';
+import { Cluster, STEADY } from '../support/cluster.ts';
+import { requires } from '../support/requires.ts';
+import { seedOf } from '../support/seed.ts';
+import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
+import { Folder, lacks, NO_FUSE } from './folder.ts';
+import { DRAWN_WRITES, PRELUDE } from './scripts.ts';
+
+const MISSING = NO_FUSE ?? lacks('python3');
+const test = requires(MISSING);
+const HELPERS = `
+import glob
+T, PART = os.environ['T'], 16 * 2**20
+def uploads(): return glob.glob(S + '/../.ringload-unfinished-uploads/.*')
+def parts(): return len(glob.glob(S + '/../.ringload-unfinished-uploads/.*/.*-part-*'))
+def sent(name): return read(T + '/sent').decode().split().count(name)
+`;
+
+let disk: TempFolder;
+let store: Cluster;
+let cluster: Cluster;
+let relay: Server;
+let folder: Folder;
+let second: Folder;
+const relayed = (): string => `http://127.0.0.1:${(relay.address() as AddressInfo).port}`;
+const opened: AsyncDisposable[] = [];
+
+async function kept<T extends AsyncDisposable>(opening: Promise<T>): Promise<T> {
+  const value = await opening;
+  opened.unshift(value);
+  return value;
+}
+
+/**
+ * Notes the file of each part in `$T/sent`. While `$T/lose` exists, the next response to a change is lost;
+ * the script that it holds runs before the connection breaks.
+ */
+function startRelay(target: string): Server {
+  return createServer((incoming, outgoing) => {
+    const { method, headers, url = '' } = incoming;
+    const query = new URL(url, target).searchParams;
+    const name = query.get('path')?.split('/').at(-1) ?? '';
+    if (query.has('part')) writeFileSync(join(folder.scratch, 'sent'), `${name} `, { flag: 'a' });
+    const changes = (method === 'PUT' && !query.has('part')) || url.includes('/complete');
+    const passed = request(target + url, { method, headers }, (response) => {
+      const lose = changes ? join(folder.scratch, 'lose') : '';
+      if (!existsSync(lose)) {
+        outgoing.writeHead(response.statusCode ?? 500, response.headers).flushHeaders();
+        response.pipe(outgoing);
+        return;
+      }
+      const script = readFileSync(lose, 'utf8');
+      rmSync(lose);
+      response.resume();
+      void second.sh(script).finally(() => outgoing.destroy());
+    });
+    incoming.pipe(passed).on('error', () => outgoing.destroy());
+  }).listen(0, '127.0.0.1');
+}
+
+ava.before(async () => {
+  if (MISSING !== undefined) return;
+  disk = await kept(tempFolder('fuse-s3'));
+  await mkdir(join(disk.path, 'bucket'));
+  const start = (mount: string) => kept(Cluster.start({ peers: 1, mounts: [mount], env: STEADY }));
+  store = await start(`file://${disk.path}/bucket,writes=through`);
+  const endpoint = `endpoint=${store.peers[0]!.s3Url},region=local,credentials=anonymous`;
+  cluster = await start(`s3://bucket,${endpoint},writes=through`);
+  const peer = cluster.peers[0]!.restUrl;
+  await once((relay = startRelay(peer)), 'listening');
+  folder = await kept(Folder.mount(relayed(), 's3://bucket', ['--write']));
+  second = await kept(Folder.mount(peer, 's3://bucket', ['--write']));
+});
+
+ava.after.always(async () => {
+  for (const each of opened) await each[Symbol.asyncDispose]();
+  (relay as Server | undefined)?.close().closeAllConnections();
+});
+
+/** Stories run one after the other, because they count the store's uploads. */
+let last: Promise<unknown> = Promise.resolve();
+let storyCount = 0;
+function inTurn<T>(work: () => Promise<T>): Promise<T> {
+  const result = last.then(work);
+  last = result.catch(() => undefined);
+  return result;
+}
+
+function python(source: string, at: Folder, more: NodeJS.ProcessEnv = {}) {
+  const name = `case-${++storyCount}`;
+  const [S, N] = [join(disk.path, 'bucket', name), join(second.path, name)];
+  const env = { ...more, S, N, SOURCE: PRELUDE + HELPERS + source };
+  return at.try(`M="$M/${name}"; mkdir "$M"; python3 -c "$SOURCE"`, { env, deadlineS: 90 });
+}
+
+function story(title: string, source: string): void {
+  test(title, async (t) => {
+    t.like(await inTurn(() => python(source, folder)), { code: 0, stderr: '' }, folder.log());
+  });
+}
+
+story(
+  'parts go to the store while the program writes, and only changed ones go again',
+  `
+data = bytearray(os.urandom(2 * PART + 5)); write('a', b'old')
+fd = create('a'); os.write(fd, data); until(lambda: parts() == 2); same(stored('a'), b'old')
+os.pwrite(fd, b'head', 3); data[3:7] = b'head'; os.close(fd)
+assert stored('a') == data; same((sent('a'), uploads()), (4, []))
+
+fd = create('cut'); os.write(fd, data); until(lambda: parts() == 2)
+os.ftruncate(fd, PART + 9); os.ftruncate(fd, len(data)); os.close(fd)
+assert stored('cut') == data[:PART + 9].ljust(len(data), b'\\0'); same(sent('cut'), 4)
+
+data = data[:PART + 1]
+fd = create('expired'); os.write(fd, data); until(parts); shutil.rmtree(uploads()[0]); os.close(fd)
+assert stored('expired') == data
+fd = create('from'); os.write(fd, data); until(parts); os.rename('from', 'to'); os.close(fd)
+assert stored('to') == data and stored('from') is None; until(lambda: not uploads())
+`,
+);
+
+story(
+  'a file that is given up leaves the old object, and no open upload',
+  `
+write('a', b'old'); data = bytes(PART + 1)
+def begin(name):
+    fd = create(name); os.write(fd, data); until(parts); return fd
+writer = start(lambda: (begin('a'), time.sleep(90))); until(parts)
+with open('a', 'rb'):
+    os.kill(writer, signal.SIGKILL); wait(writer); until(lambda: not uploads())
+same((stored('a'), read('a')), (b'old', b'old'))
+fd = begin('b'); os.unlink('b'); os.close(fd); until(lambda: not uploads()); same(stored('b'), None)
+fd = begin('c'); os.ftruncate(fd, 1); os.close(fd); until(lambda: not uploads()); same(stored('c'), b'\\0')
+`,
+);
+
+/** A mount asks the relay last after it has failed, so each story has its own. */
+function lostStory(title: string, source: string): void {
+  test(`after a lost response, ${title}`, async (t) => {
+    const helpers = `
+def lose(then=''): write(os.environ['LOSE'], then.encode())
+def synced(fd): os.fsync(fd); assert not os.path.exists(os.environ['LOSE'])`;
+    const result = await inTurn(async () => {
+      await using own = await Folder.mount(relayed(), 's3://bucket', ['--write']);
+      return await python(helpers + source, own, { LOSE: join(folder.scratch, 'lose') });
+    });
+    t.like(result, { code: 0, stderr: '' });
+  });
+}
+
+lostStory(
+  'an append is stored once, also if another host has appended to it',
+  `
+write('a', b'1 '); fd = os.open('a', os.O_WRONLY | os.O_APPEND)
+os.write(fd, b'2 '); lose(f'printf "3 " >> "{N}/a"'); synced(fd)
+os.write(fd, b'4'); os.close(fd); same(stored('a'), b'1 2 3 4')
+`,
+);
+
+lostStory(
+  'an append in parts is stored once',
+  `
+write('a', bytes(PART)); fd = os.open('a', os.O_WRONLY | os.O_APPEND)
+os.write(fd, b'1'); lose(); synced(fd); os.close(fd); same(stored('a')[PART:], b'1')
+`,
+);
+
+lostStory(
+  'a changed file is not taken for that of another host',
+  `
+write('a', b'old'); fd = os.open('a', os.O_RDWR)
+os.write(fd, b'O'); lose(); synced(fd); os.write(fd, b'L'); os.close(fd); same(stored('a'), b'OLd')
+`,
+);
+
+lostStory(
+  'the file of another host stays',
+  `
+write('a', b'old'); fd = os.open('a', os.O_RDWR)
+os.write(fd, b'O'); lose(f'printf theirs > "{N}/a"'); fails(errno.ESTALE, os.fsync, fd)
+fails(errno.ESTALE, os.close, fd); same(stored('a'), b'theirs')
+`,
+);
+
+story(
+  'S3 refuses to continue a version that another host has replaced',
+  `
+for name, head in ('small', b'head '), ('large', bytes(PART - 1)):
+    write(name, head); fd = os.open(name, os.O_WRONLY | os.O_APPEND); os.write(fd, b'mine')
+    append(f'{N}/{name}', b't'); os.close(fd); assert stored(name) == head + b'tmine'
+    fd = os.open(name, os.O_WRONLY); os.write(fd, b'changed'); write(f'{N}/{name}', b'again')
+    fails(errno.ESTALE, os.close, fd); same(stored(name), b'again')
+until(lambda: not uploads())
+`,
+);
+
+test('drawn calls of several processes give the results of a local directory', async (t) => {
+  const env = { DRAWN_SEED: String(seedOf(t)) };
+  t.like(await inTurn(() => python(DRAWN_WRITES, second, env)), { code: 0, stderr: '' });
+});
