@@ -38,7 +38,9 @@ export async function run(args: readonly string[]): Promise<void> {
     const endpoint = `http://127.0.0.1:${Number(String(await once(store.stdout, 'data')))}`;
     await using cluster = await Cluster.start({
       peers: 1,
-      mounts: [`s3://bench,endpoint=${endpoint},region=local,writes=through,credentials=env:ID:KEY`],
+      mounts: [
+        `s3://bench,endpoint=${endpoint},region=local,writes=through,credentials=env:ID:KEY`,
+      ],
       env: { ...DEFAULT_TIMERS, ID: 'id', KEY: 'key' },
     });
     const [peer] = cluster.peers;

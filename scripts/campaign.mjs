@@ -48,7 +48,7 @@ const OTHER_PROGRAMS = {
   },
   'programs that write through a folder': {
     seconds: 120,
-    programs: ['folder-programs', 'seaweedfs', 'fuse'],
+    programs: ['folder-programs', 'fuse'],
     files: ['fuse-programs'],
   },
   Hadoop: { seconds: 90, programs: ['hadoop'], files: ['hadoop'] },

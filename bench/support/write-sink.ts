@@ -21,7 +21,8 @@ async function receive(request: IncomingMessage): Promise<void> {
 }
 
 function documentFor({ method, url = '' }: IncomingMessage): string {
-  if (method === 'GET') return '<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>';
+  if (method === 'GET')
+    return '<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>';
   if (method !== 'POST') return '';
   return url.includes('uploadId=')
     ? '<Result><ETag>"1"</ETag></Result>'

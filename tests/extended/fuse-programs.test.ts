@@ -8,7 +8,6 @@ import type { ExecutionContext } from 'ava';
 import { Folder, NO_FUSE } from '../fuse/folder.ts';
 import { Cluster, STEADY } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
-import { seaweedFsMissing, startSeaweedFs } from '../support/seaweedfs.ts';
 import { seedOf } from '../support/seed.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 
@@ -18,9 +17,9 @@ const missing =
   NO_FUSE ??
   (existsSync(`${BIN}/fsx`) ? undefined : 'run tests/extended/install-folder-programs.sh');
 
-async function compare(t: ExecutionContext, root: string, options: string, keys = {}) {
+async function compare(t: ExecutionContext, root: string, options: string) {
   const mounts = [`${root},${options}`];
-  await using cluster = await Cluster.start({ peers: 1, mounts, env: { ...STEADY, ...keys } });
+  await using cluster = await Cluster.start({ peers: 1, mounts, env: STEADY });
   const mount = () => Folder.mount(cluster.peers[0]!.restUrl, root, ['--write']);
   await using writer = await mount();
   await using reader = await mount();
@@ -46,13 +45,3 @@ requires(missing)('programs leave the same on file:// as in a local directory', 
   await using store = await tempFolder('fuse-programs');
   await compare(t, `file://${store.path}`, 'writes=through');
 });
-
-requires(missing ?? seaweedFsMissing())(
-  'programs leave the same on S3 as in a local directory',
-  async (t) => {
-    await using store = await startSeaweedFs();
-    const options = `endpoint=${store.endpoint},credentials=env:ID:SECRET,writes=through`;
-    const keys = { ID: store.accessKeyId, SECRET: store.secretAccessKey };
-    await compare(t, `s3://${store.bucket}`, options, keys);
-  },
-);

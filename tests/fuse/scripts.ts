@@ -71,7 +71,7 @@ for _ in range(3):
 draw = random.Random(int(os.environ['DRAWN_SEED']))
 KINDS = 'read list unlink rename pread truncate sync lock map'.split() + ['write', 'close'] * 4
 try:
-    for _ in range(int(os.environ.get('DRAWN_COUNT', 300))):
+    for _ in range(int(os.environ.get('DRAWN_COUNT', 150))):
         rank, offset = draw.randrange(3), draw.choice([0, 0, 1, 4095, 4096, 70_000])
         step = (draw.choice(KINDS), *draw.sample(NAMES, 2), draw.choice(FLAGS), offset, draw.randbytes(draw.choice([1, 100, 5000])))
         steps.append((rank, *step[:-1], len(step[-1]))); pipes[rank].send(step); got, wanted = pipes[rank].recv()

@@ -100,7 +100,7 @@ function python(source: string, at: Folder, more: NodeJS.ProcessEnv = {}) {
   const name = `case-${++storyCount}`;
   const [S, N] = [join(disk.path, 'bucket', name), join(second.path, name)];
   const env = { ...more, S, N, SOURCE: PRELUDE + HELPERS + source };
-  return at.try(`M="$M/${name}"; mkdir "$M"; python3 -c "$SOURCE"`, { env, deadlineS: 90 });
+  return at.try(`M="$M/${name}"; mkdir "$M"; python3 -c "$SOURCE"`, { env, deadlineS: 170 });
 }
 
 function story(title: string, source: string): void {

@@ -162,7 +162,8 @@ export class Draft implements Attributes {
     const authors = isOutput ? [] : this.#authorsOf(by);
     return this.#calls.run(() =>
       this.#change(authors, isOutput, () =>
- this.content.write(bytes, offset, this.isUnlinked ? undefined : this.path)),
+        this.content.write(bytes, offset, this.isUnlinked ? undefined : this.path),
+      ),
     );
   }
 

@@ -9,7 +9,12 @@ import type { Node } from '../node-table.ts';
 import type { Counters } from '../settings.ts';
 import { PART_MAX_COUNT, PartUpload, type SendPart } from './part-upload.ts';
 import { PART_BYTES, type SpoolFile } from './spool.ts';
-import { type Query, type Step, WriteRequests, type WriteRequestsOptions } from './write-requests.ts';
+import {
+  type Query,
+  type Step,
+  WriteRequests,
+  type WriteRequestsOptions,
+} from './write-requests.ts';
 
 export interface UploadsOptions extends WriteRequestsOptions {
   readonly client: Pick<RingloadClient, 'submit' | 'stat'>;
