@@ -20,6 +20,8 @@ export interface FileRecord extends Copies {
   readonly segmentSizeBytes: number;
   /** False: all segments are placed with the file's metadata. */
   readonly segmented: boolean;
+  /** Only the segments of this part belong in the caches: see `base/part.ts`. Absent: all. */
+  readonly part?: number;
   /** The job that wrote the record; absent when a reader caused it. */
   readonly loadedBy?: JobId;
   /**

@@ -6,7 +6,7 @@
 import type { DiskShortage } from '../base/disk-shortage.ts';
 import type { RingloadError } from '../base/errors.ts';
 import type { JobId } from '../base/ids.ts';
-import type { Retention } from './index/retention.ts';
+import type { Admission, Retention } from './index/retention.ts';
 import { livePathOf } from '../base/snapshot-path.ts';
 
 /** Names one segment of one version of one file. */
@@ -195,11 +195,7 @@ export interface Inventory {
   readonly digest: string;
 }
 
-/**
- * `wanted`: a normal segment. `trial`: a segment that is cached only because a reader needed it
- * once. It is evicted before the others unless it is read again after a while.
- */
-export type Admission = 'wanted' | 'trial';
+export type { Admission };
 
 export interface CacheUsage {
   readonly capacityBytes: number;
@@ -242,7 +238,12 @@ export interface SegmentStore {
    * As {@link reserve}, without waiting. Undefined when the segment may be resident, or when space
    * has to be made first.
    */
-  reserveNew(key: SegmentKey, lengthBytes: number, loadedBy?: JobId): Reservation | undefined;
+  reserveNew(
+    key: SegmentKey,
+    lengthBytes: number,
+    loadedBy?: JobId,
+    admission?: Admission,
+  ): Reservation | undefined;
   open(key: SegmentKey): Promise<SegmentReader | undefined>;
   /**
    * Reads the segment and its record from the disk and checks both, without the copies in memory.

@@ -4,6 +4,7 @@
  */
 import { unmatchedText, type Copies } from '../base/copies.ts';
 import type { PeerId } from '../base/ids.ts';
+import { isInPart } from '../base/part.ts';
 import { isCorrupt } from '../cache/file-catalog.ts';
 import type { ClusterView, FilePlacement, SegmentPlacement } from '../http/services.ts';
 import { isActive, type JobStatus } from '../job/report/job-status.ts';
@@ -58,6 +59,9 @@ export function explainFile(
   const counts = countCopies(segments);
   const segmentCount = placement ? segmentCountOf(placement) : 0;
   const cached = placement ? extentOf(placement, counts) : 'not';
+  const wanted = segments.filter(({ index }) => placement && isInPart(placement.record, index));
+  const outsideCount = segments.length - wanted.length;
+  const missing = missingReasons(wanted, unanswered, cluster);
   const reasons = [
     ...(isCorrupt(placement?.record) ? [CORRUPT_REASON] : []),
     ...ruleReasons(rules),
@@ -69,13 +73,24 @@ export function explainFile(
           `only ${plural(segments.length, 'segment')} of ${formatCount(segmentCount)} could be checked`,
         ]
       : []),
-    ...missingReasons(segments, unanswered, cluster),
-    ...(cached === 'fully' ? [] : jobReasons(path, jobs)),
+    ...(outsideCount > 0 ? [partReason(outsideCount, segments.length)] : []),
+    ...missing,
+    ...(cached === 'fully' || (outsideCount > 0 && missing.length === 0)
+      ? []
+      : jobReasons(path, jobs)),
     ...strayReasons(segments),
     ...(cached === 'fully' ? [] : silentReasons(segments, unanswered, cluster)),
     ...(cluster.stale ? ['no quorum confirms the state of the cluster at the moment'] : []),
   ];
   return { path, cached, segmentCount, ...counts, unanswered, reasons };
+}
+
+function partReason(outsideCount: number, count: number): string {
+  const what =
+    outsideCount === count
+      ? 'the file is'
+      : `${formatCount(outsideCount)} of its ${formatCount(count)} segments are`;
+  return `its load had --fit: ${what} outside the part that is cached, as asked, and read from the store`;
 }
 
 /** Segments of the whole file. A peer of an older version describes only the first 10,000. */

@@ -81,10 +81,11 @@ export function loadedText({ path, paths, index }: JobStatus['spec']): string {
   return paths === undefined ? path : `${path} … (${paths.length} paths)`;
 }
 
-function stateText({ state, failure, pass, queuePlace }: JobStatus): string {
+function stateText({ state, failure, pass, queuePlace, fit }: JobStatus): string {
   if (queuePlace !== undefined) return `${state}, place ${queuePlace} in the queue`;
   const why = failure ? ` (${failure.code}: ${printable(failure.message)})` : '';
-  return `${state}${why}${pass > 1 ? `, pass ${pass}` : ''}`;
+  const part = fit && fit.bytes < fit.totalBytes ? ' for a part' : '';
+  return `${state}${part}${why}${pass > 1 ? `, pass ${pass}` : ''}`;
 }
 
 function optionsText({ spec }: JobStatus): string {
@@ -95,6 +96,7 @@ function optionsText({ spec }: JobStatus): string {
     spec.segmented ? `segments of ${formatSize(spec.segmentSizeBytes)}` : 'files not segmented',
     ...(spec.skipIfExists ? ['skip if exists'] : []),
     ...(spec.reload ? ['reload'] : []),
+    ...(spec.fit === undefined ? [] : [spec.fit === true ? 'fit' : `fit ${formatSize(spec.fit)}`]),
     ...(spec.metadataOnly ? ['metadata only'] : []),
     ...(spec.verify ? ['verify'] : []),
     ...(spec.partialListing ? ['partial listing'] : []),

@@ -34,7 +34,7 @@ export async function loadSummaryLines(
     files > 0 &&
       counters.filteredFiles > 0 && [
         'left out',
-        `${plural(counters.filteredFiles, 'file')}, by filters`,
+        `${plural(counters.filteredFiles, 'file')}, by ${status.fit ? '--fit and ' : ''}filters`,
       ],
     isReadable && ['read it', printable(await readCommand(status, client, peerFlag))],
     ['details', `ringload job status ${id}${peerFlag}`],
@@ -42,9 +42,11 @@ export async function loadSummaryLines(
   return [headline(status, files), ...fieldLines(fields).map((line) => `  ${line}`)];
 }
 
-function headline({ spec, counters }: JobStatus, files: number): string {
+function headline({ spec, counters, fit }: JobStatus, files: number): string {
   const name = printable(loadedText(spec));
   if (files === 0) return `Nothing was loaded from ${name}`;
+  if (fit && fit.bytes < fit.totalBytes)
+    return `A part of ${name} is cached: ${formatSize(fit.bytes)} of ${formatSize(fit.totalBytes)}`;
   if (spec.metadataOnly) return `The metadata of ${name} is cached: ${plural(files, 'file')}`;
   const size = formatSize(counters.loadedBytes + counters.skippedBytes);
   const copies = hasSeveralCopies(spec) ? `, ${formatCopies(spec)}` : '';

@@ -42,6 +42,11 @@ export function submit(
       const message = `snapshot of ${known.spec.path}: job ${known.id} is loading it without a snapshot; wait until that job has ended, or stop it`;
       return refuse(state, 'conflict', message);
     }
+    if (command.spec.fit !== known.spec.fit) {
+      const how = known.spec.fit === undefined ? 'all of it' : 'a part of it (fit)';
+      const message = `load ${known.spec.path}: job ${known.id} is loading ${how}; wait until that job has ended, or stop it`;
+      return refuse(state, 'conflict', message);
+    }
     return done(state, { jobId: known.id, outcome: 'already-running' } satisfies SubmitResult);
   }
   if (known?.id === command.jobId)

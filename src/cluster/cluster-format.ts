@@ -61,7 +61,7 @@ export function formatNeededBy(command: Command): number {
   if (command.kind === 'mount.add') return formatOfMount(command.mount.path, command.mount);
   if (command.kind === 'mount.set') return formatOfMount(command.path, command.changes);
   if (command.limits ?? ownsPins(command)) return OWNERS_FORMAT;
-  if (makesSnapshots(command)) return 6;
+  if (makesSnapshots(command) || loadsPart(command)) return 6;
   if (selectsPeers(command)) return COPIES_FORMAT;
   if (command.kind === 'cache.freed' && command.others) return 5;
   return FORMAT_OF_KIND[command.kind] ?? FIRST_FORMAT;
@@ -75,6 +75,11 @@ function ownsPins(command: Command): boolean {
 function makesSnapshots(command: Command): boolean {
   if (command.kind === 'schedule.set') return command.settings.spec.snapshot === true;
   return command.kind === 'job.submit' && command.spec.snapshot === true;
+}
+
+function loadsPart(command: Command): boolean {
+  if (command.kind === 'schedule.set') return command.settings.spec.fit !== undefined;
+  return command.kind === 'job.submit' && command.spec.fit !== undefined;
 }
 
 function selectsPeers(command: Command): boolean {

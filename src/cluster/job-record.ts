@@ -23,6 +23,8 @@ export interface RecordedSpec extends Copies {
   readonly segmentSizeBytes?: number;
   /** False: all segments of a file are placed together. */
   readonly segmented?: boolean;
+  /** The load caches the part that has room. */
+  readonly fit?: true | number;
   /** The load makes a snapshot of `path`, of which so many are kept. */
   readonly snapshot?: true;
   readonly keepSnapshots?: number;
@@ -90,6 +92,17 @@ export interface KeptFiles {
   readonly unreached: readonly PeerId[];
 }
 
+/** The part that a load with `fit` has chosen. */
+export interface Fit {
+  /** In ten-thousandths of the segments: see `base/part.ts`. */
+  readonly part: number;
+  /** Of one copy of the part, and of all files, when the part was chosen. */
+  readonly bytes: number;
+  readonly totalBytes: number;
+  /** The size that was asked for needs the room of other loaded data. */
+  readonly evictsLoaded: boolean;
+}
+
 /** What a new leader needs to continue the job. All files up to `cursor` are settled. */
 export interface JobCheckpoint {
   readonly pass: number;
@@ -98,6 +111,7 @@ export interface JobCheckpoint {
   /** Path of the last file up to which every listed file is settled; absent at the start. */
   readonly cursor?: string;
   readonly listingDone: boolean;
+  readonly fit?: Fit;
   /** Counters of this pass up to `cursor`, by name; `src/job/report/job-status.ts` lists them. */
   readonly counters: Readonly<Record<string, number>>;
   /** Final counters of the previous pass, shown while a verification pass counts again. */

@@ -48,7 +48,11 @@ export class Loads {
     for (let waitMs = 0; ; waitMs = Math.min(PROGRESS_MS, untilMs - performance.now())) {
       const job = await this.#job(call, waitMs);
       // A submit joins any active job of its path, also one with a filter.
-      if (job?.state === 'SUCCEEDED' && job.counters.filteredFiles === 0) {
+      if (
+        job?.state === 'SUCCEEDED' &&
+        job.counters.filteredFiles === 0 &&
+        job.fit?.bytes === job.fit?.totalBytes
+      ) {
         report({ type: 'Normal', reason: 'Loaded', message: progressOf('loaded', job) });
         return;
       }

@@ -21,7 +21,7 @@ import {
 } from '../cache/segment-store.ts';
 import type { Filled } from './data-plane.ts';
 import type { Attempt, FillRuns, Received } from './fill-runs.ts';
-import { isSmallObject, storeSourceOf } from './load-request.ts';
+import { admissionOf, isSmallObject, storeSourceOf } from './load-request.ts';
 import type { Loaded, LoadOutcome, LoadRequest } from './load-request.ts';
 import type { SilentPeers } from './silent-peers.ts';
 import { Urgency } from './urgency.ts';
@@ -121,7 +121,12 @@ export class FillGroups {
     }
     try {
       const { key, lengthBytes, job } = request;
-      const reservation = this.#options.store.reserveNew(key, lengthBytes, job);
+      const reservation = this.#options.store.reserveNew(
+        key,
+        lengthBytes,
+        job,
+        admissionOf(request),
+      );
       if (!reservation) return this.#reserve(claim, loading);
       loading.fills.push(fillOf(claim, reservation));
     } catch (thrown) {
@@ -144,7 +149,9 @@ export class FillGroups {
       }
       // The cache may have to wait for the regions that these fills have reserved.
       this.#fill(loading);
-      loading.fills.push(fillOf(claim, await store.reserve(key, lengthBytes, job)));
+      loading.fills.push(
+        fillOf(claim, await store.reserve(key, lengthBytes, job, admissionOf(claim.request))),
+      );
     } catch (thrown) {
       this.#refused(claim, loading, thrown);
     }

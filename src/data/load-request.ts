@@ -4,7 +4,7 @@ import type { CombinableSum } from '../base/checksums/crc-combine.ts';
 import type { RingloadError } from '../base/errors.ts';
 import type { JobId } from '../base/ids.ts';
 import type { ObjectAttributes } from '../base/object-attributes.ts';
-import type { ResidentSegment, SegmentKey } from '../cache/segment-store.ts';
+import type { Admission, ResidentSegment, SegmentKey } from '../cache/segment-store.ts';
 import { BATCHED_MAX_BYTES } from './batch-request.ts';
 import type { FillSource } from './data-plane.ts';
 
@@ -30,10 +30,12 @@ export interface LoadRequest {
   /** The job that loads the segment; absent for read-through. */
   readonly job?: JobId;
   /**
-   * No job loads the segment, but it belongs in the cache: it is not on trial like segments that
-   * readers read through.
+   * No job loads the segment, but it belongs in the cache: it counts as loaded, unlike segments
+   * that readers read through.
    */
   readonly isWanted?: boolean;
+  /** The job may not evict other loaded data for it. */
+  readonly isSparing?: boolean | undefined;
   /** A copy that restores placement. No reader waits for it. */
   readonly isRepair?: boolean;
   /** Fetch again although resident, unless this job put it there. */
@@ -99,6 +101,11 @@ export type FillObserver = (fill: {
 /** Whether a segment of that length is a whole file, and small enough for a group. */
 export function isSmallObject(lengthBytes: number, fileSizeBytes: number | undefined): boolean {
   return lengthBytes > 0 && lengthBytes <= BATCHED_MAX_BYTES && lengthBytes === fileSizeBytes;
+}
+
+export function admissionOf({ job, isWanted, isRepair, isSparing }: LoadRequest): Admission {
+  if (isSparing) return 'sparing';
+  return job !== undefined || isWanted === true || isRepair === true ? 'wanted' : 'trial';
 }
 
 export function storeSourceOf({ key, lengthBytes, fileSizeBytes }: LoadRequest): FillSource {

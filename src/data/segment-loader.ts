@@ -26,6 +26,7 @@ import { FillTrail, type Following } from './fill-trail.ts';
 import { FillGroups } from './fill-groups.ts';
 import { FillRuns, type Attempt, type Received } from './fill-runs.ts';
 import {
+  admissionOf,
   storeSourceOf,
   type FillObserver,
   type Loaded,
@@ -281,9 +282,7 @@ export class SegmentLoader {
     run: (receive: Receive) => Promise<FillResult>,
   ): Promise<LoadOutcome> {
     const { key, lengthBytes, job, onBegun } = request;
-    const isPassing = job === undefined && from === 'ufs' && request.isWanted !== true;
-    const admission = isPassing ? 'trial' : 'wanted';
-    const reservation = await this.#store.reserve(key, lengthBytes, job, admission);
+    const reservation = await this.#store.reserve(key, lengthBytes, job, admissionOf(request));
     const isFollowed = onBegun && (from === 'ufs' || request.isChained === true);
     const trail = isFollowed ? new FillTrail(lengthBytes, onBegun) : undefined;
     if (trail) this.#trails.set(name, trail);

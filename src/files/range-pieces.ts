@@ -1,9 +1,10 @@
 /** A range of one file version, as the pieces of its segments in order. */
-import type { ByteRoom } from '../base/byte-room.ts';
+import { isInPart } from '../base/part.ts';
+import { ByteRoom } from '../base/byte-room.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import type { HeldReads, Piece, Pieces, PieceFlow, PieceReport } from '../data/pieces.ts';
-import { ReadAhead } from './read-ahead.ts';
+import { READER_MAX_BYTES, ReadAhead } from './read-ahead.ts';
 import { slicesOf, type SegmentSlice } from './segment-slice.ts';
 import type { SegmentSources } from './segment-sources.ts';
 import type { ReadHints } from './source-ways.ts';
@@ -30,6 +31,9 @@ interface BegunSegment {
  */
 const OVER = new RingloadError('cancelled', 'the range is over');
 
+/** Segments ahead of a reader among which those outside the cached part are looked for. */
+const LOOK_AHEAD_MAX_COUNT = 64;
+
 /** Opens the next segment while one is read, and orders more of them ahead after misses. */
 export async function* stitch(options: StitchOptions, controller: AbortController): Pieces {
   const { record, offset, length, sources, budget } = options;
@@ -40,12 +44,20 @@ export async function* stitch(options: StitchOptions, controller: AbortControlle
     prepare: (slice, order) => sources.prepare(slice, order),
     budget,
   });
-  let current = begin(options, slices, signal);
+  const past = record.part === undefined ? undefined : new PastAhead(options, signal);
+  const beginNext = (): BegunSegment | undefined => {
+    const next = slices.next();
+    return next.done
+      ? undefined
+      : (past?.take(next.value.index) ?? begin(options, next.value, signal));
+  };
+  let current = beginNext();
   let following: BegunSegment | undefined;
   try {
     while (current) {
       let next = await current.first;
-      following = begin(options, slices, signal);
+      past?.reached(current.index);
+      following = beginNext();
       ahead.opened(current.index, current.wasMissed);
       while (!next.done) next = await current.pieces.next(yield next.value);
       current = following;
@@ -55,27 +67,83 @@ export async function* stitch(options: StitchOptions, controller: AbortControlle
     // Before the returns: they wait for a read under way, which may wait for the network.
     controller.abort(OVER);
     ahead.end(OVER);
+    await past?.end();
     await current?.pieces.return(undefined);
     await following?.pieces.return(undefined);
   }
 }
 
+/**
+ * Fetches the segments outside the cached part of a file into memory, before their reader reaches them:
+ * one more with each segment that it reads, within the limits of `read-ahead.ts`.
+ */
+class PastAhead {
+  readonly #options: StitchOptions;
+  readonly #signal: AbortSignal;
+  readonly #slices: Generator<SegmentSlice>;
+  readonly #room: ByteRoom;
+  readonly #waiting = new Map<number, BegunSegment>();
+  /** The segments that take room, in order. */
+  readonly #held: SegmentSlice[] = [];
+  #next: SegmentSlice | undefined;
+  #depth = 1;
+
+  constructor(options: StitchOptions, signal: AbortSignal) {
+    this.#options = options;
+    this.#signal = signal;
+    this.#slices = slicesOf(options.record, options.offset, options.length);
+    this.#room = new ByteRoom(READER_MAX_BYTES, options.budget);
+  }
+
+  /** The reader begins with this segment. */
+  reached(index: number): void {
+    this.#release(index);
+    this.#depth += 1;
+    while (this.#waiting.size < this.#depth) {
+      const slice = (this.#next ??= this.#slices.next().value as SegmentSlice | undefined);
+      if (!slice || slice.index > index + LOOK_AHEAD_MAX_COUNT) return;
+      if (slice.index > index && !isInPart(slice.record, slice.index)) {
+        if (!this.#room.fits(slice.length)) return;
+        this.#room.take(slice.length);
+        this.#held.push(slice);
+        this.#waiting.set(slice.index, begin(this.#options, slice, this.#signal, true));
+      }
+      this.#next = undefined;
+    }
+  }
+
+  take(index: number): BegunSegment | undefined {
+    const begun = this.#waiting.get(index);
+    this.#waiting.delete(index);
+    return begun;
+  }
+
+  async end(): Promise<void> {
+    this.#release(Infinity);
+    for (const { pieces } of this.#waiting.values()) await pieces.return(undefined);
+  }
+
+  #release(beforeIndex: number): void {
+    while ((this.#held[0]?.index ?? Infinity) < beforeIndex)
+      this.#room.giveBack(this.#held.shift()?.length ?? 0);
+  }
+}
+
 function begin(
   { sources, via, onSent }: StitchOptions,
-  slices: Generator<SegmentSlice>,
+  slice: SegmentSlice,
   signal: AbortSignal,
-): BegunSegment | undefined {
-  const next = slices.next();
-  if (next.done) return undefined;
+  isAhead = false,
+): BegunSegment {
   const onMiss = (): void => {
     begun.wasMissed = true;
   };
-  const pieces = sources.pieces(next.value, signal, { ...(via && { via }), onMiss, onSent });
+  const pieces = sources.pieces(slice, signal, { isAhead, ...(via && { via }), onMiss, onSent });
   const first = pieces.next();
   // A failure is thrown when the segment's turn comes. Without this handler Node would report it as
   // unhandled before that.
   first.catch(() => undefined);
-  const begun: BegunSegment = { index: next.value.index, pieces, first, wasMissed: false };
+  const begun: BegunSegment = { index: slice.index, pieces, first, wasMissed: false };
   return begun;
 }
 

@@ -6,7 +6,7 @@
 import { ByteRoom } from '../base/byte-room.ts';
 import type { SegmentSlice } from './segment-slice.ts';
 
-const READER_MAX_BYTES = 64 * 1024 * 1024;
+export const READER_MAX_BYTES = 64 * 1024 * 1024;
 export const AHEAD_MAX_BYTES = 256 * 1024 * 1024;
 
 export interface ReadAheadOptions {

@@ -7,6 +7,7 @@
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
+import { isInPart } from '../base/part.ts';
 import type { Piece, PieceReport, Pieces } from '../data/pieces.ts';
 import { Opening, WayQueue } from './opening.ts';
 import type { ReadPlacement } from './read-network.ts';
@@ -76,6 +77,7 @@ export class SegmentSources {
   /** Has the segment filled into a cache, unless this peer holds it. @throws as `pieces` */
   async prepare(slice: SegmentSlice, signal: AbortSignal): Promise<void> {
     const placement = this.#options.placement();
+    if (!isInPart(slice.record, slice.index)) return;
     if (await this.#options.store.lookup(keyOf(slice))) return;
     const [filler] = this.#ways.fillersOf(slice, placement);
     if (filler === undefined || filler === placement.self) await this.#ways.load(slice, signal);

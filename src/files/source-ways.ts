@@ -5,6 +5,8 @@
  * 3. an owner that fills it from the under store,
  * 4. this peer's own fill,
  * 5. the under store, past all caches.
+ *
+ * A segment outside the part that a load has chosen goes from the first way to the last one.
  */
 import { ownersOfCopies } from '../base/copies.ts';
 import { peersNear, type FileSegment } from '../base/placement.ts';
@@ -12,6 +14,7 @@ import { BoundedMap } from '../base/bounded-map.ts';
 import type { Clock } from '../base/clock.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
+import { isInPart } from '../base/part.ts';
 import type { SegmentStore } from '../cache/segment-store.ts';
 import { storePiece, type HeldReads, type Piece, type StoreRanges } from '../data/pieces.ts';
 import type { SegmentLoader } from '../data/segment-loader.ts';
@@ -54,6 +57,8 @@ export interface ReadHints {
   readonly via?: HeldReads;
   /** Called when the segment is in no cache. */
   readonly onMiss?: () => void;
+  /** The reader comes later: what is read past the caches is received into memory. */
+  readonly isAhead?: boolean;
   /** Called with the bytes that a source has given out in whole. */
   readonly onSent?: ((from: ServedFrom, bytes: number) => void) | undefined;
 }
@@ -119,6 +124,14 @@ export class SourceWays {
     const others = (record.loadedBy === undefined ? near : placement.members).filter(
       (peer) => !owners.includes(peer) && isOther(placement, peer),
     );
+    if (!isInPart(record, slice.index)) {
+      // An owner has it if it was pinned or leased when the part was chosen.
+      for (const peer of awake.slice(0, 1)) yield this.#peerWay(progress, peer);
+      yield this.#storeWay(progress);
+      // A body that breaks is asked for once more, from the byte that was reached.
+      if (progress.done > 0) yield this.#storeWay(progress);
+      return;
+    }
     const isLikelyMissed = this.#misses.has(record.path);
     const early = isLikelyMissed ? this.#askHolders(others, slice) : undefined;
     for (const peer of awake) yield this.#peerWay(progress, peer);
@@ -292,10 +305,30 @@ export class SourceWays {
         const start = slice.index * segmentSizeBytes + slice.offset + done;
         const length = slice.length - done;
         const range = { path, version, sizeBytes, offset: start, length };
-        return { ...(await storePiece(this.#options, range, signal)), from: 'ufs' };
+        const piece = await storePiece(this.#options, range, signal);
+        return { ...(progress.hints.isAhead ? await received(piece) : piece), from: 'ufs' };
       },
     };
   }
+}
+
+/** The same bytes from memory. A piece that breaks gives what it has, and then its error. */
+async function received(piece: Piece): Promise<Piece> {
+  const chunks: Uint8Array[] = [];
+  let failure: RingloadError | undefined;
+  try {
+    // A source may use the memory of a chunk again.
+    for await (const chunk of piece.chunks()) chunks.push(new Uint8Array(chunk));
+  } catch (thrown) {
+    failure = toRingloadError(thrown);
+  } finally {
+    piece.close();
+  }
+  async function* again(): AsyncGenerator<Uint8Array> {
+    for (const chunk of chunks) yield await Promise.resolve(chunk);
+    if (failure) throw failure;
+  }
+  return { length: piece.length, chunks: again, close: () => undefined };
 }
 
 /** The part of the slice that was not given out yet. */

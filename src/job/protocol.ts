@@ -26,6 +26,8 @@ export interface TaskFile {
   readonly sizeBytes: number;
   readonly mtimeMs: number;
   readonly linkTarget?: string;
+  /** As the record has it. */
+  readonly part?: number;
   /** Kind of the under store's checksum of the whole file. Owners compute it per segment. */
   readonly sum?: CombinableSum;
   /** The listing has a hash of the file, so its record keeps the result of a comparison. */
@@ -107,6 +109,8 @@ export interface TaskOptions extends Copies {
   readonly followMinBytes?: number;
   /** The leader switches records: see {@link TaskResult.isReplacing}. Absent from older leaders. */
   readonly switchesRecords?: true;
+  /** No loaded data may be evicted for these segments. */
+  readonly isSparing?: true;
 }
 
 /** How many tasks and bytes the leader may have outstanding at this owner. */

@@ -30,6 +30,9 @@ import type { ExpectedInventory, JobRef } from '../cluster/job-record.ts';
 import type { Announcement } from '../cluster/member.ts';
 import type { MountRecord } from '../cluster/mount-record.ts';
 import { type Lease, LEASE_DEADLINE_MS, type LeaseRequest } from '../data/lease-book.ts';
+import type { LargestParts, PartDemand } from '../cache/plan/part-room.ts';
+import type { RoomLimit } from '../job/room/rooms.ts';
+import type { JobSpec } from '../job/spec/spec.ts';
 import type { PlannedAnswers, PlannedOutcome } from '../job/plan/planned-owners.ts';
 import type * as heir from '../job/owner/inheritance.ts';
 import type * as task from '../job/protocol.ts';
@@ -104,6 +107,12 @@ export const PEER_CALLS = {
   planTasks: call<{ id: string; batch: task.TaskBatch }, PlannedAnswers>('plan.tasks', 30_000),
   /** The peer reads the names of what would be evicted from its disk. */
   planEnd: call<{ id: string }, PlannedOutcome>('plan.end', 60_000),
+  roomLimit: call<{ paths: readonly string[] }, RoomLimit>('room.limit', 2000),
+  roomParts: call<{ spec: JobSpec; demand: PartDemand }, LargestParts>(
+    'room.parts',
+    WHOLE_CACHE_MS,
+  ),
+  roomTrim: call<{ spec: JobSpec; part: number }>('room.trim', WHOLE_CACHE_MS),
   planDrop: message<{ id: string }>('plan.drop'),
   /** Asks the leader whether every segment lies on its owners. */
   placementInOrder: call<null, boolean>('plan.order', 2000),

@@ -22,6 +22,8 @@ import { BandwidthLeases, shareDemands } from '../member/shared-limits.ts';
 import { Closer } from './closer.ts';
 import { openAccess } from './parts/access-parts.ts';
 import { openClusterParts, type Wiring } from './parts/cluster-parts.ts';
+import { Rooms } from '../job/room/rooms.ts';
+import { isSpace } from '../snapshots/spaces.ts';
 import { openJobParts, releaseEndedJobLeases } from './parts/job-parts.ts';
 import { boundsOf, ownerLimits, runLimits } from './limits.ts';
 import { openLocalParts } from './parts/local-parts.ts';
@@ -112,8 +114,15 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     wiring.metrics.count('cross_zone_bytes_total', { kind: 'copy' }, bytes);
   };
   const repair = openRepairParts({ ...wiring, readLink, isRestOpen: isRestOpen(config, secrets) });
+  const rooms = new Rooms({
+    ...local,
+    calls: cluster.calls,
+    state: () => cluster.state.current,
+    isOfSnapshot: isSpace,
+  });
   const jobs = openJobParts({
     ...wiring,
+    rooms,
     names,
     readers: {
       forget: (path) => files.forget(path),
@@ -136,6 +145,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
   const snapshots = openSnapshotParts({ ...wiring, readLink });
   const late: { write?: ClientThreads['write'] } = {};
   const { files, served, noteReads, readBook, services, changes } = openServices({
+    rooms,
     ...wiring,
     ...jobs,
     write: (step, client) =>

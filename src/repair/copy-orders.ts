@@ -66,7 +66,9 @@ export async function placedAmong(
   placement: RepairPlacement,
   network: RepairNetwork,
 ): Promise<ReadonlySet<FileRecord>> {
-  const placed = new Set(records.filter((record) => segmentCountOf(record) === 1));
+  const placed = new Set(
+    records.filter((record) => segmentCountOf(record) === 1 && record.part === undefined),
+  );
   const byOwner = groupBy(placed, (record) => homesOf(placement, record.path, record));
   await Promise.all(
     [...byOwner].map(async ([owner, owned]) => {

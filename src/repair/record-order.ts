@@ -9,6 +9,7 @@
 import { isSameCopies, withCopiesOf } from '../base/copies.ts';
 import type { JobId } from '../base/ids.ts';
 import { withAttributes } from '../base/object-attributes.ts';
+import { WHOLE_PART, withPart } from '../base/part.ts';
 import {
   isCorrupt,
   isSameContent,
@@ -46,7 +47,9 @@ export function mergeRecords(
       .flatMap((each) => each.linkTarget ?? [])
       .sort()
       .at(-1);
-    const told = withLinkTarget(withAttributesOf(withCopiesOf(wider, other), other), linkTarget);
+    const part = Math.max(known.part ?? WHOLE_PART, offered.part ?? WHOLE_PART);
+    const both = withPart(withCopiesOf(wider, other), part);
+    const told = withLinkTarget(withAttributesOf(both, other), linkTarget);
     const afterFree = Math.max(known.afterFree ?? 0, offered.afterFree ?? 0);
     return (told.afterFree ?? 0) < afterFree ? { ...told, afterFree } : told;
   }
@@ -120,6 +123,7 @@ export async function storeOffered(
       !isSameContent(merged, offered) ||
       !isSameCopies(merged, offered) ||
       isCorrupt(merged) !== isCorrupt(offered) ||
+      merged.part !== offered.part ||
       merged.afterFree !== offered.afterFree;
     if (isStale) kept.push(merged);
   }

@@ -10,6 +10,7 @@ import { homesOf, ownersOfCopies } from '../base/copies.ts';
 import type { PeerId } from '../base/ids.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import { segmentLengthOf } from '../cache/segment-store.ts';
+import { isInPart } from '../base/part.ts';
 import { segmentCountOf } from './copy-orders.ts';
 import type { RepairPlacement } from './repair-network.ts';
 
@@ -132,7 +133,7 @@ export function expectedCopies(
   const sampleCount = Math.min(count, SAMPLE_MAX_COUNT);
   let sum = NOTHING;
   for (let index = 0; index < sampleCount; index += 1) {
-    const gained = gainedCount(record, index, placement);
+    const gained = isInPart(record, index) ? gainedCount(record, index, placement) : 0;
     sum = plus(sum, { segments: gained, bytes: gained * segmentLengthOf(record, index) });
   }
   if (sampleCount === count) return sum;

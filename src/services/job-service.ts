@@ -36,6 +36,8 @@ export interface JobServiceOptions
   readonly times: Pick<RunTimes, 'timed' | 'elapsedOf'>;
   /** Called when a load is submitted: this peer gets ready for it while the load is checked. */
   readonly expectLoad?: (() => void) | undefined;
+  /** @throws cache_full when the load is soon found too large for the caches */
+  readonly refuseOversized?: (spec: JobSpec) => Promise<void>;
   /** Returns a new, unique id. */
   readonly newJobId: () => JobId;
   readonly activeMaxCount: number;
@@ -67,6 +69,7 @@ export class NodeJobService implements JobService {
     if (parsed) await parsed;
     const { proposer, clock, activeMaxCount, newJobId } = this.#options;
     const { keepMs, ...submitted } = checked;
+    if (keepMs !== undefined) await this.#options.refuseOversized?.(submitted);
     const isOwned =
       keepMs !== undefined && spec.owner !== undefined && proposer.mayOwnPins(spec.owner);
     // Before the load, so that nothing of it is evicted while it runs.

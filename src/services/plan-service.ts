@@ -67,6 +67,7 @@ export class NodePlanService implements PlanService {
         clock,
         random,
         logger,
+        roomCalls: calls,
         state: state(),
         placement: ring.placement(isInOrder),
         owners: this.#transportOf(randomUUID()),

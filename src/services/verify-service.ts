@@ -106,7 +106,7 @@ export class VerifyService {
 
 /** @throws conflict */
 function verifiedJobOf(
-  { id, spec, state, endedAtMs, certificate, caveats = [] }: JobStatus,
+  { id, spec, state, endedAtMs, certificate, fit, caveats = [] }: JobStatus,
   scope: JobScope,
 ): VerifiedJob {
   if (!certificate) {
@@ -122,6 +122,7 @@ function verifiedJobOf(
     path,
     ...copiesOf(spec),
     metadataOnly,
+    part: fit?.part,
     segmentSizeBytes,
     segmented,
     roots: scope.roots,

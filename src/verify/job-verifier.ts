@@ -13,6 +13,7 @@ import { copiesOf, homesOf, ownersOfCopies, selectionText, type Copies } from '.
 import type { Clock } from '../base/clock.ts';
 import { toRingloadError } from '../base/errors.ts';
 import type { Epoch, JobId, PeerId } from '../base/ids.ts';
+import { isInPart } from '../base/part.ts';
 import { isSameContent, type FileRecord } from '../cache/file-catalog.ts';
 import { compareUtf8 } from '../base/text/utf8-order.ts';
 import { newestRecord, type JobOrder } from '../repair/record-order.ts';
@@ -41,6 +42,8 @@ export interface VerifiedJob extends Copies {
   /** Roots of the job's files in the catalogues, sorted, none below another. */
   readonly roots: readonly string[];
   readonly metadataOnly: boolean;
+  /** Absent: the job has loaded all segments. */
+  readonly part?: number | undefined;
   readonly segmentSizeBytes: number;
   readonly segmented: boolean;
   /** Whether a file below the roots belongs to the job: it was requested and passes the filters. */
@@ -186,6 +189,7 @@ export class JobVerifier {
     const { placement, job } = this.#options;
     const { path, segmented, sizeBytes, segmentSizeBytes } = record;
     for (let index = 0; index * segmentSizeBytes < sizeBytes; index += 1) {
+      if (!isInPart({ path, part: job.part }, index)) continue;
       const owners = ownersOfCopies(placement, { path, index, segmented }, job);
       const segment = new CheckedSegment(record, index, owners, scope);
       this.#window.push(segment);

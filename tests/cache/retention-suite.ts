@@ -227,12 +227,18 @@ export function retentionSuite(
   );
 
   /** Hits among reads of hot files, while a scan passes through. */
-  const hitRate = async (store: TestStore, admission: Admission, seed: number): Promise<number> => {
+  const hitRate = async (
+    store: TestStore,
+    clock: ManualClock,
+    admission: Admission,
+    seed: number,
+  ): Promise<number> => {
     const random = new SeededRandom(seed);
     let hits = 0;
     let reads = 0;
     for (let step = 0; step < 1500; step += 1) {
       // Between 60 hot reads a scan of 40 files, nearly as many as the cache holds.
+      clock.advance(10);
       const isHot = step % 100 < 60;
       const path = isHot ? `s3://b/hot/${randomInt(random, 20)}` : `s3://b/scan/${step}`;
       const isHit = (await loadBytes(store, keyAt(path))) !== undefined;
@@ -250,9 +256,9 @@ export function retentionSuite(
 
   check('a scan does not wash out what is read again and again', async (t, store, clock) => {
     const seed = seedOf(t);
-    const onTrial = await hitRate(store, 'trial', seed);
+    const onTrial = await hitRate(store, clock, 'trial', seed);
     await using other = await create(clock);
-    const all = await hitRate(other.store, 'wanted', seed);
+    const all = await hitRate(other.store, clock, 'wanted', seed);
     t.log(
       `hits of hot reads: ${(100 * onTrial).toFixed(1)} % on trial, ${(100 * all).toFixed(1)} % without`,
     );
@@ -260,13 +266,20 @@ export function retentionSuite(
     t.true(onTrial > all, `${onTrial} > ${all}`);
   });
 
-  check('what comes again after it was evicted on trial is wanted', async (t, store) => {
-    await put(store, 's3://b/once', 'trial');
+  check('what is read through displaces nothing that was loaded', async (t, store) => {
+    await fill(store, 's3://b/loaded', 16);
     await fill(store, 's3://b/scan', 150, 'trial');
-    t.false(await has(store, 's3://b/once'));
-    await put(store, 's3://b/once', 'trial');
-    await fill(store, 's3://b/scan2', 100, 'trial');
-    t.true(await has(store, 's3://b/once'));
+    t.is(await countOf(store, 's3://b/loaded/'), 16);
+    t.true(await has(store, 's3://b/scan/149'));
+  });
+
+  check('a sparing load displaces only what was read through', async (t, store) => {
+    await fill(store, 's3://b/loaded', 16);
+    await fill(store, 's3://b/scan', 50, 'trial');
+    const error = await t.throwsAsync(fill(store, 's3://b/part', 50, 'sparing'));
+    t.like(error, { code: 'cache_full' });
+    t.is(await countOf(store, 's3://b/loaded/'), 16);
+    t.is(await countOf(store, 's3://b/scan/'), 0);
   });
 
   check(

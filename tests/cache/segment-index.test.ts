@@ -1,4 +1,5 @@
 import test from 'ava';
+import { ON_TRIAL } from '../../src/cache/index/segment-memory.ts';
 
 import { SeededRandom, randomInt } from '../../src/base/random.ts';
 import { NO_ENTRY, SegmentIndex, type EntryId } from '../../src/cache/index/segment-index.ts';
@@ -19,7 +20,7 @@ function insert(index: SegmentIndex, number: number, hash = hashOf(number)): Ent
     digestHigh: 0xffff_ffff,
     leaseSet: number % 7,
     stamp: number % 11,
-    isOnTrial: number % 2 === 0,
+    standing: number % 2 === 0 ? ON_TRIAL : 0,
   });
 }
 

@@ -38,7 +38,7 @@ test('sidecar: records come back as they were', (t) => {
   if (record?.kind !== 'segment') return t.fail('a segment record');
   const { bytes: _, ...fields } = record;
   const { key, blockCrc32c, ...expected } = segment;
-  t.deepEqual(fields, { kind: 'segment', ...expected });
+  t.deepEqual(fields, { kind: 'segment', isLoaded: true, ...expected });
   t.deepEqual(decodeBody(record), { key, blockCrc32c });
   t.deepEqual(decodeRecord(encodeDropRecord(4_000_000_000, seal), seal), {
     kind: 'drop',

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { RANK_LOW, RANK_PINNED } from '../../src/cache/index/retention.ts';
 import { ManualClock } from '../support/memory/manual-clock.ts';
 import { clusterId } from '../../src/base/ids.ts';
 import { silentLogger } from '../../src/base/logger.ts';
@@ -61,7 +62,7 @@ test('retention: nothing is said before the log was read, then each change once'
   t.is(world.given.length, 1);
   world.rule({ path: 's3://b/a', pinned: true });
   t.is(world.given.length, 2);
-  t.is(world.given[1]?.policyOf(world.given[1].groupOf('s3://b/a/1')).rank, 4);
+  t.is(world.given[1]?.policyOf(world.given[1].groupOf('s3://b/a/1')).rank, RANK_PINNED);
   world.give({ kind: 'job.prune', jobIds: [] });
   t.is(world.given.length, 2);
   world.share = 0.5;
@@ -100,7 +101,7 @@ test('retention: the shares of a quota never add up to more than it', (t) => {
   for (const share of [0.334, 0.333, 0.333]) {
     const retention = retentionOf(book, share);
     const policy = retention.policyOf(retention.groupOf('s3://b/a/1'));
-    t.is(policy.rank, 1);
+    t.is(policy.rank, RANK_LOW);
     t.is(policy.ttlMs, 5000);
     t.deepEqual(
       policy.quotas.map(({ path }) => path),

@@ -165,8 +165,8 @@ test.serial(
     await (await stage.load(kept, { replicas: 1 })).succeeds();
     const more = stage.addFiles({ count: 12, sizeBytes: 3 * MIB });
     const status = await (await stage.load(more, { replicas: 1 })).fails();
-    t.true(status.failedFiles.every(({ code }) => code === 'cache_full'));
-    t.regex(status.failedFiles[0]?.message ?? '', /rules pin \d+/);
+    t.is(status.failure?.code, 'cache_full');
+    t.regex(status.failure?.message ?? '', /rules pin \d+/);
     t.like(await check(kept.path), { residentBytes: sizeOf(kept) });
     await expectBytesFromCache(t, stage, kept.keys);
     await setRule(kept.path, { pinned: null });
@@ -217,7 +217,11 @@ test.serial('time and quota: what expires goes, and a quota is not exceeded', as
   await setRule(bounded.path, { quota: `${quota}` });
   await ruleIsKnown(bounded.path);
   const status = await (await stage.load(bounded, { replicas: 1 })).fails();
-  t.true(status.failedFiles.some(({ message }) => message.includes('quota of')));
+  t.regex(status.failure?.message ?? '', /quota of/);
+  const { api } = await stage.cluster.waitForLeader();
+  const part = { path: bounded.path, fit: true };
+  const { jobId } = await api.json<{ jobId: string }>('POST', '/v1/jobs', part);
+  await stage.cluster.waitForState(jobId, 'SUCCEEDED');
   const { peerBytes } = await check(bounded.path);
   const held = Object.values(peerBytes).reduce((sum, bytes) => sum + bytes, 0);
   t.log(`${held} of ${quota} bytes of the quota are used`);

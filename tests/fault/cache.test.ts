@@ -141,6 +141,11 @@ test.serial(
       await expectLoaded(t, load);
       return;
     }
+    if (status.failure?.code === 'cache_full') {
+      t.regex(status.failure.message, /needs at least \d+ bytes on peer .*--fit/);
+      t.is(status.counters.loadedBytes, 0);
+      return;
+    }
     t.is(status.failure?.code, 'partially_failed');
     t.deepEqual([...new Set(status.failedFiles.map(({ code }) => code))], ['cache_full']);
     const failed = status.failedFiles.map(({ path }) => path.slice(pathOf('').length));

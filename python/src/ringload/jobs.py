@@ -66,6 +66,7 @@ def load(
     replicas: int | str = 1,
     on: str | Sequence[str] | None = None,
     every: str | timedelta | None = None,
+    fit: bool | int | str = False,
     snapshot: bool = False,
     keep_snapshots: int | None = None,
     when: str | None = None,
@@ -82,6 +83,8 @@ def load(
     :param on: such as ``team=vision``: a copy also on every peer with this label
     :param every: such as ``10m``: the cluster loads again so long after each run, until
         :meth:`Schedule.end`. The first run is returned
+    :param fit: loads the part that has room beside other loaded data; a size, such as ``2TiB``: the
+        part whose copies take that much. ``status["fit"]`` of the job tells what was chosen
     :param snapshot: readers see the whole directory change in one step, when the load has succeeded
     :param keep_snapshots: with ``snapshot``: how many are kept; default: 2
     :param when: with ``snapshot``: a file below the path to wait for, such as ``_SUCCESS``
@@ -95,6 +98,8 @@ def load(
         request["path"] = full_path(path)
     else:
         request["paths"] = [full_path(each) for each in path]
+    if fit is not False:
+        request["fit"] = fit
     if snapshot:
         request["snapshot"] = True
     if keep_snapshots is not None:

@@ -180,6 +180,14 @@ export class LeaseTable {
     return sums;
   }
 
+  /** Bytes of the segments whose group and leases pass the test, padding included. */
+  spaceWhere(isCounted: (group: string, leases: ReadonlySet<JobId>) => boolean): number {
+    let sum = 0;
+    for (const leaseSet of this.#leaseSets)
+      if (leaseSet && isCounted(leaseSet.group, leaseSet.leases)) sum += leaseSet.spaceBytes;
+    return sum;
+  }
+
   /** All jobs that hold a lease. */
   holders(): ReadonlySet<JobId> {
     const jobs = new Set<JobId>();

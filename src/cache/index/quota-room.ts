@@ -3,13 +3,13 @@
  * path are evicted.
  */
 import { spaceOf } from '../regions/layout.ts';
-import { RANK_PINNED, type Quota, type Retention } from './retention.ts';
+import { hasRank, type Quota, type Ranks, type Retention } from './retention.ts';
 import type { EntryId, SegmentIndex } from './segment-index.ts';
 import type { SegmentTable } from './segment-table.ts';
 
 export interface QuotaTable extends Pick<
   SegmentTable,
-  'isLeased' | 'policyOf' | 'groupOf' | 'rankOf' | 'spaceByGroup'
+  'isLeased' | 'groupOf' | 'rankOf' | 'spaceByGroup'
 > {
   readonly index: Pick<SegmentIndex, 'highestId' | 'isLive' | 'stampOf' | 'lengthOf'>;
 }
@@ -38,12 +38,13 @@ export class QuotaRoom {
   /**
    * Makes space for `space` more bytes under each quota of the path, by evicting the oldest
    * segments. The bytes count until {@link giveBack}.
+   * @param ranks that may be evicted
    * @returns the quota that has no space, if there is one
    */
-  reserve(cache: QuotaCache, path: string, space: number): Quota | undefined {
+  reserve(cache: QuotaCache, path: string, space: number, ranks: Ranks): Quota | undefined {
     const group = this.rules.groupOf(path);
     const { quotas } = this.rules.policyOf(group);
-    const full = quotas.find((quota) => !this.#shrink(cache, quota, space));
+    const full = quotas.find((quota) => !this.#shrink(cache, quota, space, ranks));
     if (!full) this.#reserved.set(group, (this.#reserved.get(group) ?? 0) + space);
     return full;
   }
@@ -55,7 +56,7 @@ export class QuotaRoom {
     else this.#reserved.delete(group);
   }
 
-  #shrink(cache: QuotaCache, quota: Quota, space: number): boolean {
+  #shrink(cache: QuotaCache, quota: Quota, space: number, ranks: Ranks): boolean {
     let used = space;
     const isInside = (group: string): boolean =>
       this.rules.policyOf(group).quotas.some(({ path }) => path === quota.path);
@@ -64,7 +65,7 @@ export class QuotaRoom {
     if (used <= quota.bytes) return true;
     if (space > quota.bytes) return false;
     const wanted = Math.max(used - quota.bytes, quota.bytes * STEP_SHARE);
-    return evictOldest(cache, isInside, wanted) >= used - quota.bytes;
+    return evictOldest(cache, isInside, wanted, ranks) >= used - quota.bytes;
   }
 }
 
@@ -73,12 +74,13 @@ function evictOldest(
   { table, evict }: QuotaCache,
   isInside: (group: string) => boolean,
   wanted: number,
+  ranks: Ranks,
 ): number {
   const { index } = table;
   const found: { readonly id: EntryId; readonly order: number }[] = [];
   for (let id: EntryId = 1; id <= index.highestId; id += 1) {
     if (!index.isLive(id) || table.isLeased(id)) continue;
-    if (table.policyOf(id).rank === RANK_PINNED) continue;
+    if (!hasRank(ranks, table.rankOf(id))) continue;
     if (isInside(table.groupOf(id)))
       found.push({ id, order: table.rankOf(id) * 2 ** 32 + index.stampOf(id) });
   }

@@ -7,20 +7,48 @@
 import { RingloadError } from '../../base/errors.ts';
 
 /**
- * Ranks are evicted in this order, rank 0 first. Rank 0: segments that were cached for a reader and
- * not read again.
+ * Ranks, in the order in which they are evicted. On trial: read through, and not in the stable part
+ * (see `read-policy.ts`).
  */
 export const RANK_ON_TRIAL = 0;
-export const RANK_LOW = 1;
-export const RANK_MEDIUM = 2;
-export const RANK_HIGH = 3;
+/** Read through, and in the stable part. */
+export const RANK_STABLE = 1;
+/** Loaded, and neither loaded again nor read for a long time. */
+export const RANK_IDLE = 2;
+export const RANK_LOW = 3;
+export const RANK_MEDIUM = 4;
+export const RANK_HIGH = 5;
 /** Never evicted. */
-export const RANK_PINNED = 4;
-export type Rank = 0 | 1 | 2 | 3 | 4;
-export const RANK_COUNT = 5;
-/** Stands for "evict nothing" where a caller says up to which rank segments may go. */
-export const RANK_NONE = -1;
-export type EvictedRank = Rank | typeof RANK_NONE;
+export const RANK_PINNED = 6;
+export type Rank = 0 | 1 | 2 | 3 | 4 | 5 | 6;
+export const RANK_COUNT = 7;
+
+/** A set of ranks, with one bit for each. */
+export type Ranks = number;
+export const NO_RANKS: Ranks = 0;
+/** What any fill may evict. */
+export const SPARE_RANKS: Ranks = (1 << RANK_ON_TRIAL) | (1 << RANK_IDLE);
+
+export function ranksUpTo(rank: Rank): Ranks {
+  return (2 << rank) - 1;
+}
+
+export function hasRank(ranks: Ranks, rank: Rank): boolean {
+  return (ranks & (1 << rank)) !== 0;
+}
+
+/**
+ * Why a segment comes into the cache. `wanted`: it is loaded. `sparing`: it is loaded, and may not
+ * displace other loaded data. `trial`: a reader needs it.
+ */
+export type Admission = 'wanted' | 'sparing' | 'trial';
+
+/** The most that a fill may evict. */
+export const EVICTABLE: Readonly<Record<Admission, Ranks>> = {
+  wanted: ranksUpTo(RANK_HIGH),
+  sparing: ranksUpTo(RANK_STABLE),
+  trial: ranksUpTo(RANK_IDLE),
+};
 
 export interface Quota {
   /** All groups at or below this path share the quota. */
@@ -30,7 +58,7 @@ export interface Quota {
 }
 
 export interface GroupPolicy {
-  readonly rank: Exclude<Rank, 0>;
+  readonly rank: typeof RANK_LOW | typeof RANK_MEDIUM | typeof RANK_HIGH | typeof RANK_PINNED;
   /** Segments are evicted after this time in the cache, unless they are pinned or leased. */
   readonly ttlMs?: number;
   readonly quotas: readonly Quota[];
@@ -53,31 +81,6 @@ export const NO_RETENTION: Retention = {
   policyOf: () => DEFAULT_POLICY,
   groupsKey: '',
 };
-
-/**
- * Segments on trial are evicted before all others once they take more than this share of the cache.
- * The small queue of S3-FIFO works in the same way.
- */
-export const TRIAL_SHARE = 1 / 10;
-/**
- * A segment on trial becomes a normal one when it is read after this share of the cache has been
- * written since it was loaded. Earlier reads do not count, because the reads of successive ranges
- * belong to one pass over the file.
- */
-export const AGAIN_AFTER_SHARE = 1 / 64;
-
-/**
- * The ranks to evict up to. The caller tries them in this order until one of them gives enough
- * space.
- */
-export function evictionSteps(spaceAtRank: readonly number[], capacityBytes: number): Rank[] {
-  const steps: Rank[] = [];
-  if ((spaceAtRank[RANK_ON_TRIAL] ?? 0) > capacityBytes * TRIAL_SHARE) steps.push(RANK_ON_TRIAL);
-  if ((spaceAtRank[RANK_LOW] ?? 0) > 0) steps.push(RANK_LOW);
-  steps.push(RANK_MEDIUM);
-  if ((spaceAtRank[RANK_HIGH] ?? 0) > 0) steps.push(RANK_HIGH);
-  return steps;
-}
 
 /** The error of a reservation for which a quota has no space. */
 export function quotaFull(path: string, lengthBytes: number, quota: Quota): RingloadError {

@@ -23,6 +23,7 @@ import {
   type SharedSegmentMemory,
   SLOT_FLAGS,
   SLOT_MASK,
+  STANDING,
 } from './segment-memory.ts';
 
 export { NO_ENTRY, type EntryId } from './segment-memory.ts';
@@ -45,7 +46,6 @@ const STAMP = 14;
 const HEAT_SHIFT = 24;
 const HEAT_MASK = 3;
 const LIVE = 1 << 26;
-const ON_TRIAL = 1 << 27;
 
 const ENTRIES_PER_BUCKET = 1.5;
 
@@ -99,7 +99,8 @@ export class SegmentIndex {
       readonly leaseSet: number;
       /** Seconds by the clock of the store. */
       readonly stamp: number;
-      readonly isOnTrial: boolean;
+      /** Flags of `STANDING`. */
+      readonly standing: number;
     },
   ): EntryId {
     const memory = this.#memory;
@@ -114,7 +115,7 @@ export class SegmentIndex {
     chunk[base + CRC] = entry.crc32c;
     chunk[base + LEASE_SET] = entry.leaseSet;
     chunk[base + STAMP] = entry.stamp;
-    chunk[base + SLOT_FLAGS] = entry.isOnTrial ? LIVE | ON_TRIAL : LIVE;
+    chunk[base + SLOT_FLAGS] = LIVE | entry.standing;
     this.#place(id, entry);
     this.#chain(id, memory.bucketOf(hash[0] ?? 0));
     this.#liveCount++;
@@ -235,11 +236,11 @@ export class SegmentIndex {
   stampOf(id: EntryId): number {
     return this.#word(id, STAMP);
   }
-  isOnTrial(id: EntryId): boolean {
-    return (this.#word(id, SLOT_FLAGS) & ON_TRIAL) !== 0;
+  standingOf(id: EntryId): number {
+    return this.#word(id, SLOT_FLAGS) & STANDING;
   }
-  endTrial(id: EntryId): void {
-    this.#setWord(id, SLOT_FLAGS, (this.#word(id, SLOT_FLAGS) & ~ON_TRIAL) >>> 0);
+  setStanding(id: EntryId, standing: number): void {
+    this.#setWord(id, SLOT_FLAGS, ((this.#word(id, SLOT_FLAGS) & ~STANDING) | standing) >>> 0);
   }
   heatOf(id: EntryId): number {
     return (this.#word(id, SLOT_FLAGS) >>> HEAT_SHIFT) & HEAT_MASK;

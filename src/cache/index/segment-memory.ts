@@ -18,6 +18,11 @@ export const LENGTH = 10;
 export const CRC = 11;
 export const RECORD_OFFSET = 12;
 export const SLOT_MASK = 0xff_ffff;
+/** Flags of an entry. With none of them, the segment is in the stable part: see `read-policy.ts`. */
+export const ON_TRIAL = 1 << 27;
+export const LOADED = 1 << 28;
+export const IDLE = 1 << 29;
+export const STANDING = ON_TRIAL | LOADED | IDLE;
 
 const CHUNK_BITS = 11;
 const CHUNK_ENTRIES = 1 << CHUNK_BITS;

@@ -6,9 +6,8 @@
  * Invariant: `usedBytes`, `leasedBytes` and `liveSpaceOf` are sums over live entries, including
  * padding.
  */
-import { BoundedMap } from '../../base/bounded-map.ts';
 import type { JobId } from '../../base/ids.ts';
-import { shortHash, type KeyHash } from './key-hash.ts';
+import { type KeyHash } from './key-hash.ts';
 import { DigestSum } from '../digest.ts';
 import { spaceOf } from '../regions/layout.ts';
 import {
@@ -21,16 +20,21 @@ import {
 import type { Inventory } from '../segment-store.ts';
 import {
   DEFAULT_POLICY,
+  hasRank,
   RANK_COUNT,
-  RANK_MEDIUM,
+  RANK_HIGH,
+  RANK_IDLE,
+  RANK_LOW,
   RANK_ON_TRIAL,
-  type EvictedRank,
+  RANK_PINNED,
+  RANK_STABLE,
   type GroupPolicy,
   type Rank,
+  type Ranks,
 } from './retention.ts';
 import { LeaseTable } from './lease-table.ts';
-
-const EVICTED_TRIAL_MAX_COUNT = 100_000;
+import { ReadTimes } from './read-times.ts';
+import { IDLE, LOADED, ON_TRIAL } from './segment-memory.ts';
 
 /** Number of entries that a scan examines between two pauses: well below a millisecond of work. */
 const SCAN_SLICE_ENTRIES = 32 * 1024;
@@ -45,7 +49,9 @@ export interface NewSegment extends SegmentLocation {
   readonly group?: string;
   /** Time of the commit, in seconds by the clock of the store. */
   readonly stamp?: number;
-  /** Loaded for a reader: to be evicted early unless it is read again. */
+  /** A load has brought or used it, on this peer or another one. False: it was read through. */
+  readonly isLoaded: boolean;
+  /** Read through, and not admitted to the stable part. */
   readonly isOnTrial?: boolean;
 }
 
@@ -57,17 +63,15 @@ export interface TableWatcher {
 
 export class SegmentTable {
   readonly index = new SegmentIndex();
+  readonly reads = new ReadTimes();
   watcher: TableWatcher | undefined;
   readonly #leaseSets = new LeaseTable();
-  /**
-   * Short hashes of segments that were evicted on trial a while ago. If one is loaded again, readers want
-   * it, and it needs no trial. Two segments with one hash only cost a trial.
-   */
-  readonly #evictedTrials = new BoundedMap<number, true>(EVICTED_TRIAL_MAX_COUNT);
   readonly #spaceAtRank = Array.from({ length: RANK_COUNT }, () => 0);
   #policyOf: (group: string) => GroupPolicy = () => DEFAULT_POLICY;
   /** Bytes of live segments by region slot, including padding. */
   readonly #spaceInRegion: number[] = [];
+  /** The same for each rank of a slot. */
+  readonly #rankSpaceInRegion: number[][] = [];
   /** By region slot: how often a segment that had to be kept may have left the region. */
   readonly #departureCounts: number[] = [];
   #usedBytes = 0;
@@ -93,6 +97,15 @@ export class SegmentTable {
     return this.#spaceInRegion[slot] ?? 0;
   }
 
+  /** Bytes of the region's segments that have one of the ranks. Leases are not considered. */
+  spaceIn(slot: number, ranks: Ranks): number {
+    const spaces = this.#rankSpaceInRegion[slot] ?? [];
+    let sum = 0;
+    for (let rank = 0; rank < spaces.length; rank++)
+      if (hasRank(ranks, rank as Rank)) sum += spaces[rank] ?? 0;
+    return sum;
+  }
+
   /** Bytes by rank, including padding. Leases are not considered. */
   get spaceAtRank(): readonly number[] {
     return this.#spaceAtRank;
@@ -109,14 +122,15 @@ export class SegmentTable {
     const leases = new Set(jobs);
     const older = this.index.find(segment.hash);
     let replaced: SegmentLocation | undefined;
+    let isLoaded = segment.isLoaded || leases.size > 0;
     if (older !== NO_ENTRY) {
+      isLoaded ||= this.isLoaded(older);
       for (const job of this.#leaseSets.leasesOf(this.index.leaseSetOf(older))) leases.add(job);
       replaced = this.locationOf(older);
       this.kill(older);
       this.#replacementCount++;
     }
     const leaseSet = this.#leaseSets.of(segment.loadedBy, leases, segment.group ?? '');
-    const isWanted = this.#evictedTrials.delete(shortHash(segment.hash)) || older !== NO_ENTRY;
     const space = spaceOf(segment.lengthBytes);
     this.#leaseSets.enter(leaseSet, space);
     this.#usedBytes += space;
@@ -131,8 +145,9 @@ export class SegmentTable {
       digestHigh: Number(segment.digest >> 32n),
       leaseSet,
       stamp: segment.stamp ?? 0,
-      isOnTrial: segment.isOnTrial === true && !isWanted,
+      standing: isLoaded ? LOADED : Number(segment.isOnTrial === true) * ON_TRIAL,
     });
+    this.reads.add(id);
     this.#countRank(id, space);
     return { replaced };
   }
@@ -149,12 +164,6 @@ export class SegmentTable {
     this.index.kill(id);
   }
 
-  /** The same as `kill`, for a segment that is evicted to make space. */
-  evict(id: EntryId): void {
-    if (this.index.isOnTrial(id)) this.#evictedTrials.set(shortHash(this.index.hashOf(id)), true);
-    this.kill(id);
-  }
-
   /** Removes all segments of the region and returns their number. */
   purgeRegion(slot: number): number {
     return this.purge(this.index.takeRegion(slot));
@@ -165,7 +174,7 @@ export class SegmentTable {
     let liveCount = 0;
     for (const id of ids) {
       if (this.index.isLive(id)) {
-        this.evict(id);
+        this.kill(id);
         liveCount++;
       }
       this.index.free(id);
@@ -189,7 +198,9 @@ export class SegmentTable {
     const space = spaceOf(this.index.lengthOf(id));
     this.#countSpace(this.index.slotOf(id), -space);
     this.#countSpace(location.slot, space);
+    this.#countRank(id, -space);
     this.index.relocate(id, location);
+    this.#countRank(id, space);
     this.index.setHeat(id, Math.max(0, this.index.heatOf(id) - 1));
   }
 
@@ -203,22 +214,43 @@ export class SegmentTable {
       : NO_ENTRY;
   }
 
-  /**
-   * @param isAgain true when enough was written since the segment was loaded (see
-   *   `AGAIN_AFTER_SHARE`). Then its trial ends.
-   */
-  touch(id: EntryId, isAgain = false): void {
-    if (isAgain && this.index.isOnTrial(id)) {
-      const space = spaceOf(this.index.lengthOf(id));
-      this.#countRank(id, -space);
-      this.index.endTrial(id);
-      this.#countRank(id, space);
-    }
+  /** Counts a read. @param isMarked a serving thread has written its time already */
+  touch(id: EntryId, isMarked = false): void {
+    const standing = this.index.standingOf(id);
+    if (!isMarked) this.reads.mark(id, standing === 0);
+    this.#setStanding(id, standing & ~IDLE);
     const heat = this.index.heatOf(id);
     if (heat < HEAT_MAX) this.index.setHeat(id, heat + 1);
   }
 
+  /** Makes the segments idle that were not read, loaded or leased for so many ticks. */
+  markIdle(ticks: number): void {
+    for (let id = 1; id <= this.index.highestId; id += 1) {
+      if (!this.index.isLive(id)) continue;
+      if (this.isLeased(id)) this.reads.mark(id, false);
+      else if (this.reads.ageOf(id) >= ticks)
+        this.#setStanding(id, this.index.standingOf(id) | IDLE);
+    }
+  }
+
+  isLoaded(id: EntryId): boolean {
+    return (this.index.standingOf(id) & LOADED) !== 0;
+  }
+
+  #setStanding(id: EntryId, standing: number): void {
+    if (standing === this.index.standingOf(id)) return;
+    const space = spaceOf(this.index.lengthOf(id));
+    const slot = this.index.slotOf(id);
+    this.#countRank(id, -space);
+    this.index.setStanding(id, standing);
+    this.#countRank(id, space);
+    this.#departureCounts[slot] = (this.#departureCounts[slot] ?? 0) + 1;
+  }
+
+  /** The segment counts as loaded from now on. */
   lease(id: EntryId, job: JobId): void {
+    this.reads.mark(id, false);
+    this.#setStanding(id, LOADED);
     this.#setLeaseSet(id, this.#leaseSets.withLease(this.index.leaseSetOf(id), job));
   }
 
@@ -250,6 +282,7 @@ export class SegmentTable {
   setPolicy(policyOf: (group: string) => GroupPolicy): void {
     this.#policyOf = policyOf;
     this.#spaceAtRank.fill(0);
+    this.#rankSpaceInRegion.length = 0;
     for (let id = 1; id <= this.index.highestId; id += 1) {
       if (this.index.isLive(id)) this.#countRank(id, spaceOf(this.index.lengthOf(id)));
     }
@@ -276,23 +309,33 @@ export class SegmentTable {
   groupOf(id: EntryId): string {
     return this.#leaseSets.groupOf(this.index.leaseSetOf(id));
   }
+  spaceWhere(isCounted: Parameters<LeaseTable['spaceWhere']>[0]): number {
+    return this.#leaseSets.spaceWhere(isCounted);
+  }
   spaceByGroup(): ReadonlyMap<string, number> {
     return this.#leaseSets.spaceByGroup();
   }
 
-  /** A trial counts only for segments of medium rank, that is without a rule. */
+  /** What is read through below a rule of low priority never gets into the stable part. */
   rankOf(id: EntryId): Rank {
     const { rank } = this.policyOf(id);
-    return rank === RANK_MEDIUM && this.index.isOnTrial(id) ? RANK_ON_TRIAL : rank;
+    const standing = this.index.standingOf(id);
+    if (rank === RANK_PINNED) return rank;
+    if (standing & LOADED) return standing & IDLE && rank !== RANK_HIGH ? RANK_IDLE : rank;
+    if (rank === RANK_HIGH && !(standing & IDLE)) return rank;
+    return standing === 0 && rank !== RANK_LOW ? RANK_STABLE : RANK_ON_TRIAL;
   }
 
-  /** Whether the segment must be kept when segments up to `rank` are evicted. */
-  isKept(id: EntryId, rank: EvictedRank): boolean {
-    return this.isLeased(id) || this.rankOf(id) > rank;
+  /** Whether the segment must be kept when those of these ranks are evicted. */
+  isKept(id: EntryId, ranks: Ranks): boolean {
+    return this.isLeased(id) || !hasRank(ranks, this.rankOf(id));
   }
 
   #countRank(id: EntryId, space: number): void {
     const rank = this.rankOf(id);
+    const slot = this.index.slotOf(id);
+    const inRegion = (this.#rankSpaceInRegion[slot] ??= this.#spaceAtRank.map(() => 0));
+    inRegion[rank] = (inRegion[rank] ?? 0) + space;
     this.#spaceAtRank[rank] = (this.#spaceAtRank[rank] ?? 0) + space;
   }
 
@@ -325,11 +368,12 @@ export class SegmentTable {
     };
   }
 
-  /** Bytes of the region that must be kept when segments up to `rank` are evicted. */
-  keptSpaceOf(slot: number, rank: Rank): number {
+  /** Bytes of the region that must be kept when segments of these ranks are evicted. */
+  keptSpaceOf(slot: number, ranks: Ranks): number {
     let space = 0;
     this.index.forEachInRegion(slot, (id) => {
-      if (this.index.isLive(id) && this.isKept(id, rank)) space += spaceOf(this.index.lengthOf(id));
+      if (this.index.isLive(id) && this.isKept(id, ranks))
+        space += spaceOf(this.index.lengthOf(id));
     });
     return space;
   }

@@ -23,6 +23,7 @@ import {
   type SegmentBody,
 } from '../regions/sidecar-format.ts';
 import { hashSegmentKey, isSameHash, type KeyHash } from './key-hash.ts';
+import { ReadTimes, type SharedReadTimes } from './read-times.ts';
 import {
   CRC,
   LENGTH,
@@ -32,6 +33,7 @@ import {
   SegmentMemory,
   SLOT_FLAGS,
   SLOT_MASK,
+  STANDING,
   type EntryId,
   type SharedSegmentMemory,
 } from './segment-memory.ts';
@@ -39,6 +41,7 @@ import {
 /** What one thread needs to read segments. Plain, so that it can be sent to the thread. */
 export interface SharedSegmentCache {
   readonly segments: SharedSegmentMemory;
+  readonly reads: SharedReadTimes;
   readonly regions: SharedArrayBuffer;
   /** Number of the thread among those that read segments, see {@link RegionBoard}. */
   readonly reader: number;
@@ -60,6 +63,7 @@ interface Found {
   readonly lengthBytes: number;
   readonly crc32c: number;
   readonly recordOffset: number;
+  readonly isStable: boolean;
 }
 
 /** A segment that was just moved is looked up again. */
@@ -72,6 +76,7 @@ export class SharedSegments {
   readonly #options: SharedSegmentsOptions;
   readonly #memory: SegmentMemory;
   readonly #board: RegionBoard;
+  readonly #reads: ReadTimes;
   /** Block checksums of segments that were read a short while ago. */
   readonly #records = new RecordCache(RECORDS_MAX_BYTES);
   readonly #record = Buffer.allocUnsafeSlow(RECORD_READ_BYTES);
@@ -80,6 +85,7 @@ export class SharedSegments {
   constructor(options: SharedSegmentsOptions) {
     this.#options = options;
     this.#memory = new SegmentMemory(options.cache.segments);
+    this.#reads = new ReadTimes(options.cache.reads);
     this.#board = new RegionBoard(options.cache.regions);
   }
 
@@ -133,6 +139,7 @@ export class SharedSegments {
         lengthBytes: chunk[base + LENGTH] ?? 0,
         crc32c: chunk[base + CRC] ?? 0,
         recordOffset: chunk[base + RECORD_OFFSET] ?? 0,
+        isStable: ((chunk[base + SLOT_FLAGS] ?? 0) & STANDING) === 0,
       };
     })?.value;
   }
@@ -146,6 +153,7 @@ export class SharedSegments {
     const isOneBlock = lengthBytes <= CHECKSUM_BLOCK_BYTES;
     const blockCrc32c = isOneBlock ? Uint32Array.of(crc32c) : checksumsOf(found);
     if (!blockCrc32c) return undefined;
+    this.#reads.mark(id, found.isStable);
     const path = this.#pathsOf(slot).data;
     let isOpen = true;
     const close = (): void => {

@@ -5,7 +5,13 @@
 import { setImmediate as pause } from 'node:timers/promises';
 
 import { QuotaRoom } from '../index/quota-room.ts';
-import { NO_RETENTION, RANK_PINNED, type Quota, type Retention } from '../index/retention.ts';
+import {
+  NO_RETENTION,
+  RANK_PINNED,
+  type Quota,
+  type Ranks,
+  type Retention,
+} from '../index/retention.ts';
 import type { EntryId } from '../index/segment-index.ts';
 import { copyOf, type StoreParts, recordDrop } from './store-parts.ts';
 import { decodeBody } from '../regions/sidecar-format.ts';
@@ -96,11 +102,11 @@ export class AppliedRetention {
   }
 
   /** As {@link QuotaRoom.reserve}. */
-  reserve(store: StoreParts, path: string, space: number): Quota | undefined {
+  reserve(store: StoreParts, path: string, space: number, ranks: Ranks): Quota | undefined {
     const evict = (id: EntryId): void => {
       evictSegment(store, id);
     };
-    return this.#quotas.reserve({ table: store.table, evict }, path, space);
+    return this.#quotas.reserve({ table: store.table, evict }, path, space, ranks);
   }
 
   /** As {@link QuotaRoom.giveBack}. */
@@ -111,7 +117,7 @@ export class AppliedRetention {
 
 function evictSegment(store: StoreParts, id: EntryId): void {
   const copy = copyOf(store, id);
-  store.table.evict(id);
+  store.table.kill(id);
   store.counters.evicted += 1;
   recordDrop(store, copy, copy.location.recordOffset).catch(() => undefined);
 }

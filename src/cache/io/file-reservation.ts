@@ -9,7 +9,7 @@ import { segmentDigestText } from '../digest.ts';
 import type { KeyHash } from '../index/key-hash.ts';
 import { LARGE_SEGMENT_MIN_BYTES } from '../regions/layout.ts';
 import type { FoundPlace } from '../regions/place-finder.ts';
-import type { Place } from '../regions/region.ts';
+import type { Place, Region } from '../regions/region.ts';
 import {
   CHECKSUM_BLOCK_BYTES,
   type Extent,
@@ -38,7 +38,9 @@ export interface ReservedSegment {
   readonly hash: KeyHash;
   readonly lengthBytes: number;
   readonly loadedBy: JobId | undefined;
-  readonly isOnTrial: boolean;
+  readonly isLoaded: boolean;
+  /** Set if it is read through and joins the stable part: the region that it goes to. */
+  stableIn?: Region;
   /** The group of paths in whose quotas the reservation counts. */
   readonly quotaGroup: string;
 }
@@ -128,7 +130,7 @@ export class FileReservation implements Reservation {
     this.#state = 'committing';
     const { region, offset } = this.#place;
     const { store, stamp } = this.#reserver;
-    const { key, hash, loadedBy, isOnTrial } = this.#segment;
+    const { key, hash, loadedBy, isLoaded, stableIn } = this.#segment;
     const { crc32c, blockCrc32c } = checksums;
     this.digest = segmentDigestText(key, lengthBytes, crc32c);
     // What the record and the index have of the segment. The last three are known later.
@@ -142,7 +144,8 @@ export class FileReservation implements Reservation {
       crc32c,
       blockCrc32c,
       loadedBy,
-      isOnTrial,
+      isLoaded,
+      isOnTrial: !isLoaded && !stableIn,
       group: '',
       stamp: 0,
       recordOffset: 0,

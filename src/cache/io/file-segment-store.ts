@@ -12,7 +12,9 @@ import { RingloadError } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
 import { checkKey, type HashKey } from '../index/key-hash.ts';
 import { spaceOf } from '../regions/layout.ts';
-import { AGAIN_AFTER_SHARE, quotaFull, RANK_PINNED, type Retention } from '../index/retention.ts';
+import { EVICTABLE, quotaFull, RANK_PINNED, type Retention } from '../index/retention.ts';
+import { LOAD_STEPS } from '../regions/eviction-steps.ts';
+import type { ReadPolicy } from '../regions/read-policy.ts';
 import { NO_ENTRY, type EntryId } from '../index/segment-index.ts';
 import type { SharedSegmentCache } from '../index/shared-segments.ts';
 import {
@@ -39,7 +41,6 @@ import {
   placeOf,
   recordName,
   residentOf,
-  type SegmentCopy,
   type StoreParts,
 } from './store-parts.ts';
 import type { FilePool } from '../../base/file-pool.ts';
@@ -56,11 +57,13 @@ import type { AppliedRetention } from './applied-retention.ts';
 import type { CacheDirectory } from './regions/cache-directory.ts';
 import { moveSegment } from './regions/move-segment.ts';
 import type { SegmentPlan } from '../plan/cache-plan.ts';
+import { StoreRoom } from './store-room.ts';
 import { StorePlan } from './store-plan.ts';
 
 interface Wiring {
   readonly parts: StoreParts;
   readonly retention: AppliedRetention;
+  readonly policy: ReadPolicy;
   readonly pool: FilePool<DiskFile>;
   readonly changes: ChangeSignal;
   readonly clock: Clock;
@@ -89,6 +92,7 @@ export class FileSegmentStore implements SegmentStore {
       stamp: () => Math.floor((wiring.clock.nowMs() - openedMs) / 1000),
       onEnd: (extent, segment) => {
         this.#giveBackQuota(segment);
+        if (segment.stableIn) wiring.policy.ended(segment.stableIn, spaceOf(segment.lengthBytes));
         this.#reservations.delete(extent);
       },
     };
@@ -129,20 +133,26 @@ export class FileSegmentStore implements SegmentStore {
     if (this.#wiring.retention.hasQuota(key.path))
       await Promise.all([this.#parts.reading.done, this.#leasing]);
     const segment = this.#reserveQuota(key, lengthBytes, loadedBy, admission);
+    const steps = admission === 'trial' ? this.#wiring.policy.steps : LOAD_STEPS[admission];
     const found =
       this.#places.findNow(lengthBytes) ??
-      (await this.#places.find(lengthBytes).catch((error: unknown) => {
+      (await this.#places.find(lengthBytes, steps).catch((error: unknown) => {
         this.#giveBackQuota(segment);
         throw error;
       }));
     return this.#reserveAt(found, segment);
   }
 
-  reserveNew(key: SegmentKey, lengthBytes: number, loadedBy?: JobId): Reservation | undefined {
+  reserveNew(
+    key: SegmentKey,
+    lengthBytes: number,
+    loadedBy?: JobId,
+    admission: Admission = 'wanted',
+  ): Reservation | undefined {
     this.#checkReservable(key, lengthBytes);
     if (!this.#parts.reading.isDone || this.#find(key) !== NO_ENTRY) return undefined;
     if (this.#leasing && this.#wiring.retention.hasQuota(key.path)) return undefined;
-    const segment = this.#reserveQuota(key, lengthBytes, loadedBy, 'wanted');
+    const segment = this.#reserveQuota(key, lengthBytes, loadedBy, admission);
     const found = this.#places.findNow(lengthBytes);
     if (!found) this.#giveBackQuota(segment);
     return found && this.#reserveAt(found, segment);
@@ -172,15 +182,22 @@ export class FileSegmentStore implements SegmentStore {
     loadedBy: JobId | undefined,
     admission: Admission,
   ): ReservedSegment {
-    const quota = this.#wiring.retention.reserve(this.#parts, key.path, spaceOf(lengthBytes));
+    const { policy, retention } = this.#wiring;
+    policy.findIdle();
+    const quota = retention.reserve(
+      this.#parts,
+      key.path,
+      spaceOf(lengthBytes),
+      EVICTABLE[admission],
+    );
     if (quota) throw quotaFull(key.path, lengthBytes, quota);
     return {
       key: segmentKeyOf(key, key.index),
       hash: this.#wiring.hashKey(key),
       lengthBytes,
       loadedBy,
-      isOnTrial: admission === 'trial',
-      quotaGroup: this.#wiring.retention.groupOf(key.path),
+      isLoaded: admission !== 'trial',
+      quotaGroup: retention.groupOf(key.path),
     };
   }
 
@@ -189,6 +206,13 @@ export class FileSegmentStore implements SegmentStore {
   }
 
   #reserveAt(found: FoundPlace<CacheDirectory>, segment: ReservedSegment): Reservation {
+    const { directory, place } = found;
+    const { isLoaded, hash, lengthBytes } = segment;
+    if (
+      !isLoaded &&
+      this.#wiring.policy.admit(directory.set, place.region, hash, spaceOf(lengthBytes))
+    )
+      segment.stableIn = place.region;
     const reservation = new FileReservation(this.#reserver, found, segment);
     this.#reservations.set(reservation.extent, reservation);
     return reservation;
@@ -240,11 +264,17 @@ export class FileSegmentStore implements SegmentStore {
    * costs two bits for each resident segment while it is used.
    */
   plan(): SegmentPlan {
+    this.#wiring.policy.findIdle();
     return new StorePlan({
       parts: this.#parts,
       rules: this.#wiring.retention.rules,
       find: async (key) => this.#find(key) || (await this.#findLater(key)),
     });
+  }
+
+  /** The room for a load, by the rules that hold now. */
+  room(): StoreRoom {
+    return new StoreRoom(this.#parts, this.#wiring.retention.rules, (key) => this.free(key));
   }
 
   async open(key: SegmentKey): Promise<FileSegmentReader | undefined> {
@@ -255,8 +285,8 @@ export class FileSegmentStore implements SegmentStore {
     if (typeof opened === 'string') return undefined;
     const { hash, location } = opened.copy;
     const { table } = this.#parts;
-    if (table.findAt(hash, location.slot, location.recordOffset) === id)
-      table.touch(id, isAgain(opened.copy, opened.lengthBytes));
+    this.#wiring.policy.setTime();
+    if (table.findAt(hash, location.slot, location.recordOffset) === id) table.touch(id);
     return opened;
   }
 
@@ -266,6 +296,7 @@ export class FileSegmentStore implements SegmentStore {
     return {
       reader: board.addReader(),
       segments: table.index.shared,
+      reads: table.reads.shared,
       regions: board.memory,
       directories: directories.map(({ files, set }) => ({
         path: files.directoryPath,
@@ -286,11 +317,7 @@ export class FileSegmentStore implements SegmentStore {
 
   /** Serving threads have read these segments, by the number of their entries in the index. */
   noteReads(ids: Iterable<number>): void {
-    const { table } = this.#parts;
-    for (const id of ids) {
-      if (id > table.index.highestId || !table.index.isLive(id)) continue;
-      table.touch(id, isAgain(copyOf(this.#parts, id), table.index.lengthOf(id)));
-    }
+    this.#wiring.policy.noteReads(ids);
   }
 
   async check(key: SegmentKey): Promise<SegmentCheck> {
@@ -341,6 +368,7 @@ export class FileSegmentStore implements SegmentStore {
     const id = this.#find(key);
     if (id === NO_ENTRY) return false;
     if (table.isLeasedBy(id, job)) return true;
+    this.#wiring.policy.setTime();
     table.lease(id, job);
     if (table.loadedByOf(id) !== job && !this.#isClosed) {
       const { directory, region } = placeOf(this.#parts, table.index.slotOf(id));
@@ -480,14 +508,4 @@ export class FileSegmentStore implements SegmentStore {
   #checkOpen(): void {
     if (this.#isClosed) throw new RingloadError('cache_io', 'the cache is closed');
   }
-}
-
-/** Whether enough was written since the segment was loaded that a read of it ends its trial. */
-function isAgain({ region, directory, location }: SegmentCopy, lengthBytes: number): boolean {
-  const { open } = directory.set;
-  if (!open) return false;
-  const writtenBytes =
-    (open.sequence - region.sequence) * region.sizeBytes +
-    (open.sizeBytes - open.tailSpace - location.offset - spaceOf(lengthBytes));
-  return writtenBytes >= directory.capacityBytes * AGAIN_AFTER_SHARE;
 }

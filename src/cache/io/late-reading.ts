@@ -164,12 +164,13 @@ export class LateReading implements IndexReading {
     const { hash, loadedBy } = segment;
     const resident = table.index.find(hash);
     const jobs = new Set(leases);
+    const isLoaded = segment.isLoaded || jobs.size > 0;
     if (loadedBy !== undefined) jobs.add(loadedBy);
     for (const job of this.#released) jobs.delete(job);
     const order = resident === NO_ENTRY ? 1 : compare(store, segment, table.locationOf(resident));
     let outdated: SegmentLocation | undefined;
     if (resident === NO_ENTRY && this.#dropped.has(shortHash(hash))) outdated = segment;
-    else if (order > 0) outdated = table.put(segment, jobs).replaced;
+    else if (order > 0) outdated = table.put({ ...segment, isLoaded }, jobs).replaced;
     else {
       for (const job of jobs) table.lease(resident, job);
       if (order < 0) outdated = segment;

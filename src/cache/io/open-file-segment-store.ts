@@ -17,6 +17,7 @@ import {
   REGION_SIZE_MAX_BYTES,
   REGION_SIZE_MIN_BYTES,
 } from '../regions/layout.ts';
+import { IDLE_DEFAULT_MS, ReadPolicy } from '../regions/read-policy.ts';
 import { RegionSet } from '../regions/region-set.ts';
 import { Region } from '../regions/region.ts';
 import { RegionBoard } from '../regions/region-board.ts';
@@ -53,6 +54,8 @@ export interface FileSegmentStoreOptions {
   readonly errorMaxCount?: number;
   /** How long `reserve` waits for readers and writers to finish with a region. Default 10 s. */
   readonly placeWaitMs?: number;
+  /** Data that was neither loaded nor read for this time gives way to misses. Default a day. */
+  readonly idleMs?: number;
   /** Largest number of region files that stay open. Default 256. */
   readonly openFileMaxCount?: number;
   /** True: evict nothing before the first call of `setRetention`. Default false. */
@@ -93,6 +96,7 @@ export async function openFileSegmentStore(
     (file) => file.close(),
   );
   const table = new SegmentTable();
+  const policy = new ReadPolicy(table, options.clock, options.idleMs ?? IDLE_DEFAULT_MS);
   const changes = new ChangeSignal();
   const regions: Region[] = [];
   const board = new RegionBoard(regionCount);
@@ -142,6 +146,7 @@ export async function openFileSegmentStore(
   }
   return new FileSegmentStore({
     retention,
+    policy,
     parts,
     pool,
     changes,

@@ -34,11 +34,19 @@ export class StorePlan extends CachePlan implements SegmentPlan {
     this.#options = options;
   }
 
-  async take(key: SegmentKey, lengthBytes: number, reload: boolean): Promise<PlannedSegment> {
+  async take(
+    key: SegmentKey,
+    lengthBytes: number,
+    reload: boolean,
+    isSparing = false,
+  ): Promise<PlannedSegment> {
     const { reading } = this.#options.parts;
     // Before that it is not known what a region holds.
     if (!reading.isDone) await reading.done;
-    return this.takeEntry(await this.#options.find(key), key.path, lengthBytes, reload);
+    return this.takeEntry(await this.#options.find(key), key.path, lengthBytes, {
+      reload,
+      isSparing,
+    });
   }
 
   async *evicted(): AsyncGenerator<EvictedSegments> {
@@ -70,6 +78,6 @@ export class StorePlan extends CachePlan implements SegmentPlan {
   #describe(id: EntryId): EvictedSegments {
     const { table } = this.#options.parts;
     const bytes = spaceOf(table.index.lengthOf(id));
-    return { group: table.groupOf(id), rank: table.rankOf(id), segmentCount: 1, bytes };
+    return { group: table.groupOf(id), rank: table.policyOf(id).rank, segmentCount: 1, bytes };
   }
 }

@@ -8,12 +8,13 @@
 import type { Clock } from '../../base/clock.ts';
 import { toRingloadError, RingloadError } from '../../base/errors.ts';
 import { QuotaRoom, type QuotaCache } from '../index/quota-room.ts';
-import { quotaFull, type Retention, type Rank } from '../index/retention.ts';
+import { EVICTABLE, quotaFull, type Retention, type Rank } from '../index/retention.ts';
 import { NO_ENTRY, type EntryId } from '../index/segment-index.ts';
 import type { SegmentTable } from '../index/segment-table.ts';
 import { ChangeSignal, PlaceFinder } from '../regions/place-finder.ts';
+import { LOAD_STEPS } from '../regions/eviction-steps.ts';
 import { spaceOf } from '../regions/layout.ts';
-import type { ReclaimedDirectory } from '../regions/reclaimed-parts.ts';
+import type { ReclaimedDirectory, ReclaimedTable } from '../regions/reclaimed-parts.ts';
 import type { RegionSet } from '../regions/region-set.ts';
 import type { Region } from '../regions/region.ts';
 import type { SegmentKey } from '../segment-store.ts';
@@ -38,7 +39,12 @@ export interface SegmentPlan {
    * What the cache would do with the next segment of the load.
    * @param reload store it again, even if it is resident
    */
-  take(key: SegmentKey, lengthBytes: number, reload: boolean): Promise<PlannedSegment>;
+  take(
+    key: SegmentKey,
+    lengthBytes: number,
+    reload: boolean,
+    isSparing?: boolean,
+  ): Promise<PlannedSegment>;
   /** What was evicted for the segments so far. */
   evicted(): AsyncIterable<EvictedSegments>;
   /** By how much the plan changes the bytes in use; less than 0 if more goes than comes. */
@@ -48,7 +54,7 @@ export interface SegmentPlan {
 }
 
 /** How often a place is looked for, when the regions emptied so far did not give one. */
-const LOOK_MAX_COUNT = 8;
+const LOOK_MAX_COUNT = 16;
 
 export class CachePlan {
   protected readonly table: PlannedTable;
@@ -107,7 +113,7 @@ export class CachePlan {
     id: EntryId,
     path: string,
     lengthBytes: number,
-    reload: boolean,
+    { reload, isSparing }: { readonly reload: boolean; readonly isSparing: boolean },
   ): Promise<PlannedSegment> {
     const { index } = this.table;
     const isResident = id !== NO_ENTRY && index.isLive(id) && index.lengthOf(id) === lengthBytes;
@@ -115,24 +121,28 @@ export class CachePlan {
       this.table.lease(id);
       return 'resident';
     }
-    if (!(await this.#store(path, lengthBytes))) return 'full';
+    if (!(await this.#store(path, lengthBytes, isSparing ? 'sparing' : 'wanted'))) return 'full';
     // The new copy replaces the old one, unless that was evicted to make room.
     if (id !== NO_ENTRY && index.isLive(id)) this.table.replace(id);
     return 'stored';
   }
 
-  async #store(path: string, lengthBytes: number): Promise<boolean> {
+  async #store(
+    path: string,
+    lengthBytes: number,
+    admission: keyof typeof LOAD_STEPS,
+  ): Promise<boolean> {
     if (lengthBytes >= this.#fullFromBytes) return false;
     const { rules } = this.#quotas;
     const group = rules.groupOf(path);
     const space = spaceOf(lengthBytes);
-    const quota = this.#quotas.reserve(this.#cache, path, space);
+    const quota = this.#quotas.reserve(this.#cache, path, space, EVICTABLE[admission]);
     if (quota) {
       this.#obstacle ??= quotaFull(path, lengthBytes, quota).message;
       return false;
     }
     try {
-      const { directory, place } = await this.#places.find(lengthBytes);
+      const { directory, place } = await this.#places.find(lengthBytes, LOAD_STEPS[admission]);
       directory.unpin(place.region);
       this.table.put(place.region.slot, lengthBytes, { group, rank: rules.policyOf(group).rank });
       return true;
@@ -159,14 +169,19 @@ function countingClock(): Clock {
   };
 }
 
+type DirectoryFacts = Pick<
+  ReclaimedDirectory,
+  'index' | 'set' | 'files' | 'room' | 'state' | 'reservedBytes'
+>;
+
 /** A cache directory as a plan fills and empties it: its regions in memory, and no files. */
-class PlannedDirectory implements ReclaimedDirectory {
-  readonly table: PlannedTable;
+export class PlannedDirectory implements ReclaimedDirectory {
+  readonly table: ReclaimedTable;
   readonly set: RegionSet;
   reservedBytes: number;
-  readonly #directory: ReclaimedDirectory;
+  readonly #directory: DirectoryFacts;
 
-  constructor(directory: ReclaimedDirectory, table: PlannedTable) {
+  constructor(directory: DirectoryFacts, table: ReclaimedTable) {
     this.#directory = directory;
     this.table = table;
     this.set = directory.set.copy();

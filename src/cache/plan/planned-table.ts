@@ -8,7 +8,7 @@
  */
 import { spaceOf } from '../regions/layout.ts';
 import type { ReclaimedTable } from '../regions/reclaimed-parts.ts';
-import type { EvictedRank, GroupPolicy, Rank } from '../index/retention.ts';
+import { hasRank, type Rank, type Ranks } from '../index/retention.ts';
 import type { QuotaTable } from '../index/quota-room.ts';
 import type { EntryId } from '../index/segment-index.ts';
 import type { SegmentTable } from '../index/segment-table.ts';
@@ -85,10 +85,11 @@ export class PlannedTable implements ReclaimedTable, QuotaTable {
     return Math.max(0, resident + (this.#space.get(slot) ?? 0));
   }
 
-  keptSpaceOf(slot: number, rank: Rank): number {
+  keptSpaceOf(slot: number, ranks: Ranks): number {
     let space = 0;
     for (const id of this.#contentsOf(slot))
-      if (this.index.isLive(id) && this.isKept(id, rank)) space += spaceOf(this.index.lengthOf(id));
+      if (this.index.isLive(id) && this.isKept(id, ranks))
+        space += spaceOf(this.index.lengthOf(id));
     return space;
   }
 
@@ -96,8 +97,8 @@ export class PlannedTable implements ReclaimedTable, QuotaTable {
     return this.#table.releaseCountOf(slot) + (this.#releaseCounts.get(slot) ?? 0);
   }
 
-  isKept(id: EntryId, rank: EvictedRank): boolean {
-    return this.isLeased(id) || this.rankOf(id) > rank;
+  isKept(id: EntryId, ranks: Ranks): boolean {
+    return this.isLeased(id) || !hasRank(ranks, this.rankOf(id));
   }
 
   isLeased(id: EntryId): boolean {
@@ -106,10 +107,6 @@ export class PlannedTable implements ReclaimedTable, QuotaTable {
 
   rankOf(id: EntryId): Rank {
     return this.#table.rankOf(id);
-  }
-
-  policyOf(id: EntryId): GroupPolicy {
-    return this.#table.policyOf(id);
   }
 
   groupOf(id: EntryId): string {

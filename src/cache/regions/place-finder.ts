@@ -7,6 +7,7 @@ import type { Clock } from '../../base/clock.ts';
 import { shortageText } from '../../base/disk-shortage.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { RANK_PINNED } from '../index/retention.ts';
+import type { EvictionSteps } from './eviction-steps.ts';
 import type { MoveSegment, ReclaimedDirectory, ReclaimedParts } from './reclaimed-parts.ts';
 import { RegionReclaimer } from './region-reclaimer.ts';
 import type { Place } from './region.ts';
@@ -28,6 +29,8 @@ export interface FoundPlace<Directory extends ReclaimedDirectory> {
 
 /** Pinned paths that an error names. */
 const NAMED_MAX_COUNT = 3;
+/** After this wait for regions that are in use, a fill takes others that it would rather spare. */
+const PRESSED_AFTER_MS = 250;
 
 export class PlaceFinder<Directory extends ReclaimedDirectory> {
   readonly #options: PlaceFinderOptions<Directory>;
@@ -40,19 +43,25 @@ export class PlaceFinder<Directory extends ReclaimedDirectory> {
   }
 
   /** @throws cache_full, cache_io */
-  async find(lengthBytes: number): Promise<FoundPlace<Directory>> {
+  async find(lengthBytes: number, steps: EvictionSteps): Promise<FoundPlace<Directory>> {
     const { clock, parts, placeWaitMs } = this.#options;
-    let deadlineMs = clock.nowMs() + placeWaitMs;
+    const beganMs = clock.nowMs();
+    let deadlineMs = beganMs + placeWaitMs;
+    let isPressed = placeWaitMs === 0;
     for (;;) {
       this.#options.checkOpen();
       const changeCount = this.#options.changes.count;
-      const found = this.findNow(lengthBytes) ?? (await this.#makePlace(lengthBytes));
+      const found =
+        this.findNow(lengthBytes) ?? (await this.#makePlace(lengthBytes, steps, isPressed));
       if (typeof found === 'object') return found;
       // Nothing can be evicted before the index is filled, so the time counts from then on.
       if (!parts.reading.isDone) deadlineMs = clock.nowMs() + placeWaitMs;
-      const leftMs = deadlineMs - clock.nowMs();
+      const nowMs = clock.nowMs();
+      const leftMs = deadlineMs - nowMs;
       if (found === 'full' || leftMs <= 0) throw this.#cacheFull(lengthBytes);
-      await this.#options.changes.wait(changeCount, clock, leftMs);
+      const waitMs = isPressed ? leftMs : Math.min(leftMs, beganMs + PRESSED_AFTER_MS - nowMs);
+      if (waitMs > 0) await this.#options.changes.wait(changeCount, clock, waitMs);
+      isPressed ||= clock.nowMs() >= beganMs + PRESSED_AFTER_MS;
     }
   }
 
@@ -76,12 +85,18 @@ export class PlaceFinder<Directory extends ReclaimedDirectory> {
     return undefined;
   }
 
-  async #makePlace(lengthBytes: number): Promise<FoundPlace<Directory> | 'busy' | 'full'> {
+  async #makePlace(
+    lengthBytes: number,
+    steps: EvictionSteps,
+    isPressed: boolean,
+  ): Promise<FoundPlace<Directory> | 'busy' | 'full'> {
     let obstacle: 'busy' | 'full' | undefined;
     let failure: unknown;
     for (const directory of this.#withoutEvictionFirst(lengthBytes)) {
       try {
-        const place = await this.#places[directory.index]?.makePlace(lengthBytes);
+        const place = await this.#places[directory.index]?.makePlace(lengthBytes, () =>
+          steps(directory, isPressed),
+        );
         if (typeof place === 'object') return { directory, place };
         if (place && obstacle !== 'busy') obstacle = place;
       } catch (error) {

@@ -2,9 +2,8 @@
  * Finds places for new segments in one directory, and empties regions when it is full. A region
  * with enough dead space goes first: all its live segments are moved to another region. If there is
  * none, segments have to be evicted. Those that must be kept, and some that were read, are moved
- * before; the others are evicted. To be kept are leased segments and those whose rank is above the
- * rank that is being evicted. Higher ranks are evicted only when lower ones do not give enough
- * space without moving too much.
+ * before; the others are evicted. To be kept are leased segments and those whose rank the fill may
+ * not evict (`eviction-steps.ts`).
  *
  * Invariant: a leased or pinned segment is never evicted, and a moved segment is durable in its new
  * place before its old region is reset.
@@ -13,14 +12,8 @@ import type { RingloadError } from '../../base/errors.ts';
 import { spaceOf } from './layout.ts';
 import type { Place, Region } from './region.ts';
 import { paddingOf, type PlaceRequest } from './region-set.ts';
-import {
-  evictionSteps,
-  RANK_LOW,
-  RANK_MEDIUM,
-  RANK_NONE,
-  type EvictedRank,
-  type Rank,
-} from '../index/retention.ts';
+import { NO_RANKS, type Ranks } from '../index/retention.ts';
+import type { EvictionStep } from './eviction-steps.ts';
 import type { EntryId } from '../index/segment-index.ts';
 import type { MoveSegment, ReclaimedDirectory, ReclaimedParts } from './reclaimed-parts.ts';
 
@@ -35,11 +28,13 @@ const ROUND_MAX_COUNT = 8;
 /** Number of moves at the same time: enough that one sync covers many. */
 const MOVE_BATCH_COUNT = 64;
 
-/** A region to empty. Segments up to `rank` that are not leased are evicted. */
-interface Victim {
+/** A region to empty, and what may be evicted of it. */
+interface Victim extends Pick<EvictionStep, 'ranks' | 'isHot'> {
   readonly region: Region;
-  readonly rank: EvictedRank;
 }
+
+/** Called whenever something has to be evicted. */
+type Steps = () => Iterable<EvictionStep>;
 
 export class RegionReclaimer<Directory extends ReclaimedDirectory> {
   readonly #directory: Directory;
@@ -78,9 +73,9 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
    * A place for a segment, after emptying regions if necessary. Calls are served in their order.
    * @throws cache_io
    */
-  makePlace(lengthBytes: number): Promise<Place | NoPlace> {
+  makePlace(lengthBytes: number, steps: Steps): Promise<Place | NoPlace> {
     this.#queueLength++;
-    const place = this.#queue.then(() => this.#makePlace(lengthBytes));
+    const place = this.#queue.then(() => this.#makePlace(lengthBytes, steps));
     this.#queue = place
       .catch(() => undefined)
       .finally(() => {
@@ -123,25 +118,25 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
     if (this.#directory.set.freeCount > 1) this.#directory.prepareNextRegion();
   }
 
-  async #makePlace(lengthBytes: number): Promise<Place | NoPlace> {
+  async #makePlace(lengthBytes: number, steps: Steps): Promise<Place | NoPlace> {
     for (let round = 0; round < ROUND_MAX_COUNT; round++) {
       this.#directory.checkServing();
       const { obstacle: fullDisk } = this.#directory.room;
       if (fullDisk) return fullDisk;
-      if (this.#isInterrupted && !(await this.#resume())) return 'busy';
+      if (this.#isInterrupted && !(await this.#resume(steps))) return 'busy';
       const place = this.#allocate(lengthBytes);
       if (place) return place;
-      const obstacle = await this.#advance(spaceOf(lengthBytes));
+      const obstacle = await this.#advance(spaceOf(lengthBytes), steps);
       if (obstacle) return obstacle;
     }
     return 'busy';
   }
 
   /** Tries once more to free a region. False while the rules or the index are not known. */
-  async #resume(): Promise<boolean> {
+  async #resume(steps: Steps): Promise<boolean> {
     if (!this.#store.retention.isKnown || !this.#store.reading.isDone) return false;
     this.#isInterrupted = false;
-    if (this.#directory.set.freeCount === 0) await this.#advance(0);
+    if (this.#directory.set.freeCount === 0) await this.#advance(0, steps);
     return !(this.#isInterrupted as boolean);
   }
 
@@ -149,7 +144,7 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
    * Does one step towards an open region with `space` free bytes. Returns the reason when that is
    * not possible.
    */
-  async #advance(space: number): Promise<NoPlace | undefined> {
+  async #advance(space: number, steps: Steps): Promise<NoPlace | undefined> {
     const { set } = this.#directory;
     if (set.freeCount > 1 || (set.freeCount === 1 && !set.isFilled)) {
       await this.#directory.openNextRegion();
@@ -158,7 +153,7 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
     // The only region of a full disk is emptied itself: there is none to move segments into.
     if (set.open && set.usableCount === 1) set.sealEarly(set.open);
     const request = this.#requestFor(space);
-    const choice = this.#chooseVictim(request);
+    const choice = this.#chooseVictim(request, steps);
     if (typeof choice === 'string') return choice;
     if (set.freeCount > 0) await this.#directory.openNextRegion();
     return this.#reclaim(choice, request.room - request.space);
@@ -181,46 +176,48 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
 
   /**
    * Chooses a region that can be emptied without evicting anything, or else one to empty at the
-   * lowest possible rank. Ranks above the medium one are tried last.
+   * earliest possible step.
    */
-  #chooseVictim(request: PlaceRequest): Victim | NoPlace {
-    const { table, capacityBytes } = this.#directory;
+  #chooseVictim(request: PlaceRequest, steps: Steps): Victim | NoPlace {
     let obstacle: NoPlace = 'full';
     // While segments are being assigned to groups, any of them may turn out to be pinned. While the
     // index is being filled, it is not known what a region holds.
     if (!this.#store.retention.isKnown || !this.#store.reading.isDone) return 'busy';
     const emptiest = this.#findEmptiest(request);
-    if (emptiest) return { region: emptiest, rank: RANK_NONE };
-    for (const rank of evictionSteps(table.spaceAtRank, capacityBytes)) {
-      const choice = this.#chooseAtRank(request, rank);
+    if (emptiest) return { region: emptiest, ranks: NO_RANKS };
+    for (const step of steps()) {
+      const choice = this.#chooseAtStep(request, step);
       if (typeof choice !== 'string') return choice;
       if (choice === 'busy') obstacle = 'busy';
+      if (choice === 'busy' && step.waits) break;
     }
     return obstacle;
   }
 
-  #chooseAtRank(request: PlaceRequest, rank: Rank): Victim | NoPlace {
+  #chooseAtStep(request: PlaceRequest, step: EvictionStep): Victim | NoPlace {
     const { set, table } = this.#directory;
+    const { ranks, isSparing, takes } = step;
     const count = (region: Region): number => {
-      const bytes = table.keptSpaceOf(region.slot, rank);
-      region.keptSpace[rank] = { bytes, atReleaseCount: table.releaseCountOf(region.slot) };
+      const bytes = table.keptSpaceOf(region.slot, ranks);
+      region.keptSpace[ranks] = { bytes, atReleaseCount: table.releaseCountOf(region.slot) };
       return bytes;
     };
     const known = (region: Region): number | undefined => {
-      const kept = region.keptSpace[rank];
+      if (takes?.(region) === false) return region.sizeBytes;
+      const kept = region.keptSpace[ranks];
       return kept?.atReleaseCount === table.releaseCountOf(region.slot) ? kept.bytes : undefined;
     };
     for (;;) {
       const choice = set.chooseVictim({
         ...request,
-        isSparing: rank < RANK_MEDIUM,
+        isSparing,
         keptSpaceOf: (region) => known(region) ?? count(region),
       });
       if (choice.kind !== 'victim') return choice.kind;
       // Count again: leases may have been added since the last count. A removed lease has changed
       // `releaseCountOf`, so the count would have been repeated already.
       const before = known(choice.region);
-      if (count(choice.region) === before) return { region: choice.region, rank };
+      if (count(choice.region) === before) return { ...step, region: choice.region };
     }
   }
 
@@ -228,7 +225,10 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
    * Moves the segments that must be kept, and read ones as far as `room` bytes allow. Evicts the
    * others and frees the region.
    */
-  async #reclaim({ region: victim, rank }: Victim, room: number): Promise<NoPlace | undefined> {
+  async #reclaim(
+    { region: victim, ranks, isHot }: Victim,
+    room: number,
+  ): Promise<NoPlace | undefined> {
     const { table } = this.#directory;
     // A summary would lack the entries that are taken out.
     victim.isSummarized = true;
@@ -236,9 +236,9 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
     let isEmptied = false;
     try {
       // Move twice, because a segment can get its first lease while others are being moved.
-      if (await this.#moveKept(remaining, rank)) {
-        await this.#moveHot(remaining, room);
-        isEmptied = await this.#moveKept(remaining, rank);
+      if (await this.#moveKept(remaining, ranks)) {
+        if (isHot) await this.#moveHot(remaining, room, isHot);
+        isEmptied = await this.#moveKept(remaining, ranks);
       }
     } finally {
       if (isEmptied || this.#directory.state === 'failed') {
@@ -256,28 +256,29 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
    * Moves the segments that must be kept. False when one of them has no space. When it returns
    * true, none of the remaining segments must be kept.
    */
-  async #moveKept(remaining: Set<EntryId>, rank: EvictedRank): Promise<boolean> {
+  async #moveKept(remaining: Set<EntryId>, ranks: Ranks): Promise<boolean> {
     const { table } = this.#directory;
     for (;;) {
       this.#isInterrupted = !this.#store.retention.isKnown;
       if (this.#isInterrupted) return false;
-      const kept = [...remaining].filter((id) => table.index.isLive(id) && table.isKept(id, rank));
+      const kept = [...remaining].filter((id) => table.index.isLive(id) && table.isKept(id, ranks));
       if (kept.length === 0) return true;
       if (!(await this.#moveAll(kept, remaining))) return false;
     }
   }
 
   /** Moves segments that were read, the oldest first, up to half a region. */
-  async #moveHot(remaining: Set<EntryId>, room: number): Promise<void> {
+  async #moveHot(
+    remaining: Set<EntryId>,
+    room: number,
+    isHot: (id: EntryId) => boolean,
+  ): Promise<void> {
     const { table, set } = this.#directory;
     const half = (set.regions[0]?.sizeBytes ?? 0) / 2;
     const used = room - (set.open?.tailSpace ?? 0);
     let budget = Math.min(half, room) - Math.max(0, used) - paddingOf(1);
     const hot = [...remaining].filter((id) => {
-      if (!table.index.isLive(id) || table.index.heatOf(id) === 0) return false;
-      // Segments on trial and of low rank are evicted even if they were read: the ranges of one
-      // pass over a file read a segment often.
-      if (table.rankOf(id) <= RANK_LOW) return false;
+      if (!table.index.isLive(id) || !isHot(id)) return false;
       budget -= spaceOf(table.index.lengthOf(id));
       return budget >= 0;
     });

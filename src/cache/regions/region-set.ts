@@ -13,7 +13,7 @@ import { LARGE_ALIGNMENT_BYTES } from './layout.ts';
 import type { Region } from './region.ts';
 
 /** Emptying a region must free at least this share of it. If no region can, the cache is full. */
-const GAIN_MIN_SHARE = 1 / 16;
+export const GAIN_MIN_SHARE = 1 / 16;
 
 /**
  * A region is emptied without evicting anything if at least this share of it is dead. So at most

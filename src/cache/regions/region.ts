@@ -57,7 +57,7 @@ export class Region {
   /** Number of readers, reservations, commits and scans that need the region unchanged. */
   pinCount = 0;
   /**
-   * By rank: the bytes that must be kept when segments up to this rank are evicted, and the value
+   * By set of ranks: the bytes that must be kept when these ranks are evicted, and the value
    * of `releaseCountOf` at which they were counted.
    */
   readonly keptSpace: { bytes: number; atReleaseCount: number }[] = [];

@@ -29,6 +29,11 @@ const SEGMENT_FIXED_BYTES = 80;
 const KIND_SEGMENT = 1;
 const KIND_DROP = 2;
 const KIND_LEASE = 3;
+/**
+ * Stands where a record has the job, for loaded data that no job has brought to this peer. Version 0.3.0
+ * and earlier take it for a job that has ended.
+ */
+const LOADED_ELSEWHERE = '+';
 /** Largest number of offsets in one lease record. */
 export const LEASE_RECORD_MAX_COUNT = 8 * 1024;
 
@@ -57,6 +62,8 @@ export interface SegmentRecord {
   readonly lengthBytes: number;
   readonly crc32c: number;
   readonly loadedBy: JobId | undefined;
+  /** False: it was read through. */
+  readonly isLoaded: boolean;
   /**
    * The bytes of the record, from which {@link decodeBody} reads the rest. They are valid only as
    * long as the buffer that they were read into.
@@ -123,11 +130,12 @@ export function encodeSegmentRecord(
     readonly crc32c: number;
     readonly blockCrc32c: Uint32Array;
     readonly loadedBy: JobId | undefined;
+    readonly isLoaded?: boolean;
   },
   seal: Seal,
 ): Uint8Array {
   const {
-    loadedBy: job = '',
+    loadedBy: job = segment.isLoaded ? LOADED_ELSEWHERE : '',
     key: { path, version },
   } = segment;
   const pathAt = SEGMENT_FIXED_BYTES + Buffer.byteLength(job);
@@ -225,6 +233,7 @@ function decodeSegment(
   for (let word = 0; word < 4; word++) hash[word] = view.getUint32(16 + word * 4, true);
   const lengthBytes = view.getUint32(44, true);
   if (view.getUint32(52, true) !== Math.ceil(lengthBytes / CHECKSUM_BLOCK_BYTES)) return undefined;
+  const job = jobLength === 0 ? '' : textOf(bytes, SEGMENT_FIXED_BYTES, jobLength);
   return {
     kind: 'segment',
     hash,
@@ -232,7 +241,8 @@ function decodeSegment(
     offset: view.getUint32(40, true),
     lengthBytes,
     crc32c: view.getUint32(48, true),
-    loadedBy: jobLength === 0 ? undefined : jobId(textOf(bytes, SEGMENT_FIXED_BYTES, jobLength)),
+    loadedBy: job === '' || job === LOADED_ELSEWHERE ? undefined : jobId(job),
+    isLoaded: job !== '',
     bytes,
   };
 }

@@ -47,8 +47,11 @@ const WORDS: Readonly<Record<string, string>> = {
  */
 function checkForm(schema: Schema, value: unknown, at: string): void {
   const { type, items, properties = {}, required = [], additionalProperties } = schema;
-  // The only alternative in a response is null.
-  const [alternative] = schema.oneOf ?? [];
+  // The alternatives of a response differ in their types.
+  const { oneOf = [] } = schema;
+  const isOfType = (each: Schema): boolean =>
+    each.type?.replace('integer', 'number') === typeOf(value);
+  const alternative = oneOf.find(isOfType) ?? oneOf[0];
   if (alternative) {
     if (value !== null) checkForm(alternative, value, at);
     return;

@@ -59,6 +59,11 @@ const SUBMIT_OPTIONS: readonly OptionSpec[] = [
   { flags: '--metadata-only', description: 'load only the metadata of files, not their data' },
   { flags: '--skip-if-exists', description: 'skip files that are fully cached' },
   { flags: '--reload', description: 'fetch all files again, even if the same version is cached' },
+  {
+    flags: '--fit [size]',
+    description:
+      'load the part that has room beside other loaded data, or with --fit=SIZE the part whose copies take that much',
+  },
   { flags: '--keep-deleted', description: 'leave files in the caches that the store has deleted' },
   {
     flags: '--even-pinned',
@@ -234,6 +239,7 @@ function submitRequest(input: CommandInput): SubmitRequest {
   const batchSize = input.integer('batchSize', { min: 1, max: JOB_LIMITS.batchMaxSize });
   const bandwidth = sizeOf(input, 'bandwidth');
   const segmentSize = segmentSizeOf(input);
+  const fit = input.flag('fit') || input.bytes('fit');
   const fileFilterRegex = regexOf(input);
   if (input.flag('skipIfExists') && input.flag('reload')) {
     throw invalidArgument('--skip-if-exists and --reload cannot be used together');
@@ -252,6 +258,7 @@ function submitRequest(input: CommandInput): SubmitRequest {
     ...(input.flag('metadataOnly') && { metadataOnly: true }),
     ...(input.flag('verify') && { verify: true }),
     ...(input.flag('partialListing') && { partialListing: true }),
+    ...(fit !== undefined && { fit }),
     ...(input.flag('keepDeleted') && { keepDeleted: true }),
     ...(input.flag('evenPinned') && { evenPinned: true }),
   };

@@ -70,6 +70,13 @@ export const cache = z.strictObject({
     values: ['auto', 'off'],
     default: 'auto',
   }),
+  idleMs: durationMs({
+    description:
+      'Data that was neither loaded nor read for this time gives its room to data that is read through, unless it is pinned. Choose it longer than an epoch.',
+    default: DAY_MS,
+    min: 1000,
+    max: 366 * DAY_MS,
+  }),
   hotCopiesBytes: bytes({
     description:
       'Most bytes of extra copies. A peer keeps a copy of a segment that other peers own while its readers request the segment repeatedly; 0: none.',

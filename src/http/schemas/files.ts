@@ -33,6 +33,10 @@ const record = {
   segmented: flag,
   replicaCount: count,
   on: optional(listOf(text), 'the peers that have a copy too: labels, or `*` for all'),
+  part: optional(
+    count,
+    'only so many ten-thousandths of the segments belong in the caches: see `fit`',
+  ),
   loadedBy: optional(uuid()),
   afterFree: optional(count, 'number of the newest free at the time of the load'),
   afterChange: optional(count, 'number of the newest write or removal at the time of the load'),

@@ -107,6 +107,10 @@ export const LOAD_FIELDS = {
     off,
     'removes deleted files that an admin has pinned, too; needs the role admin',
   ),
+  fit: optional(
+    either(flag, size),
+    'loads the part that has room without evicting loaded data; a size: the part whose copies take that much. Not with `snapshot`',
+  ),
   snapshot: optional(
     off,
     'when the load has succeeded, the whole path changes to its files in one step; needs `path`',
@@ -215,6 +219,19 @@ const inventory = {
 const failedFiles = listOf(object({ path, code: text, message: text }));
 const incidents = listOf(object({ task: text, reason: text, message: text }));
 
+const fit = optional(
+  object({
+    part: described(count, 'ten-thousandths of the segments'),
+    bytes: described(count, 'one copy of the part'),
+    totalBytes: described(count, 'all files'),
+    evictsLoaded: described(
+      flag,
+      'the size that was asked for needs the room of other loaded data',
+    ),
+  }),
+  'the part that a load with `fit` has chosen. The counters of bytes are of that part, and files with no byte in it count as filtered',
+);
+
 export const jobStatus = named('JobStatus', {
   id: jobId,
   spec: jobSpec,
@@ -227,6 +244,7 @@ export const jobStatus = named('JobStatus', {
   endedAtMs: optional(count),
   elapsedMs: count,
   counters: jobCounters,
+  fit,
   listingDone: flag,
   ...counts('pass', 'retryQueueLength'),
   peers: listOf(
@@ -298,6 +316,7 @@ export const loadPlan = named('LoadPlan', {
   spec: jobSpec,
   complete: described(flag, 'false if the time was over before the end of the listing'),
   coveredTo: optional(path, 'the last path of an incomplete plan'),
+  fit,
   fits: described(flag, 'false if the load cannot succeed as the cluster is'),
   warnings: listOf(text, 'if the load does not fit, the first ones tell why'),
   caveats: optional(listOf(text), 'as in the status of the job'),

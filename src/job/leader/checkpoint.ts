@@ -3,7 +3,7 @@
  * command of bounded size, independent of the size of the job.
  */
 import type { PeerId } from '../../base/ids.ts';
-import type { JobCheckpoint, PeerTally } from '../../cluster/job-record.ts';
+import type { Fit, JobCheckpoint, PeerTally } from '../../cluster/job-record.ts';
 import type { FileWindow } from './file-window.ts';
 import type { IncidentLog } from './incident-log.ts';
 import type { FailedFile, JobCounters } from '../report/job-status.ts';
@@ -16,6 +16,7 @@ export function buildCheckpoint(run: {
   readonly pass: number;
   readonly epoch: number;
   readonly window: FileWindow;
+  readonly fit?: Fit | undefined;
   /** Every listed file is settled, and there are no more. */
   readonly isSettled: boolean;
   readonly tallies: ReadonlyMap<PeerId, PeerTally>;
@@ -29,6 +30,7 @@ export function buildCheckpoint(run: {
     epoch: run.epoch,
     ...(cursor !== undefined && { cursor }),
     listingDone: run.isSettled,
+    ...(run.fit && { fit: run.fit }),
     counters: { ...window.settled },
     tallies: Object.fromEntries(run.tallies),
     expected: window.expected(),

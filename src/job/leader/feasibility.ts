@@ -27,20 +27,26 @@ export function lackOfSelected({ on }: JobSpec, { selected }: Placement): WireEr
  * and that of each selected peer for one copy. Other single caches may still be too small.
  */
 export function lackOfCapacity(
-  { replicaCount, on, metadataOnly }: JobSpec,
+  spec: JobSpec,
   listedBytes: number,
   { capacityBytes, selected }: Placement,
 ): WireError | undefined {
+  const { replicaCount, on, metadataOnly } = spec;
   if (metadataOnly) return undefined;
   const small = on && selected?.(on).find((peer) => peer.capacityBytes < listedBytes);
   if (small) {
     const message = `a copy on ${selectionText(on)} needs at least ${String(listedBytes)} bytes of each cache, but peer ${small.address} has only ${String(small.capacityBytes)}`;
-    return { code: 'cache_full', message };
+    return lackOfRoom(spec, message);
   }
   const neededBytes = listedBytes * replicaCount;
   if (neededBytes <= capacityBytes) return undefined;
   const message = `the load needs at least ${String(neededBytes)} bytes of cache, but the peers have only ${String(capacityBytes)}`;
-  return { code: 'cache_full', message };
+  return lackOfRoom(spec, message);
+}
+
+export function lackOfRoom({ snapshot, fit }: JobSpec, reason: string): WireError {
+  const advice = (snapshot ?? fit) ? '' : "; 'ringload load --fit' loads the part that has room";
+  return { code: 'cache_full', message: reason + advice };
 }
 
 /**

@@ -47,10 +47,20 @@ export class HashCheck {
   value: string | undefined;
 }
 
+export interface PartialFile {
+  readonly part: number;
+  /** Of its units. The first one stores the record. */
+  readonly indexes: readonly number[];
+  /** Of these segments. */
+  readonly bytes: number;
+}
+
 export interface PassFile {
   object: UfsObject;
   /** Number of units of the file: its segments, or one for metadata alone. */
   unitCount: number;
+  /** Set if the load caches only a part of the file. */
+  partial: PartialFile | undefined;
   /** Units that were given to the assigner so far. */
   openedCount: number;
   settledCount: number;
@@ -103,6 +113,7 @@ export function openFile(object: UfsObject, unitCount: number): PassFile {
   return {
     object,
     unitCount,
+    partial: undefined,
     openedCount: 0,
     settledCount: 0,
     openUnitCount: 0,
@@ -205,7 +216,7 @@ export class FileWindow {
     this.mergeSettled();
   }
 
-  /** Corrects the size of an open file. Call it before the file gets its changed object. */
+  /** Corrects the size of an open file. */
   resize(file: PassFile, sizeBytes: number): void {
     const counted = countedOf(file);
     this.#openListedBytes += sizeBytes - counted.listedBytes;

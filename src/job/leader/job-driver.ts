@@ -6,12 +6,13 @@
 import {
   announcedWaitMs,
   errorFields,
+  fromWireError,
   RingloadError,
   toRingloadError,
   toWireError,
   type WireError,
 } from '../../base/errors.ts';
-import type { Clock, Timer } from '../../base/clock.ts';
+import { sleep, type Clock, type Timer } from '../../base/clock.ts';
 import { failpoint, pausePoint } from '../../base/failpoint.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
@@ -29,9 +30,13 @@ import type { RunStart, RunView } from './run-contract.ts';
 import type { FailedFile } from '../report/job-status.ts';
 import type { Placement } from '../placement.ts';
 import { leaseOf, type OwnerTransport, type ResultFrame, type TaskBatch } from '../protocol.ts';
-import { hasOneRoot } from '../listing/roots.ts';
+import { directoriesOf, hasOneRoot } from '../listing/roots.ts';
+import { choosePart } from '../room/choose-part.ts';
+import { RoomCheck } from '../room/room-check.ts';
+import type { Rooms } from '../room/rooms.ts';
 import type { RunEffect, RunEvent } from './run-events.ts';
 import type { RunListing } from './runs/run-listing.ts';
+import { partOf } from './tasks/unit.ts';
 import { TaskSignals } from '../task-signals.ts';
 import { listAgain, untilMarker } from './settled-listing.ts';
 
@@ -58,6 +63,8 @@ export interface DriverOptions {
   readonly listing?: RunListing | undefined;
   /** Where files that the store has deleted are removed. Absent: they stay. */
   readonly caches?: Caches;
+  /** Absent: only the sum of all caches limits a load, and `fit` loads everything. */
+  readonly rooms?: Rooms | undefined;
   /** Gives what makes the claim for a page, if the job has to claim what it keeps. */
   readonly claim?: () => ((listedBytes: number) => Command) | undefined;
   /** Called when peers that are not the owners hold copies, which repair has to move later. */
@@ -75,12 +82,16 @@ export class JobDriver {
   readonly #attempts: Attempts;
   readonly #lister: JobLister;
   readonly #bottlenecks = new BottleneckWatch();
+  #placement: Placement;
+  /** Of the current listing. */
+  #roomCheck: RoomCheck | undefined;
   #isListing = false;
   #lastFree: number;
   #timer: Timer | undefined;
 
   constructor(options: DriverOptions) {
     this.#options = options;
+    this.#placement = options.start.placement;
     const removesDeleted = options.caches !== undefined && options.start.spec.keepDeleted !== true;
     this.#run = new JobRun({ ...options.start, removesDeleted });
     this.#lastFree = options.start.lastFree ?? 0;
@@ -116,6 +127,7 @@ export class JobDriver {
   }
 
   setPlacement(placement: Placement): void {
+    this.#placement = placement;
     this.#dispatch({ kind: 'placement', placement });
   }
 
@@ -265,12 +277,15 @@ export class JobDriver {
     try {
       this.#isListing = true;
       if (after === undefined && this.#options.start.spec.when) await untilMarker(this.#listing());
+      if (this.#options.start.spec.fit !== undefined && !this.#run.fit) await this.#fit();
       const listing = this.#run.pass === 1 ? this.#options.listing : undefined;
       const inherited = listing && (await listing.inherit(this.#run.passRef, this.#options.logger));
       if (inherited) this.#dispatch({ kind: 'inherited', inherited });
       const list = this.#lister.next.bind(this.#lister);
       const page = await (listing?.next(after, limit, list) ?? list(after, limit));
+      const error = await this.#checkOf(after)?.take(page.objects, this.#placement);
       this.#isListing = false;
+      if (error) throw fromWireError(error);
       const claim = this.#options.claim?.();
       if (claim) await this.#claim(claim, page.objects);
       this.#dispatch({ kind: 'page', page });
@@ -279,10 +294,43 @@ export class JobDriver {
     }
   }
 
+  #checkOf(after: string | undefined): RoomCheck | undefined {
+    const { rooms, start, stores } = this.#options;
+    if (!rooms || (after !== undefined && this.#roomCheck)) return this.#roomCheck;
+    const paths = async () => directoriesOf(await this.#lister.roots(), stores);
+    return (this.#roomCheck = new RoomCheck(start.spec, rooms, paths));
+  }
+
+  /** Chooses the part. The owners then drop the rest of its files, since the part needs that room. */
+  async #fit(): Promise<void> {
+    const { rooms, start, clock } = this.#options;
+    if (!rooms) return;
+    const { spec } = start;
+    const { calls } = rooms;
+    const insist = <T>(ask: () => Promise<T>): Promise<T> =>
+      this.#signals.runAbortable((signal) => this.#attempts.insist(ask, signal));
+    const list = this.#lister.next.bind(this.#lister);
+    const rest = (): Promise<void> => sleep(clock, 0);
+    const { fit, owners } = await choosePart({
+      spec,
+      placement: this.#placement,
+      calls,
+      list,
+      rest,
+      insist,
+    });
+    this.#signals.throwIfAborted();
+    const trim = (peer: PeerId) => insist(() => calls.roomTrim.ask(peer, { spec, part: fit.part }));
+    if (fit.bytes < fit.totalBytes) await Promise.all(owners.map(trim));
+    this.#dispatch({ kind: 'fitted', fit });
+  }
+
   /** @throws limit_exceeded */
   async #claim(claim: (bytes: number) => Command, objects: readonly UfsObject[]): Promise<void> {
     const { start, commit } = this.#options;
-    const sizes = objects.map((object) => (start.accepts(object) ? object.sizeBytes : 0));
+    const sizeOf = (object: UfsObject): number =>
+      partOf(object, start.spec.segmentSizeBytes, this.#run.fit?.part)?.bytes ?? object.sizeBytes;
+    const sizes = objects.map((object) => (start.accepts(object) ? sizeOf(object) : 0));
     const listedBytes = sizes.reduce((sum, bytes) => sum + bytes, this.#run.listedBytes);
     await commit(claim(listedBytes)).catch((thrown: unknown) => {
       if (toRingloadError(thrown).code === 'limit_exceeded') throw thrown;

@@ -15,7 +15,12 @@
 import { RingloadError, toWireError, type WireError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { invariant, unreachable } from '../../base/invariant.ts';
-import { type JobCheckpoint, type KeptFiles, type PeerTally } from '../../cluster/job-record.ts';
+import {
+  type Fit,
+  type JobCheckpoint,
+  type KeptFiles,
+  type PeerTally,
+} from '../../cluster/job-record.ts';
 import { buildCheckpoint, finalCheckpoint, resumable } from './checkpoint.ts';
 import { InventoryComparison, type InventoryRound } from './inventory-comparison.ts';
 import {
@@ -46,6 +51,7 @@ const NOTHING_REPORTED: PeerTally = { generation: 0, previous: ZERO_TALLY, curre
 export const OVERTAKEN_MAX_COUNT = 1000;
 
 export class JobRun implements RunView {
+  fit: Fit | undefined;
   readonly #start: RunStart;
   readonly #limits: RunLimits;
   readonly #ring: RunRing;
@@ -73,6 +79,7 @@ export class JobRun implements RunView {
   constructor(start: RunStart) {
     const { checkpoint, placement } = start;
     this.#start = start;
+    this.fit = checkpoint?.fit;
     this.#limits = start.limits;
     this.#passNumber = checkpoint?.pass ?? 1;
     const passEpoch = checkpoint?.cursor === undefined ? placement.epoch : checkpoint.epoch;
@@ -179,6 +186,9 @@ export class JobRun implements RunView {
       case 'peer-lost':
         this.#pass.losePeer(event.peer);
         this.#comparison.forget(event.peer);
+        return;
+      case 'fitted':
+        this.fit = event.fit;
         return;
       case 'page':
         this.#pass.takePage(event.page);
@@ -316,6 +326,7 @@ export class JobRun implements RunView {
         this.#passNumber > 1 ||
         ref.run > 1 ||
         this.#ring.placement.epoch !== this.#ring.passEpoch,
+      fit: () => this.fit,
       incidents: this.#incidents,
       corrupt: this.#corrupt,
       emit: (effect) => {
@@ -486,6 +497,7 @@ export class JobRun implements RunView {
       pass: this.#passNumber,
       epoch,
       window: this.#pass.window,
+      fit: this.fit,
       isSettled: this.#pass.isSettled,
       tallies: this.#tallies,
       incidents: this.#incidents,

@@ -18,6 +18,7 @@ import {
   hiddenWarnings,
   keptFileWarnings,
   noMatchWarning,
+  partWarning,
   storeWaitWarning,
 } from '../report/warnings.ts';
 import type { JobSpec } from '../spec/spec.ts';
@@ -59,7 +60,9 @@ export function viewJob(
   const bottlenecks = run && isActiveState(record.state) ? context.bottlenecks : undefined;
   const bottleneck = storeWaitMs > 0 ? 'store' : bottlenecks?.ofJob;
   const caveats = record.checkpoint?.caveats ?? caveatsOf(record.spec as JobSpec);
+  const fit = run?.fit ?? record.checkpoint?.fit;
   const warnings = [
+    partWarning(fit, record.state === 'SUCCEEDED' ? 'cached' : 'to be cached') ?? [],
     storeWaitMs > 0 ? storeWaitWarning(storeWaitMs) : [],
     noMatch ?? warningOf(counters, failures) ?? [],
     record.checkpoint?.listWarning ?? [],
@@ -82,6 +85,7 @@ export function viewJob(
     ...(record.endedAtMs !== undefined && { endedAtMs: record.endedAtMs }),
     elapsedMs: context.elapsedMs,
     counters,
+    ...(fit && { fit }),
     listingDone: run?.listingDone ?? record.checkpoint?.listingDone ?? false,
     pass: run?.pass ?? record.checkpoint?.pass ?? 1,
     retryQueueLength: run?.retryQueueLength ?? 0,

@@ -10,7 +10,6 @@ import { withAttributes } from '../../base/object-attributes.ts';
 import { isOwnFile } from '../../stores/table.ts';
 import type { WireError } from '../../base/errors.ts';
 import { CORRUPT } from '../../cache/file-catalog.ts';
-import type { UfsObject } from '../../ufs/under-store.ts';
 import { countedOf, type PassFile, type FileWindow } from './file-window.ts';
 import type { TaskResult } from '../protocol.ts';
 import type { PassTask, Unit } from './tasks/unit.ts';
@@ -100,16 +99,14 @@ export class PassAccount {
     const counted = countedOf(file);
     counted.failedTaskCount += 1;
     counted.taskCount += 1;
-    counted.failedBytes = file.object.sizeBytes;
+    counted.failedBytes = file.partial?.bytes ?? file.object.sizeBytes;
     counted.loadedBytes = 0;
     counted.skippedBytes = 0;
   }
 
-  /** The file starts over with another version, which has `unitCount` units. */
-  restart(file: PassFile, found: UfsObject, unitCount: number): void {
-    this.#window.resize(file, found.sizeBytes);
-    file.object = found;
-    file.unitCount = unitCount;
+  /** The file starts over with the object that it has now. */
+  restart(file: PassFile): void {
+    this.#window.resize(file, file.partial?.bytes ?? file.object.sizeBytes);
     file.openedCount = 0;
     file.settledCount = 0;
     file.loaded = false;
@@ -131,11 +128,13 @@ export class PassAccount {
     file.settled = true;
     this.#failing.delete(file);
     const counted = countedOf(file);
+    const isLeftOut = file.partial?.bytes === 0;
     if (file.failure) counted.failedFiles = 1;
+    else if (isLeftOut) counted.filteredFiles = 1;
     else if (file.loaded) counted.loadedFiles = 1;
     else counted.skippedFiles = 1;
     if (!this.#options.countsChecks || file.object.sizeBytes === 0) return;
-    if (file.failure || !(file.loaded || file.hashCheck)) return;
+    if (file.failure || isLeftOut || !(file.loaded || file.hashCheck)) return;
     if (file.isChecked) counted.checkedFiles = 1;
     else if (file.check || file.checksumState === 'failed') counted.missedCheckFiles = 1;
     else if (!isOwnFile(file.object.path)) counted.uncheckedFiles = 1;

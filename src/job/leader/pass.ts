@@ -9,9 +9,10 @@ import type { WireError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { UfsObject, UnlistedPath } from '../../ufs/under-store.ts';
 import { comparePaths } from '../../ufs/path.ts';
+import type { Fit } from '../../cluster/job-record.ts';
 import { Assigner } from './tasks/assigner.ts';
 import { FileRestarts } from './file-restarts.ts';
-import { openFile, type PassFile, type FileWindow } from './file-window.ts';
+import { countedOf, openFile, type PassFile, type FileWindow } from './file-window.ts';
 import { Fifo } from '../fifo.ts';
 import { HashChecks } from './hash-checks.ts';
 import type { IncidentLog } from './incident-log.ts';
@@ -32,7 +33,14 @@ import type { RunStart } from './run-contract.ts';
 import { isWireError, type RunEffect } from './run-events.ts';
 import { buildBatch } from './tasks/task-batch.ts';
 import { TaskFailures } from './tasks/task-failures.ts';
-import { cutUnit, isFirstCopy, unitCountOf, type PassTask, type Unit } from './tasks/unit.ts';
+import {
+  cutUnit,
+  isFirstCopy,
+  partOf,
+  unitCountOf,
+  type PassTask,
+  type Unit,
+} from './tasks/unit.ts';
 
 const LIST_PAGE_MAX_COUNT = 1000;
 
@@ -44,6 +52,8 @@ export interface PassOptions extends Pick<
   /** The files that are settled already, when the pass continues from a checkpoint. */
   readonly window: FileWindow;
   readonly listingDone: boolean;
+  /** Of a load with `fit`. It is known before the first page. */
+  readonly fit?: () => Fit | undefined;
   readonly firstTaskId: number;
   /** Segments may be on non-owners, so peers are asked before the under store. */
   readonly askPeersFirst: boolean;
@@ -268,7 +278,9 @@ export class Pass {
       this.window.addFiltered(object);
       return;
     }
-    const file = openFile(object, this.#unitCountOf(object));
+    const file = openFile(object, 0);
+    this.#cut(file, object);
+    if (file.partial) countedOf(file).listedBytes = file.partial.bytes;
     this.window.add(file);
     // The file is not fetched once more: it is unknown now which of its copies were deleted.
     const refusal = object.refusal ?? this.#checks.corruptionOf(file);
@@ -276,9 +288,18 @@ export class Pass {
     else this.#toOpen.push(file);
   }
 
-  #unitCountOf({ sizeBytes }: UfsObject): number {
-    const { segmentSizeBytes, metadataOnly } = this.#options.spec;
-    return unitCountOf(sizeBytes, segmentSizeBytes, metadataOnly);
+  /** Gives the file this object, and the units that the load needs of it. */
+  #cut(file: PassFile, object: UfsObject): void {
+    const { spec, fit } = this.#options;
+    const { segmentSizeBytes, metadataOnly } = spec;
+    file.object = object;
+    file.partial = partOf(object, segmentSizeBytes, fit?.()?.part);
+    file.unitCount =
+      file.partial?.indexes.length ?? unitCountOf(object.sizeBytes, segmentSizeBytes, metadataOnly);
+    if (!file.partial) return;
+    // A checksum needs all bytes.
+    const { hash: _hash, mayHaveChecksum: _sum, ...unchecked } = object;
+    file.object = unchecked;
   }
 
   #openUnits(): void {
@@ -343,6 +364,7 @@ export class Pass {
       spec,
       taskRetryMaxCount,
       followMinBytes,
+      isSparing: this.#options.fit?.()?.evictsLoaded === false,
     };
     for (const batch of this.#assigner.takeBatches(this.#nowMs)) {
       emit({ kind: 'send', to: batch.to, batch: buildBatch(context, batch) });
@@ -452,7 +474,10 @@ export class Pass {
     file.isMarked = false;
     file.switching = 'none';
     file.recorded = [];
-    this.#account.restart(file, found, this.#unitCountOf(found));
+    // Its counters begin with the size that it was listed with.
+    countedOf(file);
+    this.#cut(file, found);
+    this.#account.restart(file);
     this.#toOpen.push(file);
   }
 }

@@ -1,7 +1,7 @@
 /** The inputs, limits and readable state of a job run. */
 import type { PeerId } from '../../base/ids.ts';
 import type { Random } from '../../base/random.ts';
-import type { JobCheckpoint, PeerTally } from '../../cluster/job-record.ts';
+import type { Fit, JobCheckpoint, PeerTally } from '../../cluster/job-record.ts';
 import type { AssignerLimits } from './tasks/assigner.ts';
 import type { FileFilter } from '../spec/file-filter.ts';
 import type { FailedFile, JobCounters, TaskIncident } from '../report/job-status.ts';
@@ -54,6 +54,8 @@ export interface RunView {
   readonly state: 'RUNNING' | 'VERIFYING';
   readonly pass: number;
   readonly listingDone: boolean;
+  /** Of a load with `fit`, once it has chosen its part. */
+  readonly fit?: Fit | undefined;
   readonly counters: JobCounters;
   readonly retryQueueLength: number;
   readonly tallies: ReadonlyMap<PeerId, PeerTally>;

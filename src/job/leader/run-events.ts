@@ -3,6 +3,7 @@
  * driver performs the effects.
  */
 import type { WireError } from '../../base/errors.ts';
+import type { Fit } from '../../cluster/job-record.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { JobCheckpoint, KeptFiles } from '../../cluster/job-record.ts';
@@ -26,6 +27,7 @@ export type RunEvent =
   /** The ring or the reachability of a peer changed. */
   | { readonly kind: 'placement'; readonly placement: Placement }
   | { readonly kind: 'peer-lost'; readonly peer: PeerId }
+  | { readonly kind: 'fitted'; readonly fit: Fit }
   | { readonly kind: 'page'; readonly page: JobPage }
   /** Before the first page: the pages leave these files out. */
   | { readonly kind: 'inherited'; readonly inherited: Inherited }

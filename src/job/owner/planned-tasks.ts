@@ -157,9 +157,9 @@ export class PlannedTasks {
 
   async #try(plan: SegmentPlan, batch: TaskBatch, task: Task): Promise<PlannedSegment> {
     const record = recordOf(batch, task);
-    const { reload } = batch.options;
+    const { reload, isSparing } = batch.options;
     if (task.index !== METADATA_ONLY_INDEX)
-      return plan.take(segmentKeyOf(record, task.index), task.length, reload);
+      return plan.take(segmentKeyOf(record, task.index), task.length, reload, isSparing);
     const known = await this.#options.catalog.get(record.path);
     return known && isSameContent(known, record) && !reload ? 'resident' : 'stored';
   }

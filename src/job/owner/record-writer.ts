@@ -2,6 +2,7 @@
  * Writes file records in groups. Records that arrive during a write share the next write, so a
  * million small files do not need a million syncs.
  */
+import { withPart } from '../../base/part.ts';
 import { withCopiesOf } from '../../base/copies.ts';
 import type { JobId } from '../../base/ids.ts';
 import { withAttributes } from '../../base/object-attributes.ts';
@@ -90,7 +91,7 @@ function changed(known: FileRecord | undefined, record: FileRecord, reload: bool
   const { attributes = known.attributes } = record;
   if (reload || isCorrupt(known)) return attributed(record, attributes);
   const more = withCopiesOf(known, record) === known ? known : widened(known, record);
-  return withLinkTarget(attributed(more, attributes), record.linkTarget);
+  return withLinkTarget(attributed(withPart(more, record.part), attributes), record.linkTarget);
 }
 
 /** A load that has found the version of a doubted record in the store gives it its number. */

@@ -369,6 +369,7 @@ export class TaskPerformer {
       allowUfs: task.follows !== true,
       waitForPeers: isPatient,
       job: jobId,
+      isSparing: options.isSparing,
       reload: options.reload,
       isRefetched: batch.files[task.file]?.isRefetched,
       deepVerify: options.deepVerify,
@@ -477,6 +478,7 @@ export function recordOf(batch: TaskBatch, task: Task): FileRecord {
     mtimeMs,
   };
   if (on) record.on = on;
+  if (file.part !== undefined) record.part = file.part;
   if (linkTarget !== undefined) record.linkTarget = linkTarget;
   if (attributes) record.attributes = attributes;
   if (afterFree > 0) record.afterFree = afterFree;

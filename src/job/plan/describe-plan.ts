@@ -2,14 +2,15 @@
 import type { PeerId } from '../../base/ids.ts';
 import { formatSize } from '../../base/units.ts';
 import type { ClusterState } from '../../cluster/cluster-state.ts';
-import { runElapsedOf, type JobRecord } from '../../cluster/job-record.ts';
-import { lackOfCapacity, lackOfFiles, lackOfPeers } from '../leader/feasibility.ts';
+import { runElapsedOf, type Fit, type JobRecord } from '../../cluster/job-record.ts';
+import { lackOfCapacity, lackOfFiles, lackOfPeers, lackOfRoom } from '../leader/feasibility.ts';
 import type { Placement } from '../placement.ts';
 import {
   hiddenWarnings,
   singleCopyWarnings,
   keptFileWarnings,
   noMatchWarning,
+  partWarning,
   storeWaitWarning,
 } from '../report/warnings.ts';
 import type { LoadPlan, PlannedCounters, PlannedPeer } from '../report/load-plan.ts';
@@ -29,6 +30,7 @@ const FAILURE_MAX_COUNT = 100;
 
 export interface Findings {
   readonly spec: JobSpec;
+  readonly fit?: Fit | undefined;
   readonly outcome: PassOutcome;
   readonly owners: PlannedOwners;
   readonly peers: ReadonlyMap<PeerId, PlannedOutcome | undefined>;
@@ -74,6 +76,7 @@ export function describePlan(found: Findings, options: PlannedCluster): LoadPlan
     warnings: [...obstacles, ...crowdedPeers(found, rows), ...remarksOf(found, options)],
     ...(caveats.length > 0 && { caveats }),
     counters,
+    ...(found.fit && { fit: found.fit }),
     ...(zones.size > 1 && { crossZoneBytes: owners.crossZoneBytes }),
     filtered: filters.counts(),
     storeRequests: {
@@ -96,7 +99,9 @@ function peerRow(
 ): PlannedPeer {
   const sum = found.owners.sums.get(peerId);
   // What has no room beside the pinned old versions gets theirs.
-  const regainedBytes = Math.min(sum?.lackingBytes ?? 0, replacedAt(peerId, found).pinnedBytes);
+  // A part gets the room of the rest of its files.
+  const regainable = found.fit ? Infinity : replacedAt(peerId, found).pinnedBytes;
+  const regainedBytes = Math.min(sum?.lackingBytes ?? 0, regainable);
   const { bytes, pinnedBytes } = replacedAt(peerId, found);
   // Evictions take old versions too, and which ones is not known here.
   const deadBytes = Math.min(
@@ -109,7 +114,7 @@ function peerRow(
     ...(told && {
       capacityBytes: told.capacityBytes,
       usedBytes: told.usedBytes,
-      usedAfterBytes: told.usedAfterBytes + regainedBytes - deadBytes,
+      usedAfterBytes: told.usedAfterBytes + (found.fit ? 0 : regainedBytes) - deadBytes,
       evictedBytes: told.evictedBytes,
     }),
     storedBytes: (sum?.storedBytes ?? 0) + regainedBytes,
@@ -158,18 +163,25 @@ function obstaclesOf(
     ...general,
     ...lacking.map(({ peerId, address, lackingBytes }) => {
       const reason = peers.get(peerId)?.obstacle ?? 'its cache is full';
-      return `peer ${address} has no room for ${formatSize(lackingBytes)} of the load: ${reason}`;
+      return lackOfRoom(
+        spec,
+        `peer ${address} has no room for ${formatSize(lackingBytes)} of the load: ${reason}`,
+      ).message;
     }),
   ];
 }
 
 /** What else a user should know. */
 function remarksOf(
-  { spec, outcome, peers, removal, listing }: Findings,
+  { spec, fit, outcome, peers, removal, listing }: Findings,
   { state, placement }: PlannedCluster,
 ): string[] {
   const nameOf = (id: PeerId): string => state.members.get(id)?.address ?? id;
-  const remarks = [...hiddenWarnings(spec, state), ...singleCopyWarnings(spec)];
+  const remarks = [
+    ...[partWarning(fit, 'to be cached') ?? []].flat(),
+    ...hiddenWarnings(spec, state),
+    ...singleCopyWarnings(spec),
+  ];
   // For a snapshot that is an obstacle.
   const noMatch =
     outcome.isWhole && !spec.snapshot ? noMatchWarning(spec, outcome.counters) : undefined;

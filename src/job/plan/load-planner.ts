@@ -2,7 +2,11 @@
  * Makes the plan of a load: the listing goes through a pass that moves nothing, and every peer tells
  * what the load would leave in its caches. The store gets no request but those of the listing.
  */
-import { toRingloadError } from '../../base/errors.ts';
+import { sleep } from '../../base/clock.ts';
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import type { Fit } from '../../cluster/job-record.ts';
+import { choosePart } from '../room/choose-part.ts';
+import type { RoomCalls } from '../room/rooms.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { Caches } from '../leader/deleted-files.ts';
 import type { RunLimits } from '../leader/run-contract.ts';
@@ -20,6 +24,8 @@ import { PlannedPass } from './planned-pass.ts';
 
 export interface LoadPlannerOptions extends ListingOptions, PlannedCluster {
   readonly owners: PlanTransport;
+  /** Absent: `fit` loads everything. */
+  readonly roomCalls?: RoomCalls;
   readonly limits: RunLimits;
   /** Absent: deleted files are not counted. */
   readonly caches?: Caches | undefined;
@@ -41,7 +47,9 @@ export async function planLoad(
   const filters = new FilterCount(spec);
   const owners = new PlannedOwners(options.owners, placement.zoneOf);
   const removal = new PlannedRemoval(spec, listing, options);
+  let fit: Fit | undefined;
   const pass = new PlannedPass({
+    fit: () => fit,
     // With too few peers the rest of the figures is still worth knowing.
     spec: { ...spec, replicaCount: Math.min(spec.replicaCount, placement.reachableCount) },
     accepts: filters.accepts,
@@ -67,11 +75,12 @@ export async function planLoad(
   const timer = clock.setTimer(withinMs, cut);
   try {
     signal.throwIfAborted();
+    fit = await plannedFit(spec, listing, withinMs, options);
     const outcome = await pass.run();
     if (outcome.isWhole) await removal.finish();
     signal.throwIfAborted();
     const peers = await outcomes(options, owners);
-    return describePlan({ spec, outcome, owners, peers, listing, filters, removal }, options);
+    return describePlan({ spec, fit, outcome, owners, peers, listing, filters, removal }, options);
   } catch (thrown) {
     for (const peer of owners.sums.keys()) options.owners.drop(peer);
     throw thrown;
@@ -80,6 +89,27 @@ export async function planLoad(
     signal.removeEventListener('abort', onAbort);
     removal.cut();
     listing.stop(new Error('the plan has ended'));
+  }
+}
+
+/** @throws deadline_exceeded: a part of the listing says nothing about the part that has room */
+async function plannedFit(
+  spec: JobSpec,
+  listing: CountedListing,
+  withinMs: number,
+  { roomCalls: calls, placement, clock }: LoadPlannerOptions,
+): Promise<Fit | undefined> {
+  if (spec.fit === undefined || !calls) return undefined;
+  const message = `plan with fit: the listing did not end within ${withinMs} ms; give the plan more time`;
+  const timer = clock.setTimer(withinMs, () =>
+    listing.stop(new RingloadError('deadline_exceeded', message)),
+  );
+  try {
+    const list = listing.lister.next.bind(listing.lister);
+    const rest = (): Promise<void> => sleep(clock, 0);
+    return (await choosePart({ spec, placement, calls, list, rest, insist: (ask) => ask() })).fit;
+  } finally {
+    timer.cancel();
   }
 }
 

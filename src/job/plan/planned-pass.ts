@@ -7,6 +7,7 @@
 import { RingloadError } from '../../base/errors.ts';
 import type { PeerId, Term, JobId } from '../../base/ids.ts';
 import type { Random } from '../../base/random.ts';
+import type { Fit } from '../../cluster/job-record.ts';
 import { FileWindow } from '../leader/file-window.ts';
 import { IncidentLog } from '../leader/incident-log.ts';
 import { Pass } from '../leader/pass.ts';
@@ -25,6 +26,7 @@ export type PlannedTask = 'held' | 'stored';
 export interface PlannedPassOptions {
   readonly spec: JobSpec;
   readonly accepts: FileFilter;
+  readonly fit?: () => Fit | undefined;
   readonly placement: Placement;
   readonly limits: RunLimits;
   readonly random: Random;

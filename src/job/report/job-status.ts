@@ -2,6 +2,7 @@
 import type { Bottleneck } from '../../base/bottleneck.ts';
 import type { ErrorCode } from '../../base/errors.ts';
 import type { Epoch, JobId, PeerId, Term } from '../../base/ids.ts';
+import type { Fit } from '../../cluster/job-record.ts';
 import type { JobSpec } from '../spec/spec.ts';
 
 export const JOB_STATES = [
@@ -171,6 +172,8 @@ export interface JobStatus {
   readonly elapsedMs: number;
   readonly counters: JobCounters;
   /** False while this pass is still listing. Totals are not final then. */
+  /** Of a load with `fit`, once it has chosen its part. The counters of bytes are of that part. */
+  readonly fit?: Fit;
   readonly listingDone: boolean;
   /** 1 for the load, 2 and more when a verification pass lists again. */
   readonly pass: number;

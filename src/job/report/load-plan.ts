@@ -1,5 +1,6 @@
 /** What a load would do, told before anything moves. */
 import type { PeerId } from '../../base/ids.ts';
+import type { Fit } from '../../cluster/job-record.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { FailedFile, JobCounters } from './job-status.ts';
 
@@ -73,6 +74,8 @@ export interface LoadPlan {
   /** As in the status of the job. */
   readonly caveats?: readonly string[];
   readonly counters: PlannedCounters;
+  /** As in the status of the job. */
+  readonly fit?: Fit;
   /** The part of `copiedBytes` that goes from one zone to another. Absent with fewer than two zones. */
   readonly crossZoneBytes?: number;
   readonly filtered: readonly FilteredFiles[];

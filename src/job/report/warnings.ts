@@ -3,7 +3,7 @@
  * promise or makes a load wait for, and deleted files that stay in the caches.
  */
 import { formatSize } from '../../base/units.ts';
-import type { KeptFiles } from '../../cluster/job-record.ts';
+import type { Fit, KeptFiles } from '../../cluster/job-record.ts';
 import { kindOf } from '../../stores/table.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { JobCounters } from './job-status.ts';
@@ -23,7 +23,8 @@ function isAllFiltered({ path }: JobSpec, { listedFiles, filteredFiles }: Counte
  * @returns undefined when some file passes the filters
  */
 export function noMatchWarning(spec: JobSpec, counters: Counters): string | undefined {
-  if (!isAllFiltered(spec, counters)) return undefined;
+  // What is outside the part counts as filtered, too.
+  if (!isAllFiltered(spec, counters) || conditionsOf(spec).length === 0) return undefined;
   const [mistake] = (spec.include ?? []).flatMap((glob) => mistakeIn(glob, spec.path) ?? []);
   const cause = mistake ?? `check ${conditionsOf(spec).join(' and ')}`;
   return `no file matches the filters (${counters.listedFiles} listed): ${cause}`;
@@ -74,6 +75,13 @@ export function caveatsOf(
   listed: readonly string[] = [],
 ): string[] {
   return [...new Set((index ? listed : paths).flatMap((root) => kindOf(root)?.caveats ?? []))];
+}
+
+/** Undefined if the part is everything. Rounds down, so that a part is never 100 %. */
+export function partWarning(fit: Fit | undefined, verb = 'cached'): string | undefined {
+  if (!fit || fit.bytes >= fit.totalBytes) return undefined;
+  const percent = Math.floor((100 * fit.bytes) / fit.totalBytes);
+  return `${percent} % ${verb}, as asked; each epoch reads ${formatSize(fit.totalBytes - fit.bytes)} from the store`;
 }
 
 export function storeWaitWarning(waitMs: number): string {

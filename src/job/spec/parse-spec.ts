@@ -41,6 +41,7 @@ export function parseJobSpec(
     verify: fields.boolean('verify') ?? JOB_DEFAULTS.verify,
     partialListing: fields.boolean('partialListing') ?? JOB_DEFAULTS.partialListing,
     ...deletionOptions(fields),
+    ...given('fit', fields.fit()),
     ...fields.snapshot(),
     ...given('fileFilterRegex', fileFilterRegex),
     ...pathFilters(fields),

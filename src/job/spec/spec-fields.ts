@@ -223,6 +223,22 @@ export class SpecFields {
     return { ...fields, when };
   }
 
+  /** @throws invalid_argument also for fields that do not go with it */
+  fit(): JobSpec['fit'] {
+    const given = this.#given.get('fit');
+    if (given === undefined) return undefined;
+    const { value } = given;
+    const isFlag =
+      typeof value === 'boolean' || (typeof value === 'string' && /^(?:true|false)$/i.test(value));
+    const fit = isFlag ? this.boolean('fit') : bytes(given);
+    if (fit === 0) throw refused(given, 'must be true, or a size above 0');
+    if (!fit) return undefined;
+    for (const field of ['snapshot', 'metadataOnly'] as const) {
+      if (this.boolean(field)) throw invalidArgument(`fit and ${field} exclude each other`);
+    }
+    return fit;
+  }
+
   globs(field: 'include' | 'exclude'): readonly string[] | undefined {
     const given = this.#given.get(field);
     if (given === undefined) return undefined;

@@ -148,6 +148,7 @@ const SPELLINGS = {
   keep: ['keep', 'keepMs'],
   keepDeleted: ['keepDeleted', 'keep-deleted'],
   evenPinned: ['evenPinned', 'even-pinned'],
+  fit: ['fit'],
   snapshot: ['snapshot'],
   keepSnapshots: ['keepSnapshots', 'keep-snapshots'],
   when: ['when'],

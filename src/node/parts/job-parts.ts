@@ -18,6 +18,7 @@ import { MissedRemovals } from '../../job/leader/missed-removals.ts';
 import type { RunLimits } from '../../job/leader/run-contract.ts';
 import { RunListings } from '../../job/leader/runs/run-listings.ts';
 import { answerInheritance } from '../../job/owner/inheritance.ts';
+import type { Rooms } from '../../job/room/rooms.ts';
 import { RunTimes } from '../../job/leader/run-times.ts';
 import type { ClusterParts } from '../../member/cluster-parts.ts';
 import type { Metrics } from '../../obs/metrics.ts';
@@ -60,6 +61,8 @@ interface Context {
   readonly mayTrustCaches?: (path: string) => boolean;
   /** Orders the removals. Absent: only the peers in reach learn of them. */
   readonly writes?: RemovalLinkOptions['writes'];
+  /** Absent: the peers are not asked for their room. */
+  readonly rooms?: Rooms;
   readonly config: Pick<RingloadConfig, 'liveness' | 'raft' | 'load'>;
   readonly limits: { readonly run: RunLimits; readonly owner: ExecutorLimits };
   readonly failuresOf: (jobId: JobId) => FailureSink;
@@ -118,6 +121,7 @@ export function openJobParts(context: Context): {
     ...(context.names && { cached: context.names }),
     ...(caches && { caches }),
     owners: link,
+    rooms: context.rooms,
     commit,
     failuresOf: context.failuresOf,
     limits: context.limits.run,

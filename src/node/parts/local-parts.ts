@@ -141,6 +141,7 @@ export async function openLocalParts(
       })),
     ),
     regionSizeBytes,
+    idleMs: loaded.config.cache.idleMs,
     openFileMaxCount: descriptors.regionFiles,
     // Why: pinned segments must not be evicted before the rules are known again.
     awaitsRetention: true,

@@ -45,6 +45,8 @@ import type { RepairParts } from './repair-parts.ts';
 import { ownNames } from '../ports/listen.ts';
 import type { ReadLink } from '../../files/read-link.ts';
 import type { RunListings } from '../../job/leader/runs/run-listings.ts';
+import { refuseOversized } from '../../job/room/early-check.ts';
+import type { Rooms } from '../../job/room/rooms.ts';
 import { RulesInForce } from '../../cluster/rule-book.ts';
 import { LocalVerifier } from '../../verify/local-verifier.ts';
 import { VerifyService } from '../../services/verify-service.ts';
@@ -59,6 +61,7 @@ import { openPinMeter, openUsage } from './usage-parts.ts';
 
 interface Context extends Wiring {
   readonly listings: RunListings;
+  readonly rooms: Rooms;
   readonly coordinator: Coordinator;
   readonly times: RunTimes;
   readonly caches: Caches | undefined;
@@ -129,6 +132,7 @@ export function openServices(context: Context): Services {
   const jobs = new NodeJobService({
     ...parts,
     verifier: new VerifyService({ ...parts, here: new LocalVerifier(parts) }),
+    refuseOversized: (spec) => refuseOversized(spec, ring.placement(false), parts),
     failureListOf: (jobId) => failureListPath(dataDir, jobId),
   });
   calls.placementInOrder.handle(context.isPlacementInOrder);

@@ -9,12 +9,14 @@ import { RuleBook } from '../../../src/cluster/rule-book.ts';
 import { newFaultyDisk } from '../support/faulty-disk.ts';
 import {
   bytesOf,
+  checksumsOf,
   loadBytes,
   openSmallStore,
   storeBytes,
   temporaryFolder,
   type TestStore,
 } from '../support/fixtures.ts';
+import { ManualClock } from '../../support/memory/manual-clock.ts';
 import { sameBytes } from '../../support/same-bytes.ts';
 
 const SIZE = 16 * 1024;
@@ -46,6 +48,49 @@ test('file store: what is pinned outlives a restart, and nothing goes before rul
   for (let n = 0; n < 8; n += 1)
     t.true(sameBytes(await loadBytes(store, keyAt(`s3://b/keep/${n}`)), bytesOf(n, SIZE)));
   t.is(store.usage().pinnedBytes, 8 * SIZE);
+  await store.close();
+});
+
+test('file store: which data was loaded outlives a restart, and idle data gives way', async (t) => {
+  await using folder = await temporaryFolder();
+  const clock = new ManualClock();
+  const open = () => openSmallStore(folder.path, { clock, idleMs: 60_000, placeWaitMs: 0 });
+  const job = jobId('00000000-0000-4000-8000-00000000000a');
+  const readThrough = async (store: TestStore, root: string, count: number): Promise<void> => {
+    for (let n = 0; n < count; n += 1) {
+      const reservation = await store.reserve(keyAt(`${root}/${n}`), SIZE, undefined, 'trial');
+      await store.write(reservation.extent, 0, bytesOf(n, SIZE));
+      await reservation.commit(checksumsOf(bytesOf(n, SIZE)));
+    }
+  };
+  const leftOf = async (store: TestStore): Promise<string[]> => {
+    const names = new Set<string>();
+    for await (const { key } of store.segments()) names.add(key.path.split('/')[0] ?? '');
+    return [...names].sort();
+  };
+  const before = await open();
+  await storeBytes(before, keyAt('copied/0'), bytesOf(0, SIZE));
+  await readThrough(before, 'used', 1);
+  before.lease(keyAt('used/0'), job);
+  await readThrough(before, 'read', 30);
+  await before.close();
+  const store = await open();
+  store.releaseLease(job);
+  const sparing = async (): Promise<void> => {
+    for (let n = 0; n < 60; n += 1) {
+      const reservation = await store.reserve(keyAt(`part/${n}`), SIZE, undefined, 'sparing');
+      await store.write(reservation.extent, 0, bytesOf(n, SIZE));
+      await reservation.commit(checksumsOf(bytesOf(n, SIZE)));
+    }
+  };
+  t.like(await t.throwsAsync(sparing), { code: 'cache_full' });
+  t.deepEqual(await leftOf(store), ['copied', 'part', 'used']);
+  clock.advance(59_000);
+  t.like(await t.throwsAsync(readThrough(store, 'new', 5)), { code: 'cache_full' });
+  await loadBytes(store, keyAt('used/0'));
+  clock.advance(5000);
+  await readThrough(store, 'new', 100);
+  t.deepEqual(await leftOf(store), ['new', 'used']);
   await store.close();
 });
 

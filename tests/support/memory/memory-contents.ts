@@ -16,8 +16,6 @@ export interface HeldSegment {
   readonly bytes: Uint8Array | undefined;
   /** Time of the commit, in seconds by the clock of the store. */
   readonly stamp: number;
-  /** Bytes that were written to the store up to this segment, including it. */
-  readonly writtenBefore: number;
   readerCount: number;
   heat: number;
   isOnTrial: boolean;

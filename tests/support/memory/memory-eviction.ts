@@ -1,19 +1,22 @@
 /**
- * Evicts segments from a memory store when there is no space: first by rules, quotas and trials,
- * then the oldest first.
+ * Evicts segments from a memory store when there is no space: first by rules and quotas, then
+ * the oldest first. What was read through goes before what was loaded.
  */
 import { RingloadError } from '../../../src/base/errors.ts';
 import { spaceOf } from '../../../src/cache/regions/layout.ts';
 import type { HeldSegment, MemoryContents } from './memory-contents.ts';
 import {
-  evictionSteps,
+  EVICTABLE,
+  hasRank,
   NO_RETENTION,
   quotaFull,
   RANK_COUNT,
+  RANK_HIGH,
   RANK_LOW,
   RANK_MEDIUM,
   RANK_ON_TRIAL,
   RANK_PINNED,
+  type Admission,
   type GroupPolicy,
   type Rank,
   type Retention,
@@ -26,7 +29,6 @@ export const HEAT_MAX = 3;
 export class MemoryEviction {
   readonly #contents: MemoryContents;
   readonly #nowMs: () => number;
-  readonly #evictedTrials = new Set<string>();
   #retention: Retention = NO_RETENTION;
   evictedCount = 0;
 
@@ -55,13 +57,6 @@ export class MemoryEviction {
     return bytes;
   }
 
-  /**
-   * Whether the segment was evicted on trial a short while ago. True only once for each eviction.
-   */
-  takeEvictedTrial(name: string): boolean {
-    return this.#evictedTrials.delete(name);
-  }
-
   /** Evicts segments that are older than their rule allows. Returns their number. */
   expire(): number {
     let count = 0;
@@ -81,7 +76,7 @@ export class MemoryEviction {
 
   #rankOf(held: HeldSegment): Rank {
     const { rank } = this.#policyOf(held);
-    return rank === RANK_MEDIUM && held.isOnTrial ? RANK_ON_TRIAL : rank;
+    return rank <= RANK_MEDIUM && held.isOnTrial ? RANK_ON_TRIAL : rank;
   }
 
   #mustStay(held: HeldSegment): boolean {
@@ -89,7 +84,6 @@ export class MemoryEviction {
   }
 
   #evict(held: HeldSegment): void {
-    if (held.isOnTrial) this.#evictedTrials.add(segmentName(held.key));
     this.#contents.remove(held);
     this.evictedCount++;
   }
@@ -104,7 +98,7 @@ export class MemoryEviction {
   }
 
   /** @throws cache_full */
-  makeQuotaRoom(path: string, lengthBytes: number): void {
+  makeQuotaRoom(path: string, lengthBytes: number, admission: Admission): void {
     const space = spaceOf(lengthBytes);
     const { quotas } = this.#retention.policyOf(this.#retention.groupOf(path));
     for (const quota of quotas) {
@@ -118,7 +112,9 @@ export class MemoryEviction {
       for (const reserved of this.#contents.reserved.values())
         if (isInside(reserved.path)) used += spaceOf(reserved.lengthBytes);
       const order = (held: HeldSegment): number => this.#rankOf(held) * 2 ** 32 + held.stamp;
-      const movable = inside.filter((held) => !this.#mustStay(held));
+      const movable = inside.filter(
+        (held) => !this.#mustStay(held) && hasRank(EVICTABLE[admission], this.#rankOf(held)),
+      );
       movable.sort((a, b) => order(a) - order(b));
       const most = movable.reduce((sum, held) => sum + spaceOf(held.lengthBytes), 0);
       if (used - most > quota.bytes) {
@@ -135,14 +131,14 @@ export class MemoryEviction {
   /**
    * Evicts one rank after the other. In the medium rank, segments that were read are evicted later.
    */
-  makeRoom(space: number): void {
+  makeRoom(space: number, admission: Admission): void {
     const hasRoom = (): boolean =>
       this.#contents.takenBytes + space <= this.#contents.capacityBytes;
-    for (const rank of evictionSteps(this.#spaceAtRank(), this.#contents.capacityBytes)) {
-      if (hasRoom()) return;
+    for (const rank of [RANK_ON_TRIAL, RANK_LOW, RANK_MEDIUM, RANK_HIGH] as const) {
+      if (hasRoom() || !hasRank(EVICTABLE[admission], rank)) break;
       if (rank === RANK_MEDIUM) this.#evictOldest(space);
       else
-        for (const held of [...this.#contents.segments.values()])
+        for (const held of this.#inOrderAt(rank))
           if (!hasRoom() && this.#mayGo(held, rank)) this.#evict(held);
     }
     if (hasRoom()) return;
@@ -154,6 +150,12 @@ export class MemoryEviction {
         `${leasedBytes} and rules pin ${pinnedBytes}`,
       { details: { lengthBytes: space, capacityBytes, leasedBytes, pinnedBytes } },
     );
+  }
+
+  /** The oldest first; of what was read through, the least read and newest first. */
+  #inOrderAt(rank: Rank): HeldSegment[] {
+    const all = [...this.#contents.segments.values()];
+    return rank === RANK_ON_TRIAL ? all.reverse().sort((a, b) => a.heat - b.heat) : all;
   }
 
   #mayGo(held: HeldSegment, rank: Rank): boolean {

@@ -30,7 +30,7 @@ import { checkKey } from '../../../src/cache/index/key-hash.ts';
 import { spaceOf } from '../../../src/cache/regions/layout.ts';
 import { HEAT_MAX, MemoryEviction } from './memory-eviction.ts';
 import { MemoryContents, type HeldSegment } from './memory-contents.ts';
-import { AGAIN_AFTER_SHARE, type Retention } from '../../../src/cache/index/retention.ts';
+import { type Retention } from '../../../src/cache/index/retention.ts';
 
 const READ_CHUNK_BYTES = 1024 * 1024;
 
@@ -46,7 +46,6 @@ export class MemorySegmentStore implements SegmentStore {
   readonly #contents: MemoryContents;
   readonly #eviction: MemoryEviction;
   #nextOffset = 0;
-  #writtenBytes = 0;
   #corruptCount = 0;
   #isClosed = false;
 
@@ -97,8 +96,8 @@ export class MemorySegmentStore implements SegmentStore {
         `cannot reserve ${lengthBytes} bytes for a segment`,
       );
     }
-    this.#eviction.makeQuotaRoom(key.path, lengthBytes);
-    this.#eviction.makeRoom(space);
+    this.#eviction.makeQuotaRoom(key.path, lengthBytes, admission);
+    this.#eviction.makeRoom(space, admission);
     this.#contents.takenBytes += space;
     const offset = this.#nextOffset;
     this.#nextOffset += Math.max(1, space);
@@ -146,8 +145,6 @@ export class MemorySegmentStore implements SegmentStore {
     const held = this.#contents.find(key);
     if (!held) return undefined;
     held.heat = Math.min(HEAT_MAX, held.heat + 1);
-    const writtenSince = this.#writtenBytes - held.writtenBefore;
-    if (writtenSince >= this.#contents.capacityBytes * AGAIN_AFTER_SHARE) held.isOnTrial = false;
     held.readerCount++;
     let isClosed = false;
     return {
@@ -198,6 +195,7 @@ export class MemorySegmentStore implements SegmentStore {
   lease(key: SegmentKey, job: JobId): boolean {
     const held = this.#contents.find(key);
     held?.leases.add(job);
+    if (held) held.isOnTrial = false;
     return held !== undefined;
   }
 
@@ -308,15 +306,12 @@ export class MemorySegmentStore implements SegmentStore {
     ]);
     const { lengthBytes, bytes } = reserved;
     const fresh = { key, lengthBytes, checksums, loadedBy, leases, bytes };
-    const isWanted = this.#eviction.takeEvictedTrial(name) || older !== undefined;
-    this.#writtenBytes += spaceOf(lengthBytes);
     this.#contents.segments.set(name, {
       ...fresh,
       readerCount: 0,
       heat: 0,
       stamp: this.#eviction.stamp,
-      isOnTrial: admission === 'trial' && !isWanted,
-      writtenBefore: this.#writtenBytes,
+      isOnTrial: admission === 'trial' && older?.isOnTrial !== false,
     });
   }
 

@@ -63,7 +63,7 @@ async function commitMove(move: Move, record: SegmentRecord): Promise<void> {
     isAboutNewData: true,
     encode: () =>
       encodeSegmentRecord(
-        { ...record, ...decodeBody(record), offset },
+        { ...record, ...decodeBody(record), offset, isLoaded: table.isLoaded(id) },
         { salt: region.salt, crc32c: store.crc32c },
       ),
     apply: (recordOffset) => {

@@ -268,8 +268,8 @@ function newSegmentOf(
   record: SegmentRecord,
   recordOffset: number,
 ): NewSegment | undefined {
-  const { hash, digest, crc32c, loadedBy, offset, lengthBytes } = record;
+  const { hash, digest, crc32c, loadedBy, isLoaded, offset, lengthBytes } = record;
   const isInside = offset + spaceOf(lengthBytes) <= sizeBytes;
   if (!isInside || offset % SMALL_ALIGNMENT_BYTES !== 0) return undefined;
-  return { hash, digest, crc32c, loadedBy, offset, lengthBytes, slot, recordOffset };
+  return { hash, digest, crc32c, loadedBy, isLoaded, offset, lengthBytes, slot, recordOffset };
 }

@@ -68,6 +68,8 @@ export class RunListings {
     if (scheduleId === undefined || run > 1 || checkpoint) return;
     // A snapshot needs a record of its own for every file.
     if (spec.reload || spec.verify || spec.snapshot) return;
+    // The part may change with any file.
+    if (spec.fit !== undefined) return;
     const { listed, checked } = this.#entries.get(scheduleId) ?? {};
     this.#entries.delete(scheduleId);
     // The start of this job is the one change of the schedule since the check.

@@ -17,9 +17,10 @@ export interface BatchContext {
   readonly spec: JobSpec;
   readonly taskRetryMaxCount: number;
   readonly followMinBytes: number;
+  readonly isSparing?: boolean;
 }
 
-function taskFileOf({ object, check, isRefetched }: PassFile): TaskFile {
+function taskFileOf({ object, check, isRefetched, partial }: PassFile): TaskFile {
   const { path, version, sizeBytes, mtimeMs, linkTarget } = object;
   const file: { -readonly [Key in keyof TaskFile]: TaskFile[Key] } = {
     path,
@@ -28,6 +29,7 @@ function taskFileOf({ object, check, isRefetched }: PassFile): TaskFile {
     mtimeMs,
   };
   if (linkTarget !== undefined) file.linkTarget = linkTarget;
+  if (partial) file.part = partial.part;
   if (check) file.sum = check.algorithm;
   if (object.hash) file.hasHash = true;
   if (isRefetched) file.isRefetched = true;
@@ -77,6 +79,7 @@ export function buildBatch(context: BatchContext, { tasks }: OwnerBatch): TaskBa
       metadataOnly: spec.metadataOnly,
       reload: spec.reload,
       switchesRecords: true,
+      ...(context.isSparing && { isSparing: true }),
       deepVerify: spec.verify && pass.pass > 1,
       // The last attempt must be free to use the under store, so the smaller number counts.
       patientAttemptCount: Math.min(PATIENT_ATTEMPT_COUNT, context.taskRetryMaxCount),

@@ -5,7 +5,9 @@
  */
 import type { PeerId } from '../../../base/ids.ts';
 import { segmentLengthOf } from '../../../cache/segment-store.ts';
-import type { PassFile } from '../file-window.ts';
+import { isInPart, WHOLE_PART } from '../../../base/part.ts';
+import type { UfsObject } from '../../../ufs/under-store.ts';
+import type { PartialFile, PassFile } from '../file-window.ts';
 import { METADATA_ONLY_INDEX } from '../../protocol.ts';
 
 export interface Unit {
@@ -154,8 +156,26 @@ export function cutUnit(
   metadataOnly: boolean,
 ): Unit {
   const { sizeBytes } = file.object;
-  if (metadataOnly || sizeBytes === 0) return recordUnit(file);
-  return openUnit(file, position, segmentLengthOf({ sizeBytes, segmentSizeBytes }, position));
+  const index = file.partial?.indexes[position] ?? position;
+  if (metadataOnly || sizeBytes === 0 || index === METADATA_ONLY_INDEX) return recordUnit(file);
+  return openUnit(file, index, segmentLengthOf({ sizeBytes, segmentSizeBytes }, index));
+}
+
+/** Undefined if all of the file is in the part. */
+export function partOf(
+  { path, sizeBytes }: UfsObject,
+  segmentSizeBytes: number,
+  part = WHOLE_PART,
+): PartialFile | undefined {
+  if (part >= WHOLE_PART) return undefined;
+  const indexes: number[] = [];
+  let bytes = 0;
+  for (let index = 0; index * segmentSizeBytes < sizeBytes; index += 1) {
+    const isCached = isInPart({ path, part }, index);
+    if (isCached) bytes += segmentLengthOf({ sizeBytes, segmentSizeBytes }, index);
+    if (isCached || index === 0) indexes.push(isCached ? index : METADATA_ONLY_INDEX);
+  }
+  return bytes < sizeBytes ? { part, indexes, bytes } : undefined;
 }
 
 /** A unit that only stores the record of the file. */

@@ -1,0 +1,175 @@
+/**
+ * Epochs over data that is larger than the caches of three peers, beside another loaded path. Each file is
+ * read once an epoch. Hits are the bytes that the store is not asked for, so a busy host changes nothing.
+ *
+ * `--ways s3` leaves out the folder, which needs FUSE.
+ */
+import { randomBytes, randomInt } from 'node:crypto';
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { MIB } from '../src/base/units.ts';
+import type { JobStatus } from '../src/job/report/job-status.ts';
+import { metricOf } from '../tests/fault/expect.ts';
+import { Cluster } from '../tests/support/cluster.ts';
+import { Folder } from '../tests/fuse/folder.ts';
+import { DEFAULT_TIMERS } from './support/default-timers.ts';
+import { hostLine, printTable } from './support/report.ts';
+
+export const question = 'How much of an epoch hits when the data is larger than the caches?';
+
+const PEER_COUNT = 3;
+const FILE_BYTES = 256 * 1024;
+const REGION_BYTES = MIB / 2;
+const READER_COUNT = 8;
+const LOAD_DEADLINE_MS = 300_000;
+
+const OPTIONS = {
+  /** Of each peer. */
+  'cache-mib': { type: 'string', default: '32' },
+  sizes: { type: 'string', default: '1.5,3' },
+  ways: { type: 'string', default: 's3,folder' },
+  epochs: { type: 'string', default: '2' },
+} as const;
+
+interface Setting {
+  readonly cluster: Cluster;
+  readonly root: string;
+  readonly count: number;
+  readonly epochCount: number;
+}
+
+export async function run(args: readonly string[]): Promise<void> {
+  const { values } = parseArgs({ args: [...args], options: OPTIONS });
+  const cacheBytes = Number(values['cache-mib']) * MIB;
+  const capacityCount = (PEER_COUNT * cacheBytes) / FILE_BYTES;
+  const otherCount = Math.round(capacityCount / 16);
+  const home = await mkdtemp(join(tmpdir(), 'ringload-epochs-'));
+  const root = join(home, 'epochs');
+  const rows = [
+    ['data', 'read by', 'load', 'share of the room', 'shuffled', 'same order', 'other path'],
+  ];
+  try {
+    await writeFiles(join(root, 'other'), otherCount);
+    await using cluster = await Cluster.start({
+      peers: PEER_COUNT,
+      mounts: [`file://${root}`],
+      env: {
+        ...DEFAULT_TIMERS,
+        RINGLOAD_CACHE_REGION_SIZE_BYTES: String(REGION_BYTES),
+        RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: String(FILE_BYTES),
+      },
+      // One region stays free.
+      cacheCapacity: String(cacheBytes + REGION_BYTES),
+    });
+    await load(cluster, { path: `file://${root}/other` });
+    for (const size of values.sizes.split(',')) {
+      const count = Math.round(Number(size) * capacityCount);
+      await writeFiles(join(root, 'data'), count);
+      const setting = { cluster, root, count, epochCount: Number(values.epochs) };
+      const share = percent((capacityCount - otherCount) / count);
+      for (const way of values.ways.split(',')) {
+        for (const fit of [false, true]) {
+          const hits = [
+            await hitsOf(setting, way, fit, true),
+            await hitsOf(setting, way, fit, false),
+          ];
+          const left = await cachedFilesOf(cluster, `file://${root}/other`);
+          rows.push([
+            `${size} x`,
+            way,
+            fit ? '--fit' : 'none',
+            share,
+            ...hits,
+            percent(left / otherCount),
+          ]);
+          console.error(rows.at(-1)?.join(' | '));
+        }
+      }
+      await rm(join(root, 'data'), { recursive: true });
+    }
+  } finally {
+    await rm(home, { recursive: true, force: true });
+  }
+  printTable(rows);
+  console.log(`hits from the second epoch on, or with --fit from the first; ${hostLine()}`);
+}
+
+/** Begins with nothing of the data cached. */
+async function hitsOf(
+  setting: Setting,
+  way: string,
+  fit: boolean,
+  isShuffled: boolean,
+): Promise<string> {
+  const { cluster, root, count, epochCount } = setting;
+  const path = `file://${root}/data`;
+  const headers = { 'content-type': 'application/json' };
+  const freeing = { method: 'POST', headers, body: JSON.stringify({ path }) };
+  await (await fetch(`${cluster.peers[0]?.restUrl}/v1/cache/free`, freeing)).text();
+  if (fit) await load(cluster, { path, fit });
+  const read = (number: number, folder: Folder | undefined): Promise<{ byteLength: number }> => {
+    if (folder) return readFile(join(folder.path, nameOf(number)));
+    const url = `${cluster.peers[number % PEER_COUNT]?.s3Url}/epochs/data/${nameOf(number)}`;
+    return fetch(url).then((response) => response.arrayBuffer());
+  };
+  const epoch = async (): Promise<number> => {
+    // A mount of its own, or the kernel would serve later epochs from its page cache.
+    await using folder =
+      way === 'folder' ? await Folder.mount(cluster.peers[0]?.restUrl ?? '', path) : undefined;
+    const order = Array.from(
+      { length: count },
+      (_, number) => [number, randomInt(2 ** 40)] as const,
+    );
+    if (isShuffled) order.sort((a, b) => a[1] - b[1]);
+    const before = await storeBytesOf(cluster);
+    const next = order.values();
+    const reader = async (): Promise<void> => {
+      for (const [number] of next) {
+        const { byteLength } = await read(number, folder);
+        if (byteLength !== FILE_BYTES) throw new Error(`file ${number} has ${byteLength} bytes`);
+      }
+    };
+    await Promise.all(Array.from({ length: READER_COUNT }, reader));
+    return (await storeBytesOf(cluster)) - before;
+  };
+  if (!fit) await epoch();
+  let storeBytes = 0;
+  for (let done = 1; done < epochCount; done++) storeBytes += await epoch();
+  return percent(1 - storeBytes / ((epochCount - 1) * count * FILE_BYTES));
+}
+
+async function load(cluster: Cluster, request: object): Promise<JobStatus> {
+  const { api } = await cluster.waitForLeader();
+  const { jobId } = await api.json<{ jobId: string }>('POST', '/v1/jobs', request);
+  return cluster.waitForState(jobId, 'SUCCEEDED', LOAD_DEADLINE_MS);
+}
+
+async function cachedFilesOf(cluster: Cluster, path: string): Promise<number> {
+  const response = await fetch(
+    `${cluster.peers[0]?.restUrl}/v1/cache/check?path=${path}&list=none`,
+  );
+  const last = (await response.text()).trim().split('\n').at(-1) ?? '';
+  return (JSON.parse(last) as { report: { residentFiles: number } }).report.residentFiles;
+}
+
+async function storeBytesOf({ peers }: Cluster): Promise<number> {
+  const counts = await Promise.all(peers.map((peer) => metricOf(peer, 'ringload_ufs_bytes_total')));
+  return counts.reduce((sum, count) => sum + count, 0);
+}
+
+function percent(share: number): string {
+  return `${(100 * share).toFixed(1)} %`;
+}
+
+function nameOf(number: number): string {
+  return String(number).padStart(6, '0');
+}
+
+async function writeFiles(folder: string, count: number): Promise<void> {
+  await mkdir(folder, { recursive: true });
+  const bytes = randomBytes(FILE_BYTES);
+  for (let number = 0; number < count; number++)
+    await writeFile(join(folder, nameOf(number)), bytes);
+}

@@ -1,0 +1,131 @@
+/** Tells how much room a file store has for a load, and makes room for the part that was chosen. */
+import type { JobId } from '../../base/ids.ts';
+import { EVICTABLE, RANK_PINNED, type Quota, type Retention } from '../index/retention.ts';
+import type { EntryId } from '../index/segment-index.ts';
+import { isInPart, stepOf } from '../../base/part.ts';
+import { Contents, largestParts, type LargestParts, type PartDemand } from '../plan/part-room.ts';
+import { spaceOf } from '../regions/layout.ts';
+import { decodeBody } from '../regions/sidecar-format.ts';
+import type { SegmentKey } from '../segment-store.ts';
+import { listEntries } from './list-segments.ts';
+import type { StoreParts } from './store-parts.ts';
+
+/** Enough that one sync covers many. */
+const DROPS_AT_ONCE = 1024;
+
+/** Whether a file is one of the load. */
+type IsOwn = (path: string) => boolean;
+
+export class StoreRoom {
+  readonly #parts: StoreParts;
+  readonly #rules: Retention;
+  readonly #drop: (key: SegmentKey) => Promise<unknown>;
+
+  constructor(parts: StoreParts, rules: Retention, drop: (key: SegmentKey) => Promise<unknown>) {
+    this.#parts = parts;
+    this.#rules = rules;
+    this.#drop = drop;
+  }
+
+  /**
+   * The most bytes that a load of these paths can have here, whatever it evicts, and why no more. It
+   * reads nothing from the disk, so what is pinned counts as room if it may be of the load.
+   * @param mayBeOwn whether the files of a group of paths may be of the load
+   * @param isLasting whether a lease is of other data, and outlasts the load
+   */
+  limit(
+    paths: readonly string[],
+    mayBeOwn: (group: string) => boolean,
+    isLasting: (lease: JobId) => boolean,
+  ): { readonly bytes: number; readonly reason: string } {
+    const { table, retention, directories } = this.#parts;
+    // A disk that is short of room may have it again at any moment.
+    const capacityBytes = directories.reduce((sum, each) => sum + each.configuredBytes, 0);
+    const isPinned = (group: string): boolean =>
+      retention.isKnown && this.#rules.policyOf(group).rank === RANK_PINNED && !mayBeOwn(group);
+    const pinnedBytes = table.spaceWhere(isPinned);
+    const heldBytes = table.spaceWhere(
+      (group, leases) => !isPinned(group) && [...leases].some(isLasting),
+    );
+    const bytes = Math.max(0, capacityBytes - pinnedBytes - heldBytes);
+    const [first = [], ...others] = paths.map((path) => this.#quotasOf(path));
+    const [quota] = first
+      .filter(({ path }) => others.every((each) => each.some((other) => other.path === path)))
+      .sort((a, b) => a.bytes - b.bytes);
+    if (quota && quota.bytes < bytes)
+      return { bytes: quota.bytes, reason: `that is its share of the quota of ${quota.path}` };
+    const names = retention.pinnedPaths.filter(isPinned);
+    const named =
+      names.length > 0 ? ` (${names.slice(0, 3).join(', ')}${names.length > 3 ? ', …' : ''})` : '';
+    return {
+      bytes,
+      reason: `of its ${capacityBytes} bytes, snapshots hold ${heldBytes} and rules pin ${pinnedBytes}${named}`,
+    };
+  }
+
+  /** Reads all index logs. @param paths of the load: all their quotas count @throws cache_io */
+  async largestParts(
+    paths: readonly string[],
+    isOwn: IsOwn,
+    demand: PartDemand,
+  ): Promise<LargestParts> {
+    const { table, regions, directories } = this.#parts;
+    const bySlot = regions.map(() => new Contents());
+    const quotas = new Map(
+      paths
+        .flatMap((path) => this.#quotasOf(path))
+        .map(({ path, bytes }) => [path, { bytes, contents: new Contents() }]),
+    );
+    const heldBytes = new Map<number, number>();
+    for await (const { id, record } of listEntries(this.#parts)) {
+      const { path, index } = decodeBody(record).key;
+      const space = spaceOf(record.lengthBytes);
+      const step = isOwn(path) ? stepOf(path, index) : undefined;
+      if (step !== undefined) add(heldBytes, step, space);
+      const inQuotas = table.policyOf(id).quotas.map((quota) => quotas.get(quota.path)?.contents);
+      for (const contents of [bySlot[table.index.slotOf(id)], ...inQuotas]) {
+        if (!contents) continue;
+        if (this.#isKept(id)) contents.keptBytes += space;
+        else if (step !== undefined) add(contents.ownBytes, step, space);
+        else if (table.isKept(id, EVICTABLE.sparing)) contents.loadedBytes += space;
+      }
+    }
+    const sets = directories.filter(({ state }) => state === 'ok').map(({ set }) => set);
+    const usable = sets
+      .flatMap((set) => set.regions)
+      .filter(({ state }) => state !== 'shelved' && state !== 'abandoned');
+    const cache = {
+      regionSizeBytes: regions[0]?.sizeBytes ?? 0,
+      regions: usable.flatMap(({ slot }) => bySlot[slot] ?? []),
+      // One is for moves, and one makes up for regions that end up filled in part.
+      freeRegionCount: 2 * sets.length,
+      quotas: [...quotas.values()],
+      heldBytes,
+    };
+    return largestParts(cache, demand);
+  }
+
+  /** Drops what is cached of the load's files outside the part, unless it is pinned or leased. @throws cache_io */
+  async trim(isOwn: IsOwn, part: number): Promise<void> {
+    const drops: Promise<unknown>[] = [];
+    for await (const { id, record } of listEntries(this.#parts)) {
+      const { key } = decodeBody(record);
+      if (this.#isKept(id) || !isOwn(key.path) || isInPart({ ...key, part }, key.index)) continue;
+      if (drops.push(this.#drop(key).catch(() => undefined)) >= DROPS_AT_ONCE)
+        await Promise.all(drops.splice(0));
+    }
+    await Promise.all(drops);
+  }
+
+  #isKept(id: EntryId): boolean {
+    return this.#parts.table.isKept(id, EVICTABLE.wanted);
+  }
+
+  #quotasOf(path: string): readonly Quota[] {
+    return this.#rules.policyOf(this.#rules.groupOf(path)).quotas;
+  }
+}
+
+function add(sums: Map<number, number>, key: number, bytes: number): void {
+  sums.set(key, (sums.get(key) ?? 0) + bytes);
+}

@@ -1,0 +1,231 @@
+/**
+ * Decides what stays of data that is read through.
+ *
+ * A miss is stored either in the *stable part*, which takes the room that loaded data leaves, or *on
+ * trial* in a small window, whose oldest region the next misses overwrite. Where each segment is read
+ * once an epoch, a fixed subset is the best that a cache can hold. So once the stable part is full, a
+ * segment gets in only with a proof that it is needed more:
+ *
+ * - It was missed three times since the segments that would go were last read. In epochs of any order,
+ *   a segment is read at most twice between two reads of another one.
+ * - Or twice, and no reader has come back to the stable part at all since the first time.
+ *
+ * Each such segment takes room from the window. When the window lacks a region, the coldest region of
+ * the stable part is emptied. Loaded data goes only when it is idle: its room then counts as window,
+ * and a window that is too large lets every miss into the stable part.
+ */
+import type { Clock } from '../../base/clock.ts';
+import type { KeyHash } from '../index/key-hash.ts';
+import { TICK_MS } from '../index/read-times.ts';
+import { EVICTABLE, RANK_STABLE, SPARE_RANKS } from '../index/retention.ts';
+import type { EntryId } from '../index/segment-index.ts';
+import type { SegmentTable } from '../index/segment-table.ts';
+import type { EvictionStep, EvictionSteps } from './eviction-steps.ts';
+import { MissHistory } from './miss-history.ts';
+import type { RegionSet } from './region-set.ts';
+import type { Region } from './region.ts';
+
+/** The window has this share of a directory. */
+const WINDOW_SHARE = 1 / 64;
+/** In a larger directory it has two regions at least: one holds what readers have ordered ahead. */
+const SMALL_REGION_COUNT = 8;
+/** Segments whose times stand for a region. */
+const WITNESS_COUNT = 15;
+/** Entries that one search for the coldest region looks at. The next one goes on behind them. */
+const SEARCH_ENTRIES = 16 * 1024;
+/** Idle segments are looked for so many times within the idle time. */
+const SWEEP_COUNT = 32;
+/** A serving thread has marked a read that it reports, unless the mark is older than this. */
+const REPORT_TICKS = 2000 / TICK_MS;
+
+export const IDLE_DEFAULT_MS = 24 * 3600 * 1000;
+
+interface Cold {
+  readonly region: Region;
+  readonly witnesses: readonly EntryId[];
+}
+
+/** The last search for the coldest region of a directory. */
+interface Search {
+  readonly cold: Cold | undefined;
+  /** Of the region that was being filled. */
+  readonly sequence: number;
+  readonly nextId: number;
+}
+
+export class ReadPolicy {
+  readonly #table: SegmentTable;
+  readonly #clock: Clock;
+  readonly #openedMs: number;
+  readonly #idleTicks: number;
+  readonly #history = new MissHistory();
+  readonly #searches = new Map<RegionSet, Search>();
+  /** Bytes of admitted segments that are still being written, by region slot. */
+  readonly #coming: number[] = [];
+  #sweptAt = 0;
+  /** Since when the misses are counted that fill half a window, and their bytes. */
+  #pass = { start: 0, bytes: 0 };
+  /** The start of the newest proof. What was read since then has not lost to it. */
+  #proofStart = 0;
+
+  constructor(table: SegmentTable, clock: Clock, idleMs: number) {
+    this.#table = table;
+    this.#clock = clock;
+    this.#openedMs = clock.nowMs();
+    this.#idleTicks = Math.ceil(idleMs / TICK_MS) + 1;
+    this.setTime();
+  }
+
+  /** Call it before reads or segments are added to the table. */
+  setTime(): void {
+    this.#table.reads.now = 1 + Math.floor((this.#clock.nowMs() - this.#openedMs) / TICK_MS);
+  }
+
+  /** Call it before anything is evicted. */
+  findIdle(): void {
+    this.setTime();
+    const { reads } = this.#table;
+    if (reads.since(this.#sweptAt) < this.#idleTicks / SWEEP_COUNT) return;
+    this.#sweptAt = reads.now;
+    this.#table.markIdle(this.#idleTicks);
+  }
+
+  /** Serving threads have read these entries. Those that are gone are passed over. */
+  noteReads(ids: Iterable<EntryId>): void {
+    this.setTime();
+    const { index, reads } = this.#table;
+    for (const id of ids) {
+      if (id > index.highestId || !index.isLive(id)) continue;
+      this.#table.touch(id, reads.ageOf(id) <= REPORT_TICKS);
+    }
+  }
+
+  /**
+   * Whether a missed segment, which has got its place in that region, joins the stable part. If so,
+   * call {@link ended} after its commit or abort.
+   */
+  admit(set: RegionSet, { slot }: Region, hash: KeyHash, space: number): boolean {
+    this.setTime();
+    const { reads } = this.#table;
+    const windowBytes = windowBytesOf(set);
+    this.#pass.bytes += space;
+    if (this.#pass.bytes >= windowBytes / 2) {
+      reads.passStart = this.#pass.start;
+      this.#pass = { start: reads.now, bytes: 0 };
+    }
+    const isAdmitted = this.#spareBytes(set) - space >= windowBytes || this.#hasProof(set, hash);
+    if (isAdmitted) this.#coming[slot] = (this.#coming[slot] ?? 0) + space;
+    return isAdmitted;
+  }
+
+  ended({ slot }: Region, space: number): void {
+    this.#coming[slot] = (this.#coming[slot] ?? 0) - space;
+  }
+
+  /** What a miss may evict. If that gives no place, the reader gets its bytes past the cache. */
+  readonly steps: EvictionSteps = ({ set }, isPressed) => this.#steps(set, isPressed);
+
+  *#steps(set: RegionSet, isPressed: boolean): Generator<EvictionStep> {
+    const { reads } = this.#table;
+    const isHot = (id: EntryId): boolean => reads.ageOf(id) < reads.since(this.#proofStart);
+    const stable = { ranks: EVICTABLE.trial, isSparing: true, isHot };
+    const spare = { ranks: SPARE_RANKS, isSparing: true };
+    const isShort = this.#spareBytes(set) <= windowBytesOf(set) - (set.open?.sizeBytes ?? 0);
+    const cold = isShort ? this.#coldest(set) : undefined;
+    if (cold) yield { ...stable, takes: (region) => region === cold.region };
+    // Readers may not have fetched yet what is in the newest region.
+    if (!isPressed) yield { ...spare, takes: (region) => region !== set.open, waits: true };
+    yield { ...spare, waits: !isPressed };
+    yield stable;
+  }
+
+  /** The room in the regions that misses may overwrite, without the region that stays free. */
+  #spareBytes(set: RegionSet): number {
+    let sum = -(set.regions[0]?.sizeBytes ?? 0);
+    for (const region of set.regions) {
+      if (region.state === 'shelved' || region.state === 'abandoned') continue;
+      const kept = this.#keptBytes(region) + (this.#coming[region.slot] ?? 0);
+      if (kept <= region.sizeBytes / 2 || region === set.open) sum += region.sizeBytes - kept;
+    }
+    return sum;
+  }
+
+  #keptBytes({ slot }: Region): number {
+    return this.#table.liveSpaceOf(slot) - this.#table.spaceIn(slot, SPARE_RANKS);
+  }
+
+  #hasProof(set: RegionSet, hash: KeyHash): boolean {
+    const { reads, index } = this.#table;
+    const [last, beforeLast] = this.#history.add(hash, reads.now, index.size);
+    const age = last < reads.since(reads.stableHit) ? last : beforeLast;
+    const cold = age < Infinity ? this.#coldest(set) : undefined;
+    if (!cold || age >= this.#ageOf(cold)) return false;
+    this.#proofStart = reads.now - age;
+    return true;
+  }
+
+  /** Ticks for which half of the region was not read. */
+  #ageOf({ region, witnesses }: Cold): number {
+    const { reads, index } = this.#table;
+    const ages = witnesses
+      .filter((id) => index.isLive(id) && index.slotOf(id) === region.slot)
+      .map((id) => reads.ageOf(id))
+      .sort((a, b) => a - b);
+    return ages[ages.length >> 1] ?? 0;
+  }
+
+  /** Looks for it once for each region that is filled. */
+  #coldest(set: RegionSet): Cold | undefined {
+    const known = this.#searches.get(set);
+    const sequence = set.open?.sequence ?? 0;
+    if (known?.sequence === sequence) return known.cold;
+    const { regions } = set;
+    let cold: Cold | undefined;
+    let coldAge = -1;
+    let entryCount = 0;
+    const lookAt = (region: Region | undefined): void => {
+      if (!region || !this.#isOfStablePart(region)) return;
+      const ids = this.#displaceable(region);
+      entryCount += ids.length;
+      const step = Math.ceil(ids.length / WITNESS_COUNT);
+      const found = { region, witnesses: ids.filter((_id, at) => at % step === 0) };
+      const age = this.#ageOf(found);
+      if (age > coldAge) [cold, coldAge] = [found, age];
+    };
+    lookAt(known?.cold?.region);
+    entryCount = 0;
+    let nextId = known?.nextId ?? 0;
+    for (let count = 0; count < regions.length && entryCount < SEARCH_ENTRIES; count++) {
+      lookAt(regions[nextId]);
+      nextId = (nextId + 1) % regions.length;
+    }
+    this.#searches.set(set, { cold, sequence, nextId });
+    return cold;
+  }
+
+  /** Whether the region is full, no part of the window, and may be emptied for a miss. */
+  #isOfStablePart(region: Region): boolean {
+    const half = region.sizeBytes / 2;
+    const kept = this.#keptBytes(region);
+    const stable = this.#table.spaceIn(region.slot, 1 << RANK_STABLE);
+    return region.state === 'sealed' && kept > half && kept - stable <= half;
+  }
+
+  #displaceable({ slot }: Region): EntryId[] {
+    const table = this.#table;
+    const ids: EntryId[] = [];
+    table.index.forEachInRegion(slot, (id) => {
+      if (table.index.isLive(id) && !table.isKept(id, EVICTABLE.trial)) ids.push(id);
+    });
+    return ids;
+  }
+}
+
+/** Whole regions. */
+function windowBytesOf({ regions, usableCount }: RegionSet): number {
+  const count = Math.max(
+    usableCount > SMALL_REGION_COUNT ? 2 : 1,
+    Math.round(usableCount * WINDOW_SHARE),
+  );
+  return count * (regions[0]?.sizeBytes ?? 0);
+}

@@ -1,0 +1,123 @@
+/** Data that is larger than the caches: loads that cannot fit, and loads of a part. */
+import test from 'ava';
+import type { LoadPlan } from '../../src/job/report/load-plan.ts';
+import type { JobStatus } from '../../src/job/report/job-status.ts';
+import { runInside } from '../cli/support/run-inside.ts';
+import { expectBytes, metricOf, pathOf } from './expect.ts';
+import { expectResident } from './held.ts';
+import { SEGMENT_BYTES, Stage, type FileSet } from './stage.ts';
+
+const MIB = 1024 * 1024;
+/** Three peers, each of which keeps one of its 33 regions free. */
+const CAPACITY_BYTES = 48 * MIB;
+
+let stage: Stage;
+let other: FileSet;
+let big: typeof other;
+test.before(async () => {
+  stage = await Stage.open({
+    cacheCapacity: '16896KiB',
+    env: { RINGLOAD_CACHE_REGION_SIZE_BYTES: '512KiB' },
+  });
+  other = filesOf(12, MIB / 4);
+  big = filesOf(64, MIB);
+  await (await stage.load(other)).succeeds();
+});
+test.after.always(async () => {
+  await stage[Symbol.asyncDispose]();
+});
+
+let setCount = 0;
+
+/** Files of one size, so that the sums of bytes have no padding. */
+function filesOf(count: number, sizeBytes: number): FileSet {
+  const name = `fit-${++setCount}`;
+  const keys = Array.from({ length: count }, (_, number) => `${name}/${number}`);
+  for (const key of keys) stage.origin.objects.put(key, sizeBytes);
+  return { path: pathOf(name), prefix: `${name}/`, keys };
+}
+
+async function post<T>(target: string, body: object): Promise<T> {
+  return (await stage.cluster.waitForLeader()).api.json<T>('POST', target, body);
+}
+
+async function load(
+  request: object,
+  end: 'SUCCEEDED' | 'FAILED' = 'SUCCEEDED',
+): Promise<JobStatus> {
+  const { jobId } = await post<{ jobId: string }>('/v1/jobs', request);
+  return stage.cluster.waitForState(jobId, end);
+}
+
+async function cli(...args: string[]) {
+  const { restUrl } = await stage.cluster.waitForLeader();
+  return runInside(args, { env: { RINGLOAD_PEER: new URL(restUrl).host } });
+}
+
+async function sumOf(metric: string): Promise<number> {
+  const values = await Promise.all(stage.cluster.peers.map((peer) => metricOf(peer, metric)));
+  return values.reduce((sum, value) => sum + value, 0);
+}
+
+test.serial('fit: a load that cannot fit evicts and pins nothing, and names --fit', async (t) => {
+  const pinned = filesOf(20, MIB);
+  const { path } = filesOf(32, MIB);
+  await load({ path: pinned.path, keep: '1h' });
+  const { failure, counters } = await load({ path }, 'FAILED');
+  t.regex(`${failure?.code} ${failure?.message}`, /^cache_full .*rules pin .*--fit/);
+  t.is(counters.ufsBytes, 0);
+  const refused = await cli('load', path, '--keep', '1h');
+  t.regex(refused.stderr, /--fit/);
+  t.false((await cli('cache', 'rules')).stdout.includes(path));
+  await expectResident(t, stage, other, 1);
+  await post('/v1/cache/rules', { path: pinned.path, pinned: null });
+  t.is((await cli('cache', 'free', pinned.path)).exitCode, 0);
+});
+
+test.serial('fit: a part is planned, loaded, read, verified and explained', async (t) => {
+  const request = { path: big.path, fit: true };
+  await expectBytes(t, stage, big.keys.slice(0, 4));
+  const plan = await post<LoadPlan>('/v1/plan', request);
+  const { id, fit, counters, warning } = await load(request);
+  t.like(plan, { fits: true, fit });
+  const bytes = fit?.bytes ?? 0;
+  t.true(bytes > 0.7 * (CAPACITY_BYTES - 3 * MIB) && bytes <= CAPACITY_BYTES - 3 * MIB, `${bytes}`);
+  t.is(counters.loadedBytes + counters.skippedBytes, bytes);
+  t.regex(warning ?? '', /^\d\d % cached, as asked; each epoch reads [\d.]+ MiB from the store/);
+  const used = await sumOf('ringload_cache_bytes');
+  await expectBytes(t, stage, big.keys);
+  t.is(await sumOf('ringload_cache_bytes'), used, 'the rest is read past the caches');
+  t.is(used, bytes + 3 * MIB);
+  await expectResident(t, stage, other, 1);
+  t.is((await cli('job', 'verify', id)).exitCode, 0);
+  t.regex(
+    (await cli('explain', pathOf(big.keys[0] ?? ''))).stdout,
+    /--fit: \d+ of its \d+ segments are outside/,
+  );
+  t.like(await load(request), { counters: { skippedBytes: bytes } }, 'another load keeps the part');
+});
+
+test.serial('fit: a size bounds all copies, and more room only adds', async (t) => {
+  const small = await load({ path: big.path, fit: '4MiB', replicas: 2 });
+  t.true(
+    (small.fit?.bytes ?? 0) <= 2 * MIB && (small.fit?.bytes ?? 0) >= 2 * MIB - 2 * SEGMENT_BYTES,
+  );
+  t.is(await sumOf('ringload_cache_bytes'), 2 * (small.fit?.bytes ?? 0) + 3 * MIB);
+  const larger = await cli('load', big.path, '--fit=8MiB', '--replicas', '2', '--json');
+  t.is(larger.exitCode, 0, larger.stderr);
+  t.is((JSON.parse(larger.stdout) as JobStatus).counters.skippedBytes, small.fit?.bytes ?? 0);
+  t.regex((await cli('load', big.path, '--fit', '--snapshot')).stderr, /fit and snapshot exclude/);
+  t.is((await cli('cache', 'free', big.path)).exitCode, 0);
+});
+
+test.serial('fit: small files are whole or absent, also in a schedule', async (t) => {
+  const { path, keys } = filesOf(40, 1000);
+  const { jobId } = await post<{ jobId: string }>('/v1/schedules', {
+    path,
+    fit: 10_000,
+    every: '1h',
+  });
+  const { counters } = await stage.cluster.waitForState(jobId, 'SUCCEEDED');
+  t.like(counters, { listedFiles: 40, loadedFiles: 10, filteredFiles: 30, loadedBytes: 10_000 });
+  await expectBytes(t, stage, keys);
+});
