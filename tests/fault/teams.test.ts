@@ -102,12 +102,12 @@ test('teams: one does its worst within its limits, and the loads and reads of th
     spec: { owner: 'calm' },
   });
 
-  // It pins nearly the whole cache, then three paths at once of which the limit has room for one.
-  const all = await load('greedy', { path: filesOf('g', 40 * MIB).path, keep: '366d' });
+  // It pins five times its limit, then three paths at once of which the limit has room for one.
+  const all = await load('greedy', { path: filesOf('g', 20 * MIB).path, keep: '366d' });
   t.like(all, { failure: { code: 'limit_exceeded' }, counters: { ufsBytes: 0 } });
   t.regex(
     all.failure?.message ?? '',
-    /^greedy may keep 4.00 MiB .*maxKept.* 40.1 MiB for the load/,
+    /^greedy may keep 4.00 MiB .*maxKept.* 20.1 MiB for the load/,
   );
   const parts = [0, 1, 2].map(() => filesOf('g', 1.25 * MIB));
   const racing = await Promise.all(
