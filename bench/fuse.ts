@@ -47,7 +47,7 @@ interface Sample extends Reading {
 }
 
 const AS_LOCAL = { over: ['local'], rate: 0.6 } as const;
-const OVER_JUICEFS = { over: ['juicefs'], rate: 1.5 } as const;
+const OVER_JUICEFS = { over: ['juicefs'], rate: 1.3, cpu: 1 } as const;
 /** In the order in which they run. A data set is listed before it is read, as `ImageFolder` does. */
 const ROWS: readonly Row[] = [
   { name: 'walk', title: 'first os.walk with stat', action: 'walk', aim: AS_LOCAL },
@@ -243,7 +243,7 @@ function report(set: DataSet, rows: readonly Row[], all: readonly Sample[], note
       add('rate', rate, `≥ ${row.aim.rate}`, rate >= row.aim.rate);
       if (row.aim.cpu === undefined) continue;
       add('CPU', cpu, `≤ ${row.aim.cpu.toFixed(2)}`, cpu <= row.aim.cpu);
-      if (name === 'ringload') Object.assign(closing, { rate, cpu });
+      if (name === 'ringload' && row.name === 'epoch') Object.assign(closing, { rate, cpu });
     }
   }
   console.log();

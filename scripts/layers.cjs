@@ -72,7 +72,7 @@ const GROUPS = {
   },
   files: {
     core: true,
-    imports: ['base', 'access', 'cache', 'ufs', 'data', 'serve/read-plan.ts'],
+    imports: ['base', 'access', 'cache', 'ufs', 'data', 'serve/read-plan.ts', 'types:wire'],
   },
   repair: {
     core: true,
@@ -145,6 +145,7 @@ const GROUPS = {
       'base',
       'access',
       'types:cluster',
+      'types:wire',
       'cluster/cluster-events.ts',
       'cluster/job-record.ts',
       'cluster/rule-book.ts',
@@ -281,6 +282,9 @@ const GROUPS = {
       'wire',
       'types:cache',
       'types:http',
+      'cache/io/native-crc32c.ts',
+      'cache/segment-store.ts',
+      'data/io/folding-memory.ts',
       'cli/client/batch-body.ts',
       'cli/client/client.ts',
       'cli/client/exchange.ts',

@@ -13,7 +13,7 @@
  * to the main thread, which knows more sources and may ask the under store.
  */
 import { staysWithin } from '../access/link-rights.ts';
-import { mayUse } from '../access/principal.ts';
+import { mayUse, type Principal } from '../access/principal.ts';
 import { BoundedMap } from '../base/bounded-map.ts';
 import { ReadTally } from '../base/read-tally.ts';
 import type { FileSegment } from '../base/placement.ts';
@@ -36,8 +36,9 @@ import {
   type RemotePart,
   type ReadPlan,
 } from '../serve/read-plan.ts';
-import type { FileRequest } from './door.ts';
-import { keyOf } from './segment-slice.ts';
+import type { WantedPlace } from '../wire/places.ts';
+import type { FileRequest, FileResponse } from './door.ts';
+import { keyOf, slicesOf } from './segment-slice.ts';
 import type { SourceChoice } from './source-choice.ts';
 
 /** The data endpoints of other peers. */
@@ -111,6 +112,36 @@ export class ThreadFiles {
     } catch {
       return undefined;
     }
+  }
+
+  /**
+   * Where this cache has a range of one version; undefined: it lacks a part, or the principal may not read it.
+   * @param run follows a plan without the main thread. It resolves when that has ended, in whatever way.
+   */
+  async partsOf(
+    principal: Principal,
+    [path, version, offset, length]: WantedPlace,
+    run: (plan: ReadPlan) => Promise<void>,
+  ): Promise<LocalPart[] | undefined> {
+    const found: { record?: DescribedFile } = {};
+    const respond = (record: DescribedFile): FileResponse => {
+      found.record = record;
+      return { status: 200, headers: [] };
+    };
+    const plan = this.plan({ path, principal, range: undefined, isHead: true, respond });
+    if (plan && 'peer' in plan) await run(plan);
+    const { record } = found;
+    if (record?.version !== version || offset + length > record.sizeBytes) return undefined;
+    const parts: LocalPart[] = [];
+    for (const slice of slicesOf(record, offset, length)) {
+      const part = this.#localPart(record, { ...slice, from: slice.offset }, principal.name);
+      if (!part) {
+        for (const { close } of parts) close();
+        return undefined;
+      }
+      parts.push(part);
+    }
+    return parts;
   }
 
   /** The reads since the last call. */

@@ -6,7 +6,7 @@
  * Most notifications take locks in the kernel that a waiting request may hold. This thread has to stay
  * free to respond to that request, so other threads write them.
  */
-import { writevSync } from 'node:fs';
+import { writev, writevSync } from 'node:fs';
 import { constants } from 'node:os';
 import { Worker } from 'node:worker_threads';
 import { type ErrorCode, RingloadError } from '../base/errors.ts';
@@ -34,6 +34,8 @@ export interface FuseRequest {
   deadlineMs: number;
   /** The bytes are free again when this returns. Only the first response or failure counts. */
   respond(...parts: readonly Uint8Array[]): void;
+  /** The same from the thread pool, which copies many responses at a time. Resolves when the bytes are free. */
+  respondBeside(parts: readonly Uint8Array[]): Promise<void>;
   fail(errno: number): void;
 }
 
@@ -208,10 +210,13 @@ export class Channel {
       uid: buffer.readUInt32LE(24),
       deadlineMs: performance.now() + timeoutMs,
       respond: (...parts) => {
-        if (!this.#pending.delete(request)) return;
-        const bodyBytes = parts.reduce((sum, part) => sum + part.length, 0);
-        this.send(responseHead(unique, 0, bodyBytes), ...parts);
+        if (this.#pending.delete(request)) this.send(...responseOf(unique, parts));
       },
+      respondBeside: (parts) =>
+        new Promise((resolve) => {
+          if (!this.#pending.delete(request)) resolve();
+          else writev(this.#options.fd, responseOf(unique, parts), () => resolve());
+        }),
       fail: (errno) => {
         if (this.#pending.delete(request)) this.send(responseHead(unique, errno, 0));
       },
@@ -230,4 +235,9 @@ export class Channel {
       failed(thrown);
     }
   }
+}
+
+function responseOf(unique: bigint, parts: readonly Uint8Array[]): Uint8Array[] {
+  const bodyBytes = parts.reduce((sum, part) => sum + part.length, 0);
+  return [responseHead(unique, 0, bodyBytes), ...parts];
 }

@@ -9,6 +9,7 @@ import { mountLogger } from './log.ts';
 import { NodeTable } from './node-table.ts';
 import { readingOperations } from './operations.ts';
 import { Peers } from '../cli/client/peers.ts';
+import { LocalPeers } from './places/local-peers.ts';
 import { notifications, OP } from './protocol.ts';
 import { Reader } from './reader.ts';
 import { Counters, type DaemonOrder, type DaemonStatus, DEVICE_FD, TABLE_FD } from './settings.ts';
@@ -18,6 +19,7 @@ import { Tree } from './tree.ts';
 import type { Writing } from './writing/operations.ts';
 
 const HEARTBEAT_MS = 1000;
+const NODE_POOL_SIZE = 4;
 /** Longest wait for the rules of the cluster before requests are served. */
 const RULES_WAIT_MS = 2000;
 
@@ -49,7 +51,9 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   const onEnd = (): void => void Promise.resolve(writing?.settle()).then(() => process.exit(0));
   const channel = new Channel({ fd, timeoutMs, counters, onFailure, onEnd });
   const shared = { settings, kernel, counters, logger, client, table, channel };
-  const peers = new Peers({ ...shared, ...access });
+  const readMaxCount = Math.ceil((Number(process.env['UV_THREADPOOL_SIZE']) || NODE_POOL_SIZE) / 2);
+  const shortcut = new LocalPeers({ ...access, counters, readMaxCount });
+  const peers = new Peers({ ...shared, ...access, shortcut });
   const tree = new Tree(shared);
   const changes = new Changes({ ...shared, tree, peers });
   const reader = new Reader({ ...shared, peers });
@@ -82,7 +86,6 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   };
   const parts = { ...shared, peers, tree, changes, reader, status };
   if (settings.write) {
-    // Checksums need a native module, which a mount that reads does without.
     const [{ Uploads }, { startWriting }] = await Promise.all([
       import('./writing/uploads.ts'),
       import('./writing/operations.ts'),

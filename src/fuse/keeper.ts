@@ -8,7 +8,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { closeSync, openSync, readFileSync, unlinkSync, writeFileSync, writevSync } from 'node:fs';
 import { access, constants as modes } from 'node:fs/promises';
-import { constants } from 'node:os';
+import { availableParallelism, constants } from 'node:os';
 import { join, resolve } from 'node:path';
 import { backoff } from '../base/clock.ts';
 import { errorFields, RingloadError } from '../base/errors.ts';
@@ -23,7 +23,7 @@ import {
   TRANSFER_MAX_BYTES,
   UNANSWERED,
 } from './protocol.ts';
-import type { DaemonOrder, KernelFacts, MountSettings } from './settings.ts';
+import { type DaemonOrder, type KernelFacts, type MountSettings, poolSizeOf } from './settings.ts';
 import { listMounts, mountDevice, stopBlocking, system, unmountDevice } from './system.ts';
 
 const ROOT_ATTEMPT_MAX_COUNT = 10;
@@ -43,6 +43,7 @@ export function startRole(role: 'keeper' | 'daemon', stderr: number, ...fds: num
   const flags = role === 'daemon' ? ['--max-old-space-size=512'] : [];
   return spawn(process.execPath, [...process.execArgv, ...flags, program, 'fuse', 'run', role], {
     cwd: '/',
+    env: { UV_THREADPOOL_SIZE: String(poolSizeOf(availableParallelism())), ...process.env },
     // The signals of a terminal are not meant for it.
     detached: true,
     stdio: ['ignore', 'ignore', stderr, 'ipc', ...fds],

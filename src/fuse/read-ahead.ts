@@ -3,16 +3,16 @@
  *
  * | a program                            | is recognised by                      | and gets                        |
  * |--------------------------------------|---------------------------------------|---------------------------------|
+ * | loads a model                        | a read of its header                  | the next blocks, up to 64       |
  * | reads a file in order                | a read where another one ended        | the next blocks, up to 16       |
  * | touches a mapped file all over       | scattered reads of a 64th of the file | 4 blocks for each further read  |
  * | walks through small files            | reads in the order of the listing     | the next files, up to 128       |
  * | reads small files in a drawn order   | reads of a 100th of the listed files  | 16 others for each further read |
  *
  * Where the order is known, blocks wait in the daemon for their READ, which shows how far the reader is. Where it
- * is not, they go straight into the page cache, and only if all of them would fit into a quarter of the
- * free memory. A failure ahead of a reader is dropped: its own read reports the error.
+ * is not, they go straight into the page cache, up to a quarter of the free memory, and fewer once the
+ * kernel asks for what it was given. A failure ahead of a reader is dropped: its own read reports the error.
  */
-import { freemem } from 'node:os';
 import { BoundedMap } from '../base/bounded-map.ts';
 import {
   type Block,
@@ -22,6 +22,7 @@ import {
   PAGE_BYTES,
   RUN_MAX_COUNT,
 } from './blocks.ts';
+import { aheadMaxBytes, Epoch } from './epoch.ts';
 import { isSmallFile, type Node, type NodeTable } from './node-table.ts';
 import type { Counters } from './settings.ts';
 
@@ -34,6 +35,10 @@ interface Pattern {
   givenBytes: number;
   scatteredCount: number;
   scatteredBytes: number;
+  /** The share of the file that scattered reads must have. It grows when the page cache loses blocks. */
+  denseShare: number;
+  /** Of a model whose header was read: how much more may be fetched that nobody has asked for. */
+  spareBytes?: number;
 }
 
 /** A reader of small files in the order of their listing. */
@@ -48,6 +53,8 @@ const BLOCK_PAGES = BLOCK_BYTES / PAGE_BYTES;
 const IN_ORDER_MIN_BYTES = 256 * 1024;
 const IN_ORDER_MAX_BLOCKS = 16;
 const SCATTERED = { minCount: 8, share: 1 / 64, blockCount: 4 };
+/** What is fetched of a model and never read is at most `firstShare` of it, and `share` of what was read. */
+const MODEL = { name: /\.(safetensors|gguf)$/, maxCount: 64, firstShare: 1 / 16, share: 1 / 4 };
 const WALK = { minCount: 3, maxCount: 128, maxBytes: 16 * BLOCK_BYTES, gapMaxCount: 64 };
 const EPOCH = {
   minCount: 64,
@@ -78,33 +85,45 @@ export class LargeFiles {
     if (!isHeld && pageCounts[first] === BLOCK_PAGES) {
       // The page cache has lost this block, and so perhaps all others.
       pageCounts.fill(0);
-      pattern.givenBytes = 0;
+      pattern.givenBytes = pattern.scatteredBytes = 0;
+      pattern.denseShare *= 4;
+    }
+    if (offset === 0 && MODEL.name.test(node.path)) {
+      pattern.spareBytes ??= Math.max(RUN_MAX_COUNT * BLOCK_BYTES, node.sizeBytes * MODEL.firstShare);
     }
     const runBytes = (runs.get(offset) ?? 0) + length;
     const continues = runs.delete(offset);
     runs.set(offset + length, runBytes);
-    if (continues && runBytes >= IN_ORDER_MIN_BYTES) {
-      this.#inOrder(node, pattern, offset + length, runBytes);
+    if (pattern.spareBytes !== undefined) {
+      const spareBytes = pattern.spareBytes + length * (MODEL.share + Number(isHeld));
+      const runCount = Math.floor(spareBytes / BLOCK_BYTES / RUN_MAX_COUNT);
+      const count = Math.min(MODEL.maxCount, runCount * RUN_MAX_COUNT);
+      pattern.spareBytes = spareBytes - this.#next(node, pattern, first, count);
+    } else if (continues && runBytes >= IN_ORDER_MIN_BYTES) {
+      const count = Math.min(IN_ORDER_MAX_BLOCKS, Math.ceil((2 * runBytes) / BLOCK_BYTES));
+      this.#next(node, pattern, blockIndexOf(offset + length), count);
     } else if (usesPageCache && !isHeld) this.#scattered(node, pattern, first, length);
     if (usesPageCache) give(pattern, offset, length);
   }
 
-  #inOrder(node: Node, pattern: Pattern, offset: number, runBytes: number): void {
-    const count = Math.min(IN_ORDER_MAX_BLOCKS, Math.ceil((2 * runBytes) / BLOCK_BYTES));
-    const next = blockIndexOf(offset);
+  /** Fetches what is missing of so many blocks, from all their owners at once. @returns its length */
+  #next(node: Node, pattern: Pattern, first: number, count: number): number {
     // A wide window moves by whole runs.
-    const end = next + count - (count > 2 * RUN_MAX_COUNT ? (next + count) % RUN_MAX_COUNT : 0);
-    for (const block of this.#fetch(node, pattern, next, end, count)) {
-      this.#counters.aheadInOrderBytes += block.bytes.length;
+    const end = first + count - (count > 2 * RUN_MAX_COUNT ? (first + count) % RUN_MAX_COUNT : 0);
+    let fetchedBytes = 0;
+    for (const block of this.#fetch(node, pattern, first, end, count)) {
+      fetchedBytes += block.bytes.length;
       block.unreadBytes -= (pattern.pageCounts[block.index] ?? 0) * PAGE_BYTES;
     }
+    this.#counters.aheadInOrderBytes += fetchedBytes;
+    return fetchedBytes;
   }
 
   #scattered(node: Node, pattern: Pattern, first: number, length: number): void {
     pattern.scatteredBytes += length;
-    const isDense = pattern.scatteredBytes >= node.sizeBytes * SCATTERED.share;
+    const isDense = pattern.scatteredBytes >= node.sizeBytes * pattern.denseShare;
     if (++pattern.scatteredCount < SCATTERED.minCount || !isDense) return;
-    if (!fitsInMemory(node.sizeBytes - pattern.givenBytes)) return;
+    if (node.sizeBytes - pattern.givenBytes > aheadMaxBytes()) return;
     const blocks = this.#fetch(node, pattern, first, Infinity, SCATTERED.blockCount);
     for (const { index, bytes } of blocks) {
       this.#counters.aheadScatteredBytes += bytes.length;
@@ -197,13 +216,9 @@ export class SmallFiles {
   }
 
   #planEpoch(node: Node): void {
-    const { small, root } = this.#table;
-    const minCount = Math.max(EPOCH.minCount, small.count * EPOCH.share);
-    const epoch = this.#epoch;
-    if (epoch.mark(node)) epoch.readCount++;
-    // The page cache has lost these files, so this is another epoch.
-    else if (++epoch.repeatCount >= minCount) this.#epoch = new Epoch(root);
-    if (epoch.readCount < minCount) return;
+    const { small } = this.#table;
+    const epoch = (this.#epoch = this.#epoch.afterMiss(node));
+    if (epoch.readCount < Math.max(EPOCH.minCount, small.count * EPOCH.share)) return;
     epoch.credit += EPOCH.credit;
     if (epoch.credit >= EPOCH.batchCount && epoch.runningCount < EPOCH.runningMaxCount) {
       epoch.runningCount++;
@@ -216,20 +231,17 @@ export class SmallFiles {
 
   /** Brings loaded files into the page cache, in the order of the table, as far as the credit goes. */
   async #sweep(epoch: Epoch): Promise<void> {
-    const table = this.#table;
     while (epoch.credit >= EPOCH.batchCount && this.#blocks.roomBytes > 0) {
-      if (!fitsInMemory(table.small.bytes - epoch.markedBytes)) {
-        epoch.credit = 0;
-        return;
-      }
-      const maxBytes = Math.min(EPOCH.batchBytes, this.#blocks.roomBytes);
+      const maxBytes = Math.min(EPOCH.batchBytes, this.#blocks.roomBytes, epoch.roomBytes);
+      if (maxBytes <= 0) epoch.credit = 0;
       const nodes: Node[] = [];
       for (let count = 0, bytes = 0; count < EPOCH.batchCount && bytes < maxBytes; count++) {
-        const next = table.after(epoch.last);
+        const next = this.#table.after(epoch.last);
         epoch.credit = next ? epoch.credit - 1 : 0;
+        epoch.isSwept = !next;
         if (!next) break;
         epoch.last = next;
-        if (!isSmallFile(next) || next.replicaCount === 0 || !epoch.mark(next)) continue;
+        if (!isSmallFile(next) || next.replicaCount === 0 || !epoch.takeAhead(next)) continue;
         nodes.push(next);
         bytes += next.sizeBytes;
       }
@@ -245,40 +257,6 @@ export class SmallFiles {
   }
 }
 
-/** One pass of a program over the small files of the mount. */
-class Epoch {
-  readCount = 0;
-  repeatCount = 0;
-  markedBytes = 0;
-  /** Files that may be fetched ahead. */
-  credit = 0;
-  runningCount = 0;
-  /** How far the table has been swept. */
-  last: Node;
-  /** A bit for each file that was read or fetched. Ids of nodes are at least 5 apart. */
-  #bits = new Uint8Array(0);
-
-  constructor(root: Node) {
-    this.last = root;
-  }
-
-  /** False: it is marked already. */
-  mark({ id, sizeBytes }: Node): boolean {
-    const at = Math.floor(id / 40);
-    const bit = 1 << Math.floor((id % 40) / 5);
-    if (at >= this.#bits.length) {
-      const longer = new Uint8Array(2 * at + 1);
-      longer.set(this.#bits);
-      this.#bits = longer;
-    }
-    const byte = this.#bits[at] ?? 0;
-    if ((byte & bit) !== 0) return false;
-    this.#bits[at] = byte | bit;
-    this.markedBytes += sizeBytes;
-    return true;
-  }
-}
-
 function newPattern({ sizeBytes }: Node): Pattern {
   return {
     runs: new BoundedMap(32),
@@ -286,6 +264,7 @@ function newPattern({ sizeBytes }: Node): Pattern {
     givenBytes: 0,
     scatteredCount: 0,
     scatteredBytes: 0,
+    denseShare: SCATTERED.share,
   };
 }
 
@@ -301,7 +280,3 @@ function give(pattern: Pattern, offset: number, length: number): void {
   }
 }
 
-/** The page cache counts toward the limit of the daemon's container, if it has one. */
-function fitsInMemory(bytes: number): boolean {
-  return bytes <= Math.min(freemem(), process.constrainedMemory() || Infinity) / 4;
-}

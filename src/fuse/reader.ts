@@ -22,6 +22,8 @@ export interface WantedBytes {
 
 /** A peer trusts what the store said about a file that was never loaded for a second. */
 const PEER_MEMORY_MS = 1100;
+/** A shorter response is copied in less time than it takes to hand it to another thread. */
+const BESIDE_MIN_BYTES = 128 * 1024;
 
 export class Reader {
   readonly #options: ReaderOptions;
@@ -75,7 +77,8 @@ export class Reader {
         partsEnd += part.length;
       }
       if (partsEnd < end) await fetchUpTo(end);
-      request.respond(...parts);
+      if (end - offset < BESIDE_MIN_BYTES) request.respond(...parts);
+      else await request.respondBeside(parts);
     } finally {
       for (const memory of held) blocks.release(memory);
     }

@@ -72,6 +72,11 @@ export interface DaemonOrder {
   readonly restarts: number;
 }
 
+/** Threads of a daemon's pool on a host with so many cores. Half of them may wait for disks. */
+export function poolSizeOf(coreCount: number): number {
+  return Math.min(64, Math.max(8, 2 * coreCount));
+}
+
 /** Descriptors that a daemon inherits. */
 export const DEVICE_FD = 4;
 export const TABLE_FD = 5;
@@ -91,6 +96,8 @@ export class Counters {
   rangeRequests = 0;
   batchRequests = 0;
   fetchedBytes = 0;
+  /** Those of them that the daemon has read from the cache of a peer on this host. */
+  placedBytes = 0;
   /** Bytes that were fetched ahead: in a file, around scattered reads, and among small files. */
   aheadInOrderBytes = 0;
   aheadScatteredBytes = 0;

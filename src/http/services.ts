@@ -16,6 +16,7 @@ import type { PathRule, RuleChanges } from '../base/path-rule.ts';
 import type { CheckEvent, CheckList, FreeEvent, FreeStatus } from '../cached/report.ts';
 import type { LinkLimit } from '../ufs/under-store.ts';
 import type { VerifyEvent } from '../verify/report.ts';
+import type { PlaceOffer } from '../wire/places.ts';
 import type { ScheduleService, SetupService } from './setup-services.ts';
 import type * as schemas from './schemas/cluster.ts';
 import type { ValueOf } from './schemas/json-schema.ts';
@@ -361,6 +362,8 @@ export interface HttpServices {
   readonly resolveLinks: ResolveLinks;
   /** The path in a store for `/bucket/key` of the S3 port; undefined without such a bucket. */
   readonly pathOfBucket?: (name: string) => string | undefined;
+  /** Undefined: this peer has no local socket. */
+  readonly offerPlaces?: () => PlaceOffer | undefined;
   readonly health: HealthService;
   readonly metrics: MetricsService;
   /** Limits of requests, and the default segment size. */

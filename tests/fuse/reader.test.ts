@@ -1,6 +1,7 @@
 /** The kernel takes a short response to READ for the end of the file, and keeps that size. */
 import test from 'ava';
 import { randomBytes } from 'node:crypto';
+import { randomInt, SeededRandom } from '../../src/base/random.ts';
 import { KIB, MIB } from '../../src/base/units.ts';
 import type { FuseRequest } from '../../src/fuse/channel.ts';
 import { directoryFacts, type Node, type NodeTable } from '../../src/fuse/node-table.ts';
@@ -15,6 +16,11 @@ const NODE = {
 const TIMEOUT_MS = 60_000;
 /** As with pages of 4, 16 and 64 KiB, and one that fits no block. */
 const LENGTHS = [MIB, 2 * MIB, 16 * MIB, 3 * MIB + 64 * KIB];
+
+function requestWith(respond: FuseRequest['respond']): FuseRequest {
+  const respondBeside = (parts: readonly Uint8Array[]) => Promise.resolve(respond(...parts));
+  return { deadlineMs: Infinity, respond, respondBeside } as FuseRequest;
+}
 
 for (const [title, readAheadBytes, lostEvery] of [
   ['without read-ahead', 0, Infinity],
@@ -45,7 +51,7 @@ for (const [title, readAheadBytes, lostEvery] of [
         const respond = (...parts: readonly Uint8Array[]): void => {
           got = Buffer.concat(parts);
         };
-        const request = { deadlineMs: Infinity, respond } as FuseRequest;
+        const request = requestWith(respond);
         await reader.read(request, NODE, { offset, length: next, flags: 0 });
         t.true(got.equals(CONTENT.subarray(offset, offset + next)), `${next} bytes at ${offset}`);
         offset += next;
@@ -55,3 +61,102 @@ for (const [title, readAheadBytes, lostEvery] of [
     }
   });
 }
+
+/** Reads these MiB of a model of 1 GiB after its header. */
+async function loadModel(mibs: readonly number[]) {
+  const node = { ...NODE, path: 's3://b/model.safetensors', sizeBytes: 1024 * MIB, replicaCount: 1 };
+  const seen = { fetchedMib: 0, waitedCount: 0, segments: new Set<number>() };
+  const reader = new Reader({
+    settings: { readAheadBytes: 128 * MIB, timeoutMs: TIMEOUT_MS },
+    peers: {
+      read: (_node, offset, bytes, deadlineMs) => {
+        seen.fetchedMib += bytes.length / MIB;
+        seen.segments.add(Math.floor(offset / node.segmentSizeBytes));
+        if (deadlineMs === Infinity) seen.waitedCount++;
+        return Promise.resolve();
+      },
+      readFiles: () => undefined,
+    },
+    channel: { store: (parts) => Promise.resolve(parts.map(() => true)) },
+    table: { root: node } as NodeTable,
+    counters: new Counters(),
+  });
+  const request = requestWith(() => undefined);
+  await reader.read(request, node, { offset: 0, length: MIB, flags: 0 });
+  const firstSegmentCount = seen.segments.size;
+  for (const mib of mibs) await reader.read(request, node, { offset: mib * MIB, length: MIB, flags: 0 });
+  return { ...seen, firstSegmentCount };
+}
+
+test('the header of a model brings the next segments at once, and a rank gets little more than its part', async (t) => {
+  const all = Array.from({ length: 1023 }, (_, index) => index + 1);
+  t.like(await loadModel(all), { firstSegmentCount: 8, fetchedMib: 1024, waitedCount: 0 });
+  const ofEachTensor = all.filter((mib) => mib % 16 >= 14);
+  const ofTheFile = all.slice(383, 511);
+  for (const eighth of [ofEachTensor, ofTheFile]) {
+    const { fetchedMib } = await loadModel(eighth);
+    t.true(fetchedMib <= 256, `${fetchedMib} MiB`);
+  }
+});
+
+/** Shuffled epochs through a page cache that drops its oldest files. @returns fetched by read, and misses */
+async function epochsWithRoomFor(share: number) {
+  const count = 8000;
+  const nodes = Array.from({ length: count }, (_, index) => ({
+    ...NODE,
+    ...{ id: 8 + 5 * index, sizeBytes: 4 * KIB, replicaCount: 1 },
+  }));
+  const cached = new Set<number>();
+  const keep = (id: number): boolean => {
+    cached.delete(id);
+    cached.add(id);
+    for (const oldest of cached) if (cached.size <= share * count || !cached.delete(oldest)) break;
+    return true;
+  };
+  let fetchedCount = 0;
+  const reader = new Reader({
+    settings: { readAheadBytes: 32 * MIB, timeoutMs: TIMEOUT_MS },
+    peers: {
+      read: () => Promise.resolve(void fetchedCount++),
+      readFiles: (files) => {
+        fetchedCount += files.length;
+        for (const { done } of files) done(true);
+      },
+    },
+    channel: { store: (parts) => Promise.resolve(parts.map(({ nodeId }) => keep(nodeId))) },
+    table: {
+      root: { ...NODE, id: 3 },
+      small: { count, bytes: count * 4 * KIB },
+      after: ({ id }: Node) => nodes[(id - 3) / 5],
+    } as NodeTable,
+    counters: new Counters(),
+  });
+  const random = new SeededRandom(1);
+  const request = requestWith(() => undefined);
+  const epochs = [];
+  while (epochs.length < 4) {
+    let missCount = (fetchedCount = 0);
+    for (const left = [...nodes]; left.length > 0;) {
+      const node = left.splice(randomInt(random, left.length), 1)[0]!;
+      if (!cached.has(node.id)) {
+        missCount++;
+        await reader.read(request, node, { offset: 0, length: node.sizeBytes, flags: 0 });
+        await new Promise(setImmediate);
+      }
+      keep(node.id);
+    }
+    epochs.push({ fetched: fetchedCount / count, missed: missCount / count });
+  }
+  return epochs;
+}
+
+test('read-ahead of small files backs off where the page cache loses them', async (t) => {
+  const [roomy] = await epochsWithRoomFor(1);
+  t.true(roomy!.fetched < 1.02 && roomy!.missed < 0.1, JSON.stringify(roomy));
+  for (const share of [0.05, 0.2, 0.4, 0.6, 0.9]) {
+    const epochs = await epochsWithRoomFor(share);
+    t.log(share, JSON.stringify(epochs));
+    t.true(epochs[0]!.fetched < 1.4, `first epoch with room for ${share}`);
+    t.true(epochs.slice(1).every(({ fetched }) => fetched < 1.2), `later ones with room for ${share}`);
+  }
+});

@@ -41,21 +41,22 @@ const LOAD_DEADLINE_MS = 3_600_000;
 export const SYSTEMS = {
   ringload: { title: 'Ringload, 1 peer', start: (set) => startRingload(set, 1) },
   cluster: { title: 'Ringload, 3 peers', start: (set) => startRingload(set, 3) },
+  remote: { title: 'Ringload, by the network', start: (set) => startRingload(set, 1, 'off') },
   juicefs: { title: 'JuiceFS', program: JUICEFS, start: startJuicefs },
   rclone: { title: 'rclone', program: RCLONE, start: startRclone },
   local: { title: 'local directory', start: (set) => Promise.resolve(localDirectory(set)) },
 } satisfies Record<string, SystemKind>;
 
 /** The data has one copy. The mount is told the first peer, and finds the others by the ring. */
-async function startRingload(set: DataSet, peers: number): Promise<System> {
+async function startRingload(set: DataSet, peers: number, localSocket = 'auto'): Promise<System> {
   const path = `file://${sourceOf(set)}`;
-  const home = join(set.home, `ringload-${peers}`);
+  const home = join(set.home, `ringload-${peers}-${localSocket}`);
   await rm(home, { recursive: true, force: true });
   await mkdir(home);
   const cluster = await Cluster.start({
     peers,
     mounts: [path],
-    env: { ...DEFAULT_TIMERS, RINGLOAD_CACHE_REGION_SIZE_BYTES: '' },
+    env: { ...DEFAULT_TIMERS, RINGLOAD_CACHE_REGION_SIZE_BYTES: '', RINGLOAD_CACHE_LOCAL_SOCKET: localSocket },
     cacheCapacity: String(Math.ceil(1.5 * bytesOf(set)) + 2 ** 30),
     folderOf: () => home,
   });

@@ -49,6 +49,11 @@ export function sidecarPathOf(directoryPath: string, id: number): string {
   return `${directoryPath}/region-${numberOf(id)}.idx`;
 }
 
+/** The sidecar of the region whose data is at that path. */
+export function sidecarBeside(dataPath: string): string {
+  return dataPath.replace(/\.dat$/, '.idx');
+}
+
 export function summaryPathOf(directoryPath: string, id: number): string {
   return `${directoryPath}/region-${numberOf(id)}.sum`;
 }

@@ -52,7 +52,22 @@ export interface PeerStatus {
   readonly fetchedBytes: number;
 }
 
+export interface WantedBytes {
+  readonly node: PlacedFile;
+  readonly offset: number;
+  readonly target: Buffer;
+}
+
+/** A way to the bytes of a peer on this host that does without the network. */
+export interface Shortcut {
+  /** If not, it may begin to look for one. */
+  leadsTo(origin: string): boolean;
+  /** False: the bytes have to come by the network. @throws as a connection does if the peer is silent */
+  read(origin: string, wanted: WantedBytes): Promise<boolean>;
+}
+
 export interface PeersOptions {
+  readonly shortcut?: Shortcut | undefined;
   readonly settings: { readonly peers: readonly string[]; readonly caFile: string | undefined };
   readonly token: () => string | undefined;
   readonly ca: string | undefined;
@@ -70,7 +85,7 @@ interface Peer {
   readonly origin: string;
   readonly endpoint: Endpoint;
   readonly host: string;
-  readonly isLocal: boolean;
+  isLocal: boolean;
   isSuspect: boolean;
   /** Known while owners are spread over zones. */
   zone?: string | undefined;
@@ -79,7 +94,7 @@ interface Peer {
 }
 
 /** How long a peer may send nothing before the next one is asked. It doubles with each round. */
-const SILENCE_MS = 3000;
+export const SILENCE_MS = 3000;
 const PROBE_MS = 2000;
 /** A file of this size mostly arrives in one read with its head. */
 const FIRST_BYTES = 128 * 1024;
@@ -140,6 +155,7 @@ export class Peers {
     for (const { id, address, isSuspect, zone } of members) {
       this.#members.set(id, Object.assign(enter(`${scheme}//${address}`), { isSuspect, zone }));
     }
+    for (const peer of this.#members.values()) if (peer.isLocal) this.#hasShortcut(peer);
     this.#zone = [...peers.values()].find((peer) => peer.isLocal && peer.zone)?.zone;
     const zoned = members.map(({ id, weight, zone = '' }) => ({ id, weight, zone }));
     const spec = { epoch: 0 as Epoch, members: zoned, byZone: true };
@@ -187,7 +203,39 @@ export class Peers {
       const [peer] = this.#choices(file.node, 0);
       if (peer && !batches.get(peer)?.push(file)) batches.set(peer, [file]);
     }
-    for (const [peer, batch] of batches) void this.#batch(peer, batch);
+    for (const [peer, batch] of batches) void this.#files(peer, batch);
+  }
+
+  /** Never rejects. */
+  async #files(peer: Peer, files: readonly WantedNode[]): Promise<void> {
+    const left: WantedNode[] = [];
+    const take = async (file: WantedNode): Promise<void> => {
+      try {
+        const wanted = { node: file.node, offset: 0, target: file.bytes };
+        if (await this.#byShortcut(peer, wanted)) file.done(true);
+        else left.push(file);
+      } catch (thrown) {
+        this.#noted(peer, thrown);
+        file.done(false);
+      }
+    };
+    if (!this.#hasShortcut(peer)) return this.#batch(peer, files);
+    await Promise.all(files.map(take));
+    if (left.length > 0) await this.#batch(peer, left);
+  }
+
+  /** A peer in a container has an address of its own, and is on this host all the same. */
+  #hasShortcut(peer: Peer): boolean {
+    const hasOne = this.#options.shortcut?.leadsTo(peer.origin) === true;
+    peer.isLocal ||= hasOne;
+    return hasOne;
+  }
+
+  async #byShortcut(peer: Peer, wanted: WantedBytes): Promise<boolean> {
+    if (wanted.node.replicaCount === 0 || !this.#hasShortcut(peer)) return false;
+    const isFilled = (await this.#options.shortcut?.read(peer.origin, wanted)) === true;
+    if (isFilled) this.#count(peer, wanted.target.length);
+    return isFilled;
   }
 
   /** All peers, the best first. Mostly only the first one is taken. */
@@ -218,6 +266,7 @@ export class Peers {
 
   async #range(peer: Peer, wanted: WantedRange): Promise<void> {
     const { node, offset, target } = wanted;
+    if (await this.#byShortcut(peer, wanted)) return;
     const head =
       `GET /v1/files/content?path=${encodeURIComponent(node.path)} HTTP/1.1\r\n${this.#fieldsFor(peer)}` +
       `If-Match: ${entityTagOf(node)}\r\nRange: bytes=${offset}-${offset + target.length - 1}\r\n\r\n`;
@@ -397,10 +446,7 @@ export class Peers {
   }
 }
 
-interface WantedRange {
-  readonly node: PlacedFile;
-  readonly offset: number;
-  readonly target: Buffer;
+interface WantedRange extends WantedBytes {
   readonly silenceMs: number;
 }
 

@@ -77,6 +77,16 @@ export const cache = z.strictObject({
     min: 1000,
     max: 366 * DAY_MS,
   }),
+  localSocket: text({
+    description:
+      'The Unix socket at which a folder on this host, of root or of the user of the peer, learns where the cache has the bytes and so reads them by itself: auto (a socket without a file, for the same network namespace), off, or a path, which the container of a folder must have under the same name. It needs Linux and the optional package `koffi`.',
+    default: 'auto',
+    placeholder: 'path',
+    schema: z
+      .string()
+      .regex(/^(auto|off|\/[!-~]{1,106})$/, 'must be auto, off, or an absolute path of at most 107 ASCII characters without blanks'),
+    range: 'auto, off, or an absolute path',
+  }),
   hotCopiesBytes: bytes({
     description:
       'Most bytes of extra copies. A peer keeps a copy of a segment that other peers own while its readers request the segment repeatedly; 0: none.',

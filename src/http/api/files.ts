@@ -1,5 +1,6 @@
 /** Routes for files: metadata, bytes, listings, placement. */
 import * as z from 'zod';
+import { RingloadError } from '../../base/errors.ts';
 import { parseRange } from '../../base/http/byte-range.ts';
 import { checkFilePath, jobPathOf } from '../../job/spec/canonical-path.ts';
 import { parseBatchRequest } from '../doors/batch-request.ts';
@@ -115,6 +116,18 @@ export const FILE_ROUTES = [
         const begin = (gone: AbortSignal) => services.changes.follow(path, gone);
         await streamLines(ctx, deps, begin, deps.requestLimits.watches);
       }
+    },
+  }),
+
+  route('GET /v1/files/places', {
+    role: 'read',
+    summary:
+      'Name the local socket at which a folder on the host of this peer learns where its cache has the bytes',
+    output: { 200: json(schemas.placeOffer, 'the socket, and how to recognise this peer there') },
+    run: (_input, { deps }) => {
+      const offer = deps.services.offerPlaces?.();
+      if (offer) return offer;
+      throw new RingloadError('not_found', 'this peer has no local socket: see cache.localSocket');
     },
   }),
 

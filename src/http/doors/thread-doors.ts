@@ -88,7 +88,7 @@ export class ThreadDoors {
     const { method } = head;
     const isHead = method === 'HEAD';
     const headers = HeaderMap.ofFlat(head.headers);
-    const principal = this.#principalOf(headers.find('authorization') ?? '');
+    const principal = this.principalOf(headers.find('authorization') ?? '');
     if (!principal) return undefined;
     refuseForeignPage(headers, client.localAddress, hosts);
     const isWorker = client.port === 'worker';
@@ -130,7 +130,7 @@ export class ThreadDoors {
     const target = parseTarget(head.target, this.#settings.queryMaxBytes);
     const listing = listingOf(target);
     const headers = HeaderMap.ofFlat(head.headers);
-    const principal = listing && this.#principalOf(headers.find('authorization') ?? '');
+    const principal = listing && this.principalOf(headers.find('authorization') ?? '');
     if (!principal) return undefined;
     refuseForeignPage(headers, client.localAddress, this.#settings.hosts);
     const requestId = requestIdOf(headers.get('x-request-id'));
@@ -164,7 +164,7 @@ export class ThreadDoors {
     return counted;
   }
 
-  #principalOf(authorization: string): Principal | undefined {
+  principalOf(authorization: string): Principal | undefined {
     if (!this.principals) return ANYONE;
     const token = tokenOf(authorization);
     return token === undefined ? undefined : this.principals.get(hashOf(token));

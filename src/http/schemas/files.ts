@@ -55,6 +55,8 @@ const fileRecord = named('FileRecord', record);
 
 export const fileStat = named('FileStat', { ...record, source: choice(['catalog', 'ufs']) });
 
+export const placeOffer = named('PlaceOffer', { socket: text, challenge: text, proof: text });
+
 export const fileList = named('FileList', {
   files: listOf(fileRecord),
   next: optional(text),

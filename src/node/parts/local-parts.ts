@@ -38,6 +38,7 @@ import { allowKernel } from '../../serve/io/kernel.ts';
 import { tlsOf } from '../../config/trust.ts';
 import { startIdentity } from '../../member/io/identity.ts';
 import type { Identity } from '../../member/membership.ts';
+import { type LocalSocket, localSocketOf } from '../../serve/io/place-offer.ts';
 import { memoryFigures, hotMemories, whyCopying, type HotMemories } from './hot-memories.ts';
 import { ufsLimitBps } from '../limits.ts';
 import type { LiveMounts } from '../../mounts/live-mounts.ts';
@@ -103,6 +104,7 @@ export interface OpenedLocalParts extends LocalParts {
   /** `tell` is called for records that were stored. It is replaced when readers can be answered. */
   readonly stored: { tell: (records: readonly FileRecord[]) => void };
   readonly hot: HotMemories;
+  readonly localSocket: LocalSocket | undefined;
 }
 
 /** @throws data_dir_*, data_corrupt, config_invalid, address_in_use */
@@ -266,6 +268,7 @@ export async function openLocalParts(
     shared,
     stored,
     hot,
+    localSocket: localSocketOf(config.cache.localSocket),
   };
 }
 

@@ -1,4 +1,5 @@
 /** Opens the services that clients use over HTTP: files, jobs, the cluster, health and metrics. */
+import { offerOf } from '../../serve/io/place-offer.ts';
 import { randomUUID } from 'node:crypto';
 import { linkResolver } from '../../access/link-rights.ts';
 import { jobId as asJobId } from '../../base/ids.ts';
@@ -220,6 +221,7 @@ export function openServices(context: Context): Services {
       newId: randomUUID,
     }),
     write: context.write,
+    offerPlaces: () => local.localSocket && offerOf(local.localSocket),
     pathOfBucket: pathsOf(local.stores).pathOf,
     resolveLinks: linkResolver(local.stores, local.clock),
     health,

@@ -243,6 +243,7 @@ function threadData({ local, loaded, access }: Context): Omit<EngineThreadData, 
     mounts: local.stores.mounts,
     named: local.stores.named,
     domain: loaded.config.s3.domain,
+    localSocket: local.localSocket,
     who: s3Clients(loaded, access.list),
     doors: {
       hosts: ownNames(loaded.config),

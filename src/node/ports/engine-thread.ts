@@ -2,6 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { workerData } from 'node:worker_threads';
 import type { Principal } from '../../access/principal.ts';
+import { sidecarBeside } from '../../cache/regions/layout.ts';
 import type { FileRequest } from '../../files/door.ts';
 import { PermittedNames, type ListingRequest } from '../../files/permitted-files.ts';
 import { keyOf } from '../../files/segment-slice.ts';
@@ -13,6 +14,7 @@ import {
   type DoorSettings,
   type RepositoryAdvice,
 } from '../../http/doors/thread-doors.ts';
+import { checkFilePath } from '../../job/spec/canonical-path.ts';
 import { otherOwnersOf, type FirstOwners } from '../../member/first-owners.ts';
 import { Authenticator, type S3Clients } from '../../s3/authenticator.ts';
 import { bucketsOf } from '../../s3/buckets.ts';
@@ -21,15 +23,19 @@ import {
   mainThreadCalls,
   type ClientThreadOptions,
 } from '../../serve/io/threads/thread-messages.ts';
+import type { LocalSocket } from '../../serve/io/place-offer.ts';
+import { openPlaceSocket } from '../../serve/io/threads/clients/place-socket.ts';
 import { Dispatcher } from '../../serve/io/threads/clients/dispatcher.ts';
 import type {
   GuestClient,
   ListingPlan,
+  LocalPart,
   ReadPlan,
   RequestHead,
   ThreadEngine,
 } from '../../serve/read-plan.ts';
 import { isAtOrBelow } from '../../ufs/path.ts';
+import type { PlaceRequest, WantedPlace } from '../../wire/places.ts';
 import { loggerOver } from '../parts/store-calls.ts';
 import { systemClock, systemRandom } from '../system.ts';
 import { namesFrom } from './name-calls.ts';
@@ -45,6 +51,8 @@ export interface EngineThreadData extends SharedCache, Mounts {
   readonly domain?: string;
   readonly who: S3Clients;
   readonly doors: DoorSettings;
+  /** The first thread listens there. */
+  readonly localSocket?: LocalSocket | undefined;
   /** Passed to {@link SourceChoice} as its pause. */
   readonly silentMs?: number;
 }
@@ -163,6 +171,20 @@ const engine: ThreadEngine = {
 };
 const answering = new Dispatcher(data, { engine, files: sourceFiles });
 answering.listen();
+if (data.localSocket && data.place.number === 0) {
+  const parts = { files: sourceFiles, logger, find: findPlaces, logOf: sidecarBeside };
+  openPlaceSocket({ local: data.localSocket, ...parts });
+}
+
+function findPlaces({ token, wanted }: PlaceRequest): Promise<(LocalPart[] | undefined)[]> {
+  const principal = doors.principalOf(token === undefined ? '' : `Bearer ${token}`);
+  const partsOf = async (place: WantedPlace): Promise<LocalPart[] | undefined> => {
+    checkFilePath(place[0]);
+    return principal && files.partsOf(principal, place, (plan) => answering.follow(plan));
+  };
+  answering.noteClient();
+  return Promise.all(wanted.map((place) => partsOf(place).catch(() => undefined)));
+}
 
 /** Through a door of its own, which only the thread itself reaches. No other peer is asked. */
 async function warmUp(paths: readonly string[]): Promise<void> {

@@ -115,6 +115,16 @@ export class SourceFiles {
     }
   }
 
+  /** The descriptors can only read, and stay open until `use` returns. @throws what the system says */
+  async lend(paths: readonly string[], use: (fds: readonly number[]) => void): Promise<void> {
+    const files = paths.map((path) => this.#files.use(path, constants.O_RDONLY));
+    try {
+      use(await Promise.all(files.map(({ opened }) => opened)));
+    } finally {
+      for (const file of files) this.#files.release(file);
+    }
+  }
+
   /** How many bytes the page cache had; undefined: the system does not tell. */
   #readCached(file: OpenFile, target: Buffer, position: number): number | undefined {
     if (file.fd === undefined || this.#untold.has(file)) return undefined;
