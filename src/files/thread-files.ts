@@ -37,7 +37,7 @@ import {
   type ReadPlan,
 } from '../serve/read-plan.ts';
 import type { WantedPlace } from '../wire/places.ts';
-import type { FileRequest, FileResponse } from './door.ts';
+import type { FileRequest } from './door.ts';
 import { keyOf, slicesOf } from './segment-slice.ts';
 import type { SourceChoice } from './source-choice.ts';
 
@@ -116,22 +116,17 @@ export class ThreadFiles {
 
   /**
    * Where this cache has a range of one version; undefined: it lacks a part, or the principal may not read it.
-   * @param run follows a plan without the main thread. It resolves when that has ended, in whatever way.
+   * @param find asks the main thread for a record that this thread lacks
    */
   async partsOf(
     principal: Principal,
     [path, version, offset, length]: WantedPlace,
-    run: (plan: ReadPlan) => Promise<void>,
+    find: (path: string) => Promise<DescribedFile | undefined>,
   ): Promise<LocalPart[] | undefined> {
-    const found: { record?: DescribedFile } = {};
-    const respond = (record: DescribedFile): FileResponse => {
-      found.record = record;
-      return { status: 200, headers: [] };
-    };
-    const plan = this.plan({ path, principal, range: undefined, isHead: true, respond });
-    if (plan && 'peer' in plan) await run(plan);
-    const { record } = found;
-    if (record?.version !== version || offset + length > record.sizeBytes) return undefined;
+    if (!mayUse(principal, path)) return undefined;
+    const record = this.#options.findRecord(path) ?? (await find(path));
+    if (!record || !staysWithin(principal, record)) return undefined;
+    if (record.version !== version || offset + length > record.sizeBytes) return undefined;
     const parts: LocalPart[] = [];
     for (const slice of slicesOf(record, offset, length)) {
       const part = this.#localPart(record, { ...slice, from: slice.offset }, principal.name);

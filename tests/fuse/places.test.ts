@@ -76,6 +76,12 @@ withFuse('a folder reads the caches of all peers of its host, also after a resta
   await set.cluster.peers[1]!.restart();
   await untilPlaced(folder, 'large', large.length);
 
+  const made = await ringload(['load', set.root, '--snapshot', '--replicas', '1', '--peer', set.restUrl]);
+  t.is(made.code, 0, made.stderr);
+  await using fixed = await Folder.mount(set.restUrl, set.root, ['--snapshot', 'current']);
+  await fixed.sh(`ln -s "${set.disk}/data" "$T/copy"`);
+  await untilPlaced(fixed, 'large', large.length);
+
   let damagedCount = 0;
   for (const { dataDir } of set.cluster.peers) {
     for (const name of readdirSync(join(dataDir, 'cache')).filter((each) => each.endsWith('.dat'))) {
@@ -137,6 +143,8 @@ requires(NO_FUSE ?? lacks('setpriv', '/usr/bin/python3') ?? (process.getuid?.() 
     set.cluster.peers[0]!.settings = { RINGLOAD_ACCESS_FILE: file };
     await set.cluster.peers[0]!.restart();
     const headers = { authorization: `Bearer ${token}` };
+    const isOk = (target: string) => fetch(set.restUrl + target).then(({ ok }) => ok, () => false);
+    await waitFor(() => isOk('/readyz'), { what: 'the peer', deadlineMs: PATIENCE_MS });
     const offer = (await (await fetch(`${set.restUrl}/v1/files/places`, { headers })).json()) as PlaceOffer;
     const link = (await PlaceLink.open(offer, PATIENCE_MS))!;
     const ask = async (token: string | undefined, ...wanted: WantedPlace[]) => {

@@ -36,6 +36,8 @@ interface Neighbour {
   /** They join the next request. */
   readonly orders: Order[];
   isAsking: boolean;
+  /** A peer that starts again has its REST port before its socket. */
+  wasHere?: boolean;
 }
 
 /** After a link has ended or the peer was away, and after a peer has turned out to be elsewhere. */
@@ -84,11 +86,12 @@ export class LocalPeers implements Shortcut {
       const request = { method: 'GET', target: '/v1/files/places' } as const;
       const offer = await this.#exchanger.sendForJson(origin, request, limits);
       neighbour.link = await PlaceLink.open(offer as PlaceOffer, SILENCE_MS);
+      neighbour.wasHere ||= neighbour.link !== undefined;
       if (!neighbour.link) waitMs = RETRY_MS.elsewhere;
     } catch (thrown) {
       if (thrown instanceof RingloadError && !thrown.retryable) waitMs = RETRY_MS.elsewhere;
     }
-    neighbour.retryAtMs = performance.now() + waitMs;
+    neighbour.retryAtMs = performance.now() + (neighbour.wasHere ? RETRY_MS.broken : waitMs);
   }
 
   async #ask(neighbour: Neighbour): Promise<void> {

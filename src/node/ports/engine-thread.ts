@@ -178,9 +178,15 @@ if (data.localSocket && data.place.number === 0) {
 
 function findPlaces({ token, wanted }: PlaceRequest): Promise<(LocalPart[] | undefined)[]> {
   const principal = doors.principalOf(token === undefined ? '' : `Bearer ${token}`);
+  const found = new Map<string, ReturnType<typeof names.find>>();
+  const find: typeof names.find = (path) => {
+    const finding = found.get(path) ?? names.find(path);
+    found.set(path, finding);
+    return finding;
+  };
   const partsOf = async (place: WantedPlace): Promise<LocalPart[] | undefined> => {
     checkFilePath(place[0]);
-    return principal && files.partsOf(principal, place, (plan) => answering.follow(plan));
+    return principal && files.partsOf(principal, place, find);
   };
   answering.noteClient();
   return Promise.all(wanted.map((place) => partsOf(place).catch(() => undefined)));

@@ -1,25 +1,34 @@
-/** The calls with which a serving thread gets pages of names from the main thread, and both their ends. */
+/** The calls with which a serving thread gets records and pages of names from the main thread, and both their ends. */
 import type { ResolveLinks } from '../../access/link-rights.ts';
-import type { Clock } from '../../base/clock.ts';
+import { type Clock, withTimeout } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
+import { unlessAborted } from '../../base/stop-signal.ts';
 import { WorkLimit } from '../../base/work-limit.ts';
-import type { ScanRequest } from '../../cache/file-catalog.ts';
+import type { DescribedFile, ScanRequest } from '../../cache/file-catalog.ts';
 import type { CallName, ThreadCalls } from '../../data/io/store-thread/thread-calls.ts';
-import type { FilePage, LevelRequest, NameSource } from '../../files/door.ts';
+import type { FilePage, FileSource, LevelRequest, NameSource } from '../../files/door.ts';
 
 /** Pages travel as JSON: to clone their objects would cost the main thread several times as much. */
 const LIST: CallName<ScanRequest, string> = 'list';
 const BROWSE: CallName<LevelRequest, string> = 'browse';
+const FIND: CallName<string, DescribedFile | undefined> = 'find';
 const RESOLVE_LINKS: CallName<string, string | undefined> = 'resolve-links';
 
 /** Pages of the catalogues that are made at once for all threads; others wait. */
 const LIST_MAX_COUNT = 8;
 
-type Names = NameSource & { readonly resolveLinks: ResolveLinks };
+/** Other reads wait behind it. A record that takes longer is left to a request of its own. */
+const FIND_MAX_MS = 200;
+
+interface Names extends NameSource {
+  readonly resolveLinks: ResolveLinks;
+  /** Undefined in place of any error. */
+  readonly find: (path: string) => Promise<DescribedFile | undefined>;
+}
 
 /** For the main thread. @returns handles the calls of one serving thread */
 export function nameHandlers(
-  names: NameSource,
+  names: NameSource & Pick<FileSource, 'find'>,
   resolveLinks: ResolveLinks,
   clock: Clock,
 ): (thread: ThreadCalls) => void {
@@ -29,6 +38,9 @@ export function nameHandlers(
   return (thread) => {
     thread.handle(LIST, (request) => lists.run(() => names.list(request)).then(textOf));
     thread.handle(BROWSE, (request) => names.browse(request).then(textOf));
+    thread.handle(FIND, (path) =>
+      withTimeout(clock, FIND_MAX_MS, (signal) => unlessAborted(names.find(path), signal)).catch(() => undefined),
+    );
     thread.handle(RESOLVE_LINKS, resolveLinks);
   };
 }
@@ -44,6 +56,7 @@ export function namesFrom(main: ThreadCalls): Names {
     list: async (request) =>
       JSON.parse(await main.call(LIST, request).result.catch(hide)) as FilePage,
     browse: (request) => main.call(BROWSE, request).result.catch(hide),
+    find: (path) => main.call(FIND, path).result,
     resolveLinks: (path) => main.call(RESOLVE_LINKS, path).result,
   };
 }

@@ -173,14 +173,6 @@ export class Dispatcher {
     this.#watch();
   }
 
-  /** Follows a plan whose response nobody needs. Resolves when it has ended, or the main thread would be needed. */
-  follow(plan: ReadPlan): Promise<void> {
-    return new Promise((resolve) => {
-      const end = (): void => resolve();
-      this.#plans.run(new InnerWriter(), plan, { onForward: end, onDone: end });
-    });
-  }
-
   /** Runs only while there are connections or requests, so that an idle thread sleeps. */
   #watch(): void {
     if (this.#checking) return;
