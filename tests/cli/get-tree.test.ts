@@ -2,10 +2,11 @@ import test from 'ava';
 import { randomBytes } from 'node:crypto';
 import { mkdir, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { run } from '../fuse/folder.ts';
 import { Cluster } from '../support/cluster.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 import { waitFor } from './support/patient-wait.ts';
-import { runCli, RunningCli } from './support/run-cli.ts';
+import { MAIN, runCli, RunningCli } from './support/run-cli.ts';
 import { TestPeer } from './support/test-peer.ts';
 import { World } from './support/world.ts';
 
@@ -126,3 +127,26 @@ test.serial(
     t.is(await readFile(join(folder.path, 'large'), 'utf8'), 'old');
   },
 );
+
+test.serial('get -r: on a full disk the old file stays, and no part is left', async (t) => {
+  const world = new World();
+  world.addFile('s3://b/d/large', LARGE);
+  world.addFile('s3://b/d/medium', LARGE.subarray(0, 1_000_000));
+  await using peer = await TestPeer.start(world);
+  await using folder = await tempFolder('get-tree');
+  const script =
+    'mount -t tmpfs -o size=512k none "$0" && cd "$0" && echo old >large && { "$@"; echo $?; ls -A; cat large; }';
+  const get = [process.execPath, MAIN, 'get', '-r', 's3://b/d', '--peer', peer.address];
+  const { stdout, stderr } = await run([
+    'unshare',
+    '-Urm',
+    'sh',
+    '-c',
+    script,
+    folder.path,
+    ...get,
+  ]);
+  t.is(stdout, '1\nlarge\nold\n', stderr);
+  t.regex(stderr, /large: no space left/);
+  t.regex(stderr, /medium: no space left/);
+});

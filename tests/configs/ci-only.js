@@ -7,6 +7,7 @@ export const CI_ONLY = [
   'cache/io/level-corruption',
   'cache/io/region-corruption',
   'cli/completion',
+  'cli/get-tree',
   'conformance/under-store',
   'http/fuzz-openapi',
   'node/{free-away,many-paths,missing-paths,reload}',

@@ -1,0 +1,119 @@
+/** `ringload get -r` beside s5cmd at the S3 port of the same cluster. docs/GET.md has the method. */
+import { randomBytes } from 'node:crypto';
+import { mkdir, rm, writeFile } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
+import { parseArgs } from 'node:util';
+import { Cluster, DEFAULT_PROGRAM } from '../tests/support/cluster.ts';
+import { tempFolder } from '../tests/support/temp-folder.ts';
+import { DEFAULT_TIMERS } from './support/default-timers.ts';
+import { runToEnd } from './support/fuse/data-set.ts';
+import { readNextFrom } from './support/page-cache.ts';
+import { median } from './support/pairs.ts';
+import { hostLine, printTable } from './support/report.ts';
+
+export const question = 'How fast is a loaded directory copied to a local disk, beside s5cmd?';
+
+const OPTIONS = {
+  count: { type: 'string', default: '20000' },
+  'size-kib': { type: 'string', default: '64' },
+  'large-mib': { type: 'string', default: '256' },
+  peers: { type: 'string', default: '1' },
+  pairs: { type: 'string', default: '3' },
+} as const;
+const S5CMD = resolve('.cache/bench-tools/bin/s5cmd');
+const LOAD_DEADLINE_MS = 3_600_000;
+
+export async function run(args: readonly string[]): Promise<void> {
+  const { values } = parseArgs({ args: [...args], options: OPTIONS });
+  await runToEnd([S5CMD, 'version']).catch(() => {
+    throw new Error('this benchmark needs s5cmd, which bench/install-tools.sh installs');
+  });
+  await using temp = await tempFolder('bench-get');
+  const [source, copy] = [join(temp.path, 'data'), join(temp.path, 'copy')];
+  const sets = [
+    { name: 'large', count: 4, sizeBytes: Number(values['large-mib']) * 2 ** 20 },
+    { name: 'small', count: Number(values.count), sizeBytes: Number(values['size-kib']) * 1024 },
+  ];
+  for (const { name, count, sizeBytes } of sets) {
+    for (let index = 0; index < count; index++) {
+      const folder = join(source, name, String(Math.floor(index / 1000)));
+      await mkdir(folder, { recursive: true });
+      await writeFile(join(folder, String(index)), randomBytes(sizeBytes));
+    }
+  }
+  const path = `file://${source}`;
+  const bytes = sets.reduce((sum, { count, sizeBytes }) => sum + count * sizeBytes, 0);
+  const cluster = await Cluster.start({
+    peers: Number(values.peers),
+    mounts: [path],
+    env: { ...DEFAULT_TIMERS, RINGLOAD_CACHE_REGION_SIZE_BYTES: '' },
+    cacheCapacity: String(Math.ceil(1.5 * bytes) + 2 ** 30),
+  });
+  const rows = [['', 'get -r: MiB/s', 's5cmd and sync', 'ratio', 's5cmd alone', 'ratio']];
+  const ratios: number[] = [];
+  try {
+    const jobId = await cluster.submit({ path, replicas: 1 });
+    await cluster.waitForState(jobId, 'SUCCEEDED', LOAD_DEADLINE_MS);
+    const { restUrl = '', s3Url = '' } = cluster.peers[0] ?? {};
+    for (const { name, count, sizeBytes } of sets) {
+      const rateOf = async (words: readonly string[]): Promise<[alone: number, synced: number]> => {
+        await rm(copy, { recursive: true, force: true });
+        for (const { dataDir } of cluster.peers)
+          await readNextFrom('memory', join(dataDir, 'cache'));
+        const startMs = performance.now();
+        const rate = (): number =>
+          (count * sizeBytes) / 2 ** 20 / ((performance.now() - startMs) / 1000);
+        await runToEnd(words, { AWS_EC2_METADATA_DISABLED: 'true', AWS_REGION: 'us-east-1' });
+        const alone = rate();
+        await runToEnd(['sync', '-f', copy]);
+        const synced = rate();
+        await runToEnd(['diff', '-rq', join(source, name), copy]);
+        return [alone, synced];
+      };
+      const rounds: { own: number; alone: number; synced: number }[] = [];
+      for (let pair = 0; pair < Number(values.pairs); pair++) {
+        const [, own] = await rateOf([
+          process.execPath,
+          DEFAULT_PROGRAM,
+          'get',
+          '-r',
+          `${path}/${name}`,
+          copy,
+          '--peer',
+          restUrl,
+        ]);
+        const [alone, synced] = await rateOf([
+          S5CMD,
+          '--log',
+          'error',
+          '--no-sign-request',
+          '--endpoint-url',
+          s3Url,
+          'cp',
+          `s3://data/${name}/*`,
+          `${copy}/`,
+        ]);
+        rounds.push({ own, alone, synced });
+      }
+      const rate = (key: 'own' | 'alone' | 'synced'): string =>
+        median(rounds.map((round) => round[key])).toFixed(0);
+      const ratio = (key: 'alone' | 'synced'): number =>
+        median(rounds.map((round) => round.own / round[key]));
+      ratios.push(ratio('synced'));
+      rows.push([
+        `${count} files of ${sizeBytes / 1024} KiB`,
+        rate('own'),
+        rate('synced'),
+        ratio('synced').toFixed(2),
+        rate('alone'),
+        ratio('alone').toFixed(2),
+      ]);
+    }
+  } finally {
+    await cluster.stop();
+  }
+  printTable(rows);
+  console.log(
+    `\n${hostLine()}\nget ratio=${Math.min(...ratios).toFixed(3)} cpu_ratio=- limit=none`,
+  );
+}
