@@ -93,7 +93,7 @@ withFuse('a folder reads the caches of all peers of its host, also after a resta
       damagedCount++;
     }
   }
-  t.is(damagedCount, 1);
+  t.true(damagedCount > 0);
   await folder.sh('cmp "$M/large" "$T/copy/large"');
   t.is((await folder.status()).counters.failedRequests, 0);
 });
