@@ -51,6 +51,11 @@ const OTHER_PROGRAMS = {
     programs: ['folder-programs', 'fuse'],
     files: ['fuse-programs'],
   },
+  'Orbax and Spark in a folder': {
+    seconds: 180,
+    programs: ['committers', 'seaweedfs', 'fuse'],
+    files: ['fuse-committers'],
+  },
   Hadoop: { seconds: 90, programs: ['hadoop'], files: ['hadoop'] },
   PyTorch: {
     seconds: 300,

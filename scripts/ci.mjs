@@ -39,7 +39,11 @@ const PARTS = [
   },
   { name: 'Azurite', command: clients(['azurite'], ['azurite']), seconds: 70 },
   { name: 'web servers as stores', command: clients(['nginx'], ['web-servers']), seconds: 30 },
-  { name: 'mounted folders', command: withPrograms(['fuse'], suite('fuse')), seconds: 120 },
+  {
+    name: 'mounted folders',
+    command: withPrograms(['fuse', 'seaweedfs'], suite('fuse')),
+    seconds: 180,
+  },
   { name: 'reading without sendfile', command: suite('copying'), seconds: 150 },
   { name: 'installed as people install', command: npm('test:package'), seconds: 50 },
   {

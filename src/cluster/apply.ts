@@ -29,6 +29,7 @@ import {
 import { removeSchedule, runSchedule, setSchedule, withEndedRuns } from './apply-schedule.ts';
 import type { ClusterState, Applied } from './cluster-state.ts';
 import type { Command, CommandOf } from './commands.ts';
+import { applyRename } from './renames.ts';
 import {
   announceStep,
   asStep,
@@ -120,6 +121,10 @@ function applyKind(state: ClusterState, command: Command): Applied {
       return followedBy(withEndedRuns, removeMount(state, command));
     case 'changes.order':
       return orderChanges(state, command);
+    case 'rename.begin':
+    case 'rename.claim':
+    case 'rename.end':
+      return applyRename(state, command);
     case 'cache.free':
       return freeWithSnapshots(state, command);
     case 'cache.freed':

@@ -21,6 +21,7 @@ import type { Command } from './commands.ts';
 import { isPresent, type Announcement, type Member } from './member.ts';
 import type { MountChanges } from './mount-record.ts';
 import { OWNERS_FORMAT } from './pin-record.ts';
+import { RENAMES_FORMAT } from './renames.ts';
 
 /** Format of the first release, whose peers do not announce a format. */
 export const FIRST_FORMAT = 1;
@@ -43,6 +44,9 @@ const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
   'schedule.run': 4,
   'schedule.remove': 4,
   'changes.order': CHANGES_FORMAT,
+  'rename.begin': RENAMES_FORMAT,
+  'rename.claim': RENAMES_FORMAT,
+  'rename.end': RENAMES_FORMAT,
   'cluster.place': 5,
   'member.prune': PRUNE_FORMAT,
   'job.claim': OWNERS_FORMAT,

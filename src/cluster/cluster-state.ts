@@ -23,6 +23,7 @@ import {
 import type { Member } from './member.ts';
 import type { MountRecord } from './mount-record.ts';
 import type { PinState } from './pin-record.ts';
+import { NO_RENAMES, type RenameLog } from './renames.ts';
 import type { ScheduleRecord } from './schedule-record.ts';
 import type { SnapshotState, SnapshotSet } from './snapshot-record.ts';
 
@@ -49,6 +50,7 @@ export interface ClusterState extends SnapshotState, PinState {
   readonly frees: readonly FreeRecord[];
   /** Writes and deletes through peers, and removals by loads. */
   readonly changes: ChangeLog;
+  readonly renames: RenameLog;
   /** By path. Mounts of the peers' own configurations are not among them. */
   readonly mounts: ReadonlyMap<string, MountRecord>;
   /** By id. */
@@ -69,6 +71,7 @@ export const EMPTY_STATE: ClusterState = {
   lastFree: 0,
   frees: [],
   changes: NO_CHANGES,
+  renames: NO_RENAMES,
   mounts: new Map(),
   schedules: new Map(),
   lastRun: 0,
@@ -129,6 +132,7 @@ export function serializeState(state: ClusterState): string {
     // Absent where there is none: states of the first format have the bytes that its versions write.
     ...(state.placement !== 'ring' && { placement: state.placement }),
     ...(state.changes.revision > 0 && { changes: state.changes }),
+    ...(state.renames.last > 0 && { renames: state.renames }),
     ...(state.mounts.size > 0 && { mounts: [...state.mounts.values()] }),
     ...(state.schedules.size > 0 && { schedules: [...state.schedules.values()] }),
     ...(state.pins.length > 0 && { pins: state.pins }),
@@ -158,6 +162,7 @@ export function parseState(serialized: string): ClusterState {
     lastFree?: number;
     frees?: FreeRecord[];
     changes?: ChangeLog;
+    renames?: RenameLog;
     mounts?: MountRecord[];
     schedules?: ScheduleRecord[];
     lastRun?: number;
@@ -182,6 +187,7 @@ export function parseState(serialized: string): ClusterState {
     lastFree: raw.lastFree ?? 0,
     frees: raw.frees ?? [],
     changes: raw.changes ?? NO_CHANGES,
+    renames: raw.renames ?? NO_RENAMES,
     mounts: new Map((raw.mounts ?? []).map((mount) => [mount.path, mount])),
     schedules: new Map((raw.schedules ?? []).map((schedule) => [schedule.id, schedule])),
     lastRun: raw.lastRun ?? 0,

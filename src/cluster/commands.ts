@@ -12,6 +12,7 @@ import type { ChangeGroup } from './changes.ts';
 import type { JobCheckpoint, RecordedSpec, RecordedState } from './job-record.ts';
 import type { Announcement } from './member.ts';
 import type { MountChanges, MountRecord } from './mount-record.ts';
+import type { RenameCommand } from './renames.ts';
 import type { RunFailure, ScheduleRecord, ScheduleSettings } from './schedule-record.ts';
 import type { SnapshotHolder, SnapshotRecord } from './snapshot-record.ts';
 
@@ -203,6 +204,7 @@ type Change =
       readonly atMs: number;
     }
   | ({ readonly kind: 'changes.order' } & ChangeGroup)
+  | RenameCommand
   | { readonly kind: 'cache.free'; readonly path: string; readonly evenPinned: boolean }
   /** The peer has dropped everything that the frees up to that number cover. */
   | {

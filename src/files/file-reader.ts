@@ -31,6 +31,11 @@ import type { ReadHints, ServedFrom } from './source-ways.ts';
 export interface FileReaderOptions extends FileFinderOptions, StoreRanges, BrowserOptions {
   readonly catalog: Pick<FileCatalog, 'get' | 'scan'>;
   readonly sources: SegmentSources;
+  /** Holds back what would show half a rename of a directory. */
+  readonly renames?: {
+    find<T>(path: string, work: () => Promise<T>): Promise<T>;
+    browse<T>(request: LevelRequest, work: () => Promise<T>): Promise<T>;
+  };
   /** Called with each file that is found, and again with attributes that its record lacks. */
   readonly onFound?: (found: MarkedFile, learned?: ObjectAttributes) => void;
   /** Called for each segment, or part of one, that a principal has got. */
@@ -54,13 +59,15 @@ export class FileReader extends FileFinder implements FileService {
   }
 
   browse(request: LevelRequest): ReturnType<FileService['browse']> {
-    return this.#browse(request);
+    const browse = () => this.#browse(request);
+    return this.#options.renames?.browse(request, browse) ?? browse();
   }
 
   /** While the store is unreachable, a file that the cached names lack is missing. */
   override async find(path: string): Promise<MarkedFile> {
-    const { names, onFound } = this.#options;
-    const found = await (names?.orMissing(path, () => super.find(path)) ?? super.find(path));
+    const { names, renames, onFound } = this.#options;
+    const find = () => names?.orMissing(path, () => super.find(path)) ?? super.find(path);
+    const found = await (renames?.find(path, find) ?? find());
     onFound?.(found);
     return found;
   }

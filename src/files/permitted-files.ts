@@ -40,6 +40,8 @@ export interface ChildrenRequest extends Pick<LevelRequest, 'after' | 'limit'> {
 export interface ChildrenPage {
   readonly directories: readonly string[];
   readonly files: readonly Pick<UfsObject, 'path' | 'sizeBytes' | 'mtimeMs' | 'version'>[];
+  /** The page has that object, so the directory exists even if it is empty. */
+  readonly hasMarker?: true;
   /** Absent on the last page. */
   readonly next?: string;
 }
@@ -120,6 +122,7 @@ export class PermittedNames {
       files: page.objects
         .filter((object) => (withMarker || object.path !== prefix) && !isOwnFile(object.path))
         .map(({ path, sizeBytes, mtimeMs, version }) => ({ path, sizeBytes, mtimeMs, version })),
+      ...(page.objects.some((object) => object.path === prefix) && { hasMarker: true }),
       ...(!page.done && { next: cursorOf(page) }),
     };
   }

@@ -26,6 +26,8 @@ export const { errno: ERRNO } = constants;
 
 export interface FuseRequest {
   readonly opcode: number;
+  /** The kernel's number of the request. */
+  readonly unique: bigint;
   readonly nodeId: number;
   /** The thread that caused it; 0 if that is in another namespace. */
   readonly pid: number;
@@ -205,6 +207,7 @@ export class Channel {
     }
     const request: FuseRequest = {
       opcode,
+      unique,
       nodeId: readU64(buffer, 16),
       pid: buffer.readUInt32LE(32),
       uid: buffer.readUInt32LE(24),

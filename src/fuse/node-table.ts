@@ -9,6 +9,9 @@
  *
  * A listing creates its nodes in its order: {@link NodeTable.after} is what a walk reads next.
  *
+ * A node in a renamed directory keeps its id. It gets a later record, which ends with that id, and its
+ * first record leads there.
+ *
  * The format outlives an upgrade of the daemon. Further fields may be appended to a record.
  */
 import { fstatSync, ftruncateSync, readSync, writeSync } from 'node:fs';
@@ -51,7 +54,9 @@ const AT = {
   mtime: 32,
   key: 40,
 } as const;
-const [DIRECTORY, SHADOWED, KEPT] = [1, 2, 4];
+/** A MOVED record has the place of its node's LATER one in place of the parent. */
+const [DIRECTORY, SHADOWED, KEPT, MOVED, LATER] = [1, 2, 4, 8, 16];
+const ID_BYTES = 4;
 const ALIGNMENT = 8;
 /** Lower ids are for the root, and for the offsets of `.` and `..` in a listing. */
 const FIRST_ID = 8;
@@ -93,7 +98,8 @@ export class NodeTable {
     let end = 0;
     for (const [block, at, id] of this.#records(FIRST_ID)) {
       this.#enter(id, block.readUInt32LE(at + AT.hash), block.readDoubleLE(at + AT.size));
-      if (block.readUInt8(at + AT.flags) & KEPT) this.kept.push(this.#decode(block, at, id));
+      const flags = block.readUInt8(at + AT.flags);
+      if ((flags & (KEPT | MOVED)) === KEPT) this.kept.push(this.#decode(block, at, id));
       end = placeOf(id) + block.readUInt16LE(at);
     }
     // A daemon that was killed may have left a part of a record.
@@ -108,14 +114,17 @@ export class NodeTable {
   get(id: number): Node {
     if (id === ROOT_ID) return this.root;
     let node = this.#cached.get(id);
-    if (!node) this.#cached.set(id, (node = this.#decode(this.#read(id), 0, id)));
+    if (!node) this.#cached.set(id, (node = this.#decode(this.#read(this.#recordOf(id)), 0, id)));
     return node;
   }
 
   /** The node that was created next. After the root comes the first one. */
   after({ id }: Node): Node | undefined {
     const next = id === ROOT_ID ? FIRST_ID : id + this.#read(id).readUInt16LE(0) / ALIGNMENT;
-    return placeOf(next) < this.#fileBytes ? this.get(next) : undefined;
+    if (placeOf(next) >= this.#fileBytes) return undefined;
+    // The place of a later record is no id, and what follows its node is further back.
+    if (!this.#cached.has(next) && this.#read(next).readUInt8(AT.flags) & LATER) return undefined;
+    return this.get(next);
   }
 
   /** The node with this path and version, if there is one. */
@@ -123,8 +132,8 @@ export class NodeTable {
     for (let id = this.#heads[hash % BUCKET_COUNT] ?? 0; id !== 0;) {
       const record = this.#read(id);
       const previous = record.readUInt32LE(AT.previous);
-      if (record.readUInt32LE(AT.hash) === hash) {
-        const node = this.#cached.get(id) ?? this.#decode(record, 0, id);
+      if (record.readUInt32LE(AT.hash) === hash && !(record.readUInt8(AT.flags) & MOVED)) {
+        const node = this.#cached.get(ownerOf(record, 0, id)) ?? this.#decode(record, 0, id);
         if (isSame(node, facts)) return node;
       }
       id = previous;
@@ -142,17 +151,31 @@ export class NodeTable {
       return known;
     }
     this.flush();
-    const record = this.#read(known.id);
-    writeLayout(record, 0, facts);
-    writeSync(this.#fd, record, 0, AT.key, placeOf(known.id));
+    this.#rewrite(this.#recordOf(known.id), (record) => writeLayout(record, 0, facts));
     return Object.assign(known, { segmentSizeBytes, replicaCount });
   }
 
   /** Marks a directory that exists in this mount, whatever the store has. */
   setKept({ id }: Node, isKept: boolean): void {
     this.flush();
-    const flags = (this.#read(id).readUInt8(AT.flags) & ~KEPT) | (isKept ? KEPT : 0);
-    writeSync(this.#fd, Buffer.of(flags), 0, 1, placeOf(id) + AT.flags);
+    this.#rewrite(this.#recordOf(id), (record) => {
+      record.writeUInt8((record.readUInt8(AT.flags) & ~KEPT) | (isKept ? KEPT : 0), AT.flags);
+    });
+  }
+
+  /** Gives nodes other facts, without the mark of {@link setKept}. @param nodes each after its directory */
+  move(nodes: readonly Node[]): void {
+    const places = nodes.map((node) => [node.id, this.#append(node, hashOf(node), node.id).id]);
+    this.flush();
+    for (const [id = 0, later = 0] of places) {
+      for (const earlier of new Set([id, this.#recordOf(id)])) {
+        this.#rewrite(earlier, (record) => {
+          record.writeUInt8(record.readUInt8(AT.flags) | MOVED, AT.flags);
+          record.writeUInt32LE(later, AT.parent);
+        });
+      }
+      this.#cached.delete(id);
+    }
   }
 
   /** @throws data_dir_io */
@@ -179,6 +202,7 @@ export class NodeTable {
     for (const [block, at, id] of this.#records(isRoot ? FIRST_ID : directory.id)) {
       const keyAt = at + AT.key;
       const isBelow =
+        !(block.readUInt8(at + AT.flags) & MOVED) &&
         block.readUInt16LE(at + AT.keyLength) >= prefix.length &&
         prefix.compare(block, keyAt, keyAt + prefix.length) === 0;
       if (isBelow) yield this.#decode(block, at, id);
@@ -202,6 +226,19 @@ export class NodeTable {
       if (at === 0) return;
       place += at;
     }
+  }
+
+  /** The place of the record that has the facts of a node. */
+  #recordOf(id: number): number {
+    const record = this.#read(id);
+    return record.readUInt8(AT.flags) & MOVED ? record.readUInt32LE(AT.parent) : id;
+  }
+
+  /** Changes fixed fields of a record that is in the file. */
+  #rewrite(id: number, change: (record: Buffer) => void): void {
+    const record = this.#read(id);
+    change(record);
+    writeSync(this.#fd, record, 0, AT.key, placeOf(id));
   }
 
   /** Valid until the next call. */
@@ -232,15 +269,17 @@ export class NodeTable {
       mtimeMs: bytes.readDoubleLE(at + AT.mtime),
       segmentSizeBytes: bytes.readUInt32LE(at + AT.segmentSize),
       replicaCount: bytes.readUInt8(at + AT.replicas),
-      id,
+      id: ownerOf(bytes, at, id),
     };
   }
 
-  #append(facts: NodeFacts, hash: number): Node {
+  /** @param owner the node whose later record this is */
+  #append(facts: NodeFacts, hash: number, owner?: number): Node {
     const key = facts.path.slice(this.root.path.length);
     const keyBytes = Buffer.byteLength(key);
     const versionBytes = Buffer.byteLength(facts.version);
-    const length = Math.ceil((AT.key + keyBytes + versionBytes) / ALIGNMENT) * ALIGNMENT;
+    const end = AT.key + keyBytes + versionBytes;
+    const length = Math.ceil((end + (owner ? ID_BYTES : 0)) / ALIGNMENT) * ALIGNMENT;
     if (this.#unwrittenBytes + length > BLOCK_BYTES) this.flush();
     const at = this.#unwrittenBytes;
     const id = idOf(this.#fileBytes + at);
@@ -249,7 +288,7 @@ export class NodeTable {
     bytes.writeUInt16LE(length, at + AT.length);
     bytes.writeUInt16LE(keyBytes, at + AT.keyLength);
     bytes.writeUInt16LE(versionBytes, at + AT.versionLength);
-    bytes.writeUInt8(flags, at + AT.flags);
+    bytes.writeUInt8(flags | (owner ? LATER : 0), at + AT.flags);
     bytes.writeUInt32LE(hash, at + AT.hash);
     bytes.writeUInt32LE(this.#heads[hash % BUCKET_COUNT] ?? 0, at + AT.previous);
     bytes.writeUInt32LE(facts.parentId, at + AT.parent);
@@ -258,6 +297,7 @@ export class NodeTable {
     bytes.writeDoubleLE(facts.mtimeMs, at + AT.mtime);
     bytes.write(key, at + AT.key);
     bytes.write(facts.version, at + AT.key + keyBytes);
+    if (owner) bytes.writeUInt32LE(owner, at + end);
     this.#unwrittenBytes += length;
     this.#enter(id, hash, facts.sizeBytes);
     return { ...facts, id };
@@ -294,6 +334,14 @@ export function directoryFacts(
 function writeLayout(bytes: Buffer, at: number, layout: Layout): void {
   bytes.writeUInt8(Math.min(layout.replicaCount, 255), at + AT.replicas);
   bytes.writeUInt32LE(layout.segmentSizeBytes % 2 ** 32, at + AT.segmentSize);
+}
+
+/** The id of the node whose record is at the place of `id`. */
+function ownerOf(bytes: Buffer, at: number, id: number): number {
+  if (!(bytes.readUInt8(at + AT.flags) & LATER)) return id;
+  const textBytes =
+    bytes.readUInt16LE(at + AT.keyLength) + bytes.readUInt16LE(at + AT.versionLength);
+  return bytes.readUInt32LE(at + AT.key + textBytes);
 }
 
 function placeOf(id: number): number {

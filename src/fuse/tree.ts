@@ -106,6 +106,11 @@ export class Tree {
     if (this.#changes.push(path) > CHANGE_MAX_COUNT) this.#changes.shift();
   }
 
+  /** For nodes that have got other paths. Listings go on without their pages. */
+  dropPages(): void {
+    this.#pages.clear();
+  }
+
   /** How much longer the kernel may use an entry. */
   entryValidMs({ node, isLoaded }: Entry, stamp: Stamp): number {
     return this.#validMs(node.path, node.isDirectory ? 'directory' : isLoaded, stamp);
@@ -206,8 +211,9 @@ export class Tree {
   async #isDirectory(parent: Node, path: string): Promise<boolean> {
     const { client } = this.#options;
     try {
-      const { files, directories, next } = await client.children({ path, limit: 2 });
-      if (files.length + directories.length > 0 || next !== undefined) return true;
+      const { files, directories, hasMarker, next } = await client.children({ path, limit: 2 });
+      if (hasMarker === true || files.length + directories.length > 0 || next !== undefined)
+        return true;
     } catch (thrown) {
       const error = toRingloadError(thrown);
       if (MISSING.includes(error.code)) return false;
@@ -216,7 +222,8 @@ export class Tree {
       if (await hasCachedBelow(this.#options.client, path)) return true;
       throw error;
     }
-    // An empty directory shows only in its parent. A dot is the last character before a slash.
+    // Without a marker, an empty directory shows only in its parent.
+    // A dot is the last character before a slash.
     const beside = { path: parent.path, after: `${path}.\u{10ffff}`, limit: 1 };
     return client.children(beside).then(
       ({ directories }) => directories.includes(path),

@@ -8,6 +8,7 @@ import type { FileRecord } from '../cache/file-catalog.ts';
 import type { ClusterEvent } from '../cluster/cluster-events.ts';
 import type { JobRef } from '../cluster/job-record.ts';
 import type { MountRecord } from '../cluster/mount-record.ts';
+import type { Rename } from '../cluster/renames.ts';
 import type { FileService } from '../files/door.ts';
 import type { JobState, JobStatus } from '../job/report/job-status.ts';
 import type { LoadPlan } from '../job/report/load-plan.ts';
@@ -19,6 +20,7 @@ import type { VerifyEvent } from '../verify/report.ts';
 import type { PlaceOffer } from '../wire/places.ts';
 import type { ScheduleService, SetupService } from './setup-services.ts';
 import type * as schemas from './schemas/cluster.ts';
+import type { renamed } from './schemas/files.ts';
 import type { ValueOf } from './schemas/json-schema.ts';
 import type { SnapshotService } from './snapshot-services.ts';
 import type { UsageService } from './usage-services.ts';
@@ -334,6 +336,13 @@ export interface WriteOutcome {
   readonly upload?: string;
 }
 
+/** The route checks the caller's rights. */
+export interface RenameService {
+  /** @throws unless the cluster can begin a rename now */
+  ready(): Promise<void>;
+  rename(rename: Rename): Promise<ValueOf<typeof renamed>>;
+}
+
 /** It checks the caller's rights itself, as for the S3 port. `from` is the client's address. */
 export type WriteService = (
   step: WriteStep,
@@ -342,6 +351,7 @@ export type WriteService = (
 
 export interface HttpServices {
   readonly write: WriteService;
+  readonly renames: RenameService;
   readonly jobs: JobService;
   readonly schedules: ScheduleService;
   readonly snapshots: SnapshotService;

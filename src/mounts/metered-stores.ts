@@ -91,7 +91,8 @@ function meterWriter(writer: StoreWriter, time: Time): StoreWriter {
   return overriding(writer, (inner) => ({
     copy: (request, signal) => time('write', () => inner.copy(request, signal)),
     put: (request, signal) => time('write', () => inner.put(request, signal)),
-    delete: (path, signal) => time('delete', () => inner.delete(path, signal)),
+    delete: (...given) => time('delete', () => inner.delete(...given)),
+    renameDirectory: (...given) => time('write', () => inner.renameDirectory(...given)),
     uploads: writer.uploads && meterUploads(writer.uploads, time),
   }));
 }

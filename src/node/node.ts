@@ -31,6 +31,7 @@ import { openMountParts } from './parts/mount-parts.ts';
 import { forgetCluster } from '../member/io/identity.ts';
 import type { NodeOptions } from './node-options.ts';
 import { ReadLink } from '../files/read-link.ts';
+import { openRenameParts } from './parts/rename-parts.ts';
 import { openRepairParts } from './parts/repair-parts.ts';
 import { openNames } from './parts/name-parts.ts';
 import type { ReplicatedState } from '../member/replicated-state.ts';
@@ -120,8 +121,10 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     state: () => cluster.state.current,
     isOfSnapshot: isSpace,
   });
+  const renames = openRenameParts(wiring, order.writes);
   const jobs = openJobParts({
     ...wiring,
+    local: { ...local, stores: renames.stores },
     rooms,
     names,
     readers: {
@@ -158,6 +161,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     repair,
     written,
     order,
+    renames,
     snapshots,
   });
   order.tell({
@@ -178,7 +182,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     served,
     noteReads,
     readBook,
-    notices: order.writes,
+    notices: renames.notices,
   });
   s3.endpoint = s3Endpoint;
   late.write = write;

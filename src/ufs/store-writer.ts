@@ -98,8 +98,16 @@ export interface StoreWriter {
   put(request: PutRequest, signal: AbortSignal): Promise<WriteAnswer>;
   /** As `put`, with the bytes of another object. Absent if the store cannot copy by itself. */
   copy?(request: CopyRequest, signal: AbortSignal): Promise<WriteAnswer>;
-  /** Succeeds also if the object does not exist. */
-  delete(path: string, signal: AbortSignal): Promise<WriteAnswer>;
+  /**
+   * Succeeds also if the object does not exist.
+   * @param version a store that knows the condition refuses any other one with ufs_changed
+   */
+  delete(path: string, signal: AbortSignal, version?: string): Promise<WriteAnswer>;
+  /**
+   * Gives a directory the name of a missing or empty one, in one step. Absent, or false: its files have
+   * to be copied. @throws ufs_not_found if the source does not exist
+   */
+  renameDirectory?(source: string, target: string, signal: AbortSignal): Promise<boolean>;
   /** Absent if the store does not support multipart uploads. */
   readonly uploads?: UploadWriter;
 }

@@ -389,7 +389,6 @@ story(
 write('a', b'bytes'); os.mkdir('d'); write('d/a', b'a')
 fails(errno.ENOTSUP, os.truncate, 'a', 2); fails(errno.EEXIST, open, 'a', 'xb')
 fails(errno.EPERM, os.link, 'a', 'b'); fails(errno.EPERM, os.symlink, 'a', 'b'); fails(errno.EPERM, os.mkfifo, 'b')
-fails(errno.EXDEV, os.rename, 'd', 'e')
 for name in b'\\xff', 'a~ringload-0123456789abcdef': fails(errno.EINVAL, create, name)
 os.chmod('a', 0o600); os.utime('a', (1, 1)); same(os.stat('a').st_mode & 0o777, 0o644)
 same((stored('a'), stored('d/a')), (b'bytes', b'a'))

@@ -374,6 +374,10 @@ export function fakeServices(): FakeServices {
     },
     resolveLinks: (path) => Promise.resolve(path),
     write: () => Promise.resolve({}),
+    renames: {
+      ready: () => Promise.resolve(),
+      rename: () => Promise.resolve({ isDone: true, versions: [] }),
+    },
     health: {
       notReadyReasons: (purpose) => (purpose === 'reads' ? [] : services.notReady),
       warnings: () => [],

@@ -79,6 +79,11 @@ export class RingloadClient implements AsyncDisposable {
     run: (lost: readonly PeerId[]) =>
       this.#value(call('POST /v1/cluster/recovery', cluster.recoveryPlan, {}, { lost })),
   };
+  readonly renames = {
+    ready: () => this.#value(call('GET /v1/writes/rename', files.written, {})),
+    ask: (input: { id: string; source: string; path: string }) =>
+      this.#value(call('POST /v1/writes/rename', files.renamed, input)),
+  };
   readonly mounts = {
     list: (): Promise<MountList> => this.#value(call('GET /v1/mounts', cluster.mountList, {})),
     add: (body: MountRequest): Promise<MountAnswer> =>

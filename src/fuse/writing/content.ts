@@ -181,6 +181,13 @@ export class Content {
     this.#ahead = undefined;
   }
 
+  /** Its directory was renamed, so the version that it continues has another path, and maybe another ETag. */
+  follow(nodeOf: (node: Node) => Node, etagOf: (etag: string) => string): void {
+    this.dropParts();
+    this.#base &&= nodeOf(this.#base);
+    if (typeof this.#expected === 'object') this.#expected = { etag: etagOf(this.#expected.etag) };
+  }
+
   /** Frees its place in the spool. */
   async close(): Promise<void> {
     this.dropParts();

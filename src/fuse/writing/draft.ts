@@ -240,7 +240,7 @@ export class Draft implements Attributes {
 
   move(parentId: number, path: string): Promise<void> {
     const findStored = () => this.#owner.findStored(this);
-    return this.#alone(async () => {
+    return this.alone(async () => {
       if (this.#failure) throw this.#failure;
       await this.content.move(this.path, path, findStored, this.#isOutput);
       this.parentId = parentId;
@@ -252,7 +252,7 @@ export class Draft implements Attributes {
 
   /** @param remove deletes or replaces the object. No upload of this draft overtakes it */
   unlink(remove: () => Promise<void>): Promise<void> {
-    return this.#alone(async () => {
+    return this.alone(async () => {
       await remove();
       this.isUnlinked = true;
     });
@@ -335,7 +335,8 @@ export class Draft implements Attributes {
     });
   }
 
-  #alone(work: () => Promise<void>): Promise<void> {
+  /** No upload and no call overlaps the work. */
+  alone(work: () => Promise<void>): Promise<void> {
     return this.#changeStore(() => this.#calls.run(work));
   }
 

@@ -164,6 +164,36 @@ export class Drafts implements DraftOwner {
     }
   }
 
+  /**
+   * Gives the drafts below a directory its new path. None is stored or changed meanwhile.
+   * @param rename gives the nodes their new paths, and returns the ETag that a version has there
+   */
+  async moveBelow(from: string, to: string, rename: () => Promise<NewEtag>): Promise<void> {
+    const isBelow = (path: string): boolean => path.startsWith(`${from}/`);
+    const drafts = [...this.#held.values()].flatMap(({ draft }) =>
+      isBelow(draft.path) ? draft : [],
+    );
+    let work = async (): Promise<void> => {
+      const etagOf = await rename();
+      for (const draft of drafts) {
+        const path = to + draft.path.slice(from.length);
+        if (this.at(draft.path) === draft && this.#named.delete(draft.path))
+          this.#named.set(path, draft);
+        draft.path = path;
+        draft.content.follow(
+          ({ id }) => this.#parts.table.get(id),
+          (etag) => etagOf(path, etag),
+        );
+      }
+      for (const path of this.#uploads.keys()) if (isBelow(path)) this.#uploads.delete(path);
+    };
+    for (const draft of drafts) {
+      const inner = work;
+      work = () => draft.alone(inner);
+    }
+    await work();
+  }
+
   /** After the unmount: stores what is still due. */
   async settle(): Promise<void> {
     const closed = [...this.#named.values()].filter((draft) => !draft.hasWriters);
@@ -244,6 +274,7 @@ export class Drafts implements DraftOwner {
   }
 }
 
+export type NewEtag = (path: string, etag: string) => string;
 type Place = Pick<Node, 'parentId' | 'path'>;
 
 export function writes(flags: number): boolean {

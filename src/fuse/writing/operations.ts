@@ -13,6 +13,7 @@ import {
   statfsResponse,
   writeResponse,
 } from '../protocol.ts';
+import { DirectoryRenames } from './directory-renames.ts';
 import type { Caller, Draft } from './draft.ts';
 import { DRAFT_END_ID, DRAFT_FIRST_ID, Drafts } from './drafts.ts';
 import { type WritingParts, WrittenFolder } from './written-folder.ts';
@@ -27,6 +28,10 @@ const FATTR_SIZE = 1 << 3;
 /** The flag of a write that comes from a mapping. */
 const WRITE_CACHE = 1 << 0;
 const WRITE_HEAD_BYTES = 40;
+/** The operations that use the path of a node of the table. */
+const BY_PATH = (
+  ['LOOKUP', 'READDIRPLUS', 'READ', 'CREATE', 'MKDIR', 'RMDIR', 'UNLINK', 'RENAME'] as const
+).map((name) => OP[name]);
 
 export function startWriting(given: WritingParts): Writing {
   const settings = { ...given.settings };
@@ -39,7 +44,8 @@ export function startWriting(given: WritingParts): Writing {
       return operation(request, body);
     };
   const drafts = new Drafts(parts);
-  const folder = new WrittenFolder(parts, drafts);
+  const renames = new DirectoryRenames(parts, drafts);
+  const folder = new WrittenFolder(parts, drafts, renames);
   const reading = readingOperations({ ...parts, overlay: folder });
   const { spool } = parts;
   /** For requests that name an open file. The deadline is left to the requests to peers. */
@@ -126,6 +132,10 @@ export function startWriting(given: WritingParts): Writing {
     [OP.MKNOD]: refuse,
     [OP.STATFS]: (request) => request.respond(statfsResponse(spool.maxBytes, spool.usedBytes)),
   };
+  for (const opcode of BY_PATH) {
+    const operation = operations[opcode];
+    operations[opcode] = operation && renames.guard(operation);
+  }
   return { operations, settle: () => drafts.settle().then(() => parts.uploads.settle()) };
 }
 

@@ -10,18 +10,20 @@ import { constants } from 'node:fs';
 import { BoundedMap } from '../../base/bounded-map.ts';
 import { errorFields, toRingloadError } from '../../base/errors.ts';
 import type { RingloadClient } from '../../cli/client/client.ts';
+import { isAtOrBelow, PATH_MAX_BYTES } from '../../ufs/path.ts';
 import { ERRNO, type FuseRequest, Refusal } from '../channel.ts';
 import { shownName } from '../names.ts';
 import { directoryFacts, nameOf, type Node } from '../node-table.ts';
 import type { Found, Overlay, ReadingParts } from '../operations.ts';
 import { entryResponse, OPEN_FLAG, openResponse, readName, readU64, ROOT_ID } from '../protocol.ts';
+import { type DirectoryRenames, isResent } from './directory-renames.ts';
 import { Draft, type DraftParts } from './draft.ts';
 import { DRAFT_END_ID, type Drafts, writes } from './drafts.ts';
 import type { Uploads } from './uploads.ts';
 
 export interface WritingParts extends ReadingParts, DraftParts {
   readonly uploads: Uploads;
-  readonly client: Pick<RingloadClient, 'children'>;
+  readonly client: Pick<RingloadClient, 'children' | 'renames' | 'submit'>;
 }
 
 const REMEMBERED_MAX_COUNT = 65_536;
@@ -30,6 +32,7 @@ const PAGE_COUNT = 100;
 export class WrittenFolder implements Overlay {
   readonly #parts: WritingParts;
   readonly #drafts: Drafts;
+  readonly #renames: DirectoryRenames;
   /** By path. */
   readonly #directories = new BoundedMap<string, Node>(REMEMBERED_MAX_COUNT);
   /** Some stores list a directory for a while after its removal. */
@@ -37,7 +40,8 @@ export class WrittenFolder implements Overlay {
   /** Nodes that the kernel has moved to another name. They stand for the old path. */
   readonly #renamed = new BoundedMap<number, true>(REMEMBERED_MAX_COUNT);
 
-  constructor(parts: WritingParts, drafts: Drafts) {
+  constructor(parts: WritingParts, drafts: Drafts, renames: DirectoryRenames) {
+    this.#renames = renames;
     this.#parts = parts;
     this.#drafts = drafts;
     for (const node of parts.table.kept) this.#directories.set(node.path, node);
@@ -82,7 +86,7 @@ export class WrittenFolder implements Overlay {
     const { table, settings } = this.#parts;
     const flags = body.readUInt32LE(0);
     const parent = table.get(request.nodeId);
-    const path = `${parent.path}/${newName(body, 16)}`;
+    const path = newPath(parent, body, 16);
     if (this.#drafts.at(path)) {
       const isExclusive = (flags & constants.O_EXCL) !== 0;
       throw isExclusive ? new Refusal(ERRNO.EEXIST) : this.#drafts.reopen(request, flags);
@@ -96,7 +100,8 @@ export class WrittenFolder implements Overlay {
   async makeDirectory(request: FuseRequest, body: Buffer): Promise<void> {
     const { table, settings, uploads, logger } = this.#parts;
     const parent = table.get(request.nodeId);
-    const path = `${parent.path}/${newName(body, 8)}`;
+    const path = newPath(parent, body, 8);
+    checkLength(`${path}/`);
     const node = table.intern(directoryFacts(parent.id, path, false, parent.mtimeMs));
     table.flush();
     request.deadlineMs = Infinity;
@@ -121,9 +126,7 @@ export class WrittenFolder implements Overlay {
     if (!node) throw new Refusal(ERRNO.ENOENT);
     if (!node.isDirectory) throw new Refusal(ERRNO.ENOTDIR);
     const isUsed =
-      this.#directoriesIn(node).length > 0 ||
-      this.#drafts.pathsIn(node, Infinity).size > 0 ||
-      (stored !== undefined && (await this.#hasEntries(node)));
+      this.#hasOwnEntries(node) || (stored !== undefined && (await this.#hasEntries(node)));
     if (isUsed) throw new Refusal(ERRNO.ENOTEMPTY);
     await this.#change(request, [node.path], async () => {
       if (stored) await uploads.delete(`${node.path}/`);
@@ -150,14 +153,22 @@ export class WrittenFolder implements Overlay {
     const parent = table.get(request.nodeId);
     const name = readName(body, 8);
     const parentId = readU64(body, 0);
-    const path = `${table.get(parentId).path}/${newName(body, body.indexOf(0, 8) + 1)}`;
+    const path = newPath(table.get(parentId), body, body.indexOf(0, 8) + 1);
+    // The store may have the directory under its new name already.
+    const facts = directoryFacts(parent.id, `${parent.path}/${name}`, false, 0);
+    const begun = isResent(request) ? table.find(facts) : undefined;
+    if (begun) {
+      const renaming = this.#renameDirectory(request, begun, { parentId, path });
+      if (await renaming.then(() => true, unlessMissing)) return;
+    }
     const source = await this.#existing(request, parent, name);
     if (source.path === path) {
       request.respond();
       return;
     }
-    // `mv` and `shutil.move` then copy file by file.
-    if (source.isDirectory) throw new Refusal(ERRNO.EXDEV);
+    if (!(source instanceof Draft) && source.isDirectory) {
+      return this.#renameDirectory(request, source, { parentId, path });
+    }
     if (!path.startsWith(`${parent.path}/`)) this.#keep(parent);
     await this.#change(request, [source.path, path], async () => {
       if (source instanceof Draft) return this.#drafts.move(source, { parentId, path });
@@ -169,6 +180,36 @@ export class WrittenFolder implements Overlay {
       }
       this.#renamed.set(source.id, true);
     });
+  }
+
+  async #renameDirectory(request: FuseRequest, source: Node, to: Pick<Node, 'parentId' | 'path'>) {
+    const { table } = this.#parts;
+    checkLength(`${to.path}/`);
+    const replaced = table.find(directoryFacts(to.parentId, to.path, false, 0));
+    if (replaced && this.#hasOwnEntries(replaced)) throw new Refusal(ERRNO.ENOTEMPTY);
+    const onMoved = (): void => {
+      const moved: number[] = [];
+      for (const [path, node] of [...this.#directories]) {
+        if (path !== to.path && !isAtOrBelow(source.path, path)) continue;
+        this.#directories.delete(path);
+        if (path === to.path) table.setKept(node, false);
+        else moved.push(node.id);
+      }
+      for (const id of moved) this.#keep(table.get(id));
+      this.#removed.delete(to.path);
+      this.#removed.set(source.path, true);
+      if (to.parentId !== source.parentId) this.#keep(table.get(source.parentId));
+    };
+    const isOwn = this.#directories.has(source.path) || this.#hasOwnEntries(source);
+    await this.#change(request, [source.path, to.path], () =>
+      this.#renames.rename(request, source, to, isOwn, onMoved),
+    );
+  }
+
+  /** Whether it has names that the store may lack. */
+  #hasOwnEntries(directory: Node): boolean {
+    const hasFiles = this.#drafts.pathsIn(directory, Infinity).size > 0;
+    return hasFiles || this.#directoriesIn(directory).length > 0;
   }
 
   #find({ pid, deadlineMs }: FuseRequest, parent: Node, name: string) {
@@ -204,8 +245,9 @@ export class WrittenFolder implements Overlay {
     const { client } = this.#parts;
     const { files, next } = await client.children({ path, limit: 1, recursive: true });
     if (files.length > 0 || next !== undefined) return true;
-    const { directories } = await client.children({ path, limit: PAGE_COUNT });
-    return directories.some((each) => !this.#removed.has(each));
+    // SeaweedFS ends a listing of one key after the marker of the directory.
+    const level = await client.children({ path, limit: PAGE_COUNT });
+    return level.files.length > 0 || level.directories.some((each) => !this.#removed.has(each));
   }
 
   #directoriesIn({ id }: Node): Node[] {
@@ -223,9 +265,19 @@ export class WrittenFolder implements Overlay {
 }
 
 /** Refuses a name that is no text, or would be listed under another name. */
-function newName(body: Buffer, at: number): string {
+function newPath(parent: Node, body: Buffer, at: number): string {
   const name = readName(body, at);
   const isText = body.subarray(at, body.indexOf(0, at)).equals(Buffer.from(name));
-  if (isText && shownName(name) === name) return name;
-  throw new Refusal(ERRNO.EINVAL);
+  if (!isText || shownName(name) !== name) throw new Refusal(ERRNO.EINVAL);
+  return checkLength(`${parent.path}/${name}`);
+}
+
+function checkLength(path: string): string {
+  if (Buffer.byteLength(path) <= PATH_MAX_BYTES) return path;
+  throw new Refusal(ERRNO.ENAMETOOLONG);
+}
+
+function unlessMissing(thrown: unknown): false {
+  if (thrown instanceof Refusal && thrown.errno === ERRNO.ENOENT) return false;
+  throw thrown;
 }

@@ -1,12 +1,14 @@
 /** Routes that write objects. They are the writes of the S3 port, for a caller with a token. */
 import * as z from 'zod';
+import { LinkRights } from '../../access/link-rights.ts';
+import type { Principal } from '../../access/principal.ts';
 import { RingloadError } from '../../base/errors.ts';
-import { checkFilePath } from '../../job/spec/canonical-path.ts';
+import { canonicalRoot, checkFilePath } from '../../job/spec/canonical-path.ts';
 import { requirePath } from '../access/use.ts';
 import type { HttpContext, HttpDeps } from '../context.ts';
 import { senderOf } from '../doors/send.ts';
 import { fields, json, route, whole, type Route } from '../route.ts';
-import { written } from '../schemas/files.ts';
+import { renamed, written } from '../schemas/files.ts';
 import { listOf, named, text } from '../schemas/json-schema.ts';
 import type { WriteOutcome, WriteStep } from '../services.ts';
 
@@ -14,6 +16,7 @@ const PART_MAX_NUMBER = 10_000;
 
 const file = z.string().transform((typed) => checkFilePath(typed));
 const path = file.describe('a file on a mount with `writes=through`');
+const directory = file.transform((typed) => canonicalRoot(typed));
 const upload = z.string().min(1, 'must not be empty').describe('the id of an upload in parts');
 const part = whole(`must be between 1 and ${PART_MAX_NUMBER}`, 1, PART_MAX_NUMBER);
 const ofPart = {
@@ -85,6 +88,36 @@ export const WRITE_ROUTES = [
       write(call, { kind: 'complete', path, upload, etags, conditions: conditionsOf(call.ctx) }),
   }),
 
+  route('GET /v1/writes/rename', {
+    role: 'load',
+    summary: 'Check that the cluster has the quorum and the version to rename a directory',
+    output: { 200: json(written, 'it has') },
+    run: (_, { deps }) => deps.services.renames.ready().then(() => ({})),
+  }),
+
+  route('POST /v1/writes/rename', {
+    role: 'load',
+    summary: 'Rename a directory within its mount. Repeat the request until it is done',
+    input: {
+      path: directory.describe('the new name: missing, or an empty directory'),
+      source: directory.describe('the directory'),
+      id: z
+        .string()
+        .regex(/^[!-~]{1,64}$/, 'must be 1 to 64 visible characters of ASCII')
+        .describe('new for each rename, and the same in its repetitions'),
+    },
+    output: { 200: json(renamed, 'the rename has not failed') },
+    run: async ({ path: target, source, id }, call) => {
+      const { services } = call.deps;
+      const links = new LinkRights(callerOf(call.ctx), services.resolveLinks);
+      for (const path of [source, target]) {
+        await write(call, { kind: 'check', path });
+        await links.require({ path });
+      }
+      return services.renames.rename({ id, source, target });
+    },
+  }),
+
   route('DELETE /v1/writes', {
     role: 'load',
     summary: 'Delete an object from the under store, or abort an upload',
@@ -98,12 +131,16 @@ function conditionsOf({ req: { headers } }: HttpContext) {
   return { 'if-match': headers['if-match'], 'if-none-match': headers['if-none-match'] };
 }
 
+function callerOf({ state: { caller } }: HttpContext): Principal {
+  if (caller) return caller;
+  throw new RingloadError('unauthenticated', 'a write needs a token');
+}
+
 function write(
   { ctx, deps }: { readonly ctx: HttpContext; readonly deps: HttpDeps },
   step: WriteStep,
 ): Promise<WriteOutcome> {
-  const { caller } = ctx.state;
-  if (!caller) throw new RingloadError('unauthenticated', 'a write needs a token');
+  const caller = callerOf(ctx);
   requirePath({ caller }, step.path);
   if (step.kind === 'copy') requirePath({ caller }, step.source);
   return deps.services.write(step, { caller, from: ctx.req.socket.remoteAddress ?? '' });

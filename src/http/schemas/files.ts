@@ -66,12 +66,21 @@ export const fileList = named('FileList', {
 export const children = named('Children', {
   directories: listOf(path),
   files: listOf(object({ path, ...counts('sizeBytes', 'mtimeMs'), version: text })),
+  hasMarker: optional(flag, 'the store has an object with the name of the directory and a slash'),
   next: optional(text),
 });
 
 export const written = named('Written', {
   etag: optional(text, 'of the object or part'),
   upload: optional(text, 'the id of a new upload'),
+});
+
+export const renamed = named('Renamed', {
+  isDone: described(flag, 'false: it goes on, and the same request tells its outcome'),
+  versions: listOf(
+    object({ path, version: text, etag: text }),
+    'files whose copy has another ETag, each with the version of its source; may be incomplete',
+  ),
 });
 
 export const placement = named('Placement', {

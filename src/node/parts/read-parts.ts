@@ -20,6 +20,7 @@ import type { ReplicatedState } from '../../member/replicated-state.ts';
 import type { LiveMounts } from '../../mounts/live-mounts.ts';
 import type { ChangeParts } from './change-parts.ts';
 import type { Wiring } from './cluster-parts.ts';
+import type { RenameParts } from './rename-parts.ts';
 import { BROWSE, OPEN } from './store-calls.ts';
 import { SnapshotReader, type SnapshotParts } from '../../snapshots/snapshot-reader.ts';
 import type { ReadBook } from '../../cached/usage/read-book.ts';
@@ -34,6 +35,7 @@ interface Context extends Wiring {
   readonly names: KnownNames;
   readonly written: WrittenPaths;
   readonly order: ChangeParts;
+  readonly renames: RenameParts;
   readonly snapshots: SnapshotParts;
 }
 
@@ -172,6 +174,7 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
   const files: FileReader = new SnapshotReader(
     {
       names,
+      renames: context.renames.gate,
       inThread: browseInThread(local.storeThread),
       onFound: (found, learned) => {
         served.found(found, learned);

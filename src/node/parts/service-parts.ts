@@ -42,6 +42,7 @@ import { EventBook } from '../../services/event-book.ts';
 import { NodeHistoryService } from '../../services/history-service.ts';
 import { NodeMountService } from '../../mounts/mount-service.ts';
 import { RetentionKeeper } from '../../cached/retention-keeper.ts';
+import type { RenameParts } from './rename-parts.ts';
 import type { RepairParts } from './repair-parts.ts';
 import { ownNames } from '../ports/listen.ts';
 import type { ReadLink } from '../../files/read-link.ts';
@@ -77,6 +78,7 @@ interface Context extends Wiring {
   readonly troubles: () => readonly string[];
   readonly written: WrittenPaths;
   readonly order: ChangeParts;
+  readonly renames: RenameParts;
   readonly snapshots: OpenSnapshotParts;
   readonly write: HttpServices['write'];
 }
@@ -222,6 +224,7 @@ export function openServices(context: Context): Services {
     }),
     write: context.write,
     offerPlaces: () => local.localSocket && offerOf(local.localSocket),
+    renames: context.renames.renamer,
     pathOfBucket: pathsOf(local.stores).pathOf,
     resolveLinks: linkResolver(local.stores, local.clock),
     health,

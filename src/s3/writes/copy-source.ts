@@ -12,6 +12,7 @@ import type { Clock } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import type { ByteRange } from '../../base/http/byte-range.ts';
 import type { Field, HeaderMap } from '../../base/http/header-map.ts';
+import { AMBIGUOUS_KEY, unlessUnable } from '../../ufs/copy-object.ts';
 import type { CopiedRange, PutRequest, StoreWriter, WriteAnswer } from '../../ufs/store-writer.ts';
 import type { UfsObject, UnderStore, UnderStores } from '../../ufs/under-store.ts';
 import { principalOf, type Call } from '../authenticator.ts';
@@ -27,8 +28,6 @@ export const COPY_SOURCE = 'x-amz-copy-source';
 export const OBJECT_MAX_BYTES = 5 * 1024 ** 3;
 /** If a client disconnects, its body fails; a request with a whole body is completed. */
 export const NEVER_ABORTS = new AbortController().signal;
-/** A store may normalise such a key in the header of a copy, and then copy another object. */
-const AMBIGUOUS_KEY = /(?:^|\/)\.{0,2}\/|(?:^|\/)\.{1,2}$/;
 
 /** The two ways to write one copy. */
 interface CopyWays {
@@ -109,10 +108,7 @@ export class CopySource {
   async #inStore(ways: CopyWays): Promise<WriteAnswer | undefined> {
     if (this.#store.writer !== ways.writer || AMBIGUOUS_KEY.test(this.#key)) return undefined;
     const { path, version } = this.object;
-    return ways.inStore({ path, version, range: this.#range })?.catch((thrown: unknown) => {
-      if (toRingloadError(thrown).details['status'] === 501) return undefined;
-      throw thrown;
-    });
+    return ways.inStore({ path, version, range: this.#range })?.catch(unlessUnable);
   }
 
   #body(): Pick<PutRequest, 'body' | 'sizeBytes'> {

@@ -1,5 +1,6 @@
 /** Selects the header fields of a write that are passed on to the under store. */
 import { HeaderMap, type Field } from '../../base/http/header-map.ts';
+import { METADATA } from '../../ufs/copy-object.ts';
 import type { UfsObject } from '../../ufs/under-store.ts';
 import { S3Error } from '../s3-error.ts';
 
@@ -26,9 +27,6 @@ const PREFIXES = [
  */
 const REFUSED =
   /^x-amz-(?:(?:copy-source-)?server-side-encryption-customer-.*|write-offset-bytes)$/;
-/** What a copy takes from its source, unless the client replaces it. */
-const METADATA =
-  /^(?:cache-control|content-(?:disposition|encoding|language|type)|expires|x-amz-meta-.*)$/;
 /** Headers that change an object which is copied onto itself. */
 const CHANGES = /^x-amz-(?:storage-class|website-redirect-location|server-side-encryption.*)$/;
 const DEFAULT_TYPE = 'binary/octet-stream';

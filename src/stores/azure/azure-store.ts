@@ -16,6 +16,7 @@ import { badListing, firstFilled, type StorePage } from '../kit/listing-order.ts
 import { factsIn, queryOf, sumOf, type Headers } from '../kit/protocol.ts';
 import { hasPageType, WEB_PAGE } from '../kit/web-pages.ts';
 import { childOf, textIn, xmlOf } from '../kit/xml.ts';
+import { isDirectory } from './directories.ts';
 import { Identity } from './identity.ts';
 import type { AzureMount } from './kind.ts';
 import { attributesOf, BlobProtocol, nameFault, STORAGE_CLASSES } from './protocol.ts';
@@ -36,7 +37,15 @@ export class AzureStore extends KeyStore {
     const protocol = new BlobProtocol(new Identity(mount, dependencies));
     super(mount, dependencies, protocol);
     this.#protocol = protocol;
-    if (mount.writes === 'through') this.writer = new BlobWriter(this, protocol);
+    if (mount.writes !== 'through') return;
+    this.writer = new BlobWriter(this, protocol, async (signal) => {
+      if (this.#isHierarchical === undefined) await this.#probeKind(`${mount.path}/`, signal);
+      if (this.#isHierarchical !== undefined) return this.#isHierarchical;
+      // The mount is empty.
+      const request = protocol.to(mount.path, 'HEAD', {}, '?restype=account&comp=properties');
+      const { headers } = await this.document('ask for the kind of account', request, signal);
+      return headers['x-ms-is-hns-enabled'] === 'true';
+    });
   }
 
   async stat(path: string, signal: AbortSignal): Promise<UfsObject> {
@@ -46,10 +55,7 @@ export class AzureStore extends KeyStore {
     return this.document(`stat ${path}`, this.#protocol.to(path, 'HEAD'), signal, ({ headers }) => {
       checkSender(headers, path);
       const facts = factsIn(headers, path);
-      const isDirectory =
-        headers['x-ms-resource-type'] === 'directory' ||
-        (facts.sizeBytes === 0 && headers['x-ms-meta-hdi_isfolder']?.toLowerCase() === 'true');
-      if (isDirectory || path.includes(UNFINISHED)) {
+      if (isDirectory(headers) || path.includes(UNFINISHED)) {
         throw new RingloadError('ufs_not_found', `cannot stat ${path}: it is no file`);
       }
       const version = versionOf(headers['etag'], path);
@@ -65,7 +71,7 @@ export class AzureStore extends KeyStore {
   protected async page(query: KeyQuery, signal: AbortSignal): Promise<StorePage<KeyEntry>> {
     const { prefix, limit, delimiter, start, token } = query;
     if (start !== undefined && this.#isHierarchical === undefined) {
-      await firstFilled(prefix, (marker) => this.page({ prefix, limit: 1, token: marker }, signal));
+      await this.#probeKind(prefix, signal);
     }
     const container = prefix.split('/', 4).join('/');
     const keyOf = (path = ''): string | undefined => path.slice(container.length + 1) || undefined;
@@ -93,6 +99,10 @@ export class AzureStore extends KeyStore {
       if (isEmpty) return { entries: [], isLast: true, token: undefined };
       throw thrown;
     }
+  }
+
+  async #probeKind(prefix: string, signal: AbortSignal): Promise<void> {
+    await firstFilled(prefix, (marker) => this.page({ prefix, limit: 1, token: marker }, signal));
   }
 
   /** A hierarchical namespace refuses a prefix that leads through a file. */

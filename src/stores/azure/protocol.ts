@@ -29,7 +29,9 @@ export const STORAGE_CLASSES = new Map([
 export class BlobProtocol implements StoreProtocol {
   readonly identity: Identity;
   readonly dialect: StoreDialect;
-  readonly origins: readonly [string];
+  readonly origins: readonly [string, string];
+  /** The origin of the Data Lake API. */
+  readonly dataLake: string;
   readonly sumHeaders = { 'content-md5': 'md5' } as const;
   readonly isDeletedAsChanged = true;
   readonly #basePath: string;
@@ -38,7 +40,8 @@ export class BlobProtocol implements StoreProtocol {
     const { origin, pathname } = new URL(identity.endpoint);
     this.identity = identity;
     this.dialect = dialectOf(identity.name, pathname === '/' && !origin.includes('.blob.'));
-    this.origins = [origin];
+    this.dataLake = origin.replace('.blob.', '.dfs.');
+    this.origins = [origin, this.dataLake];
     this.#basePath = pathname.replace(/\/$/, '');
   }
 
@@ -168,6 +171,9 @@ function dialectOf(identity: string, mayLackAccount: boolean): StoreDialect {
       BlobArchived: forbidden('the blob is archived and must be rehydrated first'),
       BlobBeingRehydrated: forbidden('the blob is archived, and its rehydration has not ended'),
       LeaseIdMissing: forbidden('another client has a lease on the blob'),
+      SnapshotsPresent: forbidden(
+        'the blob has snapshots, which Ringload never deletes: delete them in Azure first',
+      ),
       BlobAlreadyExists: CHANGED,
       InvalidMetadata: INVALID,
       InvalidUri: INVALID,

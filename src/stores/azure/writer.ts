@@ -7,7 +7,7 @@
  * random number. The part's ETag is the end of that id. So any peer can list and commit the parts.
  */
 import { createHash, randomBytes } from 'node:crypto';
-import { RingloadError } from '../../base/errors.ts';
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { CompleteRequest, CopiedRange, CopyRequest } from '../../ufs/store-writer.ts';
 import type { PartCopyRequest, PartPage, PartRequest, PutRequest } from '../../ufs/store-writer.ts';
 import type { StoreWriter, UploadTarget, UploadWriter } from '../../ufs/store-writer.ts';
@@ -17,6 +17,7 @@ import { mtimeMsIn, queryOf, type Headers } from '../kit/protocol.ts';
 import { checkJoinedSize, contentOf, keepsAttributes, refusedWrite } from '../kit/writes.ts';
 import { withContent, writtenAs, type Content } from '../kit/writes.ts';
 import { childOf, childrenOf, textIn, xmlOf } from '../kit/xml.ts';
+import { isDirectory, renameDirectory } from './directories.ts';
 import { etagOf, metadataName, nameOf, STORAGE_CLASSES } from './protocol.ts';
 import { UNFINISHED, versionOf, type BlobProtocol } from './protocol.ts';
 
@@ -25,20 +26,29 @@ const PROPERTY = /^(?:cache-control|content-(?:disposition|encoding|language|typ
 /** Azure refuses a block without bytes, so such a part is only this ETag. */
 const EMPTY_PART = '"0-1"';
 
+/** Whether the account has a hierarchical namespace. */
+type AsksKind = (signal: AbortSignal) => Promise<boolean>;
+
 export class BlobWriter implements StoreWriter, UploadWriter {
   readonly uploads: UploadWriter = this;
   readonly #store: HttpStore;
   readonly #protocol: BlobProtocol;
+  readonly #isHierarchical: AsksKind;
   #partMs = 0;
 
-  constructor(store: HttpStore, protocol: BlobProtocol) {
+  constructor(store: HttpStore, protocol: BlobProtocol, isHierarchical: AsksKind) {
+    this.#isHierarchical = isHierarchical;
     this.#store = store;
     this.#protocol = protocol;
   }
 
   async put(request: PutRequest, signal: AbortSignal): Promise<WriteAnswer> {
     const { path, fields } = request;
-    const sent = this.#put(writable(path), { ...BLOCK_BLOB, ...headersOf(fields) }, request);
+    const isMarker = path.endsWith('/') && request.sizeBytes === 0;
+    // An identity may have the right to write, and not to list.
+    const isEntry = isMarker && (await this.#isHierarchical(signal).catch(() => false));
+    const kind = { ...BLOCK_BLOB, ...(isEntry && { 'x-ms-meta-hdi_isfolder': 'true' }) };
+    const sent = this.#put(writable(path), { ...kind, ...headersOf(fields) }, request);
     return written(path, await this.#store.upload(`write ${path}`, sent, signal));
   }
 
@@ -50,9 +60,29 @@ export class BlobWriter implements StoreWriter, UploadWriter {
     return written(path, await this.#copy(source, writable(path), headers, '', signal));
   }
 
-  async delete(path: string, signal: AbortSignal): Promise<WriteAnswer> {
-    await this.#delete(writable(path), signal);
+  async delete(path: string, signal: AbortSignal, version?: string): Promise<WriteAnswer> {
+    try {
+      await this.#delete(writable(path), signal, version && etagOf(version));
+    } catch (thrown) {
+      const { s3Code } = toRingloadError(thrown).details;
+      if (s3Code !== 'InvalidUri' || !path.endsWith('/')) throw thrown;
+      // A hierarchical namespace knows a directory by a name that a file could have too.
+      const name = path.slice(0, -1);
+      const head = this.#protocol.to(name, 'HEAD');
+      const found = await this.#store.document(`stat ${name}`, head, signal).catch(unlessMissing);
+      const { headers = {} } = found ?? {};
+      if (isDirectory(headers)) await this.#delete(name, signal, headers['etag']);
+    }
     return { fields: [] };
+  }
+
+  async renameDirectory(source: string, target: string, signal: AbortSignal): Promise<boolean> {
+    if (!(await this.#isHierarchical(signal))) return false;
+    // After an earlier attempt the source is gone, and the target has to stay even if it is empty.
+    const head = this.#protocol.to(source, 'HEAD');
+    await this.#store.document(`stat ${source}`, head, signal);
+    await this.delete(`${target}/`, signal);
+    return renameDirectory(this.#store, this.#protocol, [source, writable(target)], signal);
   }
 
   async create(path: string, fields: readonly WriteField[], signal: AbortSignal): Promise<string> {
@@ -196,8 +226,8 @@ export class BlobWriter implements StoreWriter, UploadWriter {
     }
   }
 
-  async #delete(path: string, signal: AbortSignal): Promise<void> {
-    const request = this.#protocol.to(path, 'DELETE');
+  async #delete(path: string, signal: AbortSignal, etag?: string): Promise<void> {
+    const request = this.#protocol.to(path, 'DELETE', etag ? { 'if-match': etag } : {});
     await this.#store.document(`delete ${path}`, request, signal).catch(unlessMissing);
   }
 

@@ -9,7 +9,7 @@
  */
 import { createHash } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';
-import { lstat, mkdir, open, rmdir, unlink, type FileHandle } from 'node:fs/promises';
+import { lstat, mkdir, open, rename, rmdir, unlink, type FileHandle } from 'node:fs/promises';
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -83,6 +83,28 @@ export class FileWriter implements StoreWriter {
         });
       await sync(place.directory);
       return { fields: [] };
+    });
+  }
+
+  renameDirectory(source: string, target: string, signal: AbortSignal): Promise<boolean> {
+    return this.#run(`rename ${source}`, signal, async (scope) => {
+      const from = await this.#find(source, scope, true);
+      if (!from) {
+        if ((await this.#folder.resolve(source, scope)) !== source) throw throughLink(source);
+        throw new RingloadError('ufs_not_found', `the directory ${source} does not exist`);
+      }
+      const to = await this.#placeFor(target, scope);
+      const locationOf = ({ directory, name }: Target) => bytesOf(`${directory}/${name}`);
+      try {
+        await scope.race(rename(locationOf(from), locationOf(to)));
+      } catch (thrown) {
+        if ((thrown as NodeJS.ErrnoException).code !== 'EXDEV') throw thrown;
+        // Copies would follow symbolic links, and a delete here knows no version.
+        const message = `cannot rename ${source}: ${target} is on another file system`;
+        throw new RingloadError('method_not_allowed', message);
+      }
+      for (const directory of new Set([to.directory, from.directory])) await sync(directory);
+      return true;
     });
   }
 

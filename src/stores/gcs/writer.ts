@@ -83,8 +83,9 @@ export class GcsWriter extends XmlUploads<Store> implements StoreWriter {
     }
   }
 
-  async delete(path: string, signal: AbortSignal): Promise<WriteAnswer> {
-    const request = { ...this.store.protocol.json(resourceAt(path), {}), method: 'DELETE' };
+  async delete(path: string, signal: AbortSignal, version?: string): Promise<WriteAnswer> {
+    const condition = conditionOf(path, version === undefined ? [] : [['if-match', version]]);
+    const request = { ...this.store.protocol.json(resourceAt(path), condition), method: 'DELETE' };
     await this.store.document(`delete ${path}`, request, signal).catch(unlessMissing);
     return { fields: [] };
   }

@@ -29,8 +29,9 @@ export class S3Writer extends XmlUploads<HttpStore> implements StoreWriter {
     return this.#copy(`copy ${source.path} to part ${partNumber} of ${path}`, request, signal);
   }
 
-  async delete(path: string, signal: AbortSignal): Promise<WriteAnswer> {
-    const request = { ...this.to(path, '', []), method: 'DELETE' };
+  async delete(path: string, signal: AbortSignal, version?: string): Promise<WriteAnswer> {
+    const condition = version === undefined ? [] : Object.entries(conditionHeader(version));
+    const request = { ...this.to(path, '', condition), method: 'DELETE' };
     return this.store.document(`delete ${path}`, request, signal, passedOn);
   }
 

@@ -162,6 +162,10 @@ export class World {
       plans: this.plans,
       resolveLinks: (path) => Promise.resolve(path),
       write: () => Promise.resolve({}),
+      renames: {
+        ready: () => Promise.resolve(),
+        rename: () => Promise.resolve({ isDone: true, versions: [] }),
+      },
       waits: new FakeWaits(() => this.jobs),
       cluster: {
         view: async () => answer(() => this.#view()),

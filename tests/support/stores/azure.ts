@@ -2,7 +2,8 @@
  * A fake of Azure Blob Storage with one container, after Azure's REST reference: opaque markers,
  * `startFrom`, encoded names, bare ETags in listings, Content-MD5, blocks, copies from URLs, shared keys,
  * SAS and tokens. With a hierarchical namespace `/` sorts lowest, directories are entries, and a prefix
- * must not lead through a file.
+ * must not lead through a file. There a directory is deleted by its name without a slash, and renamed by
+ * the Data Lake API, which the fake has at the same endpoint.
  */
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
@@ -43,6 +44,7 @@ const SIGNED = ['content-encoding', 'content-language', 'content-length', 'conte
   ['content-type', 'date', 'if-modified-since', 'if-match', 'if-none-match'],
   ['if-unmodified-since', 'range'],
 );
+const DIRECTORY = { 'x-ms-meta-hdi_isfolder': 'true' };
 const NOT_IN_XML = /[\x00-\x08\x0b-\x1f\ufffe\uffff]/;
 const refuse = (status: number, code: string, headers?: Fields): Reply => ({
   status,
@@ -77,6 +79,8 @@ export class FakeAzure implements StoreServer {
   /** Sees each request, and may respond in the fake's place. */
   intercept: ((request: IncomingMessage) => Reply | undefined) | undefined;
   readonly blobs = new Map<string, Blob>();
+  /** The names of blobs that have snapshots. */
+  readonly snapshotted = new Set<string>();
   readonly #blocks = new Map<string, Map<string, Buffer>>();
   readonly #options: AzureOptions;
   readonly #port: number;
@@ -137,7 +141,7 @@ export class FakeAzure implements StoreServer {
   #store(name: string, bytes: Buffer, given: Fields, isDirectory = false): Blob {
     const parent = name.slice(0, Math.max(0, name.lastIndexOf('/')));
     if (this.#options.isHierarchical && parent !== '' && !this.blobs.has(parent)) {
-      this.#store(parent, Buffer.alloc(0), { 'x-ms-meta-hdi_isfolder': 'true' }, true);
+      this.#store(parent, Buffer.alloc(0), DIRECTORY, true);
     }
     const etag = `0x8DC${(++this.#writeCount).toString(16).toUpperCase().padStart(12, '0')}`;
     const headers = { 'content-type': 'application/octet-stream', ...given };
@@ -171,6 +175,18 @@ export class FakeAzure implements StoreServer {
     if (refused) return refused;
     if (path !== BASE && !path.startsWith(`${BASE}/`)) return refuse(404, 'ContainerNotFound');
     if (query.get('comp') === 'list') return this.#list(query);
+    if (query.get('restype') === 'account') {
+      const isEnabled = String(this.#options.isHierarchical === true);
+      return { status: 200, headers: { 'x-ms-is-hns-enabled': isEnabled } };
+    }
+    if (fields['x-ms-rename-source']) return this.#rename(name, fields);
+    if (this.#options.isHierarchical && name.endsWith('/')) {
+      if (method === 'DELETE') return refuse(400, 'InvalidUri');
+      if (body && fields['x-ms-meta-hdi_isfolder'] === 'true') {
+        const { etag } = this.#store(name.slice(0, -1), body, DIRECTORY, true);
+        return { status: 201, headers: { etag: `"${etag}"` } };
+      }
+    }
     if (body) return this.#write(name, query, fields, body);
     const blob = this.blobs.get(name);
     if (query.get('comp') === 'blocklist') {
@@ -187,9 +203,35 @@ export class FakeAzure implements StoreServer {
     if (blob.isDirectory && [...this.blobs.keys()].some((each) => each.startsWith(`${name}/`))) {
       return refuse(409, 'DirectoryIsNotEmpty');
     }
+    if ((fields['if-match'] ?? `"${blob.etag}"`) !== `"${blob.etag}"`) {
+      return refuse(412, 'ConditionNotMet');
+    }
+    if (this.snapshotted.has(name) && !fields['x-ms-delete-snapshots']) {
+      return refuse(409, 'SnapshotsPresent');
+    }
     this.blobs.delete(name);
     this.#sorted = undefined;
     return { status: 202 };
+  }
+
+  #rename(target: string, asked: Fields): Reply {
+    if (!this.#options.isHierarchical) return refuse(400, 'MissingRequiredHeader');
+    const url = `/${ACCOUNT}${asked['x-ms-rename-source']}`;
+    const refused = asked['authorization'] ? undefined : this.#refusal('DELETE', url, {});
+    if (refused) return refused;
+    const source = parts(url).name;
+    const parent = target.slice(0, Math.max(0, target.lastIndexOf('/')));
+    if (!this.blobs.has(source)) return refuse(404, 'SourcePathNotFound');
+    if (parent && !this.blobs.has(parent))
+      return refuse(404, 'RenameDestinationParentPathNotFound');
+    if (this.blobs.has(target)) return refuse(409, 'PathAlreadyExists');
+    for (const [name, blob] of [...this.blobs]) {
+      if (name !== source && !name.startsWith(`${source}/`)) continue;
+      this.blobs.delete(name);
+      this.blobs.set(target + name.slice(source.length), blob);
+    }
+    this.#sorted = undefined;
+    return { status: 201 };
   }
 
   #refusal(method: string, url: string, headers: Fields): Reply | undefined {

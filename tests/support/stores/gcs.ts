@@ -198,6 +198,8 @@ export class FakeGcs implements StoreServer {
     const { bytes, resource } = this.#find(key);
     if (request.method === 'GET') return json(resource);
     if (request.method === 'DELETE') {
+      if ((query.get('ifGenerationMatch') ?? resource.generation) !== resource.generation)
+        throw unmet();
       this.#remove(key);
       return [204, {}];
     }

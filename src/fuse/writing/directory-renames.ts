@@ -1,0 +1,162 @@
+/**
+ * Renames directories. The cluster changes the store, and finishes that whatever becomes of this daemon.
+ *
+ * The kernel keeps the nodes of the directory and of all below it: they are working directories and open
+ * files. So these nodes get the new path and keep their ids. Meanwhile no request uses them, and no file
+ * among them is stored: the rename waits for what is under way, and what comes later waits for the rename.
+ */
+import { createHash } from 'node:crypto';
+import { hostname } from 'node:os';
+import { type ErrorCode, errorFields, toRingloadError } from '../../base/errors.ts';
+import { entityTagOf } from '../../http/conditions.ts';
+import { isAtOrBelow } from '../../ufs/path.ts';
+import { ERRNO, type FuseRequest, type Operation, Refusal } from '../channel.ts';
+import type { Node } from '../node-table.ts';
+import { OP, readU64 } from '../protocol.ts';
+import { retried } from '../../cli/client/retried.ts';
+import { DRAFT_FIRST_ID, type Drafts, type NewEtag } from './drafts.ts';
+import type { WritingParts } from './written-folder.ts';
+
+type Place = Pick<Node, 'parentId' | 'path'>;
+type Versions = Awaited<ReturnType<WritingParts['client']['renames']['ask']>>['versions'];
+
+/** The kernel sets it in the number of a request that an earlier daemon has taken. */
+const RESENT = 1n << 63n;
+/** After EXDEV, `mv` and `shutil.move` copy file by file. `not_found`: the peer lacks the route. */
+const ERRNO_OF: Partial<Record<ErrorCode, number>> = {
+  not_found: ERRNO.EXDEV,
+  method_not_allowed: ERRNO.EXDEV,
+  payload_too_large: ERRNO.EXDEV,
+  conflict: ERRNO.ENOTEMPTY,
+  ufs_not_found: ERRNO.ENOENT,
+};
+
+export function isResent({ unique }: FuseRequest): boolean {
+  return (unique & RESENT) !== 0n;
+}
+
+export class DirectoryRenames {
+  readonly #parts: WritingParts;
+  readonly #drafts: Drafts;
+  /** The sources, each with the end of its rename. */
+  readonly #open = new Map<string, Promise<unknown>>();
+  /** Requests under way, each with the ids of its nodes. */
+  readonly #running = new Map<Promise<unknown>, readonly number[]>();
+
+  constructor(parts: WritingParts, drafts: Drafts) {
+    this.#parts = parts;
+    this.#drafts = drafts;
+  }
+
+  /** For an operation that uses the path of its node. */
+  guard(operation: Operation): Operation {
+    const guarded: Operation = (request, body) => {
+      const ids = [request.nodeId, ...(request.opcode === OP.RENAME ? [readU64(body, 0)] : [])];
+      for (const [source, ended] of this.#open) {
+        if (!this.#isIn(source, ids)) continue;
+        const kept = Buffer.from(body);
+        request.deadlineMs = Infinity;
+        return ended.then(() => {
+          request.deadlineMs = performance.now() + this.#parts.settings.timeoutMs;
+          return guarded(request, kept);
+        });
+      }
+      const running = operation(request, body);
+      if (!running) return;
+      this.#running.set(running, ids);
+      return running.finally(() => this.#running.delete(running));
+    };
+    return guarded;
+  }
+
+  /**
+   * @param isOwn the directory exists in this mount, whatever the store has
+   * @param onMoved is called when the nodes have their new paths, before any request sees them
+   */
+  async rename(request: FuseRequest, source: Node, to: Place, isOwn: boolean, onMoved: () => void) {
+    const from = source.path;
+    let end = (): void => undefined;
+    this.#open.set(from, new Promise<void>((resolve) => (end = resolve)));
+    try {
+      const running = [...this.#running].filter(([, ids]) => this.#isIn(from, ids));
+      await Promise.allSettled(running.map(([each]) => each));
+      await this.#drafts.moveBelow(from, to.path, async () => {
+        const versions = await this.#inStore(request, from, to.path, isOwn);
+        const renamed = this.#moveNodes(source, to, versions);
+        onMoved();
+        return renamed;
+      });
+    } finally {
+      this.#open.delete(from);
+      end();
+    }
+    this.#keepWritten(to.path);
+  }
+
+  async #inStore(request: FuseRequest, source: string, path: string, isOwn: boolean) {
+    const { client, uploads, settings, logger } = this.#parts;
+    const ask = { id: this.#idOf(request), source, path };
+    const refusal = (thrown: unknown, errno: number | undefined): unknown => {
+      if (errno === ERRNO.EXDEV) {
+        logger.warn('a directory cannot be renamed', { path: source, ...errorFields(thrown) });
+      }
+      return errno === undefined ? thrown : new Refusal(errno);
+    };
+    // Later, a missing quorum is no reason to let the program copy: the rename may have begun.
+    await (isResent(request) ? undefined : client.renames.ready())?.catch((thrown: unknown) => {
+      const { code, retryable } = toRingloadError(thrown);
+      throw refusal(thrown, retryable ? ERRNO.EXDEV : ERRNO_OF[code]);
+    });
+    try {
+      for (;;) {
+        const deadlineMs = performance.now() + settings.timeoutMs;
+        const progress = await retried(deadlineMs, logger, () => client.renames.ask(ask));
+        if (progress.isDone) return progress.versions;
+      }
+    } catch (thrown) {
+      const { code } = toRingloadError(thrown);
+      if (code !== 'ufs_not_found' || !isOwn) throw refusal(thrown, ERRNO_OF[code]);
+      await uploads.makeDirectory(path);
+      return [];
+    }
+  }
+
+  #moveNodes(source: Node, to: Place, versions: Versions): NewEtag {
+    const { table, tree } = this.#parts;
+    const etags = new Map(versions.map((it) => [`${entityTagOf(it)} ${it.path}`, it.etag]));
+    const renamed = (path: string, etag: string): string => etags.get(`${etag} ${path}`) ?? etag;
+    const moved: Node[] = [{ ...source, ...to, isShadowed: false }];
+    // Nodes of an earlier directory of that name are below it too.
+    const directoryIds = new Set([source.id]);
+    for (const node of table.below(source)) {
+      if (!node || !directoryIds.has(node.parentId)) continue;
+      if (node.isDirectory) directoryIds.add(node.id);
+      const path = to.path + node.path.slice(source.path.length);
+      const copied = etags.get(`${entityTagOf(node)} ${path}`)?.replace(/^"(.*)"$/, '$1');
+      moved.push({ ...node, path, version: copied ?? node.version, replicaCount: 0 });
+    }
+    table.move(moved);
+    tree.dropPages();
+    return renamed;
+  }
+
+  #keepWritten(path: string): void {
+    const { client, settings, logger } = this.#parts;
+    if (settings.write?.keepsWritten !== true) return;
+    client.submit({ path }).catch((thrown: unknown) => {
+      logger.warn('a renamed directory is not loaded', { path, ...errorFields(thrown) });
+    });
+  }
+
+  /** The next daemon has the same one for the same request. */
+  #idOf({ unique }: FuseRequest): string {
+    const { table, settings } = this.#parts;
+    const parts = [hostname(), settings.mountpoint, table.root.mtimeMs, unique & ~RESENT];
+    return createHash('sha256').update(parts.join('\n')).digest('hex').slice(0, 32);
+  }
+
+  #isIn(directory: string, ids: readonly number[]): boolean {
+    const { table } = this.#parts;
+    return ids.some((id) => id < DRAFT_FIRST_ID && isAtOrBelow(directory, table.get(id).path));
+  }
+}

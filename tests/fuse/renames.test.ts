@@ -1,0 +1,370 @@
+/** Renames of directories through a mount. S3 is SeaweedFS, behind a proxy that can hold requests. */
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { mkdir, readdir, writeFile } from 'node:fs/promises';
+import { createServer, type IncomingMessage, request, type Server } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { S3 } from '@aws-sdk/client-s3';
+import ava from 'ava';
+import { hashOf } from '../../src/access/access-list.ts';
+import { RENAME_MAX_COUNT } from '../../src/cached/renames/directory-move.ts';
+import { Cluster, STEADY } from '../support/cluster.ts';
+import type { Peer } from '../support/peer-process.ts';
+import { requires } from '../support/requires.ts';
+import { type SeaweedFs, seaweedFsMissing, startSeaweedFs } from '../support/seaweedfs.ts';
+import { type FakeAzure, startAzure } from '../support/stores/azure.ts';
+import { startGcs } from '../support/stores/gcs.ts';
+import { tempFolder } from '../support/temp-folder.ts';
+import { waitFor } from '../support/wait-for.ts';
+import { Folder, lacks, load, NO_FUSE } from './folder.ts';
+
+const MISSING = NO_FUSE ?? lacks('python3') ?? seaweedFsMissing();
+const test = requires(MISSING);
+const PRELUDE = `
+import errno, os, shutil, threading
+os.chdir(os.environ['M'])
+def read(path):
+    with open(path, 'rb') as f: return f.read()
+def write(path, data):
+    os.makedirs(os.path.dirname(path) or '.', exist_ok=True)
+    with open(path, 'wb') as f: f.write(data)
+def tree(root):
+    return {os.path.relpath(d, root): {name: read(f'{d}/{name}') for name in names} for d, _, names in os.walk(root)}
+def same(got, wanted):
+    assert got == wanted, f'{got!r:.400} is not {wanted!r:.400}'
+def fails(code, call, *args):
+    try: call(*args)
+    except OSError as error: return same(errno.errorcode[error.errno], errno.errorcode[code])
+    raise AssertionError(f'{call.__name__} has succeeded')
+`;
+
+const parts: AsyncDisposable[] = [];
+const roots = { S3: 's3://demo', 'file://': '', ADLS: '', Google: '' };
+let directory: string;
+let cluster: Cluster;
+let azure: FakeAzure;
+let s3: S3;
+/** Sees each request to S3. It may hold it, and refuse it with a status. */
+let intercept: ((message: IncomingMessage) => Promise<number | undefined>) | undefined;
+
+function own<T extends AsyncDisposable>(part: T): T {
+  parts.unshift(part);
+  return part;
+}
+
+async function startProxy({ endpoint }: SeaweedFs): Promise<Server> {
+  const server = createServer((message, response) => {
+    const pass = (status: number | undefined): void => {
+      if (status !== undefined) return void response.writeHead(status).end();
+      if (message.socket.destroyed) return;
+      const { method, headers, url: path } = message;
+      const sent = request(endpoint, { method, headers, path }, (answer) => {
+        answer.pipe(response.writeHead(answer.statusCode ?? 502, answer.headers));
+      });
+      message.pipe(sent.on('error', () => response.destroy()));
+    };
+    void Promise.resolve(intercept?.(message)).then(pass);
+  });
+  server.keepAliveTimeout = 120_000;
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  return server;
+}
+
+ava.before(async () => {
+  if (MISSING !== undefined) return;
+  const [temp, weed] = [own(await tempFolder('renames')), own(await startSeaweedFs())];
+  const proxy = own(await startProxy(weed));
+  const google = own(await startGcs());
+  azure = own(await startAzure({ isHierarchical: true }));
+  directory = join(temp.path, 'store');
+  await mkdir(directory);
+  Object.assign(roots, { 'file://': `file://${directory}`, ADLS: azure.root, Google: google.root });
+  const { endpoint, accessKeyId, secretAccessKey } = weed;
+  const credentials = { accessKeyId, secretAccessKey };
+  s3 = new S3({ endpoint, credentials, region: 'us-east-1', forcePathStyle: true });
+  const line = (name: string, rest: string): string =>
+    `- {name: ${name}, ${rest}, tokens: ["sha256:${hashOf(`token-of-${name}`)}"]}\n`;
+  const accessFile = join(temp.path, 'access.yaml');
+  const principals = [
+    line('admin', 'role: admin'),
+    line('reader', 'role: read'),
+    line('trainer', `role: load, paths: ["${roots['file://']}/own"]`),
+  ];
+  await writeFile(accessFile, principals.join(''), { mode: 0o600 });
+  const { port } = proxy.address() as AddressInfo;
+  const bucket = `s3://demo,endpoint=http://127.0.0.1:${port},credentials=env:ID:SECRET`;
+  const keys = { ...azure.env, ...google.env, ID: accessKeyId, SECRET: secretAccessKey };
+  const mounts = [bucket, roots['file://'], azure.mount, google.mount];
+  cluster = own(
+    await Cluster.start({
+      mounts: mounts.map((mount) => `${mount},writes=through`),
+      env: { ...STEADY, ...keys, RINGLOAD_ACCESS_FILE: accessFile },
+      token: 'token-of-admin',
+    }),
+  );
+});
+
+ava.after.always(async () => {
+  for (const part of parts) await part[Symbol.asyncDispose]();
+});
+
+function mount(root: string, flags: readonly string[] = [], peers = cluster.peers) {
+  const env = { RINGLOAD_TOKEN: 'token-of-admin' };
+  const named = peers.map(({ restUrl }) => restUrl).join(',');
+  return Folder.mount(named, root, ['--write', ...flags], { env });
+}
+
+function python(folder: Folder, source: string): Promise<string> {
+  return folder.sh('python3 -c "$SOURCE"', { env: { SOURCE: PRELUDE + source }, deadlineS: 150 });
+}
+
+async function rest(peer: Peer, method: string, target: string, token = 'admin') {
+  const headers = { authorization: `Bearer token-of-${token}` };
+  const response = await fetch(peer.restUrl + target, { method, headers });
+  return { status: response.status, body: (await response.json()) as Record<string, unknown> };
+}
+
+/** The status with which a rename ends. */
+async function rename(source: string, path: string, token = 'admin', id = 'one') {
+  const target = `/v1/writes/rename?source=${source}&path=${path}&id=${id}`;
+  for (;;) {
+    const { status, body } = await rest(cluster.peers[0]!, 'POST', target, token);
+    if (status === 200 ? body['isDone'] : body['code'] !== 'no_leader') return status;
+  }
+}
+
+const put = (Key: string, Body: string) => s3.putObject({ Bucket: 'demo', Key, Body });
+const NAMES = Array.from(
+  { length: 20 },
+  (_, at) => `${at % 2 === 0 ? 'a' : 'b'}/${10 + at}`,
+).sort();
+const fill = (name: string) => Promise.all(NAMES.map((key) => put(`${name}/${key}`, key)));
+
+async function keysBelow(name: string): Promise<string[]> {
+  const { Contents = [] } = await s3.listObjectsV2({ Bucket: 'demo', Prefix: `${name}/` });
+  const keys = Contents.map(({ Key = '' }) => Key.slice(name.length + 1));
+  return keys.filter((key) => key !== '' && !key.endsWith('/'));
+}
+
+/** Holds the requests for one key until the returned function is called. */
+async function hold(method: string, key: string): Promise<() => void> {
+  let release = (): void => undefined;
+  const released = new Promise<undefined>((go) => (release = () => go(undefined)));
+  await new Promise<void>((reached) => {
+    intercept = async (message) => {
+      if (message.method !== method || message.url?.startsWith(`/demo/${key}`) !== true) return;
+      reached();
+      return released;
+    };
+  });
+  return release;
+}
+
+for (const name of Object.keys(roots) as (keyof typeof roots)[]) {
+  test(`${name}: a directory is renamed with its open files, and removed`, async (t) => {
+    await using folder = await mount(roots[name]);
+    await python(
+      folder,
+      `
+for key in 'r/tmp/read', 'r/tmp/sub/continued', 'r/tmp/sub/opened', 'r/full/a': write(key, b'old')
+os.mkdir('r/tmp/empty'); os.mkdir('r/step'); os.chdir('r'); top = os.getcwd()
+fails(errno.ENOTEMPTY, os.rename, 'tmp', 'full'); fails(errno.ENOTEMPTY, os.rmdir, 'full')
+reader = os.open('tmp/read', os.O_RDONLY | os.O_DIRECT)
+new = os.open('tmp/new', os.O_WRONLY | os.O_CREAT); os.write(new, b'one')
+continued = os.open('tmp/sub/continued', os.O_WRONLY); os.pwrite(continued, b' two', 3)
+opened = os.open('tmp/sub/opened', os.O_RDWR)
+inode = os.stat('tmp').st_ino; os.chdir('tmp/sub')
+os.rename(top + '/tmp', top + '/step')
+same((os.getcwd(), os.stat('..').st_ino, os.pread(reader, 9, 0)), (top + '/step/sub', inode, b'old'))
+os.write(new, b' more'); os.write(opened, b'O'); write('relative', b'here')
+for fd in new, continued, opened: os.close(fd)
+os.chdir(top); same(sorted(os.listdir('.')), ['full', 'step'])
+wanted = {'.': {'read': b'old', 'new': b'one more'}, 'empty': {}, 'sub': {'continued': b'old two', 'opened': b'Old', 'relative': b'here'}}
+same(tree('step'), wanted)
+write('tmp/again', b'other'); os.rename('step', 'full/deep'); os.rename('tmp', 'step')
+same((tree('full/deep'), tree('step'), os.pread(reader, 9, 0)), (wanted, {'.': {'again': b'other'}}, b'old'))
+os.mkdir('bare'); os.rename('bare', 'last'); shutil.rmtree('full/deep/sub')
+`,
+    );
+    await using other = await mount(roots[name]);
+    t.deepEqual(
+      (await other.sh('cd "$M/r"; find . -mindepth 1 | sort; cat full/deep/new')).split('\n'),
+      [
+        ...['./full', './full/a', './full/deep', './full/deep/empty', './full/deep/new'],
+        ...['./full/deep/read', './last', './step', './step/again', 'one more'],
+      ],
+    );
+    t.is(await other.sh('rm -r "$M/r"; ls "$M"'), '');
+    for (const each of [folder, other]) t.is((await each.status()).counters.failedRequests, 0);
+    if (name === 'ADLS') t.deepEqual([...azure.blobs.keys()], []);
+  });
+}
+
+test('ADLS renames by itself, or by copies, and keeps a blob that has snapshots', async (t) => {
+  await azure.put('one/sub/file', Buffer.from('bytes'));
+  const { etag } = azure.blobs.get('one/sub/file')!;
+  t.is(await rename(`${azure.root}/one`, `${azure.root}/two`), 200);
+  t.is(azure.blobs.get('two/sub/file')?.etag, etag);
+  azure.intercept = ({ headers }) => (headers['x-ms-rename-source'] ? { status: 403 } : undefined);
+  t.is(await rename(`${azure.root}/two`, `${azure.root}/three`), 200);
+  t.deepEqual([...azure.blobs.keys()].sort(), ['three', 'three/sub', 'three/sub/file']);
+  azure.snapshotted.add('three/sub/file');
+  const path = `${azure.root}/three/sub/file`;
+  const { body } = await rest(cluster.peers[0]!, 'DELETE', `/v1/writes?path=${path}`);
+  t.regex(String(body['detail']), /has snapshots/);
+  t.true(azure.blobs.has('three/sub/file'));
+});
+
+test('both names need the rights, and the caches forget the old one', async (t) => {
+  const root = roots['file://'];
+  for (const name of ['own/a', 'foreign']) await mkdir(join(directory, name), { recursive: true });
+  await writeFile(join(directory, 'own/a/file'), 'bytes');
+  await load(cluster, `${root}/own`);
+  const statuses = [
+    await rename(`${root}/own/a`, `${root}/out`, 'trainer'),
+    await rename(`${root}/foreign`, `${root}/own/in`, 'trainer'),
+    await rename(`${root}/own/a`, `${root}/own/b`, 'reader'),
+    await rename(`${root}/own/a`, `${root}/own/a/below`),
+    await rename(`${root}/own/a`, 's3://demo/elsewhere'),
+    await rename(`${root}/own/missing`, `${root}/own/b`),
+    await rename(`${root}/own/a`, `${root}/own/b`, 'trainer'),
+    await rename(`${root}/own/a`, `${root}/own/b`, 'trainer'),
+    await rename(`${root}/own/a`, `${root}/own/c`, 'trainer', 'two'),
+    (await rest(cluster.peers[1]!, 'GET', `/v1/files?path=${root}/own/a/file`)).status,
+  ];
+  t.deepEqual(statuses, [403, 403, 403, 400, 405, 404, 200, 200, 404, 404]);
+});
+
+test('too many files give EXDEV, and a path that is too long ENAMETOOLONG', async (t) => {
+  await using folder = await mount(roots['file://']);
+  await folder.sh(`mkdir "$D"; cd "$D"; seq 0 ${RENAME_MAX_COUNT} | xargs touch`, {
+    env: { D: join(directory, 'many') },
+  });
+  await python(
+    folder,
+    `
+fails(errno.EXDEV, os.rename, 'many', 'more')
+room = 2048 - ${roots['file://'].length} - len('/')
+deep = '/'.join(['d' * 199] * ((room - 20) // 200)); os.makedirs(deep)
+longest = deep + '/' + 'e' * (room - len(deep) - 2)
+fails(errno.ENAMETOOLONG, os.mkdir, longest + 'e'); fails(errno.ENAMETOOLONG, write, longest + 'ee', b'')
+os.mkdir(longest); same(os.listdir(longest), []); shutil.rmtree('d' * 199)
+`,
+  );
+  t.false(existsSync(join(directory, 'd'.repeat(199))));
+});
+
+test('a copy that the store refuses leaves the source whole, and no target', async (t) => {
+  await fill('kept');
+  intercept = async ({ method, url }) =>
+    method === 'PUT' && url?.startsWith('/demo/never/b/29') ? 403 : undefined;
+  t.is(await rename('s3://demo/kept', 's3://demo/never'), 403);
+  t.deepEqual([await keysBelow('kept'), await keysBelow('never')], [NAMES, []]);
+});
+
+test('a source that changes after the listing is copied as it is then', async (t) => {
+  await fill('listed');
+  const held = hold('PUT', 'copied/');
+  const renaming = rename('s3://demo/listed', 's3://demo/copied');
+  const release = await held;
+  await put('listed/b/27', 'newer');
+  await s3.deleteObject({ Bucket: 'demo', Key: 'listed/b/29' });
+  release();
+  t.is(await renaming, 200);
+  t.deepEqual([await keysBelow('listed'), await keysBelow('copied')], [[], NAMES.slice(0, -1)]);
+  const { Body } = await s3.getObject({ Bucket: 'demo', Key: 'copied/b/27' });
+  t.is(await Body?.transformToString(), 'newer');
+});
+
+test('a rename outlives its daemon, shows no part, and keeps a source that was replaced', async (t) => {
+  await fill('first');
+  await using folder = await mount(roots.S3);
+  const { daemonPid, kernel } = await folder.status();
+  const held = hold('PUT', 'second/b/29');
+  const renaming = folder.try('python3 -c "$SOURCE"', {
+    env: { SOURCE: `${PRELUDE}os.rename('first', 'second')` },
+  });
+  const release = await held;
+  await waitFor(async () => (await keysBelow('second')).length === NAMES.length - 1, {
+    what: 'the other copies',
+  });
+  const refused = await Promise.all([
+    rest(cluster.peers[1]!, 'GET', '/v1/files/children?path=s3://demo/second'),
+    rest(cluster.peers[2]!, 'GET', '/v1/files/children?path=s3://demo&recursive=true'),
+    rest(cluster.peers[2]!, 'GET', '/v1/files?path=s3://demo/second/a/10'),
+    rest(cluster.peers[1]!, 'DELETE', '/v1/writes?path=s3://demo/first/b/29'),
+  ]);
+  for (const { body } of refused) t.regex(String(body['detail']), /being renamed/);
+  const job = await cluster.submit({ path: 's3://demo/second' });
+  await put('first/a/10', 'newer');
+  process.kill(daemonPid, 'SIGKILL');
+  release();
+  const result = await renaming;
+  if (kernel.resends) t.like(result, { code: 0, stderr: '' }, folder.log());
+  await cluster.waitForState(job, 'SUCCEEDED');
+  const { body } = await rest(cluster.peers[0]!, 'GET', '/v1/files?path=s3://demo/second/b/29');
+  t.true('loadedBy' in body);
+  t.deepEqual([await keysBelow('first'), await keysBelow('second')], [['a/10'], NAMES]);
+  t.is(await folder.sh('cd "$M"; cat first/a/10 second/a/10'), 'newera/10');
+});
+
+test('the next daemon knows the new names of open files and directories', async (t) => {
+  await using folder = await mount(roots['file://']);
+  const { daemonPid } = await folder.status();
+  const output = await python(
+    folder,
+    `
+import time
+write('p/sub/file', b'bytes'); top = os.getcwd()
+reader = os.open('p/sub/file', os.O_RDONLY | os.O_DIRECT); os.chdir('p/sub')
+os.rename(top + '/p', top + '/q'); os.rename(top + '/q', top + '/r'); write(top + '/p/sub/file', b'other')
+os.kill(${daemonPid}, 9)
+while os.path.exists('/proc/${daemonPid}'): time.sleep(0.02)
+print(os.pread(reader, 9, 0), read('file'), read(top + '/p/sub/file'), os.path.relpath(os.getcwd(), top))
+`,
+  );
+  t.is(output, "b'bytes' b'bytes' b'other' r/sub\n");
+});
+
+test('on file:// a rename outlives a restart of its peer', async (t) => {
+  const [peer] = cluster.peers as [Peer];
+  await using folder = await mount(roots['file://'], ['--timeout', '2m'], [peer]);
+  await folder.sh('mkdir "$D"; cd "$D"; seq 2000 | xargs touch', {
+    env: { D: join(directory, 'before') },
+  });
+  const renaming = python(
+    folder,
+    `os.rename('before', 'after'); same(len(os.listdir('after')), 2000)`,
+  );
+  await waitFor(() => existsSync(join(directory, 'after')), {
+    what: 'the rename',
+    intervalMs: 2,
+    deadlineMs: 60_000,
+  });
+  await peer.restart();
+  await renaming;
+  t.false((await readdir(directory)).includes('before'));
+});
+
+test('others finish the rename of a dead leader, and without a quorum there is none', async (t) => {
+  await fill('third');
+  const leader = await cluster.waitForLeader();
+  await using folder = await mount(roots.S3, ['--timeout', '2m'], [leader]);
+  await using brief = await mount(roots.S3, ['--timeout', '5s']);
+  const held = hold('DELETE', 'third/b/29');
+  const renaming = python(
+    folder,
+    `os.rename('third', 'fourth'); same(read('fourth/b/29'), b'b/29')`,
+  );
+  const release = await held;
+  await leader.kill();
+  release();
+  await renaming;
+  t.deepEqual([await keysBelow('third'), await keysBelow('fourth')], [[], NAMES]);
+  t.regex(cluster.runningPeers.map((peer) => peer.logs()).join(''), /finishing the rename/);
+  await brief.until('test -d "$M/fourth"');
+  await cluster.runningPeers[0]!.kill();
+  await python(brief, `fails(errno.EXDEV, os.rename, 'fourth', 'fifth')`);
+  t.deepEqual(await keysBelow('fourth'), NAMES);
+});
