@@ -19,7 +19,7 @@ import { ReadTally } from '../base/read-tally.ts';
 import type { FileSegment } from '../base/placement.ts';
 import { decodeRecord } from '../cache/index/record-text.ts';
 import type { OpenReads } from '../cache/index/open-reads.ts';
-import type { DescribedFile } from '../cache/file-catalog.ts';
+import type { DescribedFile, FileRecord } from '../cache/file-catalog.ts';
 import type { HeldSegment, SegmentKey } from '../cache/segment-store.ts';
 import { formatFileRequest, RECORD_HEADER } from '../data/file-request.ts';
 import { formatSegmentRequest } from '../data/segment-request.ts';
@@ -121,7 +121,7 @@ export class ThreadFiles {
   async partsOf(
     principal: Principal,
     [path, version, offset, length]: WantedPlace,
-    find: (path: string) => Promise<DescribedFile | undefined>,
+    find: (path: string) => Promise<FileRecord | undefined>,
   ): Promise<LocalPart[] | undefined> {
     if (!mayUse(principal, path)) return undefined;
     const record = this.#options.findRecord(path) ?? (await find(path));
@@ -175,7 +175,7 @@ export class ThreadFiles {
   }
 
   /** The part of the range that is in its first segment; undefined: it is not in this cache. */
-  #localPart(record: DescribedFile, within: Within, reader: string): LocalPart | undefined {
+  #localPart(record: FileRecord, within: Within, reader: string): LocalPart | undefined {
     const { index, from } = within;
     const length = Math.min(within.length, record.segmentSizeBytes - from);
     const held = this.#options.openSegment(keyOf({ record, index }));

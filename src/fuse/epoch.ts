@@ -46,7 +46,8 @@ export class Epoch {
     const mark = this.#mark(node, READ);
     if (mark === AHEAD) this.#lostCount++;
     if (mark !== READ) this.readCount++;
-    else if (++this.#repeatCount >= REPEAT_MIN_COUNT) return new Epoch(this.#root, this.#nextBytes());
+    else if (++this.#repeatCount >= REPEAT_MIN_COUNT)
+      return new Epoch(this.#root, this.#nextBytes());
     return this;
   }
 

@@ -89,7 +89,10 @@ export class LargeFiles {
       pattern.denseShare *= 4;
     }
     if (offset === 0 && MODEL.name.test(node.path)) {
-      pattern.spareBytes ??= Math.max(RUN_MAX_COUNT * BLOCK_BYTES, node.sizeBytes * MODEL.firstShare);
+      pattern.spareBytes ??= Math.max(
+        RUN_MAX_COUNT * BLOCK_BYTES,
+        node.sizeBytes * MODEL.firstShare,
+      );
     }
     const runBytes = (runs.get(offset) ?? 0) + length;
     const continues = runs.delete(offset);
@@ -279,4 +282,3 @@ function give(pattern: Pattern, offset: number, length: number): void {
     pattern.givenBytes += count * PAGE_BYTES;
   }
 }
-

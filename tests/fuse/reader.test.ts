@@ -64,7 +64,12 @@ for (const [title, readAheadBytes, lostEvery] of [
 
 /** Reads these MiB of a model of 1 GiB after its header. */
 async function loadModel(mibs: readonly number[]) {
-  const node = { ...NODE, path: 's3://b/model.safetensors', sizeBytes: 1024 * MIB, replicaCount: 1 };
+  const node = {
+    ...NODE,
+    path: 's3://b/model.safetensors',
+    sizeBytes: 1024 * MIB,
+    replicaCount: 1,
+  };
   const seen = { fetchedMib: 0, waitedCount: 0, segments: new Set<number>() };
   const reader = new Reader({
     settings: { readAheadBytes: 128 * MIB, timeoutMs: TIMEOUT_MS },
@@ -84,7 +89,8 @@ async function loadModel(mibs: readonly number[]) {
   const request = requestWith(() => undefined);
   await reader.read(request, node, { offset: 0, length: MIB, flags: 0 });
   const firstSegmentCount = seen.segments.size;
-  for (const mib of mibs) await reader.read(request, node, { offset: mib * MIB, length: MIB, flags: 0 });
+  for (const mib of mibs)
+    await reader.read(request, node, { offset: mib * MIB, length: MIB, flags: 0 });
   return { ...seen, firstSegmentCount };
 }
 
@@ -157,6 +163,9 @@ test('read-ahead of small files backs off where the page cache loses them', asyn
     const epochs = await epochsWithRoomFor(share);
     t.log(share, JSON.stringify(epochs));
     t.true(epochs[0]!.fetched < 1.4, `first epoch with room for ${share}`);
-    t.true(epochs.slice(1).every(({ fetched }) => fetched < 1.2), `later ones with room for ${share}`);
+    t.true(
+      epochs.slice(1).every(({ fetched }) => fetched < 1.2),
+      `later ones with room for ${share}`,
+    );
   }
 });

@@ -56,7 +56,11 @@ async function startRingload(set: DataSet, peers: number, localSocket = 'auto'):
   const cluster = await Cluster.start({
     peers,
     mounts: [path],
-    env: { ...DEFAULT_TIMERS, RINGLOAD_CACHE_REGION_SIZE_BYTES: '', RINGLOAD_CACHE_LOCAL_SOCKET: localSocket },
+    env: {
+      ...DEFAULT_TIMERS,
+      RINGLOAD_CACHE_REGION_SIZE_BYTES: '',
+      RINGLOAD_CACHE_LOCAL_SOCKET: localSocket,
+    },
     cacheCapacity: String(Math.ceil(1.5 * bytesOf(set)) + 2 ** 30),
     folderOf: () => home,
   });

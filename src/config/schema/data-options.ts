@@ -84,7 +84,10 @@ export const cache = z.strictObject({
     placeholder: 'path',
     schema: z
       .string()
-      .regex(/^(auto|off|\/[!-~]{1,106})$/, 'must be auto, off, or an absolute path of at most 107 ASCII characters without blanks'),
+      .regex(
+        /^(auto|off|\/[!-~]{1,106})$/,
+        'must be auto, off, or an absolute path of at most 107 ASCII characters without blanks',
+      ),
     range: 'auto, off, or an absolute path',
   }),
   hotCopiesBytes: bytes({

@@ -29,7 +29,15 @@ import type { Usage } from '../usage-services.ts';
 /** The services that rights apply to. */
 export type GuardedServices = Omit<
   HttpServices,
-  'limits' | 'health' | 'metrics' | 'waits' | 'resolveLinks' | 'pathOfBucket' | 'offerPlaces' | 'write' | 'renames'
+  | 'limits'
+  | 'health'
+  | 'metrics'
+  | 'waits'
+  | 'resolveLinks'
+  | 'pathOfBucket'
+  | 'offerPlaces'
+  | 'write'
+  | 'renames'
 >;
 
 export type CallerServices = Omit<GuardedServices, 'snapshots' | 'cache' | 'usage'> & {

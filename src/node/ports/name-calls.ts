@@ -4,14 +4,14 @@ import { type Clock, withTimeout } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import { unlessAborted } from '../../base/stop-signal.ts';
 import { WorkLimit } from '../../base/work-limit.ts';
-import type { DescribedFile, ScanRequest } from '../../cache/file-catalog.ts';
+import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
 import type { CallName, ThreadCalls } from '../../data/io/store-thread/thread-calls.ts';
 import type { FilePage, FileSource, LevelRequest, NameSource } from '../../files/door.ts';
 
 /** Pages travel as JSON: to clone their objects would cost the main thread several times as much. */
 const LIST: CallName<ScanRequest, string> = 'list';
 const BROWSE: CallName<LevelRequest, string> = 'browse';
-const FIND: CallName<string, DescribedFile | undefined> = 'find';
+const FIND: CallName<string, FileRecord | undefined> = 'find';
 const RESOLVE_LINKS: CallName<string, string | undefined> = 'resolve-links';
 
 /** Pages of the catalogues that are made at once for all threads; others wait. */
@@ -23,7 +23,7 @@ const FIND_MAX_MS = 200;
 interface Names extends NameSource {
   readonly resolveLinks: ResolveLinks;
   /** Undefined in place of any error. */
-  readonly find: (path: string) => Promise<DescribedFile | undefined>;
+  readonly find: (path: string) => Promise<FileRecord | undefined>;
 }
 
 /** For the main thread. @returns handles the calls of one serving thread */
@@ -39,7 +39,9 @@ export function nameHandlers(
     thread.handle(LIST, (request) => lists.run(() => names.list(request)).then(textOf));
     thread.handle(BROWSE, (request) => names.browse(request).then(textOf));
     thread.handle(FIND, (path) =>
-      withTimeout(clock, FIND_MAX_MS, (signal) => unlessAborted(names.find(path), signal)).catch(() => undefined),
+      withTimeout(clock, FIND_MAX_MS, (signal) => unlessAborted(names.find(path), signal)).catch(
+        () => undefined,
+      ),
     );
     thread.handle(RESOLVE_LINKS, resolveLinks);
   };

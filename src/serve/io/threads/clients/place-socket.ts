@@ -104,7 +104,9 @@ async function respond(
   const found = await find(request);
   const regions = new Map<string, number>();
   const places = found.map((parts) => {
-    const newCount = new Set(parts?.map(({ range }) => range.path).filter((path) => !regions.has(path))).size;
+    const newCount = new Set(
+      parts?.map(({ range }) => range.path).filter((path) => !regions.has(path)),
+    ).size;
     if (!parts || regions.size + newCount > PLACE_LIMITS.regionCount) return null;
     return parts.map(({ range }) => {
       const region = regions.get(range.path) ?? regions.size;
