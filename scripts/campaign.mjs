@@ -48,7 +48,7 @@ const OTHER_PROGRAMS = {
   },
   'programs that write through a folder': {
     seconds: 120,
-    programs: ['folder-programs', 'fuse'],
+    programs: ['folder-programs', 'seaweedfs', 'fuse'],
     files: ['fuse-programs'],
   },
   'Orbax and Spark in a folder': {

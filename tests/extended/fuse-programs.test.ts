@@ -8,6 +8,7 @@ import type { ExecutionContext } from 'ava';
 import { Folder, NO_FUSE } from '../fuse/folder.ts';
 import { Cluster, STEADY } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
+import { seaweedFsMissing, startSeaweedFs } from '../support/seaweedfs.ts';
 import { seedOf } from '../support/seed.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 
@@ -17,9 +18,9 @@ const missing =
   NO_FUSE ??
   (existsSync(`${BIN}/fsx`) ? undefined : 'run tests/extended/install-folder-programs.sh');
 
-async function compare(t: ExecutionContext, root: string, options: string) {
+async function compare(t: ExecutionContext, root: string, options: string, keys = {}) {
   const mounts = [`${root},${options}`];
-  await using cluster = await Cluster.start({ peers: 1, mounts, env: STEADY });
+  await using cluster = await Cluster.start({ peers: 1, mounts, env: { ...STEADY, ...keys } });
   const mount = () => Folder.mount(cluster.peers[0]!.restUrl, root, ['--write']);
   await using writer = await mount();
   await using reader = await mount();
@@ -29,6 +30,13 @@ async function compare(t: ExecutionContext, root: string, options: string) {
     const { code, stdout, stderr } = await writer.try(script, { env, deadlineS: 240 });
     t.is(code, 0, `${name}: ${stdout.slice(-1000)}${stderr.slice(-2000)}`);
   };
+  // Stores differ in where they list `a/` among these.
+  await passes(
+    'empty directories',
+    `for name in a a-b a.b a/b a0; do mkdir "$M/$name"; cd "$M/$name"; cd "$N/$name"; done
+    for name in a- a. b a/a; do if test -e "$N/$name"; then exit 1; fi; done
+    cd "$T"; rmdir "$M/a0"; mkdir "$M/a0"`,
+  );
   for (const program of PROGRAMS) {
     await passes(
       program,
@@ -45,3 +53,13 @@ requires(missing)('programs leave the same on file:// as in a local directory', 
   await using store = await tempFolder('fuse-programs');
   await compare(t, `file://${store.path}`, 'writes=through');
 });
+
+requires(missing ?? seaweedFsMissing())(
+  'programs leave the same on S3 as in a local directory',
+  async (t) => {
+    await using store = await startSeaweedFs();
+    const options = `endpoint=${store.endpoint},credentials=env:ID:SECRET,writes=through`;
+    const keys = { ID: store.accessKeyId, SECRET: store.secretAccessKey };
+    await compare(t, `s3://${store.bucket}`, options, keys);
+  },
+);

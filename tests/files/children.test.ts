@@ -30,6 +30,16 @@ test('directories: page by page, each child comes once', async (t) => {
   }
 });
 
+test('directories: an empty one with a marker differs from a missing one', async (t) => {
+  const { under, reader } = new ReadWorld();
+  under.put('s3://b/empty/', Buffer.alloc(0));
+  const names = new PermittedNames(reader, ANYONE, (path) => Promise.resolve(path));
+  const nothing = { directories: [], files: [] };
+  const childrenOf = (path: string) => names.children({ path, limit: 2 });
+  t.deepEqual(await childrenOf('s3://b/empty'), { ...nothing, hasMarker: true });
+  t.deepEqual(await childrenOf('s3://b/missing'), nothing);
+});
+
 test('directories: the engine refuses a level outside the paths, whichever door asks', async (t) => {
   const { under, reader } = new ReadWorld();
   for (const key of ['own/1', 'owner/1']) under.put(`s3://b/${key}`, Buffer.from(key));
