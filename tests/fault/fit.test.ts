@@ -5,6 +5,7 @@ import type { JobStatus } from '../../src/job/report/job-status.ts';
 import { runInside } from '../cli/support/run-inside.ts';
 import { expectBytes, metricOf, pathOf } from './expect.ts';
 import { expectResident } from './held.ts';
+import { followerOf, memberIdOf, waitUntilInOrder } from './members.ts';
 import { SEGMENT_BYTES, Stage, type FileSet } from './stage.ts';
 
 const MIB = 1024 * 1024;
@@ -120,4 +121,28 @@ test.serial('fit: small files are whole or absent, also in a schedule', async (t
   const { counters } = await stage.cluster.waitForState(jobId, 'SUCCEEDED');
   t.like(counters, { listedFiles: 40, loadedFiles: 10, filteredFiles: 30, loadedBytes: 10_000 });
   await expectBytes(t, stage, keys);
+});
+
+test.serial('fit: after the loss of a peer, repair restores the part and no more', async (t) => {
+  const { path, keys } = filesOf(8, MIB);
+  const { fit } = await load({ path, fit: '6MiB', replicas: 2 });
+  const leader = await stage.cluster.waitForLeader();
+  const lost = await followerOf(stage);
+  const lostId = await memberIdOf(lost);
+  const holders = async (): Promise<string[][]> => {
+    const files = await Promise.all(keys.map((key) => leader.api.placement(pathOf(key))));
+    return files.flatMap(({ segments }) => segments.map(({ residentOn }) => [...residentOn]));
+  };
+  const before = await holders();
+  const counts = before.map(({ length }) => length);
+  t.is(counts.filter((count) => count === 2).length * SEGMENT_BYTES, fit?.bytes ?? 0);
+  t.true(counts.includes(0) && before.flat().includes(lostId));
+  await lost.kill();
+  const left = async (): Promise<number[]> =>
+    (await holders()).map((ids) => ids.filter((id) => id !== lostId).length);
+  const isRestored = async (): Promise<boolean> =>
+    (await left()).every((count, at) => count >= (counts[at] ?? 0));
+  await stage.cluster.waitFor(isRestored, 'two copies of the part', 60_000);
+  await waitUntilInOrder(stage);
+  t.deepEqual(await left(), counts);
 });
