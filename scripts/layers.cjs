@@ -249,6 +249,7 @@ const GROUPS = {
   },
   node: {
     imports: [
+      'types:wire',
       'stores',
       'mounts',
       'doctor',

@@ -29,7 +29,7 @@ import {
 import { removeSchedule, runSchedule, setSchedule, withEndedRuns } from './apply-schedule.ts';
 import type { ClusterState, Applied } from './cluster-state.ts';
 import type { Command, CommandOf } from './commands.ts';
-import { applyRename } from './renames.ts';
+import { renamesAfter } from './renames.ts';
 import {
   announceStep,
   asStep,
@@ -123,8 +123,10 @@ function applyKind(state: ClusterState, command: Command): Applied {
       return orderChanges(state, command);
     case 'rename.begin':
     case 'rename.claim':
-    case 'rename.end':
-      return applyRename(state, command);
+    case 'rename.end': {
+      const renames = renamesAfter(state.renames, command);
+      return { state: renames ? { ...state, renames } : state, result: { ok: true, value: {} } };
+    }
     case 'cache.free':
       return freeWithSnapshots(state, command);
     case 'cache.freed':

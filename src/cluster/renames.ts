@@ -8,7 +8,6 @@
 import type { WireError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
 import { isAtOrBelow } from '../ufs/path.ts';
-import type { Applied, ClusterState } from './cluster-state.ts';
 
 /** The first cluster format with renames. */
 export const RENAMES_FORMAT = 6;
@@ -80,12 +79,8 @@ export function isOvertaken(log: RenameLog, after: number, touches: Touches): bo
   return log.records.some((record) => (!record.end || record.number > after) && touches(record));
 }
 
-export function applyRename(state: ClusterState, command: RenameCommand): Applied {
-  const renames = changed(state.renames, command);
-  return { state: renames ? { ...state, renames } : state, result: { ok: true, value: {} } };
-}
-
-function changed(log: RenameLog, command: RenameCommand): RenameLog | undefined {
+/** Undefined: the command changes nothing. */
+export function renamesAfter(log: RenameLog, command: RenameCommand): RenameLog | undefined {
   if (command.kind === 'rename.begin') {
     const { id, source, target, runner, after } = command;
     if (recordOf(log, command) || isOvertaken(log, after, overlapping(source, target))) return;

@@ -134,7 +134,7 @@ withFuse('bytes that match their checksums are not taken once their lease is los
       what: 'a place',
       deadlineMs: PATIENCE_MS,
     });
-  const { read: readRegions } = RegionReader.prototype; // eslint-disable-line @typescript-eslint/unbound-method
+  const { read: readRegions } = RegionReader.prototype;
   const meanwhile = (event: () => unknown): void => {
     RegionReader.prototype.read = async function (reads) {
       RegionReader.prototype.read = readRegions;

@@ -18,7 +18,10 @@ const TIMEOUT_MS = 60_000;
 const LENGTHS = [MIB, 2 * MIB, 16 * MIB, 3 * MIB + 64 * KIB];
 
 function requestWith(respond: FuseRequest['respond']): FuseRequest {
-  const respondBeside = (parts: readonly Uint8Array[]) => Promise.resolve(respond(...parts));
+  const respondBeside = (parts: readonly Uint8Array[]) => {
+    respond(...parts);
+    return Promise.resolve();
+  };
   return { deadlineMs: Infinity, respond, respondBeside } as FuseRequest;
 }
 
@@ -123,7 +126,10 @@ async function epochsWithRoomFor(share: number) {
   const reader = new Reader({
     settings: { readAheadBytes: 32 * MIB, timeoutMs: TIMEOUT_MS },
     peers: {
-      read: () => Promise.resolve(void fetchedCount++),
+      read: () => {
+        fetchedCount++;
+        return Promise.resolve();
+      },
       readFiles: (files) => {
         fetchedCount += files.length;
         for (const { done } of files) done(true);

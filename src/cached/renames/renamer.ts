@@ -82,11 +82,12 @@ export class Renamer {
       if (clock.nowMs() < untilMs) this.#opening.delete(key);
     });
     await within(clock, RESPONSE_MS, told);
-    for (; ; await sleep(clock, POLL_MS)) {
+    for (;;) {
       const record = recordOf(this.#log, rename);
       if (record?.end?.failure) throw fromWireError(record.end.failure);
       if (record?.end) return { isDone: true, versions: this.#versions.get(record.number) ?? [] };
       if (clock.nowMs() >= untilMs) return { isDone: false, versions: [] };
+      await sleep(clock, POLL_MS);
     }
   }
 
@@ -105,7 +106,8 @@ export class Renamer {
     const { signal } = this.#closed;
     const touches = overlapping(rename.source, rename.target);
     let refusal: { readonly thrown: unknown; readonly after: number } | undefined;
-    for (await this.ready(); !recordOf(this.#log, rename); await this.#catchUp()) {
+    await this.ready();
+    while (!recordOf(this.#log, rename)) {
       // What the store has shown counts only if no rename has come between, also not this one.
       if (refusal && !isOvertaken(this.#log, refusal.after, touches)) throw refusal.thrown;
       while (openRename(this.#log, touches)) await sleep(clock, RETRY_MS, signal);
@@ -115,6 +117,7 @@ export class Renamer {
         (thrown: unknown) => ({ thrown, after }),
       );
       if (!refusal) await commit({ kind: 'rename.begin', ...rename, runner, after });
+      await this.#catchUp();
     }
     return true;
   }

@@ -15,7 +15,7 @@ import type { Node } from '../node-table.ts';
 import { OP, readU64 } from '../protocol.ts';
 import { retried } from '../../cli/client/retried.ts';
 import { DRAFT_FIRST_ID, type Drafts, type NewEtag } from './drafts.ts';
-import type { WritingParts } from './written-folder.ts';
+import type { WritingParts } from './parts.ts';
 
 type Place = Pick<Node, 'parentId' | 'path'>;
 type Versions = Awaited<ReturnType<WritingParts['client']['renames']['ask']>>['versions'];

@@ -16,7 +16,8 @@ import {
 import { DirectoryRenames } from './directory-renames.ts';
 import type { Caller, Draft } from './draft.ts';
 import { DRAFT_END_ID, DRAFT_FIRST_ID, Drafts } from './drafts.ts';
-import { type WritingParts, WrittenFolder } from './written-folder.ts';
+import type { WritingParts } from './parts.ts';
+import { WrittenFolder } from './written-folder.ts';
 
 export interface Writing {
   readonly operations: Operations;

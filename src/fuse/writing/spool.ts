@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { crc32c } from '@node-rs/crc32';
+import { nativeCrc32c } from '../../cache/io/native-crc32c.ts';
 import { RingloadError } from '../../base/errors.ts';
 
 /** A file is uploaded in pieces of this size. */
@@ -96,7 +96,7 @@ export class SpoolFile {
       const piece = bytes.subarray(at, at + PART_BYTES - from);
       const before = from === 0 ? { length: 0, crc: 0 } : this.#sums.get(index);
       if (before?.length !== from) this.#sums.delete(index);
-      else this.#sums.set(index, { length: from + piece.length, crc: crc32c(piece, before.crc) });
+      else this.#sums.set(index, { length: from + piece.length, crc: nativeCrc32c(piece, before.crc) });
       at += piece.length;
     }
   }

@@ -1,6 +1,6 @@
 /** Stores, copies and deletes objects through the peers, large ones in parts. */
 import { setTimeout as delay } from 'node:timers/promises';
-import { crc32c } from '@node-rs/crc32';
+import { nativeCrc32c } from '../../cache/io/native-crc32c.ts';
 import { type ErrorCode, errorFields, RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { RingloadClient } from '../../cli/client/client.ts';
 import { entityTagOf } from '../../http/conditions.ts';
@@ -131,7 +131,7 @@ export class Uploads {
       const room = length === PART_BYTES ? this.#takeRoom() : undefined;
       const bytes = await file.read(offset, length, room);
       const sum = Buffer.alloc(4);
-      sum.writeUInt32BE(crc32c(bytes));
+      sum.writeUInt32BE(nativeCrc32c(bytes));
       await file.confirm(offset, length, sum.readUInt32BE());
       const all = { ...query, crc32c: sum.toString('base64') };
       const onEnd = () => room && this.#spare.push(new WeakRef(room));

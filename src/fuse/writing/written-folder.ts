@@ -9,22 +9,16 @@
 import { constants } from 'node:fs';
 import { BoundedMap } from '../../base/bounded-map.ts';
 import { errorFields, toRingloadError } from '../../base/errors.ts';
-import type { RingloadClient } from '../../cli/client/client.ts';
 import { isAtOrBelow, PATH_MAX_BYTES } from '../../ufs/path.ts';
 import { ERRNO, type FuseRequest, Refusal } from '../channel.ts';
 import { shownName } from '../names.ts';
 import { directoryFacts, nameOf, type Node } from '../node-table.ts';
-import type { Found, Overlay, ReadingParts } from '../operations.ts';
+import type { Found, Overlay } from '../operations.ts';
 import { entryResponse, OPEN_FLAG, openResponse, readName, readU64, ROOT_ID } from '../protocol.ts';
 import { type DirectoryRenames, isResent } from './directory-renames.ts';
-import { Draft, type DraftParts } from './draft.ts';
+import { Draft } from './draft.ts';
 import { DRAFT_END_ID, type Drafts, writes } from './drafts.ts';
-import type { Uploads } from './uploads.ts';
-
-export interface WritingParts extends ReadingParts, DraftParts {
-  readonly uploads: Uploads;
-  readonly client: Pick<RingloadClient, 'children' | 'renames' | 'submit'>;
-}
+import type { WritingParts } from './parts.ts';
 
 const REMEMBERED_MAX_COUNT = 65_536;
 const PAGE_COUNT = 100;

@@ -1,0 +1,10 @@
+/** What the operations of a mount with `--write` work with. */
+import type { RingloadClient } from '../../cli/client/client.ts';
+import type { ReadingParts } from '../operations.ts';
+import type { DraftParts } from './draft.ts';
+import type { Uploads } from './uploads.ts';
+
+export interface WritingParts extends ReadingParts, DraftParts {
+  readonly uploads: Uploads;
+  readonly client: Pick<RingloadClient, 'children' | 'renames' | 'submit'>;
+}
