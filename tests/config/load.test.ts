@@ -98,6 +98,7 @@ function sample(key: string): string | undefined {
     'cache.regionSizeBytes': '128MiB',
     'lanes.directIo': 'off',
     'cache.sendfile': 'off',
+    'cache.localSocket': 'off',
     'http.queryMaxBytes': '4KiB',
     'access.metrics': 'token',
     's3.host': '127.0.0.3',

@@ -96,7 +96,11 @@ export class SpoolFile {
       const piece = bytes.subarray(at, at + PART_BYTES - from);
       const before = from === 0 ? { length: 0, crc: 0 } : this.#sums.get(index);
       if (before?.length !== from) this.#sums.delete(index);
-      else this.#sums.set(index, { length: from + piece.length, crc: nativeCrc32c(piece, before.crc) });
+      else
+        this.#sums.set(index, {
+          length: from + piece.length,
+          crc: nativeCrc32c(piece, before.crc),
+        });
       at += piece.length;
     }
   }
