@@ -44,6 +44,9 @@ export interface MountOrder {
   readonly keepWritten: boolean;
   /** `current`, or an id. */
   readonly snapshot?: string | undefined;
+  /** In octal digits. */
+  readonly fileMode?: string | undefined;
+  readonly dirMode?: string | undefined;
 }
 
 export interface MounterCalls {
@@ -57,6 +60,8 @@ export interface MounterResponse {
   readonly isMounted?: boolean;
   /** A mounter without it would ignore `snapshot`, and mount the root. */
   readonly knowsSnapshots?: boolean;
+  /** A mounter without it would ignore `fileMode` and `dirMode`. */
+  readonly knowsModes?: boolean;
   readonly error?: WireError;
 }
 
@@ -85,9 +90,12 @@ export async function askMounter<Name extends keyof MounterCalls>(
     throw new RingloadError('peer_unreachable', message, { cause });
   }
   if (response.error) throw fromWireError(response.error);
-  if ('snapshot' in body && body.snapshot !== undefined && response.knowsSnapshots !== true) {
-    const message =
-      'the mounter of this node is too old for the attribute snapshot: replace its pod';
+  const order: Partial<MountOrder> = body;
+  const { knowsSnapshots: snapshot, knowsModes } = response;
+  const isKnown = { snapshot, fileMode: knowsModes, dirMode: knowsModes };
+  for (const attribute of ['snapshot', 'fileMode', 'dirMode'] as const) {
+    if (order[attribute] === undefined || isKnown[attribute] === true) continue;
+    const message = `the mounter of this node is too old for the attribute ${attribute}: replace its pod`;
     throw new RingloadError('config_invalid', message);
   }
   return response.isMounted === true;

@@ -24,7 +24,7 @@ import {
 import type { Logger } from '../base/logger.ts';
 import { snapshotPlaceOf } from '../base/snapshot-path.ts';
 import { statusOfMounts } from '../fuse/control.ts';
-import { listMounts, system, unmountDevice } from '../fuse/system.ts';
+import { abortDevice, listMounts, system, unmountDevice } from '../fuse/system.ts';
 import {
   type MounterCalls,
   type MounterResponse,
@@ -93,13 +93,18 @@ class Mounter {
       else if (incoming.url !== '/mount') {
         throw new RingloadError('method_not_allowed', 'the mounter of this node is too old');
       } else if (!(await this.#refresh(order))) await this.#mount(order);
-      return { isMounted: isMounted(target), knowsSnapshots: true };
+      return { isMounted: isMounted(target), knowsSnapshots: true, knowsModes: true };
     });
   }
 
-  /** Lets this process end while the keepers run. */
+  /**
+   * Leaves each mount dead. The end of the container would kill all its processes at once, and could not
+   * finish while a thread of a daemon waits for a request. A keeper that lives would unmount.
+   */
   release(): void {
-    for (const keeper of this.#keepers.values()) {
+    for (const [target, keeper] of this.#keepers) {
+      keeper.kill('SIGKILL');
+      if (isMounted(target)) abortDevice(target);
       for (const stream of keeper.stdio) stream?.destroy();
       keeper.unref();
     }
@@ -132,7 +137,9 @@ class Mounter {
       const how = mount.readOnly ? 'read-only' : 'writable';
       throw new RingloadError('conflict', `the target has ${mount.path}, ${how}`);
     }
-    if (mount.state === 'dead') {
+    if (mount.state === 'dead' || (mount.state === 'unresponsive' && !this.#keepers.has(target))) {
+      // A thread of its dead daemon may wait for a request, and so keep the connection open.
+      abortDevice(target);
       logger.warn('a mount has died: another one covers it', { target });
       // The dead one stays: only a mount on top of it propagates into running containers.
       // The pod stays on its snapshot, whichever is current by now.
@@ -160,7 +167,7 @@ class Mounter {
 
   /** Resolves when the mount serves requests. */
   async #start(order: MountOrder): Promise<void> {
-    const { target, path, write, keepWritten, snapshot } = order;
+    const { target, path, write, keepWritten, snapshot, fileMode, dirMode } = order;
     const { flags, writeFlags } = this.#options;
     await this.#endKeeper(target);
     await this.#storeToken(order);
@@ -169,6 +176,8 @@ class Mounter {
       ...(write ? ['--write', '--any-writer', ...writeFlags] : ['--needs-files']),
       ...(write && keepWritten ? ['--keep-written'] : []),
       ...(snapshot === undefined ? [] : [`--snapshot=${snapshot}`]),
+      ...(fileMode === undefined ? [] : [`--file-mode=${fileMode}`]),
+      ...(dirMode === undefined ? [] : [`--dir-mode=${dirMode}`]),
       ...['--token-file', this.#tokenFile(target), '--', path, target],
     ];
     const program = [...process.execArgv, resolve(process.argv[1] ?? '')];
@@ -198,6 +207,7 @@ class Mounter {
   }
 
   async #unmount(target: string): Promise<void> {
+    if (isMounted(target) && !this.#keepers.has(target)) abortDevice(target);
     while (isMounted(target)) unmountDevice(target, true);
     try {
       // This also detaches the copies of the mount that other mount namespaces have.

@@ -6,7 +6,17 @@ import { canonicalRoot, quoted } from '../job/spec/canonical-path.ts';
 import type { PublishRequest, UnpublishRequest } from './grpc.ts';
 import type { MountOrder } from './link.ts';
 
-const ATTRIBUTES = ['path', 'load', 'replicas', 'on', 'write', 'keepWritten', 'snapshot'];
+const ATTRIBUTES = [
+  'path',
+  'load',
+  'replicas',
+  'on',
+  'write',
+  'keepWritten',
+  'snapshot',
+  'fileMode',
+  'dirMode',
+];
 /** Kubelet sets these itself, and overwrites what a volume has under their names. */
 const POD_INFO = 'csi.storage.k8s.io/';
 /** SINGLE_NODE_READER_ONLY and MULTI_NODE_READER_ONLY. */
@@ -50,6 +60,12 @@ export function volumeOf(request: PublishRequest): Volume {
     if (value === 'true' || value === 'false') return value === 'true';
     throw invalidArgument(`the attribute ${name} must be "true" or "false", not ${quoted(value)}`);
   };
+  const mode = (name: string): string | undefined => {
+    const value = attributes[name];
+    if (value === undefined || /^0?[0-7]{3}$/.test(value)) return value;
+    const rule = 'must be three octal digits, such as "755"';
+    throw invalidArgument(`the attribute ${name} ${rule}, not ${quoted(value)}`);
+  };
   const { path: typed = '', replicas, on, snapshot } = attributes;
   if (!/^[a-z][a-z\d+]*:\/\//i.test(typed)) {
     throw invalidArgument('the attribute path must be a path of a store, such as s3://bucket/data');
@@ -86,6 +102,8 @@ export function volumeOf(request: PublishRequest): Volume {
       write: writes && !isReadOnly,
       keepWritten,
       snapshot,
+      fileMode: mode('fileMode'),
+      dirMode: mode('dirMode'),
     },
     load: loads ? { path, ...(replicas && { replicas: count }), ...(on && { on }) } : undefined,
     pod: namespace && name && uid ? { namespace, name, uid } : undefined,

@@ -109,7 +109,7 @@ export class Changes {
           (isShadowed) => table.find(directoryFacts(id, `${above}/${part}`, isShadowed, 0)) ?? [],
         );
         for (const name of new Set([shownName(part), ...found.map(nameOf)])) {
-          messages.push(this.#expiry(id, name));
+          messages.push(...this.#expiry(id, `${above}/${part}`, name));
         }
         messages.push(notifications.dropContent(id));
         return found;
@@ -208,7 +208,7 @@ export class Changes {
         let messages: Buffer[] = [];
         let count = 0;
         for (const node of table.below(directory)) {
-          if (node) messages.push(this.#expiry(node.parentId, nameOf(node)));
+          if (node) messages.push(...this.#expiry(node.parentId, node.path, nameOf(node)));
           if (node?.isDirectory === true) messages.push(notifications.dropContent(node.id));
           if (++count % BATCH_MAX_COUNT > 0) continue;
           await channel.notify(messages);
@@ -232,9 +232,10 @@ export class Changes {
     return false;
   }
 
-  #expiry(parentId: number, name: string): Buffer {
+  #expiry(parentId: number, path: string, name: string): Buffer[] {
+    if (this.#options.tree.expiresByItself(parentId, path)) return [];
     const keepsPages = this.#options.kernel.minor >= MINOR.EXPIRE_ONLY;
-    return notifications.expireEntry(parentId, name, keepsPages);
+    return [notifications.expireEntry(parentId, name, keepsPages)];
   }
 
   /** The pages of a directory are never locked while a request waits. */

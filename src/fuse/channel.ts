@@ -8,8 +8,8 @@
  */
 import { writev, writevSync } from 'node:fs';
 import { constants } from 'node:os';
-import { Worker } from 'node:worker_threads';
 import { type ErrorCode, RingloadError } from '../base/errors.ts';
+import { Notifier } from './notifier.ts';
 import {
   IN_HEAD_BYTES,
   notifications,
@@ -88,58 +88,17 @@ const ERRNO_OF: Partial<Record<ErrorCode, number>> = {
 const TURN_MAX_COUNT = 64;
 const DEADLINE_CHECK_MS = 250;
 
-/**
- * Writes groups of messages, and tells for each whether the kernel has taken it. A message about a node
- * that the kernel has dropped fails.
- */
-const WRITER = `
-const { parentPort, workerData: fd } = require('node:worker_threads');
-const { writevSync } = require('node:fs');
-Error.stackTraceLimit = 0;
-parentPort.on('message', ({ heads, bodies }) => {
-  const view = new DataView(heads.buffer, heads.byteOffset);
-  const taken = [];
-  for (let at = 0, end; at < heads.length; at = end) {
-    const body = bodies[taken.length];
-    end = at + view.getUint32(at, true) - (body?.length ?? 0);
-    const head = heads.subarray(at, end);
-    try { taken.push(writevSync(fd, body ? [head, body] : [head]) > 0); } catch { taken.push(false); }
-  }
-  parentPort.postMessage(taken);
-});`;
-
-/** A thread that writes messages in their order. It starts with the first ones. */
-class Writer {
-  readonly #fd: number;
-  readonly #waiting: ((taken: readonly boolean[]) => void)[] = [];
-  #worker: Worker | undefined;
-
-  constructor(fd: number) {
-    this.#fd = fd;
-  }
-
-  /** @param bodies what follows each head, in shared memory */
-  write(heads: readonly Buffer[], bodies: readonly Uint8Array[] = []): Promise<readonly boolean[]> {
-    this.#worker ??= new Worker(WRITER, { eval: true, workerData: this.#fd }).on(
-      'message',
-      (taken: readonly boolean[]) => this.#waiting.shift()?.(taken),
-    );
-    this.#worker.postMessage({ heads: Buffer.concat(heads), bodies });
-    return new Promise((resolve) => this.#waiting.push(resolve));
-  }
-}
-
 export class Channel {
   readonly #options: ChannelOptions;
   readonly #pending = new Set<FuseRequest>();
-  readonly #notifier: Writer;
+  readonly #notifier: Notifier;
   /** A store may wait for a READ, and that for a peer. Changes must not wait behind it. */
-  readonly #storer: Writer;
+  readonly #storer: Notifier;
 
   constructor(options: ChannelOptions) {
     this.#options = options;
-    this.#notifier = new Writer(options.fd);
-    this.#storer = new Writer(options.fd);
+    this.#notifier = new Notifier(options.fd);
+    this.#storer = new Notifier(options.fd);
   }
 
   get pendingCount(): number {

@@ -11,10 +11,20 @@ import {
 } from '../base/errors.ts';
 import { keep, startRole } from './keeper.ts';
 import { openLogFile } from './log.ts';
-import { type DaemonStatus, type MountSettings, STATUS_NAME } from './settings.ts';
-import { listMounts, type MountEntry, system, unmountDevice } from './system.ts';
+import { type DaemonStatus, DEVICE_FD, type MountSettings, STATUS_NAME } from './settings.ts';
+import {
+  abortDevice,
+  detachOwn,
+  deviceAt,
+  mountDevice,
+  listMounts,
+  type MountEntry,
+  system,
+  unmountDevice,
+} from './system.ts';
 
 export { keep };
+export { runWatchdog } from './watchdog.ts';
 
 /**
  * `unresponsive`: no status within 5 s. `dead`: both processes have ended, and the mount has to be
@@ -43,17 +53,25 @@ export async function prepareMountpoint(mountpoint: string): Promise<void> {
   system();
   const [there] = await statusOfMounts(mountpoint);
   if (there?.state === 'dead') unmountDevice(mountpoint, true);
-  else if (there) throw new RingloadError('conflict', `${there.path} is mounted at ${mountpoint}`);
+  else if (there) {
+    const hint = there.state === 'unresponsive' ? ', and hangs: use fuse unmount --force' : '';
+    throw new RingloadError('conflict', `${there.path} is mounted at ${mountpoint}${hint}`);
+  }
   if (statSync(mountpoint, { throwIfNoEntry: false })?.isDirectory() !== true) {
     throw invalidArgument(`${mountpoint} is not a directory: create it first`);
   }
 }
 
-/** Starts a keeper that outlives this process. Resolves with its id when requests are served. */
-export function mountInBackground(settings: MountSettings, logFile: string): Promise<number> {
+/**
+ * Mounts, and starts a keeper that outlives this process. Resolves with its id when requests are served.
+ * The keeper cannot mount: it leaves the process group, and an automount makes all other groups wait.
+ */
+export async function mountInBackground(settings: MountSettings, logFile: string): Promise<number> {
   const logFd = openLogFile(logFile);
-  const keeper = startRole('keeper', logFd);
-  closeSync(logFd);
+  const deviceFd = mountDevice(settings);
+  const device = deviceAt(settings.mountpoint);
+  const keeper = startRole('keeper', logFd, deviceFd);
+  for (const fd of [logFd, deviceFd]) closeSync(fd);
   keeper.send({ ...settings, logFile });
   return new Promise<number>((ready, fail) => {
     keeper.once('error', fail).once('message', ({ error }: { error?: WireError }) => {
@@ -63,10 +81,16 @@ export function mountInBackground(settings: MountSettings, logFile: string): Pro
     keeper.once('close', () => {
       fail(new RingloadError('internal', `the mount has ended at once: ${logFile} says why`));
     });
-  }).finally(() => {
-    if (keeper.connected) keeper.disconnect();
-    keeper.unref();
-  });
+  })
+    .catch((thrown: unknown) => {
+      // A keeper that reports an error has unmounted. One that has died has not.
+      detachOwn(settings.mountpoint, device);
+      throw thrown;
+    })
+    .finally(() => {
+      if (keeper.connected) keeper.disconnect();
+      keeper.unref();
+    });
 }
 
 /** The other side of {@link mountInBackground}. */
@@ -75,9 +99,7 @@ export async function runKeeper(settings: MountSettings): Promise<void> {
     if (process.connected) process.send?.(message, () => undefined);
   };
   try {
-    await keep(settings, () => {
-      report({});
-    });
+    await keep(settings, () => report({}), DEVICE_FD);
   } catch (thrown) {
     report({ error: toWireError(thrown) });
     throw thrown;
@@ -119,9 +141,15 @@ function daemonStatus(mountpoint: string): Promise<DaemonStatus | { state: Troub
 }
 
 /** The processes of the mount end by themselves. @throws not_found, conflict */
-export function unmount(mountpoint: string, isLazy: boolean): void {
+export function unmount(mountpoint: string, how: { isLazy: boolean; isForced: boolean }): void {
   if (!listMounts().some((entry) => entry.mountpoint === mountpoint)) throw notMounted(mountpoint);
-  unmountDevice(mountpoint, isLazy);
+  const device = deviceAt(mountpoint);
+  if (!how.isForced) {
+    unmountDevice(mountpoint, how.isLazy);
+    return;
+  }
+  abortDevice(mountpoint);
+  detachOwn(mountpoint, device);
 }
 
 export function notMounted(mountpoint: string): RingloadError {

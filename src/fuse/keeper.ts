@@ -21,10 +21,18 @@ import {
   REQUEST_MAX_BYTES,
   responseHead,
   TRANSFER_MAX_BYTES,
-  UNANSWERED,
 } from './protocol.ts';
 import { type DaemonOrder, type KernelFacts, type MountSettings, poolSizeOf } from './settings.ts';
-import { listMounts, mountDevice, stopBlocking, system, unmountDevice } from './system.ts';
+import {
+  detachOwn,
+  deviceAt,
+  failRequests,
+  mountDevice,
+  stopBlocking,
+  system,
+  tellKernel,
+} from './system.ts';
+import { startWatchdog } from './watchdog.ts';
 
 const ROOT_ATTEMPT_MAX_COUNT = 10;
 const CHECK_MS = 100;
@@ -34,14 +42,16 @@ const SILENCE_MIN_MS = 10_000;
 const START_MAX_MS = 60_000;
 /** Linux 5.1, which opens directories by itself. */
 const MINOR_MIN = 29;
-const { EIO, ENODEV } = constants.errno;
 
-/** Runs the program again, in a role that has no command for people. */
-export function startRole(role: 'keeper' | 'daemon', stderr: number, ...fds: number[]) {
-  const program = resolve(process.argv[1] ?? '');
+/** The arguments of Node that run the program again, in a role that has no command for people. */
+function wordsOfRole(role: 'keeper' | 'daemon' | 'watchdog'): string[] {
   // Without a limit, the garbage of a long listing would grow to a multiple of what is in use.
   const flags = role === 'daemon' ? ['--max-old-space-size=512'] : [];
-  return spawn(process.execPath, [...process.execArgv, ...flags, program, 'fuse', 'run', role], {
+  return [...process.execArgv, ...flags, resolve(process.argv[1] ?? ''), 'fuse', 'run', role];
+}
+
+export function startRole(role: 'keeper' | 'daemon', stderr: number, ...fds: number[]) {
+  return spawn(process.execPath, wordsOfRole(role), {
     cwd: '/',
     env: { UV_THREADPOOL_SIZE: String(poolSizeOf(availableParallelism())), ...process.env },
     // The signals of a terminal are not meant for it.
@@ -53,30 +63,37 @@ export function startRole(role: 'keeper' | 'daemon', stderr: number, ...fds: num
 /**
  * Mounts, and resolves when the file system was unmounted, by SIGINT or SIGTERM too.
  * @param onReady called once, when requests are served
+ * @param deviceFd of a mount that another process has just made
  * @throws config_invalid if this host does not allow the mount
  */
-export async function keep(settings: MountSettings, onReady: () => void): Promise<void> {
-  const logger = mountLogger(settings);
-  const tableFd = openTable(settings.stateDir);
-  const deviceFd = mountDevice(settings);
-  const mounted = () => listMounts().findLast((entry) => entry.mountpoint === settings.mountpoint);
-  const device = mounted()?.device;
+export async function keep(
+  settings: MountSettings,
+  onReady: () => void,
+  deviceFd = mountDevice(settings),
+): Promise<void> {
+  const device = deviceAt(settings.mountpoint);
+  let logger: Logger | undefined;
+  let lineFds: number[] = [];
   try {
-    const kernel = handshake(deviceFd, device);
+    logger = mountLogger(settings);
+    const tableFd = openTable(settings.stateDir);
+    const kernel = handshake(deviceFd, device, settings);
     if (settings.write && !/^ino:/m.test(readFileSync(`/proc/self/fdinfo/${tableFd}`, 'latin1'))) {
       const message = '--write needs Linux 5.14 or newer, which tells whose descriptor is closed';
       throw new RingloadError('config_invalid', message);
     }
     logger.info('mounted', { path: settings.path, pid: process.pid });
-    await new Keeper({ settings, kernel, deviceFd, tableFd, logger }).run(() => {
+    lineFds = startWatchdog(deviceFd, [process.execPath, ...wordsOfRole('watchdog')]);
+    await new Keeper({ settings, kernel, deviceFd, tableFd, lineFds, logger }).run(() => {
       void untilRootHasMode(settings.mountpoint).then(onReady);
     });
   } finally {
-    if (device !== undefined && mounted()?.device === device) {
-      unmountDevice(settings.mountpoint, true);
+    try {
+      detachOwn(settings.mountpoint, device);
+    } finally {
+      for (const fd of [deviceFd, ...lineFds]) closeSync(fd);
     }
-    closeSync(deviceFd);
-    logger.info('unmounted');
+    logger?.info('unmounted');
     // Not before: the keeper has to stay small.
     if (settings.hold) await (await import('./hold.ts')).releaseHold(settings);
   }
@@ -95,10 +112,13 @@ function openTable(folder: string): number {
 }
 
 /** Responds to INIT, which the kernel has queued with the mount. */
-function handshake(fd: number, device: string | undefined): KernelFacts {
+function handshake(fd: number, device: string | undefined, settings: MountSettings): KernelFacts {
   const request = Buffer.alloc(REQUEST_MAX_BYTES);
   system().read(fd, request, request.length);
-  const { response, kernel } = negotiate(request.subarray(IN_HEAD_BYTES));
+  const { response, kernel } = negotiate(
+    request.subarray(IN_HEAD_BYTES),
+    !settings.write?.isForAll,
+  );
   if (kernel.minor < MINOR_MIN) {
     const message = `a mount needs Linux 5.1 or newer: this kernel speaks FUSE 7.${kernel.minor}`;
     throw new RingloadError('config_invalid', message);
@@ -118,6 +138,8 @@ interface KeeperParts {
   readonly kernel: KernelFacts;
   readonly deviceFd: number;
   readonly tableFd: number;
+  /** To the watchdog. */
+  readonly lineFds: readonly number[];
   readonly logger: Logger;
 }
 
@@ -189,7 +211,7 @@ class Keeper {
   }
 
   #start(onReady: () => void): void {
-    const { settings, kernel, deviceFd, tableFd, logger } = this.#parts;
+    const { settings, kernel, deviceFd, tableFd, lineFds, logger } = this.#parts;
     const order: DaemonOrder = {
       settings,
       kernel,
@@ -197,7 +219,13 @@ class Keeper {
       mountedAtMs: this.#mountedAtMs,
       restarts: this.#startCount++,
     };
-    const daemon = (this.#daemon = startRole('daemon', this.#stderr, deviceFd, tableFd));
+    const daemon = (this.#daemon = startRole(
+      'daemon',
+      this.#stderr,
+      deviceFd,
+      tableFd,
+      ...lineFds,
+    ));
     let beatCount = 0;
     this.#failedCount++;
     this.#killAtMs = performance.now() + START_MAX_MS;
@@ -229,22 +257,11 @@ class Keeper {
   /** Responds to all requests with EIO. @returns false when the file system is unmounted */
   #failRequests(): boolean {
     const { deviceFd, kernel, logger } = this.#parts;
-    const request = Buffer.allocUnsafe(REQUEST_MAX_BYTES);
-    const send = (message: Buffer): void => {
-      try {
-        writevSync(deviceFd, [message]);
-      } catch {
-        // The request was aborted.
-      }
-    };
-    if (kernel.resends) send(notifications.resend());
-    for (;;) {
-      const length = system().read(deviceFd, request, request.length);
-      if (length <= 0) return length !== -ENODEV;
-      if (UNANSWERED.has(request.readUInt32LE(4))) continue;
-      logger.error('a request has failed: no daemon runs');
-      send(responseHead(request.readBigUInt64LE(8), EIO, 0));
-    }
+    if (kernel.resends) tellKernel(deviceFd, notifications.resend());
+    const count = failRequests(deviceFd, constants.errno.EIO);
+    if (count === 'ended') return false;
+    if (count > 0) logger.error('a request has failed: no daemon runs', { count });
+    return true;
   }
 }
 

@@ -60,7 +60,7 @@ const FLAG = {
 };
 const INIT_EXT = 1 << 30;
 /** In the second word of flags. */
-const HAS_RESEND = 1 << 7;
+const [HAS_RESEND, ALLOW_IDMAP] = [1 << 7, 1 << 8];
 const BACKGROUND_MAX_COUNT = 256;
 const [S_IFDIR, S_IFREG] = [0o040000, 0o100000];
 const ENTRY_BYTES = 128;
@@ -103,21 +103,32 @@ export function responseHead(unique: bigint, errno: number, bodyBytes: number): 
   return head;
 }
 
-/** The response to INIT, and what that request says about the kernel. */
-export function negotiate(body: Buffer): { response: Buffer; kernel: KernelFacts } {
+/**
+ * The response to INIT, and what that request says about the kernel.
+ * @param checksModes the mount has `default_permissions`, without which the kernel maps no ids
+ */
+export function negotiate(
+  body: Buffer,
+  checksModes: boolean,
+): { response: Buffer; kernel: KernelFacts } {
   const minor = body.readUInt32LE(4);
   const offered = body.readUInt32LE(12);
+  const offeredMore = offered & INIT_EXT ? body.readUInt32LE(16) : 0;
   const response = Buffer.alloc(64);
   response.writeUInt32LE(7, 0);
   response.writeUInt32LE(Math.min(minor, OWN_MINOR), 4);
   response.writeUInt32LE(body.readUInt32LE(8), 8);
-  response.writeUInt32LE(Object.values(FLAG).reduce((all, flag) => all | flag) & offered, 12);
+  response.writeUInt32LE(
+    Object.values(FLAG).reduce((all, flag) => all | flag, INIT_EXT) & offered,
+    12,
+  );
   response.writeUInt16LE(BACKGROUND_MAX_COUNT, 16);
   response.writeUInt16LE(BACKGROUND_MAX_COUNT, 18);
   response.writeUInt32LE(TRANSFER_MAX_BYTES, 20);
   response.writeUInt32LE(1, 24);
   response.writeUInt16LE(TRANSFER_MAX_BYTES / 4096, 28);
-  const resends = (offered & INIT_EXT) !== 0 && (body.readUInt32LE(16) & HAS_RESEND) !== 0;
+  response.writeUInt32LE(checksModes ? offeredMore & ALLOW_IDMAP : 0, 32);
+  const resends = (offeredMore & HAS_RESEND) !== 0;
   return { response, kernel: { minor, resends } };
 }
 

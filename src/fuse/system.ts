@@ -1,11 +1,17 @@
 /** Mounting and unmounting, and the system calls for `/dev/fuse` that Node lacks (through `koffi`). */
 import { spawnSync } from 'node:child_process';
-import { closeSync, openSync, readFileSync } from 'node:fs';
+import { closeSync, openSync, readFileSync, writeFileSync, writevSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { constants } from 'node:os';
 import { getSystemErrorName } from 'node:util';
 import { RingloadError } from '../base/errors.ts';
-import { modeOf, TRANSFER_MAX_BYTES } from './protocol.ts';
+import {
+  modeOf,
+  REQUEST_MAX_BYTES,
+  responseHead,
+  TRANSFER_MAX_BYTES,
+  UNANSWERED,
+} from './protocol.ts';
 import type { MountSettings } from './settings.ts';
 
 interface Koffi {
@@ -18,12 +24,14 @@ interface Koffi {
 const TYPE = 'fuse.ringload';
 const DEVICE = '/dev/fuse';
 const HELPER = 'fusermount3';
+const IN_CONTAINER = `a container needs --device ${DEVICE} --cap-add SYS_ADMIN, and under AppArmor --security-opt apparmor=unconfined`;
 const [MS_RDONLY, MS_NOSUID, MS_NODEV, MS_NOATIME] = [1, 2, 4, 1024];
-const [MNT_DETACH, UMOUNT_NOFOLLOW] = [2, 8];
+const [MNT_FORCE, MNT_DETACH, UMOUNT_NOFOLLOW] = [1, 2, 8];
+const O_PATH = 0x200000;
 const [AF_UNIX, SOCK_STREAM, O_NONBLOCK, O_CLOEXEC, F_SETFL] = [1, 1, 0x800, 0x80000, 4];
 const [MSG_DONTWAIT, MSG_CMSG_CLOEXEC] = [0x40, 0x40000000];
 const FUSE_DEV_IOC_CLONE = 0x8004e500;
-const { EPERM, EBUSY } = constants.errno;
+const { EPERM, EBUSY, ENODEV } = constants.errno;
 
 let loaded: ReturnType<typeof declare> | undefined;
 
@@ -59,6 +67,7 @@ function declare(koffi: Koffi) {
     mount: call('int mount(const char *, const char *, const char *, unsigned long, const char *)'),
     umount: call('int umount2(const char *, int)'),
     socketpair: call('int socketpair(int, int, int, void *)'),
+    pipe: call('int pipe2(void *, int)'),
     recvmsg: call('long recvmsg(int, void *, int)'),
     address: (bytes: Buffer) => koffi.address(bytes),
     poll: (fd: number, onReadable: () => void) =>
@@ -71,13 +80,14 @@ function declare(koffi: Koffi) {
  * @returns the descriptor of the connection. Reads of it block until {@link stopBlocking}.
  */
 export function mountDevice(settings: MountSettings): number {
-  const { path, mountpoint, allowOther, write } = settings;
+  const { path, mountpoint, allowOther, write, context } = settings;
   const { mount } = system();
   const options = [
     // INIT bounds a read in pages, which have up to 64 KiB.
     `max_read=${TRANSFER_MAX_BYTES}`,
     ...(write?.isForAll ? [] : ['default_permissions']),
     ...(allowOther ? ['allow_other'] : []),
+    ...(context === undefined ? [] : [`context="${context}"`]),
   ];
   const fd = openDevice();
   const owner = `user_id=${process.getuid?.() ?? 0},group_id=${process.getgid?.() ?? 0}`;
@@ -89,7 +99,11 @@ export function mountDevice(settings: MountSettings): number {
   const result = mount(path, mountpoint, TYPE, flags, data);
   if (result === 0) return fd;
   closeSync(fd);
-  if (result !== -EPERM) throw unfit(`mount at ${mountpoint}: ${getSystemErrorName(result)}`);
+  if (result !== -EPERM) {
+    const label = context === undefined ? '' : `; SELinux has to be on, and to know ${context}`;
+    const hint = result === -constants.errno.EACCES ? `; ${IN_CONTAINER}` : label;
+    throw unfit(`mount at ${mountpoint}: ${getSystemErrorName(result)}${hint}`);
+  }
   const name = `fsname=${path.replace(/[\\,]/g, '\\$&')}`;
   return mountByHelper(mountpoint, [
     write ? 'rw' : 'ro',
@@ -105,22 +119,18 @@ function openDevice(): number {
     return openSync(DEVICE, 'r+');
   } catch (thrown) {
     const { code } = thrown as NodeJS.ErrnoException;
-    const inContainer = `a container needs --device ${DEVICE} --cap-add SYS_ADMIN`;
     throw unfit(
       code === 'EACCES' || code === 'EPERM'
-        ? `${DEVICE} may not be opened: grant this user access (chmod 666 ${DEVICE}); ${inContainer}`
-        : `${DEVICE} is missing (${code ?? ''}): run modprobe fuse; ${inContainer}`,
+        ? `${DEVICE} may not be opened: grant this user access (chmod 666 ${DEVICE}); ${IN_CONTAINER}`
+        : `${DEVICE} is missing (${code ?? ''}): run modprobe fuse; ${IN_CONTAINER}`,
     );
   }
 }
 
 /** The helper sends the descriptor over a socket. Node cannot receive one of this kind. */
 function mountByHelper(mountpoint: string, options: readonly string[]): number {
-  const { socketpair, recvmsg, address } = system();
-  const ends = new Int32Array(2);
-  const made = socketpair(AF_UNIX, SOCK_STREAM | O_CLOEXEC, 0, ends);
-  if (made < 0) throw unfit(`open a socket for ${HELPER}: ${getSystemErrorName(made)}`);
-  const [own = -1, other = -1] = ends;
+  const { recvmsg, address } = system();
+  const [own, other] = openPair('socket');
   try {
     runHelper(['-o', options.join(','), '--', mountpoint], other);
     // A `msghdr`, its `iovec` at 56, its `cmsghdr` with one descriptor at 72, one byte of data at 96.
@@ -137,6 +147,17 @@ function mountByHelper(mountpoint: string, options: readonly string[]): number {
   }
 }
 
+/** Two connected descriptors. A pipe is read at the first one. */
+export function openPair(kind: 'socket' | 'pipe'): [number, number] {
+  const { socketpair, pipe } = system();
+  const ends = new Int32Array(2);
+  const made =
+    kind === 'pipe' ? pipe(ends, O_CLOEXEC) : socketpair(AF_UNIX, SOCK_STREAM | O_CLOEXEC, 0, ends);
+  if (made < 0) throw unfit(`open a ${kind}: ${getSystemErrorName(made)}`);
+  const [first = -1, second = -1] = ends;
+  return [first, second];
+}
+
 function runHelper(args: readonly string[], socketFd?: number): void {
   const { error, status, stderr } = spawnSync(HELPER, args, {
     stdio: ['ignore', 'ignore', 'pipe', socketFd ?? 'ignore'],
@@ -150,7 +171,9 @@ function runHelper(args: readonly string[], socketFd?: number): void {
   }
   if (status === 0) return;
   if (stderr.includes('busy')) throw busy(args.at(-1) ?? '');
-  const hint = stderr.includes('not permitted') ? ': a container needs --cap-add SYS_ADMIN' : '';
+  const hint = /not permitted|mount failed: Permission denied/.test(stderr)
+    ? `: ${IN_CONTAINER}`
+    : '';
   throw unfit(stderr.trim().replaceAll('\n', '; ') + hint);
 }
 
@@ -160,6 +183,52 @@ export function unmountDevice(mountpoint: string, isLazy: boolean): void {
   if (result === -EPERM) runHelper([isLazy ? '-uz' : '-u', '--', mountpoint]);
   else if (result === -EBUSY) throw busy(mountpoint);
   else if (result < 0) throw unfit(`unmount ${mountpoint}: ${getSystemErrorName(result)}`);
+}
+
+/** Unmounts it lazily, unless it has gone or is covered. */
+export function detachOwn(mountpoint: string, device: string | undefined): void {
+  const isThere = (): boolean => device !== undefined && deviceAt(mountpoint) === device;
+  try {
+    if (isThere()) unmountDevice(mountpoint, true);
+  } catch (thrown) {
+    // Another process may have been faster.
+    if (isThere()) throw thrown;
+  }
+}
+
+/** Cuts a mount off from its processes: all its requests fail, also those that wait. It stays mounted. */
+export function abortDevice(mountpoint: string): void {
+  try {
+    // The descriptor keeps the mount busy, so only the first half of a forced unmount happens.
+    const fd = openSync(mountpoint, O_PATH);
+    const result = system().umount(mountpoint, MNT_FORCE | UMOUNT_NOFOLLOW);
+    closeSync(fd);
+    if (result === -EBUSY || result === 0) return;
+    const minor = deviceAt(mountpoint)?.split(':')[1] ?? '';
+    writeFileSync(`/sys/fs/fuse/connections/${minor}/abort`, '1');
+  } catch (thrown) {
+    throw unfit(`end the requests of ${mountpoint}: ${(thrown as Error).message}; try it as root`);
+  }
+}
+
+/** Fails the requests that wait at a descriptor. @returns their number; `ended`: it is unmounted */
+export function failRequests(fd: number, errno: number): number | 'ended' {
+  const request = Buffer.allocUnsafe(REQUEST_MAX_BYTES);
+  for (let count = 0; ;) {
+    const length = system().read(fd, request, request.length);
+    if (length <= 0) return length === -ENODEV ? 'ended' : count;
+    if (UNANSWERED.has(request.readUInt32LE(4))) continue;
+    tellKernel(fd, responseHead(request.readBigUInt64LE(8), errno, 0));
+    count++;
+  }
+}
+
+export function tellKernel(fd: number, message: Buffer): void {
+  try {
+    writevSync(fd, [message]);
+  } catch {
+    // The request was aborted, or the mount has ended.
+  }
 }
 
 export function stopBlocking(fd: number): void {
@@ -204,6 +273,11 @@ export function listMounts(): MountEntry[] {
         { mountpoint: plain(mountpoint), path: plain(path), device, root: plain(root), readOnly },
       ];
     });
+}
+
+/** Of the topmost mount at a folder. */
+export function deviceAt(mountpoint: string): string | undefined {
+  return listMounts().findLast((entry) => entry.mountpoint === mountpoint)?.device;
 }
 
 function busy(mountpoint: string): RingloadError {

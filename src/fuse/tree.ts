@@ -13,6 +13,10 @@
  * | of a loaded file, or of a directory       | until a peer reports a change            |
  * | of a file that was never loaded           | the same, and for `refreshMs` at most    |
  * | of a file with a bound on its freshness   | not at all: each use asks a peer         |
+ *
+ * Before Linux 6.2 a notification cannot let a name expire, but only remove it, and with the name of a
+ * directory go working directories and mounts inside. There the kernel gets such names for a moment only,
+ * and the tree remembers them for as long as they are valid.
  */
 import { BoundedMap } from '../base/bounded-map.ts';
 import { type ErrorCode, RingloadError, toRingloadError } from '../base/errors.ts';
@@ -27,10 +31,12 @@ import { isAtOrBelow } from '../ufs/path.ts';
 import { isAlias } from './names.ts';
 import { directoryFacts, nameOf, type Node, type NodeTable } from './node-table.ts';
 import { retried } from '../cli/client/retried.ts';
-import type { Counters, MountSettings } from './settings.ts';
+import { MINOR } from './protocol.ts';
+import type { Counters, KernelFacts, MountSettings } from './settings.ts';
 
 export interface TreeOptions {
   readonly settings: Pick<MountSettings, 'refreshMs' | 'timeoutMs'>;
+  readonly kernel: Pick<KernelFacts, 'minor'>;
   readonly table: NodeTable;
   readonly client: Pick<RingloadClient, 'stat' | 'children' | 'listFiles'>;
   readonly counters: Counters;
@@ -77,6 +83,8 @@ const KEPT_MAX_COUNT = 16 * PAGE_COUNT;
 const CHANGE_MAX_COUNT = 256;
 /** A name that is missing may appear through a load, which has to show within a second. */
 const MISSING_VALID_MS = 500;
+const SELF_EXPIRY_MS = 500;
+const DIRECTORY_MAX_COUNT = 100_000;
 const STORE_SILENCE_MS = 2000;
 const MISSING: readonly ErrorCode[] = ['ufs_not_found', 'not_found', 'invalid_argument'];
 
@@ -89,6 +97,10 @@ export class Tree {
   readonly #pages = new BoundedMap<KeptPage, KeptPage>(KEPT_MAX_COUNT, {
     weightOf: ({ entries }) => Math.max(entries.length, PAGE_COUNT / 8),
   });
+  /** By the id of the parent and the name. Only for kernels on which they expire by themselves. */
+  readonly #directories = new BoundedMap<string, { entry: Entry; stamp: Stamp }>(
+    DIRECTORY_MAX_COUNT,
+  );
   readonly #changes: string[] = [];
   #changeCount = 0;
 
@@ -113,7 +125,22 @@ export class Tree {
 
   /** How much longer the kernel may use an entry. */
   entryValidMs({ node, isLoaded }: Entry, stamp: Stamp): number {
-    return this.#validMs(node.path, node.isDirectory ? 'directory' : isLoaded, stamp);
+    const validMs = this.#validMs(node.path, node.isDirectory ? 'directory' : isLoaded, stamp);
+    return this.limitedMs(node, validMs);
+  }
+
+  /** The part of a time for which the kernel may get the name of a node. */
+  limitedMs({ parentId, path }: Node, validMs: number): number {
+    return this.expiresByItself(parentId, path) ? Math.min(validMs, SELF_EXPIRY_MS) : validMs;
+  }
+
+  /** Whether the name may be a directory's on an old kernel. It must get no notification then. */
+  expiresByItself(parentId: number, path: string): boolean {
+    const { kernel, table } = this.#options;
+    if (kernel.minor >= MINOR.EXPIRE_ONLY) return false;
+    return [false, true].some((isShadowed) =>
+      table.find(directoryFacts(parentId, path, isShadowed, 0)),
+    );
   }
 
   missingValidMs(path: string, stamp: Stamp): number {
@@ -128,7 +155,26 @@ export class Tree {
   }
 
   /** Undefined: there is no such name. @throws what peers and connections report */
-  lookup(parent: Node, name: string, deadlineMs: number): Promise<Entry | undefined> {
+  async lookup(parent: Node, name: string, deadlineMs: number): Promise<Entry | undefined> {
+    const key = `${parent.id}/${name}`;
+    const known = this.#directories.use(key);
+    if (known && this.#validMs(known.entry.node.path, 'directory', known.stamp) > 0) {
+      // Changes of other paths do not age it.
+      known.stamp = { ...known.stamp, changeCount: this.#changeCount };
+      return known.entry;
+    }
+    const stamp = this.stamp();
+    const entry = await this.#ask(parent, name, deadlineMs);
+    if (entry) this.#remember(entry, stamp);
+    return entry;
+  }
+
+  #remember(entry: Entry, stamp: Stamp): void {
+    if (!entry.node.isDirectory || this.#options.kernel.minor >= MINOR.EXPIRE_ONLY) return;
+    this.#directories.set(`${entry.node.parentId}/${entry.name}`, { entry, stamp });
+  }
+
+  #ask(parent: Node, name: string, deadlineMs: number): Promise<Entry | undefined> {
     this.#options.counters.lookups++;
     if (isAlias(name)) return this.#search(parent, name, deadlineMs);
     const path = `${parent.path}/${name}`;
@@ -276,6 +322,7 @@ export class Tree {
         entries.sort((a, b) => compareKeys(a.node, b.node));
       }
       table.flush();
+      for (const entry of entries) this.#remember(entry, stamp);
       counters.listedPages++;
       const indexes = new Map(entries.map(({ node }, index) => [node.id, index + 1]));
       const page = { entries, indexes, stamp, next: listed.next, directoryId: directory.id };

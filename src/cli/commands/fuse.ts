@@ -17,7 +17,9 @@ const READ_AHEAD_DEFAULT_BYTES = 128 * 1024 * 1024;
 const ID_BOUNDS = { min: 0, max: 2 ** 32 - 2 };
 /** Options of `mount` and systemd that mean nothing to the daemon. */
 const GENERIC_OPTION =
-  /^(?:defaults|r[ow]|_netdev|nofail|users?|(?:no)?(?:auto|dev|suid|exec|atime)|relatime|x-.*|comment=.*)$/;
+  /^(?:defaults|r[ow]|_netdev|nofail|users?|(?:no)?owner|group|async|(?:no)?(?:auto|dev|suid|exec|(?:dir|rel|strict)?atime|lazytime)|x-.*|comment=.*)$/;
+/** `ro` overrules them. */
+const WRITE_OPTION = /^(?:write|keep[_-]written|spool[_-](?:dir|size)=.*)$/;
 
 const control = () => import('../../fuse/control.ts');
 
@@ -82,10 +84,17 @@ async function settingsOf(
     gid: input.integer('gid', ID_BOUNDS) ?? process.getgid?.() ?? 0,
     fileMode: modeOf('--file-mode', input.text('fileMode')),
     dirMode: modeOf('--dir-mode', input.text('dirMode')),
+    context: contextOf(input.text('context')),
     stateDir: resolve(input.text('stateDir') ?? '/var/tmp'),
     logFile: absolute(input.text('logFile')),
     write: writeSettingsOf(input, input.text('stateDir') ?? '/var/tmp'),
   };
+}
+
+function contextOf(typed: string | undefined): string | undefined {
+  const label = typed?.replace(/^"(.*)"$/, '$1');
+  if (label === undefined || /^[\w.-]+(?::[\w.,-]+){2,}$/.test(label)) return label;
+  throw invalidArgument(`--context ${printable(label)}: must be USER:ROLE:TYPE[:LEVEL] of SELinux`);
 }
 
 function modeOf(flag: string, typed: string | undefined): number | undefined {
@@ -187,13 +196,14 @@ function linesOf(mounts: readonly MountStatus[]): string[] {
 export async function runUnmount(context: CliContext, input: CommandInput): Promise<number> {
   const { mountpointOf, unmount } = await control();
   const mountpoint = mountpointOf(input.argument(0));
-  unmount(mountpoint, input.flag('lazy'));
+  unmount(mountpoint, { isLazy: input.flag('lazy'), isForced: input.flag('force') });
   await context.print({ mountpoint }, () => [printable(`unmounted ${mountpoint}`)]);
   return 0;
 }
 
-/** `ringload fuse run keeper|daemon`: a process of a mount. Its parent sends the settings. */
+/** `ringload fuse run keeper|daemon|watchdog`: a process of a mount. Its parent sends the settings. */
 export async function runRole(role: string | undefined): Promise<void> {
+  if (role === 'watchdog') return (await control()).runWatchdog();
   if (!process.send) throw new RingloadError('invalid_argument', 'use ringload fuse mount');
   const [order] = (await once(process, 'message')) as [unknown];
   if (role === 'keeper') await (await control()).runKeeper(order as MountSettings);
@@ -208,7 +218,15 @@ export async function runRole(role: string | undefined): Promise<void> {
  * Each option is a flag of `fuse mount`; `peer` may be repeated.
  */
 export function wordsOfFstab([path = '', folder = '', , list = '']: readonly string[]): string[] {
-  const options = list.split(',').filter((option) => option && !GENERIC_OPTION.test(option));
+  // The categories of an SELinux context have commas, and are quoted.
+  const all: string[] = list.match(/(?:"[^"]*"|[^,])+/g) ?? [];
+  if (all.includes('remount')) {
+    throw invalidArgument('remount: a mount keeps its options; unmount it, and mount it again');
+  }
+  const isReadOnly = all.findLast((option) => /^r[ow]$/.test(option)) === 'ro';
+  const options = all.filter(
+    (option) => !GENERIC_OPTION.test(option) && !(isReadOnly && WRITE_OPTION.test(option)),
+  );
   const isPeer = (option: string): boolean => option.startsWith('peer=');
   const peers = options.filter(isPeer).map((option) => option.slice('peer='.length));
   const flags = options

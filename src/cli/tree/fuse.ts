@@ -13,6 +13,7 @@ const MOUNT_OPTIONS: readonly OptionSpec[] = [
   { flags: '--gid <number>', description: 'group of all files (default: that of who mounts)' },
   { flags: '--file-mode <octal>', description: 'of all files (default 644); 755 lets scripts run' },
   { flags: '--dir-mode <octal>', description: 'of all directories (default 755)' },
+  { flags: '--context <label>', description: 'of SELinux, for all files' },
   {
     flags: '--refresh <duration>',
     description: 'how long names are trusted that were never loaded (default 1m)',
@@ -76,7 +77,10 @@ export const fuse: CommandSpec = {
       summary: 'end a mount',
       examples: [{ line: 'fuse unmount /mnt/data', does: 'fails while files are open there' }],
       arguments: [FOLDER],
-      options: [{ flags: '--lazy', description: 'detach it now; it ends with its last open file' }],
+      options: [
+        { flags: '--lazy', description: 'detach it now; it ends with its last open file' },
+        { flags: '--force', description: 'end it now, also if it hangs; open files fail' },
+      ],
       local: true,
       run: async (context, input) =>
         (await import('../commands/fuse.ts')).runUnmount(context, input),

@@ -109,7 +109,9 @@ export class WrittenFolder implements Overlay {
       this.#keep(node);
     });
     this.#removed.delete(path);
-    request.respond(entryResponse(node, settings, settings.refreshMs));
+    request.respond(
+      entryResponse(node, settings, this.#parts.tree.limitedMs(node, settings.refreshMs)),
+    );
   }
 
   async removeDirectory(request: FuseRequest, name: string): Promise<void> {
