@@ -10,6 +10,7 @@ import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdir, realpath, rename, rm, rmdir, writeFile } from 'node:fs/promises';
 import { createServer, type IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
 import { basename, dirname, join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
@@ -105,8 +106,6 @@ class Mounter {
     for (const [target, keeper] of this.#keepers) {
       keeper.kill('SIGKILL');
       if (isMounted(target)) abortDevice(target);
-      for (const stream of keeper.stdio) stream?.destroy();
-      keeper.unref();
     }
   }
 
@@ -188,6 +187,8 @@ class Mounter {
       detached: true,
       stdio: ['ignore', 'pipe', 'pipe'],
     });
+    // A daemon that hangs keeps the pipes open, also without its keeper.
+    for (const part of [keeper, keeper.stdout, keeper.stderr]) (part as Socket).unref();
     this.#keepers.set(target, keeper);
     const forget = (): void => {
       if (this.#keepers.get(target) === keeper) this.#keepers.delete(target);

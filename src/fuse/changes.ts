@@ -233,7 +233,7 @@ export class Changes {
   }
 
   #expiry(parentId: number, path: string, name: string): Buffer[] {
-    if (this.#options.tree.expiresByItself(parentId, path)) return [];
+    if (this.#options.tree.expiresByItself(parentId, path, name)) return [];
     const keepsPages = this.#options.kernel.minor >= MINOR.EXPIRE_ONLY;
     return [notifications.expireEntry(parentId, name, keepsPages)];
   }

@@ -9,14 +9,19 @@ import {
   toWireError,
   type WireError,
 } from '../base/errors.ts';
-import { keep, startRole } from './keeper.ts';
+import { keep, openMount, startRole } from './keeper.ts';
 import { openLogFile } from './log.ts';
-import { type DaemonStatus, DEVICE_FD, type MountSettings, STATUS_NAME } from './settings.ts';
+import {
+  type DaemonStatus,
+  DEVICE_FD,
+  type MountSettings,
+  STATUS_NAME,
+  TABLE_FD,
+} from './settings.ts';
 import {
   abortDevice,
   detachOwn,
   deviceAt,
-  mountDevice,
   listMounts,
   type MountEntry,
   system,
@@ -68,10 +73,10 @@ export async function prepareMountpoint(mountpoint: string): Promise<void> {
  */
 export async function mountInBackground(settings: MountSettings, logFile: string): Promise<number> {
   const logFd = openLogFile(logFile);
-  const deviceFd = mountDevice(settings);
+  const fds = openMount(settings);
   const device = deviceAt(settings.mountpoint);
-  const keeper = startRole('keeper', logFd, deviceFd);
-  for (const fd of [logFd, deviceFd]) closeSync(fd);
+  const keeper = startRole('keeper', logFd, ...fds);
+  for (const fd of [logFd, ...fds]) closeSync(fd);
   keeper.send({ ...settings, logFile });
   return new Promise<number>((ready, fail) => {
     keeper.once('error', fail).once('message', ({ error }: { error?: WireError }) => {
@@ -99,7 +104,7 @@ export async function runKeeper(settings: MountSettings): Promise<void> {
     if (process.connected) process.send?.(message, () => undefined);
   };
   try {
-    await keep(settings, () => report({}), DEVICE_FD);
+    await keep(settings, () => report({}), [DEVICE_FD, TABLE_FD]);
   } catch (thrown) {
     report({ error: toWireError(thrown) });
     throw thrown;

@@ -61,22 +61,31 @@ export function startRole(role: 'keeper' | 'daemon', stderr: number, ...fds: num
 }
 
 /**
+ * Mounts. The table is made first, since the mount may cover its folder.
+ * @throws config_invalid if this host does not allow the mount
+ */
+export function openMount(settings: MountSettings): readonly [deviceFd: number, tableFd: number] {
+  const tableFd = openTable(settings.stateDir);
+  return [mountDevice(settings), tableFd];
+}
+
+/**
  * Mounts, and resolves when the file system was unmounted, by SIGINT or SIGTERM too.
  * @param onReady called once, when requests are served
- * @param deviceFd of a mount that another process has just made
+ * @param fds of a mount that another process has just made
  * @throws config_invalid if this host does not allow the mount
  */
 export async function keep(
   settings: MountSettings,
   onReady: () => void,
-  deviceFd = mountDevice(settings),
+  fds = openMount(settings),
 ): Promise<void> {
+  const [deviceFd, tableFd] = fds;
   const device = deviceAt(settings.mountpoint);
   let logger: Logger | undefined;
   let lineFds: number[] = [];
   try {
     logger = mountLogger(settings);
-    const tableFd = openTable(settings.stateDir);
     const kernel = handshake(deviceFd, device, settings);
     if (settings.write && !/^ino:/m.test(readFileSync(`/proc/self/fdinfo/${tableFd}`, 'latin1'))) {
       const message = '--write needs Linux 5.14 or newer, which tells whose descriptor is closed';

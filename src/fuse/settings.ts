@@ -24,8 +24,6 @@ export interface MountSettings {
   /** The permission bits of all files, and of all directories. Default: 0644 and 0755. */
   readonly fileMode?: number | undefined;
   readonly dirMode?: number | undefined;
-  /** The label of SELinux for all files. */
-  readonly context?: string | undefined;
   /** Where the table of nodes lies, as a file without a name. */
   readonly stateDir: string;
   /** Undefined: the log goes to stderr. */
@@ -79,7 +77,7 @@ export function poolSizeOf(coreCount: number): number {
   return Math.min(64, Math.max(8, 2 * coreCount));
 }
 
-/** Descriptors that a daemon inherits. A keeper in the background and a watchdog get the first one too. */
+/** Descriptors that a daemon inherits. So does a keeper in the background; a watchdog gets the first. */
 export const DEVICE_FD = 4;
 export const TABLE_FD = 5;
 

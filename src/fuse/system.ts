@@ -80,14 +80,13 @@ function declare(koffi: Koffi) {
  * @returns the descriptor of the connection. Reads of it block until {@link stopBlocking}.
  */
 export function mountDevice(settings: MountSettings): number {
-  const { path, mountpoint, allowOther, write, context } = settings;
+  const { path, mountpoint, allowOther, write } = settings;
   const { mount } = system();
   const options = [
     // INIT bounds a read in pages, which have up to 64 KiB.
     `max_read=${TRANSFER_MAX_BYTES}`,
     ...(write?.isForAll ? [] : ['default_permissions']),
     ...(allowOther ? ['allow_other'] : []),
-    ...(context === undefined ? [] : [`context="${context}"`]),
   ];
   const fd = openDevice();
   const owner = `user_id=${process.getuid?.() ?? 0},group_id=${process.getgid?.() ?? 0}`;
@@ -100,8 +99,7 @@ export function mountDevice(settings: MountSettings): number {
   if (result === 0) return fd;
   closeSync(fd);
   if (result !== -EPERM) {
-    const label = context === undefined ? '' : `; SELinux has to be on, and to know ${context}`;
-    const hint = result === -constants.errno.EACCES ? `; ${IN_CONTAINER}` : label;
+    const hint = result === -constants.errno.EACCES ? `; ${IN_CONTAINER}` : '';
     throw unfit(`mount at ${mountpoint}: ${getSystemErrorName(result)}${hint}`);
   }
   const name = `fsname=${path.replace(/[\\,]/g, '\\$&')}`;

@@ -102,10 +102,12 @@ export class Tree {
     DIRECTORY_MAX_COUNT,
   );
   readonly #changes: string[] = [];
+  readonly #isKernelOld: boolean;
   #changeCount = 0;
 
   constructor(options: TreeOptions) {
     this.#options = options;
+    this.#isKernelOld = options.kernel.minor < MINOR.EXPIRE_ONLY;
   }
 
   stamp(): Stamp {
@@ -121,6 +123,7 @@ export class Tree {
   /** For nodes that have got other paths. Listings go on without their pages. */
   dropPages(): void {
     this.#pages.clear();
+    this.#directories.clear();
   }
 
   /** How much longer the kernel may use an entry. */
@@ -130,17 +133,19 @@ export class Tree {
   }
 
   /** The part of a time for which the kernel may get the name of a node. */
-  limitedMs({ parentId, path }: Node, validMs: number): number {
-    return this.expiresByItself(parentId, path) ? Math.min(validMs, SELF_EXPIRY_MS) : validMs;
+  limitedMs(node: Node, validMs: number): number {
+    if (!this.#isKernelOld) return validMs;
+    const isLimited = this.expiresByItself(node.parentId, node.path, nameOf(node));
+    return isLimited ? Math.min(validMs, SELF_EXPIRY_MS) : validMs;
   }
 
   /** Whether the name may be a directory's on an old kernel. It must get no notification then. */
-  expiresByItself(parentId: number, path: string): boolean {
-    const { kernel, table } = this.#options;
-    if (kernel.minor >= MINOR.EXPIRE_ONLY) return false;
-    return [false, true].some((isShadowed) =>
-      table.find(directoryFacts(parentId, path, isShadowed, 0)),
-    );
+  expiresByItself(parentId: number, path: string, name: string): boolean {
+    if (!this.#isKernelOld) return false;
+    return [false, true].some((isShadowed) => {
+      const directory = this.#options.table.find(directoryFacts(parentId, path, isShadowed, 0));
+      return directory !== undefined && nameOf(directory) === name;
+    });
   }
 
   missingValidMs(path: string, stamp: Stamp): number {
@@ -156,6 +161,7 @@ export class Tree {
 
   /** Undefined: there is no such name. @throws what peers and connections report */
   async lookup(parent: Node, name: string, deadlineMs: number): Promise<Entry | undefined> {
+    if (!this.#isKernelOld) return this.#ask(parent, name, deadlineMs);
     const key = `${parent.id}/${name}`;
     const known = this.#directories.use(key);
     if (known && this.#validMs(known.entry.node.path, 'directory', known.stamp) > 0) {
@@ -170,7 +176,7 @@ export class Tree {
   }
 
   #remember(entry: Entry, stamp: Stamp): void {
-    if (!entry.node.isDirectory || this.#options.kernel.minor >= MINOR.EXPIRE_ONLY) return;
+    if (!entry.node.isDirectory || !this.#isKernelOld) return;
     this.#directories.set(`${entry.node.parentId}/${entry.name}`, { entry, stamp });
   }
 

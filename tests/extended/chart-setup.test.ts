@@ -111,3 +111,32 @@ requires(missing)('chart: with zones, a peer gets the zone of its pod', async (t
   t.regex(manifests, /RINGLOAD_PEER_ZONE\n.*metadata\.labels\['topology\.kubernetes\.io\/zone'\]/);
   t.notRegex(await rendered(), /RINGLOAD_PEER_ZONE/);
 });
+
+requires(missing)(
+  'chart: a class of the system gets a quota, and peers get podLabels',
+  async (t) => {
+    const find = async (kind: string, ...flags: string[]): Promise<unknown> =>
+      parseAllDocuments(await rendered(...flags))
+        .find((each) => each.get('kind') === kind)
+        ?.toJS();
+    const csi = ['--set', 'csi.enabled=true'];
+    const priorityClassName = 'system-node-critical';
+    const scope = { scopeName: 'PriorityClass', operator: 'In', values: [priorityClassName] };
+    t.like(await find('DaemonSet', ...csi), {
+      spec: { template: { spec: { priorityClassName } } },
+    });
+    t.like(await find('ResourceQuota', ...csi), {
+      spec: { scopeSelector: { matchExpressions: [scope] } },
+    });
+    t.is(await find('ResourceQuota', ...csi, '--set', 'csi.priorityClassName=own'), undefined);
+    t.is(await find('ResourceQuota'), undefined);
+
+    const labels = { 'azure.workload.identity/use': 'true' };
+    t.like(await find('StatefulSet', '--set-json', `podLabels=${JSON.stringify(labels)}`), {
+      spec: {
+        template: { metadata: { labels: { ...labels, 'app.kubernetes.io/name': 'ringload' } } },
+      },
+    });
+    await t.throwsAsync(rendered('--set', 'podLabels.use=true'), { message: /podLabels/ });
+  },
+);

@@ -2,12 +2,14 @@
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
+import { createServer as createPlainServer } from 'node:http';
 import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import ava from 'ava';
 import { hashOf } from '../../src/access/access-list.ts';
+import { askMounter } from '../../src/csi/link.ts';
 import type { DaemonStatus } from '../../src/fuse/settings.ts';
 import { ObjectSet } from '../../src/sample/object-set.ts';
 import { errorReply } from '../../src/sample/s3-answer.ts';
@@ -18,7 +20,7 @@ import { Cluster, STEADY } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
 import { waitFor } from '../support/wait-for.ts';
-import { ringload } from './folder.ts';
+import { isRunning, ringload } from './folder.ts';
 import { Kubelet, NO_NODE, type PodVolume } from './kubelet.ts';
 
 interface PodEvent {
@@ -204,6 +206,7 @@ test('csi: a volume that asks for more than a path is refused, and leaves nothin
     [{ attributes: { path: `${path}/mistyped` } }, /mistyped has no files/],
     [{ attributes: { path: `${path}/own/1`, load: 'true' } }, /^INVALID.*is a file/],
     [{ attributes: { path, load: 'yes' } }, /^INVALID.*load must be "true" or "false"/],
+    [{ attributes: { path, dirMode: '4755' } }, /^INVALID.*dirMode must be three octal.*4755/],
     [{ attributes: { path, replicas: '2' } }, /^INVALID.*replicas needs load/],
     [
       { attributes: { path, load: 'true', replicas: 'all', on: 'team=x' } },
@@ -392,6 +395,45 @@ test('csi: a pod of any user writes, and its open files survive a new token', as
     t.regex(await node.publish({ ...renewed, fields }), /^ALREADY_EXISTS.*writable/);
   }
   t.is(await node.unpublish(volume), 'OK');
+});
+
+test('csi: a volume has its modes, also after the repair of a mount that hangs', async (t) => {
+  const attributes = { path: rootOf('sets'), fileMode: '555', dirMode: '0711' };
+  const volume = volumeOf('modes', { attributes });
+  const modes = (): Promise<string> => read(volume, 'stat -c %a "$M/own/1" "$M/own"');
+  t.is(await node.publish(volume), 'OK');
+  t.is(await modes(), '555\n711\n');
+
+  // This mounter has the process ids of the host.
+  const { pid, daemonPid } = await statusOf(volume);
+  t.teardown(() => void (isRunning(daemonPid) && process.kill(daemonPid, 'SIGKILL')));
+  process.kill(daemonPid, 'SIGSTOP');
+  process.kill(pid!, 'SIGKILL');
+  const pod = await node.startPod(volume, 'echo is ready; cat "$M/~ringload-status"');
+  t.is(await node.publish(volume), 'OK');
+  t.is((await pod.exited).code, 1);
+  t.is(await modes(), '555\n711\n');
+
+  // A mounter that is told to end leaves no process, and no empty folder.
+  const last = await statusOf(volume);
+  t.is((await mounter.stop()).code, 0);
+  await waitFor(() => ![last.pid!, last.daemonPid].some(isRunning), { what: 'the mount to end' });
+  t.regex(await read(volume, 'cat "$M/other/1"'), /not connected/);
+  mounter = await node.startMounter([...peer(), '--allow-write'], OWN);
+  t.is(await node.unpublish(volume), 'OK');
+  t.deepEqual(await node.devices(), []);
+});
+
+test('csi: a mounter that would ignore the modes is refused', async (t) => {
+  const socket = join(folder.path, 'old.sock');
+  const old = createPlainServer((_request, response) => response.end('{"knowsSnapshots":true}'));
+  await once(old.listen(socket), 'listening');
+  t.teardown(() => void old.close());
+  const order = { target: '/t', path: 's3://b', token: '', write: false, keepWritten: false };
+  const ask = (more: object) =>
+    askMounter(socket, 'mount', { ...order, ...more }, new AbortController().signal);
+  t.false(await ask({}));
+  await t.throwsAsync(ask({ fileMode: '755' }), { message: /too old for the attribute fileMode/ });
 });
 
 test('csi: no token is logged, and a refused driver ends so that it is started again', async (t) => {

@@ -72,24 +72,33 @@ asRoot('a mount is made by root, by a user and by a line of fstab', async (t) =>
     user.stdout,
     /bytes 65534 65534\nnot for root\n.*\n.*a,b c +connected .*\nunmounted .*\n$/,
   );
+  const forced = await asUser(`
+    mountpoint -q /sys/fs/fuse/connections || mount -t fusectl none /sys/fs/fuse/connections
+    ringload fuse unmount --force "$M"; ls "$M"`);
+  t.regex(forced.stdout, /^unmounted .*\n$/, forced.stderr);
   t.regex((await asUser('', { SEARCH: '/none' })).stderr, /install the package fuse3/);
 
   // `mount` runs the program that the type names.
   const escaped = (text: string): string => text.replaceAll(' ', '\\040');
-  const options = `peer=${peer},allow_other,uid=5,log_file=${folder.logFile},_netdev,nofail`;
+  const options = `peer=${peer},allow_other,uid=5,log_file=${folder.logFile},_netdev,nofail,nodiratime,ro,write`;
   const line = `${escaped(store.root)} ${escaped(path)} fuse.ringload ${options} 0 0\n`;
   await writeFile(join(scratch, 'fstab'), line);
   await symlink(program, join(scratch, 'bin/ringload'));
   const mounted = await folder.sh(
     `mount --bind "$T/bin" /usr/local/sbin; trap 'umount "$M"' EXIT
-    mount --fstab "$T/fstab" "$M" >/dev/null; ${NOBODY.join(' ')} bash -c '${read}'`,
+    mount --fstab "$T/fstab" "$M" >/dev/null; ${NOBODY.join(' ')} bash -c '${read}'
+    touch "$M/new" 2>&1 | grep -o Read-only || true`,
     { prefix: ['unshare', '-m'] },
   );
-  t.is(mounted, 'bytes 5 0\n');
+  t.is(mounted, 'bytes 5 0\nRead-only\n');
   t.deepEqual(wordsOfFstab(['s3://b', '/m', '-o', 'rw,peer=a:1,peer=b:2,token_file=/a_b,dev']), [
     ...['fuse', 'mount', 's3://b', '/m'],
     ...['--token-file=/a_b', '--peer=a:1,b:2'],
   ]);
+  const flagsOf = (list: string): string[] => wordsOfFstab(['s3://b', '/m', '-o', list]).slice(4);
+  t.deepEqual(flagsOf('ro,write,keep_written,spool_dir=/s,lazytime,strictatime,async'), []);
+  t.deepEqual(flagsOf('ro,rw,write,spool_dir=/s'), ['--write', '--spool-dir=/s']);
+  t.throws(() => flagsOf('rw,remount'), { message: /remount: .*unmount it/ });
 
   // A host without the device, and wrong arguments.
   const words = [process.execPath, DEFAULT_PROGRAM, 'fuse', 'mount', store.root, path, ...flags];

@@ -84,17 +84,10 @@ async function settingsOf(
     gid: input.integer('gid', ID_BOUNDS) ?? process.getgid?.() ?? 0,
     fileMode: modeOf('--file-mode', input.text('fileMode')),
     dirMode: modeOf('--dir-mode', input.text('dirMode')),
-    context: contextOf(input.text('context')),
     stateDir: resolve(input.text('stateDir') ?? '/var/tmp'),
     logFile: absolute(input.text('logFile')),
     write: writeSettingsOf(input, input.text('stateDir') ?? '/var/tmp'),
   };
-}
-
-function contextOf(typed: string | undefined): string | undefined {
-  const label = typed?.replace(/^"(.*)"$/, '$1');
-  if (label === undefined || /^[\w.-]+(?::[\w.,-]+){2,}$/.test(label)) return label;
-  throw invalidArgument(`--context ${printable(label)}: must be USER:ROLE:TYPE[:LEVEL] of SELinux`);
 }
 
 function modeOf(flag: string, typed: string | undefined): number | undefined {
@@ -218,8 +211,7 @@ export async function runRole(role: string | undefined): Promise<void> {
  * Each option is a flag of `fuse mount`; `peer` may be repeated.
  */
 export function wordsOfFstab([path = '', folder = '', , list = '']: readonly string[]): string[] {
-  // The categories of an SELinux context have commas, and are quoted.
-  const all: string[] = list.match(/(?:"[^"]*"|[^,])+/g) ?? [];
+  const all = list.split(',').filter(Boolean);
   if (all.includes('remount')) {
     throw invalidArgument('remount: a mount keeps its options; unmount it, and mount it again');
   }

@@ -13,7 +13,6 @@ const MOUNT_OPTIONS: readonly OptionSpec[] = [
   { flags: '--gid <number>', description: 'group of all files (default: that of who mounts)' },
   { flags: '--file-mode <octal>', description: 'of all files (default 644); 755 lets scripts run' },
   { flags: '--dir-mode <octal>', description: 'of all directories (default 755)' },
-  { flags: '--context <label>', description: 'of SELinux, for all files' },
   {
     flags: '--refresh <duration>',
     description: 'how long names are trusted that were never loaded (default 1m)',
