@@ -44,6 +44,14 @@ const PARTS = [
     command: withPrograms(['fuse', 'seaweedfs'], suite('fuse')),
     seconds: 180,
   },
+  {
+    name: 'a peer and a folder on the newest Node',
+    command: withPrograms(
+      ['newest-node'],
+      ['PATH="$PWD/.cache/newest-node:$PATH"', ...suite('fuse', 'fuse/first-mount')],
+    ),
+    seconds: 20,
+  },
   { name: 'reading without sendfile', command: suite('copying'), seconds: 150 },
   { name: 'installed as people install', command: npm('test:package'), seconds: 50 },
   {

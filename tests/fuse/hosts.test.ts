@@ -49,7 +49,7 @@ asRoot('a mount is made by root, by a user and by a line of fstab', async (t) =>
     filter: (file) => !file.endsWith('.map'),
   });
   await cp('package.json', join(scratch, 'package.json'));
-  for (const name of ['koffi', '@koromix']) {
+  for (const name of ['koffi', '@koromix', '@node-rs']) {
     await cp(`node_modules/${name}`, join(scratch, 'node_modules', name), { recursive: true });
   }
   await cp(process.execPath, node);
@@ -75,7 +75,7 @@ asRoot('a mount is made by root, by a user and by a line of fstab', async (t) =>
   const forced = await asUser(`
     mountpoint -q /sys/fs/fuse/connections || mount -t fusectl none /sys/fs/fuse/connections
     ringload fuse unmount --force "$M"; ls "$M"`);
-  t.regex(forced.stdout, /^unmounted .*\n$/, forced.stderr);
+  t.regex(forced.stdout, /\nunmounted .*\n$/, forced.stderr);
   t.regex((await asUser('', { SEARCH: '/none' })).stderr, /install the package fuse3/);
 
   // `mount` runs the program that the type names.
