@@ -406,7 +406,9 @@ test('csi: a volume has its modes, also after the repair of a mount that hangs',
 
   // This mounter has the process ids of the host.
   const { pid, daemonPid } = await statusOf(volume);
-  t.teardown(() => void (isRunning(daemonPid) && process.kill(daemonPid, 'SIGKILL')));
+  t.teardown(() => {
+    if (isRunning(daemonPid)) process.kill(daemonPid, 'SIGKILL');
+  });
   process.kill(daemonPid, 'SIGSTOP');
   process.kill(pid!, 'SIGKILL');
   const pod = await node.startPod(volume, 'echo is ready; cat "$M/~ringload-status"');

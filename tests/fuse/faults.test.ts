@@ -67,7 +67,8 @@ async function onePeer() {
     for (const part of parts) await part[Symbol.asyncDispose]();
   };
   try {
-    const options = { peers: 1, mounts: [store.mount], env: STEADY };
+    const env = { ...STEADY, RINGLOAD_CACHE_LOCAL_SOCKET: 'off' };
+    const options = { peers: 1, mounts: [store.mount], env };
     const cluster = await Cluster.start({ ...options, advertiseHostOf: () => '127.0.1.1' });
     parts.push(cluster);
     const { restPort: port, restUrl } = cluster.peers[0]!;

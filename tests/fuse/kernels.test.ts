@@ -94,7 +94,9 @@ test('no program waits for a mount whose keeper and daemon are killed together',
 test('unmount --force ends a mount that hangs, and the programs that wait for it', async (t) => {
   await using folder = await Folder.mount(peer, `file://${temp.path}`);
   const { daemonPid } = await folder.status();
-  t.teardown(() => void (isRunning(daemonPid) && process.kill(daemonPid, 'SIGKILL')));
+  t.teardown(() => {
+    if (isRunning(daemonPid)) process.kill(daemonPid, 'SIGKILL');
+  });
   process.kill(daemonPid, 'SIGSTOP');
   process.kill(folder.pid!, 'SIGKILL');
   const reader = folder.try('cat "$M/top"');
