@@ -41,6 +41,22 @@ def test_load_shows_its_progress_and_tells_why_it_failed(
         ringload.load(f"{BUCKET}/small", skipp=True)
 
 
+def test_fit_loads_a_part(work: str) -> None:
+    for number in range(20):
+        put(f"{work}/{number}", b"x" * 1000)
+    cases: list[tuple[int | str, int, int]] = [
+        (5000, 1000, 5000),
+        ("10KiB", 6000, 10_000),
+        (True, 20_000, 20_000),
+    ]
+    for fit, least, most in cases:
+        status = ringload.load(work, fit=fit).wait(timeout=60, progress=False)
+        assert status["fit"]["totalBytes"] == 20_000
+        assert least <= status["fit"]["bytes"] <= most
+    with pytest.raises(ringload.RingloadError, match="fit and snapshot"):
+        ringload.load(work, fit=True, snapshot=True)
+
+
 def test_a_schedule_is_set_shown_and_ended() -> None:
     job = ringload.load(f"{BUCKET}/small/3", replicas=2, every="1h")
     ended_ms = job.wait(timeout=60, progress=False)["endedAtMs"]
