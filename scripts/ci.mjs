@@ -42,7 +42,7 @@ const PARTS = [
   {
     name: 'mounted folders',
     command: withPrograms(['fuse', 'seaweedfs'], suite('fuse')),
-    seconds: 180,
+    seconds: 300,
   },
   {
     name: 'a peer and a folder on the newest Node',
