@@ -56,6 +56,7 @@ const OTHER_PROGRAMS = {
     programs: ['committers', 'seaweedfs', 'fuse'],
     files: ['fuse-committers'],
   },
+  'a folder on other kernels': { seconds: 240, programs: ['kernels'], files: ['fuse-guests'] },
   Hadoop: { seconds: 90, programs: ['hadoop'], files: ['hadoop'] },
   PyTorch: {
     seconds: 300,
