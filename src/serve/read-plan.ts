@@ -162,13 +162,22 @@ export interface InnerResponse extends PlannedHead {
 /** @param target for the main thread, which responds if there is no plan or the plan fails */
 export type InnerRequest = (
   plan: () => ReadPlan | undefined,
-  target: string,
+  target: () => string,
 ) => Promise<InnerResponse>;
 
 /** A body of unknown length. */
 export interface ProducedBody extends AsyncIterable<Uint8Array> {
   /** The chunk was sent: its memory may be used again. */
   recycle(chunk: Uint8Array): void;
+}
+
+/** A request whose body says what a thread is to produce. */
+export interface PostedOrder {
+  readonly bodyBytes: number;
+  /** Undefined: the main thread has to refuse the body. */
+  readonly parse: (body: Buffer) => (PlannedHead & { readonly order: unknown }) | undefined;
+  /** The response has ended without the main thread. */
+  readonly onDone: () => void;
 }
 
 /** The engine and its doors, as the server in a serving thread uses them. */
@@ -183,7 +192,9 @@ export interface ThreadEngine {
   ):
     | { readonly plan: ReadPlan | ListingPlan; readonly onDone?: (() => void) | undefined }
     | undefined;
-  /** Makes the body that {@link ThreadSender.produce} has ordered. `recycle` takes used inner chunks. */
+  /** For a request with a body. Undefined: the main thread has to respond. */
+  posted(head: RequestHead, guest: GuestClient): PostedOrder | undefined;
+  /** Makes the body that {@link ThreadSender.produce} or a {@link PostedOrder} has ordered. `recycle` takes used inner chunks. */
   produce(
     order: unknown,
     request: InnerRequest,
@@ -234,6 +245,14 @@ export interface ThreadResponse {
   readonly rest?: Promise<Uint8Array>;
 }
 
+/** How the main thread responds to the inner requests of a produced body. */
+export interface InnerResponder {
+  /** Never rejects. */
+  readonly answer: (request: ThreadRead) => Promise<ThreadResponse>;
+  /** In place of a response whose body failed before its first byte. */
+  readonly failed: (error: RingloadError, request: ThreadRead) => ThreadResponse;
+}
+
 /** What a handler of `node:http` gets besides, if a serving thread has the connection. */
 export interface ThreadSender extends ThreadRead {
   /** Of a PUT, for another thread to read. The request of the main thread has none of it. */
@@ -246,14 +265,8 @@ export interface ThreadSender extends ThreadRead {
   /**
    * Lets the thread send the head and a body that it makes itself. Resolves when that has ended.
    * @param order plain values for {@link ThreadEngine.produce}
-   * @param respond responds to its inner requests; never rejects
-   * @param failed in place of an inner response whose body failed before its first byte
    */
-  produce(
-    order: unknown,
-    respond: (request: ThreadRead) => Promise<ThreadResponse>,
-    failed: (error: RingloadError) => ThreadResponse,
-  ): Promise<void>;
+  produce(order: unknown): Promise<void>;
   /** Gives the thread plain values that let it serve further requests by itself. */
   advise(advice: unknown): void;
 }

@@ -424,7 +424,7 @@ export class TestServer implements AsyncDisposable {
       void callback(request, response);
     });
     server.on('clientError', answerClientError);
-    const endThread = leaveFilesToThread(server, options.port, writeStallMs);
+    const endThread = leaveFilesToThread(server, options.port, writeStallMs, services);
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     const started = new TestServer(services, server);
     started.#endThread = endThread;

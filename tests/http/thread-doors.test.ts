@@ -11,7 +11,7 @@ const RECORD = {
 
 function advised() {
   const state: { nowMs: number; index: string | undefined } = { nowMs: 0, index: 'first' };
-  const settings = { hosts: [], queryMaxBytes: 1000, pageSizeBytes: 1 };
+  const settings = { hosts: [], queryMaxBytes: 1000, bodyMaxBytes: 1000, pageSizeBytes: 1 };
   const doors = new ThreadDoors(
     settings,
     () => state.nowMs,

@@ -181,7 +181,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
           const who = {
             mounts: ['s3://b'],
             who: WHO,
-            doors: { hosts: [], queryMaxBytes: 0, pageSizeBytes: 0 },
+            doors: { hosts: [], queryMaxBytes: 0, bodyMaxBytes: 0, pageSizeBytes: 0 },
             silentMs: 600_000,
           };
           return { data: { ...who, records: shared.shared, segments } };

@@ -8,7 +8,7 @@ import type { ThreadEngine } from '../../src/serve/read-plan.ts';
 
 const nothing = (): undefined => undefined;
 const engine: ThreadEngine = {
-  ...{ plan: nothing, onNews: nothing, onAdvice: nothing, takeReport: nothing },
+  ...{ plan: nothing, posted: nothing, onNews: nothing, onAdvice: nothing, takeReport: nothing },
   produce: (order, request, recycle) =>
     threadBatchBody(order as BatchOrder, nothing, request, recycle),
 };

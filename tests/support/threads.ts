@@ -4,6 +4,7 @@ import type { Socket } from 'node:net';
 import { silentLogger } from '../../src/base/logger.ts';
 import type { PieceFlow } from '../../src/data/pieces.ts';
 import type { PortRole } from '../../src/http/context.ts';
+import { batchItems } from '../../src/http/doors/send.ts';
 import { portRules } from '../../src/http/server.ts';
 import { startClientServer, type ClientServer } from '../../src/serve/io/client-server.ts';
 import { Handover, httpReaderOf } from '../../src/serve/io/handover.ts';
@@ -20,6 +21,7 @@ export function leaveFilesToThread(
   server: Server,
   role: PortRole = 'rest',
   writeStallMs = 60_000,
+  services?: Parameters<typeof batchItems>[0],
 ): () => Promise<void> {
   const unused = (): never => {
     throw new Error('the thread has no port of its own');
@@ -30,6 +32,7 @@ export function leaveFilesToThread(
     ...{ name: role, rules: portRules(role) },
     ...{ enter: unused, listenerFd: unused, onThreadAccepts: unused },
   });
+  handover.inner = services && batchItems(services);
   handover.threads = {
     isClosed: false,
     adopt: (socket, port) => {

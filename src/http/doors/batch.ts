@@ -6,7 +6,12 @@ import type { Principal } from '../../access/principal.ts';
 import { fromWireError, RingloadError, toWireError, type WireError } from '../../base/errors.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import { rangeOf, type FileRequest, type FileResponse, type WantedPart } from '../../files/door.ts';
-import { Gatherer, type GatheredRange, type ReadRange } from '../../files/gatherer.ts';
+import {
+  Gatherer,
+  type GatheredRange,
+  type ReadRange,
+  type WantedRange,
+} from '../../files/gatherer.ts';
 import type {
   InnerRequest,
   ProducedBody,
@@ -20,6 +25,11 @@ export const FORMATS = { tar: TAR, frames: FRAMES } as const;
 
 /** What the main thread sends to the serving thread that has the connection. Plain values. */
 export interface BatchOrder extends BatchRequest {
+  readonly principal: Principal;
+}
+
+/** The target of an inner request, as JSON. */
+export interface ItemTarget extends WantedRange {
   readonly principal: Principal;
 }
 
@@ -40,7 +50,7 @@ export function threadBatchBody(
     const respond = (record: FileRecord): FileResponse => itemResponse(record, part);
     const { status, headers, chunks } = await request(
       () => plan({ path, principal, range, isHead: false, respond }),
-      JSON.stringify(wanted),
+      () => JSON.stringify({ ...wanted, principal } satisfies ItemTarget),
     );
     const text = headers[1];
     if (text === undefined) throw new RingloadError('cancelled', 'the request has ended');

@@ -2,11 +2,12 @@
 import { errorFor, NOBODY } from '../../access/principal.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { openResponse, type FileSource } from '../../files/door.ts';
-import type { WantedRange } from '../../files/gatherer.ts';
-import type { ThreadSender } from '../../serve/read-plan.ts';
+import { PermittedFiles } from '../../files/permitted-files.ts';
+import type { InnerResponder, ThreadSender } from '../../serve/read-plan.ts';
 import type { HttpContext, HttpDeps } from '../context.ts';
+import type { HttpServices } from '../services.ts';
 import type { BatchRequest } from './batch-request.ts';
-import { FORMATS, itemRefusal, itemResponse, type BatchOrder } from './batch.ts';
+import { FORMATS, itemRefusal, itemResponse, type BatchOrder, type ItemTarget } from './batch.ts';
 import { contentResponse, type ContentRequest } from './content.ts';
 
 /** Undefined: the main thread has the connection. */
@@ -55,25 +56,33 @@ export async function serveContent(
   }
 }
 
+/** For the batches that a serving thread does not take by itself: see `ThreadDoors.matchBatch`. */
 export function serveBatch(ctx: HttpContext, deps: HttpDeps, batch: BatchRequest): Promise<void> {
-  const { services, caller: principal = NOBODY } = ctx.state;
-  const { files } = services;
   const thread = senderOf(ctx);
-  const refusal = (thrown: unknown) => itemRefusal(errorFor(principal, toRingloadError(thrown)));
   return deps.requestLimits.batches.run(async () => {
     ctx.status = 200;
     ctx.set('Content-Type', FORMATS[batch.format].type);
-    const order: BatchOrder = { ...batch, principal };
-    await thread.produce(
-      order,
-      ({ target, via, resumed }) => {
-        const { path, range } = JSON.parse(target) as WantedRange;
-        return openResponse(files, { path, via, resumed }, (record) =>
-          itemResponse(record, range),
-        ).then(({ opened, ...head }) => ({ ...head, ...(opened && { body: opened }) }), refusal);
-      },
-      refusal,
-    );
+    await thread.produce({ ...batch, principal: ctx.state.caller ?? NOBODY } satisfies BatchOrder);
     ctx.respond = false;
   });
+}
+
+/** Sends those files of batches that a serving thread cannot find by itself. */
+export function batchItems(services: Pick<HttpServices, 'files' | 'resolveLinks'>): InnerResponder {
+  const failed: InnerResponder['failed'] = (error, { target }) =>
+    itemRefusal(errorFor((JSON.parse(target) as ItemTarget).principal, error));
+  return {
+    failed,
+    answer: (request) => {
+      const { target, via, resumed } = request;
+      const { path, range, principal } = JSON.parse(target) as ItemTarget;
+      const files = new PermittedFiles(services.files, principal, services.resolveLinks);
+      return openResponse(files, { path, via, resumed }, (record) =>
+        itemResponse(record, range),
+      ).then(
+        ({ opened, ...head }) => ({ ...head, ...(opened && { body: opened }) }),
+        (thrown: unknown) => failed(toRingloadError(thrown), request),
+      );
+    },
+  };
 }

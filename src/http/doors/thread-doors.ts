@@ -1,6 +1,6 @@
 /**
  * The doors of the REST port and of the port for Alluxio's clients in a serving thread: files by path,
- * their metadata and listings, the files of the hub's protocol, and Alluxio's pages. Whatever they do not
+ * their metadata and listings, batches, the files of the hub's protocol, and Alluxio's pages. Whatever they do not
  * take, or refuse, goes to the routes.
  */
 import { hashOf } from '../../access/access-list.ts';
@@ -12,12 +12,20 @@ import type { DescribedFile } from '../../cache/file-catalog.ts';
 import type { FileRequest, FileResponse } from '../../files/door.ts';
 import type { ListingRequest } from '../../files/permitted-files.ts';
 import { checkFilePath, jobPathOf } from '../../job/spec/canonical-path.ts';
-import type { CountedRequests, GuestClient, RequestHead } from '../../serve/read-plan.ts';
+import type {
+  CountedRequests,
+  GuestClient,
+  PostedOrder,
+  RequestHead,
+} from '../../serve/read-plan.ts';
 import { tokenOf } from '../access/guard.ts';
 import { pathFromQuery } from '../alluxio/worker/file-id.ts';
 import { pageOf, rangeOf, windowOf } from '../alluxio/worker/windows.ts';
 import { refuseForeignPage, NOSNIFF, requestIdOf } from '../middleware.ts';
 import { parseTarget, type RequestTarget } from '../query.ts';
+import { parseJsonObject } from '../strict-json.ts';
+import { parseBatchRequest } from './batch-request.ts';
+import { FORMATS, type BatchOrder } from './batch.ts';
 import { contentResponse, minimalStat, prefersMinimal, type ContentRequest } from './content.ts';
 import { jsonResponse, listingOf, problemResponse } from './listings.ts';
 
@@ -26,6 +34,7 @@ export interface DoorSettings {
   /** Names of this peer. */
   readonly hosts: readonly string[];
   readonly queryMaxBytes: number;
+  readonly bodyMaxBytes: number;
   readonly pageSizeBytes: number;
 }
 
@@ -58,6 +67,9 @@ const BY_ID = /^\/v1\/(chunk|range|file)\/([0-9a-fA-F]{64})(?:\/page\/([^/]+))?$
 /** After this time one request goes to the route, which renews the advice. */
 const ADVICE_RENEW_MS = 2000;
 const REPOSITORY_MAX_COUNT = 32;
+const BATCH_ROUTE = '/v1/files/batch';
+/** Larger bodies count toward the memory that the routes bound. */
+const BATCH_BODY_MAX_BYTES = 1024 * 1024;
 
 export class ThreadDoors {
   /** By the hash of their tokens. Undefined: nobody needs a token. */
@@ -149,6 +161,44 @@ export class ThreadDoors {
       },
       onDone: () => {
         if (status) this.#count(target.path, 'GET', status).push((this.#nowMs() - sinceMs) / 1000);
+      },
+    };
+  }
+
+  /** Undefined: it is no plain request for a batch. @throws where the route would refuse the request */
+  matchBatch(head: RequestHead, client: GuestClient): PostedOrder | undefined {
+    const { method, target } = head;
+    if (method !== 'POST' || target !== BATCH_ROUTE || client.port === 'worker') return undefined;
+    const sinceMs = this.#nowMs();
+    const headers = HeaderMap.ofFlat(head.headers);
+    const principal = this.principalOf(headers.find('authorization') ?? '');
+    const bodyBytes = Number(headers.find('content-length'));
+    const isPlain =
+      bodyBytes <= Math.min(BATCH_BODY_MAX_BYTES, this.#settings.bodyMaxBytes) &&
+      /^application\/json(?:;|$)/.test(headers.get('content-type')) &&
+      headers.find('content-encoding') === undefined;
+    if (!principal || !isPlain) return undefined;
+    refuseForeignPage(headers, client.localAddress, this.#settings.hosts);
+    return {
+      bodyBytes,
+      parse: (body) => {
+        try {
+          const order: BatchOrder = { ...parseBatchRequest(parseJsonObject(body)), principal };
+          const id = requestIdOf(headers.get('x-request-id'));
+          const fields = [
+            'X-Request-Id',
+            id,
+            ...NOSNIFF,
+            'Content-Type',
+            FORMATS[order.format].type,
+          ];
+          return { status: 200, headers: fields, order };
+        } catch {
+          return undefined;
+        }
+      },
+      onDone: () => {
+        this.#count(BATCH_ROUTE, method, 200).push((this.#nowMs() - sinceMs) / 1000);
       },
     };
   }

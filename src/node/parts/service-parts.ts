@@ -8,6 +8,7 @@ import type { KnownNames } from '../../cached/known-names.ts';
 import { presentIds } from '../../cluster/member.ts';
 import { NodeSupportService } from '../../doctor/support-service.ts';
 import { createHttpApp } from '../../http/app.ts';
+import { batchItems } from '../../http/doors/send.ts';
 import type { HttpServices } from '../../http/services.ts';
 import type { Coordinator } from '../../job/leader/coordinator.ts';
 import type { Caches } from '../../job/leader/deleted-files.ts';
@@ -247,7 +248,10 @@ export function openServices(context: Context): Services {
     },
   });
   const answer = app.callback();
-  cluster.rest.answerWith((request, response) => void answer(request, response));
+  cluster.rest.answerWith(
+    (request, response) => void answer(request, response),
+    batchItems(services),
+  );
   const sight = (): Sight => ({
     self,
     members: [...state.current.members.values()],

@@ -248,6 +248,7 @@ function threadData({ local, loaded, access }: Context): Omit<EngineThreadData, 
     doors: {
       hosts: ownNames(loaded.config),
       queryMaxBytes: loaded.config.http.queryMaxBytes,
+      bodyMaxBytes: loaded.config.http.bodyMaxBytes,
       pageSizeBytes: loaded.config.worker.pageSizeBytes,
     },
   };

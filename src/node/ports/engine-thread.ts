@@ -146,6 +146,13 @@ const engine: ThreadEngine = {
     const plan = request && ('list' in request ? listingPlan(request) : files.plan(request));
     return plan && { plan, onDone: request.onDone };
   },
+  posted: (head, guest) => {
+    try {
+      return doors.matchBatch(head, guest);
+    } catch {
+      return undefined;
+    }
+  },
   produce: (order, request, recycle) =>
     threadBatchBody(order as BatchOrder, (item) => files.plan(item), request, recycle),
   onNews: (news) => {

@@ -26,6 +26,7 @@ import { PEER_PATH } from '../../peer/handshake/headers.ts';
 import type { ClientServer } from '../../serve/io/client-server.ts';
 import { Handover, httpReaderOf } from '../../serve/io/handover.ts';
 import { descriptorCopier } from '../../serve/io/kernel.ts';
+import type { InnerResponder } from '../../serve/read-plan.ts';
 import { ConnectionForms } from '../../tls/connection-forms.ts';
 import type { Closer } from '../closer.ts';
 import type { NodeOptions } from '../node-options.ts';
@@ -178,7 +179,8 @@ export class HttpPort {
     };
   }
 
-  answerWith(answer: Answer): void {
+  answerWith(answer: Answer, inner?: InnerResponder): void {
+    this.#handover.inner = inner;
     this.#answer = answer;
   }
 

@@ -56,7 +56,7 @@ interface ServingThreadOptions extends PortOptions {
   readonly workerData: (port: number) => unknown;
   /** Presented to the data endpoints of other peers. */
   readonly token: () => string | undefined;
-  /** @param guest absent at the thread's own port. Inner requests do not come here. */
+  /** @param guest absent at the thread's own port */
   readonly onRequest: (exchange: ThreadExchange, guest: GuestClient | undefined) => void;
   /** Gets `listening`, and the messages that only one kind of thread sends. */
   readonly onMessage: (message: FromThread) => void;
@@ -185,14 +185,11 @@ export class ServingThread {
   }
 
   #take(message: Extract<FromThread, { kind: 'request' }>): void {
-    const { id, guest, outerId } = message;
+    const { id, guest } = message;
     const { onRequest, logger } = this.#options;
     const exchange = new ThreadExchange(message, { post: this.post, via: this.#reads, logger });
     this.#exchanges.set(id, exchange);
-    const inner = outerId === undefined ? undefined : this.#exchanges.get(outerId)?.inner;
-    if (outerId === undefined) onRequest(exchange, guest);
-    else if (inner) void exchange.respondWith(inner);
-    else exchange.cut();
+    onRequest(exchange, guest);
   }
 
   #over(id: number): void {

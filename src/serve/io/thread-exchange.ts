@@ -45,8 +45,8 @@ type Head = Pick<ThreadResponse, 'status' | 'headers'>;
 
 export class ThreadExchange {
   readonly request: ThreadRequest;
-  /** Responds to the inner requests of a body that the thread produces. */
-  inner: Responder | undefined;
+  /** It asks for a part of a body that the thread produces. */
+  readonly isInner: boolean;
   /** Called once, when the response was sent or the client is gone. */
   onOver: () => void = () => undefined;
   readonly #id: number;
@@ -60,6 +60,7 @@ export class ThreadExchange {
   constructor(message: Extract<FromThread, { kind: 'request' }>, uses: ExchangeUses) {
     const { id, method, target, hasBody, resumed } = message;
     this.#id = id;
+    this.isInner = message.isInner === true;
     this.#uses = uses;
     const handOver = (port: MessagePort): void => {
       this.#post({ kind: 'body', id, port });

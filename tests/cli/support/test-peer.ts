@@ -29,23 +29,24 @@ export class TestPeer implements AsyncDisposable {
   readonly #server: Server;
   readonly #endThread: () => Promise<void>;
 
-  private constructor(server: Server) {
+  private constructor(server: Server, services: ReturnType<World['services']>) {
     this.#server = server;
-    this.#endThread = leaveFilesToThread(server);
+    this.#endThread = leaveFilesToThread(server, 'rest', undefined, services);
     this.port = (server.address() as AddressInfo).port;
     this.address = `127.0.0.1:${this.port}`;
   }
 
   /** @param port 0 for any; a former port to come back on it. */
   static async start(world: World, port = 0): Promise<TestPeer> {
-    const routes = createHttpApp(world.services(), {
+    const services = world.services();
+    const routes = createHttpApp(services, {
       logger: silentLogger,
       clock: systemClock,
     }).callback();
     const server = createServer();
     server.listen(port, '127.0.0.1');
     await once(server, 'listening');
-    const peer = new TestPeer(server);
+    const peer = new TestPeer(server, services);
     server.on('request', (request: IncomingMessage, response: ServerResponse) => {
       const { method = '', url = '', headers } = request;
       peer.seen.push({ method, url, headers });

@@ -6,9 +6,11 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { get, type IncomingMessage } from 'node:http';
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
 import test from 'ava';
+import Koa from 'koa';
 import { Client, type Dispatcher } from 'undici';
 import { hashOf } from '../../../src/access/access-list.ts';
 import { fileIdOf } from '../../../src/http/alluxio/worker/file-id.ts';
@@ -171,6 +173,48 @@ for (const scheme of ['http', 'https']) {
     t.is(writtenBytes(), 0);
   });
 }
+
+test.serial(
+  'handover: a batch passes the routes only if it is late, chunked or wrong',
+  async (t) => {
+    const app = Koa.prototype as unknown as {
+      createContext: (request: IncomingMessage) => unknown;
+    };
+    const { createContext } = app;
+    let routedCount = 0;
+    app.createContext = function (...given) {
+      if (given[0].url === '/v1/files/batch') routedCount++;
+      return createContext.apply(this, given);
+    };
+    t.teardown(() => (app.createContext = createContext));
+    await using client = clientOf();
+    const batch = post({ format: 'frames', base: `${root}/`, files: ['f 1', 'f 2', '../missing'] });
+    const expected = (['f 1', 'f 2'] as const).map((name) => FILES.get(name)?.toString('latin1'));
+    const whole = Buffer.from(batch.body as string);
+    /** The rest follows when the route has the request. */
+    async function* inHalves() {
+      const earlier = routedCount;
+      yield whole.subarray(0, 10);
+      await waitFor(() => routedCount > earlier, { what: 'the route to get the request' });
+      yield whole.subarray(10);
+    }
+    const sized = { ...batch.headers, 'content-length': String(whole.length) };
+    const requests = [
+      batch,
+      { ...batch, headers: sized, body: Readable.from(inHalves()) },
+      { ...batch, body: Readable.from(inHalves()) },
+    ];
+    for (const [count, request] of requests.entries()) {
+      const frames = framesOf((await send(client, '/v1/files/batch', request)).body);
+      t.true(expected.every((text, at) => frames[at]?.text === text));
+      t.truthy(frames[2]?.error);
+      t.is(routedCount, count);
+    }
+    const refused = await send(client, '/v1/files/batch', post({ files: ['f 1'], formt: 'tar' }));
+    t.is(refused.status, 400);
+    t.regex(refused.body.toString(), /field 'formt' is unknown/);
+  },
+);
 
 test.serial('handover: a connection moves at a later request, and serves all routes', async (t) => {
   const writtenBytes = watchMainThreads();

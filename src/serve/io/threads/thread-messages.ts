@@ -161,8 +161,8 @@ export type FromThread =
       readonly resumed?: Resumed | undefined;
       /** Absent at the thread's own port. */
       readonly guest?: GuestClient | undefined;
-      /** Present for an inner request: the request whose body needs it. */
-      readonly outerId?: number | undefined;
+      /** It asks for a part of a body that the thread produces. */
+      readonly isInner?: boolean | undefined;
     }
   /** A piece has ended. */
   | { readonly kind: 'ended'; readonly id: number; readonly end: PieceEnd }

@@ -11,6 +11,7 @@ import { PeerConnections } from '../../../../data/io/peer-connections.ts';
 import type { PeerRead } from '../../../../data/io/peer-read.ts';
 import { NICENESS, lowerPriority } from '../../../../data/io/thread-priority.ts';
 import type {
+  GuestClient,
   InnerRequest,
   ProducedBody,
   ReadPlan,
@@ -38,6 +39,7 @@ import {
 } from './forwarded-exchange.ts';
 import { InnerWriter, recycleInner } from './inner-response.ts';
 import type { ReadEnds } from './streamed-read.ts';
+import { PostedOrders } from './posted-orders.ts';
 import { PlanRunner } from './plan-runner.ts';
 
 const CHECK_MS = 250;
@@ -55,6 +57,7 @@ export class Dispatcher {
   /** Ids of exchanges that carry no file. They may last, so a thread that closes does not wait for them. */
   readonly #controls = new Set<number>();
   readonly #plans: PlanRunner;
+  readonly #posted: PostedOrders;
   /** Responses of peers, opened or being opened. */
   readonly #held = new Map<number, PeerRead>();
   readonly #opening = new Map<number, AbortController>();
@@ -96,7 +99,7 @@ export class Dispatcher {
       writeStallMs: options.writeStallMs,
       bodyStallMs: options.requestTimeoutMs,
       heldOf: (heldId: number) => this.#held.get(heldId),
-      produce: (order, outerId) => this.#produce(order, outerId),
+      produce: (order, guest) => this.#produce(order, guest),
       onOver: ({ id }: ForwardedExchange) => {
         this.#exchanges.delete(id);
         this.#controls.delete(id);
@@ -105,9 +108,11 @@ export class Dispatcher {
     };
     const { shortMaxMs = SHORT_RANGE_TIMEOUT_MS } = options.peers;
     const parts = { ...this.#parts, nowMs, peers: this.#peers, shortMaxMs };
-    this.#plans = new PlanRunner(parts, () => {
+    const onOver = (): void => {
       this.#endIfDone();
-    });
+    };
+    this.#plans = new PlanRunner(parts, onOver);
+    this.#posted = new PostedOrders(parts, onOver);
   }
 
   /** Begins to serve; the main thread is told the port. */
@@ -195,7 +200,7 @@ export class Dispatcher {
   /** Requests for files that are being served. */
   get #underWay(): number {
     const forwardedCount = this.#exchanges.size - this.#controls.size;
-    return this.#taken.length + forwardedCount + this.#plans.count;
+    return this.#taken.length + forwardedCount + this.#plans.count + this.#posted.count;
   }
 
   /** Together, so that a client that sleeps between responses is woken once for several. */
@@ -221,6 +226,8 @@ export class Dispatcher {
       });
       return;
     }
+    const posted = body && guest && this.#engine.posted(head, guest);
+    if (posted && this.#posted.take(request, posted, () => this.#forward(request))) return;
     const id = this.#forward(request);
     const isFile = rules.fileTargets?.some((start) => head.target.startsWith(start)) ?? true;
     if (!isFile) this.#controls.add(id);
@@ -232,7 +239,7 @@ export class Dispatcher {
     return id;
   }
 
-  #produce(order: unknown, outerId: number): ProducedBody {
+  #produce(order: unknown, guest: GuestClient | undefined): ProducedBody {
     this.#warmUp?.abort();
     const waiting: (() => void)[] = [];
     let runningCount = 0;
@@ -241,8 +248,8 @@ export class Dispatcher {
       const response = new InnerWriter();
       await new Promise<unknown>((leave) => {
         const onForward: ReadEnds['onForward'] = (resumed) => {
-          const head = { method: 'GET', target, headers: [] };
-          leave(this.#forward({ head, response, resumed, outerId }));
+          const head = { method: 'GET', target: target(), headers: [] };
+          leave(this.#forward({ head, response, resumed, guest, isInner: true }));
         };
         const plan = planOf();
         if (plan) this.#plans.run(response, plan, { onForward });

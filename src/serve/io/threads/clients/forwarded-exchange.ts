@@ -30,7 +30,7 @@ export interface ExchangeParts extends SenderParts {
   /** A client is cut off when the body of its request stands still for this time while it is read. */
   readonly bodyStallMs: number;
   readonly heldOf: (heldId: number) => PeerRead | undefined;
-  readonly produce: (order: unknown, outerId: number) => ProducedBody;
+  readonly produce: (order: unknown, guest: GuestClient | undefined) => ProducedBody;
   readonly onOver: (exchange: ForwardedExchange) => void;
 }
 
@@ -44,7 +44,7 @@ export interface ForwardedRequest {
   /** A part of the response was sent: the main thread sends the rest. */
   readonly resumed?: Resumed | undefined;
   readonly guest?: GuestClient | undefined;
-  readonly outerId?: number | undefined;
+  readonly isInner?: boolean | undefined;
 }
 
 /** Most bytes of an unwanted body that are thrown away before the client is cut off. */
@@ -64,6 +64,7 @@ export class ForwardedExchange {
   /** The request, where it has a body. */
   readonly #body: IncomingMessage | undefined;
   readonly #response: ClientResponse;
+  readonly #guest: GuestClient | undefined;
   readonly #parts: ExchangeParts;
   #writer: BodyWriter | undefined;
   /** Ends what is being sent. */
@@ -80,7 +81,8 @@ export class ForwardedExchange {
 
   constructor(id: number, exchange: ForwardedRequest, parts: ExchangeParts) {
     this.id = id;
-    const { head, body, resumed, guest, outerId } = exchange;
+    const { head, body, resumed, guest, isInner } = exchange;
+    this.#guest = guest;
     this.#body = body;
     this.#response = exchange.response;
     this.#parts = parts;
@@ -90,7 +92,7 @@ export class ForwardedExchange {
     });
     const { method, target, headers } = head;
     const hasBody = body !== undefined;
-    tell({ kind: 'request', id, method, target, headers, hasBody, resumed, guest, outerId });
+    tell({ kind: 'request', id, method, target, headers, hasBody, resumed, guest, isInner });
     if (body) this.#takeBody(body);
   }
 
@@ -118,7 +120,7 @@ export class ForwardedExchange {
         break;
       case 'produce':
         this.#writer = this.#writerOf(message.head, Infinity);
-        void this.#sendAll(() => this.#parts.produce(message.order, this.id), this.#writer);
+        void this.#sendAll(() => this.#parts.produce(message.order, this.#guest), this.#writer);
         break;
       case 'cut':
         this.#response.destroy();
