@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { parseAllDocuments } from 'yaml';
 import { runInside } from '../cli/support/run-inside.ts';
@@ -11,6 +11,7 @@ import { Cluster, DEFAULT_PROGRAM } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { SUITE_CLIENT } from '../support/suite-token.ts';
 import { tempFolder } from '../support/temp-folder.ts';
+import { Manifests, type PodContainer, type PodSpec } from './support/pods.ts';
 
 const HELM = '.cache/deploy-tools/helm';
 const VALIDATE = '.cache/deploy-tools/python/bin/kubernetes-validate';
@@ -140,3 +141,25 @@ requires(missing)(
     await t.throwsAsync(rendered('--set', 'podLabels.use=true'), { message: /podLabels/ });
   },
 );
+
+requires(missing)('chart: localReads gives peers and mounters one directory', async (t) => {
+  await using folder = await tempFolder('chart');
+  t.notRegex(await rendered('--set', 'csi.enabled=true'), /ringload-local/);
+  const text = await rendered('--set', 'csi.enabled=true,csi.localReads=true');
+  await writeFile(join(folder.path, 'all.yaml'), text);
+  await t.notThrowsAsync(run(VALIDATE, ['--strict', join(folder.path, 'all.yaml')]));
+  const manifests = new Manifests(text);
+  const peer = manifests.find('StatefulSet', /./).spec!.template.spec;
+  const mounter = manifests.find('DaemonSet', /mounter$/).spec!.template.spec;
+  const setting = peer.containers[0]!.env!.find(({ name }) => name.endsWith('LOCAL_SOCKET'));
+  const directory = dirname(setting!.value!);
+  const onHost = ({ volumes }: PodSpec, { volumeMounts }: PodContainer) => {
+    const mount = volumeMounts!.find(({ mountPath }) => mountPath === directory);
+    return volumes!.find(({ name }) => name === mount?.name)?.hostPath?.path;
+  };
+  const shared = '/run/ringload-local/default/ringload';
+  t.is(onHost(peer, peer.containers[0]!), shared);
+  t.is(onHost(peer, peer.initContainers![0]!), shared);
+  t.is(onHost(mounter, mounter.containers[0]!), shared);
+  t.is(peer.initContainers![0]!.command!.at(-1), directory);
+});

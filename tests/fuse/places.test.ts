@@ -251,3 +251,17 @@ withFuse(
     t.like((await folder.status()).counters, { placedBytes: 0, failedRequests: 0 });
   },
 );
+
+withFuse('a socket with a path serves a folder, also after its peer was killed', async (t) => {
+  await using sockets = await tempFolder();
+  const socket = join(sockets.path, 'peer-0');
+  const env = { RINGLOAD_CACHE_LOCAL_SOCKET: socket };
+  await using set = await stage(1, { file: randomBytes(3 * MIB) }, env);
+  t.like(await set.get('/v1/files/places'), { socket });
+  await using folder = await Folder.mount(set.restUrl, set.root);
+  await folder.sh(`ln -s "${set.disk}/data" "$T/copy"`);
+  await untilPlaced(folder, 'file', 3 * MIB);
+  await set.cluster.peers[0]!.kill();
+  await set.cluster.peers[0]!.restart();
+  await untilPlaced(folder, 'file', 3 * MIB);
+});

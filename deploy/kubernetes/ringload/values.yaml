@@ -90,6 +90,8 @@ csi:
   kubeletDir: /var/lib/kubelet
   # Allows writable volumes, and gives the mounter the process ids of the host (hostPID) for them.
   write: false
+  # Volumes read the cache of a peer on their node by themselves. Gives the peers a directory of the host.
+  localReads: false
   # For each volume, as the flags of `ringload fuse mount`: 50GiB, 64MiB. Empty: their defaults.
   spoolSize: ''
   readAhead: ''

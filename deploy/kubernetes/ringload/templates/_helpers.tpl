@@ -44,3 +44,10 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- define "ringload.scheme" -}}
 {{ if ((.Values.settings).tls).required }}HTTPS{{ else }}HTTP{{ end }}
 {{- end }}
+
+{{/* The directory of a node in which its peers have their local sockets. Empty: there is none. */}}
+{{- define "ringload.localSockets" -}}
+{{- if and (.Values.csi).enabled (.Values.csi).localReads -}}
+/run/ringload-local/{{ .Release.Namespace }}/{{ .Release.Name }}
+{{- end -}}
+{{- end }}

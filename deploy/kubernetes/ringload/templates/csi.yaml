@@ -5,6 +5,7 @@
 {{- $kubelet := $csi.kubeletDir | default "/var/lib/kubelet" | trimSuffix "/" }}
 {{- $isSecure := eq (include "ringload.scheme" .) "HTTPS" }}
 {{- $priority := dig "priorityClassName" "system-node-critical" $csi }}
+{{- $sockets := include "ringload.localSockets" . }}
 {{- $account := printf "%s-csi" .Release.Name }}
 {{- $role := printf "%s-%s" .Release.Namespace $account }}
 apiVersion: storage.k8s.io/v1
@@ -155,6 +156,9 @@ spec:
             - { name: pods, mountPath: {{ $kubelet }}/pods, mountPropagation: Bidirectional }
             - { name: tokens, mountPath: /run/ringload-csi }
             - { name: state, mountPath: /var/tmp }
+            {{- if $sockets }}
+            - { name: local, mountPath: /run/ringload-local, readOnly: true }
+            {{- end }}
             {{- end }}
             {{- if $isSecure }}
             - { name: tls, mountPath: /etc/ringload/tls }
@@ -173,6 +177,10 @@ spec:
         # Tables of nodes, and files while they are written.
         - name: state
           emptyDir: {}
+        {{- with $sockets }}
+        - name: local
+          hostPath: { path: {{ . }}, type: DirectoryOrCreate }
+        {{- end }}
         {{- end }}
         {{- if $isSecure }}
         - name: tls

@@ -1,3 +1,4 @@
+{{- $sockets := include "ringload.localSockets" . -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -56,6 +57,24 @@ spec:
           labelSelector:
             matchLabels: {{- include "ringload.selector" . | nindent 14 }}
         {{- end }}
+      {{- if $sockets }}
+      initContainers:
+        # Kubelet makes the directory as root's.
+        - name: local-sockets
+          image: {{ include "ringload.image" . }}
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          command: [chown, '10001:10001', /run/ringload-local]
+          resources:
+            requests: { cpu: 10m, memory: 16Mi }
+          securityContext:
+            runAsNonRoot: false
+            runAsUser: 0
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL], add: [CHOWN] }
+          volumeMounts:
+            - { name: local, mountPath: /run/ringload-local }
+      {{- end }}
       containers:
         - name: peer
           image: {{ include "ringload.image" . }}
@@ -81,6 +100,9 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: RINGLOAD_PEER_ADVERTISE_HOST
               value: $(POD_NAME).{{ include "ringload.peerDomain" . }}
+            {{- if $sockets }}
+            - { name: RINGLOAD_CACHE_LOCAL_SOCKET, value: '/run/ringload-local/$(POD_NAME)' }
+            {{- end }}
             {{- if (.Values.zones).enabled }}
             - name: RINGLOAD_PEER_ZONE
               valueFrom: { fieldRef: { fieldPath: "metadata.labels['{{ .Values.zones.label }}']" } }
@@ -111,6 +133,9 @@ spec:
             - { name: spool, mountPath: /var/spool/ringload }
             - { name: config, mountPath: /etc/ringload/ringload.yaml, subPath: ringload.yaml }
             - { name: cluster, mountPath: /etc/ringload/cluster }
+            {{- if $sockets }}
+            - { name: local, mountPath: /run/ringload-local }
+            {{- end }}
             {{- if .Values.secrets.access }}
             - { name: access, mountPath: /etc/ringload/access }
             {{- end }}
@@ -148,6 +173,10 @@ spec:
             {{- end }}
         {{- end }}
       volumes:
+        {{- with $sockets }}
+        - name: local
+          hostPath: { path: {{ . }}, type: DirectoryOrCreate }
+        {{- end }}
         {{- if .Values.setup }}
         - name: setup
           configMap: { name: {{ .Release.Name }}-setup }
