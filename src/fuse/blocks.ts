@@ -4,13 +4,13 @@
  *
  * Blocks are cut from slabs, and a slab is used again when its last block is gone. Slabs are never freed:
  * a buffer for each block would cost page faults and full collections of garbage, more than its bytes do.
- * They are shared memory, so the thread that stores needs no copy.
  */
 import type { Channel } from './channel.ts';
 import type { Node } from './node-table.ts';
 import type { Peers } from '../cli/client/peers.ts';
 import { TRANSFER_MAX_BYTES } from './protocol.ts';
 import type { MountSettings } from './settings.ts';
+import { newSlabMemory } from './slab-memory.ts';
 
 export interface BlocksOptions {
   readonly settings: Pick<MountSettings, 'readAheadBytes' | 'timeoutMs'>;
@@ -186,8 +186,7 @@ export class Blocks {
     if (fits()) return current;
     if (this.#free.length === 0 && this.#unmadeCount > 0) {
       this.#unmadeCount--;
-      const bytes = Buffer.from(new SharedArrayBuffer(SLAB_BYTES));
-      return (this.#current = { bytes, usedBytes: 0, holders: 0 });
+      return (this.#current = { bytes: newSlabMemory(SLAB_BYTES), usedBytes: 0, holders: 0 });
     }
     for (const block of this.#blocks.values()) {
       if (this.#free.length > 0 || block.isFetching) break;

@@ -62,6 +62,7 @@ function declare(koffi: Koffi) {
   };
   return {
     read: call('long read(int, void *, size_t)'),
+    madvise: call('int madvise(void *, size_t, int)'),
     fcntl: call('int fcntl(int, int, long)'),
     ioctl: call('int ioctl(int, unsigned long, void *)'),
     mount: call('int mount(const char *, const char *, const char *, unsigned long, const char *)'),

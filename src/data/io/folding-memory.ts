@@ -14,7 +14,7 @@ import { CHECKSUM_BLOCK_BYTES } from '../../cache/segment-store.ts';
 
 /** The part of WebAssembly that is used here. Node's type definitions lack it. */
 declare const WebAssembly: {
-  Memory: new (descriptor: { readonly initial: number }) => { readonly buffer: ArrayBuffer };
+  Memory: new (descriptor: Record<string, number | boolean>) => { readonly buffer: ArrayBuffer };
   Module: new (bytes: Uint8Array) => object;
   Instance: new (
     module: object,
@@ -23,6 +23,7 @@ declare const WebAssembly: {
 };
 
 const WASM_PAGE_BYTES = 64 * 1024;
+const WASM_MAX_PAGES = 65_536;
 const VECTOR_BYTES = 16;
 /**
  * Vectors per turn of the main loop. A turn must be shorter than the smallest distance, so that no
@@ -58,7 +59,8 @@ const BEGIN_VALUE = 0xffffffff;
 /** Of a shorter block too little is folded to be worth it. */
 const FOLD_MIN_BYTES = 16 * 1024;
 
-let module: object | undefined;
+/** By whether their memory is shared. */
+const modules = new Map<boolean, object>();
 /** For blocks that lie elsewhere: a copy and its folding take half the time of the native function. */
 let copy: Buffer | false | undefined;
 const foldsOf = new WeakMap<ArrayBufferLike, (bytes: Buffer) => number>();
@@ -66,21 +68,28 @@ const foldsOf = new WeakMap<ArrayBufferLike, (bytes: Buffer) => number>();
 /**
  * `byteCount` zero bytes, a multiple of 64 KiB, that begin on a page. The system provides the
  * memory when it is first written.
+ * @param isShared other threads can be given the bytes. Only this one folds them.
  */
-export function foldingMemory(byteCount: number): Buffer {
+export function foldingMemory(byteCount: number, isShared = false): Buffer {
   const pageCount = (SCRATCH_BYTES + byteCount) / WASM_PAGE_BYTES;
-  const memory = new WebAssembly.Memory({ initial: pageCount });
+  const memory = new WebAssembly.Memory({
+    initial: pageCount,
+    ...(isShared && { maximum: pageCount, shared: true }),
+  });
   const { buffer } = memory;
-  module ??= new WebAssembly.Module(foldModule());
+  const module = modules.get(isShared) ?? new WebAssembly.Module(foldModule(isShared));
+  modules.set(isShared, module);
   const { fold } = new WebAssembly.Instance(module, { memory: { memory } }).exports;
   const scratch = new Uint32Array(buffer, 0, SCRATCH_BYTES / 4);
   const scratchBytes = new Uint8Array(buffer, 0, SCRATCH_BYTES);
   const rest = Buffer.from(buffer, REST_AT, REST_BYTES);
+  let lastFrom = 0;
   foldsOf.set(buffer, (bytes) => {
     // A short block is folded as the end of a whole one, in whole turns.
     const evenBytes = bytes.length - (bytes.length % TURN_BYTES);
     const from = CHECKSUM_BLOCK_BYTES - evenBytes;
-    scratchBytes.fill(0, from, from + FARTHEST_BYTES);
+    if (from !== lastFrom) scratchBytes.fill(0, from, from + FARTHEST_BYTES);
+    lastFrom = from;
     scratch[from / 4] = BEGIN_VALUE;
     fold(bytes.byteOffset - from, from);
     // The native function inverts its start value; this one gives a register of zero.
@@ -114,7 +123,7 @@ function memoryForCopies(): Buffer | false {
  * A WebAssembly module that exports `fold(address, from)`: folds the block there, without its first
  * `from` bytes, into the bytes at `REST_AT`.
  */
-function foldModule(): Uint8Array {
+function foldModule(isShared: boolean): Uint8Array {
   const [near, middle, far] = DISTANCES_BYTES;
   const code = [
     ...loop(FOLDED_BYTES, UNROLLED_COUNT, (at) => [
@@ -136,11 +145,12 @@ function foldModule(): Uint8Array {
     END,
   ];
   const body = [0, ...code];
+  const limits = isShared ? [3, 1, ...unsigned(WASM_MAX_PAGES)] : [0, 1];
   return Uint8Array.from([
     ...[0x00, 0x61, 0x73, 0x6d, 1, 0, 0, 0],
     // Type: (i32, i32) -> (). Import: memory.memory. One function, exported as `fold`.
     ...section(1, [1, 0x60, 2, I32, I32, 0]),
-    ...section(2, [1, ...name('memory'), ...name('memory'), 2, 0, 1]),
+    ...section(2, [1, ...name('memory'), ...name('memory'), 2, ...limits]),
     ...section(3, [1, 0]),
     ...section(7, [1, ...name('fold'), 0, 0]),
     ...section(10, [1, ...unsigned(body.length), ...body]),

@@ -89,3 +89,17 @@ test('folding memory: without WebAssembly a block has its checksum, too', (t) =>
   const printed = execFileSync(process.execPath, ['--input-type=module', '-e', script]);
   t.is(Number(printed.toString()), crc32c(Buffer.alloc(BLOCK_BYTES, 7)));
 });
+
+test('folding memory: shared, with whole and short blocks in any order', (t) => {
+  const memory = foldingMemory(2 * BLOCK_BYTES, true);
+  t.true(memory.buffer instanceof SharedArrayBuffer);
+  const lengths = fc.array(fc.constantFrom(BLOCK_BYTES, 20_000, 40_001, BLOCK_BYTES - 64));
+  fc.assert(
+    fc.property(fc.integer(), lengths, (seed, each) => {
+      fill(memory, seed);
+      const blocks = each.map((length, at) => memory.subarray(at, at + length));
+      return blocks.every((block) => crc32cOf(block) === crc32c(Buffer.from(block)));
+    }),
+    { seed: SEED },
+  );
+});
