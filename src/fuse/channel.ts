@@ -94,6 +94,7 @@ export class Channel {
   readonly #notifier: Notifier;
   /** A store may wait for a READ, and that for a peer. Changes must not wait behind it. */
   readonly #storer: Notifier;
+  #polling: { close(): void } | undefined;
 
   constructor(options: ChannelOptions) {
     this.#options = options;
@@ -110,12 +111,12 @@ export class Channel {
     const { read, poll } = system();
     const buffer = Buffer.allocUnsafeSlow(REQUEST_MAX_BYTES);
     stopBlocking(fd);
-    const handle = poll(fd, () => {
+    this.#polling = poll(fd, () => {
       for (let count = 0; count < TURN_MAX_COUNT; count++) {
         const length = read(fd, buffer, buffer.length);
         if (length > 0) this.#dispatch(operations, buffer, length);
         else if (length === -ERRNO.ENODEV || length === -ERRNO.ECONNABORTED) {
-          handle.close();
+          this.stopReading();
           onEnd();
         }
         if (length <= 0) return;
@@ -130,6 +131,12 @@ export class Channel {
         request.fail(ERRNO.EIO);
       }
     }, DEADLINE_CHECK_MS).unref();
+  }
+
+  /** Further requests wait in the kernel. Those that were read still get their responses. */
+  stopReading(): void {
+    this.#polling?.close();
+    this.#polling = undefined;
   }
 
   /** Only for messages that wait for no request. */

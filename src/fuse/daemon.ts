@@ -12,7 +12,8 @@ import { Peers } from '../cli/client/peers.ts';
 import { LocalPeers } from './places/local-peers.ts';
 import { notifications, OP } from './protocol.ts';
 import { Reader } from './reader.ts';
-import { Counters, type DaemonOrder, type DaemonStatus, DEVICE_FD, TABLE_FD } from './settings.ts';
+import { Counters, type DaemonOrder, type DaemonStatus } from './settings.ts';
+import { DEVICE_FD, STOP_MAX_MS, TABLE_FD } from './settings.ts';
 import { Spool } from './writing/spool.ts';
 import { cloneDevice, listMounts } from './system.ts';
 import { Tree } from './tree.ts';
@@ -100,6 +101,13 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   await Promise.race([changes.follow(), new Promise((go) => setTimeout(go, RULES_WAIT_MS))]);
   if (restarts > 0 && kernel.resends) channel.send(notifications.resend());
   channel.serve(writing?.operations ?? readingOperations(parts));
+  process.on('SIGTERM', () => {
+    // An orderly exit would wait for threads that wait for requests, and would stand for an unmount.
+    const die = (): void => void process.kill(process.pid, 'SIGKILL');
+    channel.stopReading();
+    setTimeout(die, STOP_MAX_MS);
+    void Promise.resolve(writing?.stop()).finally(die);
+  });
   if (restarts > 0) void renewal?.renew();
   const beat = (): void => {
     if (process.connected) process.send?.('serving', () => undefined);

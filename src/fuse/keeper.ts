@@ -23,6 +23,7 @@ import {
   TRANSFER_MAX_BYTES,
 } from './protocol.ts';
 import { type DaemonOrder, type KernelFacts, type MountSettings, poolSizeOf } from './settings.ts';
+import { STOP_MAX_MS } from './settings.ts';
 import {
   detachOwn,
   deviceAt,
@@ -173,15 +174,22 @@ class Keeper {
 
   async run(onReady: () => void): Promise<void> {
     let timer: NodeJS.Timeout | undefined;
-    process.on('SIGHUP', () => this.#daemon?.kill('SIGKILL'));
+    let endAtMs: number | undefined;
+    // A daemon that writes first removes the parts of its open files from the store.
+    const endDaemon = () => this.#daemon?.kill(this.#parts.settings.write ? 'SIGTERM' : 'SIGKILL');
+    process.on('SIGHUP', endDaemon);
     try {
       await new Promise<void>((end, fail) => {
         const stop = (): void => {
-          end();
+          endAtMs ??= performance.now() + STOP_MAX_MS;
+          endDaemon();
+          if (!this.#parts.settings.write) end();
         };
         process.once('SIGINT', stop).once('SIGTERM', stop);
         const check = (): void => {
-          if (!this.#check(onReady)) end();
+          if (endAtMs !== undefined) {
+            if (!this.#daemon || hasEnded(this.#daemon) || performance.now() > endAtMs) end();
+          } else if (!this.#check(onReady)) end();
           else if (!this.#daemon && this.#servedAtMs === undefined) {
             fail(new RingloadError('internal', 'the daemon does not start: its log says why'));
           }

@@ -133,3 +133,6 @@ export interface DaemonStatus {
   readonly counters: Readonly<Counters>;
   readonly lastError?: { readonly atMs: number; readonly message: string };
 }
+
+/** How long a daemon that is told to stop may take to remove the parts of its uploads from the store. */
+export const STOP_MAX_MS = 10_000;

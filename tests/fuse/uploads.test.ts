@@ -144,6 +144,40 @@ fd = begin('c'); os.ftruncate(fd, 1); os.close(fd); until(lambda: not uploads())
 `,
 );
 
+story(
+  'a file or its directory is renamed while its parts go ahead',
+  `
+head, tail = os.urandom(PART + 1), os.urandom(PART)
+def begin(name):
+    until(lambda: not uploads()); fd = create(name); os.write(fd, head); until(parts); return fd
+write('to', b'old'); fd = begin('from'); os.rename('from', 'to'); os.write(fd, tail); os.close(fd)
+assert stored('to') == head + tail; same(stored('from'), None)
+os.mkdir('d'); write('d/small', b'1'); fd = begin('d/a'); os.rename('d', 'e'); os.write(fd, tail)
+same(stored('e/a'), None); os.close(fd)
+assert stored('e/a') == head + tail == read('e/a'); same(stored('e/small'), b'1')
+until(lambda: not uploads()); same((sorted(os.listdir('.')), stored('d/a')), (['e', 'to'], None))
+`,
+);
+
+for (const signal of ['SIGHUP', 'SIGTERM']) {
+  test(`${signal} to the keeper leaves no parts of an open file in the store`, async (t) => {
+    const source = `
+import json
+write('a', b'old'); fd = create('a'); os.write(fd, bytes(PART + 1)); until(parts)
+os.kill(json.loads(read(M + '/../~ringload-status'))['pid'], signal.${signal})
+until(lambda: not uploads()); same(stored('a'), b'old')
+try: os.close(fd); assert False
+except OSError: pass
+if '${signal}' == 'SIGHUP': write('a', b'new'); same(stored('a'), b'new')
+`;
+    const result = await inTurn(async () => {
+      await using own = await Folder.mount(cluster.peers[0]!.restUrl, 's3://bucket', ['--write']);
+      return await python(source, own);
+    });
+    t.like(result, { code: 0, stderr: '' });
+  });
+}
+
 /** A mount asks the relay last after it has failed, so each story has its own. */
 function lostStory(title: string, source: string): void {
   test(`after a lost response, ${title}`, async (t) => {

@@ -23,6 +23,8 @@ export interface Writing {
   readonly operations: Operations;
   /** After the unmount: resolves when nothing is left to store or to load. */
   settle(): Promise<void>;
+  /** Gives up the files that are not stored. Resolves when the store has none of their parts. */
+  stop(): Promise<void>;
 }
 
 const FATTR_SIZE = 1 << 3;
@@ -137,7 +139,7 @@ export function startWriting(given: WritingParts): Writing {
     const operation = operations[opcode];
     operations[opcode] = operation && renames.guard(operation);
   }
-  return { operations, settle: () => drafts.settle().then(() => parts.uploads.settle()) };
+  return { operations, settle: () => drafts.settle().then(() => parts.uploads.settle()), stop: () => parts.uploads.stop() };
 }
 
 function isOfDraft({ nodeId }: FuseRequest): boolean {

@@ -49,12 +49,14 @@ export class Uploads {
   readonly #partRequests: WriteRequests;
   /** Begun ahead, and neither taken by {@link put} nor dropped. */
   readonly #ahead = new Set<PartUpload>();
-  readonly #aborts = new Set<Promise<void>>();
+  /** Uploads in parts that are being finished or aborted. */
+  readonly #ending = new Set<Promise<unknown>>();
   /** Memory for parts. New pages cost more than the copy into them. */
   readonly #spare: WeakRef<Buffer>[] = [];
   /** Stored paths that `--keep-written` has yet to load. */
   readonly #unloaded = new Set<string>();
   #loading: Promise<void> | undefined;
+  #isStopped = false;
 
   constructor(options: UploadsOptions) {
     this.#options = options;
@@ -123,7 +125,18 @@ export class Uploads {
   /** After the unmount: resolves when no upload is open, and the loads of `--keep-written` are submitted. */
   async settle(): Promise<void> {
     for (const ahead of this.#ahead) this.drop(ahead);
-    await Promise.all([this.#loading, ...this.#aborts]);
+    while (this.#ending.size > 0) await Promise.all(this.#ending);
+    await this.#loading;
+  }
+
+  /** As {@link settle}, but no further part is sent: uploads that need one fail. */
+  stop(): Promise<void> {
+    this.#isStopped = true;
+    return this.settle();
+  }
+
+  #refuseIfStopped(): void {
+    if (this.#isStopped) throw new RingloadError('cancelled', 'the daemon of the mount stops');
   }
 
   #stepsOf(file: Source): StepOf {
@@ -153,7 +166,7 @@ export class Uploads {
     const partBytes = Math.max(leastBytes, Math.ceil(sizeBytes / PART_MAX_COUNT / MIB) * MIB);
     const outcome = await (sizeBytes <= partBytes
       ? this.#commit(target, () => stepOf(0, sizeBytes, { path }))
-      : this.#inParts(target, partBytes, stepOf, begun));
+      : this.#track(this.#inParts(target, partBytes, stepOf, begun)));
     if (this.#options.settings.write?.keepsWritten === true) {
       this.#unloaded.add(path);
       this.#loading ??= this.#load();
@@ -212,10 +225,10 @@ export class Uploads {
     return async (upload, index) => {
       const query = { path, upload, part: String(index + 1) };
       const length = Math.min(partBytes, sizeBytes - index * partBytes);
-      const { etag = '' } = await this.#partRequests.run(async () => ({
-        ...(await stepOf(index * partBytes, length, query)),
-        isHarmless: true,
-      }));
+      const { etag = '' } = await this.#partRequests.run(async () => {
+        this.#refuseIfStopped();
+        return { ...(await stepOf(index * partBytes, length, query)), isHarmless: true };
+      });
       return etag;
     };
   }
@@ -223,6 +236,7 @@ export class Uploads {
   #newUpload(path: string, partBytes: number): PartUpload {
     return new PartUpload(path, partBytes, {
       begin: async () => {
+        this.#refuseIfStopped();
         const step = { method: 'POST', route: '/begin', query: { path } } as const;
         const { upload } = await this.#run(() => ({ ...step, isHarmless: true }));
         if (upload === undefined) throw new RingloadError('peer_refused', 'the upload has no id');
@@ -240,8 +254,13 @@ export class Uploads {
   }
 
   #abort(parts: PartUpload): void {
-    const aborting: Promise<void> = parts.abort().then(() => void this.#aborts.delete(aborting));
-    this.#aborts.add(aborting);
+    void this.#track(parts.abort());
+  }
+
+  #track<T>(work: Promise<T>): Promise<T> {
+    const ended: Promise<unknown> = work.catch(() => null).then(() => this.#ending.delete(ended));
+    this.#ending.add(ended);
+    return work;
   }
 
   #run(prepare: () => Step | Promise<Step>): Promise<WriteOutcome> {
