@@ -88,6 +88,7 @@ const GROUPS = {
     imports: [
       'base',
       'cluster',
+      'types:data',
       'types:files',
       'types:job',
       'cache/index/open-reads.ts',

@@ -21,6 +21,9 @@ export interface SegmentKey {
   readonly index: number;
 }
 
+/** The path of segments that hold written bytes for a load. It is below no mount, so no rule applies. */
+export const HELD_PATH = 'written://held';
+
 /** The key of the `index`-th segment of a file, from the file's record. */
 export function segmentKeyOf(
   { path, version, segmentSizeBytes }: Omit<SegmentKey, 'index'>,

@@ -60,7 +60,7 @@ export interface Twin {
   readonly endpoint: string;
 }
 
-/** Both return undefined for a store without revisions, and never reject. */
+/** Both return undefined for a path that can have no twins, and never reject. */
 export interface Twins {
   mayExist(path: string): Promise<boolean> | undefined;
   find(key: SegmentKey): Promise<Twin | undefined> | undefined;

@@ -1,7 +1,7 @@
 /**
  * Brings segments into this peer's cache. Jobs, copies and readers that need the same segment share
- * one fill. Sources are tried in order: peers first, then the same file in another revision, then the
- * under store.
+ * one fill. Sources are tried in order: peers first, then the same bytes in another revision or from a
+ * write, then the under store.
  *
  * Invariant: a segment counts as loaded only after its commit: complete, checked and durable.
  */
@@ -52,7 +52,8 @@ interface Fill {
 const TOLD_MAX_COUNT = 1024;
 
 export class SegmentLoader {
-  twins: Twins | undefined;
+  /** A path has twins in at most one of them. */
+  readonly twins: Twins[] = [];
   /** Of draining members that can be reached. They own no keys, but are asked before the under store. */
   drainingEndpoints: () => readonly string[] = () => [];
   /** Called with the bytes that a copy has received, also if it has failed. */
@@ -120,7 +121,7 @@ export class SegmentLoader {
       else void this.#groups.load(requests, { signal, onLoaded, loadAlone });
     };
     const searches = requests
-      .map(({ key }) => this.twins?.mayExist(key.path))
+      .map(({ key }) => this.#askTwins((twins) => twins.mayExist(key.path)))
       .filter((search) => search !== undefined);
     if (searches.length === 0) begin(false);
     else
@@ -193,6 +194,14 @@ export class SegmentLoader {
     return route !== undefined;
   }
 
+  #askTwins<T>(ask: (twins: Twins) => Promise<T> | undefined): Promise<T> | undefined {
+    for (const twins of this.twins) {
+      const search = ask(twins);
+      if (search) return search;
+    }
+    return undefined;
+  }
+
   async #isUsable(resident: ResidentSegment, request: LoadRequest): Promise<boolean> {
     if (resident.lengthBytes !== request.lengthBytes) return false;
     const ours = request.job !== undefined && resident.loadedBy === request.job;
@@ -236,7 +245,7 @@ export class SegmentLoader {
       if (copied) return copied;
       if (!request.allowUfs) throw noHolder(request.key);
       const isAnew = request.reload === true || request.isRefetched === true;
-      const search = isAnew ? undefined : this.twins?.find(request.key);
+      const search = isAnew ? undefined : this.#askTwins((twins) => twins.find(request.key));
       const twin = search && (await search);
       if (twin) {
         try {

@@ -301,7 +301,11 @@ interface OfPart {
   readonly part: number | undefined;
 }
 
-export type WriteStep = { readonly path: string } & (
+export type WriteStep = {
+  readonly path: string;
+  /** The header `x-ringload-keep`. */
+  readonly keep?: string;
+} & (
   | { readonly kind: 'check' | 'begin' }
   | (OfPart &
       Conditional & {

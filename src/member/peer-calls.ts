@@ -29,6 +29,7 @@ import type { Command, CommandResult } from '../cluster/commands.ts';
 import type { ExpectedInventory, JobRef } from '../cluster/job-record.ts';
 import type { Announcement } from '../cluster/member.ts';
 import type { MountRecord } from '../cluster/mount-record.ts';
+import type { KeptNote } from '../data/kept-writes.ts';
 import { type Lease, LEASE_DEADLINE_MS, type LeaseRequest } from '../data/lease-book.ts';
 import type { LargestParts, PartDemand } from '../cache/plan/part-room.ts';
 import type { RoomLimit } from '../job/room/rooms.ts';
@@ -148,6 +149,8 @@ export const PEER_CALLS = {
   writeBegin: call<WriteBegin>('write.begin', 3000),
   writeEnd: call<WriteEnd>('write.end', 3000),
   writeNotes: call<null, readonly WriteNote[]>('write.notes', 3000),
+  /** Where the bytes of written files are held for their loads. */
+  writesKept: call<readonly KeptNote[]>('write.kept', 3000),
 
   // Repair and verification
   repairStatus: call<null, RepairReport>('repair.status', 2000),

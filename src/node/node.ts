@@ -26,6 +26,7 @@ import { Rooms } from '../job/room/rooms.ts';
 import { isSpace } from '../snapshots/spaces.ts';
 import { openJobParts, releaseEndedJobLeases } from './parts/job-parts.ts';
 import { boundsOf, ownerLimits, runLimits } from './limits.ts';
+import { openKeptWrites } from './parts/kept-parts.ts';
 import { openLocalParts } from './parts/local-parts.ts';
 import { openMountParts } from './parts/mount-parts.ts';
 import { forgetCluster } from '../member/io/identity.ts';
@@ -121,7 +122,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     state: () => cluster.state.current,
     isOfSnapshot: isSpace,
   });
-  const renames = openRenameParts(wiring, order.writes);
+  const renames = openRenameParts(wiring, order.writes, openKeptWrites(wiring));
   const jobs = openJobParts({
     ...wiring,
     local: { ...local, stores: renames.stores },

@@ -10,6 +10,7 @@ import { errorFields, invalidArgument, RingloadError, toRingloadError } from '..
 import type { Logger } from '../../base/logger.ts';
 import { forEachAtOnce } from '../../base/work-limit.ts';
 import type { Rename } from '../../cluster/renames.ts';
+import type { StoredWrite } from '../../data/kept-writes.ts';
 import { browseStore } from '../../ufs/browse.ts';
 import { copyObject, deleteVersion, NO_BYTES } from '../../ufs/copy-object.ts';
 import { comparePaths, lastOf, PATH_MAX_BYTES, utf8Length } from '../../ufs/path.ts';
@@ -92,6 +93,8 @@ export async function checkRename(store: UnderStore, rename: Rename, signal: Abo
 
 export class DirectoryMove {
   readonly versions: NewVersion[] = [];
+  /** Those that have arrived under their new names. */
+  readonly files: StoredWrite[] = [];
   readonly #rename: Rename;
   readonly #parts: MoveParts;
 
@@ -110,7 +113,10 @@ export class DirectoryMove {
       const rename = ({ writer }: WritableStore) =>
         Promise.resolve(writer.renameDirectory?.(source, target, this.#parts.signal));
       try {
-        if (await this.#noticed([source, target, ...paths], () => this.#ask(rename))) return;
+        if (await this.#noticed([source, target, ...paths], () => this.#ask(rename))) {
+          for (const file of tree.files) this.#arrived(file, `"${file.version}"`);
+          return;
+        }
       } catch (thrown) {
         // The source was there when the rename began, and a request whose response is lost has taken it.
         if (toRingloadError(thrown).code === 'ufs_not_found') return;
@@ -131,6 +137,7 @@ export class DirectoryMove {
       try {
         const etag = await this.#ask((store) => copyObject(store, file, path, signal));
         copies.set(file, etag);
+        this.#arrived(file, etag);
         if (etag !== `"${file.version}"`) this.versions.push({ path, version: file.version, etag });
       } catch (thrown) {
         // The source has changed since the listing, as by a late delete of an earlier attempt.
@@ -218,6 +225,10 @@ export class DirectoryMove {
       await sleep(clock, backoff(round, 200, 10_000), signal);
       await confirm();
     }
+  }
+
+  #arrived({ path, version }: UfsObject, etag: string): void {
+    this.files.push({ path: this.#moved(path), etag, content: { kind: 'copy', path, version } });
   }
 
   #moved(path: string): string {

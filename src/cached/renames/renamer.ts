@@ -16,6 +16,7 @@ import { isOnRing } from '../../cluster/member.ts';
 import { isOvertaken, openRename, overlapping, recordOf } from '../../cluster/renames.ts';
 import { type Rename, type RenameCommand, type RenameRecord } from '../../cluster/renames.ts';
 import { RENAMES_FORMAT, type Runner } from '../../cluster/renames.ts';
+import type { StoredWrite } from '../../data/kept-writes.ts';
 import { isAtOrBelow, mountOf } from '../../ufs/path.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
 import { checkRename, DirectoryMove, type MoveParts, type NewVersion } from './directory-move.ts';
@@ -27,6 +28,8 @@ export interface RenamerOptions extends Pick<MoveParts, 'writes'> {
   readonly commit: (command: RenameCommand) => Promise<unknown>;
   /** Whether this peer has applied all that was committed at the call. False without a quorum. */
   readonly catchUp: () => Promise<boolean>;
+  /** Called before the client is told. Never rejects. */
+  readonly onMoved?: (files: readonly StoredWrite[]) => Promise<void>;
   readonly stores: UnderStores;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -172,6 +175,7 @@ export class Renamer {
       const fields = { source, target, ...errorFields(fromWireError(failure)) };
       logger.error('the rename of a directory has failed', fields);
     }
+    await this.#options.onMoved?.(move.files);
     this.#versions.set(number, move.versions);
     await this.#commit(
       { kind: 'rename.end', number, attempt, ...(failure && { failure }) },

@@ -5,6 +5,7 @@
  */
 import type { Clock } from '../../base/clock.ts';
 import type { UsagePaths } from '../../base/read-tally.ts';
+import { HELD_PATH } from '../../cache/segment-store.ts';
 import type { SegmentKey, SegmentStore } from '../../cache/segment-store.ts';
 import type { BookedReads } from './read-book.ts';
 
@@ -57,6 +58,7 @@ export class CachedBytesCount {
     const paths = this.#options.paths();
     const rows = new Map<string, { path: string; bytes: number; snapshotBytes: number }>();
     for await (const { key, lengthBytes } of store.segments()) {
+      if (key.path === HELD_PATH) continue;
       let path = paths.of(key.path);
       const isFull = !rows.has(path) && rows.size >= ROW_MAX_COUNT;
       if (isFull && !paths.isNamed(path)) path = paths.mountOf(path);

@@ -139,7 +139,11 @@ export function startWriting(given: WritingParts): Writing {
     const operation = operations[opcode];
     operations[opcode] = operation && renames.guard(operation);
   }
-  return { operations, settle: () => drafts.settle().then(() => parts.uploads.settle()), stop: () => parts.uploads.stop() };
+  return {
+    operations,
+    settle: () => drafts.settle().then(() => parts.uploads.settle()),
+    stop: () => parts.uploads.stop(),
+  };
 }
 
 function isOfDraft({ nodeId }: FuseRequest): boolean {

@@ -6,6 +6,7 @@
  * it out, after a later write that the program takes for stored.
  */
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import { KEEP_HEADER } from '../../base/http/keep-header.ts';
 import type { Logger } from '../../base/logger.ts';
 import { Exchanger, type PeerRequest } from '../../cli/client/exchange.ts';
 import type { WriteOutcome } from '../../http/services.ts';
@@ -82,7 +83,9 @@ export class WriteRequests {
     const pairs = Object.entries(query).map(
       ([key, value]) => `${key}=${encodeURIComponent(value)}`,
     );
-    const request = { ...rest, target: `/v1/writes${route}?${pairs.join('&')}` };
+    const keeps = this.#options.settings.write?.keepsWritten === true;
+    const headers = { ...rest.headers, ...(keeps && { [KEEP_HEADER]: 'true' }) };
+    const request = { ...rest, headers, target: `/v1/writes${route}?${pairs.join('&')}` };
     const waitMs = Math.ceil(this.#options.settings.timeoutMs + workBytes / SLOWEST_BYTES_PER_MS);
     const limits = { headersTimeoutMs: waitMs, bodyTimeoutMs: waitMs, signal: undefined };
     let failure: RingloadError | undefined;

@@ -3,6 +3,7 @@ import * as z from 'zod';
 import { LinkRights } from '../../access/link-rights.ts';
 import type { Principal } from '../../access/principal.ts';
 import { RingloadError } from '../../base/errors.ts';
+import { KEEP_HEADER } from '../../base/http/keep-header.ts';
 import { canonicalRoot, checkFilePath } from '../../job/spec/canonical-path.ts';
 import { requirePath } from '../access/use.ts';
 import type { HttpContext, HttpDeps } from '../context.ts';
@@ -143,5 +144,9 @@ function write(
   const caller = callerOf(ctx);
   requirePath({ caller }, step.path);
   if (step.kind === 'copy') requirePath({ caller }, step.source);
-  return deps.services.write(step, { caller, from: ctx.req.socket.remoteAddress ?? '' });
+  const keep = ctx.get(KEEP_HEADER);
+  return deps.services.write(keep === '' ? step : { ...step, keep }, {
+    caller,
+    from: ctx.req.socket.remoteAddress ?? '',
+  });
 }

@@ -50,6 +50,7 @@ export async function openMounts(
       socketMaxCount,
       peers: { ...options.peers, socketMaxCount: Math.ceil(descriptors.readers / 4) },
       directIo: lanes.directIo,
+      segmentSizeBytes: loaded.config.load.segmentSizeBytes,
       openFileMaxCount: Math.ceil(descriptors.regionFiles / 4),
       bandwidth: options.bandwidth.memory,
       limitsUfs: options.bandwidth.limitsUfs,

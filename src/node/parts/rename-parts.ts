@@ -2,6 +2,7 @@
 import { RenameGate } from '../../cached/renames/rename-gate.ts';
 import { Renamer } from '../../cached/renames/renamer.ts';
 import type { WriteOrder } from '../../cached/writes/write-order.ts';
+import type { KeptWrites } from '../../data/kept-writes.ts';
 import type { WriteNotices } from '../../s3/writes/write-steps.ts';
 import { catchUp } from '../../services/catch-up.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
@@ -17,7 +18,7 @@ export interface RenameParts {
   readonly stores: UnderStores;
 }
 
-export function openRenameParts(wiring: Wiring, writes: WriteOrder): RenameParts {
+export function openRenameParts(wiring: Wiring, writes: WriteOrder, kept: KeptWrites): RenameParts {
   const { local, cluster, closer, logger } = wiring;
   const { clock, stores, identity } = local;
   const { state, self, proposer } = cluster;
@@ -29,6 +30,7 @@ export function openRenameParts(wiring: Wiring, writes: WriteOrder): RenameParts
     state,
     stores,
     writes,
+    onMoved: (files) => kept.stored(files),
     clock,
     logger,
   });

@@ -170,7 +170,7 @@ export function openServices(context: Context): Services {
     lastChange: () => state.current.changes.last,
     segmentSizeBytes: load.segmentSizeBytes,
   });
-  local.loader.twins = revisions;
+  local.loader.twins.push(revisions);
   const repositories = new HubRepositories(context.loaded.config.hf.repositories, {
     ...local,
     revisions,

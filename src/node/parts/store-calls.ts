@@ -20,6 +20,7 @@ export interface StoreThreadData {
   readonly socketMaxCount: number;
   readonly peers: FillParts['peers'];
   readonly directIo: DirectIo;
+  readonly segmentSizeBytes: number;
   readonly openFileMaxCount: number;
   readonly bandwidth: SharedArrayBuffer;
   readonly limitsUfs: boolean;

@@ -16,6 +16,7 @@ import { lowerPriority, NICENESS } from '../../data/io/thread-priority.ts';
 import { limitStores } from '../../data/limited-stores.ts';
 import { AHEAD_WRITE_MAX_COUNT, WriteTurns } from '../../data/write-turns.ts';
 import { newRunningSum } from '../../s3/io/running-sums.ts';
+import { keeperOver } from '../../s3/io/thread-keeper.ts';
 import { withSnapshotReads } from '../../s3/io/thread-snapshots.ts';
 import { handleWrites } from '../../s3/io/thread-writes.ts';
 import { ObjectWrites } from '../../s3/writes/object-writes.ts';
@@ -74,7 +75,8 @@ handleRanges(
 );
 handleWrites(main, async (notices) => {
   const stores = withSnapshotReads(main, await whenOpen(limited));
-  return new ObjectWrites({ stores, notices, newSum: newRunningSum, clock });
+  const keeper = keeperOver(main, data.segmentSizeBytes);
+  return new ObjectWrites({ stores, notices, keeper, newSum: newRunningSum, clock });
 });
 
 async function whenOpen(stores: UnderStores): Promise<UnderStores> {

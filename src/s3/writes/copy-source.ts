@@ -12,6 +12,7 @@ import type { Clock } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import type { ByteRange } from '../../base/http/byte-range.ts';
 import type { Field, HeaderMap } from '../../base/http/header-map.ts';
+import type { Content } from '../../data/kept-writes.ts';
 import { AMBIGUOUS_KEY, unlessUnable } from '../../ufs/copy-object.ts';
 import type { CopiedRange, PutRequest, StoreWriter, WriteAnswer } from '../../ufs/store-writer.ts';
 import type { UfsObject, UnderStore, UnderStores } from '../../ufs/under-store.ts';
@@ -83,6 +84,11 @@ export class CopySource {
       );
     }
     return new CopySource(stores.storeOf(path), name.key, object, range);
+  }
+
+  get content(): Content {
+    const { path, version } = this.object;
+    return { kind: 'copy', path, version, range: this.#range };
   }
 
   /** The headers of the response that describe the source. */

@@ -11,6 +11,7 @@ import { queryValue } from '../target.ts';
 import { isRefusal } from '../../ufs/write-outcome.ts';
 import { S3Error } from '../s3-error.ts';
 import { CopySource, NEVER_ABORTS } from './copy-source.ts';
+import { Keeping } from './keeping.ts';
 import { checkObjectChecksum, type StoredPart } from './object-checksum.ts';
 import { conditionFields, digestFields, objectFields, sizeFields } from './write-fields.ts';
 import {
@@ -41,43 +42,45 @@ export async function createUpload({ call, path, name, writer }: Subject): Promi
 }
 
 /** Checksums of parts are looked at here: an upload has none in the store, so that all fit. */
-export async function putPart(
-  { options, call, path, writer }: Subject,
-  uploadId: string,
-): Promise<S3Answer> {
+export async function putPart(subject: Subject, uploadId: string): Promise<S3Answer> {
+  const { options, call, path, writer } = subject;
   const { headers, target } = call;
   const partNumber = partNumberFrom(queryValue(target, 'partNumber'));
   const uploads = uploadsOf(writer);
+  const keeping = new Keeping(subject, { uploadId, partNumber });
   const fields = digestFields(headers);
   const payload = payloadOf(options, call);
   const { body } = await bodyOf(payload);
   const { sizeBytes } = payload;
-  const part = { path, uploadId, partNumber, sizeBytes, body, fields };
-  return written(await uploads.putPart(part, NEVER_ABORTS), payload);
+  const part = { path, uploadId, partNumber, sizeBytes, fields };
+  const answer = await keeping.withBody({ body, sizeBytes }, (body) =>
+    uploads.putPart({ ...part, body }, NEVER_ABORTS),
+  );
+  return written(answer, payload);
 }
 
-export async function copyPart(
-  { options, call, path, writer }: Subject,
-  uploadId: string,
-): Promise<LongAnswer> {
+export async function copyPart(subject: Subject, uploadId: string): Promise<LongAnswer> {
+  const { options, call, path, writer } = subject;
   const part = {
     path,
     uploadId,
     partNumber: partNumberFrom(queryValue(call.target, 'partNumber')),
   };
   const uploads = uploadsOf(writer);
+  const keeping = new Keeping(subject, part);
   const from = await CopySource.find(call, options);
   const copying = from.copy({
     writer,
     inStore: (source) => uploads.copyPart?.({ ...part, source }, NEVER_ABORTS),
     fromBody: (body) => uploads.putPart({ ...part, ...body, fields: [] }, NEVER_ABORTS),
   });
-  return copied(options, 'CopyPartResult', from, copying);
+  return copied(options, 'CopyPartResult', from, keeping.of(from.content, copying));
 }
 
 export async function completeUpload(subject: Subject, uploadId: string): Promise<LongWrite> {
   const { options, call, path, name, writer } = subject;
   const { headers } = call;
+  const keeping = new Keeping(subject);
   const asked = [...conditionFields(headers), ...sizeFields(headers)];
   const uploads = uploadsOf(writer);
   const parts = readComplete(await payloadOf(options, call, true).collect(DOCUMENT_MAX_BYTES));
@@ -93,7 +96,8 @@ export async function completeUpload(subject: Subject, uploadId: string): Promis
     };
   });
   const complete = () => uploads.complete({ path, uploadId, parts, fields, onHead }, NEVER_ABORTS);
-  const pending = resultOf(noticed(options, [path], undefined, complete), (answer) =>
+  const completing = noticed(options, [path], undefined, complete);
+  const pending = resultOf(keeping.of({ kind: 'parts', uploadId, parts }, completing), (answer) =>
     completeXml(name, etagOf(answer)),
   );
   return { pending, headReceived, earlyHeaders: () => withoutEtag(early) };

@@ -5,6 +5,7 @@
 import { errorFor } from '../../access/principal.ts';
 import { type ErrorCode, invalidArgument, RingloadError } from '../../base/errors.ts';
 import { HeaderMap, type Field } from '../../base/http/header-map.ts';
+import { KEEP_HEADER } from '../../base/http/keep-header.ts';
 import type { WriteOutcome, WriteStep } from '../../http/services.ts';
 import type { UnderStores } from '../../ufs/under-store.ts';
 import { type Caller, principalOf } from '../authenticator.ts';
@@ -56,7 +57,7 @@ export class RestWrites {
     const call = {
       method,
       target: { rawPath: '', bucket: bucket.name, key, query: fieldsOf(query) },
-      headers: new HeaderMap(fieldsOf(headers)),
+      headers: new HeaderMap(fieldsOf({ ...headers, [KEEP_HEADER]: step.keep })),
       caller,
       body,
       document,

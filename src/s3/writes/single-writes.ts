@@ -7,6 +7,7 @@ import type { Bucket } from '../buckets.ts';
 import { xmlAnswer, type LongAnswer, type S3Answer } from '../message.ts';
 import { S3Error, toWriteError } from '../s3-error.ts';
 import { CopySource, NEVER_ABORTS } from './copy-source.ts';
+import { Keeping } from './keeping.ts';
 import { conditionFields, copyFields, digestFields, objectFields } from './write-fields.ts';
 import {
   bodyOf,
@@ -21,18 +22,24 @@ import {
 } from './write-steps.ts';
 import { deletedXml, readDelete, type DeleteOutcome } from './write-xml.ts';
 
-export async function putObject({ options, call, path, writer }: Subject): Promise<S3Answer> {
+export async function putObject(subject: Subject): Promise<S3Answer> {
+  const { options, call, path, writer } = subject;
+  const keeping = new Keeping(subject);
   const { headers } = call;
   const fields = [...objectFields(headers), ...conditionFields(headers), ...digestFields(headers)];
   const payload = payloadOf(options, call);
   const { body, checksum } = await bodyOf(payload);
   const { sizeBytes } = payload;
-  const request = { path, sizeBytes, body, fields: [...fields, ...checksum] };
-  const answer = await noticed(options, [path], payload, () => writer.put(request, NEVER_ABORTS));
+  const request = { path, sizeBytes, fields: [...fields, ...checksum] };
+  const answer = await keeping.withBody({ body, sizeBytes }, (body) =>
+    noticed(options, [path], payload, () => writer.put({ ...request, body }, NEVER_ABORTS)),
+  );
   return written(answer, payload);
 }
 
-export async function copyObject({ options, call, path, writer }: Subject): Promise<LongAnswer> {
+export async function copyObject(subject: Subject): Promise<LongAnswer> {
+  const { options, call, path, writer } = subject;
+  const keeping = new Keeping(subject);
   const from = await CopySource.find(call, options);
   const { inStore, withBody } = copyFields(call.headers, from.object, path);
   const copy = () =>
@@ -41,7 +48,8 @@ export async function copyObject({ options, call, path, writer }: Subject): Prom
       inStore: (source) => writer.copy?.({ path, source, fields: inStore }, NEVER_ABORTS),
       fromBody: (body) => writer.put({ path, ...body, fields: withBody() }, NEVER_ABORTS),
     });
-  return copied(options, 'CopyObjectResult', from, noticed(options, [path], undefined, copy));
+  const copying = keeping.of(from.content, noticed(options, [path], undefined, copy));
+  return copied(options, 'CopyObjectResult', from, copying);
 }
 
 export async function deleteObject({ options, call, path, writer }: Subject): Promise<S3Answer> {

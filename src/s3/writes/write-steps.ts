@@ -3,6 +3,7 @@ import { includesRole, mayUse } from '../../access/principal.ts';
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { Field } from '../../base/http/header-map.ts';
+import type { StoredWrite } from '../../data/kept-writes.ts';
 import { kindOf } from '../../stores/table.ts';
 import { mountOf } from '../../ufs/path.ts';
 import type { StoreWriter, WriteAnswer } from '../../ufs/store-writer.ts';
@@ -28,7 +29,17 @@ export interface WriteNotice {
   end(mayHaveChanged: boolean): Promise<void>;
 }
 
+/** Neither call rejects. */
+export interface WriteKeeper {
+  readonly segmentSizeBytes: number;
+  /** Takes over the memory of the segment. @returns its id, or null if the cache does not take it */
+  hold(segment: Uint8Array): Promise<string | null>;
+  stored(write: StoredWrite): Promise<void>;
+}
+
 export interface WriteOptions {
+  /** Absent: no bytes are kept. */
+  readonly keeper?: WriteKeeper;
   readonly stores: UnderStores;
   readonly notices: WriteNotices;
   readonly newSum: PayloadParts['newSum'];

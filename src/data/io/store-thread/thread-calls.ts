@@ -5,7 +5,7 @@
  * other thread has stopped writing on its behalf. While a call runs, the handler may emit events, and
  * the caller may reply once.
  */
-import type { MessagePort } from 'node:worker_threads';
+import type { MessagePort, TransferListItem } from 'node:worker_threads';
 import { fromWireError, RingloadError, toWireError, type WireError } from '../../../base/errors.ts';
 import { cancellation, type StopSignal } from '../../../base/stop-signal.ts';
 
@@ -26,14 +26,14 @@ export interface RunningCall<Event, Reply> {
 export interface CallOptions<Event> {
   readonly signal?: StopSignal | undefined;
   readonly onEvent?: (event: Event) => void;
-  /** Ports in the input. They move to the other thread. */
-  readonly transfer?: readonly MessagePort[];
+  /** Ports and memory in the input. They move to the other thread. */
+  readonly transfer?: readonly TransferListItem[];
 }
 
 export interface StartedCall<Result, Reply> {
   readonly result: Promise<Result>;
   /** Returns false if the call has ended or was cancelled: the reply is dropped then. */
-  readonly reply: (reply: Reply, transfer?: readonly MessagePort[]) => boolean;
+  readonly reply: (reply: Reply, transfer?: readonly TransferListItem[]) => boolean;
   /** As an abort of the signal. */
   readonly cancel: () => void;
 }
@@ -64,7 +64,7 @@ export abstract class ThreadCalls {
   #lastId = 0;
 
   /** @throws if the message cannot be cloned, or if there is no other thread */
-  protected abstract post(message: CallMessage, transfer?: readonly MessagePort[]): void;
+  protected abstract post(message: CallMessage, transfer?: readonly TransferListItem[]): void;
 
   /** A later handler of the same name replaces this one. */
   handle<Input, Result, Event, Reply>(
@@ -210,7 +210,7 @@ export class PortCalls extends ThreadCalls {
     });
   }
 
-  protected post(message: CallMessage, transfer: readonly MessagePort[] = []): void {
+  protected post(message: CallMessage, transfer: readonly TransferListItem[] = []): void {
     this.#port.postMessage(message, transfer);
   }
 }
