@@ -176,6 +176,7 @@ const GROUPS = {
       'base',
       'access',
       'cache/file-catalog.ts',
+      'data/io/checksummer.ts',
       'data/io/store-thread/chunk-port.ts',
       'data/pieces.ts',
       'files/door.ts',

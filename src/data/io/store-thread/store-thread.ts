@@ -11,7 +11,7 @@
  * or a store.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Worker, type TransferListItem } from 'node:worker_threads';
+import { Worker, type Transferable } from 'node:worker_threads';
 import { RingloadError } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { ThreadCalls, type CallMessage, type CallName } from './thread-calls.ts';
@@ -55,7 +55,7 @@ export class StoreThread extends ThreadCalls {
   }
 
   /** Only a call starts the thread. Other messages are dropped while there is none. */
-  protected post(message: CallMessage, transfer: readonly TransferListItem[] = []): void {
+  protected post(message: CallMessage, transfer: readonly Transferable[] = []): void {
     if (message.kind === 'call') {
       if (this.#isClosed) throw closed();
       this.prepare();

@@ -5,7 +5,7 @@
  * other thread has stopped writing on its behalf. While a call runs, the handler may emit events, and
  * the caller may reply once.
  */
-import type { MessagePort, TransferListItem } from 'node:worker_threads';
+import type { MessagePort, Transferable } from 'node:worker_threads';
 import { fromWireError, RingloadError, toWireError, type WireError } from '../../../base/errors.ts';
 import { cancellation, type StopSignal } from '../../../base/stop-signal.ts';
 
@@ -27,13 +27,13 @@ export interface CallOptions<Event> {
   readonly signal?: StopSignal | undefined;
   readonly onEvent?: (event: Event) => void;
   /** Ports and memory in the input. They move to the other thread. */
-  readonly transfer?: readonly TransferListItem[];
+  readonly transfer?: readonly Transferable[];
 }
 
 export interface StartedCall<Result, Reply> {
   readonly result: Promise<Result>;
   /** Returns false if the call has ended or was cancelled: the reply is dropped then. */
-  readonly reply: (reply: Reply, transfer?: readonly TransferListItem[]) => boolean;
+  readonly reply: (reply: Reply, transfer?: readonly Transferable[]) => boolean;
   /** As an abort of the signal. */
   readonly cancel: () => void;
 }
@@ -64,7 +64,7 @@ export abstract class ThreadCalls {
   #lastId = 0;
 
   /** @throws if the message cannot be cloned, or if there is no other thread */
-  protected abstract post(message: CallMessage, transfer?: readonly TransferListItem[]): void;
+  protected abstract post(message: CallMessage, transfer?: readonly Transferable[]): void;
 
   /** A later handler of the same name replaces this one. */
   handle<Input, Result, Event, Reply>(
@@ -210,7 +210,7 @@ export class PortCalls extends ThreadCalls {
     });
   }
 
-  protected post(message: CallMessage, transfer: readonly TransferListItem[] = []): void {
+  protected post(message: CallMessage, transfer: readonly Transferable[] = []): void {
     this.#port.postMessage(message, transfer);
   }
 }
