@@ -38,6 +38,8 @@ export interface LoadRequest {
   readonly isSparing?: boolean | undefined;
   /** A copy that restores placement. No reader waits for it. */
   readonly isRepair?: boolean;
+  /** With `isRepair`: another owner has the segment. */
+  readonly isFurther?: boolean;
   /** Fetch again although resident, unless this job put it there. */
   readonly reload?: boolean;
   /** The file did not match its store's checksum, so a twin may be damaged too. */
@@ -103,7 +105,9 @@ export function isSmallObject(lengthBytes: number, fileSizeBytes: number | undef
   return lengthBytes > 0 && lengthBytes <= BATCHED_MAX_BYTES && lengthBytes === fileSizeBytes;
 }
 
-export function admissionOf({ job, isWanted, isRepair, isSparing }: LoadRequest): Admission {
+export function admissionOf(request: LoadRequest): Admission {
+  const { job, isWanted, isRepair, isSparing, isFurther } = request;
+  if (isFurther) return 'further';
   if (isSparing) return 'sparing';
   return job !== undefined || isWanted === true || isRepair === true ? 'wanted' : 'trial';
 }

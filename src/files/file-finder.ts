@@ -16,6 +16,7 @@ import { hashOfText, type Mark } from '../base/change-marks.ts';
 import { within, withTimeout, type Clock } from '../base/clock.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { ObjectAttributes } from '../base/object-attributes.ts';
+import { withPart } from '../base/part.ts';
 import type { Freshness } from '../base/path-rule.ts';
 import {
   isCorrupt,
@@ -228,6 +229,7 @@ export class FileFinder {
       const absentMaxAgeMs = this.#options.metadataMaxAgeMs ?? 0;
       return this.#fromStore(
         await this.#heads.get(path, cached ? 0 : maxAgeMs, { absentMaxAgeMs }),
+        record?.part,
       );
     } catch (thrown) {
       // The cached part can still be read while the store cannot be asked.
@@ -237,11 +239,11 @@ export class FileFinder {
   }
 
   /** @throws ufs_corrupt unless the store has replaced or deleted the marked version */
-  async #otherVersionThan({ path, version }: FileRecord): Promise<FoundFile> {
+  async #otherVersionThan({ path, version, part }: FileRecord): Promise<FoundFile> {
     const object = await this.#heads.get(path, 0).catch((thrown: unknown) => {
       if (toRingloadError(thrown).code === 'ufs_not_found') throw thrown;
     });
-    if (object && object.version !== version) return this.#fromStore(object);
+    if (object && object.version !== version) return this.#fromStore(object, part);
     const message = `${path} did not match the checksum of its store when it was loaded: load it again when the store has the right bytes`;
     throw new RingloadError('ufs_corrupt', message, { details: { final: true } });
   }
@@ -269,10 +271,11 @@ export class FileFinder {
         source: 'catalog',
       };
     checkValidatorKept(path, record?.version, object.version);
-    return this.#fromStore(object);
+    return this.#fromStore(object, record?.part);
   }
 
-  #fromStore(found: UfsObject): FoundFile {
+  /** @param part of the version that was loaded: a changed file keeps its place in it */
+  #fromStore(found: UfsObject, part?: number): FoundFile {
     const { path, sizeBytes, version, mtimeMs } = found;
     const { segmentSizeBytes } = this.#options;
     const object = { path, sizeBytes, version, mtimeMs, ...attributesIn(found) };
@@ -283,7 +286,7 @@ export class FileFinder {
       replicaCount: 1,
       source: 'ufs',
     };
-    return withLinkTarget(file, found.linkTarget);
+    return withLinkTarget(withPart(file, part), found.linkTarget);
   }
 
   /** The version that the store has now; the record, if it is of that version. */

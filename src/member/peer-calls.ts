@@ -113,7 +113,7 @@ export const PEER_CALLS = {
     'room.parts',
     WHOLE_CACHE_MS,
   ),
-  roomTrim: call<{ spec: JobSpec; part: number }>('room.trim', WHOLE_CACHE_MS),
+  roomTrim: call<{ spec: JobSpec; demand: PartDemand; part: number }>('room.trim', WHOLE_CACHE_MS),
   planDrop: message<{ id: string }>('plan.drop'),
   /** Asks the leader whether every segment lies on its owners. */
   placementInOrder: call<null, boolean>('plan.order', 2000),

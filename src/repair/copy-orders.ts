@@ -4,10 +4,11 @@
  */
 import { homesOf, ownersOfCopies } from '../base/copies.ts';
 import { withTimeout, type Clock } from '../base/clock.ts';
-import { errorFields } from '../base/errors.ts';
+import { errorFields, toRingloadError } from '../base/errors.ts';
 import { groupBy } from '../base/group-by.ts';
 import type { PeerId } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
+import { isInPart } from '../base/part.ts';
 import { crossesZones } from '../base/placement.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import { segmentKeyOf, segmentLengthOf } from '../cache/segment-store.ts';
@@ -27,6 +28,7 @@ interface Step {
   readonly sources: readonly PeerId[];
   /** It begins when the steps of all earlier waves have ended. */
   readonly wave: number;
+  readonly isFurther?: boolean;
 }
 
 export interface CopyPlan {
@@ -99,6 +101,8 @@ export async function planCopies(
     const holders = [...new Set([...candidates, ...answers.keys()])].filter((peer) =>
       answers.get(peer)?.has(index),
     );
+    // An earlier load may have left segments outside the part. They are kept, but not missed.
+    if (holders.length === 0 && !isInPart(record, index)) continue;
     const asked = holders.length === 0 ? candidates : owners;
     isWaiting ||= asked.some((peer) => !answers.has(peer));
     if (holders.length === 0) {
@@ -106,15 +110,17 @@ export async function planCopies(
       continue;
     }
     const lacking = owners.filter((to) => !holders.includes(to) && answers.has(to));
-    const steps = record.on
+    const first = owners.find((owner) => holders.includes(owner)) ?? lacking[0];
+    const steps: Step[] = record.on
       ? doublingSteps(holders, lacking, placement)
       : lacking.map((to) => ({
           to,
           sources: sourcesFor(to, holders, lacking, placement),
           wave: 0,
+          isFurther: to !== first && !record.space,
         }));
     for (const step of steps) {
-      const name = `${step.wave} ${step.to} ${step.sources.join(' ')}`;
+      const name = `${step.wave} ${step.to} ${step.isFurther === true} ${step.sources.join(' ')}`;
       const group = grouped.get(name) ?? { ...step, indexes: [] };
       group.indexes.push(index);
       grouped.set(name, group);
@@ -200,7 +206,8 @@ async function askOthers(
   network: RepairNetwork,
 ): Promise<void> {
   const lost = segments.filter(
-    ({ index, candidates }) => !candidates.some((peer) => answers.get(peer)?.has(index)),
+    ({ index, candidates }) =>
+      isInPart(record, index) && !candidates.some((peer) => answers.get(peer)?.has(index)),
   );
   if (lost.length === 0) return;
   const wider = lost.map(({ candidates, ...segment }) => ({
@@ -257,11 +264,12 @@ export interface CopyOptions {
 
 /**
  * Carries out a copy order on this peer: copies segments from other peers, one after the other.
- * Resolves with the number of segments that are on this peer at the end. Never rejects.
+ * Resolves with the number of segments that are on this peer at the end, or are further copies
+ * without room. Never rejects.
  */
 export async function copySegments(options: CopyOptions, order: CopyOrder): Promise<number> {
   const { loader, endpointOf, deadlineMs, clock, logger, onCopied, mayStore } = options;
-  const { record, indexes, sources } = order;
+  const { record, indexes, sources, isFurther = false } = order;
   const peerEndpoints = sources.flatMap((peer) => endpointOf(peer) ?? []);
   const shareMs = Math.max(1, Math.floor(deadlineMs / indexes.length));
   let copiedCount = 0;
@@ -274,6 +282,7 @@ export async function copySegments(options: CopyOptions, order: CopyOrder): Prom
       fileSizeBytes: record.sizeBytes,
       peerEndpoints,
       isRepair: true,
+      ...(isFurther && { isFurther }),
       allowUfs: false,
     };
     try {
@@ -283,6 +292,7 @@ export async function copySegments(options: CopyOptions, order: CopyOrder): Prom
       if (record.space) await options.keep?.(record, index);
       copiedCount += 1;
     } catch (thrown) {
+      if (isFurther && toRingloadError(thrown).code === 'cache_full') copiedCount += 1;
       // Why the loop continues: one failed segment must not stop the others; the next round of repair
       // finds what is still missing.
       logger.debug('copy not made', { path: record.path, segment: index, ...errorFields(thrown) });

@@ -11,12 +11,15 @@ export interface CopyOrder {
   readonly indexes: readonly number[];
   /** Peers to copy from. They are tried in this order for each segment. */
   readonly sources: readonly PeerId[];
+  /** Another owner has these segments or gets them, so a copy that finds no room is left out. */
+  readonly isFurther?: boolean;
 }
 
 export interface RepairNetwork {
   holds(peer: PeerId, keys: readonly SegmentKey[]): Promise<readonly boolean[]>;
   /**
-   * Resolves with the number of these segments that the peer holds now. @throws peer_unreachable, …
+   * Resolves with the number of these segments that the peer holds now, or has left out.
+   * @throws peer_unreachable, …
    */
   copy(peer: PeerId, order: CopyOrder): Promise<number>;
   /**

@@ -15,7 +15,6 @@ import type { Logger } from '../base/logger.ts';
 import { forEachAtOnce } from '../base/work-limit.ts';
 import { nameOf, type FileCatalog, type FileRecord } from '../cache/file-catalog.ts';
 import { expectedCopies, type RepairProgress } from './repair-progress.ts';
-import { isInPart } from '../base/part.ts';
 import { bytesOf, placedAmong, planCopies, segmentCountOf, type CopyPlan } from './copy-orders.ts';
 import type { RepairNetwork, RepairPlacement } from './repair-network.ts';
 import { type JobOrder, storeOffered } from './record-order.ts';
@@ -212,10 +211,7 @@ export class PageRepair {
     for (let start = 0; start < count; start += SEGMENTS_AT_ONCE) {
       if (!this.#isCurrent()) return false;
       const length = Math.min(SEGMENTS_AT_ONCE, count - start);
-      const indexes = Array.from({ length }, (_unused, at) => start + at).filter((index) =>
-        isInPart(record, index),
-      );
-      if (indexes.length === 0) continue;
+      const indexes = Array.from({ length }, (_unused, at) => start + at);
       const plan = await planCopies(record, indexes, this.#ring, network);
       this.#missingCounts.set(record, (this.#missingCounts.get(record) ?? 0) + plan.missingCount);
       if (this.#care === 'count') continue;

@@ -142,7 +142,7 @@ test.serial(
       return;
     }
     if (status.failure?.code === 'cache_full') {
-      t.regex(status.failure.message, /needs at least \d+ bytes on peer .*--fit/);
+      t.regex(status.failure.message, /needs at least [\d.]+ [KM]iB on peer .*--fit/);
       t.is(status.counters.loadedBytes, 0);
       return;
     }

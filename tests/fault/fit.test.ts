@@ -3,7 +3,7 @@ import test from 'ava';
 import type { LoadPlan } from '../../src/job/report/load-plan.ts';
 import type { JobStatus } from '../../src/job/report/job-status.ts';
 import { runInside } from '../cli/support/run-inside.ts';
-import { expectBytes, metricOf, pathOf } from './expect.ts';
+import { expectBytes, expectBytesFromCache, metricOf, pathOf } from './expect.ts';
 import { expectResident } from './held.ts';
 import { followerOf, memberIdOf, waitUntilInOrder } from './members.ts';
 import { SEGMENT_BYTES, Stage, type FileSet } from './stage.ts';
@@ -65,7 +65,10 @@ test.serial('fit: a load that cannot fit evicts and pins nothing, and names --fi
   const { path } = filesOf(32, MIB);
   await load({ path: pinned.path, keep: '1h' });
   const { failure, counters } = await load({ path }, 'FAILED');
-  t.regex(`${failure?.code} ${failure?.message}`, /^cache_full .*rules pin .*--fit/);
+  t.regex(
+    `${failure?.code} ${failure?.message}`,
+    /^cache_full .*least [\d.]+ MiB .*room for [\d.]+ MiB.*rules pin [\d.]+ MiB.*--fit/,
+  );
   t.is(counters.ufsBytes, 0);
   const refused = await cli('load', path, '--keep', '1h');
   t.regex(refused.stderr, /--fit/);
@@ -99,6 +102,7 @@ test.serial('fit: a part is planned, loaded, read, verified and explained', asyn
 });
 
 test.serial('fit: a size bounds all copies, and more room only adds', async (t) => {
+  t.is((await cli('cache', 'free', big.path)).exitCode, 0);
   const small = await load({ path: big.path, fit: '4MiB', replicas: 2 });
   t.true(
     (small.fit?.bytes ?? 0) <= 2 * MIB && (small.fit?.bytes ?? 0) >= 2 * MIB - 2 * SEGMENT_BYTES,
@@ -109,6 +113,38 @@ test.serial('fit: a size bounds all copies, and more room only adds', async (t) 
   t.is((JSON.parse(larger.stdout) as JobStatus).counters.skippedBytes, small.fit?.bytes ?? 0);
   t.regex((await cli('load', big.path, '--fit', '--snapshot')).stderr, /fit and snapshot exclude/);
   t.is((await cli('cache', 'free', big.path)).exitCode, 0);
+});
+
+test.serial(
+  'fit: loaded data outside the part goes only as far as its room is needed',
+  async (t) => {
+    const files = filesOf(32, MIB);
+    await load({ path: files.path });
+    await load({ path: files.path, fit: '2MiB' });
+    await expectResident(t, stage, files, 1);
+    const { fit } = await load({ path: files.path, fit: '24MiB', replicas: 2 });
+    t.false(fit?.evictsLoaded);
+    t.true((await sumOf('ringload_cache_bytes')) > 30 * MIB);
+    await expectResident(t, stage, other, 1);
+    t.is((await cli('cache', 'free', files.path)).exitCode, 0);
+  },
+);
+
+test.serial('fit: a changed file outside the part is read past the caches', async (t) => {
+  const { path, keys } = filesOf(20, 1000);
+  await load({ path, fit: 5000 });
+  const leader = await stage.cluster.waitForLeader();
+  const held = async (): Promise<string[]> => {
+    const files = await Promise.all(keys.map((key) => leader.api.placement(pathOf(key))));
+    return keys.filter((_, at) => files[at]?.segments[0]?.residentOn.length);
+  };
+  const part = await held();
+  const rest = keys.filter((key) => !part.includes(key));
+  for (const key of rest) stage.origin.objects.put(key, 2000);
+  await expectBytes(t, stage, rest, [leader]);
+  await expectBytes(t, stage, rest, [leader]);
+  t.deepEqual(await held(), part);
+  t.is((await cli('cache', 'free', path)).exitCode, 0);
 });
 
 test.serial('fit: small files are whole or absent, also in a schedule', async (t) => {
@@ -145,4 +181,21 @@ test.serial('fit: after the loss of a peer, repair restores the part and no more
   await stage.cluster.waitFor(isRestored, 'two copies of the part', 60_000);
   await waitUntilInOrder(stage);
   t.deepEqual(await left(), counts);
+});
+
+test.serial('fit: a drain of full caches keeps a copy of everything', async (t) => {
+  await stage[Symbol.asyncDispose]();
+  stage = await Stage.open({
+    cacheCapacity: '16MiB',
+    env: { RINGLOAD_CACHE_REGION_SIZE_BYTES: '512KiB' },
+  });
+  const whole = filesOf(32, MIB / 4);
+  await load({ path: whole.path, replicas: 2 });
+  await load({ path: filesOf(32, MIB).path, fit: true, replicas: 2 });
+  const leaving = await followerOf(stage);
+  const { stdout } = await cli('cluster', 'remove', await memberIdOf(leaving));
+  await stage.cluster.waitFor(() => !leaving.running, 'the drained peer to end', 90_000);
+  await waitUntilInOrder(stage);
+  await expectBytesFromCache(t, stage, whole.keys);
+  t.regex(stdout, /the other members have room for [\d.]+ MiB of the [\d.]+ MiB/);
 });

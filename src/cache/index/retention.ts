@@ -39,16 +39,22 @@ export function hasRank(ranks: Ranks, rank: Rank): boolean {
 
 /**
  * Why a segment comes into the cache. `wanted`: it is loaded. `sparing`: it is loaded, and may not
- * displace other loaded data. `trial`: a reader needs it.
+ * displace other loaded data. `further`: repair copies it although another owner has it, so it may not
+ * displace data of its own rank, which may have no other copy. `trial`: a reader needs it.
  */
-export type Admission = 'wanted' | 'sparing' | 'trial';
+export type Admission = 'wanted' | 'sparing' | 'further' | 'trial';
 
 /** The most that a fill may evict. */
-export const EVICTABLE: Readonly<Record<Admission, Ranks>> = {
+export const EVICTABLE: Readonly<Record<Exclude<Admission, 'further'>, Ranks>> = {
   wanted: ranksUpTo(RANK_HIGH),
   sparing: ranksUpTo(RANK_STABLE),
   trial: ranksUpTo(RANK_IDLE),
 };
+
+/** @param rank of the segment that comes in */
+export function evictableBy(admission: Admission, rank: GroupPolicy['rank']): Ranks {
+  return admission === 'further' ? ranksUpTo((rank - 1) as Rank) : EVICTABLE[admission];
+}
 
 export interface Quota {
   /** All groups at or below this path share the quota. */

@@ -6,8 +6,10 @@ import { setImmediate as pause } from 'node:timers/promises';
 
 import { QuotaRoom } from '../index/quota-room.ts';
 import {
+  evictableBy,
   NO_RETENTION,
   RANK_PINNED,
+  type Admission,
   type Quota,
   type Ranks,
   type Retention,
@@ -54,6 +56,11 @@ export class AppliedRetention {
 
   groupOf(path: string): string {
     return this.rules.groupOf(path);
+  }
+
+  /** The most that a fill of this path may evict. */
+  evictableBy(admission: Admission, path: string): Ranks {
+    return evictableBy(admission, this.rules.policyOf(this.groupOf(path)).rank);
   }
 
   hasQuota(path: string): boolean {

@@ -12,8 +12,8 @@ import { RingloadError } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
 import { checkKey, type HashKey } from '../index/key-hash.ts';
 import { spaceOf } from '../regions/layout.ts';
-import { EVICTABLE, quotaFull, RANK_PINNED, type Retention } from '../index/retention.ts';
-import { LOAD_STEPS } from '../regions/eviction-steps.ts';
+import { quotaFull, RANK_PINNED, type Retention } from '../index/retention.ts';
+import { LOAD_STEPS, stepsWithin, type EvictionSteps } from '../regions/eviction-steps.ts';
 import type { ReadPolicy } from '../regions/read-policy.ts';
 import { NO_ENTRY, type EntryId } from '../index/segment-index.ts';
 import type { SharedSegmentCache } from '../index/shared-segments.ts';
@@ -133,7 +133,7 @@ export class FileSegmentStore implements SegmentStore {
     if (this.#wiring.retention.hasQuota(key.path))
       await Promise.all([this.#parts.reading.done, this.#leasing]);
     const segment = this.#reserveQuota(key, lengthBytes, loadedBy, admission);
-    const steps = admission === 'trial' ? this.#wiring.policy.steps : LOAD_STEPS[admission];
+    const steps = this.#stepsOf(admission, key.path);
     const found =
       this.#places.findNow(lengthBytes) ??
       (await this.#places.find(lengthBytes, steps).catch((error: unknown) => {
@@ -188,7 +188,7 @@ export class FileSegmentStore implements SegmentStore {
       this.#parts,
       key.path,
       spaceOf(lengthBytes),
-      EVICTABLE[admission],
+      retention.evictableBy(admission, key.path),
     );
     if (quota) throw quotaFull(key.path, lengthBytes, quota);
     return {
@@ -199,6 +199,12 @@ export class FileSegmentStore implements SegmentStore {
       isLoaded: admission !== 'trial',
       quotaGroup: retention.groupOf(key.path),
     };
+  }
+
+  #stepsOf(admission: Admission, path: string): EvictionSteps {
+    const { policy, retention } = this.#wiring;
+    if (admission === 'further') return stepsWithin(retention.evictableBy(admission, path));
+    return admission === 'trial' ? policy.steps : LOAD_STEPS[admission];
   }
 
   #giveBackQuota({ quotaGroup, lengthBytes }: ReservedSegment): void {

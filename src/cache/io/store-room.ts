@@ -1,9 +1,17 @@
 /** Tells how much room a file store has for a load, and makes room for the part that was chosen. */
 import type { JobId } from '../../base/ids.ts';
+import { formatSize } from '../../base/units.ts';
 import { EVICTABLE, RANK_PINNED, type Quota, type Retention } from '../index/retention.ts';
 import type { EntryId } from '../index/segment-index.ts';
-import { isInPart, stepOf } from '../../base/part.ts';
-import { Contents, largestParts, type LargestParts, type PartDemand } from '../plan/part-room.ts';
+import { isInPart, stepOf, WHOLE_PART } from '../../base/part.ts';
+import {
+  Contents,
+  largestParts,
+  stayingPart,
+  type CacheContents,
+  type LargestParts,
+  type PartDemand,
+} from '../plan/part-room.ts';
 import { spaceOf } from '../regions/layout.ts';
 import { decodeBody } from '../regions/sidecar-format.ts';
 import type { SegmentKey } from '../segment-store.ts';
@@ -59,7 +67,7 @@ export class StoreRoom {
       names.length > 0 ? ` (${names.slice(0, 3).join(', ')}${names.length > 3 ? ', …' : ''})` : '';
     return {
       bytes,
-      reason: `of its ${capacityBytes} bytes, snapshots hold ${heldBytes} and rules pin ${pinnedBytes}${named}`,
+      reason: `of its ${formatSize(capacityBytes)}, snapshots hold ${formatSize(heldBytes)} and rules pin ${formatSize(pinnedBytes)}${named}`,
     };
   }
 
@@ -69,6 +77,10 @@ export class StoreRoom {
     isOwn: IsOwn,
     demand: PartDemand,
   ): Promise<LargestParts> {
+    return largestParts(await this.#contents(paths, isOwn), demand);
+  }
+
+  async #contents(paths: readonly string[], isOwn: IsOwn): Promise<CacheContents> {
     const { table, regions, directories } = this.#parts;
     const bySlot = regions.map(() => new Contents());
     const quotas = new Map(
@@ -94,7 +106,7 @@ export class StoreRoom {
     const usable = sets
       .flatMap((set) => set.regions)
       .filter(({ state }) => state !== 'shelved' && state !== 'abandoned');
-    const cache = {
+    return {
       regionSizeBytes: regions[0]?.sizeBytes ?? 0,
       regions: usable.flatMap(({ slot }) => bySlot[slot] ?? []),
       // One is for moves, and one makes up for regions that end up filled in part.
@@ -102,15 +114,29 @@ export class StoreRoom {
       quotas: [...quotas.values()],
       heldBytes,
     };
-    return largestParts(cache, demand);
   }
 
-  /** Drops what is cached of the load's files outside the part, unless it is pinned or leased. @throws cache_io */
-  async trim(isOwn: IsOwn, part: number): Promise<void> {
+  /**
+   * Drops segments of the load's files outside the part: those that were read through, and as many loaded
+   * ones as the part needs the room of. What is pinned or leased stays. @throws cache_io
+   */
+  async trim(
+    paths: readonly string[],
+    isOwn: IsOwn,
+    demand: PartDemand,
+    part: number,
+  ): Promise<void> {
+    const { table } = this.#parts;
+    await this.#dropOutside(part, isOwn, (id) => table.isKept(id, EVICTABLE.sparing));
+    const staying = stayingPart(await this.#contents(paths, isOwn), demand, part);
+    if (staying < WHOLE_PART) await this.#dropOutside(staying, isOwn, (id) => this.#isKept(id));
+  }
+
+  async #dropOutside(part: number, isOwn: IsOwn, stays: (id: EntryId) => boolean): Promise<void> {
     const drops: Promise<unknown>[] = [];
     for await (const { id, record } of listEntries(this.#parts)) {
       const { key } = decodeBody(record);
-      if (this.#isKept(id) || !isOwn(key.path) || isInPart({ ...key, part }, key.index)) continue;
+      if (stays(id) || !isOwn(key.path) || isInPart({ ...key, part }, key.index)) continue;
       if (drops.push(this.#drop(key).catch(() => undefined)) >= DROPS_AT_ONCE)
         await Promise.all(drops.splice(0));
     }

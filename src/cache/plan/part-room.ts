@@ -65,6 +65,19 @@ export function largestPart(fits: (part: number) => boolean): number {
 }
 
 export function largestParts(cache: CacheContents, demand: PartDemand): LargestParts {
+  const fits = fitting(cache, demand);
+  const largest = (isSparing: boolean): number =>
+    largestPart((part) => fits(part, part, isSparing));
+  return { sparing: largest(true), wanted: largest(false) };
+}
+
+/** The largest part of what is cached of the load's files that can stay while `part` is loaded. */
+export function stayingPart(cache: CacheContents, demand: PartDemand, part: number): number {
+  const fits = fitting(cache, demand);
+  return largestPart((staying) => staying <= part || fits(part, staying, true));
+}
+
+function fitting(cache: CacheContents, demand: PartDemand) {
   const { regionSizeBytes: size, regions, freeRegionCount, quotas, heldBytes } = cache;
   const { typicalBytes, isUniform } = demand;
   const roomBeside = (stayingBytes: number): number => {
@@ -76,13 +89,11 @@ export function largestParts(cache: CacheContents, demand: PartDemand): LargestP
   const missing = demand.steps.map(
     ([step, bytes]) => [step, Math.max(0, bytes - (heldBytes.get(step) ?? 0))] as const,
   );
-  const largest = (isSparing: boolean): number =>
-    largestPart((part) => {
-      let room = -freeRegionCount * roomBeside(0);
-      for (const region of regions) room += roomBeside(region.stayingBytes(part, isSparing));
-      for (const { bytes, contents } of quotas)
-        room = Math.min(room, bytes - contents.stayingBytes(part, isSparing));
-      return bytesBelow(missing, part) <= Math.max(0, room);
-    });
-  return { sparing: largest(true), wanted: largest(false) };
+  return (part: number, staying: number, isSparing: boolean): boolean => {
+    let room = -freeRegionCount * roomBeside(0);
+    for (const region of regions) room += roomBeside(region.stayingBytes(staying, isSparing));
+    for (const { bytes, contents } of quotas)
+      room = Math.min(room, bytes - contents.stayingBytes(staying, isSparing));
+    return bytesBelow(missing, part) <= Math.max(0, room);
+  };
 }

@@ -46,6 +46,15 @@ export const stepsOfLoad: EvictionSteps = function* ({ table }) {
   if (has(1 << RANK_HIGH)) yield { ranks: ranksUpTo(RANK_HIGH), isSparing: false, isHot };
 };
 
+/** The steps of a load that evicts only these ranks. */
+export function stepsWithin(ranks: Ranks): EvictionSteps {
+  return function* (directory, isPressed) {
+    for (const step of stepsOfLoad(directory, isPressed))
+      if ((step.ranks & ~ranks) === 0) yield step;
+    yield { ranks, isSparing: false };
+  };
+}
+
 const stepsOfSparingLoad: EvictionSteps = () => [{ ranks: EVICTABLE.sparing, isSparing: false }];
 
 export const LOAD_STEPS = { wanted: stepsOfLoad, sparing: stepsOfSparingLoad } as const;

@@ -80,17 +80,36 @@ export async function runClusterTransfer(
 
 export async function runClusterRemove(context: CliContext, input: CommandInput): Promise<number> {
   const client = await context.connect();
-  const member = memberNamed(await client.cluster(), input.argument(0), 'dead');
+  const view = await client.cluster();
+  const member = memberNamed(view, input.argument(0), 'dead');
   const force = input.flag('force');
+  const warning = force ? undefined : lackOfRoomWithout(member, view);
   await client.removeMember(member.id, { force });
   const text = `${printable(member.address)} (${member.id})`;
   const lost = force ? await lostSnapshots(context, client) : [];
-  const result = { member: member.id, state: force ? 'left' : 'draining' };
+  const result = {
+    member: member.id,
+    state: force ? 'left' : 'draining',
+    ...(warning && { warning }),
+  };
   await context.print({ ...result, ...(lost.length > 0 && { lostSnapshots: lost }) }, () => [
     force ? `removed ${text}` : `draining ${text}: it leaves after its data has moved`,
+    ...(warning ? [`warning: ${warning}`] : []),
     ...lostLines(lost),
   ]);
   return 0;
+}
+
+/** Undefined if the caches that stay can hold all that is cached, or if one of them does not tell. */
+function lackOfRoomWithout(leaving: MemberView, { members }: ClusterView): string | undefined {
+  const staying = members.filter(({ id, share }) => id !== leaving.id && share > 0);
+  const roomBytes = staying.reduce((sum, each) => sum + (each.capacityBytes ?? Infinity), 0);
+  const usedBytes = members.reduce((sum, each) => sum + (each.usedBytes ?? 0), 0);
+  if (usedBytes <= roomBytes) return undefined;
+  return (
+    `the other members have room for ${formatSize(roomBytes)} of the ${formatSize(usedBytes)} that are cached, ` +
+    "so files may lose replicas, and data that has one copy may evict other data; 'ringload cache check PATH' tells what is left"
+  );
 }
 
 export async function runClusterPlacement(

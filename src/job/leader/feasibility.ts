@@ -1,6 +1,7 @@
 /** Whether a load can succeed at all in the cluster as it is. */
 import { selectionText } from '../../base/copies.ts';
 import type { WireError } from '../../base/errors.ts';
+import { formatSize } from '../../base/units.ts';
 import type { Placement } from '../placement.ts';
 import type { JobCounters } from '../report/job-status.ts';
 import { noMatchWarning } from '../report/warnings.ts';
@@ -35,12 +36,12 @@ export function lackOfCapacity(
   if (metadataOnly) return undefined;
   const small = on && selected?.(on).find((peer) => peer.capacityBytes < listedBytes);
   if (small) {
-    const message = `a copy on ${selectionText(on)} needs at least ${String(listedBytes)} bytes of each cache, but peer ${small.address} has only ${String(small.capacityBytes)}`;
+    const message = `a copy on ${selectionText(on)} needs at least ${formatSize(listedBytes)} of each cache, but peer ${small.address} has only ${formatSize(small.capacityBytes)}`;
     return lackOfRoom(spec, message);
   }
   const neededBytes = listedBytes * replicaCount;
   if (neededBytes <= capacityBytes) return undefined;
-  const message = `the load needs at least ${String(neededBytes)} bytes of cache, but the peers have only ${String(capacityBytes)}`;
+  const message = `the load needs at least ${formatSize(neededBytes)} of cache, but the peers have only ${formatSize(capacityBytes)}`;
   return lackOfRoom(spec, message);
 }
 

@@ -301,7 +301,7 @@ export class JobDriver {
     return (this.#roomCheck = new RoomCheck(start.spec, rooms, paths));
   }
 
-  /** Chooses the part. The owners then drop the rest of its files, since the part needs that room. */
+  /** Chooses the part. The owners then make room for it among the rest of its files. */
   async #fit(): Promise<void> {
     const { rooms, start, clock } = this.#options;
     if (!rooms) return;
@@ -320,7 +320,8 @@ export class JobDriver {
       insist,
     });
     this.#signals.throwIfAborted();
-    const trim = (peer: PeerId) => insist(() => calls.roomTrim.ask(peer, { spec, part: fit.part }));
+    const trim = ([peer, demand]: (typeof owners)[number]) =>
+      insist(() => calls.roomTrim.ask(peer, { spec, demand, part: fit.part }));
     if (fit.bytes < fit.totalBytes) await Promise.all(owners.map(trim));
     this.#dispatch({ kind: 'fitted', fit });
   }

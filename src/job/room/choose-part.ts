@@ -52,8 +52,10 @@ class Demand {
   }
 }
 
-/** @returns also the owners that hold some of the files @throws what `list` throws; peer_unreachable */
-export async function choosePart(options: PartOptions): Promise<{ fit: Fit; owners: PeerId[] }> {
+/** @returns also the owners that hold some of the files, with their demands @throws what `list` throws; peer_unreachable */
+export async function choosePart(
+  options: PartOptions,
+): Promise<{ fit: Fit; owners: [PeerId, PartDemand][] }> {
   const { spec, placement, calls, insist } = options;
   const { one, all, byOwner } = await demandsOf(options);
   const reachable = [...byOwner].filter(([peer]) => placement.isReachable(peer));
@@ -79,7 +81,7 @@ export async function choosePart(options: PartOptions): Promise<{ fit: Fit; owne
     totalBytes: bytesBelow(one.steps, WHOLE_PART),
     evictsLoaded: part > sparing,
   };
-  return { fit, owners: reachable.map(([peer]) => peer) };
+  return { fit, owners: reachable.map(([peer, demand]) => [peer, demand.toJSON()]) };
 }
 
 /** Of one copy, of all copies, and of each owner. */

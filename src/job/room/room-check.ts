@@ -5,6 +5,7 @@
 import { ownersOfCopies } from '../../base/copies.ts';
 import type { WireError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
+import { formatSize } from '../../base/units.ts';
 import { spaceOf } from '../../cache/regions/layout.ts';
 import { segmentLengthOf } from '../../cache/segment-store.ts';
 import type { UfsObject } from '../../ufs/under-store.ts';
@@ -91,17 +92,17 @@ export class RoomCheck {
       roomBytes += limit?.bytes ?? Infinity;
       const neededBytes = this.#neededBytes.get(peer) ?? 0;
       if (!limit || neededBytes <= limit.bytes) continue;
-      const where = `on peer ${this.#rooms.addressOf(peer)}, which has room for ${limit.bytes}`;
+      const where = `on peer ${this.#rooms.addressOf(peer)}, which has room for ${formatSize(limit.bytes)}`;
       return lackOfRoom(
         this.#spec,
-        `the load needs at least ${neededBytes} bytes ${where}: ${limit.reason}`,
+        `the load needs at least ${formatSize(neededBytes)} ${where}: ${limit.reason}`,
       );
     }
     const neededBytes = this.#listedBytes * this.#spec.replicaCount;
     if (limits.size === 0 || neededBytes <= roomBytes) return undefined;
     return lackOfRoom(
       this.#spec,
-      `the load needs at least ${neededBytes} bytes of cache, but the peers have room for only ${roomBytes}`,
+      `the load needs at least ${formatSize(neededBytes)} of cache, but the peers have room for only ${formatSize(roomBytes)}`,
     );
   }
 }

@@ -20,7 +20,7 @@ export interface RoomLimit {
 export interface RoomCalls {
   readonly roomLimit: Call<{ paths: readonly string[] }, RoomLimit>;
   readonly roomParts: Call<{ spec: JobSpec; demand: PartDemand }, LargestParts>;
-  readonly roomTrim: Call<{ spec: JobSpec; part: number }>;
+  readonly roomTrim: Call<{ spec: JobSpec; demand: PartDemand; part: number }>;
 }
 
 type IsOwn = (path: string) => boolean;
@@ -29,7 +29,7 @@ type IsOwn = (path: string) => boolean;
 interface CacheRoom {
   limit(paths: readonly string[], mayBeOwn: IsOwn, isLasting: (lease: JobId) => boolean): RoomLimit;
   largestParts(paths: readonly string[], isOwn: IsOwn, demand: PartDemand): Promise<LargestParts>;
-  trim(isOwn: IsOwn, part: number): Promise<void>;
+  trim(paths: readonly string[], isOwn: IsOwn, demand: PartDemand, part: number): Promise<void>;
 }
 
 export interface RoomsOptions {
@@ -61,8 +61,9 @@ export class Rooms {
       const { paths, isOwn } = await this.#filesOf(spec);
       return store.room().largestParts(paths, isOwn, demand);
     });
-    calls.roomTrim.handle(async ({ spec, part }) => {
-      await store.room().trim((await this.#filesOf(spec)).isOwn, part);
+    calls.roomTrim.handle(async ({ spec, demand, part }) => {
+      const { paths, isOwn } = await this.#filesOf(spec);
+      await store.room().trim(paths, isOwn, demand, part);
     });
   }
 

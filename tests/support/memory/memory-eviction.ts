@@ -6,7 +6,8 @@ import { RingloadError } from '../../../src/base/errors.ts';
 import { spaceOf } from '../../../src/cache/regions/layout.ts';
 import type { HeldSegment, MemoryContents } from './memory-contents.ts';
 import {
-  EVICTABLE,
+  DEFAULT_POLICY,
+  evictableBy,
   hasRank,
   NO_RETENTION,
   quotaFull,
@@ -113,7 +114,9 @@ export class MemoryEviction {
         if (isInside(reserved.path)) used += spaceOf(reserved.lengthBytes);
       const order = (held: HeldSegment): number => this.#rankOf(held) * 2 ** 32 + held.stamp;
       const movable = inside.filter(
-        (held) => !this.#mustStay(held) && hasRank(EVICTABLE[admission], this.#rankOf(held)),
+        (held) =>
+          !this.#mustStay(held) &&
+          hasRank(evictableBy(admission, DEFAULT_POLICY.rank), this.#rankOf(held)),
       );
       movable.sort((a, b) => order(a) - order(b));
       const most = movable.reduce((sum, held) => sum + spaceOf(held.lengthBytes), 0);
@@ -135,7 +138,7 @@ export class MemoryEviction {
     const hasRoom = (): boolean =>
       this.#contents.takenBytes + space <= this.#contents.capacityBytes;
     for (const rank of [RANK_ON_TRIAL, RANK_LOW, RANK_MEDIUM, RANK_HIGH] as const) {
-      if (hasRoom() || !hasRank(EVICTABLE[admission], rank)) break;
+      if (hasRoom() || !hasRank(evictableBy(admission, DEFAULT_POLICY.rank), rank)) break;
       if (rank === RANK_MEDIUM) this.#evictOldest(space);
       else
         for (const held of this.#inOrderAt(rank))
