@@ -197,6 +197,7 @@ export class JobRun implements RunView {
         this.#pass.window.inherit(event.inherited);
         return;
       case 'list-failed':
+        this.#noteFileWithoutRoom(event.error);
         this.#fail(event.error);
         return;
       case 'stat':
@@ -292,6 +293,18 @@ export class JobRun implements RunView {
     const error =
       tooFew && hasWaited ? tooFew : lackOfCapacity(spec, listedBytes, this.#ring.placement);
     if (error) this.#fail(error);
+  }
+
+  /** Programs look for a lack of room among the failed files, however early it shows. */
+  #noteFileWithoutRoom({ code, details }: WireError): void {
+    const path = details?.['path'];
+    if (code !== 'cache_full' || typeof path !== 'string') return;
+    const failure = { path, code, message: 'the caches have no room for the files up to this one' };
+    const { settled } = this.#pass.window;
+    settled.listedFiles += 1;
+    settled.failedFiles += 1;
+    this.#incidents.fileFailed(failure);
+    this.#emit({ kind: 'file-failed', failure });
   }
 
   #replaceSilentPeers(): void {

@@ -9,7 +9,7 @@ import { formatSize } from '../../base/units.ts';
 import { spaceOf } from '../../cache/regions/layout.ts';
 import { segmentLengthOf } from '../../cache/segment-store.ts';
 import type { UfsObject } from '../../ufs/under-store.ts';
-import { lackOfRoom } from '../leader/feasibility.ts';
+import { lackOfCapacity, lackOfRoom } from '../leader/feasibility.ts';
 import type { Placement } from '../placement.ts';
 import { compileFilters, type FileFilter } from '../spec/file-filter.ts';
 import type { JobSpec } from '../spec/spec.ts';
@@ -38,7 +38,10 @@ export class RoomCheck {
     this.#paths = paths;
   }
 
-  /** Takes the next page of the listing. @returns why the load cannot fit, once that is certain */
+  /**
+   * Takes the next page of the listing.
+   * @returns why the load cannot fit, once that is certain; `details.path` is the last file that counts
+   */
   async take(objects: readonly UfsObject[], placement: Placement): Promise<WireError | undefined> {
     const spec = this.#spec;
     if (spec.metadataOnly || spec.fit !== undefined) return undefined;
@@ -49,13 +52,17 @@ export class RoomCheck {
     }
     const files = objects.filter((object) => !object.refusal && this.#accepts(object));
     for (const { sizeBytes } of files) this.#listedBytes += sizeBytes;
+    const tooSmall = spec.on && lackOfCapacity(spec, this.#listedBytes, placement);
+    if (tooSmall) return tooSmall;
     const smallBytes = (SMALL_SHARE * placement.capacityBytes) / placement.memberCount;
     if (this.#listedBytes <= smallBytes && !this.#rooms.areNarrowed) return undefined;
     this.#place(files, placement);
     const wasKnown = this.#limits !== undefined;
-    const lack = this.#lack((this.#limits ??= await this.#ask(placement)));
+    let lack = this.#lack((this.#limits ??= await this.#ask(placement)));
     // A pin may have ended since the peers were asked.
-    return lack && wasKnown ? this.#lack((this.#limits = await this.#ask(placement))) : lack;
+    if (lack && wasKnown) lack = this.#lack((this.#limits = await this.#ask(placement)));
+    const path = files.at(-1)?.path;
+    return lack && path !== undefined ? { ...lack, details: { path } } : lack;
   }
 
   #place(files: readonly UfsObject[], placement: Placement): void {
