@@ -90,9 +90,16 @@ function checkMembers({ members, repair, stale }: ClusterView): readonly CheckRe
       wrong(CLUSTER, `peer ${member.address} is ${member.state}`, remedyFor(member, !stale)),
     );
   const missingCount = repair.reduce((sum, { missingSegments }) => sum + missingSegments, 0);
-  if (missingCount === 0) return results;
-  const text = `${String(missingCount)} segments have no copy any more; reads get them from the store`;
-  return [...results, note(CLUSTER, text, 'ringload job verify PATH --repair')];
+  if (missingCount > 0) {
+    const text = `${String(missingCount)} segments have no copy any more; reads get them from the store`;
+    results.push(note(CLUSTER, text, 'ringload job verify PATH --repair'));
+  }
+  const leftOutCount = repair.reduce((sum, { leftOutCopies = 0 }) => sum + leftOutCopies, 0);
+  if (leftOutCount > 0) {
+    const text = `repair has left out ${String(leftOutCount)} copies for lack of room`;
+    results.push(note(CLUSTER, text, 'add a peer, or free data and load the paths again'));
+  }
+  return results;
 }
 
 function checkZones({ placement, members }: ClusterView): readonly CheckResult[] {

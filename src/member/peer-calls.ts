@@ -40,7 +40,7 @@ import type * as task from '../job/protocol.ts';
 import type { JobState, JobStatus } from '../job/report/job-status.ts';
 import type { PeerAddress } from '../peer/peer-network.ts';
 import type { LogEnd } from '../raft/forced-snapshot.ts';
-import type { CopyOrder } from '../repair/repair-network.ts';
+import type { CopyOrder, CopyResult } from '../repair/repair-network.ts';
 import type { Amount } from '../repair/repair-progress.ts';
 import type { RepairStatus } from '../repair/repairer.ts';
 import type { Restored, RestoreOrder, SegmentList } from '../verify/verify-network.ts';
@@ -156,7 +156,7 @@ export const PEER_CALLS = {
   repairStatus: call<null, RepairReport>('repair.status', 2000),
   placementMoves: call<PlacementKind, Amount>('repair.moves', 20_000),
   repairPaths: call<readonly string[]>('repair.look', 10_000),
-  repairCopy: call<CopyOrder, number>('repair.copy', 300_000),
+  repairCopy: call<CopyOrder, CopyResult>('repair.copy', 300_000),
   repairHandOver: call<Records, Records>('repair.handOver', 10_000),
   repairKeep: call<Records, readonly (readonly number[])[]>('repair.keep', WHOLE_CACHE_MS),
   /** The deadline is enough to read the segments from a slow disk that is in use. */

@@ -13,7 +13,7 @@ import { crossesZones } from '../base/placement.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import { segmentKeyOf, segmentLengthOf } from '../cache/segment-store.ts';
 import type { SegmentLoader } from '../data/segment-loader.ts';
-import type { CopyOrder, RepairNetwork, RepairPlacement } from './repair-network.ts';
+import type { CopyOrder, CopyResult, RepairNetwork, RepairPlacement } from './repair-network.ts';
 
 /** Maximum number of segments in one order. Small orders end soon, so the next one can start. */
 const ORDER_MAX_COUNT = 8;
@@ -264,15 +264,15 @@ export interface CopyOptions {
 
 /**
  * Carries out a copy order on this peer: copies segments from other peers, one after the other.
- * Resolves with the number of segments that are on this peer at the end, or are further copies
- * without room. Never rejects.
+ * Never rejects.
  */
-export async function copySegments(options: CopyOptions, order: CopyOrder): Promise<number> {
+export async function copySegments(options: CopyOptions, order: CopyOrder): Promise<CopyResult> {
   const { loader, endpointOf, deadlineMs, clock, logger, onCopied, mayStore } = options;
   const { record, indexes, sources, isFurther = false } = order;
   const peerEndpoints = sources.flatMap((peer) => endpointOf(peer) ?? []);
   const shareMs = Math.max(1, Math.floor(deadlineMs / indexes.length));
   let copiedCount = 0;
+  let leftOutCount = 0;
   for (const index of indexes) {
     // Why the check is repeated: the file may be freed while its segments are being copied.
     if (!mayStore(record)) break;
@@ -292,11 +292,11 @@ export async function copySegments(options: CopyOptions, order: CopyOrder): Prom
       if (record.space) await options.keep?.(record, index);
       copiedCount += 1;
     } catch (thrown) {
-      if (isFurther && toRingloadError(thrown).code === 'cache_full') copiedCount += 1;
+      if (isFurther && toRingloadError(thrown).code === 'cache_full') leftOutCount += 1;
       // Why the loop continues: one failed segment must not stop the others; the next round of repair
       // finds what is still missing.
       logger.debug('copy not made', { path: record.path, segment: index, ...errorFields(thrown) });
     }
   }
-  return copiedCount;
+  return leftOutCount > 0 ? { copiedCount, leftOutCount } : copiedCount;
 }

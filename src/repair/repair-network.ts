@@ -15,13 +15,16 @@ export interface CopyOrder {
   readonly isFurther?: boolean;
 }
 
+/**
+ * The number of the order's segments that the peer holds now. Released peers know only the number, and
+ * order no further copies.
+ */
+export type CopyResult = number | { readonly copiedCount: number; readonly leftOutCount: number };
+
 export interface RepairNetwork {
   holds(peer: PeerId, keys: readonly SegmentKey[]): Promise<readonly boolean[]>;
-  /**
-   * Resolves with the number of these segments that the peer holds now, or has left out.
-   * @throws peer_unreachable, …
-   */
-  copy(peer: PeerId, order: CopyOrder): Promise<number>;
+  /** @throws peer_unreachable, … */
+  copy(peer: PeerId, order: CopyOrder): Promise<CopyResult>;
   /**
    * Offers records to `peer`, which is a home of these files. Resolves with the newer records that
    * the peer has instead.

@@ -14,7 +14,7 @@ import type { JobId, PeerId } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
 import { forEachAtOnce } from '../base/work-limit.ts';
 import { nameOf, type FileCatalog, type FileRecord } from '../cache/file-catalog.ts';
-import { expectedCopies, type RepairProgress } from './repair-progress.ts';
+import { expectedCopies, type Amount, type RepairProgress } from './repair-progress.ts';
 import { bytesOf, placedAmong, planCopies, segmentCountOf, type CopyPlan } from './copy-orders.ts';
 import type { RepairNetwork, RepairPlacement } from './repair-network.ts';
 import { type JobOrder, storeOffered } from './record-order.ts';
@@ -33,8 +33,8 @@ export interface PageOptions {
 }
 
 /**
- * What is done about the segments of files. `restore`: owners copy what they lack. `count`: those that
- * no peer holds are counted, and nothing is copied. `none`: only the records are repaired.
+ * What is done about the segments of files. `restore`: owners copy what they lack. `count`: what is
+ * lacking is counted, and nothing is copied. `none`: only the records are repaired.
  */
 export type SegmentCare = 'restore' | 'count' | 'none';
 
@@ -43,6 +43,8 @@ export interface PageOutcome {
   readonly unfinished: ReadonlySet<string>;
   /** Number of segments that no answering peer holds. */
   readonly missingCount: number;
+  /** Further copies that owners have no room for. */
+  readonly leftOutCount: number;
   readonly handedOverCount: number;
 }
 
@@ -75,6 +77,7 @@ export class PageRepair {
   readonly #outdated = new Set<string>();
   /** Segments that no answering peer holds. */
   readonly #missingCounts = new Map<FileRecord, number>();
+  #leftOutCount = 0;
   #handedOverCount = 0;
 
   /** @param signal stops the repair between two steps. */
@@ -105,6 +108,7 @@ export class PageRepair {
     return {
       unfinished: this.#unfinished,
       missingCount: [...this.#missingCounts.values()].reduce((sum, count) => sum + count, 0),
+      leftOutCount: this.#leftOutCount,
       handedOverCount: this.#handedOverCount,
     };
   }
@@ -214,7 +218,11 @@ export class PageRepair {
       const indexes = Array.from({ length }, (_unused, at) => start + at);
       const plan = await planCopies(record, indexes, this.#ring, network);
       this.#missingCounts.set(record, (this.#missingCounts.get(record) ?? 0) + plan.missingCount);
-      if (this.#care === 'count') continue;
+      if (this.#care === 'count') {
+        for (const order of plan.orders)
+          if (order.isFurther) this.#leftOutCount += order.indexes.length;
+        continue;
+      }
       isComplete &&= !plan.isWaiting;
       if (plan.isWaiting)
         logger.debug('file not repaired yet: a peer did not answer', { path: record.path });
@@ -226,7 +234,7 @@ export class PageRepair {
     return isComplete;
   }
 
-  /** True when all copies were made. Selected peers of one wave copy at the same time. */
+  /** True when all copies were made or left out. Selected peers of one wave copy at the same time. */
   async #copy(orders: CopyPlan['orders']): Promise<boolean> {
     let isComplete = true;
     for (const wave of groupBy(orders, (order) => [order.wave]).values()) {
@@ -234,13 +242,17 @@ export class PageRepair {
       await forEachAtOnce([...turns.values()], PEERS_AT_ONCE, async (turn) => {
         for (const { to, wave: _, ...order } of turn) {
           this.#signal.throwIfAborted();
-          const copiedCount = await this.#options.network.copy(to, order);
-          const share = copiedCount / order.indexes.length;
-          this.#progress.addCopied({
-            segments: copiedCount,
-            bytes: Math.round(bytesOf(order) * share),
+          const result = await this.#options.network.copy(to, order);
+          const { copiedCount, leftOutCount } =
+            typeof result === 'number' ? { copiedCount: result, leftOutCount: 0 } : result;
+          const amountOf = (segments: number): Amount => ({
+            segments,
+            bytes: Math.round((bytesOf(order) * segments) / order.indexes.length),
           });
-          isComplete &&= copiedCount === order.indexes.length;
+          this.#progress.addCopied(amountOf(copiedCount));
+          this.#progress.leaveOut(amountOf(leftOutCount));
+          this.#leftOutCount += leftOutCount;
+          isComplete &&= copiedCount + leftOutCount === order.indexes.length;
         }
       });
     }

@@ -96,6 +96,11 @@ export class RepairProgress {
     this.#found = plus(this.#found, amount);
   }
 
+  /** Missing copies that will not be made. */
+  leaveOut(amount: Amount): void {
+    this.#found = without(this.#found, amount);
+  }
+
   addCopied(amount: Amount): void {
     this.#moved = plus(this.#moved, amount);
   }

@@ -35,6 +35,8 @@ export interface RepairStatus extends RepairWork {
   readonly requestCount: number;
   /** Segments that no peer held in the last walk. They come back when they are read. */
   readonly missingSegmentCount: number;
+  /** Further copies that owners have no room for. Absent from older peers. */
+  readonly leftOutCopyCount?: number;
   readonly handedOverFileCount: number;
 }
 
@@ -71,6 +73,7 @@ export class Repairer {
   #walkedEpoch: Epoch | undefined;
   readonly #progress = new RepairProgress();
   #missingSegmentCount = 0;
+  #leftOutCopyCount = 0;
   #handedOverFileCount = 0;
 
   constructor(options: RepairerOptions) {
@@ -84,6 +87,7 @@ export class Repairer {
       requestCount: this.#requestCount,
       ...this.#progress.work(this.#options.clock.nowMs()),
       missingSegmentCount: this.#missingSegmentCount,
+      leftOutCopyCount: this.#leftOutCopyCount,
       handedOverFileCount: this.#handedOverFileCount,
     };
   }
@@ -212,7 +216,7 @@ export class Repairer {
   async #walk(round: Round): Promise<void> {
     const { catalog } = this.#options;
     const { epoch } = round;
-    this.#missingSegmentCount = 0;
+    this.#resetCounts();
     this.#progress.startRound(await catalog.count());
     // There is a forecast only if the ring has changed since the last walk. Otherwise nothing is
     // expected to move.
@@ -229,15 +233,22 @@ export class Repairer {
   ): Promise<void> {
     const { catalog } = this.#options;
     // A job may have loaded what was missing.
-    const isCountOld = roots.size > 0 && this.#missingSegmentCount > 0;
+    const isCountOld = roots.size > 0 && this.#missingSegmentCount + this.#leftOutCopyCount > 0;
+    const leftOutCount = this.#leftOutCopyCount;
     this.#progress.startRound(paths.length);
     await this.#repair(round, pagesOfFiles(catalog, paths), 'restore');
     for (const [root, restores] of roots) {
       await this.#repair(round, pagesOf(catalog, root), restores ? 'restore' : 'none');
     }
-    if (!isCountOld) return;
-    this.#missingSegmentCount = 0;
+    // What was left out just now may have been counted before.
+    if (!isCountOld && this.#leftOutCopyCount === leftOutCount) return;
+    this.#resetCounts();
     await this.#repair(round, pagesOf(catalog), 'count');
+  }
+
+  #resetCounts(): void {
+    this.#missingSegmentCount = 0;
+    this.#leftOutCopyCount = 0;
   }
 
   /** Ends early when the ring has changed: then everything has to be walked again. */
@@ -250,6 +261,7 @@ export class Repairer {
       const outcome = await new PageRepair(this.#options, care, this.#progress, signal).run(page);
       this.#progress.filesChecked(page.length);
       this.#missingSegmentCount += outcome.missingCount;
+      this.#leftOutCopyCount += outcome.leftOutCount;
       this.#handedOverFileCount += outcome.handedOverCount;
       // More files than this lead to a walk, so they are not collected.
       if (unfinished.length <= PATHS_MAX_COUNT) unfinished.push(...outcome.unfinished);

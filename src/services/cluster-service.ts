@@ -199,6 +199,7 @@ function troublesOf({ troubles, mounts }: PeerFacts): readonly string[] {
 
 function viewOfRepair(id: PeerId, report: RepairReport): RepairView {
   const { epoch, idle, movedSegments, movedBytes, leftSegments, leftBytes } = report;
+  const { leftOutCopyCount = 0 } = report;
   return {
     id,
     // Why not only undefined: over a link, an absent epoch arrives as null.
@@ -211,6 +212,7 @@ function viewOfRepair(id: PeerId, report: RepairReport): RepairView {
     leftFiles: report.leftFiles,
     bytesPerSecond: report.bytesPerSecond,
     missingSegments: report.missingSegmentCount,
+    ...(leftOutCopyCount > 0 && { leftOutCopies: leftOutCopyCount }),
   };
 }
 

@@ -198,4 +198,6 @@ test.serial('fit: a drain of full caches keeps a copy of everything', async (t) 
   await waitUntilInOrder(stage);
   await expectBytesFromCache(t, stage, whole.keys);
   t.regex(stdout, /the other members have room for [\d.]+ MiB of the [\d.]+ MiB/);
+  t.regex((await cli('cluster', 'status')).stdout, /ended, .*\d+ copies left out for lack of room/);
+  t.regex((await cli('doctor')).stdout, /repair has left out \d+ copies for lack of room/);
 });

@@ -88,6 +88,28 @@ test('repair: small files cost a request for each page, and one that lacks a cop
   world.close();
 });
 
+test('repair: copies without room are counted once, until a load has made them', async (t) => {
+  const { world } = await loaded(NAMES, 3);
+  const record = recordOf('/f0', { replicaCount: 2 });
+  for (const holder of world.holdersOf(record, 0).slice(1))
+    world.peer(holder).segments.delete(nameOf({ ...record, index: 0 }));
+  world.onCopy = (_to, { indexes, isFurther }) =>
+    isFurther ? { copiedCount: 0, leftOutCount: indexes.length } : undefined;
+  const repairers = [...world.peers.values()].map(({ repairer }) => repairer);
+  const countsAfter = async (request: (repairer: (typeof repairers)[number]) => void) => {
+    repairers.forEach(request);
+    await world.settle();
+    return (['leftOutCopyCount', 'movedSegments'] as const).map((name) =>
+      repairers.reduce((sum, { status }) => sum + (status[name] ?? 0), 0),
+    );
+  };
+  t.deepEqual(await countsAfter((each) => each.request()), [1, 0]);
+  t.deepEqual(await countsAfter((each) => each.request(['/f0'])), [1, 0]);
+  await world.load(record);
+  t.deepEqual(await countsAfter((each) => each.requestAfterJob(['/f0'], true)), [0, 0]);
+  world.close();
+});
+
 test('repair: after a job, evicted copies of other files stay away, and missing ones are counted anew', async (t) => {
   const { world } = await loaded(NAMES, 3);
   const [own, other, lost] = [recordOf('/f0'), recordOf('/f1'), recordOf('/f2')];

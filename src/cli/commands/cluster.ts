@@ -292,17 +292,20 @@ export async function runClusterAudit(context: CliContext): Promise<number> {
 /** A summary of the whole cluster in one line. */
 function repairText({ repair, members }: ClusterView): string {
   const missing = sumOf(repair, 'missingSegments');
+  const leftOut = sumOf(repair, 'leftOutCopies');
   const silentCount = members.length - repair.length;
   const notes = [
     ...(missing > 0 ? [`${plural(missing, 'segment')} without a copy`] : []),
+    ...(leftOut > 0 ? [`${plural(leftOut, 'copy', 'copies')} left out for lack of room`] : []),
     ...(silentCount > 0 ? [`${plural(silentCount, 'member')} without an answer`] : []),
   ];
-  return [progressText(repair), ...notes].join(', ');
+  return [progressText(repair) ?? (leftOut > 0 ? 'ended' : 'complete'), ...notes].join(', ');
 }
 
-function progressText(repair: readonly RepairView[]): string {
+/** Undefined if all are idle. */
+function progressText(repair: readonly RepairView[]): string | undefined {
   const busy = repair.filter(({ idle }) => !idle);
-  if (busy.length === 0) return 'complete';
+  if (busy.length === 0) return undefined;
   const left = `${formatSize(sumOf(busy, 'leftBytes'))} in ${plural(sumOf(busy, 'leftSegments'), 'copy', 'copies')}`;
   const files = plural(sumOf(busy, 'leftFiles'), 'file');
   const moved = formatSize(sumOf(busy, 'movedBytes'));
@@ -331,5 +334,5 @@ function repairTable({ repair, members }: ClusterView): string[] {
 type Figure = Exclude<keyof RepairView, 'id' | 'epoch' | 'idle'>;
 
 function sumOf(views: readonly RepairView[], figure: Figure): number {
-  return views.reduce((sum, view) => sum + view[figure], 0);
+  return views.reduce((sum, view) => sum + (view[figure] ?? 0), 0);
 }

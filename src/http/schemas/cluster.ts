@@ -70,6 +70,7 @@ const repair = object({
   bytesPerSecond: count,
   /** Segments that no member has. The next read or load fetches them from the under store. */
   missingSegments: count,
+  leftOutCopies: optional(count, 'replicas that their owners have no room for; absent if none'),
 });
 
 /** `repair` and the optional lists cover the members that responded. Older peers send no such lists. */

@@ -9,7 +9,7 @@ import { silentLogger } from '../../../src/base/logger.ts';
 import type { FileRecord } from '../../../src/cache/file-catalog.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
 import type { SegmentKey } from '../../../src/cache/segment-store.ts';
-import type { CopyOrder, RepairPlacement } from '../../../src/repair/repair-network.ts';
+import type { CopyOrder, CopyResult, RepairPlacement } from '../../../src/repair/repair-network.ts';
 import { Repairer } from '../../../src/repair/repairer.ts';
 import { storeOffered } from '../../../src/repair/record-order.ts';
 import { placementKey } from '../../../src/ring/hash-points.ts';
@@ -53,8 +53,10 @@ export class RepairWorld {
   openCopyCount = 0;
   openCopyMax = 0;
   /** Runs before a copy; may throw or answer how many were copied instead. */
-  onCopy: (to: PeerId, order: CopyOrder) => number | undefined | Promise<number | undefined> = () =>
-    undefined;
+  onCopy: (
+    to: PeerId,
+    order: CopyOrder,
+  ) => CopyResult | undefined | Promise<CopyResult | undefined> = () => undefined;
   onHandOver: (to: PeerId) => Promise<void> | void = () => undefined;
   onHolds: (to: PeerId) => Promise<void> | void = () => undefined;
   #epoch = 0;
@@ -233,7 +235,7 @@ export class RepairWorld {
     }
   }
 
-  async #copy(to: PeerId, order: CopyOrder): Promise<number> {
+  async #copy(to: PeerId, order: CopyOrder): Promise<CopyResult> {
     this.copies.push({ to, order });
     this.openCopyCount += 1;
     this.openCopyMax = Math.max(this.openCopyMax, this.openCopyCount);
