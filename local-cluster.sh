@@ -370,7 +370,7 @@ demo() {
   [ -z "$(running_peers)" ] ||
     fail 'a local cluster is running, and the demo would disturb it: first run ./local-cluster.sh stop'
   prepare
-  exec node scripts/demo.mjs "$base_port"
+  exec node "$program" demo --port "$(port_of 1)"
 }
 
 command=${1:-}

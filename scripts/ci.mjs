@@ -53,7 +53,7 @@ const PARTS = [
     seconds: 20,
   },
   { name: 'reading without sendfile', command: suite('copying'), seconds: 150 },
-  { name: 'installed as people install', command: npm('test:package'), seconds: 50 },
+  { name: 'installed as people install', command: npm('test:package'), seconds: 150 },
   {
     name: 'the console in a browser',
     command: withPrograms(['chromium'], suite('console')),

@@ -8,6 +8,7 @@
  */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { licencesOf } from './licences.mjs';
 
 const FONT = 'node_modules/@fontsource-variable/geist';
 
@@ -35,19 +36,4 @@ function packagesAt(folder) {
   const scope = dirname(folder);
   if (!scope.includes('@')) throw new Error(`${folder} is bundled, and is no package`);
   return readdirSync(scope).map((name) => join(scope, name));
-}
-
-/** Each text once, below the packages that it is for. */
-function licencesOf(folders) {
-  const packagesByText = new Map();
-  for (const folder of folders) {
-    const { name, version, license } = JSON.parse(readFileSync(join(folder, 'package.json')));
-    const files = readdirSync(folder).filter((file) => /^(?:licen[cs]e|notice)/i.test(file));
-    const texts = files.map((file) => readFileSync(join(folder, file), 'utf8').trim());
-    for (const text of texts.length > 0 ? texts : [`Licence: ${license}`]) {
-      packagesByText.set(text, [...(packagesByText.get(text) ?? []), `${name} ${version}`]);
-    }
-  }
-  const entries = [...packagesByText].map(([text, names]) => `${names.join('\n')}\n\n${text}\n`);
-  return `This program contains code of these packages.\n\n${entries.join(`\n${'-'.repeat(80)}\n\n`)}`;
 }

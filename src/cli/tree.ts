@@ -266,6 +266,20 @@ const sampleStore: CommandSpec = {
     (await import('./commands/sample-store.ts')).runSampleStore(context, input),
 };
 
+const demo: CommandSpec = {
+  name: 'demo',
+  summary: 'show on this host that a load survives the death of its leader (about 30 s)',
+  examples: [{ line: 'demo', does: 'three peers and a sample store in a temporary folder' }],
+  options: [
+    {
+      flags: '--port <port>',
+      description: 'the first of three ports for the peers (default: any)',
+    },
+  ],
+  local: true,
+  run: async (context, input) => (await import('./demo/demo.ts')).runDemo(context, input),
+};
+
 const completion: CommandSpec = {
   name: 'completion',
   summary: 'print a completion script for a shell',
@@ -316,7 +330,7 @@ export const ROOT: CommandSpec = {
       support,
       access,
     ],
-    ...[serve, csi, config, sampleStore, completion, version],
+    ...[serve, csi, config, demo, sampleStore, completion, version],
     ...[fs, priority],
   ],
 };

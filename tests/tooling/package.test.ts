@@ -1,13 +1,14 @@
 /**
- * The package as people install it: from a file that `npm pack` made, and from a git URL. The
+ * The package as people install it: from a file that `npm pack` made, from a git URL, and as a wheel. The
  * command is then used in a folder outside the checkout. The git URL gives what is committed.
  */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
+import { NO_FUSE } from '../fuse/folder.ts';
 import { Child, cleanEnvironment } from '../support/child.ts';
 import { freePort } from '../support/free-port.ts';
 import { PeerApi } from '../support/peer-api.ts';
@@ -68,6 +69,53 @@ test.serial('package: a git URL installs a command that works', async (t) => {
   const { loaded, stored } = await loadAndRead(folder.path);
   t.true(loaded === stored);
   t.true(loaded.length > 0);
+});
+
+test.serial('package: the wheel and the tarball work on a host without Node', async (t) => {
+  await using folder = await tempFolder('package');
+  const made = await run('npm', ['run', '--silent', 'wheel', folder.path], {
+    cwd: CHECKOUT,
+    env: NPM_ENVIRONMENT,
+  });
+  const [tarball = '', wheel = ''] = made.trimEnd().split('\n');
+  t.regex(wheel, /-py3-none-manylinux_2_28_\w+\.whl$/);
+  const here = { cwd: folder.path };
+  const bin = join(folder.path, 'venv/bin');
+  await run('python3', ['-m', 'venv', 'venv'], here);
+  await run(join(bin, 'pip'), ['install', '--quiet', '--only-binary', ':all:', wheel], here);
+  await run('tar', ['-xf', tarball], here);
+  const tree = tarball.replace('.tar.gz', '');
+  await symlink(join(tree, 'bin/ringload'), join(bin, 'unpacked'));
+  // All programs of the host but Node and npm.
+  for (const name of await readdir('/usr/bin')) {
+    const isWanted = !/^(?:node|np[mx])/.test(name) && !existsSync(join(bin, name));
+    if (isWanted) await symlink(join('/usr/bin', name), join(bin, name));
+  }
+  const bare = { ...here, env: cleanEnvironment({ PATH: bin }) };
+  await t.throwsAsync(run('node', ['--version'], bare), { code: 'ENOENT' });
+
+  const shown = await run('ringload', ['demo'], bare);
+  t.regex(shown, /led the job to its end[^]*through peers \d and \d[^]*SUCCEEDED/);
+  t.regex(shown, NO_FUSE ? /not on this host/ : /files, with open\(\) and read\(\)/);
+  const version = await run('python', ['-c', 'import ringload; print(ringload.__version__)'], bare);
+  t.true((await run('unpacked', ['--version'], bare)).includes(version.trim()));
+  await t.throwsAsync(run('ringload', ['no-such-command'], bare), { code: 2 });
+  const licences = await readFile(join(tree, 'LICENSES.txt'), 'utf8');
+  for (const name of ['Node.js', 'classic-level', 'LevelDB', 'koffi', 'hashring']) {
+    t.true(licences.includes(name), name);
+  }
+
+  const port = String(await freePort());
+  const peer = await Child.start({
+    ...{ command: join(bin, 'ringload'), ...bare },
+    args: ['serve', '--data-dir', 'data', '--rest-port', port, '--s3-port', '0'],
+  });
+  t.teardown(() => peer.stop());
+  const api = new PeerApi(`http://127.0.0.1:${port}`);
+  await waitFor(() => api.ready(), { what: 'the peer', deadlineMs: 60_000 });
+  const page = await fetch(`http://127.0.0.1:${port}/`, { headers: { accept: 'text/html' } });
+  t.regex(await page.text(), /console\/console-\w+\.js/);
+  await peer.stop();
 });
 
 const PACKAGED: ReadonlySet<string> = new Set([

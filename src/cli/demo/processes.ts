@@ -1,0 +1,109 @@
+/** The processes of the demo. Each runs this program, and all of them are ended, whatever happens. */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { createWriteStream } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+
+export interface Started {
+  readonly child: ChildProcess;
+  /** What it has written so far. */
+  readonly stdout: Buffer[];
+  readonly stderr: Buffer[];
+  /** Undefined while it runs. */
+  exit: number | string | undefined;
+}
+
+interface StartOptions {
+  /** Gets a copy of all its output. */
+  readonly log?: string;
+  /** Its stderr is that of the demo. */
+  readonly isLive?: boolean;
+  readonly settings?: NodeJS.ProcessEnv;
+}
+
+const WAIT_MAX_MS = 60_000;
+const END_MAX_MS = 8000;
+
+export class Processes {
+  readonly #folder: string;
+  readonly #env: NodeJS.ProcessEnv;
+  readonly #signal: AbortSignal;
+  readonly #running = new Set<Started>();
+
+  /** @param folder for the logs. @param signal ends all waiting */
+  constructor(folder: string, env: NodeJS.ProcessEnv, signal: AbortSignal) {
+    this.#folder = folder;
+    this.#signal = signal;
+    // The demo is about its own store and its own peers.
+    const isForeign = (name: string): boolean => /^(AWS_|RINGLOAD_|https?_proxy$)/i.test(name);
+    this.#env = Object.fromEntries(Object.entries(env).filter(([name]) => !isForeign(name)));
+  }
+
+  start(words: readonly string[], { log, isLive, settings }: StartOptions = {}): Started {
+    this.#signal.throwIfAborted();
+    const child = spawn(process.execPath, [resolve(process.argv[1] ?? ''), ...words], {
+      env: { ...this.#env, ...settings },
+      stdio: ['ignore', 'pipe', isLive === true ? 'inherit' : 'pipe'],
+    });
+    const started: Started = { child, stdout: [], stderr: [], exit: undefined };
+    const file = log === undefined ? undefined : createWriteStream(join(this.#folder, log));
+    for (const name of ['stdout', 'stderr'] as const) {
+      child[name]?.on('data', (chunk: Buffer) => {
+        started[name].push(chunk);
+        file?.write(chunk);
+      });
+    }
+    this.#running.add(started);
+    child.once('close', (code, signal) => {
+      started.exit = code ?? signal ?? '';
+      this.#running.delete(started);
+      file?.end();
+    });
+    return started;
+  }
+
+  /** Runs a command to its end. */
+  async run(words: readonly string[]): Promise<Started> {
+    const started = this.start(words);
+    await this.until(`ringload ${words[0] ?? ''} to end`, () => started.exit !== undefined);
+    return started;
+  }
+
+  /** Waits for a result that is neither undefined nor false. */
+  async until<Result>(
+    what: string,
+    probe: () => Promise<Result | undefined | false> | Result | undefined | false,
+    maxMs = WAIT_MAX_MS,
+  ): Promise<Result> {
+    for (const untilMs = performance.now() + maxMs; performance.now() < untilMs;) {
+      const result = await probe();
+      if (result !== undefined && result !== false) return result;
+      await delay(50, undefined, { signal: this.#signal });
+    }
+    throw new Error(`waited ${maxMs / 1000} s in vain for ${what}`);
+  }
+
+  async end(started: Started, signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
+    if (started.exit !== undefined) return;
+    const timer = setTimeout(() => started.child.kill('SIGKILL'), END_MAX_MS);
+    started.child.kill(signal);
+    await once(started.child, 'close');
+    clearTimeout(timer);
+  }
+
+  async endAll(): Promise<void> {
+    await Promise.all([...this.#running].map((started) => this.end(started)));
+  }
+}
+
+export function textOf(chunks: readonly Buffer[]): string {
+  return Buffer.concat(chunks).toString();
+}
+
+/** @throws with the end of its output if it has ended */
+export function requireAlive({ exit, stdout, stderr }: Started, name: string): void {
+  if (exit === undefined) return;
+  const lines = `${textOf(stdout)}${textOf(stderr)}`.trimEnd().split('\n').slice(-15);
+  throw new Error(`${name} ended with ${exit}\n${lines.join('\n')}`);
+}
