@@ -62,7 +62,8 @@ export class Terminal {
   }
 
   get stderrColumns(): number {
-    return this.#stderr.columns ?? 80;
+    // A terminal whose size nobody has set reports 0.
+    return Number(this.#stderr.columns) || 80;
   }
 
   /**

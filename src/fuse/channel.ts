@@ -34,6 +34,8 @@ export interface FuseRequest {
   readonly uid: number;
   /** By `performance.now()`. An operation may move it. */
   deadlineMs: number;
+  /** Set by an operation that may wait without end. It is called when a signal reaches the program. */
+  onInterrupt?: () => void;
   /** The bytes are free again when this returns. Only the first response or failure counts. */
   respond(...parts: readonly Uint8Array[]): void;
   /** The same from the thread pool, which copies many responses at a time. Resolves when the bytes are free. */
@@ -169,6 +171,11 @@ export class Channel {
     if (opcode === OP.IOCTL) {
       // Python asks each file that it opens whether it is a terminal, in every epoch.
       this.send(responseHead(unique, ERRNO.ENOTTY, 0));
+      return;
+    }
+    if (opcode === OP.INTERRUPT) {
+      const interrupted = buffer.readBigUInt64LE(IN_HEAD_BYTES);
+      for (const each of this.#pending) if (each.unique === interrupted) each.onInterrupt?.();
       return;
     }
     const request: FuseRequest = {

@@ -14,6 +14,7 @@ import { openLogFile } from './log.ts';
 import {
   type DaemonStatus,
   DEVICE_FD,
+  LOCKS_FD,
   type MountSettings,
   STATUS_NAME,
   TABLE_FD,
@@ -104,7 +105,7 @@ export async function runKeeper(settings: MountSettings): Promise<void> {
     if (process.connected) process.send?.(message, () => undefined);
   };
   try {
-    await keep(settings, () => report({}), [DEVICE_FD, TABLE_FD]);
+    await keep(settings, () => report({}), [DEVICE_FD, TABLE_FD, LOCKS_FD]);
   } catch (thrown) {
     report({ error: toWireError(thrown) });
     throw thrown;

@@ -13,7 +13,7 @@ import { LocalPeers } from './places/local-peers.ts';
 import { notifications, OP } from './protocol.ts';
 import { Reader } from './reader.ts';
 import { Counters, type DaemonOrder, type DaemonStatus } from './settings.ts';
-import { DEVICE_FD, STOP_MAX_MS, TABLE_FD } from './settings.ts';
+import { DEVICE_FD, LOCKS_FD, STOP_MAX_MS, TABLE_FD } from './settings.ts';
 import { Spool } from './writing/spool.ts';
 import { cloneDevice, listMounts } from './system.ts';
 import { Tree } from './tree.ts';
@@ -95,7 +95,8 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
       listMounts().findLast((each) => each.mountpoint === settings.mountpoint) ?? {};
     const spool = new Spool(settings.write.spoolDir, settings.write.spoolBytes);
     const uploads = new Uploads({ ...parts, ...access });
-    writing = startWriting({ ...parts, spool, uploads, device });
+    const locksFd = order.hasLocks && LOCKS_FD;
+    writing = startWriting({ ...parts, spool, uploads, device }, locksFd);
   }
 
   await Promise.race([changes.follow(), new Promise((go) => setTimeout(go, RULES_WAIT_MS))]);

@@ -1,12 +1,13 @@
 /**
  * The parent of a mount. A mount lives as long as some process has its descriptor, so this one holds the
- * descriptor and the table of nodes and does little else: it starts the daemon, and starts it again when
+ * descriptor, the table of nodes and the locks, and does little else: it starts the daemon, and starts it again when
  * it has died or stands still, or on SIGHUP. Requests wait meanwhile. The daemon is started from the
  * program's files, so after an upgrade it is the new one.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { closeSync, openSync, readFileSync, unlinkSync, writeFileSync, writevSync } from 'node:fs';
+import { closeSync, ftruncateSync, openSync, readFileSync, unlinkSync } from 'node:fs';
+import { writeFileSync, writevSync } from 'node:fs';
 import { access, constants as modes } from 'node:fs/promises';
 import { availableParallelism, constants } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -61,13 +62,15 @@ export function startRole(role: 'keeper' | 'daemon', stderr: number, ...fds: num
   });
 }
 
+type MountFds = readonly [deviceFd: number, tableFd: number, locksFd: number];
+
 /**
- * Mounts. The table is made first, since the mount may cover its folder.
+ * Mounts. The files are made first, since the mount may cover their folder.
  * @throws config_invalid if this host does not allow the mount
  */
-export function openMount(settings: MountSettings): readonly [deviceFd: number, tableFd: number] {
-  const tableFd = openTable(settings.stateDir);
-  return [mountDevice(settings), tableFd];
+export function openMount(settings: MountSettings): MountFds {
+  const [tableFd, locksFd] = [openNameless(settings.stateDir), openNameless(settings.stateDir)];
+  return [mountDevice(settings), tableFd, locksFd];
 }
 
 /**
@@ -94,7 +97,7 @@ export async function keep(
     }
     logger.info('mounted', { path: settings.path, pid: process.pid });
     lineFds = startWatchdog(deviceFd, [process.execPath, ...wordsOfRole('watchdog')]);
-    await new Keeper({ settings, kernel, deviceFd, tableFd, lineFds, logger }).run(() => {
+    await new Keeper({ settings, kernel, fds, lineFds, logger }).run(() => {
       void untilRootHasMode(settings.mountpoint).then(onReady);
     });
   } finally {
@@ -109,7 +112,7 @@ export async function keep(
   }
 }
 
-function openTable(folder: string): number {
+function openNameless(folder: string): number {
   const file = join(folder, `ringload-fuse-${randomUUID()}`);
   try {
     const fd = openSync(file, 'wx+', 0o600);
@@ -125,10 +128,7 @@ function openTable(folder: string): number {
 function handshake(fd: number, device: string | undefined, settings: MountSettings): KernelFacts {
   const request = Buffer.alloc(REQUEST_MAX_BYTES);
   system().read(fd, request, request.length);
-  const { response, kernel } = negotiate(
-    request.subarray(IN_HEAD_BYTES),
-    !settings.write?.isForAll,
-  );
+  const { response, kernel } = negotiate(request.subarray(IN_HEAD_BYTES), settings);
   if (kernel.minor < MINOR_MIN) {
     const message = `a mount needs Linux 5.1 or newer: this kernel speaks FUSE 7.${kernel.minor}`;
     throw new RingloadError('config_invalid', message);
@@ -146,8 +146,7 @@ function handshake(fd: number, device: string | undefined, settings: MountSettin
 interface KeeperParts {
   readonly settings: MountSettings;
   readonly kernel: KernelFacts;
-  readonly deviceFd: number;
-  readonly tableFd: number;
+  readonly fds: MountFds;
   /** To the watchdog. */
   readonly lineFds: readonly number[];
   readonly logger: Logger;
@@ -228,21 +227,16 @@ class Keeper {
   }
 
   #start(onReady: () => void): void {
-    const { settings, kernel, deviceFd, tableFd, lineFds, logger } = this.#parts;
+    const { settings, kernel, fds, lineFds, logger } = this.#parts;
     const order: DaemonOrder = {
       settings,
       kernel,
       keeperPid: process.pid,
       mountedAtMs: this.#mountedAtMs,
       restarts: this.#startCount++,
+      hasLocks: true,
     };
-    const daemon = (this.#daemon = startRole(
-      'daemon',
-      this.#stderr,
-      deviceFd,
-      tableFd,
-      ...lineFds,
-    ));
+    const daemon = (this.#daemon = startRole('daemon', this.#stderr, ...fds, ...lineFds));
     let beatCount = 0;
     this.#failedCount++;
     this.#killAtMs = performance.now() + START_MAX_MS;
@@ -273,11 +267,15 @@ class Keeper {
 
   /** Responds to all requests with EIO. @returns false when the file system is unmounted */
   #failRequests(): boolean {
-    const { deviceFd, kernel, logger } = this.#parts;
+    const { fds, kernel, logger } = this.#parts;
+    const [deviceFd, , locksFd] = fds;
     if (kernel.resends) tellKernel(deviceFd, notifications.resend());
     const count = failRequests(deviceFd, constants.errno.EIO);
     if (count === 'ended') return false;
-    if (count > 0) logger.error('a request has failed: no daemon runs', { count });
+    if (count === 0) return true;
+    logger.error('a request has failed: no daemon runs', { count });
+    // It may have been the end of a lock, which would then be held for ever.
+    ftruncateSync(locksFd);
     return true;
   }
 }

@@ -21,6 +21,8 @@ export const OP = {
   FSYNC: 20,
   FLUSH: 25,
   INIT: 26,
+  SETLK: 32,
+  SETLKW: 33,
   CREATE: 35,
   INTERRUPT: 36,
   DESTROY: 38,
@@ -29,7 +31,7 @@ export const OP = {
   READDIRPLUS: 44,
 } as const;
 
-/** Requests that get no response. A request ends by its deadline, so an interrupt changes nothing. */
+/** Requests that get no response. */
 export const UNANSWERED: ReadonlySet<number> = new Set([OP.FORGET, OP.BATCH_FORGET, OP.INTERRUPT]);
 
 export const OPEN_FLAG = { KEEP_CACHE: 1 << 1, NOFLUSH: 1 << 5 } as const;
@@ -58,6 +60,7 @@ const FLAG = {
   PARALLEL_DIROPS: 1 << 18,
   MAX_PAGES: 1 << 22,
 };
+const FLOCK_LOCKS = 1 << 10;
 const INIT_EXT = 1 << 30;
 /** In the second word of flags. */
 const [HAS_RESEND, ALLOW_IDMAP] = [1 << 7, 1 << 8];
@@ -103,14 +106,14 @@ export function responseHead(unique: bigint, errno: number, bodyBytes: number): 
   return head;
 }
 
-/**
- * The response to INIT, and what that request says about the kernel.
- * @param checksModes the mount has `default_permissions`, without which the kernel maps no ids
- */
+/** The response to INIT, and what that request says about the kernel. */
 export function negotiate(
   body: Buffer,
-  checksModes: boolean,
+  { write }: Pick<MountSettings, 'write'>,
 ): { response: Buffer; kernel: KernelFacts } {
+  // The mount has `default_permissions`, without which the kernel maps no ids.
+  const checksModes = write?.isForAll !== true;
+  const more = INIT_EXT | (write ? FLOCK_LOCKS : 0);
   const minor = body.readUInt32LE(4);
   const offered = body.readUInt32LE(12);
   const offeredMore = offered & INIT_EXT ? body.readUInt32LE(16) : 0;
@@ -118,10 +121,7 @@ export function negotiate(
   response.writeUInt32LE(7, 0);
   response.writeUInt32LE(Math.min(minor, OWN_MINOR), 4);
   response.writeUInt32LE(body.readUInt32LE(8), 8);
-  response.writeUInt32LE(
-    Object.values(FLAG).reduce((all, flag) => all | flag, INIT_EXT) & offered,
-    12,
-  );
+  response.writeUInt32LE(Object.values(FLAG).reduce((all, flag) => all | flag, more) & offered, 12);
   response.writeUInt16LE(BACKGROUND_MAX_COUNT, 16);
   response.writeUInt16LE(BACKGROUND_MAX_COUNT, 18);
   response.writeUInt32LE(TRANSFER_MAX_BYTES, 20);

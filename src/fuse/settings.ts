@@ -70,6 +70,8 @@ export interface DaemonOrder {
   readonly mountedAtMs: number;
   /** Daemons that have run before this one. */
   readonly restarts: number;
+  /** The daemon inherits {@link LOCKS_FD}. A keeper of an older version leaves `flock` to the kernel. */
+  readonly hasLocks?: true;
 }
 
 /** Threads of a daemon's pool on a host with so many cores. Half of them may wait for disks. */
@@ -80,6 +82,7 @@ export function poolSizeOf(coreCount: number): number {
 /** Descriptors that a daemon inherits. So does a keeper in the background; a watchdog gets the first. */
 export const DEVICE_FD = 4;
 export const TABLE_FD = 5;
+export const LOCKS_FD = 6;
 
 /** The file in the root of a mount that has its {@link DaemonStatus}. It is not listed. */
 export const STATUS_NAME = '~ringload-status';

@@ -272,6 +272,60 @@ together(count); same(stored('count'), b'40')
 `,
 );
 
+const FLOCKS = `
+def locked(name, how=fcntl.LOCK_EX):
+    fd = os.open(name, os.O_RDONLY); fcntl.flock(fd, how | fcntl.LOCK_NB); return fd
+def refused(name, how=fcntl.LOCK_EX): same(child(lambda: fails(errno.EAGAIN, locked, name, how)), 0)
+def waiter(name, held):
+    pid = start(lambda: (os.close(held), fcntl.flock(os.open(name, os.O_RDONLY), fcntl.LOCK_EX)))
+    until(lambda: read(f'/proc/{pid}/syscall').split()[0] == {'x86_64': b'73'}.get(os.uname().machine, b'32'))
+    return pid
+`;
+
+story(
+  'flock is on a name, whichever version a process has open',
+  `${FLOCKS}
+write('n', b'0'); fd = locked('n'); write('n', b'1'); refused('n')
+writer = create('n'); fails(errno.EAGAIN, fcntl.flock, writer, fcntl.LOCK_SH | fcntl.LOCK_NB); os.close(writer)
+killed, patient = waiter('n', fd), waiter('n', fd)
+os.kill(killed, signal.SIGKILL); same(wait(killed), -9); same(os.waitpid(patient, os.WNOHANG), (0, 0))
+fcntl.flock(fd, fcntl.LOCK_UN); same(wait(patient), 0)
+fcntl.flock(fd, fcntl.LOCK_SH); os.close(locked('n', fcntl.LOCK_SH)); refused('n'); os.close(fd)
+write('n', b'0'); add = ['flock', 'n', 'sh', '-c', 'n=$(cat n); echo $((n + 1)) > n']
+together(lambda rank: [subprocess.run(add, check=True) for _ in range(3)]); same(stored('n'), b'12\\n')
+os.mkdir('d'); write('d/a', b'a'); write('d/b', b'b'); fd, replaced = locked('d/a'), locked('d/b')
+os.rename('d/a', 'd/b'); os.close(replaced); refused('d/b'); write('d/a', b''); os.close(locked('d/a'))
+os.rename('d', 'e'); refused('e/b')
+os.unlink('e/b'); write('e/b', b'new'); os.close(locked('e/b'))
+`,
+);
+
+test('a restart of the daemon keeps the locks of flock, and stores output', async (t) => {
+  await using own = await mount('open', []);
+  const source = `${FLOCKS}
+import json
+def status(): return json.loads(read(M + '/../~ringload-status'))
+def restart(role, how):
+    before = status(); os.kill(before[role], how)
+    until(lambda: not os.path.exists(f'/proc/{before["daemonPid"]}')); same(status()['restarts'], before['restarts'] + 1)
+fd = create('lock'); fcntl.flock(fd, fcntl.LOCK_EX); os.fsync(fd)
+log = os.open('log', os.O_WRONLY | os.O_CREAT | os.O_APPEND); os.write(log, b'line')
+restart('pid', signal.SIGHUP); same(stored('log'), b'line'); fails(errno.EIO, os.close, log)
+def try_it(): return subprocess.run(['flock', '-n', 'lock', 'true']).returncode
+same(try_it(), 1); restart('daemonPid', signal.SIGKILL); same(try_it(), 1)
+fails(errno.EIO, os.close, fd); same(try_it(), 0)
+`;
+  t.like(await python(source, own), { code: 0, stderr: '' }, own.log());
+});
+
+story(
+  'a reader goes on in a file that is renamed',
+  `
+data = os.urandom(99999); write(S + '/a', data); fd = os.open('a', os.O_RDONLY)
+os.rename('a', 'b'); os.rename('b', 'c'); same(stored('a'), None); same(os.read(fd, 1 << 20), data)
+`,
+);
+
 story(
   'processes append to one file, while others read it',
   `

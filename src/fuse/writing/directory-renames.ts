@@ -14,10 +14,9 @@ import { ERRNO, type FuseRequest, type Operation, Refusal } from '../channel.ts'
 import type { Node } from '../node-table.ts';
 import { OP, readU64 } from '../protocol.ts';
 import { retried } from '../../cli/client/retried.ts';
-import { DRAFT_FIRST_ID, type Drafts, type NewEtag } from './drafts.ts';
+import { DRAFT_FIRST_ID, type Drafts, type NewEtag, type Place } from './drafts.ts';
 import type { WritingParts } from './parts.ts';
 
-type Place = Pick<Node, 'parentId' | 'path'>;
 type Versions = Awaited<ReturnType<WritingParts['client']['renames']['ask']>>['versions'];
 
 /** The kernel sets it in the number of a request that an earlier daemon has taken. */

@@ -121,6 +121,10 @@ export class Draft implements Attributes {
     return this.content.sizeBytes;
   }
 
+  get isOutput(): boolean {
+    return this.#isOutput;
+  }
+
   get hasWriters(): boolean {
     return this.#handles.size > 0;
   }

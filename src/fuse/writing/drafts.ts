@@ -200,7 +200,13 @@ export class Drafts implements DraftOwner {
     await Promise.all(closed.map((draft) => draft.storeUnasked()));
   }
 
-  async findStored({ parentId, path }: Draft): Promise<Node | undefined> {
+  /** Before the daemon stops. */
+  async storeOutput(): Promise<void> {
+    const output = [...this.#named.values()].filter((draft) => draft.isOutput);
+    await Promise.all(output.map((draft) => draft.storeUnasked()));
+  }
+
+  async findStored({ parentId, path }: Place): Promise<Node | undefined> {
     const { table, tree, settings } = this.#parts;
     const name = path.slice(path.lastIndexOf('/') + 1);
     const deadlineMs = performance.now() + settings.timeoutMs;
@@ -275,7 +281,7 @@ export class Drafts implements DraftOwner {
 }
 
 export type NewEtag = (path: string, etag: string) => string;
-type Place = Pick<Node, 'parentId' | 'path'>;
+export type Place = Pick<Node, 'parentId' | 'path'>;
 
 export function writes(flags: number): boolean {
   return (flags & (O_WRONLY | O_RDWR | O_TRUNC)) !== 0;

@@ -1,5 +1,6 @@
 /** The operations of a mount with `--write`, laid over those that read. */
 import { constants } from 'node:fs';
+import { setTimeout as delay } from 'node:timers/promises';
 import { RingloadError } from '../../base/errors.ts';
 import { ERRNO, type FuseRequest, type Operation, type Operations, Refusal } from '../channel.ts';
 import { readingOperations } from '../operations.ts';
@@ -13,9 +14,11 @@ import {
   statfsResponse,
   writeResponse,
 } from '../protocol.ts';
+import { STOP_MAX_MS } from '../settings.ts';
 import { DirectoryRenames } from './directory-renames.ts';
 import type { Caller, Draft } from './draft.ts';
 import { DRAFT_END_ID, DRAFT_FIRST_ID, Drafts } from './drafts.ts';
+import { Locks } from './locks.ts';
 import type { WritingParts } from './parts.ts';
 import { WrittenFolder } from './written-folder.ts';
 
@@ -23,7 +26,7 @@ export interface Writing {
   readonly operations: Operations;
   /** After the unmount: resolves when nothing is left to store or to load. */
   settle(): Promise<void>;
-  /** Gives up the files that are not stored. Resolves when the store has none of their parts. */
+  /** Stores output, and gives up the other open files. Resolves when the store has none of their parts. */
   stop(): Promise<void>;
 }
 
@@ -31,12 +34,15 @@ const FATTR_SIZE = 1 << 3;
 /** The flag of a write that comes from a mapping. */
 const WRITE_CACHE = 1 << 0;
 const WRITE_HEAD_BYTES = 40;
+const [F_WRLCK, F_UNLCK] = [1, 2];
+const RELEASE_FLOCK_UNLOCK = 1 << 1;
 /** The operations that use the path of a node of the table. */
 const BY_PATH = (
   ['LOOKUP', 'READDIRPLUS', 'READ', 'CREATE', 'MKDIR', 'RMDIR', 'UNLINK', 'RENAME'] as const
 ).map((name) => OP[name]);
 
-export function startWriting(given: WritingParts): Writing {
+/** @param locksFd undefined: the kernel keeps the locks */
+export function startWriting(given: WritingParts, locksFd: number | undefined): Writing {
   const settings = { ...given.settings };
   const parts = { ...given, settings };
   /** The kernel lets only the owner set an ACL, as `cp -p` does, even where modes stop no user. */
@@ -48,9 +54,15 @@ export function startWriting(given: WritingParts): Writing {
     };
   const drafts = new Drafts(parts);
   const renames = new DirectoryRenames(parts, drafts);
-  const folder = new WrittenFolder(parts, drafts, renames);
+  const locks = locksFd === undefined ? undefined : new Locks(locksFd);
+  const folder = new WrittenFolder(parts, drafts, renames, locks);
   const reading = readingOperations({ ...parts, overlay: folder });
   const { spool } = parts;
+  const openDraftOf = ({ nodeId }: FuseRequest): Draft => {
+    const draft = drafts.get(nodeId);
+    if (!draft) throw new RingloadError('conflict', 'a restart of the daemon has lost the file');
+    return draft;
+  };
   /** For requests that name an open file. The deadline is left to the requests to peers. */
   const ofDraft =
     (
@@ -59,10 +71,8 @@ export function startWriting(given: WritingParts): Writing {
     ): Operation =>
     (request, body) => {
       if (!isOfDraft(request)) return otherwise?.(request, body);
-      const draft = drafts.get(request.nodeId);
-      if (!draft) throw new RingloadError('conflict', 'a restart of the daemon has lost the file');
       request.deadlineMs = Infinity;
-      return run(draft, request, body);
+      return run(openDraftOf(request), request, body);
     };
   const done: Operation = (request) => request.respond();
   const refuse: Operation = (request) => request.fail(ERRNO.EPERM);
@@ -71,6 +81,17 @@ export function startWriting(given: WritingParts): Writing {
     const draft = drafts.get(nodeId) ?? drafts.ended(nodeId);
     if (!draft) throw new Refusal(ERRNO.ESTALE);
     return draft;
+  };
+  const lock: Operation = (request, body) => {
+    const [owner, type] = [body.readBigUInt64LE(8), body.readUInt32LE(32)];
+    if (type === F_UNLCK) {
+      locks?.release(owner);
+      request.respond();
+      return;
+    }
+    const key = folder.lockKeyOf(isOfDraft(request) ? openDraftOf(request) : request.nodeId);
+    const isExclusive = type === F_WRLCK;
+    locks?.take(request, key, { owner, isExclusive }, request.opcode === OP.SETLKW);
   };
 
   const operations: Operations = {
@@ -122,7 +143,10 @@ export function startWriting(given: WritingParts): Writing {
       await draft.close(callerOf(request, body));
       request.respond();
     }, done),
+    [OP.SETLK]: lock,
+    [OP.SETLKW]: lock,
     [OP.RELEASE]: (request, body) => {
+      if (body.readUInt32LE(12) & RELEASE_FLOCK_UNLOCK) locks?.release(body.readBigUInt64LE(16));
       request.respond();
       return drafts.release(request.nodeId, readU64(body, 0));
     },
@@ -142,7 +166,10 @@ export function startWriting(given: WritingParts): Writing {
   return {
     operations,
     settle: () => drafts.settle().then(() => parts.uploads.settle()),
-    stop: () => parts.uploads.stop(),
+    stop: async () => {
+      await Promise.race([drafts.storeOutput(), delay(STOP_MAX_MS / 2)]);
+      await parts.uploads.stop();
+    },
   };
 }
 

@@ -101,15 +101,19 @@ export class Uploads {
     return etag === undefined ? 'anything' : { etag };
   }
 
-  /** @throws ufs_changed if the store has another version of the source */
-  async copy(source: Node, path: string): Promise<void> {
+  /**
+   * @returns the ETag of the copy
+   * @throws ufs_changed if the store has another version of the source
+   */
+  async copy(source: Node, path: string): Promise<string | undefined> {
     const from = { source: source.path, match: entityTagOf(source) };
     const target = { path, sizeBytes: source.sizeBytes, expected: 'anything' } as const;
-    await this.#store(target, COPY_PART_BYTES, (offset, length, query) => {
+    const { etag } = await this.#store(target, COPY_PART_BYTES, (offset, length, query) => {
       const range = 'part' in query && { range: `bytes=${offset}-${offset + length - 1}` };
       const all = { ...query, ...from, ...range };
       return Promise.resolve({ method: 'POST', route: '/copy', query: all, workBytes: length });
     });
+    return etag;
   }
 
   async makeDirectory(path: string): Promise<void> {

@@ -9,15 +9,17 @@
 import { constants } from 'node:fs';
 import { BoundedMap } from '../../base/bounded-map.ts';
 import { errorFields, toRingloadError } from '../../base/errors.ts';
+import { entityTagOf } from '../../http/conditions.ts';
 import { isAtOrBelow, PATH_MAX_BYTES } from '../../ufs/path.ts';
 import { ERRNO, type FuseRequest, Refusal } from '../channel.ts';
 import { shownName } from '../names.ts';
-import { directoryFacts, nameOf, type Node } from '../node-table.ts';
+import { directoryFacts, nameOf, type Node, type NodeFacts } from '../node-table.ts';
 import type { Found, Overlay } from '../operations.ts';
 import { entryResponse, OPEN_FLAG, openResponse, readName, readU64, ROOT_ID } from '../protocol.ts';
 import { type DirectoryRenames, isResent } from './directory-renames.ts';
 import { Draft } from './draft.ts';
-import { DRAFT_END_ID, type Drafts, writes } from './drafts.ts';
+import { DRAFT_END_ID, type Drafts, type Place, writes } from './drafts.ts';
+import type { LockKey, Locks } from './locks.ts';
 import type { WritingParts } from './parts.ts';
 
 const REMEMBERED_MAX_COUNT = 65_536;
@@ -31,10 +33,12 @@ export class WrittenFolder implements Overlay {
   readonly #directories = new BoundedMap<string, Node>(REMEMBERED_MAX_COUNT);
   /** Some stores list a directory for a while after its removal. */
   readonly #removed = new BoundedMap<string, true>(REMEMBERED_MAX_COUNT);
-  /** Nodes that the kernel has moved to another name. They stand for the old path. */
-  readonly #renamed = new BoundedMap<number, true>(REMEMBERED_MAX_COUNT);
+  /** Nodes that the kernel has moved to another name, each with the node of its copy there. */
+  readonly #renamed = new BoundedMap<number, number>(REMEMBERED_MAX_COUNT);
+  readonly #locks: Locks | undefined;
 
-  constructor(parts: WritingParts, drafts: Drafts, renames: DirectoryRenames) {
+  constructor(parts: WritingParts, drafts: Drafts, renames: DirectoryRenames, locks?: Locks) {
+    this.#locks = locks;
     this.#renames = renames;
     this.#parts = parts;
     this.#drafts = drafts;
@@ -58,10 +62,22 @@ export class WrittenFolder implements Overlay {
     const { table } = this.#parts;
     // A listing goes on behind the id of a node, so such a name needs one. The kernel never gets it.
     const files = [...this.#drafts.pathsIn(directory, sinceMs)].map((path) =>
-      table.intern({ ...directoryFacts(directory.id, path, false, 0), isDirectory: false }),
+      table.intern(nameFacts({ parentId: directory.id, path })),
     );
     table.flush();
     return [...this.#directoriesIn(directory), ...files];
+  }
+
+  nodeOf(id: number): Node {
+    const copy = this.#renamed.get(id) ?? id;
+    return copy === id ? this.#parts.table.get(id) : this.nodeOf(copy);
+  }
+
+  /** All nodes of a name have one key: the id of a node that has only that name. */
+  lockKeyOf(file: Draft | number): LockKey {
+    if (typeof file === 'number')
+      return file >= DRAFT_END_ID ? file : this.#keyAt(this.nodeOf(file));
+    return file.isUnlinked ? file.id : this.#keyAt(file);
   }
 
   openStored(request: FuseRequest, flags: number): void {
@@ -139,13 +155,15 @@ export class WrittenFolder implements Overlay {
     const { path, isDirectory } = await this.#existing(request, parent, name);
     if (isDirectory) throw new Refusal(ERRNO.EISDIR);
     await this.#change(request, [path], async () => {
+      const draft = this.#drafts.at(path);
       await this.#drafts.remove(path, () => uploads.delete(path));
+      this.#moveLocks({ parentId: parent.id, path }, () => draft?.id);
       this.#keep(parent);
     });
   }
 
   async rename(request: FuseRequest, body: Buffer): Promise<void> {
-    const { table, tree, uploads, settings } = this.#parts;
+    const { table } = this.#parts;
     const parent = table.get(request.nodeId);
     const name = readName(body, 8);
     const parentId = readU64(body, 0);
@@ -166,19 +184,49 @@ export class WrittenFolder implements Overlay {
       return this.#renameDirectory(request, source, { parentId, path });
     }
     if (!path.startsWith(`${parent.path}/`)) this.#keep(parent);
-    await this.#change(request, [source.path, path], async () => {
-      if (source instanceof Draft) return this.#drafts.move(source, { parentId, path });
-      await this.#drafts.remove(path, () => uploads.copy(source, path));
-      // A file that someone has written during a long copy stays.
-      const now = await tree.lookup(parent, name, performance.now() + settings.timeoutMs);
-      if (now?.node.version === source.version) {
-        await this.#drafts.remove(source.path, () => uploads.delete(source.path));
-      }
-      this.#renamed.set(source.id, true);
+    const [from, to] = [
+      { parentId: parent.id, path: source.path },
+      { parentId, path },
+    ];
+    await this.#change(request, [from.path, path], async () => {
+      const replaced = this.#drafts.at(path);
+      await (source instanceof Draft
+        ? this.#drafts.move(source, to)
+        : this.#moveStored(source, to));
+      this.#moveLocks(to, () => replaced?.id);
+      this.#moveLocks(from, () => this.#keyAt(to));
     });
   }
 
-  async #renameDirectory(request: FuseRequest, source: Node, to: Pick<Node, 'parentId' | 'path'>) {
+  async #moveStored(source: Node, to: Place): Promise<void> {
+    const { uploads } = this.#parts;
+    let etag: string | undefined;
+    await this.#drafts.remove(to.path, async () => {
+      etag = await uploads.copy(source, to.path);
+    });
+    const [now, copy] = await Promise.all([source, to].map((it) => this.#drafts.findStored(it)));
+    // Readers of the source go on in the copy, unless another host has replaced it already.
+    this.#renamed.set(source.id, copy && entityTagOf(copy) === etag ? copy.id : source.id);
+    if (copy && copy.id !== source.id) this.#renamed.delete(copy.id);
+    // A file that someone has written during a long copy stays.
+    if (now?.version === source.version) {
+      await this.#drafts.remove(source.path, () => uploads.delete(source.path));
+    }
+  }
+
+  #keyAt(place: Place): LockKey {
+    const { table } = this.#parts;
+    const { id } = table.intern(nameFacts(place));
+    table.flush();
+    return id;
+  }
+
+  #moveLocks(from: Place, to: () => LockKey | undefined): void {
+    const key = this.#parts.table.find(nameFacts(from))?.id;
+    if (key !== undefined && this.#locks?.has(key) === true) this.#locks.move(key, to());
+  }
+
+  async #renameDirectory(request: FuseRequest, source: Node, to: Place) {
     const { table } = this.#parts;
     checkLength(`${to.path}/`);
     const replaced = table.find(directoryFacts(to.parentId, to.path, false, 0));
@@ -258,6 +306,11 @@ export class WrittenFolder implements Overlay {
       this.#parts.table.setKept(node, true);
     }
   }
+}
+
+/** Of a node that stands for the name of a file, and for none of its versions. */
+function nameFacts({ parentId, path }: Place): NodeFacts {
+  return { ...directoryFacts(parentId, path, false, 0), isDirectory: false };
 }
 
 /** Refuses a name that is no text, or would be listed under another name. */
