@@ -56,7 +56,8 @@ test.serial('get -r: of a cluster, with --sync, --delete, links and a dead owner
     await rm(at('copy/sub'), { recursive: true });
     await symlink(at('outside'), at('copy/sub'));
     t.like(await get('d', 'copy'), { exitCode: 1, failedCount: 20 });
-    t.like(await get('d', 'copy', '--sync', '--delete'), { exitCode: 0, files: 20, deleted: 2 });
+    await writeFile(Buffer.concat([Buffer.from(at('copy/latin')), Buffer.from([0xff])]), '');
+    t.like(await get('d', 'copy', '--sync', '--delete'), { exitCode: 0, files: 20, deleted: 3 });
     t.deepEqual(await namesIn(at('outside')), ['kept']);
     t.deepEqual(await namesIn(at('copy')), await namesIn(at('store/d')));
 

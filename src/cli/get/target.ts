@@ -2,9 +2,10 @@
  * The directory into which `get -r` writes. No link below it is followed, so nothing outside it is
  * touched. A file gets its name only when all of it is on the disk.
  */
+import { isUtf8 } from 'node:buffer';
 import * as fs from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
-import { dirname, join, resolve } from 'node:path';
+import { dirname, resolve, sep } from 'node:path';
 import { promisify } from 'node:util';
 import { RingloadError } from '../../base/errors.ts';
 import { localError, temporaryName } from '../client/content.ts';
@@ -58,17 +59,19 @@ export class Target {
       for (; !keptFolders.has(folder); folder = dirname(folder)) keptFolders.add(folder);
     }
     let count = 0;
-    const prune = async (folder: string): Promise<void> => {
-      for (const entry of await readdir(folder, { withFileTypes: true })) {
-        const path = join(folder, entry.name);
+    // A local name need not be text.
+    const prune = async (folder: Buffer): Promise<void> => {
+      for (const entry of await readdir(folder, { withFileTypes: true, encoding: 'buffer' })) {
+        const path = Buffer.concat([folder, Buffer.from(sep), entry.name]);
         if (entry.isDirectory()) await prune(path);
-        if ((entry.isDirectory() ? keptFolders : keptFiles).has(path)) continue;
+        const kept = entry.isDirectory() ? keptFolders : keptFiles;
+        if (isUtf8(path) && kept.has(resolve(path.toString()))) continue;
         await rm(path, { recursive: true, force: true });
         if (!entry.isDirectory()) count++;
       }
     };
     this.makeFolder(this.path);
-    await prune(this.path).catch((thrown: unknown) => {
+    await prune(Buffer.from(this.path)).catch((thrown: unknown) => {
       throw localError(this.path, thrown);
     });
     return count;
