@@ -2,7 +2,7 @@
  * Epochs over data that is larger than the caches of three peers, beside another loaded path. Each file is
  * read once an epoch. Hits are the bytes that the store is not asked for, so a busy host changes nothing.
  *
- * `--ways s3` leaves out the folder, which needs FUSE.
+ * `--ways s3` leaves out the folder, which needs FUSE. `--sizes` and `--loads` choose rows too.
  */
 import { randomBytes, randomInt } from 'node:crypto';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -30,6 +30,7 @@ const OPTIONS = {
   'cache-mib': { type: 'string', default: '32' },
   sizes: { type: 'string', default: '1.5,3' },
   ways: { type: 'string', default: 's3,folder' },
+  loads: { type: 'string', default: 'none,fit' },
   epochs: { type: 'string', default: '2' },
 } as const;
 
@@ -70,7 +71,7 @@ export async function run(args: readonly string[]): Promise<void> {
       const setting = { cluster, root, count, epochCount: Number(values.epochs) };
       const share = percent((capacityCount - otherCount) / count);
       for (const way of values.ways.split(',')) {
-        for (const fit of [false, true]) {
+        for (const fit of values.loads.split(',').map((name) => name === 'fit')) {
           const hits = [
             await hitsOf(setting, way, fit, true),
             await hitsOf(setting, way, fit, false),

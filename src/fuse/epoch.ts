@@ -1,5 +1,6 @@
 /**
- * One pass of a program over the small files of a mount, in a drawn order, and how much it may get ahead.
+ * One pass of a program over the small files of a mount: which files it has had, so that none of them is
+ * fetched ahead, and how much it may get ahead in a drawn order.
  *
  * The daemon sees only what the page cache lacks. A miss of a file that has missed before means another
  * pass. A miss of a file that was fetched ahead means that the page cache has lost it: misses are a sample
@@ -15,6 +16,7 @@ const LEAST_BYTES = 1024 * 1024;
 const [UNSEEN, READ, AHEAD] = [0, 1, 2];
 
 export class Epoch {
+  /** Files that were missed in a drawn order. */
   readCount = 0;
   /** Files that may be fetched ahead. */
   credit = 0;
@@ -41,19 +43,28 @@ export class Epoch {
     return Math.min(this.#maxBytes, aheadMaxBytes()) - this.#aheadBytes;
   }
 
-  /** The kernel has asked for the file. @returns the pass that this belongs to */
-  afterMiss(node: Node): Epoch {
-    const mark = this.#mark(node, READ);
-    if (mark === AHEAD) this.#lostCount++;
-    if (mark !== READ) this.readCount++;
-    else if (++this.#repeatCount >= REPEAT_MIN_COUNT)
-      return new Epoch(this.#root, this.#nextBytes());
-    return this;
+  /**
+   * The kernel has asked for the file.
+   * @param isDrawn it is a miss of the page cache that no read-ahead has foreseen
+   * @returns the pass that this belongs to
+   */
+  afterRead(node: Node, isDrawn: boolean): Epoch {
+    const mark = this.#markOf(node);
+    this.#mark(node, READ);
+    if (isDrawn && mark === AHEAD) this.#lostCount++;
+    if (isDrawn && mark !== READ) this.readCount++;
+    if (mark !== READ || ++this.#repeatCount < REPEAT_MIN_COUNT) return this;
+    return new Epoch(this.#root, this.#nextBytes());
+  }
+
+  hasRead(node: Node): boolean {
+    return this.#markOf(node) === READ;
   }
 
   /** False: this pass has had the file. */
   takeAhead(node: Node): boolean {
-    if (this.#mark(node, AHEAD) !== UNSEEN) return false;
+    if (this.#markOf(node) !== UNSEEN) return false;
+    this.#mark(node, AHEAD);
     this.#aheadBytes += node.sizeBytes;
     return true;
   }
@@ -64,20 +75,24 @@ export class Epoch {
     return Math.max(LEAST_BYTES, this.#aheadBytes / 4);
   }
 
-  /** READ replaces AHEAD, and not the reverse. @returns the mark that the file had */
-  #mark({ id }: Node, mark: number): number {
-    const at = Math.floor(id / 20);
-    const shift = 2 * Math.floor((id % 20) / 5);
+  #markOf({ id }: Node): number {
+    const [at, shift] = bitsOf(id);
+    return ((this.#marks[at] ?? 0) >> shift) & 3;
+  }
+
+  #mark({ id }: Node, mark: number): void {
+    const [at, shift] = bitsOf(id);
     if (at >= this.#marks.length) {
       const longer = new Uint8Array(2 * at + 1);
       longer.set(this.#marks);
       this.#marks = longer;
     }
-    const byte = this.#marks[at] ?? 0;
-    const before = (byte >> shift) & 3;
-    if (before !== READ) this.#marks[at] = (byte & ~(3 << shift)) | (mark << shift);
-    return before;
+    this.#marks[at] = ((this.#marks[at] ?? 0) & ~(3 << shift)) | (mark << shift);
   }
+}
+
+function bitsOf(id: number): [at: number, shift: number] {
+  return [Math.floor(id / 20), 2 * Math.floor((id % 20) / 5)];
 }
 
 /** What may go into the page cache unasked. That counts toward the limit of the daemon's container. */

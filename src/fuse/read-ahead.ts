@@ -185,8 +185,11 @@ export class SmallFiles {
     const next = this.#sibling(node);
     if (next) this.#walks.set(next.id, walk);
     if (--walk.aheadCount <= 0) Object.assign(walk, { last: node, aheadCount: 0 });
-    if (++walk.count >= WALK.minCount) this.#planWalk(walk);
-    else if (usesPageCache && !isHeld) this.#planEpoch(node);
+    const isWalk = ++walk.count >= WALK.minCount;
+    const isDrawn = !isWalk && usesPageCache && !isHeld;
+    this.#epoch = this.#epoch.afterRead(node, isDrawn);
+    if (isWalk) this.#planWalk(walk);
+    else if (isDrawn) this.#planEpoch(this.#epoch);
   }
 
   #planWalk(walk: Walk): void {
@@ -199,7 +202,8 @@ export class SmallFiles {
     const nodes: Node[] = [];
     for (let bytes = 0; walk.aheadCount < windowCount && bytes < this.#blocks.roomBytes;) {
       const next = this.#sibling(walk.last);
-      if (!next) break;
+      // Another reader is further on, and fetches ahead for itself.
+      if (!next || this.#epoch.hasRead(next)) break;
       walk.last = next;
       walk.aheadCount++;
       bytes += next.sizeBytes;
@@ -218,9 +222,8 @@ export class SmallFiles {
     return undefined;
   }
 
-  #planEpoch(node: Node): void {
+  #planEpoch(epoch: Epoch): void {
     const { small } = this.#table;
-    const epoch = (this.#epoch = this.#epoch.afterMiss(node));
     if (epoch.readCount < Math.max(EPOCH.minCount, small.count * EPOCH.share)) return;
     epoch.credit += EPOCH.credit;
     if (epoch.credit >= EPOCH.batchCount && epoch.runningCount < EPOCH.runningMaxCount) {
@@ -244,7 +247,8 @@ export class SmallFiles {
         epoch.isSwept = !next;
         if (!next) break;
         epoch.last = next;
-        if (!isSmallFile(next) || next.replicaCount === 0 || !epoch.takeAhead(next)) continue;
+        if (!isSmallFile(next) || next.replicaCount === 0) continue;
+        if (this.#blocks.has(next, 0) || !epoch.takeAhead(next)) continue;
         nodes.push(next);
         bytes += next.sizeBytes;
       }

@@ -175,3 +175,70 @@ test('read-ahead of small files backs off where the page cache loses them', asyn
     );
   }
 });
+
+/** Small files of one directory, and a page cache with room for all. */
+function smallFiles(count: number) {
+  const nodes = Array.from({ length: count }, (_, index) => ({
+    ...NODE,
+    ...{ id: 8 + 5 * index, sizeBytes: 4 * KIB, replicaCount: 1 },
+  }));
+  const cached = new Set<number>();
+  const seen = { fetchedCount: 0, waitedCount: 0 };
+  const reader = new Reader({
+    settings: { readAheadBytes: 32 * MIB, timeoutMs: TIMEOUT_MS },
+    peers: {
+      read: () => {
+        seen.fetchedCount++;
+        seen.waitedCount++;
+        return Promise.resolve();
+      },
+      readFiles: (files) => {
+        seen.fetchedCount += files.length;
+        for (const { done } of files) done(true);
+      },
+    },
+    channel: { store: (parts) => Promise.resolve(parts.map(({ nodeId }) => !!cached.add(nodeId))) },
+    table: {
+      root: { ...NODE, id: 3 },
+      small: { count, bytes: count * 4 * KIB },
+      after: ({ id }: Node) => nodes[(id - 3) / 5],
+    } as NodeTable,
+    counters: new Counters(),
+  });
+  const request = requestWith(() => undefined);
+  /** Begins with an empty page cache. */
+  return async (order: readonly number[]) => {
+    cached.clear();
+    seen.fetchedCount = seen.waitedCount = 0;
+    for (const node of order.map((index) => nodes[index]!)) {
+      if (cached.has(node.id)) continue;
+      await reader.read(request, node, { offset: 0, length: node.sizeBytes, flags: 0 });
+      cached.add(node.id);
+      await new Promise(setImmediate);
+    }
+    return { ...seen };
+  };
+}
+
+const INDEXES = Array.from({ length: 2048 }, (_, index) => index);
+const ORDERS = {
+  'one reader': INDEXES,
+  'eight workers with batches of 32': INDEXES.map(
+    (at) => at - (at % 256) + 32 * (at % 8) + ((at % 256) >> 3),
+  ),
+  'readers that overtake each other': INDEXES.map((at) => at ^ 4),
+  'a walk that is followed by a drawn order': INDEXES.map((at) =>
+    at < 1024 ? at : 1024 + ((at * 389) % 1024),
+  ),
+};
+
+for (const [title, order] of Object.entries(ORDERS)) {
+  test(`each small file is fetched once in a pass, and ahead in every pass: ${title}`, async (t) => {
+    const pass = smallFiles(order.length);
+    const [first, second] = [await pass(order), await pass(order)];
+    t.log(JSON.stringify([first, second]));
+    t.is(first.fetchedCount, order.length);
+    t.true(second.fetchedCount < 1.05 * order.length);
+    t.true(Math.max(first.waitedCount, second.waitedCount) < order.length / 4);
+  });
+}
