@@ -13,6 +13,9 @@
  * Each such segment takes room from the window. When the window lacks a region, the coldest region of
  * the stable part is emptied. Loaded data goes only when it is idle: its room then counts as window,
  * and a window that is too large lets every miss into the stable part.
+ *
+ * A miss that finds the whole window in use takes a region of the stable part. The window keeps that
+ * region: otherwise other misses would join the stable part in its place, again and again.
  */
 import type { Clock } from '../../base/clock.ts';
 import type { KeyHash } from '../index/key-hash.ts';
@@ -60,6 +63,8 @@ export class ReadPolicy {
   readonly #idleTicks: number;
   readonly #history = new MissHistory();
   readonly #searches = new Map<RegionSet, Search>();
+  /** Windows that misses have needed since idle segments were last looked for, in regions. */
+  readonly #neededCounts = new Map<RegionSet, number>();
   /** Bytes of admitted segments that are still being written, by region slot. */
   readonly #coming: number[] = [];
   #sweptAt = 0;
@@ -87,6 +92,7 @@ export class ReadPolicy {
     const { reads } = this.#table;
     if (reads.since(this.#sweptAt) < this.#idleTicks / SWEEP_COUNT) return;
     this.#sweptAt = reads.now;
+    this.#neededCounts.clear();
     this.#table.markIdle(this.#idleTicks);
   }
 
@@ -107,7 +113,7 @@ export class ReadPolicy {
   admit(set: RegionSet, { slot }: Region, hash: KeyHash, space: number): boolean {
     this.setTime();
     const { reads } = this.#table;
-    const windowBytes = windowBytesOf(set);
+    const windowBytes = this.#windowBytes(set);
     this.#pass.bytes += space;
     if (this.#pass.bytes >= windowBytes / 2) {
       reads.passStart = this.#pass.start;
@@ -130,18 +136,30 @@ export class ReadPolicy {
     const isHot = (id: EntryId): boolean => reads.ageOf(id) < reads.since(this.#proofStart);
     const stable = { ranks: EVICTABLE.trial, isSparing: true, isHot };
     const spare = { ranks: SPARE_RANKS, isSparing: true };
-    const isShort = this.#spareBytes(set) <= windowBytesOf(set) - (set.open?.sizeBytes ?? 0);
+    const isShort = this.#spareBytes(set) <= this.#windowBytes(set) - (set.open?.sizeBytes ?? 0);
     const cold = isShort ? this.#coldest(set) : undefined;
     if (cold) yield { ...stable, takes: (region) => region === cold.region };
     // Readers may not have fetched yet what is in the newest region.
     if (!isPressed) yield { ...spare, takes: (region) => region !== set.open, waits: true };
     yield { ...spare, waits: !isPressed };
+    const neededCount = 1 + Math.floor(this.#spareBytes(set) / regionBytesOf(set));
+    if (neededCount > (this.#neededCounts.get(set) ?? 0)) this.#neededCounts.set(set, neededCount);
     yield stable;
+  }
+
+  /** Whole regions. */
+  #windowBytes(set: RegionSet): number {
+    const count = Math.max(
+      set.usableCount > SMALL_REGION_COUNT ? 2 : 1,
+      Math.round(set.usableCount * WINDOW_SHARE),
+      this.#neededCounts.get(set) ?? 0,
+    );
+    return count * regionBytesOf(set);
   }
 
   /** The room in the regions that misses may overwrite, without the region that stays free. */
   #spareBytes(set: RegionSet): number {
-    let sum = -(set.regions[0]?.sizeBytes ?? 0);
+    let sum = -regionBytesOf(set);
     for (const region of set.regions) {
       if (region.state === 'shelved' || region.state === 'abandoned') continue;
       const kept = this.#keptBytes(region) + (this.#coming[region.slot] ?? 0);
@@ -221,11 +239,6 @@ export class ReadPolicy {
   }
 }
 
-/** Whole regions. */
-function windowBytesOf({ regions, usableCount }: RegionSet): number {
-  const count = Math.max(
-    usableCount > SMALL_REGION_COUNT ? 2 : 1,
-    Math.round(usableCount * WINDOW_SHARE),
-  );
-  return count * (regions[0]?.sizeBytes ?? 0);
+function regionBytesOf({ regions }: RegionSet): number {
+  return regions[0]?.sizeBytes ?? 0;
 }

@@ -163,3 +163,44 @@ test('file store: a kill while a region is emptied costs no room', async (t) => 
     await store.close();
   }
 });
+
+test('file store: slow misses that fill the window do not wear away the stable part', async (t) => {
+  await using folder = await temporaryFolder();
+  const clock = new ManualClock();
+  const options = { clock, regionCount: 17, idleMs: 3_600_000, placeWaitMs: 0 };
+  const store = await openSmallStore(folder.path, options);
+  const bytes = bytesOf(0, 8 * SIZE);
+  let missCount = 0;
+  /** All have their places before the first one ends. A region takes two. */
+  const miss = async (count: number): Promise<void> => {
+    const reservations = [];
+    while (reservations.length < count) {
+      const key = { ...keyAt(`${missCount++}`), segmentSizeBytes: bytes.length };
+      reservations.push(await store.reserve(key, bytes.length, undefined, 'trial'));
+    }
+    for (const reservation of reservations) {
+      await store.write(reservation.extent, 0, bytes);
+      await reservation.commit(checksumsOf(bytes));
+    }
+    clock.advance(100);
+  };
+  const countBelow = async (end: number): Promise<number> => {
+    let count = 0;
+    for await (const { key } of store.segments()) if (Number(key.path) < end) count += 1;
+    return count;
+  };
+  while (missCount < 40) await miss(1);
+  t.is(await countBelow(28), 28);
+  await miss(8);
+  const leftCount = await countBelow(28);
+  t.true(leftCount >= 22, `${leftCount}`);
+  for (let round = 0; round < 6; round += 1) await miss(8);
+  t.is(await countBelow(28), leftCount);
+
+  clock.advance(options.idleMs / 16);
+  for (let count = 0; count < 12; count += 1) await miss(1);
+  const end = missCount;
+  for (let count = 0; count < 12; count += 1) await miss(1);
+  t.is(await countBelow(end), 28, 'the stable part gets its room back');
+  await store.close();
+});
