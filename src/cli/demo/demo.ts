@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { errorText, RingloadError } from '../../base/errors.ts';
 import type { CliContext } from '../context.ts';
 import type { CommandInput } from '../input.ts';
-import { Processes, requireAlive, type Started, textOf } from './processes.ts';
+import { Processes, requireAlive, type Started, textOf } from '../processes.ts';
 import {
   type DemoPeer,
   freePorts,
