@@ -17,6 +17,7 @@ try {
     checkOpenFileLimit();
   }
   if (argv[2] === 'fuse' && argv[3] === 'run') await (await fuse()).runRole(argv[4]);
+  else if (argv[2] === 'run-steward') await (await import('./run/steward.ts')).runSteward();
   else {
     const [{ runCli }, { openStandardOutput }] = await Promise.all([
       import('./program.ts'),

@@ -1,4 +1,4 @@
-/** The processes of the demo. Each runs this program, and all of them are ended, whatever happens. */
+/** The processes of `demo` and `run`. Each runs this program, and all of them are ended, whatever happens. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createWriteStream } from 'node:fs';
@@ -17,13 +17,19 @@ export interface Started {
 interface StartOptions {
   /** Gets a copy of all its output. */
   readonly log?: string;
-  /** Its stderr is that of the demo. */
+  /** Its stderr is that of this process. */
   readonly isLive?: boolean;
   readonly settings?: NodeJS.ProcessEnv;
+  /**
+   * A module that Node loads first, and that ends the process when its stdin ends. Such a process may run
+   * for days, so only the end of its output is kept.
+   */
+  readonly tether?: URL;
 }
 
 const WAIT_MAX_MS = 60_000;
 const END_MAX_MS = 8000;
+const TETHERED_CHUNK_MAX_COUNT = 200;
 
 export class Processes {
   readonly #folder: string;
@@ -35,22 +41,20 @@ export class Processes {
   constructor(folder: string, env: NodeJS.ProcessEnv, signal: AbortSignal) {
     this.#folder = folder;
     this.#signal = signal;
-    // The demo is about its own store and its own peers.
-    const isForeign = (name: string): boolean => /^(AWS_|RINGLOAD_|https?_proxy$)/i.test(name);
-    this.#env = Object.fromEntries(Object.entries(env).filter(([name]) => !isForeign(name)));
+    this.#env = env;
   }
 
-  start(words: readonly string[], { log, isLive, settings }: StartOptions = {}): Started {
+  start(words: readonly string[], { log, isLive, settings, tether }: StartOptions = {}): Started {
     this.#signal.throwIfAborted();
-    const child = spawn(process.execPath, [resolve(process.argv[1] ?? ''), ...words], {
+    const child = spawn(process.execPath, wordsOfNode(words, tether), {
       env: { ...this.#env, ...settings },
-      stdio: ['ignore', 'pipe', isLive === true ? 'inherit' : 'pipe'],
+      stdio: [tether ? 'pipe' : 'ignore', 'pipe', isLive === true ? 'inherit' : 'pipe'],
     });
     const started: Started = { child, stdout: [], stderr: [], exit: undefined };
     const file = log === undefined ? undefined : createWriteStream(join(this.#folder, log));
     for (const name of ['stdout', 'stderr'] as const) {
       child[name]?.on('data', (chunk: Buffer) => {
-        started[name].push(chunk);
+        if (started[name].push(chunk) > TETHERED_CHUNK_MAX_COUNT && tether) started[name].shift();
         file?.write(chunk);
       });
     }
@@ -87,7 +91,8 @@ export class Processes {
   async end(started: Started, signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
     if (started.exit !== undefined) return;
     const timer = setTimeout(() => started.child.kill('SIGKILL'), END_MAX_MS);
-    started.child.kill(signal);
+    if (started.child.stdin) started.child.stdin.destroy();
+    else started.child.kill(signal);
     await once(started.child, 'close');
     clearTimeout(timer);
   }
@@ -95,6 +100,15 @@ export class Processes {
   async endAll(): Promise<void> {
     await Promise.all([...this.#running].map((started) => this.end(started)));
   }
+}
+
+/** The arguments with which Node runs this program. */
+export function wordsOfNode(words: readonly string[], preload?: URL): string[] {
+  return [
+    ...(preload ? [`--import=${preload.href}`] : []),
+    resolve(process.argv[1] ?? ''),
+    ...words,
+  ];
 }
 
 export function textOf(chunks: readonly Buffer[]): string {

@@ -4,6 +4,7 @@ import { access, doctor, events, support, mount } from './tree/operation.ts';
 import { csi } from './tree/csi.ts';
 import { fuse } from './tree/fuse.ts';
 import { cache, fs, job, load, priority } from './tree/loads.ts';
+import { run } from './tree/run.ts';
 import { snapshot } from './tree/snapshots.ts';
 
 const FILE_ARGUMENT = { name: '<path>', description: 'such as s3://bucket/key' } as const;
@@ -321,6 +322,7 @@ export const ROOT: CommandSpec = {
       job,
       ...files,
       fuse,
+      run,
       cache,
       snapshot,
       mount,

@@ -262,7 +262,7 @@ function jobExitCode(status: JobStatus): number {
 }
 
 /** Why the job did not succeed, in one line. */
-function failureLine(status: JobStatus): string {
+export function failureLine(status: JobStatus): string {
   const { id, state, failure, counters, failedFiles } = status;
   const [first] = failedFiles;
   const reason = first
@@ -271,7 +271,7 @@ function failureLine(status: JobStatus): string {
   return `job ${id} is ${state}${reason === undefined ? '' : `: ${reason}`}`;
 }
 
-function commonCause({ failure, failedFiles, counters }: JobStatus): ErrorCode | undefined {
+export function commonCause({ failure, failedFiles, counters }: JobStatus): ErrorCode | undefined {
   if (failure?.code !== 'partially_failed') return failure?.code;
   const [first] = failedFiles;
   // A status has the newest failures only. The causes of the others are unknown.

@@ -38,7 +38,10 @@ const EXIT_UNFIT_HOST = new RingloadError('config_invalid', '').exitCode;
 export async function runDemo(context: CliContext, input: CommandInput): Promise<number> {
   const firstPort = input.integer('port', { min: 1, max: 65_533 });
   const folder = await mkdtemp(join(tmpdir(), 'ringload-demo-'));
-  const processes = new Processes(folder, context.env, context.interrupt());
+  // The demo is about its own store and its own peers.
+  const isForeign = (name: string): boolean => /^(AWS_|RINGLOAD_|https?_proxy$)/i.test(name);
+  const env = Object.fromEntries(Object.entries(context.env).filter(([name]) => !isForeign(name)));
+  const processes = new Processes(folder, env, context.interrupt());
   const say: Scene['say'] = (...lines) => context.print({ lines }, () => lines);
   let failure: string | undefined;
   try {

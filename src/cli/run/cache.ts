@@ -1,0 +1,61 @@
+/**
+ * The directory of a job's cache.
+ *
+ * `--cache-dir` has numbered caches, and a job takes the first one that no peer has locked. Each keeps the id
+ * of its peer: the ring follows from the ids, so the same hosts own the same segments in their next job.
+ */
+import { randomUUID } from 'node:crypto';
+import { link, mkdir, readdir, readFile, rm, stat, statfs, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { RingloadError } from '../../base/errors.ts';
+import { isUuid, type PeerId, peerId } from '../../base/ids.ts';
+import { MIB } from '../../base/units.ts';
+import { formatSize, systemWords } from '../format.ts';
+import { isPrivate } from './meeting.ts';
+import { CACHE_MIN_BYTES } from './plan.ts';
+
+export interface Cache {
+  readonly path: string;
+  readonly capacityBytes: number;
+  readonly peerId: PeerId;
+}
+
+const FREE_SHARE = 0.8;
+
+/** @throws config_invalid */
+export async function openCache(folder: string, givenBytes: number | undefined): Promise<Cache> {
+  const path = join(folder, 'segments');
+  try {
+    await mkdir(path, { recursive: true, mode: 0o700 });
+    if (!isPrivate(await stat(folder))) throw new Error('it has to be yours alone (mode 0700)');
+    const capacityBytes = givenBytes ?? (await roomOf(path));
+    if (capacityBytes < CACHE_MIN_BYTES)
+      throw new Error(`it has room for ${formatSize(capacityBytes)}`);
+    return { path, capacityBytes, peerId: await idIn(folder) };
+  } catch (cause) {
+    const message = `the cache in ${folder}: ${systemWords(cause)}; name another folder with --cache-dir`;
+    throw new RingloadError('config_invalid', message, { cause });
+  }
+}
+
+async function roomOf(path: string): Promise<number> {
+  const { bavail, bsize } = await statfs(path);
+  let keptBytes = 0;
+  for (const name of await readdir(path)) {
+    keptBytes += await stat(join(path, name)).then(
+      ({ blocks }) => blocks * 512,
+      () => 0,
+    );
+  }
+  return Math.floor((keptBytes + FREE_SHARE * bavail * bsize) / MIB) * MIB;
+}
+
+/** Of two jobs that begin at once, both get the same id. */
+async function idIn(folder: string): Promise<PeerId> {
+  const [file, fresh] = [join(folder, 'peer-id'), randomUUID()];
+  await writeFile(`${file}.${fresh}`, fresh);
+  await link(`${file}.${fresh}`, file).catch(() => undefined);
+  await rm(`${file}.${fresh}`);
+  const kept = await readFile(file, 'utf8').catch(() => '');
+  return peerId(isUuid(kept) ? kept : fresh);
+}

@@ -1,0 +1,95 @@
+/**
+ * The user's command as a process.
+ *
+ * On a terminal it stays in the process group of `run`, so that ^C, ^Z and reading the keyboard work as they
+ * do without `run`. Elsewhere it gets a group of its own: a signal to the group of `run` then reaches it
+ * once, and what it leaves running can be ended.
+ */
+import { spawn } from 'node:child_process';
+import { readFileSync, readlinkSync, statSync } from 'node:fs';
+import { constants } from 'node:os';
+import { resolve } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { isInside, type Plan } from './plan.ts';
+
+export interface CommandProcess {
+  /** For `kill`: negative for a group. */
+  readonly target: number;
+  /** The number means this process only in that namespace. */
+  readonly namespace: string;
+}
+
+export interface Command {
+  /** Undefined if it could not be started. */
+  readonly process: CommandProcess | undefined;
+  /** As a shell reports it. Rejects if the program cannot be started. */
+  readonly exitCode: Promise<number>;
+  pass(signal: NodeJS.Signals): void;
+}
+
+const END_MAX_MS = 5000;
+
+export function exitCodeOf(signal: NodeJS.Signals): number {
+  return 128 + constants.signals[signal];
+}
+
+/** A mistyped program is told before the load, and not after it. One in a folder cannot be seen yet. */
+export function mayExist(program: string, env: NodeJS.ProcessEnv, { folders }: Plan): boolean {
+  const places = program.includes('/') ? [''] : (env['PATH'] ?? '/usr/bin:/bin').split(':');
+  return places.some((place) => {
+    const file = resolve(place, program);
+    if (folders.some(({ mountpoint }) => isInside(mountpoint, file))) return true;
+    try {
+      return statSync(file).isFile();
+    } catch {
+      return false;
+    }
+  });
+}
+
+export function startCommand(words: readonly string[], env: NodeJS.ProcessEnv): Command {
+  const [program = '', ...rest] = words;
+  const detached = !terminal().exists;
+  const child = spawn(program, rest, { env, stdio: 'inherit', detached });
+  const { pid } = child;
+  return {
+    process: pid === undefined ? pid : { target: detached ? -pid : pid, namespace: namespace() },
+    exitCode: new Promise((done, fail) => {
+      child.on('error', fail).once('exit', (code, signal) => {
+        done(signal === null ? (code ?? 0) : exitCodeOf(signal));
+      });
+    }),
+    pass(signal) {
+      // The terminal sends these to the whole group.
+      const isOfKeyboard = signal === 'SIGINT' || signal === 'SIGQUIT';
+      if (!isOfKeyboard || !terminal().isForeground) child.kill(signal);
+    },
+  };
+}
+
+/** Sends SIGTERM, and SIGKILL to what is still there after some seconds. */
+export async function endProcess({ target, namespace: its }: CommandProcess): Promise<void> {
+  const send = (signal: NodeJS.Signals | 0): boolean => {
+    try {
+      return process.kill(target, signal);
+    } catch {
+      return false;
+    }
+  };
+  if (its !== namespace() || !send('SIGTERM')) return;
+  for (const untilMs = performance.now() + END_MAX_MS; performance.now() < untilMs;) {
+    await delay(20);
+    if (!send(0)) return;
+  }
+  send('SIGKILL');
+}
+
+function namespace(): string {
+  return readlinkSync('/proc/self/ns/pid');
+}
+
+function terminal(): { readonly exists: boolean; readonly isForeground: boolean } {
+  const stat = readFileSync('/proc/self/stat', 'latin1');
+  const [, , group, , device, foregroundGroup] = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  return { exists: device !== '0', isForeground: group === foregroundGroup };
+}

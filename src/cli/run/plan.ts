@@ -1,0 +1,83 @@
+/** Checks the options of `run` before anything is started. */
+import { homedir } from 'node:os';
+import { resolve } from 'node:path';
+import { invalidArgument } from '../../base/errors.ts';
+import { MIB } from '../../base/units.ts';
+import { splitMount } from '../../config/schema/list-items.ts';
+import { canonicalRoot } from '../../job/spec/canonical-path.ts';
+import { kindOf } from '../../stores/table.ts';
+import type { SubmitRequest } from '../client/client.ts';
+import { parseOwnLoad } from '../commands/load-request.ts';
+import { parseTimeoutMs } from '../context.ts';
+import { CommandInput } from '../input.ts';
+import { type Place, placeOf } from './place.ts';
+
+export interface Plan {
+  readonly place: Place;
+  /** As `serve --mount` takes them. */
+  readonly stores: readonly string[];
+  readonly load: SubmitRequest;
+  readonly folders: readonly { readonly path: string; readonly mountpoint: string }[];
+  readonly cacheDir: string | undefined;
+  readonly cacheBytes: number | undefined;
+  readonly sharedDir: string;
+  readonly startMaxMs: number;
+  readonly isQuiet: boolean;
+}
+
+export const CACHE_MIN_BYTES = 64 * MIB;
+
+/** @throws invalid_argument, config_invalid */
+export async function planOf(input: CommandInput, env: NodeJS.ProcessEnv): Promise<Plan> {
+  const loads = input.list('load').map((text) => {
+    const [typed, ...settings] = splitMount(text);
+    const path = canonicalRoot(typed);
+    // A mount of the hub names no revision.
+    const root = kindOf(path)?.revisionOf?.(path)?.plain ?? path;
+    return { path, store: [root, ...settings].join(',') };
+  });
+  const paths = loads.map(({ path }) => path);
+  if (paths.length === 0)
+    throw invalidArgument('--load is missing: name the path that the job reads');
+  const { submit } = await parseOwnLoad(
+    new CommandInput(paths, { ...Object.fromEntries(input.entries()), segmented: true }),
+  );
+  const cacheBytes = input.bytes('cacheSize');
+  if (cacheBytes !== undefined && cacheBytes < CACHE_MIN_BYTES) {
+    throw invalidArgument(
+      `--cache-size must be at least 64MiB, not '${input.text('cacheSize') ?? ''}'`,
+    );
+  }
+  const cacheDir = input.text('cacheDir');
+  return {
+    place: placeOf(input, env),
+    stores: [...new Set(loads.map(({ store }) => store))],
+    load: submit,
+    folders: foldersOf(paths, input.list('mount')),
+    cacheDir: cacheDir === undefined ? undefined : folderOf('--cache-dir', cacheDir),
+    cacheBytes,
+    sharedDir: folderOf('--shared-dir', input.text('sharedDir') ?? homedir()),
+    startMaxMs: parseTimeoutMs('--start-timeout', input.text('startTimeout') ?? '5m'),
+    isQuiet: input.flag('quiet'),
+  };
+}
+
+function foldersOf(paths: readonly string[], typed: readonly string[]): Plan['folders'] {
+  if (typed.length > 0 && typed.length !== paths.length) {
+    const counts = `${paths.length} --load and ${typed.length} --mount`;
+    throw invalidArgument(`there are ${counts}: give one --mount for each --load, or none`);
+  }
+  return typed.map((folder, index) => ({
+    path: paths[index] ?? '',
+    mountpoint: folderOf('--mount', folder),
+  }));
+}
+
+function folderOf(flag: string, typed: string): string {
+  if (typed === '') throw invalidArgument(`${flag} is empty: name a folder`);
+  return resolve(typed);
+}
+
+export function isInside(folder: string, path: string): boolean {
+  return `${path}/`.startsWith(`${folder}/`);
+}

@@ -1,0 +1,217 @@
+/** The peer and the folders of a job on this host, which are processes of this program, and its load. */
+import { mkdir, rm, writeFile } from 'node:fs/promises';
+import { isIP } from 'node:net';
+import { join } from 'node:path';
+import { hashOf } from '../../access/access-list.ts';
+import {
+  fromWireError,
+  RingloadError,
+  toRingloadError,
+  type WireError,
+} from '../../base/errors.ts';
+import { MIB } from '../../base/units.ts';
+import { writeIdentity } from '../../member/io/identity.ts';
+import { RingloadClient } from '../client/client.ts';
+import { commonCause, failureLine } from '../commands/load-run.ts';
+import { printable } from '../format.ts';
+import { Processes, type Started, textOf } from '../processes.ts';
+import { ProgressReporter } from '../progress/reporter.ts';
+import type { Terminal } from '../terminal.ts';
+import { waitForJob } from '../wait.ts';
+import { type Cache, openCache } from './cache.ts';
+import { type Secrets, statusOf } from './meeting.ts';
+import type { Plan } from './plan.ts';
+import { poll } from './poll.ts';
+import { TETHER } from './signals.ts';
+
+/** The settings that tune a peer. All others could open it, or are meant for a standing cluster. */
+const TUNING = /^RINGLOAD_(?:(?:CACHE|LANES|UFS|LOAD|RAFT|LIVENESS|FUSE)_|PRESET$)/;
+const REGION_MAX_BYTES = 256 * MIB;
+const REGION_MIN_COUNT = 8;
+const CALL_MAX_MS = 30_000;
+
+export interface ServiceOptions {
+  readonly plan: Plan;
+  readonly workspace: string;
+  readonly secrets: Secrets;
+  /** Ends every wait of the start. */
+  readonly signal: AbortSignal;
+  /** Throws if the start has failed on another host. */
+  readonly check: () => Promise<void> | undefined;
+  readonly terminal: Terminal;
+}
+
+export class Services {
+  readonly #options: ServiceOptions;
+  readonly #processes: Processes;
+  readonly #mounts = new Map<string, Started>();
+  #address = '';
+  #isEnding = false;
+
+  constructor(options: ServiceOptions) {
+    this.#options = options;
+    const env = Object.entries(process.env).filter(
+      ([name]) => !name.startsWith('RINGLOAD_') || TUNING.test(name),
+    );
+    this.#processes = new Processes(options.workspace, Object.fromEntries(env), options.signal);
+  }
+
+  /** The variables with which a client reaches the peer. */
+  get access(): Record<string, string> {
+    return { RINGLOAD_PEER: this.#address, RINGLOAD_TOKEN: this.#options.secrets.token };
+  }
+
+  /** @param founder undefined: the peer founds the cluster. @returns its address */
+  async startPeer(founder: string | undefined): Promise<string> {
+    const { plan, workspace } = this.#options;
+    for (let number = 1; ; number++) {
+      const folder = join(plan.cacheDir ?? workspace, `cache-${number}`);
+      const peer = await this.#serve(await openCache(folder, plan.cacheBytes), founder);
+      const addressOf = () => /"rest":"http:\/\/([^"]+)"/.exec(textOf(peer.stderr))?.[1];
+      await this.#until('the peer', () => peer.exit !== undefined || addressOf());
+      if (peer.exit !== undefined && errorOf(peer, 'the peer').code === 'data_dir_locked') continue;
+      this.#address = addressOf() ?? '';
+      await this.#until(`the peer to be ready at ${this.#address}`, async () => {
+        if (peer.exit !== undefined) throw errorOf(peer, 'the peer');
+        return (await statusOf(this.#address, '/readyz')) === 200;
+      });
+      this.#watch(peer, 'the peer');
+      return this.#address;
+    }
+  }
+
+  async mount(path: string, mountpoint: string): Promise<void> {
+    const { workspace } = this.#options;
+    const name = `the folder ${mountpoint}`;
+    const words = ['fuse', 'mount', path, mountpoint, '--foreground', '--state-dir', workspace];
+    const keeper = this.#processes.start([...words, '--json'], {
+      tether: TETHER,
+      settings: this.access,
+    });
+    await this.#until(name, () => keeper.stdout.length > 0 || keeper.exit !== undefined);
+    if (keeper.exit !== undefined) throw errorOf(keeper, name);
+    this.#mounts.set(mountpoint, keeper);
+    this.#watch(keeper, name);
+  }
+
+  /** Waits until the ring has all hosts, so that no data has to move later. */
+  async load(): Promise<void> {
+    const { plan, secrets, signal, check, terminal } = this.#options;
+    const peers = [`http://${this.#address}`];
+    await using client = new RingloadClient({
+      token: secrets.token,
+      peers,
+      signal,
+      timeoutMs: CALL_MAX_MS,
+    });
+    await this.#until('all peers to be on the ring', async () => {
+      const { members } = await client.cluster();
+      return members.filter(({ share }) => share > 0).length >= plan.place.hostCount;
+    });
+    const { jobId } = await client.submit(plan.load);
+    const failed = new AbortController();
+    const waiting = AbortSignal.any([signal, failed.signal]);
+    poll(() => check(), waiting).catch((thrown: unknown) => failed.abort(thrown));
+    const reporter = new ProgressReporter(terminal);
+    try {
+      const status = await waitForJob(client, jobId, {
+        reporter,
+        outageMaxMs: plan.startMaxMs,
+        signal: waiting,
+      });
+      if (status.state === 'SUCCEEDED') return;
+      const message = `the load has failed: ${failureLine(status)}`;
+      throw new RingloadError(commonCause(status) ?? 'partially_failed', message);
+    } catch (thrown) {
+      throw failed.signal.aborted ? failed.signal.reason : thrown;
+    } finally {
+      failed.abort();
+      reporter.clear();
+    }
+  }
+
+  /** The folders go first, so that no read waits for a peer that has gone. */
+  async end(): Promise<void> {
+    this.#isEnding = true;
+    for (const [mountpoint, keeper] of this.#mounts) {
+      if (keeper.child.signalCode === null) await this.#processes.end(keeper);
+      if (keeper.exit === 0) continue;
+      // The daemon of a keeper that was killed goes on until the folder is unmounted.
+      const { mountpointOf, statusOfMounts, unmount } = await import('../../fuse/control.ts');
+      for (const there of await statusOfMounts(mountpointOf(mountpoint))) {
+        unmount(there.mountpoint, { isLazy: true, isForced: false });
+      }
+    }
+    await this.#processes.endAll();
+  }
+
+  async #serve(cache: Cache, founder: string | undefined): Promise<Started> {
+    const { plan, workspace, secrets } = this.#options;
+    const { host } = plan.place;
+    const [dataDir, config] = [join(workspace, 'peer'), join(workspace, 'peer.yaml')];
+    const [secretFile, accessFile] = [join(workspace, 'secret'), join(workspace, 'access.yaml')];
+    const principal = { name: 'job', role: 'load', tokens: [`sha256:${hashOf(secrets.token)}`] };
+    const regionBytes = Math.floor(cache.capacityBytes / REGION_MIN_COUNT / MIB) * MIB;
+    // With a file of its own, the peer reads none of a standing cluster on this host.
+    const settings = {
+      peer: {
+        dataDir,
+        // A name may mean loopback on its own host.
+        host: isIP(host) === 0 ? '0.0.0.0' : host,
+        advertiseHost: host,
+        restPort: 0,
+        join: founder === undefined ? [] : [founder],
+        stopTimeoutMs: 0,
+      },
+      cluster: { secretFile },
+      access: { file: accessFile, metrics: 'token' },
+      s3: { enabled: false },
+      cache: { regionSizeBytes: Math.min(REGION_MAX_BYTES, regionBytes) },
+    };
+    await writeFile(config, JSON.stringify(settings), { mode: 0o600 });
+    await writeFile(secretFile, secrets.secret, { mode: 0o600 });
+    await writeFile(accessFile, JSON.stringify([principal]), { mode: 0o600 });
+    await rm(dataDir, { recursive: true, force: true });
+    await mkdir(dataDir, { mode: 0o700 });
+    await writeIdentity(dataDir, { peerId: cache.peerId, generation: 1 });
+    const words = [
+      ...['serve', '--json', '--config', config],
+      ...['--cache-dir', `${cache.path}=${cache.capacityBytes}`],
+      ...plan.stores.flatMap((store) => ['--mount', store]),
+    ];
+    return this.#processes.start(words, { tether: TETHER });
+  }
+
+  #until<Result>(what: string, probe: () => Promise<Result> | Result): Promise<unknown> {
+    const { plan, signal, check } = this.#options;
+    const checked = async (): Promise<Result> => {
+      await check();
+      return probe();
+    };
+    return poll(checked, signal, { maxMs: plan.startMaxMs, what: () => what });
+  }
+
+  #watch(started: Started, name: string): void {
+    started.child.once('close', () => {
+      if (!this.#isEnding) warn(this.#options.terminal, errorOf(started, name));
+    });
+  }
+}
+
+export function warn(terminal: Terminal, thrown: unknown): void {
+  const lines = toRingloadError(thrown).message.split('\n').map(printable);
+  terminal.error(`ringload: ${lines.join('\n')}`);
+}
+
+/** A command with `--json` ends with a line that has its error. */
+function errorOf({ exit, stderr }: Started, name: string): RingloadError {
+  const lines = textOf(stderr).trimEnd().split('\n');
+  const last = lines.at(-1) ?? '';
+  if (last.startsWith('{"error":'))
+    return fromWireError((JSON.parse(last) as { error: WireError }).error);
+  const troubles = lines.filter((line) => !line.startsWith('{"level":"info"')).slice(-10);
+  return new RingloadError(
+    'internal',
+    [`${name} has ended with ${exit}`, ...troubles].join('\n').trim(),
+  );
+}

@@ -1,0 +1,163 @@
+/**
+ * The process that owns what a job has on one host. It starts peer, folders and load, tells the tasks when
+ * all hosts are ready, and removes everything when the last task has ended, in whatever way.
+ */
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdir } from 'node:fs/promises';
+import { Socket } from 'node:net';
+import { invalidArgument, toRingloadError, toWireError } from '../../base/errors.ts';
+import { systemWords } from '../format.ts';
+import { Terminal } from '../terminal.ts';
+import { Meeting, type Secrets } from './meeting.ts';
+import { isInside, type Plan } from './plan.ts';
+import { poll } from './poll.ts';
+import { Services, warn } from './services.ts';
+import { Tasks } from './tasks.ts';
+import {
+  noteTraces,
+  openWorkspace,
+  removeAbandoned,
+  removeWorkspace,
+  type Traces,
+  workspaceOf,
+} from './workspace.ts';
+
+const FIRST_TASK_FD = 3;
+const SECRET_BYTES = 32;
+/** Hosts of one job end at about the same time. A longer wait is told. */
+const SILENT_WAIT_MS = 5000;
+
+export async function runSteward(): Promise<never> {
+  const { stderr, env } = process;
+  const terminal = new Terminal({ stdout: stderr, stderr, env });
+  const tasks = new Tasks(new Socket({ fd: FIRST_TASK_FD }));
+  const plan = await tasks.plan;
+  if (plan) {
+    terminal.quiet = plan.isQuiet;
+    await new Steward(plan, tasks, terminal)
+      .run()
+      .catch((thrown: unknown) => warn(terminal, thrown));
+  }
+  // That ends the line of the last task.
+  process.exit(0);
+}
+
+class Steward {
+  readonly #plan: Plan;
+  readonly #tasks: Tasks;
+  readonly #terminal: Terminal;
+  readonly #traces: Traces = { mounts: [] };
+  #workspace: string | undefined;
+  #meeting: Meeting | undefined;
+  #services: Services | undefined;
+
+  constructor(plan: Plan, tasks: Tasks, terminal: Terminal) {
+    this.#plan = plan;
+    this.#tasks = tasks;
+    this.#terminal = terminal;
+  }
+
+  async run(): Promise<void> {
+    const { ended } = this.#tasks;
+    let failure: string | undefined;
+    try {
+      this.#tasks.tell({ env: await this.#start(ended) });
+    } catch (thrown) {
+      failure = ended.aborted ? 'it was stopped' : toRingloadError(thrown).message;
+      this.#tasks.tell({ error: toWireError(thrown) });
+    }
+    if (!ended.aborted) await once(ended, 'abort');
+    try {
+      await this.#meeting?.leave(failure ?? 'its command has ended');
+      if (failure === undefined) await this.#stayForOthers();
+    } finally {
+      await this.#services?.end();
+      if (this.#workspace !== undefined) await removeWorkspace(this.#workspace, this.#traces);
+    }
+  }
+
+  /** @returns the variables for the command */
+  async #start(signal: AbortSignal): Promise<Record<string, string>> {
+    const [plan, tasks] = [this.#plan, this.#tasks];
+    const { hostCount, hostIndex, taskCount } = plan.place;
+    const workspace = workspaceOf(plan.place);
+    await removeAbandoned();
+    await openWorkspace(workspace, (socket) => tasks.add(socket));
+    this.#workspace = workspace;
+    await poll(() => tasks.arrivedCount >= taskCount, signal, {
+      maxMs: plan.startMaxMs,
+      what: () => `all ${taskCount} tasks on this host; if not all run ringload, use --alone`,
+    });
+
+    const meeting = hostCount === 1 ? undefined : await this.#meet(workspace, signal);
+    const secrets = meeting?.secrets ?? newSecrets();
+    const check = () => meeting?.check();
+    const services = new Services({
+      plan,
+      workspace,
+      secrets,
+      signal,
+      check,
+      terminal: this.#terminal,
+    });
+    this.#services = services;
+    const address = await services.startPeer(meeting?.founder);
+    await meeting?.arrive(address, signal);
+    // Before the load: a host that cannot mount shall say so at once.
+    for (const { path, mountpoint } of plan.folders) {
+      await this.#makeFolder(workspace, mountpoint);
+      await services.mount(path, mountpoint);
+    }
+    if (hostIndex === 0) await services.load();
+    await meeting?.startTogether(signal);
+    return services.access;
+  }
+
+  async #meet(workspace: string, signal: AbortSignal): Promise<Meeting> {
+    const plan = this.#plan;
+    const isFirst = plan.place.hostIndex === 0;
+    this.#meeting = await (isFirst ? Meeting.open(plan, newSecrets()) : Meeting.find(plan, signal));
+    this.#traces.seat = this.#meeting.seat;
+    noteTraces(workspace, this.#traces);
+    return this.#meeting;
+  }
+
+  async #makeFolder(workspace: string, mountpoint: string): Promise<void> {
+    const covered = [workspace, this.#plan.cacheDir, this.#meeting?.seat.folder].find(
+      (own) => own !== undefined && isInside(mountpoint, own),
+    );
+    if (covered !== undefined) {
+      throw invalidArgument(`--mount ${mountpoint} would hide ${covered}, which the job needs`);
+    }
+    const made = await mkdir(mountpoint, { recursive: true }).catch((cause: unknown) => {
+      // `fuse mount` replaces a dead mount, and names what else is there.
+      if (['EEXIST', 'ENOTCONN'].includes((cause as NodeJS.ErrnoException).code ?? ''))
+        return undefined;
+      throw invalidArgument(`--mount: create ${mountpoint}: ${systemWords(cause)}`, { cause });
+    });
+    this.#traces.mounts.push({ mountpoint, made });
+    noteTraces(workspace, this.#traces);
+  }
+
+  async #stayForOthers(): Promise<void> {
+    const { hurry } = this.#tasks;
+    const timer = setTimeout(() => {
+      this.#terminal.message(
+        'ringload: the command has ended; the cache stays for the other hosts',
+      );
+    }, SILENT_WAIT_MS);
+    try {
+      await this.#meeting?.outlast(hurry);
+    } catch (thrown) {
+      if (!hurry.aborted) throw thrown;
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+}
+
+function newSecrets(): Secrets {
+  const draw = (): string => randomBytes(SECRET_BYTES).toString('base64url');
+  return { secret: draw(), token: `rl_${draw()}` };
+}

@@ -1,0 +1,116 @@
+/**
+ * `run`: the process that the user or `srun` starts. It only runs the command, and passes signals on.
+ *
+ * Peer, load and folders belong to the *steward* (`steward.ts`), one process for all tasks of the job on
+ * this host. The first task starts it, and the last one waits until it has cleaned up. It is a process of
+ * its own so that it can also do that for a task that was killed.
+ */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import type { Socket } from 'node:net';
+import { fromWireError, RingloadError } from '../../base/errors.ts';
+import type { CliContext } from '../context.ts';
+import { printable, systemWords } from '../format.ts';
+import type { CommandInput } from '../input.ts';
+import { wordsOfNode } from '../processes.ts';
+import { type Command, endProcess, exitCodeOf, mayExist, startCommand } from './command.ts';
+import { type FromSteward, Line, type TaskLine } from './line.ts';
+import { type Plan, planOf } from './plan.ts';
+import { poll } from './poll.ts';
+import { ENDING_SIGNALS, JOB_SIGNALS, TETHER } from './signals.ts';
+import { reachSteward, removeAbandoned, workspaceOf } from './workspace.ts';
+
+/** As in a shell. */
+const EXIT_NOT_FOUND = 127;
+const EXIT_NOT_STARTED = 126;
+
+export async function runTask(context: CliContext, input: CommandInput): Promise<number> {
+  if (process.platform !== 'linux') throw new RingloadError('config_invalid', 'run needs Linux');
+  const task = new Task(context);
+  // They stay until the process ends: SIGUSR1 must never open the debugger of Node.
+  for (const signal of JOB_SIGNALS) process.on(signal, () => task.onSignal(signal));
+  const plan = await planOf(input, context.env);
+  if (mayExist(input.argument(0), context.env, plan)) return task.run(plan, input.args);
+  context.terminal.error(`ringload: ${printable(input.argument(0))}: command not found`);
+  return EXIT_NOT_FOUND;
+}
+
+class Task {
+  readonly #context: CliContext;
+  /** Aborted, with the signal as its reason, when the task shall end and has no command. */
+  readonly #stop = new AbortController();
+  #command: Command | undefined;
+  #wasTerminated = false;
+
+  constructor(context: CliContext) {
+    this.#context = context;
+  }
+
+  onSignal(signal: NodeJS.Signals): void {
+    // A scheduler follows it with SIGKILL, so there is no time to stay for other hosts.
+    if (signal === 'SIGTERM') this.#wasTerminated = true;
+    if (this.#command) this.#command.pass(signal);
+    else if (ENDING_SIGNALS.some((ending) => ending === signal)) this.#stop.abort(signal);
+  }
+
+  async run(plan: Plan, words: readonly string[]): Promise<number> {
+    const stop = this.#stop.signal;
+    const stopCode = (): number => exitCodeOf(stop.reason as NodeJS.Signals);
+    const line = await lineOf(plan, stop).catch((thrown: unknown) => {
+      if (!stop.aborted) throw thrown;
+    });
+    if (!line) return stopCode();
+    line.send({ plan });
+    const stopped = stop.aborted ? Promise.resolve() : once(stop, 'abort');
+    void stopped.then(() => line.send({ end: 'now' }));
+    let exitCode: number | undefined;
+    try {
+      const { env, error } = await new Promise<FromSteward>((done) => {
+        line.onMessage = done;
+        void Promise.race([line.closed, stopped]).then(() => done({}));
+      });
+      if (stop.aborted) return stopCode();
+      if (error) throw fromWireError(error);
+      if (!env) throw new RingloadError('internal', 'the steward of the job has ended early');
+      return (exitCode = await this.#runCommand(line, words, env));
+    } finally {
+      line.send({ end: exitCode === 0 && !this.#wasTerminated ? 'together' : 'now' });
+      await line.closed;
+      // The steward itself may have been killed.
+      await removeAbandoned();
+    }
+  }
+
+  async #runCommand(line: TaskLine, words: readonly string[], own: object): Promise<number> {
+    const { env, terminal } = this.#context;
+    try {
+      this.#command = startCommand(words, { ...env, ...own });
+      const { process: command, exitCode } = this.#command;
+      if (command) line.send({ command });
+      await exitCode;
+      if (command && command.target < 0) await endProcess(command);
+      return await exitCode;
+    } catch (thrown) {
+      terminal.error(printable(`ringload: start ${words[0] ?? ''}: ${systemWords(thrown)}`));
+      const isMissing = (thrown as NodeJS.ErrnoException).code === 'ENOENT';
+      return isMissing ? EXIT_NOT_FOUND : EXIT_NOT_STARTED;
+    } finally {
+      this.#command = undefined;
+    }
+  }
+}
+
+async function lineOf({ place, startMaxMs }: Plan, signal: AbortSignal): Promise<TaskLine> {
+  if (place.taskIndex > 0) {
+    const what = (): string =>
+      'the first task on this host; if it does not run ringload, use --alone';
+    const limit = { maxMs: startMaxMs, what };
+    return new Line(await poll(() => reachSteward(workspaceOf(place)), signal, limit));
+  }
+  const steward = spawn(process.execPath, wordsOfNode(['run-steward'], TETHER), {
+    detached: true,
+    stdio: ['ignore', 'ignore', 'inherit', 'pipe'],
+  });
+  steward.unref();
+  return new Line(steward.stdio[3] as Socket);
+}

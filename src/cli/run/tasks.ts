@@ -1,0 +1,78 @@
+/** The tasks of a job on this host, as their steward sees them. */
+import type { Socket } from 'node:net';
+import { type CommandProcess, endProcess } from './command.ts';
+import { type FromSteward, Line, type StewardLine } from './line.ts';
+import type { Plan } from './plan.ts';
+
+export class Tasks {
+  /** That of the first task; undefined if it was killed before it had told it. */
+  readonly plan: Promise<Plan | undefined>;
+  readonly #arrived = new Set<number>();
+  readonly #working = new Set<StewardLine>();
+  readonly #ended = new AbortController();
+  readonly #hurry = new AbortController();
+  #onPlan: (plan?: Plan) => void = () => undefined;
+
+  /** @param first to the task that has started the steward */
+  constructor(first: Socket) {
+    this.plan = new Promise((done) => (this.#onPlan = done));
+    void this.add(first).closed.then(() => this.#onPlan());
+  }
+
+  /** Aborted when no task works any more. */
+  get ended(): AbortSignal {
+    return this.#ended.signal;
+  }
+
+  /** Aborted when the last task does not want to stay for the other hosts. */
+  get hurry(): AbortSignal {
+    return this.#hurry.signal;
+  }
+
+  get arrivedCount(): number {
+    return this.#arrived.size;
+  }
+
+  tell(message: FromSteward): void {
+    for (const line of this.#working) line.send(message);
+  }
+
+  /** A socket that says nothing is no task: other jobs look whether this one lives. */
+  add(socket: Socket): StewardLine {
+    const line: StewardLine = new Line(socket);
+    let command: CommandProcess | undefined;
+    let isLast = false;
+    const end = (isHurried: boolean): void => {
+      if (this.#working.delete(line)) {
+        isLast = this.#working.size === 0;
+        // The last one stays: when it exits, Slurm kills what is left of the step on this host.
+        if (!isLast) line.close();
+      }
+      if (isLast && isHurried) this.#hurry.abort();
+      if (isLast) this.#ended.abort();
+    };
+    line.onMessage = (message) => {
+      if (message.plan) this.#arrive(line, message.plan);
+      command = message.command;
+      if (message.end) end(message.end === 'now');
+    };
+    void line.closed.then(async () => {
+      if (command) await endProcess(command);
+      end(true);
+    });
+    return line;
+  }
+
+  #arrive(line: StewardLine, plan: Plan): void {
+    const { taskIndex } = plan.place;
+    if (this.#arrived.has(taskIndex)) {
+      const message = 'this task has run ringload in this step before: name each run with --job';
+      line.send({ error: { code: 'conflict', message } });
+      line.close();
+      return;
+    }
+    this.#arrived.add(taskIndex);
+    this.#working.add(line);
+    this.#onPlan(plan);
+  }
+}

@@ -1,0 +1,59 @@
+/** The command that gives one job a cache and a folder. */
+import type { CommandSpec } from '../command.ts';
+import { OWN_LOAD_OPTIONS } from '../commands/load-request.ts';
+
+/** The options of `load` that `run` has too. */
+const LOAD_FLAGS = ['replicas', 'include', 'exclude', 'fit'];
+
+export const run: CommandSpec = {
+  name: 'run',
+  summary: 'run a command with a cache and a folder of its own, without a standing cluster',
+  examples: [
+    { line: 'run --load s3://b/data --mount data -- python train.py', does: 'also under srun' },
+  ],
+  arguments: [{ name: '<command...>', description: 'the program and its arguments, after --' }],
+  options: [
+    {
+      flags: '--load <path>',
+      description: 'what is loaded first; settings of its store follow after commas (repeatable)',
+      repeatable: true,
+    },
+    {
+      flags: '--mount <folder>',
+      description: 'where the command finds it; one for each --load, or none',
+      repeatable: true,
+    },
+    {
+      flags: '--cache-dir <folder>',
+      description: 'keep the cache here for later jobs (default: in TMPDIR, and removed)',
+    },
+    {
+      flags: '--cache-size <size>',
+      description: 'of the cache on each host (default: 80% of the free space)',
+    },
+    ...OWN_LOAD_OPTIONS.filter(({ flags }) =>
+      LOAD_FLAGS.some((name) => flags.startsWith(`--${name} `)),
+    ),
+    {
+      flags: '--hosts <names>',
+      description: 'all hosts on which you start this command, joined by commas; not for srun',
+    },
+    { flags: '--job <name>', description: 'tells this job from others; --hosts needs it' },
+    {
+      flags: '--host <name>',
+      description: 'name or address by which the other hosts reach this one',
+    },
+    {
+      flags: '--shared-dir <folder>',
+      description: 'a folder that all hosts see, where they meet (default: your home)',
+    },
+    {
+      flags: '--start-timeout <duration>',
+      description: 'how long to wait for the other hosts and tasks (default 5m)',
+    },
+    { flags: '--alone', description: 'under srun: do not wait for the other tasks of the step' },
+  ],
+  local: true,
+  bytesOnly: true,
+  run: async (context, input) => (await import('../run/task.ts')).runTask(context, input),
+};
