@@ -1,0 +1,65 @@
+import test from 'ava';
+import { CommandInput } from '../../src/cli/input.ts';
+import { placeOf } from '../../src/cli/run/place.ts';
+import { planOf } from '../../src/cli/run/plan.ts';
+
+const input = (values: Record<string, unknown> = {}) => new CommandInput(['true'], values);
+
+const STEP = {
+  SLURM_JOB_ID: '7',
+  SLURM_STEP_ID: '0',
+  SLURM_STEP_NUM_NODES: '4',
+  SLURM_STEP_TASKS_PER_NODE: '3,2(x2),1',
+  SLURM_NODEID: '2',
+  SLURM_LOCALID: '1',
+  SLURMD_NODENAME: 'gpu-03',
+};
+
+test('run: a task of srun knows its host, its fellow tasks and its job', (t) => {
+  const { job, ...place } = placeOf(input(), STEP);
+  t.deepEqual(place, { hostCount: 4, hostIndex: 2, host: 'gpu-03', taskCount: 2, taskIndex: 1 });
+  const placeWith = (env: object, values = {}) => placeOf(input(values), { ...STEP, ...env });
+  t.like(placeWith({ SLURM_NODEID: '3', SLURM_LOCALID: '0' }), { job, taskCount: 1 });
+  t.like(placeWith({}, { host: 'gpu-03-ib' }), { job, host: 'gpu-03-ib' });
+  t.not(placeWith({}, { job: 'second' }).job, job);
+  for (const name of ['SLURM_JOB_ID', 'SLURM_STEP_ID', 'SLURM_RESTART_COUNT']) {
+    t.not(placeWith({ [name]: '1' }).job, job);
+  }
+  const alone = { hostCount: 1, taskCount: 1, host: '127.0.0.1' };
+  t.like(placeWith({}, { alone: true }), alone);
+  t.like(placeWith({ SLURM_STEP_ID: '4294967290' }), alone);
+  t.like(placeOf(input(), { SLURM_JOB_ID: '7', SLURM_NODEID: '0' }), alone);
+  t.throws(() => placeWith({ SLURM_STEP_TASKS_PER_NODE: '2' }), { message: /PER_NODE is '2'/ });
+  t.throws(() => placeWith({ SLURM_LOCALID: '2' }), { message: /LOCALID is '2'/ });
+});
+
+test('run: the paths become mounts and one load', async (t) => {
+  const load = ['s3://b/a,b/,endpoint=http://127.0.0.1:1', 'hf://org/name@v1'];
+  t.like(await planOf(input({ load, mount: ['/a', '/b/'], replicas: '2' }), {}), {
+    stores: ['s3://b/a,b,endpoint=http://127.0.0.1:1', 'hf://org/name'],
+    load: { replicas: 2 },
+    folders: [
+      { path: 's3://b/a,b', mountpoint: '/a' },
+      { path: 'hf://org/name@v1', mountpoint: '/b' },
+    ],
+  });
+});
+
+test('run: a wrong option is refused with its value and the rule', async (t) => {
+  const cases: [Record<string, unknown>, RegExp][] = [
+    [{ load: [] }, /--load is missing/],
+    [{ load: ['s3://b,secret=x'] }, /a mount holds no secret/],
+    [{ mount: ['a', 'b'] }, /1 --load and 2 --mount/],
+    [{ mount: [''] }, /--mount is empty/],
+    [{ replicas: '0' }, /--replicas .* not '0'/],
+    [{ cacheSize: '1MiB' }, /at least 64MiB, not '1MiB'/],
+    [{ hosts: 'a,b' }, /needs --job/],
+    [{ hosts: 'a,a', job: 'j' }, /names a twice/],
+    [{ hosts: 'a:1,b', job: 'j' }, /'a:1' must be a host name/],
+    [{ hosts: 'a.invalid,b.invalid', job: 'j' }, /name it with --host/],
+    [{ hosts: 'a,b', job: 'j', host: 'c' }, /--host c is not in --hosts a,b/],
+  ];
+  for (const [values, message] of cases) {
+    await t.throwsAsync(planOf(input({ load: ['s3://b'], ...values }), {}), { message });
+  }
+});

@@ -1,0 +1,205 @@
+/** `ringload run`, with real peers and mounts. The hosts of a job are addresses of loopback. */
+import { randomBytes } from 'node:crypto';
+import { readdirSync, readFileSync } from 'node:fs';
+import { mkdir, readdir, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { listMounts, unmountDevice } from '../../src/fuse/system.ts';
+import { Child, cleanEnvironment } from '../support/child.ts';
+import { DEFAULT_PROGRAM, STEADY } from '../support/cluster.ts';
+import { requires } from '../support/requires.ts';
+import { startS3 } from '../support/stores/s3.ts';
+import { tempFolder } from '../support/temp-folder.ts';
+import { waitFor } from '../support/wait-for.ts';
+import { NO_FUSE } from './folder.ts';
+
+const test = requires(NO_FUSE);
+const SAME = 'diff -r "$M" copy && echo same';
+/** Scripts tell that they run, and wait for a file. */
+const STARTED = 'echo "started $RINGLOAD_PEER $RINGLOAD_TOKEN"';
+const after = (file: string): string => `until [ -e ${file} ]; do sleep 0.1; done`;
+
+/** A store, and a folder that is the working directory of jobs and has their TMPDIR and their home. */
+async function openSite() {
+  const store = await startS3('data/');
+  const temp = await tempFolder('run');
+  const at = (name: string): string => join(temp.path, name);
+  // Too long for the path of a socket.
+  const tmp = at('t'.repeat(100));
+  for (const folder of [tmp, at('home'), at('copy')]) await mkdir(folder);
+  for (let count = 0; count < 12; count++) {
+    const bytes = randomBytes(20_000 * count + 1);
+    await store.put(`file ${count}`, bytes);
+    await writeFile(at(`copy/file ${count}`), bytes);
+  }
+  const procText = (pid: number, name: string): string => {
+    try {
+      return readFileSync(`/proc/${pid}/${name}`, 'utf8');
+    } catch {
+      return '';
+    }
+  };
+  /** All that descend from the jobs of this site. */
+  const processes = () =>
+    readdirSync('/proc')
+      .map(Number)
+      .filter((pid) => procText(pid, 'environ').includes(`TMPDIR=${tmp}\0`))
+      .map((pid) => ({ pid, words: procText(pid, 'cmdline').replaceAll('\0', ' ') }));
+  const signal = (name: NodeJS.Signals, chosen = processes()): void => {
+    for (const { pid } of chosen) {
+      try {
+        process.kill(pid, name);
+      } catch {
+        // It has ended.
+      }
+    }
+  };
+  const mounts = () => listMounts().filter(({ mountpoint }) => mountpoint.startsWith(temp.path));
+  return {
+    store,
+    processes,
+    signal,
+    touch: (name: string) => writeFile(at(name), ''),
+    start: (folder: string, flags: string[], script: string, env = {}): Promise<Child> =>
+      Child.start({
+        command: 'setsid',
+        args: [
+          ...[process.execPath, DEFAULT_PROGRAM, 'run', '--mount', `mnt-${folder}/data`],
+          ...['--load', store.mount.replace('s3://bucket', store.root), '--cache-size', '128MiB'],
+          ...[...flags, '--', 'sh', '-c', script],
+        ],
+        cwd: temp.path,
+        env: cleanEnvironment({
+          ...STEADY,
+          ...{ TMPDIR: tmp, HOME: at('home'), M: `mnt-${folder}/data`, SLURM_STEP_ID: undefined },
+          ...env,
+        }),
+      }),
+    leftovers: async (): Promise<string[]> => [
+      ...processes().map(({ words }) => words),
+      ...mounts().map(({ mountpoint }) => mountpoint),
+      ...(await readdir(tmp)),
+      ...(await readdir(at('home'))),
+      ...(await readdir(temp.path)).filter((name) => name.startsWith('mnt-')),
+    ],
+    async untilClean(): Promise<void> {
+      let left: string[] = [];
+      const isClean = async () => (left = await this.leftovers()).length === 0;
+      await waitFor(isClean, { what: 'nothing to be left', context: () => left.join('\n') });
+    },
+    async [Symbol.asyncDispose](): Promise<void> {
+      signal('SIGKILL');
+      for (const { mountpoint } of mounts()) unmountDevice(mountpoint, true);
+      await store[Symbol.asyncDispose]();
+      await temp[Symbol.asyncDispose]();
+    },
+  };
+}
+
+function said(job: Child, pattern: RegExp): Promise<RegExpExecArray> {
+  return waitFor(() => pattern.exec(job.logs()) ?? false, {
+    what: String(pattern),
+    deadlineMs: 120_000,
+    context: () => job.logs(),
+  });
+}
+
+test('run: two jobs share a host, not their data; signals are for the command', async (t) => {
+  await using site = await openSite();
+  const flags = ['--cache-dir', 'kept'];
+  const traps = `trap 'echo usr1' USR1; trap '${after('go')}; ${SAME}; exit 7' TERM`;
+  // Settings of a standing cluster do not open the job's peer.
+  const env = { RINGLOAD_ACCESS_METRICS: 'open', RINGLOAD_CLUSTER_SECRET_OPTIONAL: 'true' };
+  const [first, second] = await Promise.all([
+    site.start('1', flags, `${traps}; sleep 600 & ${STARTED}; ${after('never')}`, env),
+    site.start('2', flags, `sleep 600 & ${SAME}; ${STARTED}; wait`),
+  ]);
+  const [, peer, token = ''] = await said(first, /^started (\S+) (\S+)$/m);
+  const [, , otherToken] = await said(second, /^same\nstarted (\S+) (\S+)$/m);
+  const get = (target: string, bearer?: string) =>
+    fetch(`http://${peer}${target}`, {
+      headers: bearer === undefined ? {} : { authorization: `Bearer ${bearer}` },
+    });
+  for (const target of ['/metrics', `/v1/files/content?path=${site.store.root}/file%201`]) {
+    const statuses = [undefined, otherToken, token].map(
+      async (each) => (await get(target, each)).status,
+    );
+    t.deepEqual(await Promise.all(statuses), [401, 401, 200]);
+  }
+  const { members } = (await (await get('/v1/cluster', token)).json()) as {
+    members: { dataEndpoint: string; s3Endpoint?: string }[];
+  };
+  t.is(members[0]!.s3Endpoint, undefined);
+  t.is((await fetch(`${members[0]!.dataEndpoint}/v1/segments/00`)).status, 401);
+  t.false(site.processes().some(({ words }) => words.includes(token)));
+
+  second.kill('SIGKILL');
+  const isOfSecond = (text: string): boolean => text.includes('mnt-2');
+  await waitFor(async () => !(await site.leftovers()).some(isOfSecond), { what: 'its end' });
+
+  // As a scheduler that signals every process of a job.
+  await site.store.stop();
+  const own = site.processes().filter(({ words }) => words.startsWith(process.execPath));
+  site.signal('SIGUSR1', own);
+  await said(first, /^usr1$/m);
+  site.signal('SIGTERM', own);
+  await site.touch('go');
+  t.is((await first.exited).code, 7, first.logs());
+  t.regex(first.logs(), /^same$/m);
+  t.notRegex(first.logs(), /Debugger|ringload:/);
+  await site.untilClean();
+
+  // The kept cache spares the store. Then all processes are killed, and the next job cleans up.
+  await site.store.start();
+  const { sentBytes } = site.store;
+  await said(await site.start('3', flags, `${SAME}; exec sleep 600`), /^same$/m);
+  t.is(site.store.sentBytes, sentBytes);
+  site.signal('SIGSTOP');
+  site.signal('SIGKILL');
+  await waitFor(() => site.processes().length === 0, { what: 'all to be dead' });
+  t.true((await site.leftovers()).length >= 3);
+  site.store.damage?.('file 3');
+  const failed = await site.start('4', [], STARTED, { RINGLOAD_LOAD_TASK_RETRY_MAX_COUNT: '0' });
+  t.not((await failed.exited).code, 0);
+  t.regex(failed.logs(), /ringload: the load has failed: .*file 3/);
+  t.notRegex(failed.logs(), /started/);
+  await site.untilClean();
+});
+
+test('run: the tasks of a step have one cluster, which stays for the last of them', async (t) => {
+  await using site = await openSite();
+  const task = (node: number, local: number, script: string): Promise<Child> =>
+    site.start(String(node), [], script, {
+      ...{ SLURM_JOB_ID: '1', SLURM_STEP_ID: '0', SLURM_STEP_NUM_NODES: '2' },
+      ...{ SLURM_STEP_TASKS_PER_NODE: '2,1', SLURMD_NODENAME: `127.0.0.${node + 1}` },
+      ...{ SLURM_NODEID: String(node), SLURM_LOCALID: String(local) },
+    });
+  const [late, sibling, first] = await Promise.all([
+    task(1, 0, `${STARTED}; ${after('read')}; ${SAME}`),
+    task(0, 1, `${after('go')}; ${SAME}`),
+    task(0, 0, 'exit 5'),
+  ]);
+  t.is((await first.exited).code, 5, first.logs());
+  t.regex(first.logs(), /SUCCEEDED.* 2 peers/);
+  await site.store.stop();
+  await site.touch('go');
+  await said(sibling, /^same$/m);
+  await said(first, /the cache stays for the other hosts/);
+  await site.touch('read');
+  for (const job of [late, sibling]) t.is((await job.exited).code, 0, job.logs());
+  t.regex(late.logs(), /^same$/m);
+  await site.untilClean();
+});
+
+test('run: a host of a list that cannot start ends the job on all hosts', async (t) => {
+  await using site = await openSite();
+  await site.touch('file');
+  const hosts = ['--hosts', '127.0.0.1,127.0.0.2', '--job', 'test', '--host'];
+  const jobs = await Promise.all([
+    site.start('1', [...hosts, '127.0.0.1'], STARTED),
+    site.start('/../file', [...hosts, '127.0.0.2'], STARTED),
+  ]);
+  t.deepEqual(await Promise.all(jobs.map(async ({ exited }) => (await exited).code)), [75, 2]);
+  t.regex(jobs[0].logs(), /127.0.0.2 has left the job: --mount: create .*not a directory/);
+  for (const job of jobs) t.notRegex(job.logs(), /started/);
+  await site.untilClean();
+});
