@@ -49,10 +49,12 @@ test('run: a wrong option is refused with its value and the rule', async (t) => 
   const cases: [Record<string, unknown>, RegExp][] = [
     [{ load: [] }, /--load is missing/],
     [{ load: ['s3://b,secret=x'] }, /a mount holds no secret/],
+    [{ load: ['ftp://x/y'] }, /--load 'ftp:\/\/x\/y': path: expected s3:/],
+    [{ load: ['s3://b,endpoint=x'] }, /--load 's3:\/\/b': endpoint: /],
     [{ mount: ['a', 'b'] }, /1 --load and 2 --mount/],
     [{ mount: [''] }, /--mount is empty/],
     [{ replicas: '0' }, /--replicas .* not '0'/],
-    [{ cacheSize: '1MiB' }, /at least 64MiB, not '1MiB'/],
+    [{ cacheSize: '1MiB' }, /at least 128MiB, not '1MiB'/],
     [{ hosts: 'a,b' }, /needs --job/],
     [{ hosts: 'a,a', job: 'j' }, /names a twice/],
     [{ hosts: 'a:1,b', job: 'j' }, /'a:1' must be a host name/],

@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { SEGMENT_PATH } from '../../src/data/segment-request.ts';
 import { listMounts, unmountDevice } from '../../src/fuse/system.ts';
 import { Child, cleanEnvironment } from '../support/child.ts';
 import { DEFAULT_PROGRAM, STEADY } from '../support/cluster.ts';
@@ -69,7 +70,7 @@ async function openSite() {
         ],
         cwd: temp.path,
         env: cleanEnvironment({
-          ...STEADY,
+          ...Object.fromEntries(Object.entries(STEADY).map(([name, ms]) => [name, String(ms)])),
           ...{ TMPDIR: tmp, HOME: at('home'), M: `mnt-${folder}/data`, SLURM_STEP_ID: undefined },
           ...env,
         }),
@@ -129,7 +130,7 @@ test('run: two jobs share a host, not their data; signals are for the command', 
     members: { dataEndpoint: string; s3Endpoint?: string }[];
   };
   t.is(members[0]!.s3Endpoint, undefined);
-  t.is((await fetch(`${members[0]!.dataEndpoint}/v1/segments/00`)).status, 401);
+  t.is((await fetch(`${members[0]!.dataEndpoint}${SEGMENT_PATH}?index=0`)).status, 401);
   t.false(site.processes().some(({ words }) => words.includes(token)));
 
   second.kill('SIGKILL');

@@ -3,8 +3,9 @@ import { homedir } from 'node:os';
 import { resolve } from 'node:path';
 import { invalidArgument } from '../../base/errors.ts';
 import { MIB } from '../../base/units.ts';
-import { splitMount } from '../../config/schema/list-items.ts';
-import { canonicalRoot } from '../../job/spec/canonical-path.ts';
+import { parseMount, splitMount } from '../../config/schema/list-items.ts';
+import { mount } from '../../config/schema/mount.ts';
+import { canonicalRoot, quoted } from '../../job/spec/canonical-path.ts';
 import { kindOf } from '../../stores/table.ts';
 import type { SubmitRequest } from '../client/client.ts';
 import { parseOwnLoad } from '../commands/load-request.ts';
@@ -25,7 +26,7 @@ export interface Plan {
   readonly isQuiet: boolean;
 }
 
-export const CACHE_MIN_BYTES = 64 * MIB;
+export const CACHE_MIN_BYTES = 128 * MIB;
 
 /** @throws invalid_argument, config_invalid */
 export async function planOf(input: CommandInput, env: NodeJS.ProcessEnv): Promise<Plan> {
@@ -34,7 +35,11 @@ export async function planOf(input: CommandInput, env: NodeJS.ProcessEnv): Promi
     const path = canonicalRoot(typed);
     // A mount of the hub names no revision.
     const root = kindOf(path)?.revisionOf?.(path)?.plain ?? path;
-    return { path, store: [root, ...settings].join(',') };
+    const store = [root, ...settings].join(',');
+    const [fault] = mount.safeParse(parseMount(store)).error?.issues ?? [];
+    if (fault)
+      throw invalidArgument(`--load ${quoted(path)}: ${fault.path.join('.')}: ${fault.message}`);
+    return { path, store };
   });
   const paths = loads.map(({ path }) => path);
   if (paths.length === 0)
@@ -45,7 +50,7 @@ export async function planOf(input: CommandInput, env: NodeJS.ProcessEnv): Promi
   const cacheBytes = input.bytes('cacheSize');
   if (cacheBytes !== undefined && cacheBytes < CACHE_MIN_BYTES) {
     throw invalidArgument(
-      `--cache-size must be at least 64MiB, not '${input.text('cacheSize') ?? ''}'`,
+      `--cache-size must be at least 128MiB, not '${input.text('cacheSize') ?? ''}'`,
     );
   }
   const cacheDir = input.text('cacheDir');

@@ -1,4 +1,5 @@
 /** The peer and the folders of a job on this host, which are processes of this program, and its load. */
+import { once } from 'node:events';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
@@ -84,26 +85,20 @@ export class Services {
     const { workspace } = this.#options;
     const name = `the folder ${mountpoint}`;
     const words = ['fuse', 'mount', path, mountpoint, '--foreground', '--state-dir', workspace];
-    const keeper = this.#processes.start([...words, '--json'], {
+    const keeper = this.#processes.start([...words, '--needs-files', '--json'], {
       tether: TETHER,
       settings: this.access,
     });
     await this.#until(name, () => keeper.stdout.length > 0 || keeper.exit !== undefined);
-    if (keeper.exit !== undefined) throw errorOf(keeper, name);
+    if (keeper.exit !== undefined) throw await this.#withReason(errorOf(keeper, name));
     this.#mounts.set(mountpoint, keeper);
     this.#watch(keeper, name);
   }
 
   /** Waits until the ring has all hosts, so that no data has to move later. */
   async load(): Promise<void> {
-    const { plan, secrets, signal, check, terminal } = this.#options;
-    const peers = [`http://${this.#address}`];
-    await using client = new RingloadClient({
-      token: secrets.token,
-      peers,
-      signal,
-      timeoutMs: CALL_MAX_MS,
-    });
+    const { plan, signal, check, terminal } = this.#options;
+    await using client = this.#connect();
     await this.#until('all peers to be on the ring', async () => {
       const { members } = await client.cluster();
       return members.filter(({ share }) => share > 0).length >= plan.place.hostCount;
@@ -134,8 +129,11 @@ export class Services {
   async end(): Promise<void> {
     this.#isEnding = true;
     for (const [mountpoint, keeper] of this.#mounts) {
-      if (keeper.child.signalCode === null) await this.#processes.end(keeper);
-      if (keeper.exit === 0) continue;
+      const { child } = keeper;
+      if (child.exitCode === null && child.signalCode === null) {
+        await Promise.race([once(child, 'exit'), this.#processes.end(keeper)]);
+      }
+      if (child.signalCode === null) continue;
       // The daemon of a keeper that was killed goes on until the folder is unmounted.
       const { mountpointOf, statusOfMounts, unmount } = await import('../../fuse/control.ts');
       for (const there of await statusOfMounts(mountpointOf(mountpoint))) {
@@ -180,6 +178,25 @@ export class Services {
       ...plan.stores.flatMap((store) => ['--mount', store]),
     ];
     return this.#processes.start(words, { tether: TETHER });
+  }
+
+  #connect(): RingloadClient {
+    const { secrets, signal } = this.#options;
+    const peers = [`http://${this.#address}`];
+    return new RingloadClient({ token: secrets.token, peers, signal, timeoutMs: CALL_MAX_MS });
+  }
+
+  /** A folder only hears that its store is away. The peer knows why, and is about to end. */
+  async #withReason(error: RingloadError): Promise<RingloadError> {
+    if (error.code !== 'ufs_unavailable') return error;
+    await using client = this.#connect();
+    const { mounts } = await client.mounts.list();
+    const reasons = mounts.flatMap(({ path, peers }) =>
+      peers.flatMap(({ reason }) => (reason === undefined ? [] : [`${path}: ${reason}`])),
+    );
+    return reasons.length === 0
+      ? error
+      : new RingloadError(error.code, [...new Set(reasons)].join('\n'));
   }
 
   #until<Result>(what: string, probe: () => Promise<Result> | Result): Promise<unknown> {

@@ -8,6 +8,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
+import { getSystemErrorMap } from 'node:util';
 import { fromWireError, RingloadError } from '../../base/errors.ts';
 import type { CliContext } from '../context.ts';
 import { printable, systemWords } from '../format.ts';
@@ -83,6 +84,10 @@ class Task {
 
   async #runCommand(line: TaskLine, words: readonly string[], own: object): Promise<number> {
     const { env, terminal } = this.#context;
+    void line.closed.then(() => {
+      if (this.#command)
+        terminal.error('ringload: the steward was killed: peer and folders have ended');
+    });
     try {
       this.#command = startCommand(words, { ...env, ...own });
       const { process: command, exitCode } = this.#command;
@@ -91,9 +96,10 @@ class Task {
       if (command && command.target < 0) await endProcess(command);
       return await exitCode;
     } catch (thrown) {
-      terminal.error(printable(`ringload: start ${words[0] ?? ''}: ${systemWords(thrown)}`));
-      const isMissing = (thrown as NodeJS.ErrnoException).code === 'ENOENT';
-      return isMissing ? EXIT_NOT_FOUND : EXIT_NOT_STARTED;
+      const { code, errno = 0 } = thrown as NodeJS.ErrnoException;
+      const reason = getSystemErrorMap().get(errno)?.[1] ?? systemWords(thrown);
+      terminal.error(printable(`ringload: ${words[0] ?? ''}: ${reason}`));
+      return code === 'ENOENT' ? EXIT_NOT_FOUND : EXIT_NOT_STARTED;
     } finally {
       this.#command = undefined;
     }
