@@ -332,7 +332,6 @@ const GROUPS = {
       'http/schemas/snapshots.ts',
       'http/schemas/usage.ts',
       'job/spec/glob.ts',
-      'member/io/identity.ts',
       'obs/logger.ts',
       's3/buckets.ts',
     ],

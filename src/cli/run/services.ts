@@ -1,6 +1,6 @@
 /** The peer and the folders of a job on this host, which are processes of this program, and its load. */
 import { once } from 'node:events';
-import { mkdir, rm, writeFile } from 'node:fs/promises';
+import { writeFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { hashOf } from '../../access/access-list.ts';
@@ -11,7 +11,6 @@ import {
   type WireError,
 } from '../../base/errors.ts';
 import { MIB } from '../../base/units.ts';
-import { writeIdentity } from '../../member/io/identity.ts';
 import { RingloadClient } from '../client/client.ts';
 import { commonCause, failureLine } from '../commands/load-run.ts';
 import { printable } from '../format.ts';
@@ -169,9 +168,7 @@ export class Services {
     await writeFile(config, JSON.stringify(settings), { mode: 0o600 });
     await writeFile(secretFile, secrets.secret, { mode: 0o600 });
     await writeFile(accessFile, JSON.stringify([principal]), { mode: 0o600 });
-    await rm(dataDir, { recursive: true, force: true });
-    await mkdir(dataDir, { mode: 0o700 });
-    await writeIdentity(dataDir, { peerId: cache.peerId, generation: 1 });
+    await (await import('../../node/data-dir.ts')).resetDataDir(dataDir, cache.peerId);
     const words = [
       ...['serve', '--json', '--config', config],
       ...['--cache-dir', `${cache.path}=${cache.capacityBytes}`],
