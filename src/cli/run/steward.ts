@@ -28,7 +28,7 @@ const SECRET_BYTES = 32;
 /** Hosts of one job end at about the same time. A longer wait is told. */
 const SILENT_WAIT_MS = 5000;
 
-export async function runSteward(): Promise<never> {
+export async function runSteward(): Promise<void> {
   const { stderr, env } = process;
   const terminal = new Terminal({ stdout: stderr, stderr, env });
   const tasks = new Tasks(new Socket({ fd: FIRST_TASK_FD }));
@@ -39,8 +39,7 @@ export async function runSteward(): Promise<never> {
       .run()
       .catch((thrown: unknown) => warn(terminal, thrown));
   }
-  // That ends the line of the last task.
-  process.exit(0);
+  tasks.close();
 }
 
 class Steward {

@@ -7,6 +7,7 @@ import type { Plan } from './plan.ts';
 export class Tasks {
   /** That of the first task; undefined if it was killed before it had told it. */
   readonly plan: Promise<Plan | undefined>;
+  readonly #sockets = new Set<Socket>();
   readonly #arrived = new Set<number>();
   readonly #working = new Set<StewardLine>();
   readonly #ended = new AbortController();
@@ -37,9 +38,15 @@ export class Tasks {
     for (const line of this.#working) line.send(message);
   }
 
+  /** Lets the last task exit. */
+  close(): void {
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
   /** A socket that says nothing is no task: other jobs look whether this one lives. */
   add(socket: Socket): StewardLine {
     const line: StewardLine = new Line(socket);
+    this.#sockets.add(socket);
     let command: CommandProcess | undefined;
     let isLast = false;
     const end = (isHurried: boolean): void => {
@@ -57,6 +64,7 @@ export class Tasks {
       if (message.end) end(message.end === 'now');
     };
     void line.closed.then(async () => {
+      this.#sockets.delete(socket);
       if (command) await endProcess(command);
       end(true);
     });

@@ -23,9 +23,11 @@ if (isMainThread) {
   if (fstatSync(0).isSocket()) {
     process.stdin.on('error', () => undefined).resume();
     process.stdin.unref().once('close', () => {
-      if (process.listenerCount('SIGTERM') === 1) process.exit();
+      const kill = (): boolean => process.kill(process.pid, 'SIGKILL');
+      // A program without a handler of its own ends at once, as it does at the signal.
+      if (process.listenerCount('SIGTERM') === 1) kill();
       emit('SIGTERM');
-      setTimeout(() => process.exit(), STOP_MAX_MS).unref();
+      setTimeout(kill, STOP_MAX_MS).unref();
     });
   }
 }

@@ -54,7 +54,7 @@ export async function openWorkspace(
   });
   // The socket gets its name when it listens, so that it never looks abandoned.
   const draft = shortPath(openSync(folder, constants.O_DIRECTORY), `${SOCKET}.new`);
-  await once(createServer(onTask).listen(draft), 'listening');
+  await once(createServer(onTask).listen(draft).unref(), 'listening');
   renameSync(draft, join(folder, SOCKET));
 }
 
