@@ -81,6 +81,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
       cpuMs: Math.round((user + system) / 1000),
       // Without the request for this status.
       pendingRequests: channel.pendingCount - 1,
+      ...(writing && { unstored: writing.unstored() }),
       counters,
       ...(lastError && { lastError }),
     };

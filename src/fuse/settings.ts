@@ -133,6 +133,8 @@ export interface DaemonStatus {
   readonly memoryBytes: number;
   readonly cpuMs: number;
   readonly pendingRequests: number;
+  /** With `--write`: the paths of output that was closed, and that the daemon still tries to store. */
+  readonly unstored?: readonly string[];
   readonly counters: Readonly<Counters>;
   readonly lastError?: { readonly atMs: number; readonly message: string };
 }

@@ -327,7 +327,7 @@ export type WriteStep = {
       readonly upload: string;
       readonly etags: readonly string[];
     })
-  | { readonly kind: 'delete'; readonly upload: string | undefined }
+  | (Conditional & { readonly kind: 'delete'; readonly upload: string | undefined })
 );
 
 interface Conditional {

@@ -83,14 +83,26 @@ export async function copyObject(
  * Some stores ignore the condition of a delete, so the version is compared before it too.
  * @returns false if the store has another version, which stays
  */
-export async function deleteVersion(
+export function deleteVersion(
   store: Store,
   { path, version }: Pick<UfsObject, 'path' | 'version'>,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const { writer } = store;
+  return deleteIf(store, store.writer, path, (object) => object.version === version, signal);
+}
+
+/** As {@link deleteVersion}, for the version that the store has, if that is wanted. */
+export async function deleteIf(
+  store: Pick<UnderStore, 'stat'>,
+  writer: StoreWriter,
+  path: string,
+  isWanted: (object: UfsObject) => boolean,
+  signal: AbortSignal,
+): Promise<boolean> {
   try {
-    if ((await store.stat(path, signal)).version !== version) return false;
+    const object = await store.stat(path, signal);
+    if (!isWanted(object)) return false;
+    const { version } = object;
     const deleted = await writer.delete(path, signal, version).catch(unlessUnable);
     if (!deleted) await writer.delete(path, signal);
     return true;

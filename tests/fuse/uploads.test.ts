@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { mkdir } from 'node:fs/promises';
+import { mkdir, rename } from 'node:fs/promises';
 import { createServer, request, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
@@ -13,7 +13,7 @@ import { Cluster, STEADY } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { seedOf } from '../support/seed.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
-import { Folder, lacks, NO_FUSE } from './folder.ts';
+import { Folder, lacks, NO_FUSE, ringload } from './folder.ts';
 import { DRAWN_WRITES, PRELUDE } from './scripts.ts';
 
 const MISSING = NO_FUSE ?? lacks('python3');
@@ -43,7 +43,7 @@ async function kept<T extends AsyncDisposable>(opening: Promise<T>): Promise<T> 
 
 /**
  * Notes the file of each part in `$T/sent`. While `$T/lose` exists, the next response to a change is lost;
- * the script that it holds runs before the connection breaks.
+ * the script that it holds runs before the connection breaks. That of `$T/delay` runs before the next delete.
  */
 function startRelay(target: string): Server {
   return createServer((incoming, outgoing) => {
@@ -64,7 +64,13 @@ function startRelay(target: string): Server {
       response.resume();
       void second.sh(script).finally(() => outgoing.destroy());
     });
-    incoming.pipe(passed).on('error', () => outgoing.destroy());
+    const pass = () => incoming.pipe(passed).on('error', () => outgoing.destroy());
+    const delay = method === 'DELETE' ? join(folder.scratch, 'delay') : '';
+    if (existsSync(delay)) {
+      const script = readFileSync(delay, 'utf8');
+      rmSync(delay);
+      void second.sh(script).finally(pass);
+    } else pass();
   }).listen(0, '127.0.0.1');
 }
 
@@ -159,6 +165,16 @@ until(lambda: not uploads()); same((sorted(os.listdir('.')), stored('d/a')), (['
 `,
 );
 
+story(
+  'a rename deletes only the version that it has copied',
+  `
+def before_delete(name): write(T + '/delay', f'printf 2 >> "{N}/{name}"'.encode())
+write(S + '/a', b'1'); before_delete('a'); os.rename('a', 'b'); same((stored('a'), stored('b')), (None, b'12'))
+fd = create('c'); os.write(fd, b'1'); os.fsync(fd); before_delete('c'); os.rename('c', 'd'); os.close(fd)
+same((stored('c'), stored('d')), (b'12', b'1'))
+`,
+);
+
 for (const signal of ['SIGHUP', 'SIGTERM']) {
   test(`${signal} to the keeper leaves no parts of an open file in the store`, async (t) => {
     const source = `
@@ -177,6 +193,25 @@ if '${signal}' == 'SIGHUP': write('a', b'new'); same(stored('a'), b'new')
     t.like(result, { code: 0, stderr: '' });
   });
 }
+
+test('output that waits for the store is named, and keeps the folder mounted', async (t) => {
+  await inTurn(async () => {
+    const flags = ['--write', '--timeout', '3s'];
+    await using own = await Folder.mount(cluster.peers[0]!.restUrl, 's3://bucket', flags);
+    const [bucket, away] = [join(disk.path, 'bucket'), join(disk.path, 'away')];
+    const source = `
+fd = os.open('log', os.O_WRONLY | os.O_CREAT | os.O_APPEND)
+os.rename('${bucket}', '${away}'); os.write(fd, b'line'); fails(errno.EIO, os.close, fd); print(S)
+`;
+    const result = await python(source, own);
+    const refused = await ringload(['fuse', 'unmount', own.path]);
+    await rename(away, bucket);
+    t.like(result, { code: 0, stderr: '' });
+    t.regex(refused.stderr, /\/log is not stored yet/);
+    await own.until(`test "$(cat '${result.stdout.trim()}/log')" = line`);
+    await cluster.waitFor(async () => (await own.status()).unstored?.length === 0, 'the upload');
+  });
+});
 
 /** A mount asks the relay last after it has failed, so each story has its own. */
 function lostStory(title: string, source: string): void {

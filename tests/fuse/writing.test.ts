@@ -1,6 +1,6 @@
 /** Mounts with `--write`. The store is a folder, `$S`, so that a script sees what it has at any moment. */
 import { mkdir, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import ava from 'ava';
 import { hashOf } from '../../src/access/access-list.ts';
 import { Cluster, STEADY } from '../support/cluster.ts';
@@ -9,7 +9,7 @@ import { startAzure } from '../support/stores/azure.ts';
 import { startGcs } from '../support/stores/gcs.ts';
 import { startS3 } from '../support/stores/s3.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
-import { Folder, lacks, NO_FUSE, type Result } from './folder.ts';
+import { Folder, lacks, load, NO_FUSE, type Result } from './folder.ts';
 import { PRELUDE } from './scripts.ts';
 
 const MISSING = NO_FUSE ?? lacks('python3');
@@ -316,6 +316,16 @@ same(try_it(), 1); restart('daemonPid', signal.SIGKILL); same(try_it(), 1)
 fails(errno.EIO, os.close, fd); same(try_it(), 0)
 `;
   t.like(await python(source, own), { code: 0, stderr: '' }, own.log());
+});
+
+test('an append goes behind what was written directly into the store over a loaded file', async (t) => {
+  const directory = (await python(`write('a', b'old'); print(S)`)).stdout.trim();
+  await load(cluster, `file://${directory}/a`);
+  const source = `
+name, a = '../${basename(directory)}/a', '${directory}/a'
+write(a, b'newer'); same(read(name), b'old'); append(name, b'!'); same(read(a), b'newer!')
+`;
+  t.like(await python(source), { code: 0, stderr: '' }, folder.log());
 });
 
 story(

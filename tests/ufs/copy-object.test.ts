@@ -1,4 +1,6 @@
 import { randomBytes } from 'node:crypto';
+import { readdir, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import test from 'ava';
 import { copyObject, deleteVersion } from '../../src/ufs/copy-object.ts';
 import type { StoreWriter } from '../../src/ufs/store-writer.ts';
@@ -7,10 +9,11 @@ import { startAzure } from '../support/stores/azure.ts';
 import { startGcs } from '../support/stores/gcs.ts';
 import { openMount } from '../support/stores/open-mount.ts';
 import type { StoreServer } from '../support/stores/store-server.ts';
+import { tempFolder } from '../support/temp-folder.ts';
 
 const { signal } = new AbortController();
 
-async function openWritable({ mount, env }: StoreServer) {
+async function openWritable({ mount, env }: Pick<StoreServer, 'mount' | 'env'>) {
   const store = await openMount(`${mount},writes=through`, { ...env });
   return store as UnderStore & AsyncDisposable & { writer: StoreWriter };
 }
@@ -50,3 +53,16 @@ for (const [name, start] of Object.entries({ Azure: startAzure, Google: startGcs
     await t.throwsAsync(store.stat(path, signal), { code: 'ufs_not_found' });
   });
 }
+
+test('a directory deletes only the version that is named, and leaves nothing behind', async (t) => {
+  await using folder = await tempFolder('delete-version');
+  const [root, file] = [`file://${folder.path}`, join(folder.path, 'file')];
+  await using store = await openWritable({ mount: root, env: {} });
+  await writeFile(file, 'old');
+  const old = await store.stat(`${root}/file`, signal);
+  await writeFile(file, 'newer');
+  await t.throwsAsync(store.writer.delete(old.path, signal, old.version), { code: 'ufs_changed' });
+  t.deepEqual(await readdir(folder.path), ['file']);
+  t.true(await deleteVersion(store, await store.stat(old.path, signal), signal));
+  t.deepEqual(await readdir(folder.path), []);
+});

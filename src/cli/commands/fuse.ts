@@ -8,7 +8,7 @@ import type { MountStatus } from '../../fuse/control.ts';
 import type { DaemonOrder, MountSettings, WriteSettings } from '../../fuse/settings.ts';
 import { canonicalRoot } from '../../job/spec/canonical-path.ts';
 import { type CliContext, parseTimeoutMs } from '../context.ts';
-import { formatCount, formatSize, printable, tableLines } from '../format.ts';
+import { formatCount, formatSize, plural, printable, tableLines } from '../format.ts';
 import type { CommandInput } from '../input.ts';
 import { packageVersion } from './version.ts';
 
@@ -183,13 +183,30 @@ function linesOf(mounts: readonly MountStatus[]): string[] {
       ? [printable(`last error at ${mount.mountpoint}: ${mount.lastError.message}`)]
       : [],
   );
-  return [...tableLines(columns, rows), ...errors];
+  return [
+    ...tableLines(columns, rows),
+    ...errors,
+    ...unstoredOf(mounts).map((it) => printable(it)),
+  ];
+}
+
+function unstoredOf(mounts: readonly MountStatus[]): string[] {
+  return mounts.flatMap((mount) => {
+    const [path, ...more] = ('counters' in mount && mount.unstored) || [];
+    const others = more.length > 0 ? ` and of ${plural(more.length, 'other file')}` : '';
+    return path === undefined ? [] : `the output of ${path}${others} is not stored yet`;
+  });
 }
 
 export async function runUnmount(context: CliContext, input: CommandInput): Promise<number> {
-  const { mountpointOf, unmount } = await control();
+  const { mountpointOf, statusOfMounts, unmount } = await control();
   const mountpoint = mountpointOf(input.argument(0));
-  unmount(mountpoint, { isLazy: input.flag('lazy'), isForced: input.flag('force') });
+  const how = { isLazy: input.flag('lazy'), isForced: input.flag('force') };
+  const [unstored] = how.isLazy || how.isForced ? [] : unstoredOf(await statusOfMounts(mountpoint));
+  if (unstored !== undefined) {
+    throw new RingloadError('conflict', `${unstored}: wait for the store, or use --lazy`);
+  }
+  unmount(mountpoint, how);
   await context.print({ mountpoint }, () => [printable(`unmounted ${mountpoint}`)]);
   return 0;
 }

@@ -117,9 +117,13 @@ export async function getTree(context: CliContext, request: TreeRequest): Promis
     const rest = syncs
       ? `; ${formatCount(unchanged)} unchanged, ${formatCount(deleted)} deleted`
       : '';
+    const failures = failedCount > 0 ? `; ${formatCount(failedCount)} failed` : '';
     terminal.message(
-      `saved ${plural(saved.files, 'file')} (${formatSize(saved.bytes)}) in ${printable(directory)}${rest}`,
+      `saved ${plural(saved.files, 'file')} (${formatSize(saved.bytes)}) in ${printable(directory)}${rest}${failures}`,
     );
+    if (!syncs && files.length + failedCount === 0) {
+      terminal.message(`no file of ${printable(root)} is cached: load it, or use --sync`);
+    }
   }
   return failedCount === 0 ? 0 : 1;
 }

@@ -26,7 +26,10 @@ import type { Expected, Source, Uploads } from './uploads.ts';
 
 export interface ContentParts {
   readonly spool: Spool;
-  readonly uploads: Pick<Uploads, 'put' | 'copy' | 'delete' | 'beginAhead' | 'sendAhead' | 'drop'>;
+  readonly uploads: Pick<
+    Uploads,
+    'put' | 'copy' | 'delete' | 'load' | 'beginAhead' | 'sendAhead' | 'drop'
+  >;
   readonly peers: Pick<Peers, 'read'>;
   readonly settings: MountSettings;
 }
@@ -44,6 +47,7 @@ interface Attempt {
 const COPY_BYTES = 1024 * 1024;
 /** Hosts that append at the same time try again after a random part of this. */
 const CONFLICT_PAUSE_MS = 200;
+const RELOAD_ROUND = 3;
 
 export class Content {
   readonly #parts: ContentParts;
@@ -159,6 +163,8 @@ export class Content {
     const file = await this.#spooled();
     this.dropParts();
     const stored = typeof this.#expected === 'object' ? await findStored() : undefined;
+    const mayHaveAny = this.#expected === 'anything' || this.#doubted.length > 0;
+    let moved = stored;
     if (this.#isBehind || (stored && !this.continues(stored))) {
       // Another host's bytes move too.
       if (this.isDirty) await this.store(from, findStored, mayFollow);
@@ -166,13 +172,16 @@ export class Content {
       if (!joined) throw replaced();
       await uploads.copy(joined, to);
       this.#isBehind = true;
+      moved = joined;
     } else {
       this.#expected = await uploads.put(to, file, 'anything');
       this.#storedBytes = file.sizeBytes;
       this.#changedFrom = Infinity;
       this.#doubted = [];
     }
-    await uploads.delete(from);
+    // What another host has stored meanwhile stays. A file that was emptied replaces any version.
+    if (moved) await uploads.delete(from, entityTagOf(moved));
+    else if (mayHaveAny) await uploads.delete(from);
   }
 
   /** Removes the parts that have gone ahead from the store. */
@@ -218,6 +227,10 @@ export class Content {
         const mayGoOn = follows || (!isRefused && this.#doubted.length > 0);
         if (!mayGoOn || toRingloadError(thrown).code !== 'ufs_changed') throw thrown;
         isRefused = true;
+        // The peers show a loaded file as it was loaded, also if it was changed directly in the store.
+        if (round === RELOAD_ROUND && (await findStored())?.replicaCount) {
+          this.#parts.uploads.load(path);
+        }
         if (round > 1 && performance.now() > deadlineMs) throw thrown;
         if (round > 1) await delay(Math.random() * CONFLICT_PAUSE_MS);
       }

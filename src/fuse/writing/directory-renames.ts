@@ -76,16 +76,21 @@ export class DirectoryRenames {
     const from = source.path;
     let end = (): void => undefined;
     this.#open.set(from, new Promise<void>((resolve) => (end = resolve)));
+    const { uploads } = this.#parts;
+    let unloaded: string[] = [];
     try {
       const running = [...this.#running].filter(([, ids]) => this.#isIn(from, ids));
       await Promise.allSettled(running.map(([each]) => each));
       await this.#drafts.moveBelow(from, to.path, async () => {
+        unloaded = uploads.takeLoadsBelow(from);
         const versions = await this.#inStore(request, from, to.path, isOwn);
+        unloaded = [];
         const renamed = this.#moveNodes(source, to, versions);
         onMoved();
         return renamed;
       });
     } finally {
+      for (const path of unloaded) uploads.load(path);
       this.#open.delete(from);
       end();
     }

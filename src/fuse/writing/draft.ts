@@ -255,7 +255,7 @@ export class Draft implements Attributes {
   }
 
   /** @param remove deletes or replaces the object. No upload of this draft overtakes it */
-  unlink(remove: () => Promise<void>): Promise<void> {
+  unlink(remove: () => Promise<unknown>): Promise<void> {
     return this.alone(async () => {
       await remove();
       this.isUnlinked = true;

@@ -142,7 +142,7 @@ export class Drafts implements DraftOwner {
   }
 
   /** Deletes or replaces the object at a path. Its draft, if it has one, is not stored any more. */
-  async remove(path: string, work: () => Promise<void>): Promise<void> {
+  async remove(path: string, work: () => Promise<unknown>): Promise<void> {
     await (this.at(path)?.unlink(work) ?? work());
     this.#uploads.delete(path);
     // A repeated open may have made one of the old version meanwhile.
@@ -198,6 +198,13 @@ export class Drafts implements DraftOwner {
   async settle(): Promise<void> {
     const closed = [...this.#named.values()].filter((draft) => !draft.hasWriters);
     await Promise.all(closed.map((draft) => draft.storeUnasked()));
+  }
+
+  /** The paths of output whose writers have closed it, and that the store lacks. */
+  unstored(): string[] {
+    return [...this.#named].flatMap(([path, { isOutput, hasWriters, isIdle }]) =>
+      isOutput && !hasWriters && !isIdle ? path : [],
+    );
   }
 
   /** Before the daemon stops. */

@@ -53,7 +53,7 @@ export class Uploads {
   readonly #ending = new Set<Promise<unknown>>();
   /** Memory for parts. New pages cost more than the copy into them. */
   readonly #spare: WeakRef<Buffer>[] = [];
-  /** Stored paths that `--keep-written` has yet to load. */
+  /** Stored paths whose load is yet to be submitted. */
   readonly #unloaded = new Set<string>();
   #loading: Promise<void> | undefined;
   #isStopped = false;
@@ -121,9 +121,30 @@ export class Uploads {
     await this.#run(() => ({ method: 'PUT', route: '', query, bytes: Buffer.alloc(0) }));
   }
 
-  async delete(path: string): Promise<void> {
-    await this.#run(() => ({ method: 'DELETE', route: '', query: { path } }));
+  /** @returns false if the store has another version than `etag`, which stays */
+  async delete(path: string, etag?: string): Promise<boolean> {
+    const headers = etag === undefined ? {} : { 'if-match': etag };
+    try {
+      await this.#run(() => ({ method: 'DELETE', route: '', query: { path }, headers }));
+    } catch (thrown) {
+      if (etag !== undefined && toRingloadError(thrown).code === 'ufs_changed') return false;
+      throw thrown;
+    }
     this.#unloaded.delete(path);
+    return true;
+  }
+
+  /** Submits a load of the path soon. */
+  load(path: string): void {
+    this.#unloaded.add(path);
+    this.#loading ??= this.#load();
+  }
+
+  /** Takes back the loads below a directory that are not submitted yet, and returns their paths. */
+  takeLoadsBelow(directory: string): string[] {
+    return [...this.#unloaded].filter(
+      (path) => path.startsWith(`${directory}/`) && this.#unloaded.delete(path),
+    );
   }
 
   /** After the unmount: resolves when no upload is open, and the loads of `--keep-written` are submitted. */
@@ -171,10 +192,7 @@ export class Uploads {
     const outcome = await (sizeBytes <= partBytes
       ? this.#commit(target, () => stepOf(0, sizeBytes, { path }))
       : this.#track(this.#inParts(target, partBytes, stepOf, begun)));
-    if (this.#options.settings.write?.keepsWritten === true) {
-      this.#unloaded.add(path);
-      this.#loading ??= this.#load();
-    }
+    if (this.#options.settings.write?.keepsWritten === true) this.load(path);
     return outcome;
   }
 

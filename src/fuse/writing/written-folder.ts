@@ -24,6 +24,8 @@ import type { WritingParts } from './parts.ts';
 
 const REMEMBERED_MAX_COUNT = 65_536;
 const PAGE_COUNT = 100;
+/** Versions of a file that one rename copies. A further one stays under the old name. */
+const COPY_MAX_COUNT = 3;
 
 export class WrittenFolder implements Overlay {
   readonly #parts: WritingParts;
@@ -198,19 +200,32 @@ export class WrittenFolder implements Overlay {
     });
   }
 
-  async #moveStored(source: Node, to: Place): Promise<void> {
+  /** The source is deleted only in the version that was copied. If another host writes it, that moves. */
+  async #moveStored(first: Node, to: Place): Promise<void> {
     const { uploads } = this.#parts;
-    let etag: string | undefined;
-    await this.#drafts.remove(to.path, async () => {
-      etag = await uploads.copy(source, to.path);
-    });
-    const [now, copy] = await Promise.all([source, to].map((it) => this.#drafts.findStored(it)));
-    // Readers of the source go on in the copy, unless another host has replaced it already.
-    this.#renamed.set(source.id, copy && entityTagOf(copy) === etag ? copy.id : source.id);
-    if (copy && copy.id !== source.id) this.#renamed.delete(copy.id);
-    // A file that someone has written during a long copy stays.
-    if (now?.version === source.version) {
-      await this.#drafts.remove(source.path, () => uploads.delete(source.path));
+    let source: Node | undefined = first;
+    for (let round = 1; source && round <= COPY_MAX_COUNT; round++) {
+      const copied: Node = source;
+      const made = { etag: undefined as string | undefined, isAlone: false };
+      await this.#drafts.remove(to.path, async () => {
+        made.etag = await uploads.copy(copied, to.path).catch((thrown: unknown) => {
+          // The target has an earlier version, so the rename has happened.
+          if (round === 1 || toRingloadError(thrown).code !== 'ufs_changed') throw thrown;
+          return undefined;
+        });
+      });
+      if (round > 1 && made.etag === undefined) return;
+      const copy = await this.#drafts.findStored(to);
+      // Readers of the source go on in the copy, unless another host has replaced it already.
+      this.#renamed.set(copied.id, copy && entityTagOf(copy) === made.etag ? copy.id : copied.id);
+      if (copy) this.#renamed.delete(copy.id);
+      // A peer of an older version ignores the condition of a delete.
+      source = await this.#drafts.findStored(copied);
+      if (source?.version !== copied.version) continue;
+      await this.#drafts.remove(copied.path, async () => {
+        made.isAlone = await uploads.delete(copied.path, entityTagOf(copied));
+      });
+      source = made.isAlone ? undefined : await this.#drafts.findStored(copied);
     }
   }
 

@@ -121,10 +121,11 @@ export const WRITE_ROUTES = [
 
   route('DELETE /v1/writes', {
     role: 'load',
-    summary: 'Delete an object from the under store, or abort an upload',
+    summary: 'Delete an object from the under store, or abort an upload. An object obeys If-Match',
     input: { path, upload: upload.optional().describe('abort this upload, and keep the object') },
     output,
-    run: ({ path, upload }, call) => write(call, { kind: 'delete', path, upload }),
+    run: ({ path, upload }, call) =>
+      write(call, { kind: 'delete', path, upload, conditions: conditionsOf(call.ctx) }),
   }),
 ] satisfies readonly Route[];
 

@@ -112,7 +112,7 @@ export class RestWrites {
         return { method: 'POST', query: { uploadId: step.upload }, headers, document };
       }
       case 'delete':
-        return { method: 'DELETE', query: { uploadId: step.upload } };
+        return { method: 'DELETE', query: { uploadId: step.upload }, headers: step.conditions };
     }
   }
 

@@ -1,6 +1,11 @@
 /** Writes that take one request: PutObject, CopyObject, DeleteObject and DeleteObjects. */
 import { createHash } from 'node:crypto';
+import { RingloadError } from '../../base/errors.ts';
 import { forEachAtOnce } from '../../base/work-limit.ts';
+import { entityTagOf } from '../../http/conditions.ts';
+import { deleteIf } from '../../ufs/copy-object.ts';
+import type { WriteAnswer } from '../../ufs/store-writer.ts';
+import type { UfsObject } from '../../ufs/under-store.ts';
 import { leftUntouched } from '../../ufs/write-outcome.ts';
 import type { Call } from '../authenticator.ts';
 import type { Bucket } from '../buckets.ts';
@@ -53,10 +58,17 @@ export async function copyObject(subject: Subject): Promise<LongAnswer> {
 }
 
 export async function deleteObject({ options, call, path, writer }: Subject): Promise<S3Answer> {
-  if (call.headers.find('if-match') !== undefined) {
-    throw new S3Error('NotImplemented', 'Conditional deletes are not implemented.');
-  }
-  const remove = () => writer.delete(path, NEVER_ABORTS);
+  const match = call.headers.find('if-match');
+  const isWanted = (object: UfsObject): boolean =>
+    match === '*' || [match, `"${match ?? ''}"`].includes(entityTagOf(object));
+  const remove = async (): Promise<WriteAnswer> => {
+    if (match === undefined) return writer.delete(path, NEVER_ABORTS);
+    const store = options.stores.storeOf(path);
+    if (await deleteIf(store, writer, path, isWanted, NEVER_ABORTS)) return { fields: [] };
+    throw new RingloadError('ufs_changed', `The object has another ETag than ${match}.`, {
+      details: { s3Code: 'PreconditionFailed', status: 412 },
+    });
+  };
   const { fields } = await noticed(options, [path], undefined, remove);
   return { status: 204, headers: fields };
 }

@@ -1,14 +1,16 @@
 /**
- * Gives a written file its name, if the conditions of the write hold.
+ * Gives a written file its name, or deletes a file, if the conditions of the request hold.
  *
  * A file system cannot compare and rename in one step. So a writer with `If-Match` first links its file
  * to a hidden name that stands for the target, which only one writer of any host can do. It then compares
  * the version and renames that claim. Writers without the condition do not wait for a claim.
  */
 import { createHash } from 'node:crypto';
+import type { BigIntStats } from 'node:fs';
 import { link, lstat, rename, stat, unlink } from 'node:fs/promises';
 import { RingloadError } from '../../base/errors.ts';
 import type { PutRequest } from '../../ufs/store-writer.ts';
+import type { UfsObject } from '../../ufs/under-store.ts';
 import { bytesOf, UNFINISHED_PREFIX, unlessMissing, unlessThere } from './folder.ts';
 import { describe, type FileVersions } from './versions.ts';
 
@@ -18,6 +20,9 @@ export interface Target {
   readonly name: string;
 }
 
+type Versions = Pick<FileVersions, 'check'>;
+type Wanted = Pick<UfsObject, 'path' | 'version'>;
+
 /** A claim of this age was left by a crash. */
 const CLAIM_MAX_MS = 60_000;
 
@@ -26,7 +31,7 @@ export async function putInPlace(
   unfinished: string,
   { directory, name }: Target,
   { path, fields }: Pick<PutRequest, 'path' | 'fields'>,
-  versions: Pick<FileVersions, 'check'>,
+  versions: Versions,
 ): Promise<void> {
   const [written, target] = [bytesOf(unfinished), bytesOf(`${directory}/${name}`)];
   const given = new Map(fields);
@@ -37,11 +42,49 @@ export async function putInPlace(
   }
   if (version === undefined) return rename(written, target);
 
+  await whileClaimed(written, { directory, name }, { path, version }, versions, (claim) =>
+    rename(claim, target),
+  );
+}
+
+/**
+ * @param own a new file beside the target, which the caller removes
+ * @throws ufs_changed unless the file has this version
+ */
+export function removeVersion(
+  own: string,
+  target: Target,
+  wanted: Wanted,
+  versions: Versions,
+): Promise<void> {
+  return whileClaimed(bytesOf(own), target, wanted, versions, async (claim, checked) => {
+    // A writer without a condition may replace the file at any time, so it is taken away and compared again.
+    const [name, taken] = [bytesOf(`${target.directory}/${target.name}`), bytesOf(own)];
+    await rename(name, taken);
+    const { ino, mtimeNs } = await stat(taken, { bigint: true });
+    if (ino !== checked.ino || mtimeNs !== checked.mtimeNs) {
+      await linked(taken, name);
+      throw unmet('another write has replaced the file');
+    }
+    await unlink(claim);
+  });
+}
+
+/** @param change ends the claim */
+async function whileClaimed(
+  own: Buffer,
+  { directory, name }: Target,
+  { path, version }: Wanted,
+  versions: Versions,
+  change: (claim: Buffer, checked: BigIntStats) => Promise<void>,
+): Promise<void> {
   const hash = createHash('sha256').update(name).digest('hex').slice(0, 32);
   const claim = bytesOf(`${directory}/${UNFINISHED_PREFIX}${hash}`);
-  if (!(await claimed(written, claim))) throw unmet('another write is replacing the file');
+  if (!(await claimed(own, claim))) throw unmet('another write is replacing the file');
   try {
-    const stats = await stat(target, { bigint: true }).catch(unlessMissing);
+    const stats = await stat(bytesOf(`${directory}/${name}`), { bigint: true }).catch(
+      unlessMissing,
+    );
     if (!stats) throw unmet('the file does not exist');
     const found = describe(path, stats, path);
     if (version !== '*') {
@@ -49,7 +92,7 @@ export async function putInPlace(
         throw unmet(`the file has another version than ${version}`);
       });
     }
-    await rename(claim, target);
+    await change(claim, stats);
   } catch (thrown) {
     await unlink(claim).catch(() => undefined);
     throw thrown;

@@ -17,7 +17,7 @@ import { randomInt, type Random } from '../../base/random.ts';
 import { throwIfCancelled, type Scope } from '../../ufs/cancel.ts';
 import type { UfsLimits } from '../../ufs/mounts.ts';
 import type { PutRequest, StoreWriter, WriteAnswer } from '../../ufs/store-writer.ts';
-import { putInPlace, type Target } from './conditions.ts';
+import { putInPlace, removeVersion, type Target } from './conditions.ts';
 import { classed, describe, type FileVersions } from './versions.ts';
 import {
   bytesOf,
@@ -70,17 +70,17 @@ export class FileWriter implements StoreWriter {
     return this.#run(`write ${request.path}`, signal, (scope) => this.#put(request, scope));
   }
 
-  delete(path: string, signal: AbortSignal): Promise<WriteAnswer> {
+  delete(path: string, signal: AbortSignal, version?: string): Promise<WriteAnswer> {
     return this.#run(`delete ${path}`, signal, async (scope) => {
       const isDirectory = path.endsWith('/');
       const place = await this.#find(isDirectory ? path.slice(0, -1) : path, scope, isDirectory);
       if (!place) return { fields: [] };
       const location = bytesOf(`${place.directory}/${place.name}`);
-      await scope
-        .race(isDirectory ? rmdir(location) : unlink(location))
-        .catch((thrown: unknown) => {
-          if ((thrown as NodeJS.ErrnoException).code !== 'ENOTEMPTY') unlessMissing(thrown);
-        });
+      const remove = (): Promise<void> =>
+        version === undefined ? unlink(location) : this.#removeVersion(place, path, version);
+      await scope.race(isDirectory ? rmdir(location) : remove()).catch((thrown: unknown) => {
+        if ((thrown as NodeJS.ErrnoException).code !== 'ENOTEMPTY') unlessMissing(thrown);
+      });
       await sync(place.directory);
       return { fields: [] };
     });
@@ -99,13 +99,23 @@ export class FileWriter implements StoreWriter {
         await scope.race(rename(locationOf(from), locationOf(to)));
       } catch (thrown) {
         if ((thrown as NodeJS.ErrnoException).code !== 'EXDEV') throw thrown;
-        // Copies would follow symbolic links, and a delete here knows no version.
+        // Copies would follow symbolic links.
         const message = `cannot rename ${source}: ${target} is on another file system`;
         throw new RingloadError('method_not_allowed', message);
       }
       for (const directory of new Set([to.directory, from.directory])) await sync(directory);
       return true;
     });
+  }
+
+  async #removeVersion(place: Target, path: string, version: string): Promise<void> {
+    const own = `${place.directory}/${UNFINISHED_PREFIX}${this.#newName()}`;
+    await (await open(bytesOf(own), 'wx')).close();
+    try {
+      await removeVersion(own, place, { path, version }, this.#parts.versions);
+    } finally {
+      await unlink(bytesOf(own)).catch(() => undefined);
+    }
   }
 
   async #put(

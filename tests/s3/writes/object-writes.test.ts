@@ -386,6 +386,16 @@ test('writes: sub-resources, versions and buckets are not for writing', async (t
   t.is((await world.get('/b/a')).body.toString(), 'a');
 });
 
+test('writes: a delete obeys If-Match', async (t) => {
+  await using world = await S3World.open({ writable: true });
+  await send(world, 'PUT', '/b/a', { body: 'one' });
+  const remove = (tag: string) => send(world, 'DELETE', '/b/a', { headers: [['if-match', tag]] });
+  t.is((await remove('"other"')).code, 'PreconditionFailed');
+  const tag = String((await world.get('/b/a')).headers['etag']);
+  t.is((await remove(tag)).status, 204);
+  t.is((await world.get('/b/a')).status, 404);
+});
+
 test('writes: documents are bounded', async (t) => {
   await using world = await S3World.open({ writable: true });
   const bomb = `<!DOCTYPE a [<!ENTITY b "${'c'.repeat(1000)}">]><Delete>${'&b;'.repeat(1000)}</Delete>`;
