@@ -18,6 +18,7 @@ const ALLOWED: readonly (readonly [path: string, text: RegExp, reason: string])[
   ['src/stores/table.ts', /'\.\/\w+\/kind\.ts'/g, 'the table'],
   ['src/cluster/cluster-format.ts', /\(\?:s3\|hf\):/g, 'what released peers know'],
   ['src/cli/commands/sample-store.ts', /s3:\/\//g, 'the sample store speaks S3'],
+  ['src/cli/demo/stage.ts', /s3:\/\//g, 'the demo mounts the sample store'],
   ['src/cli/load-summary.ts', /s3:\/\/\$\{name\}/g, 'a bucket of the S3 port'],
   ['src/http/alluxio/load-request.ts', /s3:\/\$\{path\}/g, 'a bucket of the S3 port'],
   ['src/node/ports/worker-port.ts', /stores\/s3\/kind/g, "Alluxio's clients take keys of S3"],
