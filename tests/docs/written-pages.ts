@@ -41,7 +41,8 @@ async function pagesIn(folder: string): Promise<string[]> {
 /** All pages, generated ones included. */
 export async function allPages(): Promise<Page[]> {
   const [docs, tests] = [await pagesIn('docs'), await pagesIn('tests')];
-  const names = ['README.md', 'CONTRIBUTING.md', ...docs, ...tests];
+  const top = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md'];
+  const names = [...top, ...docs, ...tests, ...(await pagesIn('bench'))];
   return Promise.all(names.map(async (name) => ({ name, text: await textOf(name) })));
 }
 

@@ -120,7 +120,7 @@ test.serial('package: the wheel and the tarball work on a host without Node', as
 
 const PACKAGED: ReadonlySet<string> = new Set([
   ...['dist', 'docs', 'package.json', 'node_modules'],
-  ...['CONTRIBUTING.md', 'LICENSE', 'NOTICE', 'README.md'],
+  ...['CHANGELOG.md', 'CONTRIBUTING.md', 'LICENSE', 'NOTICE', 'README.md'],
 ]);
 
 /** @returns the folder of the installed package. */
