@@ -102,7 +102,7 @@ export const cache = z.strictObject({
 export const lanes = z.strictObject({
   threadCount: integer({
     description:
-      'Threads that receive data from S3 and from other peers and write it into the cache. Unless it is set, loads and readers each get a further thread when theirs are busy, up to the cores less one; if it is set, at most this many. 0: the store thread receives the data through the HTTP client of Node.',
+      'Threads that receive data from stores over HTTP and from other peers and write it into the cache. Unless it is set, loads and readers each get a further thread when theirs are busy, up to the cores less one; if it is set, at most this many. 0: the store thread receives the data through the HTTP client of Node.',
     default: 1,
     min: 0,
     max: 64,
