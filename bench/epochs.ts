@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { MIB } from '../src/base/units.ts';
-import type { JobStatus } from '../src/job/report/job-status.ts';
+import type { JobStatus } from '../src/load/job/report/job-status.ts';
 import { metricOf } from '../tests/fault/expect.ts';
 import { Cluster } from '../tests/support/cluster.ts';
 import { Folder } from '../tests/fuse/folder.ts';

@@ -5,7 +5,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { NumberedObjects } from '../tests/support/sample-objects.ts';
-import { startSampleStore } from '../src/sample/sample-store.ts';
+import { startSampleStore } from '../src/cli/sample/sample-store.ts';
 import { Cluster } from '../tests/support/cluster.ts';
 import { DEFAULT_TIMERS } from './support/default-timers.ts';
 import { median } from './support/pairs.ts';

@@ -6,7 +6,7 @@
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { S3UnderStore } from '../src/stores/s3/s3-under-store.ts';
-import type { UnderStore } from '../src/ufs/under-store.ts';
+import type { UnderStore } from '../src/stores/under-store.ts';
 import { Child, cleanEnvironment } from '../tests/support/child.ts';
 import { ufsDependencies } from '../tests/support/ufs-dependencies.ts';
 import { waitFor } from '../tests/support/wait-for.ts';

@@ -5,7 +5,7 @@
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { epoch } from '../src/base/ids.ts';
-import type { JobStatus } from '../src/job/report/job-status.ts';
+import type { JobStatus } from '../src/load/job/report/job-status.ts';
 import { placementKey } from '../src/ring/hash-points.ts';
 import { Ring } from '../src/ring/ring.ts';
 import { Cluster } from '../tests/support/cluster.ts';

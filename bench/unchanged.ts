@@ -1,7 +1,7 @@
 /** What a run of a schedule costs when nothing or one file has changed, beside the listing and a second load. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import type { ScheduleStatus } from '../src/http/setup-services.ts';
+import type { ScheduleStatus } from '../src/http/contract/setup-services.ts';
 import { Cluster, STEADY } from '../tests/support/cluster.ts';
 import { median } from './support/pairs.ts';
 import { startOrigin } from './support/origin.ts';

@@ -1,5 +1,5 @@
 /** Undoes the short timers of test clusters: benchmarks measure what users get. */
-import { CONFIG_OPTIONS } from '../../src/config/schema/schema.ts';
+import { CONFIG_OPTIONS } from '../../src/admin/config/schema/schema.ts';
 
 const TIMED = ['raft.tickMs', 'load.checkpointIntervalMs', 'load.retryDelayMs'];
 

@@ -1,7 +1,7 @@
 /** The store of `fan-out.ts`, a process for a namespace: HOST PREFIX=COUNT=BYTES…; prints its endpoint. */
 import { once } from 'node:events';
-import { ObjectSet } from '../../src/sample/object-set.ts';
-import { startSampleStore } from '../../src/sample/sample-store.ts';
+import { ObjectSet } from '../../src/cli/sample/object-set.ts';
+import { startSampleStore } from '../../src/cli/sample/sample-store.ts';
 
 const [host = '', ...sets] = process.argv.slice(2);
 const objects = new ObjectSet();

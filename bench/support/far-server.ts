@@ -8,9 +8,9 @@ import { once } from 'node:events';
 import { type IncomingMessage, STATUS_CODES } from 'node:http';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { KIB, MIB } from '../../src/base/units.ts';
-import { ObjectSet } from '../../src/sample/object-set.ts';
-import { answer, type Bucket, type SampleReply } from '../../src/sample/s3-answer.ts';
-import { readRequest } from '../../src/sample/s3-request.ts';
+import { ObjectSet } from '../../src/cli/sample/object-set.ts';
+import { answer, type Bucket, type SampleReply } from '../../src/cli/sample/s3-answer.ts';
+import { readRequest } from '../../src/cli/sample/s3-request.ts';
 
 export interface FarStoreOptions {
   readonly bucket: string;

@@ -5,15 +5,15 @@
  */
 import { jobId, peerId, raftId, term } from '../../src/base/ids.ts';
 import { silentLogger } from '../../src/base/logger.ts';
-import { EMPTY_STATE, type ClusterState } from '../../src/cluster/cluster-state.ts';
-import type { Command } from '../../src/cluster/commands.ts';
-import { loadConfig } from '../../src/config/load.ts';
-import { JobDriver } from '../../src/job/leader/job-driver.ts';
-import { JOB_DEFAULTS, type JobSpec } from '../../src/job/spec/spec.ts';
+import { EMPTY_STATE, type ClusterState } from '../../src/cluster/state/cluster-state.ts';
+import type { Command } from '../../src/cluster/state/commands.ts';
+import { loadConfig } from '../../src/admin/config/load.ts';
+import { JobDriver } from '../../src/load/job/leader/job-driver.ts';
+import { JOB_DEFAULTS, type JobSpec } from '../../src/load/job/spec/spec.ts';
 import { runLimits } from '../../src/node/limits.ts';
-import { RingView } from '../../src/member/ring-view.ts';
+import { RingView } from '../../src/cluster/membership/ring-view.ts';
 import { systemClock, systemRandom } from '../../src/node/system.ts';
-import type { UnderStore } from '../../src/ufs/under-store.ts';
+import type { UnderStore } from '../../src/stores/under-store.ts';
 import { idOf } from '../../tests/ring/fixtures.ts';
 import { NullOwners } from './null-owners.ts';
 

@@ -1,6 +1,6 @@
 /** A sample store with any number of objects in one directory, which are computed and never stored. */
-import { EPOCH_MS, type VirtualObject } from '../../src/sample/object-set.ts';
-import { startSampleStore } from '../../src/sample/sample-store.ts';
+import { EPOCH_MS, type VirtualObject } from '../../src/cli/sample/object-set.ts';
+import { startSampleStore } from '../../src/cli/sample/sample-store.ts';
 
 export const IMAGES_ROOT = 's3://bench/data';
 

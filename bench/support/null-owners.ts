@@ -13,7 +13,7 @@ import type {
   Task,
   TaskBatch,
   TaskResult,
-} from '../../src/job/protocol.ts';
+} from '../../src/load/job/protocol.ts';
 
 /** As production's owners answer (`resultBatchMaxCount`). */
 const FRAME_MAX_COUNT = 256;

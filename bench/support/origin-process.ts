@@ -1,8 +1,8 @@
 /** The process behind `origin.ts`: BUCKET PREFIX COUNT SIZE_BYTES [ETAG]; prints its endpoint. */
 import { once } from 'node:events';
 import { NumberedObjects } from '../../tests/support/sample-objects.ts';
-import type { ObjectSource, VirtualObject } from '../../src/sample/object-set.ts';
-import { type Interceptor, startSampleStore } from '../../src/sample/sample-store.ts';
+import type { ObjectSource, VirtualObject } from '../../src/cli/sample/object-set.ts';
+import { type Interceptor, startSampleStore } from '../../src/cli/sample/sample-store.ts';
 
 const [bucket = '', prefix = '', count, sizeBytes, etag] = process.argv.slice(2);
 const numbered = new NumberedObjects({

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import { NumberedObjects } from '../../tests/support/sample-objects.ts';
-import { startSampleStore } from '../../src/sample/sample-store.ts';
+import { startSampleStore } from '../../src/cli/sample/sample-store.ts';
 
 const [bucket = '', prefix = '', count, sizeBytes, pageMs] = process.argv.slice(2);
 

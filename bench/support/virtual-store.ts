@@ -5,7 +5,7 @@ import type {
   ObjectChecksum,
   UfsObject,
   UnderStore,
-} from '../../src/ufs/under-store.ts';
+} from '../../src/stores/under-store.ts';
 
 const OBJECTS_PER_FOLDER = 10_000;
 

@@ -1,6 +1,6 @@
 /**
  * Rules that users set for a path and everything below it, and their text form.
- * `cluster/rule-book.ts` decides which rule applies to a path. Readers apply `freshness`; the
+ * `cluster/state/rule-book.ts` decides which rule applies to a path. Readers apply `freshness`; the
  * segment cache applies the other fields.
  */
 import { invalidArgument, toRingloadError } from './errors.ts';

@@ -1,6 +1,6 @@
 /**
  * Who has read how much, and below which path. Every way of reading calls {@link ReadTally.count} of its
- * thread, and the main thread adds up what the threads report (`cached/usage/read-book.ts`).
+ * thread, and the main thread adds up what the threads report (`upkeep/retention/usage/read-book.ts`).
  *
  * A count costs three look-ups in maps and leaves nothing behind for the file, so a report has one entry
  * for each principal and path, however many files were read.

@@ -30,7 +30,7 @@ export interface FileRecord extends Copies {
    */
   readonly afterFree?: number;
   /**
-   * Number of a change (see `cluster/changes.ts`) after which the store had this version. A later
+   * Number of a change (see `cluster/state/changes.ts`) after which the store had this version. A later
    * change of the path makes the record doubtful. Absent: 0.
    */
   readonly afterChange?: number;
@@ -45,7 +45,7 @@ export interface FileRecord extends Copies {
    */
   readonly comparison?: string;
   /**
-   * Present in the records that snapshots need (`src/snapshots/spaces.ts`). They stand beside the plain
+   * Present in the records that snapshots need (`src/read/snapshots/spaces.ts`). They stand beside the plain
    * record of the same path, under the name that {@link nameOf} gives.
    */
   readonly space?: string;

@@ -1,6 +1,6 @@
 /** What limits a load, in the words of the command line and the console. */
 import type { Bottleneck } from '../base/bottleneck.ts';
-import type { JobStatus } from '../job/report/job-status.ts';
+import type { JobStatus } from '../load/job/report/job-status.ts';
 
 const SETTINGS =
   'ufs.bandwidthBps, ufs.clusterBandwidthBps, load.concurrency or ufs.connectionMaxCount';

@@ -5,7 +5,7 @@
  */
 import type { CliContext } from './context.ts';
 import type { CommandInput } from './input.ts';
-import { DEFAULT_PEER } from './client/peer-list.ts';
+import { DEFAULT_PEER } from '../client/peer-list.ts';
 
 export interface ArgumentSpec {
   /** `<path>` is required, `[file]` is optional. */

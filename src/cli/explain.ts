@@ -6,9 +6,9 @@ import { unmatchedText, type Copies } from '../base/copies.ts';
 import type { PeerId } from '../base/ids.ts';
 import { isInPart } from '../base/part.ts';
 import { isCorrupt } from '../cache/file-catalog.ts';
-import type { ClusterView, FilePlacement, SegmentPlacement } from '../http/services.ts';
-import { isActive, type JobStatus } from '../job/report/job-status.ts';
-import type { RuleAnswer } from './client/answers.ts';
+import type { ClusterView, FilePlacement, SegmentPlacement } from '../http/contract/services.ts';
+import { isActive, type JobStatus } from '../load/job/report/job-status.ts';
+import type { RuleAnswer } from '../client/answers.ts';
 import {
   formatCopies,
   formatCount,

@@ -7,7 +7,7 @@ import type {
   JobCounters,
   JobStatus,
   PeerRow,
-} from '../job/report/job-status.ts';
+} from '../load/job/report/job-status.ts';
 import {
   type Field,
   fieldLines,

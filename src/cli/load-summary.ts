@@ -1,8 +1,8 @@
 /** The end of a load that succeeded, for a terminal: what is there, how long it took, how to read it. */
 import { hasSeveralCopies } from '../base/copies.ts';
-import type { JobStatus } from '../job/report/job-status.ts';
-import { bucketsOf } from '../s3/buckets.ts';
-import type { RingloadClient } from './client/client.ts';
+import type { JobStatus } from '../load/job/report/job-status.ts';
+import { bucketsOf } from '../http/contract/buckets.ts';
+import type { RingloadClient } from '../client/client.ts';
 import {
   type Field,
   fieldLines,

@@ -4,7 +4,7 @@
  * lost.
  */
 import { RingloadError } from '../base/errors.ts';
-import { checkOpenFileLimit } from '../config/system-limits.ts';
+import { checkOpenFileLimit } from '../admin/config/system-limits.ts';
 
 const { argv, env, stderr } = process;
 const fuse = () => import('./commands/fuse.ts');

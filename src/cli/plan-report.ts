@@ -1,5 +1,5 @@
 /** The plan of a load for people: what it would load, where it would lie, and what would go. */
-import type { LoadPlan, PlannedEviction, PlannedPeer } from '../job/report/load-plan.ts';
+import type { LoadPlan, PlannedEviction, PlannedPeer } from '../load/job/report/load-plan.ts';
 import {
   type Field,
   fieldLines,

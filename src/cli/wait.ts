@@ -6,9 +6,9 @@
  * itself does not depend on the wait.
  */
 import { RingloadError, toRingloadError } from '../base/errors.ts';
-import { isActive, isDone, type JobStatus } from '../job/report/job-status.ts';
-import type { RingloadClient } from './client/client.ts';
-import { pause } from './client/peer-caller.ts';
+import { isActive, isDone, type JobStatus } from '../load/job/report/job-status.ts';
+import type { RingloadClient } from '../client/client.ts';
+import { pause } from '../client/peer-caller.ts';
 import type { ProgressReporter } from './progress/reporter.ts';
 
 const POLL_FIRST_MS = 200;

@@ -8,7 +8,7 @@
 import { once } from 'node:events';
 import { errorFields, RingloadError, toRingloadError } from '../base/errors.ts';
 import type { Logger } from '../base/logger.ts';
-import { RingloadClient } from '../cli/client/client.ts';
+import { RingloadClient } from '../client/client.ts';
 import { type Caller, type PublishRequest, serveGrpc, type UnpublishRequest } from './grpc.ts';
 import { Kubernetes, type PodEvent } from './kubernetes.ts';
 import { askMounter, type Places, TargetQueue } from './link.ts';

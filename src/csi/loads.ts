@@ -6,8 +6,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import { formatSize } from '../base/units.ts';
-import type { RingloadClient } from '../cli/client/client.ts';
-import { isActive, type JobStatus } from '../job/report/job-status.ts';
+import type { RingloadClient } from '../client/client.ts';
+import { isActive, type JobStatus } from '../load/job/report/job-status.ts';
 import type { PodEvent } from './kubernetes.ts';
 import type { Volume } from './volume.ts';
 

@@ -1,8 +1,8 @@
 /** Reads a request of kubelet. Whoever may create a pod writes its attributes, so all others are refused. */
 import { isSelector, LABEL_FORM } from '../base/copies.ts';
-import type { SubmitRequest } from '../cli/client/client.ts';
+import type { SubmitRequest } from '../client/client.ts';
 import { invalidArgument } from '../base/errors.ts';
-import { canonicalRoot, quoted } from '../job/spec/canonical-path.ts';
+import { canonicalRoot, quoted } from '../load/job/spec/canonical-path.ts';
 import type { PublishRequest, UnpublishRequest } from './grpc.ts';
 import type { MountOrder } from './link.ts';
 

@@ -7,7 +7,7 @@
  */
 import type { Channel } from './channel.ts';
 import type { Node } from './node-table.ts';
-import type { Peers } from '../cli/client/peers.ts';
+import type { Peers } from '../client/peers.ts';
 import { TRANSFER_MAX_BYTES } from './protocol.ts';
 import type { MountSettings } from './settings.ts';
 import { newSlabMemory } from './slab-memory.ts';

@@ -1,6 +1,6 @@
 /** The process that serves a mount. A successor misses only the files that are being written: see `keeper.ts`. */
 import { errorFields, errorText, toRingloadError } from '../base/errors.ts';
-import { RingloadClient } from '../cli/client/client.ts';
+import { RingloadClient } from '../client/client.ts';
 import { followAccess } from './access.ts';
 import { Changes } from './changes.ts';
 import { Channel, type FuseRequest } from './channel.ts';
@@ -8,7 +8,7 @@ import { Renewal } from './hold.ts';
 import { mountLogger } from './log.ts';
 import { NodeTable } from './node-table.ts';
 import { readingOperations } from './operations.ts';
-import { Peers } from '../cli/client/peers.ts';
+import { Peers } from '../client/peers.ts';
 import { LocalPeers } from './places/local-peers.ts';
 import { notifications, OP } from './protocol.ts';
 import { Reader } from './reader.ts';

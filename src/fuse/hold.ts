@@ -7,7 +7,7 @@ import { hostname } from 'node:os';
 import { errorFields, invalidArgument, toRingloadError } from '../base/errors.ts';
 import type { Logger } from '../base/logger.ts';
 import { snapshotPlaceOf } from '../base/snapshot-path.ts';
-import { RingloadClient } from '../cli/client/client.ts';
+import { RingloadClient } from '../client/client.ts';
 import { accessOf } from './access.ts';
 import type { Hold, MountSettings } from './settings.ts';
 

@@ -18,7 +18,7 @@ import { fstatSync, ftruncateSync, readSync, writeSync } from 'node:fs';
 import { BoundedMap } from '../base/bounded-map.ts';
 import { hashOfText } from '../base/change-marks.ts';
 import { RingloadError } from '../base/errors.ts';
-import type { Layout } from '../cli/client/peers.ts';
+import type { Layout } from '../client/peers.ts';
 import { shownName } from './names.ts';
 import { ROOT_ID, TRANSFER_MAX_BYTES } from './protocol.ts';
 

@@ -1,5 +1,5 @@
 /** What a mount is told and what it reports. Plain values: they pass between its processes. */
-import type { PeerStatus } from '../cli/client/peers.ts';
+import type { PeerStatus } from '../client/peers.ts';
 
 export interface MountSettings {
   /** The directory of the cluster, without a trailing slash. */

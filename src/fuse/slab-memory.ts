@@ -2,7 +2,7 @@
  * The memory of the daemon's slabs. Each byte is copied into it, checked and copied out, so it lies in huge
  * pages, and its checksums are computed in place. It is shared, so the thread that stores needs no copy.
  */
-import { foldingMemory } from '../data/io/folding-memory.ts';
+import { foldingMemory } from '../cache/io/checksums/folding-memory.ts';
 import { system } from './system.ts';
 
 const HUGE_PAGE_BYTES = 2 * 1024 * 1024;

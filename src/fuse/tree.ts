@@ -23,14 +23,14 @@ import { type ErrorCode, RingloadError, toRingloadError } from '../base/errors.t
 import type { Logger } from '../base/logger.ts';
 import { compareUtf8 } from '../base/text/utf8-order.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
-import type { RingloadClient } from '../cli/client/client.ts';
-import { ON_SELECTED } from '../cli/client/peers.ts';
-import { RuleBook } from '../cluster/rule-book.ts';
-import type { ChildrenPage } from '../http/services.ts';
-import { isAtOrBelow } from '../ufs/path.ts';
+import type { RingloadClient } from '../client/client.ts';
+import { ON_SELECTED } from '../client/peers.ts';
+import { RuleBook } from '../cluster/state/rule-book.ts';
+import type { ChildrenPage } from '../http/contract/services.ts';
+import { isAtOrBelow } from '../stores/path.ts';
 import { isAlias } from './names.ts';
 import { directoryFacts, nameOf, type Node, type NodeTable } from './node-table.ts';
-import { retried } from '../cli/client/retried.ts';
+import { retried } from '../client/retried.ts';
 import { MINOR } from './protocol.ts';
 import type { Counters, KernelFacts, MountSettings } from './settings.ts';
 

@@ -10,20 +10,25 @@ import { METHODS } from 'node:http';
 import Koa from 'koa';
 import type { Clock } from '../base/clock.ts';
 import type { Logger } from '../base/logger.ts';
-import { findCaller, guard, OPEN, requireRole, type Callers } from './access/guard.ts';
+import { findCaller, guard, OPEN, requireRole, type Callers } from './rest/access/guard.ts';
 import { MASTER_ROUTES, RESOURCE_ROUTES } from './alluxio/enterprise.ts';
 import { loadRoutes } from './alluxio/load.ts';
 import { workerHealthRoute, workerRoutes } from './alluxio/worker/routes.ts';
 import type { WorkerServices } from './alluxio/worker/directory.ts';
-import { HEALTH_ROUTES } from './api/health.ts';
-import { API_ROUTES } from './api/openapi.ts';
-import type { HttpDeps, HttpExchange, HttpState, PortRole } from './context.ts';
-import { refuseForeignPages, answerErrors, checkRequest, refuseUnrouted } from './middleware.ts';
+import { HEALTH_ROUTES } from './rest/api/health.ts';
+import { API_ROUTES } from './rest/api/openapi.ts';
+import type { HttpDeps, HttpExchange, HttpState, PortRole } from './rest/context.ts';
+import {
+  refuseForeignPages,
+  answerErrors,
+  checkRequest,
+  refuseUnrouted,
+} from './rest/middleware.ts';
 import type { HubRepositories } from './hub/repositories.ts';
 import { hubRoutes } from './hub/routes.ts';
-import { RequestLimits } from './request-limits.ts';
-import { methodAndPath, serve, type Route } from './route.ts';
-import type { HttpServices } from './services.ts';
+import { RequestLimits } from './rest/request-limits.ts';
+import { methodAndPath, serve, type Route } from './rest/route.ts';
+import type { HttpServices } from './contract/services.ts';
 
 export interface HttpAppOptions {
   readonly logger: Logger;

@@ -6,10 +6,16 @@ import type { IncomingMessage, ServerOptions, ServerResponse } from 'node:http';
 import { randomUUID } from 'node:crypto';
 import type { Duplex } from 'node:stream';
 import { sendLastAnswer, type UnreadClient } from '../base/http/closing.ts';
-import type { PortRules } from '../serve/read-plan.ts';
-import type { PortRole } from './context.ts';
-import { PROBLEM_TYPE, problemOf, RefusedRequest, RETRY_AFTER_S, type Problem } from './problem.ts';
-import { JSON_TYPE } from './reply.ts';
+import type { PortRules } from '../read/read-plan.ts';
+import type { PortRole } from './rest/context.ts';
+import {
+  PROBLEM_TYPE,
+  problemOf,
+  RefusedRequest,
+  RETRY_AFTER_S,
+  type Problem,
+} from './rest/problem.ts';
+import { JSON_TYPE } from './rest/reply.ts';
 
 /** Limits for slow and too large requests, far above the needs of any client of the API. */
 export const SERVER_OPTIONS = {

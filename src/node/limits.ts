@@ -1,9 +1,9 @@
 /** Converts the configuration to the limits of each part. */
-import type { LoadedConfig } from '../config/load.ts';
-import type { LoadJobConfig, UfsConfig } from '../config/schema/schema.ts';
-import type { ExecutorLimits } from '../job/owner/executor.ts';
-import { FULL_SEGMENT_BYTES } from '../job/owner/intake.ts';
-import type { RunLimits } from '../job/leader/run-contract.ts';
+import type { LoadedConfig } from '../admin/config/load.ts';
+import type { LoadJobConfig, UfsConfig } from '../admin/config/schema/schema.ts';
+import type { ExecutorLimits } from '../load/job/owner/executor.ts';
+import { FULL_SEGMENT_BYTES } from '../load/job/owner/intake.ts';
+import type { RunLimits } from '../load/job/leader/run-contract.ts';
 import { MIB } from '../base/units.ts';
 
 /**

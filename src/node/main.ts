@@ -1,10 +1,10 @@
 /** `ringload serve`: runs one peer in one process, until a signal or a failure. */
 import { RingloadError, toRingloadError } from '../base/errors.ts';
-import { readMountEnv } from '../config/sources/text-sources.ts';
-import type { LoadedConfig } from '../config/load.ts';
-import type { Home } from '../member/peer-calls.ts';
-import { createLogger, type RootLogger } from '../obs/logger.ts';
-import { Metrics } from '../obs/metrics.ts';
+import { readMountEnv } from '../admin/config/sources/text-sources.ts';
+import type { LoadedConfig } from '../admin/config/load.ts';
+import type { Home } from '../cluster/membership/peer-calls.ts';
+import { createLogger, type RootLogger } from '../admin/obs/logger.ts';
+import { Metrics } from '../admin/obs/metrics.ts';
 import { armFailpoints } from './failpoints.ts';
 import { createNode } from './node.ts';
 import type { NodeOptions } from './node-options.ts';

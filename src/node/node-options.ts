@@ -1,9 +1,9 @@
 /** Everything that a node needs from outside; the rest follows from the configuration. */
 import type { Logger } from '../base/logger.ts';
-import type { LoadedConfig } from '../config/load.ts';
-import type { Environment } from '../config/sources/text-sources.ts';
-import type { Metrics } from '../obs/metrics.ts';
-import type { MountConfig } from '../ufs/mounts.ts';
+import type { LoadedConfig } from '../admin/config/load.ts';
+import type { Environment } from '../admin/config/sources/text-sources.ts';
+import type { Metrics } from '../admin/obs/metrics.ts';
+import type { MountConfig } from '../stores/mounts.ts';
 import type { Reloads } from './reloads.ts';
 
 export interface NodeOptions {

@@ -4,7 +4,7 @@
  */
 import { toRingloadError } from '../base/errors.ts';
 import type { Logger } from '../base/logger.ts';
-import type { LoadedConfig } from '../config/load.ts';
+import type { LoadedConfig } from '../admin/config/load.ts';
 
 /** Takes new values over, or throws and leaves the old ones in force. */
 export type Reload = (loaded: LoadedConfig) => void | Promise<void>;

@@ -7,9 +7,9 @@
  * `open` reaches the store with its libraries by a dynamic import.
  */
 import type { ErrorCode } from '../base/errors.ts';
-import type { MountConfig } from '../ufs/mounts.ts';
-import type { UnderStore } from '../ufs/under-store.ts';
-import type { UnderStoreDependencies } from './kit/dependencies.ts';
+import type { MountConfig } from './mounts.ts';
+import type { UnderStore } from './under-store.ts';
+import type { UnderStoreDependencies } from './dependencies.ts';
 
 /** `scheme://authority/key`. */
 export interface PathParts {

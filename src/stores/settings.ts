@@ -3,7 +3,7 @@
  * in Raft, OpenAPI and the help all take their names and rules from here.
  */
 import { parseFreshness } from '../base/path-rule.ts';
-import type { CredentialSource, MountSettings } from '../ufs/mounts.ts';
+import type { CredentialSource, MountSettings } from './mounts.ts';
 import { BUCKET_NAME, type Setting, type Settings, type StoreKind } from './kind.ts';
 import { STORE_KINDS } from './table.ts';
 

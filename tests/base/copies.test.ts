@@ -2,14 +2,14 @@
 import test from 'ava';
 import { isSelected, ownersOfCopies, parseSelectors, withCopiesOf } from '../../src/base/copies.ts';
 import { jobId, peerId } from '../../src/base/ids.ts';
-import { formatNeededBy } from '../../src/cluster/cluster-format.ts';
-import { withoutPeers } from '../../src/job/placement.ts';
-import { lackOfSelected } from '../../src/job/leader/feasibility.ts';
-import { parseJobSpec } from '../../src/job/spec/parse-spec.ts';
-import { RingView } from '../../src/member/ring-view.ts';
-import { mergeRecords } from '../../src/repair/record-order.ts';
-import { announcement, World } from '../cluster/support.ts';
-import { recordOf } from '../repair/support/world.ts';
+import { formatNeededBy } from '../../src/cluster/state/cluster-format.ts';
+import { withoutPeers } from '../../src/load/job/placement.ts';
+import { lackOfSelected } from '../../src/load/job/leader/feasibility.ts';
+import { parseJobSpec } from '../../src/load/job/spec/parse-spec.ts';
+import { RingView } from '../../src/cluster/membership/ring-view.ts';
+import { mergeRecords } from '../../src/upkeep/repair/record-order.ts';
+import { announcement, World } from '../cluster/state/support.ts';
+import { recordOf } from '../upkeep/repair/support/world.ts';
 
 const specOf = (fields: object) =>
   parseJobSpec({ path: 's3://b/a', ...fields }, { defaultSegmentSizeBytes: 2 ** 20 });

@@ -1,6 +1,6 @@
 import test from 'ava';
 
-import { nativeCrc32c } from '../../src/cache/io/native-crc32c.ts';
+import { nativeCrc32c } from '../../src/cache/io/checksums/native-crc32c.ts';
 import { MemorySegmentStore } from '../support/memory/memory-segment-store.ts';
 import { retentionSuite } from './retention-suite.ts';
 import { segmentStoreSuite } from './segment-store-suite.ts';

@@ -1,7 +1,7 @@
 /** What every segment store keeps and lets go of by rules, run on each implementation. */
 import type { ExecutionContext, TestFn } from 'ava';
 
-import { retentionOf } from '../../src/cached/retention-keeper.ts';
+import { retentionOf } from '../../src/upkeep/retention/retention-keeper.ts';
 import { ManualClock } from '../support/memory/manual-clock.ts';
 import { RingloadError } from '../../src/base/errors.ts';
 import { jobId } from '../../src/base/ids.ts';
@@ -9,7 +9,7 @@ import type { PathRule } from '../../src/base/path-rule.ts';
 import { randomInt, SeededRandom } from '../../src/base/random.ts';
 import type { Retention } from '../../src/cache/index/retention.ts';
 import type { Admission, SegmentKey } from '../../src/cache/segment-store.ts';
-import { RuleBook } from '../../src/cluster/rule-book.ts';
+import { RuleBook } from '../../src/cluster/state/rule-book.ts';
 import { bytesOf, checksumsOf, loadBytes, type TestStore } from './support/fixtures.ts';
 import { sameBytes } from '../support/same-bytes.ts';
 import { seedOf } from '../support/seed.ts';

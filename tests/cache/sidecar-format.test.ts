@@ -1,7 +1,7 @@
 import test from 'ava';
 
 import { jobId } from '../../src/base/ids.ts';
-import { nativeCrc32c } from '../../src/cache/io/native-crc32c.ts';
+import { nativeCrc32c } from '../../src/cache/io/checksums/native-crc32c.ts';
 import { scanSidecar } from '../../src/cache/io/regions/sidecar-scan.ts';
 import { hashSegmentKey } from '../../src/cache/index/key-hash.ts';
 import {

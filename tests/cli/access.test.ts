@@ -2,7 +2,7 @@
 import { chmod, readFile, stat, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
-import { readAccess } from '../../src/config/secrets.ts';
+import { readAccess } from '../../src/admin/config/secrets.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 import { runInside } from './support/run-inside.ts';
 

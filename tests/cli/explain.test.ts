@@ -1,8 +1,12 @@
 import test from 'ava';
 import { explainFile } from '../../src/cli/explain.ts';
 import { clusterId, epoch, term } from '../../src/base/ids.ts';
-import type { ClusterView, FilePlacement, SegmentPlacement } from '../../src/http/services.ts';
-import type { JobStatus } from '../../src/job/report/job-status.ts';
+import type {
+  ClusterView,
+  FilePlacement,
+  SegmentPlacement,
+} from '../../src/http/contract/services.ts';
+import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { runInside } from './support/run-inside.ts';
 import { TestPeer } from './support/test-peer.ts';
 import { memberOf, PEER_A, PEER_B, PEER_C, specOf, statusOf, World } from './support/world.ts';

@@ -1,7 +1,7 @@
 /** How `load` ends on a terminal, and that nothing else ends in this way. */
 import test from 'ava';
-import type { MemberView, MountView } from '../../src/http/services.ts';
-import { type JobStatus, ZERO_COUNTERS } from '../../src/job/report/job-status.ts';
+import type { MemberView, MountView } from '../../src/http/contract/services.ts';
+import { type JobStatus, ZERO_COUNTERS } from '../../src/load/job/report/job-status.ts';
 import { runInside } from './support/run-inside.ts';
 import { TestPeer } from './support/test-peer.ts';
 import { jobNumber, memberOf, PEER_A, World } from './support/world.ts';

@@ -1,7 +1,7 @@
 /** The file of `cluster apply`, as people save it. */
 import { readFileSync } from 'node:fs';
 import test from 'ava';
-import { formatSetupFile, SetupFile } from '../../src/config/sources/setup-file.ts';
+import { formatSetupFile, SetupFile } from '../../src/admin/config/sources/setup-file.ts';
 
 const TEXT = readFileSync('tests/cli/setup.yaml', 'utf8');
 const read = (saved: string | Buffer): SetupFile => new SetupFile(Buffer.from(saved), 'f');

@@ -24,7 +24,7 @@ test.serial('start-up: --help loads neither undici nor koa nor zod', (t) => {
   t.true(loaded.includes('commander'), 'the check sees what is loaded');
   for (const name of ['undici', 'koa', 'zod', 'yaml', 'pino', 'client.js']) {
     t.false(
-      loaded.includes(`/node_modules/${name}/`) || loaded.includes(`/cli/client/${name}`),
+      loaded.includes(`/node_modules/${name}/`) || loaded.includes(`/src/client/${name}`),
       name,
     );
   }

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { ZERO_COUNTERS } from '../../src/job/report/job-status.ts';
+import { ZERO_COUNTERS } from '../../src/load/job/report/job-status.ts';
 import { waitFor } from './support/patient-wait.ts';
 import { runCli, RunningCli } from './support/run-cli.ts';
 import { problem, TestPeer } from './support/test-peer.ts';

@@ -1,9 +1,9 @@
 /** The tests of reading once more, in the way of other systems than Linux: every byte is copied. */
 export default {
   files: [
-    'build/tests/serve/**/!(kernel|relay-pipe|sender).test.js',
+    'build/tests/read/server/**/!(kernel|relay-pipe|sender).test.js',
     'build/tests/node/ports/handover.test.js',
-    'build/tests/s3/{known-objects*,distant}.test.js',
+    'build/tests/http/s3/{known-objects*,distant}.test.js',
     'build/tests/fault/{reuse,cache,doors}.test.js',
   ],
   require: ['./build/tests/support/without-kernel.js'],

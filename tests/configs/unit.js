@@ -24,8 +24,8 @@ export default {
     'conformance/',
     'tooling/',
     'stores/',
-    'serve/io/',
-    'tls/',
+    'read/server/io/',
+    'base/tls/',
   ]),
   workerThreads: true,
 };

@@ -6,11 +6,11 @@ import test from 'ava';
 import { silentLogger } from '../../src/base/logger.ts';
 import { createHttpApp } from '../../src/http/app.ts';
 import type { WorkerServices } from '../../src/http/alluxio/worker/directory.ts';
-import { pathsOf } from '../../src/s3/buckets.ts';
-import { storeBrowser } from '../../src/files/names.ts';
+import { pathsOf } from '../../src/http/contract/buckets.ts';
+import { storeBrowser } from '../../src/read/engine/names.ts';
 import { MemoryUnderStore } from '../support/memory/memory-under-store.ts';
-import { fakeServices, type FakeServices } from '../http/fake-services.ts';
-import { routesOf } from '../http/route-table.ts';
+import { fakeServices, type FakeServices } from '../http/rest/fake-services.ts';
+import { routesOf } from '../http/rest/route-table.ts';
 import { systemClock } from '../../src/node/system.ts';
 import { leaveFilesToThread } from '../support/threads.ts';
 

@@ -5,8 +5,8 @@
  */
 import test, { type ExecutionContext } from 'ava';
 import { GetObjectCommand, ListObjectsV2Command, S3Client } from '@aws-sdk/client-s3';
-import type { JobStatus } from '../../src/job/report/job-status.ts';
-import type { LoadPlan } from '../../src/job/report/load-plan.ts';
+import type { JobStatus } from '../../src/load/job/report/job-status.ts';
+import type { LoadPlan } from '../../src/load/job/report/load-plan.ts';
 import { kindOf } from '../../src/stores/table.ts';
 import { Cluster, STEADY } from '../support/cluster.ts';
 import { PeerAnswerError } from '../support/peer-api.ts';

@@ -4,12 +4,12 @@
  */
 import { randomBytes } from 'node:crypto';
 import test from 'ava';
-import { parseMount } from '../../src/config/schema/list-items.ts';
-import { openUnderStore } from '../../src/stores/open-stores.ts';
-import { browseByList } from '../../src/ufs/browse.ts';
-import type { MountConfig } from '../../src/ufs/mounts.ts';
-import { comparePaths } from '../../src/ufs/path.ts';
-import type { BrowseRequest, UnderStore } from '../../src/ufs/under-store.ts';
+import { parseMount } from '../../src/admin/config/schema/list-items.ts';
+import { openUnderStore } from '../../src/stores/kit/open-stores.ts';
+import { browseByList } from '../../src/stores/browse.ts';
+import type { MountConfig } from '../../src/stores/mounts.ts';
+import { comparePaths } from '../../src/stores/path.ts';
+import type { BrowseRequest, UnderStore } from '../../src/stores/under-store.ts';
 import { LaneReader } from '../support/lane-reader.ts';
 import { FakePort } from '../support/stores/fake-port.ts';
 import type { StoreServer } from '../support/stores/store-server.ts';

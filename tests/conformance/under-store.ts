@@ -6,8 +6,8 @@
 import test from 'ava';
 
 import { RingloadError } from '../../src/base/errors.ts';
-import { comparePaths } from '../../src/ufs/path.ts';
-import type { ListPage, UfsObject, UnderStore } from '../../src/ufs/under-store.ts';
+import { comparePaths } from '../../src/stores/path.ts';
+import type { ListPage, UfsObject, UnderStore } from '../../src/stores/under-store.ts';
 import { sameBytes } from '../support/same-bytes.ts';
 
 export interface UnderStoreFixture extends AsyncDisposable {

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import test from 'ava';
 import { RingloadError } from '../../src/base/errors.ts';
-import type { PutRequest, StoreWriter } from '../../src/ufs/store-writer.ts';
+import type { PutRequest, StoreWriter } from '../../src/stores/store-writer.ts';
 import { codeOf, read, type UnderStoreFixture } from './under-store.ts';
 
 const never = new AbortController().signal;

@@ -3,7 +3,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
 import type { Page, Route } from 'playwright-core';
-import { hashOf } from '../../src/access/access-list.ts';
+import { hashOf } from '../../src/http/auth/access-list.ts';
 import { runInside } from '../cli/support/run-inside.ts';
 import { Stage } from '../fault/stage.ts';
 import { requires } from '../support/requires.ts';

@@ -4,18 +4,18 @@
  * to date.
  */
 import { ERROR_TABLE } from '../../src/base/errors.ts';
-import { OTHER_ENV_NAMES } from '../../src/config/sources/text-sources.ts';
+import { OTHER_ENV_NAMES } from '../../src/admin/config/sources/text-sources.ts';
 import {
   CONFIG_OPTIONS,
   type ConfigOption,
   type configSchema,
   OPTION_BY_KEY,
   showValue,
-} from '../../src/config/schema/schema.ts';
+} from '../../src/admin/config/schema/schema.ts';
 import type { Settings } from '../../src/stores/kind.ts';
 import { COMMON_SETTINGS, credentialForms, expectedOf } from '../../src/stores/settings.ts';
 import { STORE_KINDS } from '../../src/stores/table.ts';
-import { DEFAULT_PRESET, PRESET_NAMES, PRESETS } from '../../src/config/schema/presets.ts';
+import { DEFAULT_PRESET, PRESET_NAMES, PRESETS } from '../../src/admin/config/schema/presets.ts';
 
 const NOTICE = '<!-- Generated from the source; `npm run docs` writes it again. -->';
 

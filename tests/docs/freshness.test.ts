@@ -1,8 +1,8 @@
 import { readFile } from 'node:fs/promises';
 import test from 'ava';
 import { ERROR_TABLE } from '../../src/base/errors.ts';
-import { CONFIG_OPTIONS } from '../../src/config/schema/schema.ts';
-import { METRIC_TABLE } from '../../src/obs/metric-table.ts';
+import { CONFIG_OPTIONS } from '../../src/admin/config/schema/schema.ts';
+import { METRIC_TABLE } from '../../src/admin/obs/metric-table.ts';
 import { generatedDocuments } from './documents.ts';
 
 for (const { name, url, content } of generatedDocuments()) {

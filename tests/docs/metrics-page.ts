@@ -6,7 +6,7 @@ import {
   METRIC_TABLE,
   type MetricName,
   metricRow,
-} from '../../src/obs/metric-table.ts';
+} from '../../src/admin/obs/metric-table.ts';
 
 export function metricsPage(): string {
   const rows = (Object.keys(METRIC_TABLE) as MetricName[]).map((name) => {

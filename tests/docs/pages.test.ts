@@ -3,9 +3,9 @@ import test from 'ava';
 import type { CommandSpec } from '../../src/cli/command.ts';
 import { commonOptions } from '../../src/cli/help.ts';
 import { ROOT as PROGRAM } from '../../src/cli/tree.ts';
-import { OTHER_ENV_NAMES } from '../../src/config/sources/text-sources.ts';
-import { CONFIG_OPTIONS } from '../../src/config/schema/schema.ts';
-import { METRIC_TABLE } from '../../src/obs/metric-table.ts';
+import { OTHER_ENV_NAMES } from '../../src/admin/config/sources/text-sources.ts';
+import { CONFIG_OPTIONS } from '../../src/admin/config/schema/schema.ts';
+import { METRIC_TABLE } from '../../src/admin/obs/metric-table.ts';
 import {
   allPages,
   anchorsOf,

@@ -8,7 +8,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { ExecutionContext } from 'ava';
-import { ObjectSet } from '../../src/sample/object-set.ts';
+import { ObjectSet } from '../../src/cli/sample/object-set.ts';
 import { Cluster } from '../support/cluster.ts';
 import { FaultyOrigin } from '../support/faulty-origin.ts';
 import { requires } from '../support/requires.ts';

@@ -1,7 +1,7 @@
 /** What the under store says that its objects are is compared with what was stored. */
 import test, { type ExecutionContext } from 'ava';
 import { COMBINABLE_SUMS } from '../../src/base/checksums/crc-combine.ts';
-import type { JobStatus } from '../../src/job/report/job-status.ts';
+import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { expectBytes, expectLoaded, pathOf } from '../fault/expect.ts';
 import { SEGMENT_BYTES, Stage } from '../fault/stage.ts';
 

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { copyFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { MIB } from '../../src/base/units.ts';
-import { comparePaths } from '../../src/ufs/path.ts';
+import { comparePaths } from '../../src/stores/path.ts';
 import { codeOf, listAll, read } from '../conformance/under-store.ts';
 import { Cluster, STEADY } from '../support/cluster.ts';
 import { LaneReader } from '../support/lane-reader.ts';

@@ -2,7 +2,7 @@
  * Loads from SeaweedFS. Its keys are paths of a file system, listed directory by directory, so the
  * odd keys are those of a file system.
  */
-import { ObjectSet } from '../../src/sample/object-set.ts';
+import { ObjectSet } from '../../src/cli/sample/object-set.ts';
 import { ODD_KEYS } from '../support/odd-keys.ts';
 import { requires } from '../support/requires.ts';
 import { seaweedFsMissing, startSeaweedFs } from '../support/seaweedfs.ts';

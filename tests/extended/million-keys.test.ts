@@ -1,7 +1,7 @@
 /** A listing of a million keys: a load goes through it in memory that does not grow with it. */
 import test from 'ava';
 import { NumberedObjects } from '../support/sample-objects.ts';
-import { startSampleStore } from '../../src/sample/sample-store.ts';
+import { startSampleStore } from '../../src/cli/sample/sample-store.ts';
 import { metricOf } from '../fault/expect.ts';
 import { Cluster } from '../support/cluster.ts';
 import type { Peer } from '../support/peer-process.ts';

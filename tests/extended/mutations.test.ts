@@ -1,6 +1,6 @@
 /** As `read/mutations.test.ts`, ten thousand times. */
 import test from 'ava';
-import { runTrials } from '../files/mutation-trial.ts';
+import { runTrials } from '../read/engine/mutation-trial.ts';
 import { SEED } from '../support/seed.ts';
 
 const COUNT = Number(process.env['MUTATION_COUNT'] ?? 10_000);

@@ -5,8 +5,8 @@
  */
 import { readFile } from 'node:fs/promises';
 import { KIB } from '../../src/base/units.ts';
-import { ObjectSet } from '../../src/sample/object-set.ts';
-import { startSampleStore } from '../../src/sample/sample-store.ts';
+import { ObjectSet } from '../../src/cli/sample/object-set.ts';
+import { startSampleStore } from '../../src/cli/sample/sample-store.ts';
 import { requires } from '../support/requires.ts';
 import { type PageBlock, pageBlocks } from './support/page-commands.ts';
 import { TestHosts } from './support/test-hosts.ts';

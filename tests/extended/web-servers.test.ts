@@ -6,7 +6,7 @@ import { connect } from 'node:net';
 import { once } from 'node:events';
 import { dirname, join } from 'node:path';
 import { MIB } from '../../src/base/units.ts';
-import { comparePaths } from '../../src/ufs/path.ts';
+import { comparePaths } from '../../src/stores/path.ts';
 import { codeOf, listAll, read } from '../conformance/under-store.ts';
 import { CertificateFiles } from '../support/certificate-files.ts';
 import { Child, cleanEnvironment } from '../support/child.ts';

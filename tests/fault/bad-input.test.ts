@@ -7,7 +7,7 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import test, { type ExecutionContext } from 'ava';
-import { faultOf, type OpenApi, requestsOf, send } from '../http/request-arbitrary.ts';
+import { faultOf, type OpenApi, requestsOf, send } from '../http/rest/request-arbitrary.ts';
 import { Child, cleanEnvironment } from '../support/child.ts';
 import { Stage } from './stage.ts';
 import { SUITE_LINES } from '../support/suite-token.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { MIB } from '../../src/base/units.ts';
 import { NumberedObjects } from '../support/sample-objects.ts';
-import { startSampleStore } from '../../src/sample/sample-store.ts';
+import { startSampleStore } from '../../src/cli/sample/sample-store.ts';
 import { Cluster, STEADY } from '../support/cluster.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 

@@ -1,7 +1,7 @@
 /** Peers with the default timeouts stand still again and again, as on a crowded host. */
 import { setTimeout as delay } from 'node:timers/promises';
 import test from 'ava';
-import type { ClusterChecks } from '../../src/http/services.ts';
+import type { ClusterChecks } from '../../src/http/contract/services.ts';
 import { expectFewFetches, expectLoaded } from './expect.ts';
 import { currentView, DEFAULT_TIMERS, suspicionsOf, waitForRoles } from './members.ts';
 import { Stage } from './stage.ts';

@@ -2,8 +2,8 @@
 import { mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import test from 'ava';
-import type { JobStatus } from '../../src/job/report/job-status.ts';
-import type { LoadPlan } from '../../src/job/report/load-plan.ts';
+import type { JobStatus } from '../../src/load/job/report/job-status.ts';
+import type { LoadPlan } from '../../src/load/job/report/load-plan.ts';
 import { runInside } from '../cli/support/run-inside.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { tempFolder, type TempFolder } from '../support/temp-folder.ts';

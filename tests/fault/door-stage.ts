@@ -2,9 +2,9 @@
 import { createCipheriv, createHash } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { hashOf } from '../../src/access/access-list.ts';
-import type { SegmentPlacement } from '../../src/http/services.ts';
-import { dataToken } from '../../src/data/io/data-endpoint.ts';
+import { hashOf } from '../../src/http/auth/access-list.ts';
+import type { SegmentPlacement } from '../../src/http/contract/services.ts';
+import { dataToken } from '../../src/load/fill/io/data-endpoint.ts';
 import type { FaultyOrigin } from '../support/faulty-origin.ts';
 import { freePort } from '../support/free-port.ts';
 import type { Peer } from '../support/peer-process.ts';

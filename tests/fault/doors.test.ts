@@ -8,7 +8,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { LARGE_SEGMENT_MIN_BYTES } from '../../src/cache/regions/layout.ts';
-import { DOORS as PRODUCT_DOORS } from '../../src/files/door.ts';
+import { DOORS as PRODUCT_DOORS } from '../../src/read/engine/door.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { flipCopies } from './damage.ts';
 import { openDoorStage, type StoredFile } from './door-stage.ts';

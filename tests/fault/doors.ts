@@ -1,8 +1,8 @@
 /** Every door through which the bytes of a file leave a peer, as its clients use it. */
 import { createHash } from 'node:crypto';
 import { RingloadError, type WireError } from '../../src/base/errors.ts';
-import { formatSegmentRequest } from '../../src/data/segment-request.ts';
-import { signed } from '../s3/support.ts';
+import { formatSegmentRequest } from '../../src/load/fill/segment-request.ts';
+import { signed } from '../http/s3/support.ts';
 import type { Peer } from '../support/peer-process.ts';
 
 /** Who asks where. */

@@ -1,8 +1,8 @@
 /** Copies on every peer, and on every peer with a label. The stories follow each other on one stage. */
 import { execFile } from 'node:child_process';
 import test, { type ExecutionContext } from 'ava';
-import type { ScheduleStatus } from '../../src/http/setup-services.ts';
-import type { JobStatus } from '../../src/job/report/job-status.ts';
+import type { ScheduleStatus } from '../../src/http/contract/setup-services.ts';
+import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { DEFAULT_PROGRAM } from '../support/cluster.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { expectBytes, pathOf, segmentCountOf } from './expect.ts';

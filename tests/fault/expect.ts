@@ -6,7 +6,7 @@
  */
 import { sha256 } from '../support/faulty-origin.ts';
 import type { Peer } from '../support/peer-process.ts';
-import type { JobStatus } from '../../src/job/report/job-status.ts';
+import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { expectHeld } from './held.ts';
 import type { Load } from './load.ts';
 

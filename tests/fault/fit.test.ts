@@ -1,7 +1,7 @@
 /** Data that is larger than the caches: loads that cannot fit, and loads of a part. */
 import test from 'ava';
-import type { LoadPlan } from '../../src/job/report/load-plan.ts';
-import type { JobStatus } from '../../src/job/report/job-status.ts';
+import type { LoadPlan } from '../../src/load/job/report/load-plan.ts';
+import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { runInside } from '../cli/support/run-inside.ts';
 import { expectBytes, expectBytesFromCache, metricOf, pathOf } from './expect.ts';
 import { expectResident } from './held.ts';

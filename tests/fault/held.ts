@@ -1,8 +1,8 @@
 /**
  * Who holds what was loaded: checked from outside, segment by segment, at those who should have it.
  */
-import type { FilePlacement } from '../../src/http/services.ts';
-import type { JobStatus } from '../../src/job/report/job-status.ts';
+import type { FilePlacement } from '../../src/http/contract/services.ts';
+import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { type Asserts, inTurns, metricOf, pathOf, segmentCountOf } from './expect.ts';
 import type { Load } from './load.ts';

@@ -1,8 +1,8 @@
 /** Real peers and a hub that sends damaged bytes, or announces waits. */
 import { randomBytes } from 'node:crypto';
 import test from 'ava';
-import type { LoadPlan } from '../../src/job/report/load-plan.ts';
-import { signed } from '../s3/support.ts';
+import type { LoadPlan } from '../../src/load/job/report/load-plan.ts';
+import { signed } from '../http/s3/support.ts';
 import { openDoorStage } from './door-stage.ts';
 import { DOORS, keyOf, SEGMENT_BYTES } from './doors.ts';
 

@@ -1,5 +1,5 @@
 /** One load job on a stage: how far it is, how it ends. */
-import type { JobState, JobStatus } from '../../src/job/report/job-status.ts';
+import type { JobState, JobStatus } from '../../src/load/job/report/job-status.ts';
 import { waitFor } from '../support/wait-for.ts';
 import type { FileSet, Stage } from './stage.ts';
 

@@ -6,7 +6,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import type { FileRecord } from '../../src/cache/file-catalog.ts';
-import { comparePaths } from '../../src/ufs/path.ts';
+import { comparePaths } from '../../src/stores/path.ts';
 import { runInside } from '../cli/support/run-inside.ts';
 import { ODD_KEYS, S3_ONLY_ODD_KEYS } from '../support/odd-keys.ts';
 import { tempFolder } from '../support/temp-folder.ts';

@@ -1,7 +1,7 @@
 /** Plans of loads on three real peers with full caches, compared with what the loads then do. */
 import test from 'ava';
 import { MIB } from '../../src/base/units.ts';
-import type { LoadPlan } from '../../src/job/report/load-plan.ts';
+import type { LoadPlan } from '../../src/load/job/report/load-plan.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { metricOf } from './expect.ts';
 import { evictionsOf } from './held.ts';

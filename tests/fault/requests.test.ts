@@ -1,7 +1,7 @@
 /** A real peer finds the number of requests that its store wants, within what an operator has set. */
 import test from 'ava';
 import { KIB } from '../../src/base/units.ts';
-import { ObjectSet } from '../../src/sample/object-set.ts';
+import { ObjectSet } from '../../src/cli/sample/object-set.ts';
 import { Cluster, STEADY } from '../support/cluster.ts';
 import { FaultyOrigin } from '../support/faulty-origin.ts';
 

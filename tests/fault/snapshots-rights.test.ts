@@ -2,9 +2,9 @@
 import { symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
-import { hashOf } from '../../src/access/access-list.ts';
-import type { JobState } from '../../src/job/report/job-status.ts';
-import { signed } from '../s3/support.ts';
+import { hashOf } from '../../src/http/auth/access-list.ts';
+import type { JobState } from '../../src/load/job/report/job-status.ts';
+import { signed } from '../http/s3/support.ts';
 import { PeerAnswerError, PeerApi } from '../support/peer-api.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 import { keyOf } from './doors.ts';

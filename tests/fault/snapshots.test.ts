@@ -2,8 +2,8 @@
 import { rm } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import test from 'ava';
-import { LEASE_MS } from '../../src/cached/writes/read-lease.ts';
-import type { ScheduleStatus } from '../../src/http/setup-services.ts';
+import { LEASE_MS } from '../../src/upkeep/changes/writes/read-lease.ts';
+import type { ScheduleStatus } from '../../src/http/contract/setup-services.ts';
 import { sha256 } from '../support/faulty-origin.ts';
 import { followerOf } from './members.ts';
 import { numbered, SnapshotStage } from './snapshot-stage.ts';

@@ -1,6 +1,6 @@
 /** What a load makes of a web server whose word is wrong, with a real peer. */
 import test from 'ava';
-import type { JobStatus } from '../../src/job/report/job-status.ts';
+import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { runInside } from '../cli/support/run-inside.ts';
 import { Cluster, STEADY } from '../support/cluster.ts';
 import { startWebServer } from '../support/stores/http.ts';

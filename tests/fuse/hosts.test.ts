@@ -1,7 +1,7 @@
 /** The ways to make a mount, who may read it, and what a host that cannot mount is told. */
 import { chmod, cp, mkdir, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { hashOf } from '../../src/access/access-list.ts';
+import { hashOf } from '../../src/http/auth/access-list.ts';
 import { wordsOfFstab } from '../../src/cli/commands/fuse.ts';
 import { CertificateFiles } from '../support/certificate-files.ts';
 import { Child, cleanEnvironment } from '../support/child.ts';

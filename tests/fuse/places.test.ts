@@ -10,7 +10,7 @@ import { LocalPeers } from '../../src/fuse/places/local-peers.ts';
 import { closeAll, PlaceLink } from '../../src/fuse/places/place-link.ts';
 import { RegionReader } from '../../src/fuse/places/region-reader.ts';
 import { Counters } from '../../src/fuse/settings.ts';
-import { type PlaceOffer, socketPathOf, type WantedPlace } from '../../src/wire/places.ts';
+import { type PlaceOffer, socketPathOf, type WantedPlace } from '../../src/base/net/places.ts';
 import { Cluster, STEADY } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { tempFolder } from '../support/temp-folder.ts';

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { SEGMENT_PATH } from '../../src/data/segment-request.ts';
+import { SEGMENT_PATH } from '../../src/load/fill/segment-request.ts';
 import { listMounts, unmountDevice } from '../../src/fuse/system.ts';
 import { Child, cleanEnvironment } from '../support/child.ts';
 import { DEFAULT_PROGRAM, STEADY } from '../support/cluster.ts';

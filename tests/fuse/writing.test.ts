@@ -2,7 +2,7 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import ava from 'ava';
-import { hashOf } from '../../src/access/access-list.ts';
+import { hashOf } from '../../src/http/auth/access-list.ts';
 import { Cluster, STEADY } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { startAzure } from '../support/stores/azure.ts';

@@ -1,7 +1,7 @@
 /** Three real peers behind fault proxies, with a store that takes writes. Clients use the S3 port. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { KIB } from '../../src/base/units.ts';
-import type { SnapshotService } from '../../src/http/snapshot-services.ts';
+import type { SnapshotService } from '../../src/http/contract/snapshot-services.ts';
 import { Cluster } from '../support/cluster.ts';
 import { startGcs, type FakeGcs } from '../support/stores/gcs.ts';
 import type { PeerFault, Scene } from './rounds.ts';

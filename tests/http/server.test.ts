@@ -1,5 +1,5 @@
 import test from 'ava';
-import { TestServer } from './fake-services.ts';
+import { TestServer } from './rest/fake-services.ts';
 
 const bodyOf = (raw: string): Record<string, unknown> =>
   JSON.parse(raw.slice(raw.indexOf('\r\n\r\n') + 4)) as Record<string, unknown>;

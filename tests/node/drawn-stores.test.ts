@@ -8,7 +8,7 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { randomInt, SeededRandom, type Random } from '../../src/base/random.ts';
-import type { JobStatus } from '../../src/job/report/job-status.ts';
+import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { latin1 } from '../../src/stores/file/names.ts';
 import { sampleOf } from '../support/depth.ts';
 import { drawKeys, drawOrder } from '../support/drawn-store.ts';

@@ -5,7 +5,7 @@ import { link, mkdir, rename, rmdir, symlink, writeFile } from 'node:fs/promises
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
-import type { JobStatus } from '../../src/job/report/job-status.ts';
+import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 import { waitFor } from '../support/wait-for.ts';
 import { ready, startNode, type TestNode } from './support/test-node.ts';

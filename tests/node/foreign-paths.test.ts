@@ -2,11 +2,11 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
-import { hashOf } from '../../src/access/access-list.ts';
-import { textFor } from '../../src/access/principal.ts';
-import type { JobStatus } from '../../src/job/report/job-status.ts';
+import { hashOf } from '../../src/http/auth/access-list.ts';
+import { textFor } from '../../src/read/rights/principal.ts';
+import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { MIB } from '../../src/base/units.ts';
-import { SECRET, signed } from '../s3/support.ts';
+import { SECRET, signed } from '../http/s3/support.ts';
 import { type PeerAnswerError, PeerApi } from '../support/peer-api.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 import { waitFor } from '../support/wait-for.ts';

@@ -3,19 +3,25 @@ import { Readable } from 'node:stream';
 import test from 'ava';
 import { RingloadError } from '../../src/base/errors.ts';
 import { jobId, term } from '../../src/base/ids.ts';
-import { nativeCrc32c } from '../../src/cache/io/native-crc32c.ts';
+import { nativeCrc32c } from '../../src/cache/io/checksums/native-crc32c.ts';
 import { MemoryFileCatalog } from '../support/memory/memory-file-catalog.ts';
 import { MemorySegmentStore } from '../support/memory/memory-segment-store.ts';
 import type { SegmentKey } from '../../src/cache/segment-store.ts';
-import type { SegmentClient } from '../../src/data/io/segment-client.ts';
-import type { Coordinator } from '../../src/job/leader/coordinator.ts';
-import type { Executor } from '../../src/job/owner/executor.ts';
-import type { ResultFrame, TaskBatch } from '../../src/job/protocol.ts';
-import { ownerLink as openOwnerLink } from '../../src/job/owner-link.ts';
-import { ReadLink } from '../../src/files/read-link.ts';
-import { allLinked, idOf, MemoryWorld, mesh, type TestPeer } from '../peer/support/world.ts';
-import { newMutes } from '../data/support.ts';
-import { recordOf } from '../repair/support/world.ts';
+import type { SegmentClient } from '../../src/load/fill/io/segment-client.ts';
+import type { Coordinator } from '../../src/load/job/leader/coordinator.ts';
+import type { Executor } from '../../src/load/job/owner/executor.ts';
+import type { ResultFrame, TaskBatch } from '../../src/load/job/protocol.ts';
+import { ownerLink as openOwnerLink } from '../../src/load/job/owner-link.ts';
+import { ReadLink } from '../../src/read/engine/read-link.ts';
+import {
+  allLinked,
+  idOf,
+  MemoryWorld,
+  mesh,
+  type TestPeer,
+} from '../cluster/links/support/world.ts';
+import { newMutes } from '../load/fill/support.ts';
+import { recordOf } from '../upkeep/repair/support/world.ts';
 import { errorOf } from './support/fakes.ts';
 
 async function twoPeers(): Promise<{ world: MemoryWorld; a: TestPeer; b: TestPeer }> {

@@ -2,8 +2,8 @@
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
-import type { Identity } from '../../src/member/membership.ts';
-import { writeIdentity } from '../../src/member/io/identity.ts';
+import type { Identity } from '../../src/cluster/membership/membership.ts';
+import { writeIdentity } from '../../src/cluster/membership/io/identity.ts';
 import { RingloadError } from '../../src/base/errors.ts';
 import { tempFolder, type TempFolder } from '../support/temp-folder.ts';
 import { waitFor } from '../support/wait-for.ts';

@@ -1,10 +1,10 @@
 /** What is new waits until no peer of the release is left, and the release may come back until then. */
 import { RingloadError } from '../../src/base/errors.ts';
 import { jobId, peerId } from '../../src/base/ids.ts';
-import { mayUseFormat, membersWithout } from '../../src/cluster/cluster-format.ts';
-import { parseState, serializeState } from '../../src/cluster/cluster-state.ts';
-import type { Command } from '../../src/cluster/commands.ts';
-import { announcement, World } from '../cluster/support.ts';
+import { mayUseFormat, membersWithout } from '../../src/cluster/state/cluster-format.ts';
+import { parseState, serializeState } from '../../src/cluster/state/cluster-state.ts';
+import type { Command } from '../../src/cluster/state/commands.ts';
+import { announcement, World } from '../cluster/state/support.ts';
 import { errorOf } from '../node/support/fakes.ts';
 import { requires } from '../support/requires.ts';
 import { CURRENT, MixedCluster, type MixedPeer } from './mixed-cluster.ts';

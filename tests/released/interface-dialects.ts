@@ -2,10 +2,10 @@
  * The routes that speak as Alluxio does are in no OpenAPI document. So a server with a cluster of
  * doubles behind it is asked, and what it reads of the query and answers is written down.
  */
-import { Query } from '../../src/http/query.ts';
+import { Query } from '../../src/http/rest/query.ts';
 import type { WorkerServices } from '../../src/http/alluxio/worker/directory.ts';
-import { TestServer } from '../http/fake-services.ts';
-import { routesOf } from '../http/route-table.ts';
+import { TestServer } from '../http/rest/fake-services.ts';
+import { routesOf } from '../http/rest/route-table.ts';
 import type { Facts } from './interface.ts';
 
 const PATH = 'path=s3://b/p';

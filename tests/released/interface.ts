@@ -11,10 +11,14 @@ import { ERROR_TABLE } from '../../src/base/errors.ts';
 import type { CommandSpec, OptionSpec } from '../../src/cli/command.ts';
 import { commonOptions } from '../../src/cli/help.ts';
 import { ROOT } from '../../src/cli/tree.ts';
-import { OTHER_ENV_NAMES } from '../../src/config/sources/text-sources.ts';
-import { CONFIG_OPTIONS, type ConfigOption, configSchema } from '../../src/config/schema/schema.ts';
-import { openApiDocument } from '../../src/http/api/openapi.ts';
-import { METRIC_TABLE } from '../../src/obs/metric-table.ts';
+import { OTHER_ENV_NAMES } from '../../src/admin/config/sources/text-sources.ts';
+import {
+  CONFIG_OPTIONS,
+  type ConfigOption,
+  configSchema,
+} from '../../src/admin/config/schema/schema.ts';
+import { openApiDocument } from '../../src/http/rest/api/openapi.ts';
+import { METRIC_TABLE } from '../../src/admin/obs/metric-table.ts';
 import { observeDialects, servedPaths } from './interface-dialects.ts';
 
 /** A list is a set: its order means nothing. */

@@ -2,17 +2,17 @@
  * Peers of a release and of this build in one process, on virtual time: the state, the log and the
  * announcements of each are those of its version. Links and clock are shared.
  */
-import type { ClusterParts } from '../../src/member/cluster-parts.ts';
-import type { Identity } from '../../src/member/membership.ts';
+import type { ClusterParts } from '../../src/cluster/membership/cluster-parts.ts';
+import type { Identity } from '../../src/cluster/membership/membership.ts';
 import { ManualClock } from '../support/memory/manual-clock.ts';
 import { peerId, type RaftId } from '../../src/base/ids.ts';
 import { silentLogger } from '../../src/base/logger.ts';
 import { SeededRandom } from '../../src/base/random.ts';
-import { CLUSTER_FORMAT, FIRST_FORMAT } from '../../src/cluster/cluster-format.ts';
-import type { ClusterState } from '../../src/cluster/cluster-state.ts';
-import type { Announcement } from '../../src/cluster/member.ts';
-import { Announcer } from '../../src/member/announcer.ts';
-import { ReplicatedState } from '../../src/member/replicated-state.ts';
+import { CLUSTER_FORMAT, FIRST_FORMAT } from '../../src/cluster/state/cluster-format.ts';
+import type { ClusterState } from '../../src/cluster/state/cluster-state.ts';
+import type { Announcement } from '../../src/cluster/state/member.ts';
+import { Announcer } from '../../src/cluster/membership/announcer.ts';
+import { ReplicatedState } from '../../src/cluster/membership/replicated-state.ts';
 import { Closer } from '../../src/node/closer.ts';
 import { formCluster } from '../../src/node/parts/form-cluster.ts';
 import { MemoryPeerHub } from '../support/memory/memory-peer-network.ts';

@@ -1,6 +1,6 @@
 /** Peers of a release and of this build form one cluster while one replaces the other. */
 import type { ExecutionContext } from 'ava';
-import type { MountAnswer } from '../../src/http/services.ts';
+import type { MountAnswer } from '../../src/http/contract/services.ts';
 import { expectLoaded } from '../fault/expect.ts';
 import { currentView, PATIENT, readSteadily } from '../fault/members.ts';
 import { Stage } from '../fault/stage.ts';

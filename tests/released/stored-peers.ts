@@ -21,8 +21,8 @@ import {
   S3Client,
 } from '@aws-sdk/client-s3';
 import { KIB } from '../../src/base/units.ts';
-import type { ClusterService, MountList } from '../../src/http/services.ts';
-import type { JobStatus } from '../../src/job/report/job-status.ts';
+import type { ClusterService, MountList } from '../../src/http/contract/services.ts';
+import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { sha256Of } from '../support/sample-objects.ts';
 import { FaultyOrigin } from '../support/faulty-origin.ts';
 import { Peer } from '../support/peer-process.ts';

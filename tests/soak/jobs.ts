@@ -1,7 +1,7 @@
 /** Loads of a soak: submitted all the time, each checked against the model when it has ended. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { randomInt, type Random } from '../../src/base/random.ts';
-import type { JobStatus } from '../../src/job/report/job-status.ts';
+import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { inTurns, pathOf } from '../fault/expect.ts';
 import type { Cluster } from '../support/cluster.ts';
 import type { Peer } from '../support/peer-process.ts';

@@ -4,7 +4,7 @@
  * them.
  */
 import { randomInt, type Random } from '../../src/base/random.ts';
-import { type ObjectSet, type VirtualObject } from '../../src/sample/object-set.ts';
+import { type ObjectSet, type VirtualObject } from '../../src/cli/sample/object-set.ts';
 import { bytesOf } from '../support/sample-objects.ts';
 import { sha256 } from '../support/faulty-origin.ts';
 

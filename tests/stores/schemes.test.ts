@@ -16,7 +16,7 @@ const ALLOWED: readonly (readonly [path: string, text: RegExp, reason: string])[
   ['', /s3:\/\/bucket\b/g, 'the example of a path in messages'],
   ['src/cli/tree', /s3:\/\/(?:b|data)\/|hf:\/\/org\/model /g, 'examples in the help'],
   ['src/stores/table.ts', /'\.\/\w+\/kind\.ts'/g, 'the table'],
-  ['src/cluster/cluster-format.ts', /\(\?:s3\|hf\):/g, 'what released peers know'],
+  ['src/cluster/state/cluster-format.ts', /\(\?:s3\|hf\):/g, 'what released peers know'],
   ['src/cli/commands/sample-store.ts', /s3:\/\//g, 'the sample store speaks S3'],
   ['src/cli/demo/stage.ts', /s3:\/\//g, 'the demo mounts the sample store'],
   ['src/cli/load-summary.ts', /s3:\/\/\$\{name\}/g, 'a bucket of the S3 port'],
@@ -24,7 +24,7 @@ const ALLOWED: readonly (readonly [path: string, text: RegExp, reason: string])[
   ['src/node/ports/worker-port.ts', /stores\/s3\/kind/g, "Alluxio's clients take keys of S3"],
   ['src/http/hub/', /hf:\/\/|stores\/hub\//g, "the hub's door"],
   ['src/cli/reader-addresses.ts', /stores\/hub\/kind/g, "the address of the hub's door"],
-  ['src/config/schema/data-options.ts', /stores\/hub\/kind/g, "the option of the hub's door"],
+  ['src/admin/config/schema/data-options.ts', /stores\/hub\/kind/g, "the option of the hub's door"],
 ];
 
 /** In a path, a pattern or a comparison; or the import of a store's folder. */
@@ -62,6 +62,6 @@ test('schemes: each way to name one is found', (t) => {
     "if (scheme !== 'file') return;",
     "import { S3 } from '../stores/s3/kind.ts';",
   ]) {
-    t.is(namesIn('src/job/any.ts', line).length, 1, line);
+    t.is(namesIn('src/load/job/any.ts', line).length, 1, line);
   }
 });

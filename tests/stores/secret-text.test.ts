@@ -4,11 +4,11 @@ import {
   checkClusterMountPath,
   checkMountSettings,
   parseMountSettings,
-} from '../../src/config/cluster-mount.ts';
-import { splitMount } from '../../src/config/schema/list-items.ts';
-import { canonicalRoot } from '../../src/job/spec/canonical-path.ts';
-import { Redactor } from '../../src/obs/redact.ts';
-import { load, refused } from '../config/support.ts';
+} from '../../src/admin/config/cluster-mount.ts';
+import { splitMount } from '../../src/admin/config/schema/list-items.ts';
+import { canonicalRoot } from '../../src/load/job/spec/canonical-path.ts';
+import { Redactor } from '../../src/admin/obs/redact.ts';
+import { load, refused } from '../admin/config/support.ts';
 
 const CANARY = 'canary';
 const HUB_TOKEN = `hf_${CANARY}${'Xy'.repeat(14)}`;

@@ -8,8 +8,8 @@ import { S3UnderStore } from '../../src/stores/s3/s3-under-store.ts';
 import { MemoryUnderStore } from '../support/memory/memory-under-store.ts';
 import { codeOf } from '../conformance/under-store.ts';
 import { bytesOf, put, testWriter, writerOf } from '../conformance/writer.ts';
-import type { UnderStore } from '../../src/ufs/under-store.ts';
-import { KEY_ID, S3World, SECRET } from '../s3/support.ts';
+import type { UnderStore } from '../../src/stores/under-store.ts';
+import { KEY_ID, S3World, SECRET } from '../http/s3/support.ts';
 import { ODD_KEYS } from '../support/odd-keys.ts';
 import { ufsDependencies } from '../support/ufs-dependencies.ts';
 

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { loadConfig } from '../../src/config/load.ts';
+import { loadConfig } from '../../src/admin/config/load.ts';
 import { PortPart } from '../support/free-port.ts';
 
 test('free ports: who prefers the part of another one gets a part of its own', async (t) => {

@@ -1,10 +1,10 @@
 /** A thread that serves clients and leaves every decision to the main thread. It makes batches. */
 import { workerData } from 'node:worker_threads';
-import { threadBatchBody, type BatchOrder } from '../../src/http/doors/batch.ts';
-import { Dispatcher } from '../../src/serve/io/threads/clients/dispatcher.ts';
-import { SourceFiles } from '../../src/serve/io/threads/sending/source-files.ts';
-import type { ClientThreadOptions } from '../../src/serve/io/threads/thread-messages.ts';
-import type { ThreadEngine } from '../../src/serve/read-plan.ts';
+import { threadBatchBody, type BatchOrder } from '../../src/http/rest/doors/batch.ts';
+import { Dispatcher } from '../../src/read/server/io/threads/clients/dispatcher.ts';
+import { SourceFiles } from '../../src/read/server/io/threads/sending/source-files.ts';
+import type { ClientThreadOptions } from '../../src/read/server/io/threads/thread-messages.ts';
+import type { ThreadEngine } from '../../src/read/read-plan.ts';
 
 const nothing = (): undefined => undefined;
 const engine: ThreadEngine = {

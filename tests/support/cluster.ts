@@ -11,7 +11,7 @@
  */
 import { cp, mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { JobState, JobStatus } from '../../src/job/report/job-status.ts';
+import type { JobState, JobStatus } from '../../src/load/job/report/job-status.ts';
 import { CertificateFiles, LOOPBACK_NAMES } from './certificate-files.ts';
 import { freePort, PortPart } from './free-port.ts';
 import { PeerFailpoints } from './peer-failpoints.ts';

@@ -10,16 +10,20 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { SeededRandom, type Random } from '../../src/base/random.ts';
 import type { CombinableSum } from '../../src/base/checksums/crc-combine.ts';
 import { ExtraSum } from '../../src/base/io/running-sum.ts';
-import { ObjectSet, type VirtualObject } from '../../src/sample/object-set.ts';
+import { ObjectSet, type VirtualObject } from '../../src/cli/sample/object-set.ts';
 import { bytesOf, sha256Of } from './sample-objects.ts';
-import { errorReply, type ObjectChecksums, type SampleReply } from '../../src/sample/s3-answer.ts';
-import type { SampleOperation, SampleRequest } from '../../src/sample/s3-request.ts';
+import {
+  errorReply,
+  type ObjectChecksums,
+  type SampleReply,
+} from '../../src/cli/sample/s3-answer.ts';
+import type { SampleOperation, SampleRequest } from '../../src/cli/sample/s3-request.ts';
 import {
   ConnectionCut,
   startSampleStore,
   type Interceptor,
   type SampleStore,
-} from '../../src/sample/sample-store.ts';
+} from '../../src/cli/sample/sample-store.ts';
 
 export type FaultAction =
   /** Answers with a status; `code` makes an S3 error document, `body` any other. */

@@ -5,7 +5,7 @@
 import { join } from 'node:path';
 import { silentLogger } from '../../src/base/logger.ts';
 import { LevelFileCatalog } from '../../src/cache/io/catalogue/level-file-catalog.ts';
-import { nativeCrc32c } from '../../src/cache/io/native-crc32c.ts';
+import { nativeCrc32c } from '../../src/cache/io/checksums/native-crc32c.ts';
 import { openFileSegmentStore } from '../../src/cache/io/open-file-segment-store.ts';
 import { CHECKSUM_BLOCK_BYTES } from '../../src/cache/segment-store.ts';
 import { systemClock } from '../../src/node/system.ts';

@@ -8,11 +8,11 @@ import { crc32c } from '@node-rs/crc32';
 import { RingloadError } from '../../src/base/errors.ts';
 import { silentLogger } from '../../src/base/logger.ts';
 import { CHECKSUM_BLOCK_BYTES } from '../../src/cache/segment-store.ts';
-import { BandwidthBuckets } from '../../src/data/bandwidth-buckets.ts';
-import { DemandCount } from '../../src/data/demand-count.ts';
-import { ExtentMover } from '../../src/data/io/lanes/extent-mover.ts';
-import { LaneThreads } from '../../src/data/io/lanes/lane-threads.ts';
-import type { DirectRequest, RangeRequest, UnderStore } from '../../src/ufs/under-store.ts';
+import { BandwidthBuckets } from '../../src/load/fill/bandwidth-buckets.ts';
+import { DemandCount } from '../../src/load/fill/demand-count.ts';
+import { ExtentMover } from '../../src/load/fill/io/lanes/extent-mover.ts';
+import { LaneThreads } from '../../src/load/fill/io/lanes/lane-threads.ts';
+import type { DirectRequest, RangeRequest, UnderStore } from '../../src/stores/under-store.ts';
 import { tempFolder } from './temp-folder.ts';
 import { newControl } from './request-control.ts';
 

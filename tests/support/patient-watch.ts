@@ -1,4 +1,4 @@
-import type { AnswerWatch } from '../../src/ufs/under-store.ts';
+import type { AnswerWatch } from '../../src/stores/under-store.ts';
 
 /** Waits so long for everything, and then for a byte of a body. */
 export function patientWatch(deadlineMs: number): AnswerWatch {

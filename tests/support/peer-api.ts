@@ -7,8 +7,8 @@ import type {
   ClusterView,
   FileService,
   SubmitOutcome,
-} from '../../src/http/services.ts';
-import type { JobStatus } from '../../src/job/report/job-status.ts';
+} from '../../src/http/contract/services.ts';
+import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { SUITE_HEADERS } from './suite-token.ts';
 
 const CALL_DEADLINE_MS = 10_000;

@@ -1,5 +1,5 @@
 import type { Clock } from '../../src/base/clock.ts';
-import { RequestControl } from '../../src/data/control/request-control.ts';
+import { RequestControl } from '../../src/load/fill/control/request-control.ts';
 import { systemClock } from '../../src/node/system.ts';
 
 /** The controllers of a peer without settings. */

@@ -3,10 +3,10 @@ import { inspect } from 'node:util';
 
 import type { Clock } from '../../src/base/clock.ts';
 import { RingloadError, toWireError } from '../../src/base/errors.ts';
-import { ObjectSet } from '../../src/sample/object-set.ts';
+import { ObjectSet } from '../../src/cli/sample/object-set.ts';
 import { S3UnderStore } from '../../src/stores/s3/s3-under-store.ts';
-import type { MountConfig, UfsLimits } from '../../src/ufs/mounts.ts';
-import type { RangeRequest, UfsObject } from '../../src/ufs/under-store.ts';
+import type { MountConfig, UfsLimits } from '../../src/stores/mounts.ts';
+import type { RangeRequest, UfsObject } from '../../src/stores/under-store.ts';
 import { FaultyOrigin } from './faulty-origin.ts';
 import { LaneReader } from './lane-reader.ts';
 import { ufsDependencies } from './ufs-dependencies.ts';

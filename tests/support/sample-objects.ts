@@ -1,8 +1,12 @@
 /** More objects for the sample store, and what tests expect of their bytes. */
 import { createHash } from 'node:crypto';
 import { compareUtf8 } from '../../src/base/text/utf8-order.ts';
-import { EPOCH_MS, type ObjectSource, type VirtualObject } from '../../src/sample/object-set.ts';
-import { virtualBytes } from '../../src/sample/virtual-bytes.ts';
+import {
+  EPOCH_MS,
+  type ObjectSource,
+  type VirtualObject,
+} from '../../src/cli/sample/object-set.ts';
+import { virtualBytes } from '../../src/cli/sample/virtual-bytes.ts';
 
 /** `count` objects of one size: `<prefix>0000000000`, `<prefix>0000000001`, … They need no memory. */
 export class NumberedObjects implements ObjectSource {

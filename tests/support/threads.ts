@@ -2,12 +2,12 @@
 import type { Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { silentLogger } from '../../src/base/logger.ts';
-import type { PieceFlow } from '../../src/data/pieces.ts';
-import type { PortRole } from '../../src/http/context.ts';
-import { batchItems } from '../../src/http/doors/send.ts';
+import type { PieceFlow } from '../../src/load/fill/pieces.ts';
+import type { PortRole } from '../../src/http/rest/context.ts';
+import { batchItems } from '../../src/http/rest/doors/send.ts';
 import { portRules } from '../../src/http/server.ts';
-import { startClientServer, type ClientServer } from '../../src/serve/io/client-server.ts';
-import { Handover, httpReaderOf } from '../../src/serve/io/handover.ts';
+import { startClientServer, type ClientServer } from '../../src/read/server/io/client-server.ts';
+import { Handover, httpReaderOf } from '../../src/read/server/io/handover.ts';
 
 const share = () => ({ data: {} });
 export const DATA_THREAD = { file: new URL('data-thread.js', import.meta.url), share };

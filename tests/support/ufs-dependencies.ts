@@ -2,7 +2,7 @@
 import type { Clock } from '../../src/base/clock.ts';
 import { silentLogger } from '../../src/base/logger.ts';
 import { SeededRandom } from '../../src/base/random.ts';
-import type { UnderStoreDependencies } from '../../src/stores/kit/dependencies.ts';
+import type { UnderStoreDependencies } from '../../src/stores/dependencies.ts';
 
 export const systemClock: Clock = {
   nowMs: () => performance.now(),

@@ -7,9 +7,9 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
 import { parse } from 'yaml';
-import { loadConfig } from '../../src/config/load.ts';
-import { METRIC_PREFIX, METRIC_TABLE } from '../../src/obs/metric-table.ts';
-import { Metrics } from '../../src/obs/metrics.ts';
+import { loadConfig } from '../../src/admin/config/load.ts';
+import { METRIC_PREFIX, METRIC_TABLE } from '../../src/admin/obs/metric-table.ts';
+import { Metrics } from '../../src/admin/obs/metrics.ts';
 import { requires } from '../support/requires.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 

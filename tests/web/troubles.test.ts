@@ -1,8 +1,8 @@
 import test from 'ava';
 import { peerId } from '../../src/base/ids.ts';
-import type { ClusterView, MemberView } from '../../src/http/services.ts';
-import { ZERO_COUNTERS } from '../../src/job/report/job-status.ts';
-import { JOB_DEFAULTS } from '../../src/job/spec/spec.ts';
+import type { ClusterView, MemberView } from '../../src/http/contract/services.ts';
+import { ZERO_COUNTERS } from '../../src/load/job/report/job-status.ts';
+import { JOB_DEFAULTS } from '../../src/load/job/spec/spec.ts';
 import { isLeading, troublesOf } from '../../web/words/troubles.ts';
 
 function view(

@@ -2,7 +2,7 @@
 import type { JSX } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
 import { formatCopies, formatCount, formatSize, plural } from '../../src/cli/format.ts';
-import { isActive, type JobStatus } from '../../src/job/report/job-status.ts';
+import { isActive, type JobStatus } from '../../src/load/job/report/job-status.ts';
 import { Failures } from '../parts/failures.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { LoadPeers } from '../parts/load-peers.tsx';

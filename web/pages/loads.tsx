@@ -2,7 +2,7 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { formatCount, formatSize, plural } from '../../src/cli/format.ts';
-import type { JobState } from '../../src/job/report/job-status.ts';
+import type { JobState } from '../../src/load/job/report/job-status.ts';
 import { Icon } from '../parts/icon.tsx';
 import { nameOf, RunningLoads } from '../parts/running-loads.tsx';
 import { Schedules } from '../parts/schedules.tsx';

@@ -1,11 +1,11 @@
 /** One file: is it here, and why or why not. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import type { RuleAnswer } from '../../src/cli/client/answers.ts';
+import type { RuleAnswer } from '../../src/client/answers.ts';
 import { explainFile, type CachedExtent } from '../../src/cli/explain.ts';
 import { formatCopies, formatSize, plural } from '../../src/cli/format.ts';
-import type { ClusterView, FilePlacement } from '../../src/http/services.ts';
-import type { JobStatus } from '../../src/job/report/job-status.ts';
+import type { ClusterView, FilePlacement } from '../../src/http/contract/services.ts';
+import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { sentenceOf } from '../words/sentence.ts';
 import { query } from '../state/api.ts';
 import { useAnswer } from '../state/use-answer.ts';

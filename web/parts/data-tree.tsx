@@ -2,8 +2,8 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { formatCount, formatPartOf, formatSize, plural } from '../../src/cli/format.ts';
-import type { CheckReport } from '../../src/cached/report.ts';
-import type { ChildrenPage } from '../../src/http/services.ts';
+import type { CheckReport } from '../../src/upkeep/reports/cache-report.ts';
+import type { ChildrenPage } from '../../src/http/contract/services.ts';
 import { isOwnFile, kindOf } from '../../src/stores/table.ts';
 import { useCell } from '../state/cell.ts';
 import { useChildren } from '../state/children.ts';

@@ -1,7 +1,7 @@
 /** What each peer has done for a load. */
 import type { JSX } from 'preact';
 import { formatCount, formatSize } from '../../src/cli/format.ts';
-import { isActive, type JobStatus } from '../../src/job/report/job-status.ts';
+import { isActive, type JobStatus } from '../../src/load/job/report/job-status.ts';
 import { useCell } from '../state/cell.ts';
 import { cluster } from '../state/polled.ts';
 import { Bar } from './bar.tsx';

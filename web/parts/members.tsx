@@ -2,7 +2,7 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { formatPercent, formatSize, plural } from '../../src/cli/format.ts';
-import type { ClusterView, MemberView } from '../../src/http/services.ts';
+import type { ClusterView, MemberView } from '../../src/http/contract/services.ts';
 import { shortNames } from '../words/names.ts';
 import { isLeading, standingOf, type Standing } from '../words/troubles.ts';
 import { useCell } from '../state/cell.ts';

@@ -1,7 +1,7 @@
 /** All mounts: whether the peers reach their stores, and what is cached of them. */
 import type { JSX } from 'preact';
 import { formatSize, plural } from '../../src/cli/format.ts';
-import type { MountView } from '../../src/http/services.ts';
+import type { MountView } from '../../src/http/contract/services.ts';
 import { kindOf } from '../../src/stores/table.ts';
 import { useCell } from '../state/cell.ts';
 import { mounts } from '../state/polled.ts';

@@ -2,8 +2,8 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { formatSize } from '../../src/cli/format.ts';
-import type { RuleAnswer } from '../../src/cli/client/answers.ts';
-import type { FreeEvent, FreeReport } from '../../src/cached/report.ts';
+import type { RuleAnswer } from '../../src/client/answers.ts';
+import type { FreeEvent, FreeReport } from '../../src/upkeep/reports/cache-report.ts';
 import { ask, askLines, query } from '../state/api.ts';
 import { to } from '../state/route.ts';
 import { useAnswer, useDeed } from '../state/use-answer.ts';

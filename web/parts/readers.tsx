@@ -7,7 +7,7 @@ import {
   restEndpointOf,
   servingMembers,
 } from '../../src/cli/reader-addresses.ts';
-import type { ClusterView } from '../../src/http/services.ts';
+import type { ClusterView } from '../../src/http/contract/services.ts';
 import { book } from '../state/book.ts';
 import { useCell } from '../state/cell.ts';
 

@@ -3,7 +3,7 @@
  * arc is how full its cache is. Where bytes come in, lines run from the middle to the arc.
  */
 import type { JSX } from 'preact';
-import type { ClusterView, MemberView } from '../../src/http/services.ts';
+import type { ClusterView, MemberView } from '../../src/http/contract/services.ts';
 import { formatPercent, formatSize } from '../../src/cli/format.ts';
 import { isLeading, standingOf, type Standing } from '../words/troubles.ts';
 import { hueOf } from './hue.ts';

@@ -3,7 +3,7 @@ import type { JSX } from 'preact';
 import { formatCount, formatSize, plural } from '../../src/cli/format.ts';
 import { averageRates, progressView } from '../../src/cli/progress/view.ts';
 import { bottleneckText } from '../../src/cli/bottleneck-text.ts';
-import type { JobStatus } from '../../src/job/report/job-status.ts';
+import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { useCell } from '../state/cell.ts';
 import { active, cluster } from '../state/polled.ts';
 import { rates } from '../state/rates.ts';

@@ -1,6 +1,6 @@
 /** The state of a load as a word with a colour. */
 import type { JSX } from 'preact';
-import type { JobState } from '../../src/job/report/job-status.ts';
+import type { JobState } from '../../src/load/job/report/job-status.ts';
 import { Icon, type IconName } from './icon.tsx';
 
 const MARKS: Readonly<Record<JobState, readonly [string, IconName, string]>> = {

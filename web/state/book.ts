@@ -2,8 +2,8 @@
  * Jobs, members, mounts and rules as this peer knows them, kept up to date by `GET /v1/events`. It works
  * without a leader. When the connection breaks, the book goes on after the last event that it has seen.
  */
-import type { EventKind } from '../../src/cluster/cluster-events.ts';
-import type { JobCounters, JobState } from '../../src/job/report/job-status.ts';
+import type { EventKind } from '../../src/cluster/state/cluster-events.ts';
+import type { JobCounters, JobState } from '../../src/load/job/report/job-status.ts';
 import { entry, Refusal, send, textLines } from './api.ts';
 import { Cell } from './cell.ts';
 

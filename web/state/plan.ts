@@ -1,6 +1,6 @@
 /** What a load would do, asked while its form is filled in. */
 import { useEffect, useState } from 'preact/hooks';
-import type { LoadPlan } from '../../src/job/report/load-plan.ts';
+import type { LoadPlan } from '../../src/load/job/report/load-plan.ts';
 import { ask, Refusal } from './api.ts';
 import type { Answer } from './polled.ts';
 

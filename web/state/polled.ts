@@ -1,7 +1,7 @@
 /** Answers that are asked for again and again, while a component watches them and the page is visible. */
-import type { ClusterView, MountList } from '../../src/http/services.ts';
-import type { ScheduleStatus } from '../../src/http/setup-services.ts';
-import type { JobStatus } from '../../src/job/report/job-status.ts';
+import type { ClusterView, MountList } from '../../src/http/contract/services.ts';
+import type { ScheduleStatus } from '../../src/http/contract/setup-services.ts';
+import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { ask, Refusal } from './api.ts';
 import { onEvent } from './book.ts';
 import { byAddress } from '../words/names.ts';

@@ -1,6 +1,6 @@
 /** How fast loads run and caches fill, from the counters of the jobs that run. */
 import { RateMeter } from '../../src/cli/progress/reporter.ts';
-import type { JobStatus } from '../../src/job/report/job-status.ts';
+import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { Cell } from './cell.ts';
 import { active } from './polled.ts';
 

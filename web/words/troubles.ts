@@ -4,8 +4,8 @@
  */
 import { plural } from '../../src/cli/format.ts';
 import { formatSize } from '../../src/base/units.ts';
-import type { ClusterView, MemberView } from '../../src/http/services.ts';
-import type { JobState, JobStatus } from '../../src/job/report/job-status.ts';
+import type { ClusterView, MemberView } from '../../src/http/contract/services.ts';
+import type { JobState, JobStatus } from '../../src/load/job/report/job-status.ts';
 import { sentenceOf } from './sentence.ts';
 
 export interface Trouble {

@@ -30,7 +30,7 @@ import { FilePool } from '../../base/file-pool.ts';
 import { FileSegmentStore } from './file-segment-store.ts';
 import { LateReading } from './late-reading.ts';
 import { LeaseRecords } from './regions/lease-records.ts';
-import { nativeCrc32c } from './native-crc32c.ts';
+import { nativeCrc32c } from './checksums/native-crc32c.ts';
 import { RegionFiles } from './regions/region-files.ts';
 import { AppliedRetention } from './applied-retention.ts';
 import type { StoreParts } from './store-parts.ts';

@@ -1,11 +1,11 @@
 /** `access token|key`: makes a token or a key pair, and adds it to the access file. */
 import { randomBytes } from 'node:crypto';
 import { chmod, chown, realpath, rename, stat, writeFile } from 'node:fs/promises';
-import { hashOf } from '../../access/access-list.ts';
-import { accessPath, type Credential, withCredential } from '../../access/access-file.ts';
-import { ROLES } from '../../access/principal.ts';
+import { hashOf } from '../../http/auth/access-list.ts';
+import { accessPath, type Credential, withCredential } from '../../http/auth/access-file.ts';
+import { ROLES } from '../../read/rights/principal.ts';
 import { invalidArgument, RingloadError, toRingloadError } from '../../base/errors.ts';
-import { exists, readPrivateFile } from '../../config/sources/files.ts';
+import { exists, readPrivateFile } from '../../admin/config/sources/files.ts';
 import type { CliContext } from '../context.ts';
 import { systemWords } from '../format.ts';
 import type { CommandInput } from '../input.ts';

@@ -1,9 +1,14 @@
 /** `cache free|check|pin|unpin|rule|rules`, and the same commands with Alluxio's names. */
 import { invalidArgument, toRingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
-import type { Amount, CheckedFile, CheckReport, FreeReport } from '../../cached/report.ts';
-import type { RuleAnswer, RuleRequest } from '../client/answers.ts';
-import type { RingloadClient } from '../client/client.ts';
+import type {
+  Amount,
+  CheckedFile,
+  CheckReport,
+  FreeReport,
+} from '../../upkeep/reports/cache-report.ts';
+import type { RuleAnswer, RuleRequest } from '../../client/answers.ts';
+import type { RingloadClient } from '../../client/client.ts';
 import { type CommandInput, withoutSlash } from '../input.ts';
 import type { CliContext } from '../context.ts';
 import {

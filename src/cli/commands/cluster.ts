@@ -3,7 +3,7 @@ import { shortageText } from '../../base/disk-shortage.ts';
 import { invalidArgument, RingloadError } from '../../base/errors.ts';
 import { groupBy } from '../../base/group-by.ts';
 import type { PeerId } from '../../base/ids.ts';
-import type { ClusterView, MemberView, RepairView } from '../../http/services.ts';
+import type { ClusterView, MemberView, RepairView } from '../../http/contract/services.ts';
 import {
   formatTime,
   peerNames,
@@ -18,7 +18,7 @@ import {
 } from '../format.ts';
 import type { CommandInput } from '../input.ts';
 import type { CliContext } from '../context.ts';
-import { didYouMean } from '../../config/nearest.ts';
+import { didYouMean } from '../../admin/config/nearest.ts';
 import { lostLines, lostSnapshots } from './snapshot.ts';
 
 export async function runClusterStatus(context: CliContext): Promise<number> {

@@ -8,7 +8,7 @@ import type { CommandSpec, OptionSpec } from '../command.ts';
 import type { CommandInput } from '../input.ts';
 import type { CliContext } from '../context.ts';
 import { commonOptions } from '../help.ts';
-import { didYouMean } from '../../config/nearest.ts';
+import { didYouMean } from '../../admin/config/nearest.ts';
 
 const SHELLS = ['bash', 'zsh', 'fish'] as const;
 type Shell = (typeof SHELLS)[number];

@@ -2,7 +2,7 @@
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { invalidArgument } from '../../base/errors.ts';
-import { createLogger } from '../../obs/logger.ts';
+import { createLogger } from '../../admin/obs/logger.ts';
 import { authoritiesIn, type CliContext } from '../context.ts';
 import type { CommandInput } from '../input.ts';
 import { packageVersion } from './version.ts';

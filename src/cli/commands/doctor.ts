@@ -8,11 +8,16 @@ import { gzip } from 'node:zlib';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { forEachAtOnce } from '../../base/work-limit.ts';
 import { formatSize } from '../../base/units.ts';
-import type { CheckLevel, CheckResult, ClusterChecks, ClusterView } from '../../http/services.ts';
-import type { RingloadClient } from '../client/client.ts';
+import type {
+  CheckLevel,
+  CheckResult,
+  ClusterChecks,
+  ClusterView,
+} from '../../http/contract/services.ts';
+import type { RingloadClient } from '../../client/client.ts';
 import type { CliContext } from '../context.ts';
 import { formatDuration, plural, printable, systemWords } from '../format.ts';
-import { TAR } from '../../http/doors/batch-formats.ts';
+import { TAR } from '../../http/contract/batch-formats.ts';
 import type { CommandInput } from '../input.ts';
 
 /** A check with the peers that have the same result. */

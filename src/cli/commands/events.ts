@@ -5,8 +5,8 @@ import type { CliContext } from '../context.ts';
 import { formatCount, plural, printable } from '../format.ts';
 import type { CommandInput } from '../input.ts';
 import { findJob } from './job.ts';
-import type { EventFilter, RingloadClient } from '../client/client.ts';
-import { discard, linesOf } from '../client/exchange.ts';
+import type { EventFilter, RingloadClient } from '../../client/client.ts';
+import { discard, linesOf } from '../../client/exchange.ts';
 
 const JOB = 'job';
 

@@ -6,7 +6,7 @@ import { join, resolve } from 'node:path';
 import { invalidArgument, RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { MountStatus } from '../../fuse/control.ts';
 import type { DaemonOrder, MountSettings, WriteSettings } from '../../fuse/settings.ts';
-import { canonicalRoot } from '../../job/spec/canonical-path.ts';
+import { canonicalRoot } from '../../load/job/spec/canonical-path.ts';
 import { type CliContext, parseTimeoutMs } from '../context.ts';
 import { formatCount, formatSize, plural, printable, tableLines } from '../format.ts';
 import type { CommandInput } from '../input.ts';

@@ -9,9 +9,14 @@ import {
   JOB_STATES,
   type JobState,
   type JobStatus,
-} from '../../job/report/job-status.ts';
-import type { CopySums, Difference, VerifyProgress, VerifyReport } from '../../verify/report.ts';
-import type { RingloadClient } from '../client/client.ts';
+} from '../../load/job/report/job-status.ts';
+import type {
+  CopySums,
+  Difference,
+  VerifyProgress,
+  VerifyReport,
+} from '../../upkeep/reports/verify-report.ts';
+import type { RingloadClient } from '../../client/client.ts';
 import {
   fieldLines,
   formatCount,
@@ -26,7 +31,7 @@ import {
 import { type CommandInput, withoutSlash } from '../input.ts';
 import type { CliContext } from '../context.ts';
 import { jobReportLines, loadedText } from '../job-report.ts';
-import { didYouMean } from '../../config/nearest.ts';
+import { didYouMean } from '../../admin/config/nearest.ts';
 import { waitAndReport } from './load-run.ts';
 import { scheduleLines, schedulesNamed } from './schedule.ts';
 

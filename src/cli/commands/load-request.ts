@@ -5,9 +5,9 @@
  */
 import { parseSelectors } from '../../base/copies.ts';
 import { invalidArgument } from '../../base/errors.ts';
-import { refuseWildcard } from '../../job/spec/canonical-path.ts';
-import { JOB_LIMITS } from '../../job/spec/spec.ts';
-import type { LoadSource, SubmitRequest } from '../client/client.ts';
+import { refuseWildcard } from '../../load/job/spec/canonical-path.ts';
+import { JOB_LIMITS } from '../../load/job/spec/spec.ts';
+import type { LoadSource, SubmitRequest } from '../../client/client.ts';
 import type { OptionSpec } from '../command.ts';
 import { type CommandInput, flagName, withoutSlash } from '../input.ts';
 import { FILTER_OPTIONS, filtersOf, sourceOf } from './load-source.ts';

@@ -10,12 +10,12 @@ import {
   type ErrorCode,
 } from '../../base/errors.ts';
 import { formatExactDuration } from '../../base/units.ts';
-import type { ScheduleStatus } from '../../http/setup-services.ts';
-import { isActive, type JobStatus } from '../../job/report/job-status.ts';
-import { jsonReport, longReport, reportHeader, shortReport } from '../../job/report/report.ts';
-import { ifNotFound, type SubmitAnswer } from '../client/answers.ts';
-import type { RingloadClient } from '../client/client.ts';
-import { pause } from '../client/peer-caller.ts';
+import type { ScheduleStatus } from '../../http/contract/setup-services.ts';
+import { isActive, type JobStatus } from '../../load/job/report/job-status.ts';
+import { jsonReport, longReport, reportHeader, shortReport } from '../../load/job/report/report.ts';
+import { ifNotFound, type SubmitAnswer } from '../../client/answers.ts';
+import type { RingloadClient } from '../../client/client.ts';
+import { pause } from '../../client/peer-caller.ts';
 import type { CliContext } from '../context.ts';
 import { printable, formatCount, plural } from '../format.ts';
 import { jobReportLines } from '../job-report.ts';

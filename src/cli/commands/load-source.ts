@@ -5,15 +5,15 @@
 import { createReadStream } from 'node:fs';
 import { invalidArgument, RingloadError, toRingloadError } from '../../base/errors.ts';
 import { parseDurationMs } from '../../base/units.ts';
-import { canonicalRoot } from '../../job/spec/canonical-path.ts';
-import { PathLines } from '../../job/spec/path-lines.ts';
-import { JOB_LIMITS, JOB_PRIORITIES } from '../../job/spec/spec.ts';
-import { canonicalPaths } from '../../job/spec/path-list.ts';
-import type { LoadSource, SubmitRequest } from '../client/client.ts';
+import { canonicalRoot } from '../../load/job/spec/canonical-path.ts';
+import { PathLines } from '../../load/job/spec/path-lines.ts';
+import { JOB_LIMITS, JOB_PRIORITIES } from '../../load/job/spec/spec.ts';
+import { canonicalPaths } from '../../load/job/spec/path-list.ts';
+import type { LoadSource, SubmitRequest } from '../../client/client.ts';
 import { systemWords } from '../format.ts';
 import type { OptionSpec } from '../command.ts';
 import { type CommandInput, flagName, withoutSlash } from '../input.ts';
-import { globSource } from '../../job/spec/glob.ts';
+import { globSource } from '../../load/job/spec/glob.ts';
 
 export interface NamedSource {
   readonly source: LoadSource;

@@ -1,8 +1,8 @@
 /** `mount add|list|set|remove`: the mounts of the cluster. */
 import type { PeerId } from '../../base/ids.ts';
-import { parseMountSettings } from '../../config/cluster-mount.ts';
-import { formatMountSettings, splitMount } from '../../config/schema/list-items.ts';
-import type { MountList, MountRecord, MountView } from '../../http/services.ts';
+import { parseMountSettings } from '../../admin/config/cluster-mount.ts';
+import { formatMountSettings, splitMount } from '../../admin/config/schema/list-items.ts';
+import type { MountList, MountRecord, MountView } from '../../http/contract/services.ts';
 import { respelled } from '../../stores/table.ts';
 import type { CliContext } from '../context.ts';
 import { formatCount, type NameOf, peerNames, plural, printable, tableLines } from '../format.ts';

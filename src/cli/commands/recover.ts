@@ -1,9 +1,9 @@
 /** `cluster recover`: says what may be lost, asks, and waits until the survivors work as a cluster. */
 import { createInterface } from 'node:readline';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
-import type { ClusterView, RecoveryPlan } from '../../http/services.ts';
-import type { RingloadClient } from '../client/client.ts';
-import { pause, wasRepeated } from '../client/peer-caller.ts';
+import type { ClusterView, RecoveryPlan } from '../../http/contract/services.ts';
+import type { RingloadClient } from '../../client/client.ts';
+import { pause, wasRepeated } from '../../client/peer-caller.ts';
 import type { CliContext } from '../context.ts';
 import { formatCount, plural, printable, tableLines } from '../format.ts';
 import type { CommandInput } from '../input.ts';

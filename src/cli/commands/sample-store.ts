@@ -11,9 +11,9 @@ const BUCKET_DEFAULT = 'demo';
 export async function runSampleStore(context: CliContext, input: CommandInput): Promise<number> {
   const options = optionsOf(input);
   const stopped = context.interrupt();
-  const { startSampleStore } = await import('../../sample/sample-store.ts');
-  const { demoObjects } = await import('../../sample/object-set.ts');
-  const { readableBytes } = await import('../../sample/readable.ts');
+  const { startSampleStore } = await import('../sample/sample-store.ts');
+  const { demoObjects } = await import('../sample/object-set.ts');
+  const { readableBytes } = await import('../sample/readable.ts');
   const store = await startSampleStore({
     ...options,
     objects: demoObjects(),

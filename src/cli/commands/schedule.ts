@@ -1,8 +1,8 @@
 /** Schedules in `job list`, and `job unschedule`. */
 import { RingloadError } from '../../base/errors.ts';
 import { formatExactDuration } from '../../base/units.ts';
-import type { ScheduleStatus } from '../../http/setup-services.ts';
-import { jobPathOf } from '../../job/spec/canonical-path.ts';
+import type { ScheduleStatus } from '../../http/contract/setup-services.ts';
+import { jobPathOf } from '../../load/job/spec/canonical-path.ts';
 import type { CliContext } from '../context.ts';
 import { formatTime, printable, ownedTableLines } from '../format.ts';
 import type { CommandInput } from '../input.ts';

@@ -1,15 +1,15 @@
 /** `serve`, which runs a peer in this process, and `config`. Their flags come from the schema. */
-import { loadConfig, type LoadedConfig } from '../../config/load.ts';
+import { loadConfig, type LoadedConfig } from '../../admin/config/load.ts';
 import {
   envValue,
   FAILPOINTS_ENV,
   type Flags,
   type FlagValue,
   readEnv,
-} from '../../config/sources/text-sources.ts';
-import { CONFIG_OPTIONS, type ConfigOption } from '../../config/schema/schema.ts';
-import { PRESET_NAMES } from '../../config/schema/presets.ts';
-import { checkTlsFiles } from '../../config/trust.ts';
+} from '../../admin/config/sources/text-sources.ts';
+import { CONFIG_OPTIONS, type ConfigOption } from '../../admin/config/schema/schema.ts';
+import { PRESET_NAMES } from '../../admin/config/schema/presets.ts';
+import { checkTlsFiles } from '../../admin/config/trust.ts';
 import type { CliContext } from '../context.ts';
 import { printable, tableLines } from '../format.ts';
 import type { OptionSpec } from '../command.ts';

@@ -2,8 +2,8 @@
 import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import { invalidArgument, toRingloadError } from '../../base/errors.ts';
-import { formatSetupFile, SetupFile } from '../../config/sources/setup-file.ts';
-import type { SetupChange } from '../../http/setup-services.ts';
+import { formatSetupFile, SetupFile } from '../../admin/config/sources/setup-file.ts';
+import type { SetupChange } from '../../http/contract/setup-services.ts';
 import type { CliContext } from '../context.ts';
 import { plural, printable, systemWords } from '../format.ts';
 import type { CommandInput } from '../input.ts';

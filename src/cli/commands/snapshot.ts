@@ -1,7 +1,7 @@
 /** `snapshot list`, `rollback` and `remove`, and what other commands say of lost snapshots. */
 import { invalidArgument, toRingloadError } from '../../base/errors.ts';
-import type { SnapshotStatus } from '../../http/snapshot-services.ts';
-import type { RingloadClient } from '../client/client.ts';
+import type { SnapshotStatus } from '../../http/contract/snapshot-services.ts';
+import type { RingloadClient } from '../../client/client.ts';
 import type { CliContext } from '../context.ts';
 import { formatCount, formatSize, formatTime, plural, printable, tableLines } from '../format.ts';
 import type { CommandInput } from '../input.ts';

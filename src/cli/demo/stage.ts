@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
-import type { JobStatus } from '../../job/report/job-status.ts';
+import type { JobStatus } from '../../load/job/report/job-status.ts';
 import { type Processes, requireAlive, type Started, textOf } from '../processes.ts';
 
 export interface Store {

@@ -1,6 +1,6 @@
 /** The records of the cached files below a path, page by page. */
 import type { FileRecord } from '../../cache/file-catalog.ts';
-import type { RingloadClient } from '../client/client.ts';
+import type { RingloadClient } from '../../client/client.ts';
 
 export const PAGE_SIZE = 1_000;
 

@@ -4,9 +4,9 @@
  * that cannot be had in this way, mostly because it has changed, is downloaded alone from its start.
  */
 import { toRingloadError } from '../../base/errors.ts';
-import type { RingloadClient } from '../client/client.ts';
-import { downloadFile } from '../client/content.ts';
-import type { Peers, PlacedFile } from '../client/peers.ts';
+import type { RingloadClient } from '../../client/client.ts';
+import { downloadFile } from '../content.ts';
+import type { Peers, PlacedFile } from '../../client/peers.ts';
 import { saveFile } from './target.ts';
 
 export interface Copy {

@@ -2,8 +2,8 @@
 import { dirname } from 'node:path';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { silentLogger } from '../../base/logger.ts';
-import { localPathOf } from '../client/content.ts';
-import { Peers } from '../client/peers.ts';
+import { localPathOf } from '../content.ts';
+import { Peers } from '../../client/peers.ts';
 import { authoritiesIn, type CliContext } from '../context.ts';
 import { formatCount, formatSize, plural, printable } from '../format.ts';
 import { cachedFiles } from './cached-files.ts';

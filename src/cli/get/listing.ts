@@ -1,10 +1,10 @@
 /** The files below a path, each in the version that the cluster serves, and the peers that own them. */
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
-import type { FileChanges, RingPeer } from '../../http/services.ts';
-import type { RingloadClient } from '../client/client.ts';
-import { discard, linesOf } from '../client/exchange.ts';
-import { ON_SELECTED, type PlacedFile } from '../client/peers.ts';
+import type { FileChanges, RingPeer } from '../../http/contract/services.ts';
+import type { RingloadClient } from '../../client/client.ts';
+import { discard, linesOf } from '../../client/exchange.ts';
+import { ON_SELECTED, type PlacedFile } from '../../client/peers.ts';
 import { cachedFiles, PAGE_SIZE } from './cached-files.ts';
 
 export type ListedFile = Pick<FileRecord, 'path' | 'version' | 'sizeBytes' | 'mtimeMs'> &

@@ -8,7 +8,7 @@ import { readdir, rm } from 'node:fs/promises';
 import { dirname, resolve, sep } from 'node:path';
 import { promisify } from 'node:util';
 import { RingloadError } from '../../base/errors.ts';
-import { localError, temporaryName } from '../client/content.ts';
+import { localError, temporaryName } from '../content.ts';
 
 interface Stamp {
   readonly sizeBytes: number;

@@ -3,7 +3,7 @@
  * line appears every ten seconds and whenever the job's state changes. The caller provides the
  * time, so that tests can control it.
  */
-import { isActive, type JobStatus } from '../../job/report/job-status.ts';
+import { isActive, type JobStatus } from '../../load/job/report/job-status.ts';
 import { printable } from '../format.ts';
 import { averageRates, percentOf, type ProgressView, progressView, renderBar } from './view.ts';
 

@@ -1,5 +1,5 @@
 /** The values of a progress display, and the bar that shows them. */
-import { isActive, type JobStatus } from '../../job/report/job-status.ts';
+import { isActive, type JobStatus } from '../../load/job/report/job-status.ts';
 import {
   formatCount,
   formatDuration,

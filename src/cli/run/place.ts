@@ -1,7 +1,7 @@
 /** Finds out which job this process belongs to, and which host and task of that job it is. */
 import { randomUUID } from 'node:crypto';
 import { invalidArgument } from '../../base/errors.ts';
-import { advertisedHost } from '../../config/trust.ts';
+import { advertisedHost } from '../../admin/config/trust.ts';
 import type { CommandInput } from '../input.ts';
 
 export interface Place {

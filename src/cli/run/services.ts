@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
-import { hashOf } from '../../access/access-list.ts';
+import { hashOf } from '../../http/auth/access-list.ts';
 import {
   fromWireError,
   RingloadError,
@@ -11,7 +11,7 @@ import {
   type WireError,
 } from '../../base/errors.ts';
 import { MIB } from '../../base/units.ts';
-import { RingloadClient } from '../client/client.ts';
+import { RingloadClient } from '../../client/client.ts';
 import { commonCause, failureLine } from '../commands/load-run.ts';
 import { printable } from '../format.ts';
 import { Processes, type Started, textOf } from '../processes.ts';

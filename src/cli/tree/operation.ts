@@ -1,7 +1,7 @@
 /** Commands for those who operate a cluster: events, checks, access and mounts. */
 import { anyOf, inOrder, settingNamesOf } from '../../stores/settings.ts';
 import { REMOTE_KINDS } from '../../stores/table.ts';
-import { ROLES } from '../../access/principal.ts';
+import { ROLES } from '../../read/rights/principal.ts';
 import type { ArgumentSpec, CommandSpec, OptionSpec } from '../command.ts';
 
 export const events: CommandSpec = {

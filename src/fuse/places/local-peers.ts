@@ -8,9 +8,9 @@
  */
 import { readSync } from 'node:fs';
 import { RingloadError } from '../../base/errors.ts';
-import { Exchanger } from '../../cli/client/exchange.ts';
-import { SILENCE_MS, type Shortcut, type WantedBytes } from '../../cli/client/peers.ts';
-import { PLACE_LIMITS, type PlaceOffer, type PlaceResponse } from '../../wire/places.ts';
+import { Exchanger } from '../../client/exchange.ts';
+import { SILENCE_MS, type Shortcut, type WantedBytes } from '../../client/peers.ts';
+import { PLACE_LIMITS, type PlaceOffer, type PlaceResponse } from '../../base/net/places.ts';
 import type { Counters } from '../settings.ts';
 import { closeAll, PlaceLink, type Received } from './place-link.ts';
 import { RegionReader, type RegionRead } from './region-reader.ts';

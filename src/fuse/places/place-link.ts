@@ -1,7 +1,7 @@
-/** One connection to the local socket of a peer: see `wire/places.ts`. */
+/** One connection to the local socket of a peer: see `base/net/places.ts`. */
 import { closeSync } from 'node:fs';
-import { type LocalSockets, localSockets } from '../../wire/io/local-socket.ts';
-import type { PlaceOffer, PlaceRequest, PlaceResponse } from '../../wire/places.ts';
+import { type LocalSockets, localSockets } from '../../base/net/io/local-socket.ts';
+import type { PlaceOffer, PlaceRequest, PlaceResponse } from '../../base/net/places.ts';
 
 /** Whoever gets it closes the descriptors. */
 export interface Received<Message> {

@@ -4,10 +4,10 @@
  * signal, and the bytes that were checked are the bytes that leave.
  */
 import { readv } from 'node:fs';
-import { nativeCrc32c } from '../../cache/io/native-crc32c.ts';
+import { nativeCrc32c } from '../../cache/io/checksums/native-crc32c.ts';
 import { CHECKSUM_BLOCK_BYTES } from '../../cache/segment-store.ts';
-import { crc32cOf } from '../../data/io/folding-memory.ts';
-import type { Extent } from '../../wire/places.ts';
+import { crc32cOf } from '../../cache/io/checksums/folding-memory.ts';
+import type { Extent } from '../../base/net/places.ts';
 
 export interface RegionRead {
   readonly fd: number;

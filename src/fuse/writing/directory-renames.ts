@@ -8,12 +8,12 @@
 import { createHash } from 'node:crypto';
 import { hostname } from 'node:os';
 import { type ErrorCode, errorFields, toRingloadError } from '../../base/errors.ts';
-import { entityTagOf } from '../../http/conditions.ts';
-import { isAtOrBelow } from '../../ufs/path.ts';
+import { entityTagOf } from '../../http/contract/conditions.ts';
+import { isAtOrBelow } from '../../stores/path.ts';
 import { ERRNO, type FuseRequest, type Operation, Refusal } from '../channel.ts';
 import type { Node } from '../node-table.ts';
 import { OP, readU64 } from '../protocol.ts';
-import { retried } from '../../cli/client/retried.ts';
+import { retried } from '../../client/retried.ts';
 import { DRAFT_FIRST_ID, type Drafts, type NewEtag, type Place } from './drafts.ts';
 import type { WritingParts } from './parts.ts';
 

@@ -1,5 +1,5 @@
 /** What the operations of a mount with `--write` work with. */
-import type { RingloadClient } from '../../cli/client/client.ts';
+import type { RingloadClient } from '../../client/client.ts';
 import type { ReadingParts } from '../operations.ts';
 import type { DraftParts } from './draft.ts';
 import type { Uploads } from './uploads.ts';

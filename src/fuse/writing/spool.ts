@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { nativeCrc32c } from '../../cache/io/native-crc32c.ts';
+import { nativeCrc32c } from '../../cache/io/checksums/native-crc32c.ts';
 import { RingloadError } from '../../base/errors.ts';
 
 /** A file is uploaded in pieces of this size. */

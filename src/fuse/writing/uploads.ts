@@ -1,10 +1,10 @@
 /** Stores, copies and deletes objects through the peers, large ones in parts. */
 import { setTimeout as delay } from 'node:timers/promises';
-import { nativeCrc32c } from '../../cache/io/native-crc32c.ts';
+import { nativeCrc32c } from '../../cache/io/checksums/native-crc32c.ts';
 import { type ErrorCode, errorFields, RingloadError, toRingloadError } from '../../base/errors.ts';
-import type { RingloadClient } from '../../cli/client/client.ts';
-import { entityTagOf } from '../../http/conditions.ts';
-import type { WriteOutcome } from '../../http/services.ts';
+import type { RingloadClient } from '../../client/client.ts';
+import { entityTagOf } from '../../http/contract/conditions.ts';
+import type { WriteOutcome } from '../../http/contract/services.ts';
 import type { Node } from '../node-table.ts';
 import type { Counters } from '../settings.ts';
 import { PART_MAX_COUNT, PartUpload, type SendPart } from './part-upload.ts';

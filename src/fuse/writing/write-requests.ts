@@ -8,10 +8,10 @@
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { KEEP_HEADER } from '../../base/http/keep-header.ts';
 import type { Logger } from '../../base/logger.ts';
-import { Exchanger, type PeerRequest } from '../../cli/client/exchange.ts';
-import type { WriteOutcome } from '../../http/services.ts';
-import type { Peers } from '../../cli/client/peers.ts';
-import { retried } from '../../cli/client/retried.ts';
+import { Exchanger, type PeerRequest } from '../../client/exchange.ts';
+import type { WriteOutcome } from '../../http/contract/services.ts';
+import type { Peers } from '../../client/peers.ts';
+import { retried } from '../../client/retried.ts';
 import type { MountSettings } from '../settings.ts';
 
 export interface WriteRequestsOptions {

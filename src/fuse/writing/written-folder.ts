@@ -9,8 +9,8 @@
 import { constants } from 'node:fs';
 import { BoundedMap } from '../../base/bounded-map.ts';
 import { errorFields, toRingloadError } from '../../base/errors.ts';
-import { entityTagOf } from '../../http/conditions.ts';
-import { isAtOrBelow, PATH_MAX_BYTES } from '../../ufs/path.ts';
+import { entityTagOf } from '../../http/contract/conditions.ts';
+import { isAtOrBelow, PATH_MAX_BYTES } from '../../stores/path.ts';
 import { ERRNO, type FuseRequest, Refusal } from '../channel.ts';
 import { shownName } from '../names.ts';
 import { directoryFacts, nameOf, type Node, type NodeFacts } from '../node-table.ts';

@@ -2,20 +2,20 @@
  * The APIs of Alluxio Enterprise: `/api/v1/master/*` of 3.3 to 3.5, and `/api/v1/load` of 3.6 and later.
  * Every HTTP method may have a JSON body, and option values may be strings or typed.
  */
-import { bytesOfAllCopies } from '../../job/report/report.ts';
+import { bytesOfAllCopies } from '../../load/job/report/report.ts';
 import { invalidArgument, RingloadError } from '../../base/errors.ts';
 import { isUuid, jobId, type JobId } from '../../base/ids.ts';
-import type { JobRef } from '../../cluster/job-record.ts';
-import { JOB_STATES, type JobState, type JobStatus } from '../../job/report/job-status.ts';
-import { jsonReport, longReport } from '../../job/report/report.ts';
-import { canonicalLoadPath, jobPathOf, quoted } from '../../job/spec/canonical-path.ts';
-import { parseJobSpec } from '../../job/spec/parse-spec.ts';
-import { readOptionalJsonObject } from '../body.ts';
-import type { HttpContext, HttpDeps } from '../context.ts';
-import type { Query } from '../query.ts';
-import { clientGone, JSON_TYPE, replyJson, replyText } from '../reply.ts';
-import { foreignRoute } from '../route.ts';
-import type { JsonObject } from '../strict-json.ts';
+import type { JobRef } from '../../cluster/state/job-record.ts';
+import { JOB_STATES, type JobState, type JobStatus } from '../../load/job/report/job-status.ts';
+import { jsonReport, longReport } from '../../load/job/report/report.ts';
+import { canonicalLoadPath, jobPathOf, quoted } from '../../load/job/spec/canonical-path.ts';
+import { parseJobSpec } from '../../load/job/spec/parse-spec.ts';
+import { readOptionalJsonObject } from '../rest/body.ts';
+import type { HttpContext, HttpDeps } from '../rest/context.ts';
+import type { Query } from '../rest/query.ts';
+import { clientGone, JSON_TYPE, replyJson, replyText } from '../rest/reply.ts';
+import { foreignRoute } from '../rest/route.ts';
+import type { JsonObject } from '../contract/strict-json.ts';
 import {
   formatOf,
   loadName,

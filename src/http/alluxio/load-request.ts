@@ -3,13 +3,13 @@
  * body can add what the query does not contain. Unknown names are ignored, as in Alluxio.
  */
 import { invalidArgument } from '../../base/errors.ts';
-import { jobPathOf, quoted } from '../../job/spec/canonical-path.ts';
-import type { JobRef } from '../../cluster/job-record.ts';
-import { canonicalPaths } from '../../job/spec/path-list.ts';
-import { SPEC_SPELLINGS, specFieldOf } from '../../job/spec/spec.ts';
-import type { HttpState } from '../context.ts';
-import type { Query } from '../query.ts';
-import { type JsonObject, isJsonObject } from '../strict-json.ts';
+import { jobPathOf, quoted } from '../../load/job/spec/canonical-path.ts';
+import type { JobRef } from '../../cluster/state/job-record.ts';
+import { canonicalPaths } from '../../load/job/spec/path-list.ts';
+import { SPEC_SPELLINGS, specFieldOf } from '../../load/job/spec/spec.ts';
+import type { HttpState } from '../rest/context.ts';
+import type { Query } from '../rest/query.ts';
+import { type JsonObject, isJsonObject } from '../contract/strict-json.ts';
 
 type State = Pick<HttpState, 'query' | 'pathOfBucket'>;
 

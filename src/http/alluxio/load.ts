@@ -9,24 +9,24 @@
  * that the cluster cannot decide now gets 503; Alluxio drops the connection in both cases.
  */
 import { invalidArgument, toRingloadError, type ErrorCode } from '../../base/errors.ts';
-import { refText, type JobRef } from '../../cluster/job-record.ts';
-import type { JobStatus } from '../../job/report/job-status.ts';
+import { refText, type JobRef } from '../../cluster/state/job-record.ts';
+import type { JobStatus } from '../../load/job/report/job-status.ts';
 import {
   jsonReport,
   jobStateText,
   longReport,
   longReportRows,
   reportHeader,
-} from '../../job/report/report.ts';
-import { quoted } from '../../job/spec/canonical-path.ts';
-import { parseJobSpec } from '../../job/spec/parse-spec.ts';
-import { readOptionalJsonObject } from '../body.ts';
-import type { HttpContext, HttpDeps, PortRole } from '../context.ts';
-import { problemOf, RefusedRequest } from '../problem.ts';
-import { replyJson, replyText } from '../reply.ts';
-import type { Route } from '../route.ts';
-import type { SubmitOutcome } from '../services.ts';
-import type { JsonObject } from '../strict-json.ts';
+} from '../../load/job/report/report.ts';
+import { quoted } from '../../load/job/spec/canonical-path.ts';
+import { parseJobSpec } from '../../load/job/spec/parse-spec.ts';
+import { readOptionalJsonObject } from '../rest/body.ts';
+import type { HttpContext, HttpDeps, PortRole } from '../rest/context.ts';
+import { problemOf, RefusedRequest } from '../rest/problem.ts';
+import { replyJson, replyText } from '../rest/reply.ts';
+import type { Route } from '../rest/route.ts';
+import type { SubmitOutcome } from '../contract/services.ts';
+import type { JsonObject } from '../contract/strict-json.ts';
 import {
   formatOf,
   loadName,

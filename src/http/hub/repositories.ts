@@ -6,15 +6,15 @@
  * it is slow or unreachable, the note of the last read tells which index the caches have. A commit is
  * found at any revision that is cached, because clients ask for a name once and then for its commit.
  */
-import { ANYONE, mayUse, type Principal } from '../../access/principal.ts';
+import { ANYONE, mayUse, type Principal } from '../../read/rights/principal.ts';
 import { BoundedMap } from '../../base/bounded-map.ts';
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError, toRingloadError, type ErrorCode } from '../../base/errors.ts';
 import { SharedResults } from '../../base/shared-results.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
-import type { FileSource } from '../../files/door.ts';
-import type { MarkedFile } from '../../files/file-finder.ts';
-import type { Revisions } from '../../files/revisions.ts';
+import type { FileSource } from '../../read/engine/door.ts';
+import type { MarkedFile } from '../../read/engine/file-finder.ts';
+import type { Revisions } from '../../read/engine/revisions.ts';
 import {
   DEFAULT_REVISION,
   HUB_INDEX_FILE,
@@ -22,10 +22,10 @@ import {
   isRepositoryId,
   placeOf,
 } from '../../stores/hub/kind.ts';
-import { isAmong } from '../../ufs/path.ts';
-import { infoAttributes, infoIn, versionOf } from '../../ufs/repository-index.ts';
-import type { HubFile, HubIndex, HubInfo } from '../../ufs/repository-index.ts';
-import type { ApiResponse, UnderStores } from '../../ufs/under-store.ts';
+import { isAmong } from '../../stores/path.ts';
+import { infoAttributes, infoIn, versionOf } from '../../stores/repository-index.ts';
+import type { HubFile, HubIndex, HubInfo } from '../../stores/repository-index.ts';
+import type { ApiResponse, UnderStores } from '../../stores/under-store.ts';
 import { HubPatience, isUnreachable } from './patience.ts';
 import { folderOf, isCommit, openFolder } from './repository.ts';
 import type { OpenRepository, Reader, RepositoryName } from './repository.ts';

@@ -1,13 +1,13 @@
 /** A repository as the routes of the hub see it, and a cached directory as such a repository. */
 import { createHash } from 'node:crypto';
-import type { Principal } from '../../access/principal.ts';
+import type { Principal } from '../../read/rights/principal.ts';
 import { RingloadError } from '../../base/errors.ts';
-import type { FileSource } from '../../files/door.ts';
-import type { MarkedFile } from '../../files/file-finder.ts';
+import type { FileSource } from '../../read/engine/door.ts';
+import type { MarkedFile } from '../../read/engine/file-finder.ts';
 import { DEFAULT_REVISION } from '../../stores/hub/kind.ts';
-import { pagesOf } from '../../ufs/browse.ts';
-import type { HubFile, HubIndex, HubInfo } from '../../ufs/repository-index.ts';
-import type { FileService } from '../services.ts';
+import { pagesOf } from '../../stores/browse.ts';
+import type { HubFile, HubIndex, HubInfo } from '../../stores/repository-index.ts';
+import type { FileService } from '../contract/services.ts';
 
 const PAGE_MAX_COUNT = 1_000;
 

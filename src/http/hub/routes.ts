@@ -3,7 +3,7 @@
  * `HF_ENDPOINT=http://peer:19999/hf` they read models and data sets from the caches. The responses follow
  * the hub's API as `huggingface_hub` reads it.
  */
-import { errorFor, NOBODY } from '../../access/principal.ts';
+import { errorFor, NOBODY } from '../../read/rights/principal.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { DEFAULT_REVISION } from '../../stores/hub/kind.ts';
 import {
@@ -14,15 +14,15 @@ import {
   versionOf,
   type HubFile,
   type HubInfo,
-} from '../../ufs/repository-index.ts';
-import { comparePaths } from '../../ufs/path.ts';
-import { readBody } from '../body.ts';
-import type { HttpContext, HttpDeps } from '../context.ts';
-import { serveContent, threadOf } from '../doors/send.ts';
-import { RESOLVE, type RepositoryAdvice } from '../doors/thread-doors.ts';
-import { routeOf } from '../middleware.ts';
-import { foreignRoute, type Route, type RouteContext, type RouteName } from '../route.ts';
-import { parseJsonObject } from '../strict-json.ts';
+} from '../../stores/repository-index.ts';
+import { comparePaths } from '../../stores/path.ts';
+import { readBody } from '../rest/body.ts';
+import type { HttpContext, HttpDeps } from '../rest/context.ts';
+import { serveContent, threadOf } from '../rest/doors/send.ts';
+import { RESOLVE, type RepositoryAdvice } from '../rest/doors/thread-doors.ts';
+import { routeOf } from '../rest/middleware.ts';
+import { foreignRoute, type Route, type RouteContext, type RouteName } from '../rest/route.ts';
+import { parseJsonObject } from '../contract/strict-json.ts';
 import { isUnreachable } from './patience.ts';
 import { isCommit, type OpenRepository, type Reader } from './repository.ts';
 import type { HubRepositories } from './repositories.ts';

@@ -1,13 +1,13 @@
 /** Connects the access file and the settings with the ports: who may use each. */
-import type { AccessList } from '../../access/access-list.ts';
+import type { AccessList } from '../../http/auth/access-list.ts';
 import type { Clock } from '../../base/clock.ts';
-import type { LoadedConfig } from '../../config/load.ts';
-import type { RingloadConfig } from '../../config/schema/schema.ts';
-import { readAccess } from '../../config/secrets.ts';
-import { isRestOpen, allowsAnonymousS3, isLoopback } from '../../config/trust.ts';
-import type { Callers } from '../../http/access/guard.ts';
-import type { S3Clients } from '../../s3/authenticator.ts';
-import { AccessWatch } from '../../access/io/access-watch.ts';
+import type { LoadedConfig } from '../../admin/config/load.ts';
+import type { RingloadConfig } from '../../admin/config/schema/schema.ts';
+import { readAccess } from '../../admin/config/secrets.ts';
+import { isRestOpen, allowsAnonymousS3, isLoopback } from '../../admin/config/trust.ts';
+import type { Callers } from '../../http/rest/access/guard.ts';
+import type { S3Clients } from '../../http/s3/authenticator.ts';
+import { AccessWatch } from '../../http/auth/io/access-watch.ts';
 import type { Closer } from '../closer.ts';
 import type { NodeOptions } from '../node-options.ts';
 import { ownNames } from '../ports/listen.ts';

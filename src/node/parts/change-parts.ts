@@ -2,34 +2,34 @@
  * Opens the order of changes on this peer: its lease, its catalogue as changes leave it, and the steps of
  * writes. Works over any transport and any files.
  */
-import { linkResolver } from '../../access/link-rights.ts';
+import { linkResolver } from '../../read/rights/link-rights.ts';
 import { withTimeout } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
-import { ChangeQueue } from '../../cached/writes/change-queue.ts';
-import type { Journal } from '../../cached/writes/journal.ts';
-import { LeaderLine } from '../../cached/writes/leader-line.ts';
-import { LeaseGrants } from '../../cached/writes/lease-grants.ts';
-import { ReadLease } from '../../cached/writes/read-lease.ts';
-import { RecordChecks } from '../../cached/writes/record-checks.ts';
-import { RecordSweep } from '../../cached/writes/record-sweep.ts';
-import { SweptCatalog } from '../../cached/writes/swept-catalog.ts';
-import { WriteNotifier } from '../../cached/writes/write-notifier.ts';
-import { WriteOrder, type UnorderedJournal } from '../../cached/writes/write-order.ts';
-import type { WrittenNames } from '../../cached/written-names.ts';
-import { CHANGES_FORMAT } from '../../cluster/changes.ts';
-import { mayUseFormat } from '../../cluster/cluster-format.ts';
-import { isActiveState, type JobRecord } from '../../cluster/job-record.ts';
-import { RootSet } from '../../cluster/root-set.ts';
-import { Currency } from '../../files/currency.ts';
-import type { FileReader } from '../../files/file-reader.ts';
-import type { WrittenPaths } from '../../files/written-paths.ts';
-import type { ClusterParts } from '../../member/cluster-parts.ts';
-import type { Metrics } from '../../obs/metrics.ts';
-import { votersSeen } from '../../services/health-service.ts';
+import { ChangeQueue } from '../../upkeep/changes/writes/change-queue.ts';
+import type { Journal } from '../../upkeep/changes/writes/journal.ts';
+import { LeaderLine } from '../../upkeep/changes/writes/leader-line.ts';
+import { LeaseGrants } from '../../upkeep/changes/writes/lease-grants.ts';
+import { ReadLease } from '../../upkeep/changes/writes/read-lease.ts';
+import { RecordChecks } from '../../upkeep/changes/writes/record-checks.ts';
+import { RecordSweep } from '../../upkeep/changes/writes/record-sweep.ts';
+import { SweptCatalog } from '../../upkeep/changes/writes/swept-catalog.ts';
+import { WriteNotifier } from '../../upkeep/changes/writes/write-notifier.ts';
+import { WriteOrder, type UnorderedJournal } from '../../upkeep/changes/writes/write-order.ts';
+import type { WrittenNames } from '../../upkeep/changes/written-names.ts';
+import { CHANGES_FORMAT } from '../../cluster/state/changes.ts';
+import { mayUseFormat } from '../../cluster/state/cluster-format.ts';
+import { isActiveState, type JobRecord } from '../../cluster/state/job-record.ts';
+import { RootSet } from '../../cluster/state/root-set.ts';
+import { Currency } from '../../read/engine/currency.ts';
+import type { FileReader } from '../../read/engine/file-reader.ts';
+import type { WrittenPaths } from '../../read/engine/written-paths.ts';
+import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
+import type { Metrics } from '../../admin/obs/metrics.ts';
+import { votersSeen } from '../../admin/services/health-service.ts';
 import { hasLinks } from '../../stores/table.ts';
-import type { UnderStores } from '../../ufs/under-store.ts';
+import type { UnderStores } from '../../stores/under-store.ts';
 import type { Closer } from '../closer.ts';
 import type { LocalParts } from './local-parts.ts';
 

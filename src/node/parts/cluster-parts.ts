@@ -3,20 +3,20 @@
  * for the Raft log and the identity.
  */
 import { sortedSet } from '../../base/copies.ts';
-import type { AccessWatch } from '../../access/io/access-watch.ts';
-import { CLUSTER_FORMAT } from '../../cluster/cluster-format.ts';
-import type { Announcement } from '../../cluster/member.ts';
-import { advertisedHost, tlsOf } from '../../config/trust.ts';
-import type { ClusterParts } from '../../member/cluster-parts.ts';
-import { createPeerNetwork, type WsPeerNetwork } from '../../peer/ws-peer-network.ts';
+import type { AccessWatch } from '../../http/auth/io/access-watch.ts';
+import { CLUSTER_FORMAT } from '../../cluster/state/cluster-format.ts';
+import type { Announcement } from '../../cluster/state/member.ts';
+import { advertisedHost, tlsOf } from '../../admin/config/trust.ts';
+import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
+import { createPeerNetwork, type WsPeerNetwork } from '../../cluster/links/ws-peer-network.ts';
 import { openFileLogStorage } from '../../raft/io/file-log-storage.ts';
 import type { Closer } from '../closer.ts';
 import { formCluster, type LinkRules } from './form-cluster.ts';
-import { raftFolder, writeIdentity } from '../../member/io/identity.ts';
+import { raftFolder, writeIdentity } from '../../cluster/membership/io/identity.ts';
 import type { LocalParts, OpenedLocalParts } from './local-parts.ts';
 import type { NodeOptions } from '../node-options.ts';
-import { SecondCluster } from '../../member/entering/home-calls.ts';
-import { ReplicatedState } from '../../member/replicated-state.ts';
+import { SecondCluster } from '../../cluster/membership/entering/home-calls.ts';
+import { ReplicatedState } from '../../cluster/membership/replicated-state.ts';
 import { httpPortOf, type HttpPort } from '../ports/http-port.ts';
 
 type Context = NodeOptions & {

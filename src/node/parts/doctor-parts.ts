@@ -4,13 +4,13 @@ import type {
   ClusterService,
   DoctorService,
   HealthService,
-} from '../../http/services.ts';
-import { wrong } from '../../doctor/check.ts';
-import { checkDisks } from '../../doctor/io/disk-checks.ts';
-import { checkExposure, checkLimits, checkSending } from '../../doctor/peer-checks.ts';
-import { checkMounts } from '../../doctor/mount-checks.ts';
-import { NodeDoctorService } from '../../doctor/doctor-service.ts';
-import type { NodeScheduleService } from '../../services/schedule-service.ts';
+} from '../../http/contract/services.ts';
+import { wrong } from '../../admin/doctor/check.ts';
+import { checkDisks } from '../../admin/doctor/io/disk-checks.ts';
+import { checkExposure, checkLimits, checkSending } from '../../admin/doctor/peer-checks.ts';
+import { checkMounts } from '../../admin/doctor/mount-checks.ts';
+import { NodeDoctorService } from '../../admin/doctor/doctor-service.ts';
+import type { NodeScheduleService } from '../../admin/services/schedule-service.ts';
 import { whyCopying } from './hot-memories.ts';
 import type { Wiring } from './cluster-parts.ts';
 

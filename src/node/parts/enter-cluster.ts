@@ -2,12 +2,16 @@
 import { randomUUID } from 'node:crypto';
 import { clusterId, type ClusterId, type RaftId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
-import type { Announcement } from '../../cluster/member.ts';
-import { Entrance } from '../../member/entering/entrance.ts';
-import type { HomeListener } from '../../member/entering/home-calls.ts';
-import { FOUNDER_RAFT_ID, type Identity, type Membership } from '../../member/membership.ts';
-import type { PeerCalls } from '../../member/peer-calls.ts';
-import type { PeerAddress } from '../../peer/peer-network.ts';
+import type { Announcement } from '../../cluster/state/member.ts';
+import { Entrance } from '../../cluster/membership/entering/entrance.ts';
+import type { HomeListener } from '../../cluster/membership/entering/home-calls.ts';
+import {
+  FOUNDER_RAFT_ID,
+  type Identity,
+  type Membership,
+} from '../../cluster/membership/membership.ts';
+import type { PeerCalls } from '../../cluster/membership/peer-calls.ts';
+import type { PeerAddress } from '../../cluster/peer-network.ts';
 import type { LocalParts } from './local-parts.ts';
 
 export interface EnterOptions {

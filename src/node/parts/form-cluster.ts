@@ -3,43 +3,43 @@
  * storage.
  */
 import type { ClusterId, PeerId } from '../../base/ids.ts';
-import { ChangesInForce } from '../../cluster/changes-in-force.ts';
-import { readsFormat } from '../../cluster/cluster-format.ts';
-import { isPresent, type Announcement, presentIds } from '../../cluster/member.ts';
-import type { RingloadConfig } from '../../config/schema/schema.ts';
-import { admitJoiners } from '../../member/entering/entrance.ts';
-import { Replacement } from '../../member/entering/replacement.ts';
-import { MemberSearch, AddressBook } from '../../member/member-search.ts';
-import type { PeerNetwork } from '../../peer/peer-network.ts';
+import { ChangesInForce } from '../../cluster/state/changes-in-force.ts';
+import { readsFormat } from '../../cluster/state/cluster-format.ts';
+import { isPresent, type Announcement, presentIds } from '../../cluster/state/member.ts';
+import type { RingloadConfig } from '../../admin/config/schema/schema.ts';
+import { admitJoiners } from '../../cluster/membership/entering/entrance.ts';
+import { Replacement } from '../../cluster/membership/entering/replacement.ts';
+import { MemberSearch, AddressBook } from '../../cluster/membership/member-search.ts';
+import type { PeerNetwork } from '../../cluster/peer-network.ts';
 import { createConsensus } from '../../raft/create-consensus.ts';
 import type { LogStorage } from '../../raft/log/log-storage.ts';
 import type { ConsensusStart } from '../../raft/options.ts';
 import type { Closer } from '../closer.ts';
-import { FreesInForce } from '../../member/frees-in-force.ts';
+import { FreesInForce } from '../../cluster/membership/frees-in-force.ts';
 import {
   type Identity,
   type Membership,
   checkSameCluster,
   FOUNDER_RAFT_ID,
-} from '../../member/membership.ts';
+} from '../../cluster/membership/membership.ts';
 import { answerAsMember, enterCluster, type EnterOptions } from './enter-cluster.ts';
 import type { LocalParts } from './local-parts.ts';
-import { OPEN_CALLS, peerCalls, RELAY_FORMAT } from '../../member/peer-calls.ts';
-import { HomeListener, HomeCalls } from '../../member/entering/home-calls.ts';
-import { LinkKeeper } from '../../member/link-keeper.ts';
-import { Proposer } from '../../member/proposer.ts';
-import { hasLeft } from '../../member/leaving.ts';
-import { Recovery } from '../../member/recovery.ts';
-import { RaftLink } from '../../member/raft-link.ts';
-import type { ReplicatedState } from '../../member/replicated-state.ts';
-import { RingView, linkView } from '../../member/ring-view.ts';
+import { OPEN_CALLS, peerCalls, RELAY_FORMAT } from '../../cluster/membership/peer-calls.ts';
+import { HomeListener, HomeCalls } from '../../cluster/membership/entering/home-calls.ts';
+import { LinkKeeper } from '../../cluster/membership/link-keeper.ts';
+import { Proposer } from '../../cluster/membership/proposer.ts';
+import { hasLeft } from '../../cluster/membership/leaving.ts';
+import { Recovery } from '../../cluster/membership/recovery.ts';
+import { RaftLink } from '../../cluster/membership/raft-link.ts';
+import type { ReplicatedState } from '../../cluster/membership/replicated-state.ts';
+import { RingView, linkView } from '../../cluster/membership/ring-view.ts';
 import {
   answerAlive,
   refuseDuplicateId,
   DuplicateIdWatch,
-} from '../../member/duplicate-id-watch.ts';
-import type { ClusterParts } from '../../member/cluster-parts.ts';
-import type { AccessWatch } from '../../access/io/access-watch.ts';
+} from '../../cluster/membership/duplicate-id-watch.ts';
+import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
+import type { AccessWatch } from '../../http/auth/io/access-watch.ts';
 
 /** Rules that decide which peers may connect. */
 export interface LinkRules {

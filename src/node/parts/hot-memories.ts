@@ -2,15 +2,15 @@
  * Memory for data that readers request repeatedly: one half for the threads that serve S3 clients, one
  * for the thread that serves other peers.
  */
-import { memoryLimit } from '../../config/system-limits.ts';
-import type { CacheConfig } from '../../config/schema/schema.ts';
-import { whyNoKernel } from '../../serve/io/kernel.ts';
+import { memoryLimit } from '../../admin/config/system-limits.ts';
+import type { CacheConfig } from '../../admin/config/schema/schema.ts';
+import { whyNoKernel } from '../../read/server/io/kernel.ts';
 import {
   allHotFigures,
   hotMemory,
   type HotFigures,
   type HotMemory,
-} from '../../serve/hot-memory.ts';
+} from '../../read/server/hot-memory.ts';
 
 export interface HotMemories {
   readonly s3: HotMemory;

@@ -2,14 +2,14 @@
  * Connects the mounts of this peer with the cluster: they follow what the members have agreed on, and
  * the endpoints of the peers are compared.
  */
-import { sharedSettings } from '../../config/load.ts';
-import { allowsAnonymousS3, isWildcard } from '../../config/trust.ts';
-import type { MountFacts, PeerFacts } from '../../member/peer-calls.ts';
-import type { UnderStores } from '../../ufs/under-store.ts';
-import { agreedStores } from '../../mounts/agreed-stores.ts';
-import { EndpointWatch } from '../../mounts/endpoint-watch.ts';
-import { followClusterMounts } from '../../mounts/io/cluster-mounts.ts';
-import { directoryHealth, directoryTrouble } from '../../doctor/io/disk-checks.ts';
+import { sharedSettings } from '../../admin/config/load.ts';
+import { allowsAnonymousS3, isWildcard } from '../../admin/config/trust.ts';
+import type { MountFacts, PeerFacts } from '../../cluster/membership/peer-calls.ts';
+import type { UnderStores } from '../../stores/under-store.ts';
+import { agreedStores } from '../../admin/mounts/agreed-stores.ts';
+import { EndpointWatch } from '../../admin/mounts/endpoint-watch.ts';
+import { followClusterMounts } from '../../admin/mounts/io/cluster-mounts.ts';
+import { directoryHealth, directoryTrouble } from '../../admin/doctor/io/disk-checks.ts';
 import type { Wiring } from './cluster-parts.ts';
 
 /** Longest wait for stores that were not used lately. */

@@ -1,10 +1,10 @@
 /** Opens the names that the caches know, with the notes of writes that peers exchange. */
-import { KnownNames } from '../../cached/known-names.ts';
-import type { ReadLease } from '../../cached/writes/read-lease.ts';
-import type { WrittenNames } from '../../cached/written-names.ts';
-import { isWrittenSince } from '../../cluster/changes.ts';
-import type { FileReader } from '../../files/file-reader.ts';
-import { isAtOrBelow } from '../../ufs/path.ts';
+import { KnownNames } from '../../upkeep/changes/known-names.ts';
+import type { ReadLease } from '../../upkeep/changes/writes/read-lease.ts';
+import type { WrittenNames } from '../../upkeep/changes/written-names.ts';
+import { isWrittenSince } from '../../cluster/state/changes.ts';
+import type { FileReader } from '../../read/engine/file-reader.ts';
+import { isAtOrBelow } from '../../stores/path.ts';
 import type { Wiring } from './cluster-parts.ts';
 
 interface Context extends Wiring {

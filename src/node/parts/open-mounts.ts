@@ -4,21 +4,21 @@
  */
 import { fromWireError } from '../../base/errors.ts';
 import { areFailpointsArmed, failpoint } from '../../base/failpoint.ts';
-import type { Bandwidth } from '../../data/bandwidth.ts';
-import type { DemandCount } from '../../data/demand-count.ts';
-import { StoreThread } from '../../data/io/store-thread/store-thread.ts';
-import { handleAdmissions } from '../../data/io/store-thread/thread-ranges.ts';
+import type { Bandwidth } from '../../load/fill/bandwidth.ts';
+import type { DemandCount } from '../../load/fill/demand-count.ts';
+import { StoreThread } from '../../load/fill/io/store-thread/store-thread.ts';
+import { handleAdmissions } from '../../load/fill/io/store-thread/thread-ranges.ts';
 import type { DescriptorShares } from '../ports/descriptor-shares.ts';
 import * as calls from './store-calls.ts';
-import { rememberedMounts } from '../../mounts/io/cluster-mounts.ts';
-import { LiveMounts } from '../../mounts/live-mounts.ts';
-import type { MountHealth } from '../../mounts/mount-health.ts';
+import { rememberedMounts } from '../../admin/mounts/io/cluster-mounts.ts';
+import { LiveMounts } from '../../admin/mounts/live-mounts.ts';
+import type { MountHealth } from '../../admin/mounts/mount-health.ts';
 import type { Closer } from '../closer.ts';
 import type { NodeOptions } from '../node-options.ts';
 import { systemClock, systemRandom } from '../system.ts';
-import type { UnderStoreDependencies } from '../../stores/kit/dependencies.ts';
-import { openUnderStore, tellNetwork } from '../../stores/open-stores.ts';
-import { meterStore } from '../../mounts/metered-stores.ts';
+import type { UnderStoreDependencies } from '../../stores/dependencies.ts';
+import { openUnderStore, tellNetwork } from '../../stores/kit/open-stores.ts';
+import { meterStore } from '../../admin/mounts/metered-stores.ts';
 import { kindOf } from '../../stores/table.ts';
 
 interface MountParts extends Required<Pick<UnderStoreDependencies, 'hosts' | 'isCached'>> {

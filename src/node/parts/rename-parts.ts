@@ -1,12 +1,12 @@
 /** Opens the renames of directories on this peer, and makes loads and writes wait for them. */
-import { RenameGate } from '../../cached/renames/rename-gate.ts';
-import { Renamer } from '../../cached/renames/renamer.ts';
-import type { WriteOrder } from '../../cached/writes/write-order.ts';
-import type { KeptWrites } from '../../data/kept-writes.ts';
-import type { WriteNotices } from '../../s3/writes/write-steps.ts';
-import { catchUp } from '../../services/catch-up.ts';
-import type { UnderStores } from '../../ufs/under-store.ts';
-import { overriding, wrapStores } from '../../ufs/wrap-stores.ts';
+import { RenameGate } from '../../upkeep/changes/renames/rename-gate.ts';
+import { Renamer } from '../../upkeep/changes/renames/renamer.ts';
+import type { WriteOrder } from '../../upkeep/changes/writes/write-order.ts';
+import type { KeptWrites } from '../../load/fill/kept-writes.ts';
+import type { WriteNotices } from '../../http/s3/writes/write-steps.ts';
+import { catchUp } from '../../admin/services/catch-up.ts';
+import type { UnderStores } from '../../stores/under-store.ts';
+import { overriding, wrapStores } from '../../stores/wrap-stores.ts';
 import type { Wiring } from './cluster-parts.ts';
 
 export interface RenameParts {

@@ -2,22 +2,22 @@
 import { RingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { nameOf, type FileRecord } from '../../cache/file-catalog.ts';
-import type { ClusterState } from '../../cluster/cluster-state.ts';
-import { isActiveState } from '../../cluster/job-record.ts';
-import { jobPositions } from '../../cluster/schedule-record.ts';
-import type { ClusterParts } from '../../member/cluster-parts.ts';
-import type { RepairReport } from '../../member/peer-calls.ts';
-import { DamageWatch } from '../../repair/damage-watch.ts';
-import { type JobOrder, storeOffered } from '../../repair/record-order.ts';
-import { RemovedRecords } from '../../repair/removed-records.ts';
-import { Repairer } from '../../repair/repairer.ts';
+import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import { isActiveState } from '../../cluster/state/job-record.ts';
+import { jobPositions } from '../../cluster/state/schedule-record.ts';
+import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
+import type { RepairReport } from '../../cluster/membership/peer-calls.ts';
+import { DamageWatch } from '../../upkeep/repair/damage-watch.ts';
+import { type JobOrder, storeOffered } from '../../upkeep/repair/record-order.ts';
+import { RemovedRecords } from '../../upkeep/repair/removed-records.ts';
+import { Repairer } from '../../upkeep/repair/repairer.ts';
 import type { Closer } from '../closer.ts';
-import { copySegments } from '../../repair/copy-orders.ts';
-import { RepairCauses } from '../../member/repair-causes.ts';
+import { copySegments } from '../../upkeep/repair/copy-orders.ts';
+import { RepairCauses } from '../../cluster/membership/repair-causes.ts';
 import type { LocalParts } from './local-parts.ts';
-import type { ReadLink } from '../../files/read-link.ts';
-import { SnapshotKeeper } from '../../snapshots/snapshot-keeper.ts';
-import { isRepaired, namesInSnapshots } from '../../snapshots/spaces.ts';
+import type { ReadLink } from '../../read/engine/read-link.ts';
+import { SnapshotKeeper } from '../../read/snapshots/snapshot-keeper.ts';
+import { isRepaired, namesInSnapshots } from '../../read/snapshots/spaces.ts';
 
 const SETTLE_DELAY_MS = 1000;
 

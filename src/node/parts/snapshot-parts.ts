@@ -1,11 +1,11 @@
 /** Opens what the engine needs to serve snapshots. */
-import type { ReadLink } from '../../files/read-link.ts';
-import type { ClusterParts } from '../../member/cluster-parts.ts';
-import { catchUpWithin } from '../../services/catch-up.ts';
-import { LaterWrites } from '../../snapshots/later-writes.ts';
-import { SnapshotNames } from '../../snapshots/snapshot-names.ts';
-import type { SnapshotParts } from '../../snapshots/snapshot-reader.ts';
-import { StepLease } from '../../snapshots/snapshot-steps.ts';
+import type { ReadLink } from '../../read/engine/read-link.ts';
+import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
+import { catchUpWithin } from '../../admin/services/catch-up.ts';
+import { LaterWrites } from '../../read/snapshots/later-writes.ts';
+import { SnapshotNames } from '../../read/snapshots/snapshot-names.ts';
+import type { SnapshotParts } from '../../read/snapshots/snapshot-reader.ts';
+import { StepLease } from '../../read/snapshots/snapshot-steps.ts';
 import type { Wiring } from './cluster-parts.ts';
 import type { LocalParts } from './local-parts.ts';
 

@@ -2,15 +2,15 @@
 import type { WireError } from '../../base/errors.ts';
 import type { Step } from '../../base/failpoint.ts';
 import type { LogFields, Logger } from '../../base/logger.ts';
-import type { MountRecord } from '../../cluster/mount-record.ts';
-import type { UfsConfig } from '../../config/schema/schema.ts';
-import type { Environment } from '../../config/sources/text-sources.ts';
-import type { DirectIo } from '../../data/io/lanes/target-files.ts';
-import type { FillParts } from '../../data/io/store-thread/thread-fills.ts';
-import type { CallName, ThreadCalls } from '../../data/io/store-thread/thread-calls.ts';
-import type { UfsRequest } from '../../obs/metrics.ts';
-import type { MountConfig } from '../../ufs/mounts.ts';
-import type { BrowseRequest } from '../../ufs/under-store.ts';
+import type { MountRecord } from '../../cluster/state/mount-record.ts';
+import type { UfsConfig } from '../../admin/config/schema/schema.ts';
+import type { Environment } from '../../admin/config/sources/text-sources.ts';
+import type { DirectIo } from '../../load/fill/io/lanes/target-files.ts';
+import type { FillParts } from '../../load/fill/io/store-thread/thread-fills.ts';
+import type { CallName, ThreadCalls } from '../../load/fill/io/store-thread/thread-calls.ts';
+import type { UfsRequest } from '../../admin/obs/metrics.ts';
+import type { MountConfig } from '../../stores/mounts.ts';
+import type { BrowseRequest } from '../../stores/under-store.ts';
 
 export interface StoreThreadData {
   readonly ufs: UfsConfig;

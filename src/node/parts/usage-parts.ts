@@ -1,13 +1,13 @@
 /** Opens what knows who uses the caches: the book of reads, the meter of pins, and the service. */
-import { ReadBook } from '../../cached/usage/read-book.ts';
-import { namedPaths } from '../../cached/usage/named-paths.ts';
-import { PinMeter } from '../../cached/usage/pin-meter.ts';
+import { ReadBook } from '../../upkeep/retention/usage/read-book.ts';
+import { namedPaths } from '../../upkeep/retention/usage/named-paths.ts';
+import { PinMeter } from '../../upkeep/retention/usage/pin-meter.ts';
 import type { Wiring } from './cluster-parts.ts';
-import { CachedBytesCount } from '../../cached/usage/cached-bytes.ts';
-import type { RulesInForce } from '../../cluster/rule-book.ts';
-import { snapshotSetAt } from '../../cluster/snapshot-record.ts';
-import { NodeUsageService } from '../../services/usage-service.ts';
-import { isSpace } from '../../snapshots/spaces.ts';
+import { CachedBytesCount } from '../../upkeep/retention/usage/cached-bytes.ts';
+import type { RulesInForce } from '../../cluster/state/rule-book.ts';
+import { snapshotSetAt } from '../../cluster/state/snapshot-record.ts';
+import { NodeUsageService } from '../../admin/services/usage-service.ts';
+import { isSpace } from '../../read/snapshots/spaces.ts';
 
 export function openReadBook({ local, cluster: { state }, access, metrics }: Wiring): ReadBook {
   const book = new ReadBook(local.clock, (reads) => {

@@ -1,39 +1,39 @@
 /** Starts the threads that serve files to clients, and opens the endpoint for S3 clients on them. */
 import { availableParallelism } from 'node:os';
-import { linkResolver } from '../../access/link-rights.ts';
-import { ANYONE } from '../../access/principal.ts';
+import { linkResolver } from '../../read/rights/link-rights.ts';
+import { ANYONE } from '../../read/rights/principal.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { silentLogger } from '../../base/logger.ts';
-import { isActiveState } from '../../cluster/job-record.ts';
-import { isLoopback, mayOpenS3, tlsOf } from '../../config/trust.ts';
+import { isActiveState } from '../../cluster/state/job-record.ts';
+import { isLoopback, mayOpenS3, tlsOf } from '../../admin/config/trust.ts';
 import {
   HEAD_MAX_BYTES,
   startClientServer,
   type ClientServer,
   type ShortResponse,
-} from '../../serve/io/client-server.ts';
-import type { FileReader } from '../../files/file-reader.ts';
-import type { ServedRecords } from '../../files/served-records.ts';
-import { Authenticator } from '../../s3/authenticator.ts';
-import { newRequestId, refusalAnswer } from '../../s3/message.ts';
-import { S3Error } from '../../s3/s3-error.ts';
-import { handleSnapshotReads } from '../../s3/io/thread-snapshots.ts';
-import { ThreadWrites } from '../../s3/io/thread-writes.ts';
-import { S3Service } from '../../s3/service.ts';
-import type { Writes } from '../../s3/writes/object-writes.ts';
-import { RestWrites } from '../../s3/writes/rest-writes.ts';
-import type { WriteService } from '../../http/services.ts';
+} from '../../read/server/io/client-server.ts';
+import type { FileReader } from '../../read/engine/file-reader.ts';
+import type { ServedRecords } from '../../read/engine/served-records.ts';
+import { Authenticator } from '../../http/s3/authenticator.ts';
+import { newRequestId, refusalAnswer } from '../../http/s3/message.ts';
+import { S3Error } from '../../http/s3/s3-error.ts';
+import { handleSnapshotReads } from '../../http/s3/io/thread-snapshots.ts';
+import { ThreadWrites } from '../../http/s3/io/thread-writes.ts';
+import { S3Service } from '../../http/s3/service.ts';
+import type { Writes } from '../../http/s3/writes/object-writes.ts';
+import { RestWrites } from '../../http/s3/writes/rest-writes.ts';
+import type { WriteService } from '../../http/contract/services.ts';
 import { s3Clients } from '../parts/access-parts.ts';
 import type { OpenedLocalParts } from '../parts/local-parts.ts';
 import type { NodeOptions } from '../node-options.ts';
 import type { OthersNews, EngineThreadData } from './engine-thread.ts';
-import type { WriteNotices } from '../../s3/writes/write-steps.ts';
+import type { WriteNotices } from '../../http/s3/writes/write-steps.ts';
 import { handleLogs } from '../parts/store-calls.ts';
 import { nameHandlers } from './name-calls.ts';
 import { ownNames } from './listen.ts';
 import { cacheThread, type SharedCache } from './shared-cache.ts';
 import type { Wiring } from '../parts/cluster-parts.ts';
-import type { ReadBook } from '../../cached/usage/read-book.ts';
+import type { ReadBook } from '../../upkeep/retention/usage/read-book.ts';
 
 const DEFAULT_REGION = 'us-east-1';
 /** With a lower limit of open files there are none to spare for a second thread. */

@@ -1,8 +1,8 @@
 /** The thread that serves other peers. It asks the main thread for what it does not find by itself. */
 import { workerData } from 'node:worker_threads';
-import { OwnSegments } from '../../serve/io/threads/peers/own-segments.ts';
-import type { PeerThreadOptions } from '../../serve/io/threads/thread-messages.ts';
-import { servePeers } from '../../serve/io/threads/peers/serving.ts';
+import { OwnSegments } from '../../read/server/io/threads/peers/own-segments.ts';
+import type { PeerThreadOptions } from '../../read/server/io/threads/thread-messages.ts';
+import { servePeers } from '../../read/server/io/threads/peers/serving.ts';
 import { openSharedCache, type SharedCache } from './shared-cache.ts';
 
 const options = workerData as PeerThreadOptions & SharedCache;

@@ -1,31 +1,31 @@
 /** A thread that serves clients: the engine, its doors, and the server. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { workerData } from 'node:worker_threads';
-import type { Principal } from '../../access/principal.ts';
+import type { Principal } from '../../read/rights/principal.ts';
 import { sidecarBeside } from '../../cache/regions/layout.ts';
-import type { FileRequest } from '../../files/door.ts';
-import { PermittedNames, type ListingRequest } from '../../files/permitted-files.ts';
-import { keyOf } from '../../files/segment-slice.ts';
-import { SourceChoice } from '../../files/source-choice.ts';
-import { ThreadFiles } from '../../files/thread-files.ts';
-import { threadBatchBody, type BatchOrder } from '../../http/doors/batch.ts';
+import type { FileRequest } from '../../read/engine/door.ts';
+import { PermittedNames, type ListingRequest } from '../../read/engine/permitted-files.ts';
+import { keyOf } from '../../read/engine/segment-slice.ts';
+import { SourceChoice } from '../../read/engine/source-choice.ts';
+import { ThreadFiles } from '../../read/engine/thread-files.ts';
+import { threadBatchBody, type BatchOrder } from '../../http/rest/doors/batch.ts';
 import {
   ThreadDoors,
   type DoorSettings,
   type RepositoryAdvice,
-} from '../../http/doors/thread-doors.ts';
-import { checkFilePath } from '../../job/spec/canonical-path.ts';
-import { otherOwnersOf, type FirstOwners } from '../../member/first-owners.ts';
-import { Authenticator, type S3Clients } from '../../s3/authenticator.ts';
-import { bucketsOf } from '../../s3/buckets.ts';
-import { ObjectDoor } from '../../s3/object-door.ts';
+} from '../../http/rest/doors/thread-doors.ts';
+import { checkFilePath } from '../../load/job/spec/canonical-path.ts';
+import { otherOwnersOf, type FirstOwners } from '../../cluster/membership/first-owners.ts';
+import { Authenticator, type S3Clients } from '../../http/s3/authenticator.ts';
+import { bucketsOf } from '../../http/contract/buckets.ts';
+import { ObjectDoor } from '../../http/s3/object-door.ts';
 import {
   mainThreadCalls,
   type ClientThreadOptions,
-} from '../../serve/io/threads/thread-messages.ts';
-import type { LocalSocket } from '../../serve/io/place-offer.ts';
-import { openPlaceSocket } from '../../serve/io/threads/clients/place-socket.ts';
-import { Dispatcher } from '../../serve/io/threads/clients/dispatcher.ts';
+} from '../../read/server/io/threads/thread-messages.ts';
+import type { LocalSocket } from '../../read/server/io/place-offer.ts';
+import { openPlaceSocket } from '../../read/server/io/threads/clients/place-socket.ts';
+import { Dispatcher } from '../../read/server/io/threads/clients/dispatcher.ts';
 import type {
   GuestClient,
   ListingPlan,
@@ -33,14 +33,14 @@ import type {
   ReadPlan,
   RequestHead,
   ThreadEngine,
-} from '../../serve/read-plan.ts';
-import { isAtOrBelow } from '../../ufs/path.ts';
-import type { PlaceRequest, WantedPlace } from '../../wire/places.ts';
+} from '../../read/read-plan.ts';
+import { isAtOrBelow } from '../../stores/path.ts';
+import type { PlaceRequest, WantedPlace } from '../../base/net/places.ts';
 import { loggerOver } from '../parts/store-calls.ts';
 import { systemClock, systemRandom } from '../system.ts';
 import { namesFrom } from './name-calls.ts';
 import { openSharedCache, type SharedCache } from './shared-cache.ts';
-import type { UnderStores } from '../../ufs/under-store.ts';
+import type { UnderStores } from '../../stores/under-store.ts';
 import { livePathOf } from '../../base/snapshot-path.ts';
 import { UsagePaths, type UsagePathList } from '../../base/read-tally.ts';
 

@@ -10,10 +10,10 @@ import { toRingloadError } from '../../base/errors.ts';
 import { SILENT_MAX_MS, SilentClients, type Grace } from '../../base/http/closing.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { TlsPort } from '../../base/tls-files.ts';
-import type { HttpConfig } from '../../config/schema/schema.ts';
-import { tlsOf } from '../../config/trust.ts';
+import type { HttpConfig } from '../../admin/config/schema/schema.ts';
+import { tlsOf } from '../../admin/config/trust.ts';
 import { ConsoleFiles, isForConsole } from '../../http/console.ts';
-import type { PortRole } from '../../http/context.ts';
+import type { PortRole } from '../../http/rest/context.ts';
 import {
   answerClientError,
   answerTooMany,
@@ -22,12 +22,12 @@ import {
   tooManyText,
   SERVER_OPTIONS,
 } from '../../http/server.ts';
-import { PEER_PATH } from '../../peer/handshake/headers.ts';
-import type { ClientServer } from '../../serve/io/client-server.ts';
-import { Handover, httpReaderOf } from '../../serve/io/handover.ts';
-import { descriptorCopier } from '../../serve/io/kernel.ts';
-import type { InnerResponder } from '../../serve/read-plan.ts';
-import { ConnectionForms } from '../../tls/connection-forms.ts';
+import { PEER_PATH } from '../../cluster/links/handshake/headers.ts';
+import type { ClientServer } from '../../read/server/io/client-server.ts';
+import { Handover, httpReaderOf } from '../../read/server/io/handover.ts';
+import { descriptorCopier } from '../../read/server/io/kernel.ts';
+import type { InnerResponder } from '../../read/read-plan.ts';
+import { ConnectionForms } from '../../base/tls/connection-forms.ts';
 import type { Closer } from '../closer.ts';
 import type { NodeOptions } from '../node-options.ts';
 import type { DescriptorShares } from './descriptor-shares.ts';

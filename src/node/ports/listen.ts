@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { hostname } from 'node:os';
 import { RingloadError } from '../../base/errors.ts';
 import { SocketProgress, type Grace } from '../../base/http/closing.ts';
-import type { RingloadConfig } from '../../config/schema/schema.ts';
+import type { RingloadConfig } from '../../admin/config/schema/schema.ts';
 
 const PROGRESS_CHECK_MS = 500;
 

@@ -1,12 +1,12 @@
 /** The calls with which a serving thread gets records and pages of names from the main thread, and both their ends. */
-import type { ResolveLinks } from '../../access/link-rights.ts';
+import type { ResolveLinks } from '../../read/rights/link-rights.ts';
 import { type Clock, withTimeout } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import { unlessAborted } from '../../base/stop-signal.ts';
 import { WorkLimit } from '../../base/work-limit.ts';
 import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
-import type { CallName, ThreadCalls } from '../../data/io/store-thread/thread-calls.ts';
-import type { FilePage, FileSource, LevelRequest, NameSource } from '../../files/door.ts';
+import type { CallName, ThreadCalls } from '../../load/fill/io/store-thread/thread-calls.ts';
+import type { FilePage, FileSource, LevelRequest, NameSource } from '../../read/engine/door.ts';
 
 /** Pages travel as JSON: to clone their objects would cost the main thread several times as much. */
 const LIST: CallName<ScanRequest, string> = 'list';

@@ -2,9 +2,9 @@
 import { SharedRecords, type SharedRecordMemory } from '../../cache/index/shared-records.ts';
 import { SharedSegments, type SharedSegmentCache } from '../../cache/index/shared-segments.ts';
 import type { FileSegmentStore } from '../../cache/io/file-segment-store.ts';
-import { nativeCrc32c } from '../../cache/io/native-crc32c.ts';
-import type { PortOptions } from '../../serve/io/serving-thread.ts';
-import { SourceFiles } from '../../serve/io/threads/sending/source-files.ts';
+import { nativeCrc32c } from '../../cache/io/checksums/native-crc32c.ts';
+import type { PortOptions } from '../../read/server/io/serving-thread.ts';
+import { SourceFiles } from '../../read/server/io/threads/sending/source-files.ts';
 import { processMs, systemClock } from '../system.ts';
 
 /** Plain, so that it can be sent to a thread. */

@@ -1,8 +1,8 @@
 /** TLS as the configuration wants it: checked at the start, and watched from then on. */
 import type { X509Certificate } from 'node:crypto';
-import type { RingloadConfig } from '../../config/schema/schema.ts';
-import { checkTlsFiles, tlsOf } from '../../config/trust.ts';
-import { certificatesOf, troubleOf } from '../../tls/certificates.ts';
+import type { RingloadConfig } from '../../admin/config/schema/schema.ts';
+import { checkTlsFiles, tlsOf } from '../../admin/config/trust.ts';
+import { certificatesOf, troubleOf } from '../../base/tls/certificates.ts';
 import type { Closer } from '../closer.ts';
 import type { NodeOptions } from '../node-options.ts';
 

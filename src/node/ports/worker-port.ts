@@ -1,15 +1,15 @@
 /** Opens the port for Alluxio's Python clients. */
 import { readFile } from 'node:fs/promises';
 import { createHttpApp } from '../../http/app.ts';
-import type { HttpServices } from '../../http/services.ts';
+import type { HttpServices } from '../../http/contract/services.ts';
 import type { UfsInfo, WorkerServices } from '../../http/alluxio/worker/directory.ts';
-import { pathsOf } from '../../s3/buckets.ts';
-import type { ClientServer } from '../../serve/io/client-server.ts';
-import type { MountConfig } from '../../ufs/mounts.ts';
+import { pathsOf } from '../../http/contract/buckets.ts';
+import type { ClientServer } from '../../read/server/io/client-server.ts';
+import type { MountConfig } from '../../stores/mounts.ts';
 import { restCallers } from '../parts/access-parts.ts';
 import { httpPortOf } from './http-port.ts';
 import { ownNames } from './listen.ts';
-import type { LiveMounts } from '../../mounts/live-mounts.ts';
+import type { LiveMounts } from '../../admin/mounts/live-mounts.ts';
 import { S3 } from '../../stores/s3/kind.ts';
 import { kindOf } from '../../stores/table.ts';
 import type { Wiring } from '../parts/cluster-parts.ts';

@@ -7,9 +7,9 @@
  */
 import { RingloadError, toWireError } from '../../base/errors.ts';
 import type { XmlElement } from '../../base/text/xml-text.ts';
-import type { BrowsedObject, UfsObject } from '../../ufs/under-store.ts';
+import type { BrowsedObject, UfsObject } from '../under-store.ts';
 import { percentDecoded } from '../kind.ts';
-import type { UnderStoreDependencies } from '../kit/dependencies.ts';
+import type { UnderStoreDependencies } from '../dependencies.ts';
 import { badResponse } from '../kit/failures.ts';
 import { KeyStore, type KeyEntry, type KeyQuery } from '../kit/key-store.ts';
 import { badListing, firstFilled, type StorePage } from '../kit/listing-order.ts';

@@ -7,10 +7,10 @@
 import { Agent } from 'node:http';
 import type * as Library from '@azure/identity';
 import { RingloadError } from '../../base/errors.ts';
-import { Scope } from '../../ufs/cancel.ts';
-import { UFS_DEFAULT_LIMITS } from '../../ufs/mounts.ts';
+import { Scope } from '../cancel.ts';
+import { UFS_DEFAULT_LIMITS } from '../mounts.ts';
 import type { TokenSource } from '../kit/bearer-tokens.ts';
-import type { UnderStoreDependencies } from '../kit/dependencies.ts';
+import type { UnderStoreDependencies } from '../dependencies.ts';
 import type { Secrets } from '../kit/secrets.ts';
 import { createSockets } from '../kit/sockets.ts';
 import type { AzureMount } from './kind.ts';

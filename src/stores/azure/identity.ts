@@ -8,7 +8,7 @@
 import { createHmac } from 'node:crypto';
 import { RingloadError } from '../../base/errors.ts';
 import { BearerTokens } from '../kit/bearer-tokens.ts';
-import type { UnderStoreDependencies } from '../kit/dependencies.ts';
+import type { UnderStoreDependencies } from '../dependencies.ts';
 import { queryOf, type Headers, type Signer, type StoreRequest } from '../kit/protocol.ts';
 import { Secrets } from '../kit/secrets.ts';
 import { entraSource } from './entra.ts';

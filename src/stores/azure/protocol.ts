@@ -1,8 +1,8 @@
 /** The requests for blobs, and what Azure's responses mean. */
 import { RingloadError } from '../../base/errors.ts';
 import { attributesIn, type ObjectAttributes } from '../../base/object-attributes.ts';
-import type { RangeRequest } from '../../ufs/under-store.ts';
-import type { ResponseHead } from '../../wire/http-head.ts';
+import type { RangeRequest } from '../under-store.ts';
+import type { ResponseHead } from '../../base/net/http-head.ts';
 import { badResponse, CHANGED, FORBIDDEN, forbidden, INVALID, NO_BUCKET } from '../kit/failures.ts';
 import { throttled, unauthorized, type StoreDialect } from '../kit/failures.ts';
 import { checkExtent, encodeKey, rangeHeader, sumOf } from '../kit/protocol.ts';

@@ -8,10 +8,10 @@
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
-import type { CompleteRequest, CopiedRange, CopyRequest } from '../../ufs/store-writer.ts';
-import type { PartCopyRequest, PartPage, PartRequest, PutRequest } from '../../ufs/store-writer.ts';
-import type { StoreWriter, UploadTarget, UploadWriter } from '../../ufs/store-writer.ts';
-import type { WriteAnswer, WriteField } from '../../ufs/store-writer.ts';
+import type { CompleteRequest, CopiedRange, CopyRequest } from '../store-writer.ts';
+import type { PartCopyRequest, PartPage, PartRequest, PutRequest } from '../store-writer.ts';
+import type { StoreWriter, UploadTarget, UploadWriter } from '../store-writer.ts';
+import type { WriteAnswer, WriteField } from '../store-writer.ts';
 import type { HttpStore, StoreDocument, Upload } from '../kit/http-store.ts';
 import { mtimeMsIn, queryOf, type Headers } from '../kit/protocol.ts';
 import { checkJoinedSize, contentOf, keepsAttributes, refusedWrite } from '../kit/writes.ts';

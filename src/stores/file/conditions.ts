@@ -9,8 +9,8 @@ import { createHash } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';
 import { link, lstat, rename, stat, unlink } from 'node:fs/promises';
 import { RingloadError } from '../../base/errors.ts';
-import type { PutRequest } from '../../ufs/store-writer.ts';
-import type { UfsObject } from '../../ufs/under-store.ts';
+import type { PutRequest } from '../store-writer.ts';
+import type { UfsObject } from '../under-store.ts';
 import { bytesOf, UNFINISHED_PREFIX, unlessMissing, unlessThere } from './folder.ts';
 import { describe, type FileVersions } from './versions.ts';
 

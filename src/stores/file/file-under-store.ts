@@ -10,8 +10,8 @@ import type { BigIntStats } from 'node:fs';
 import { lstat, statfs, type FileHandle } from 'node:fs/promises';
 
 import { RingloadError } from '../../base/errors.ts';
-import { browseByList, isWithinLimit } from '../../ufs/browse.ts';
-import { throwIfCancelled, type Scope } from '../../ufs/cancel.ts';
+import { browseByList, isWithinLimit } from '../browse.ts';
+import { throwIfCancelled, type Scope } from '../cancel.ts';
 import {
   checkRange,
   type BrowsePage,
@@ -23,10 +23,10 @@ import {
   type UfsObject,
   type UnderStore,
   type UnlistedPath,
-} from '../../ufs/under-store.ts';
-import { checkMount, UFS_DEFAULT_LIMITS, type UfsLimits } from '../../ufs/mounts.ts';
-import { comparePaths, isAmong, lastOf } from '../../ufs/path.ts';
-import { openScope, type UnderStoreDependencies } from '../kit/dependencies.ts';
+} from '../under-store.ts';
+import { checkMount, UFS_DEFAULT_LIMITS, type UfsLimits } from '../mounts.ts';
+import { comparePaths, isAmong, lastOf } from '../path.ts';
+import { openScope, type UnderStoreDependencies } from '../dependencies.ts';
 import { classed, describe, changed, FileVersions } from './versions.ts';
 import {
   bytesOf,

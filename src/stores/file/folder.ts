@@ -20,8 +20,8 @@ import {
 } from 'node:fs/promises';
 import { posix } from 'node:path';
 import { RingloadError } from '../../base/errors.ts';
-import type { Scope } from '../../ufs/cancel.ts';
-import { isAtOrBelow, parsePath } from '../../ufs/path.ts';
+import type { Scope } from '../cancel.ts';
+import { isAtOrBelow, parsePath } from '../path.ts';
 import { classed } from './versions.ts';
 import { keyOfName, latin1, nameOfKey, textOf } from './names.ts';
 

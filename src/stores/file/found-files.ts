@@ -3,7 +3,7 @@ import { lstat } from 'node:fs/promises';
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
-import type { UfsObject, UnlistedPath } from '../../ufs/under-store.ts';
+import type { UfsObject, UnlistedPath } from '../under-store.ts';
 import { bytesOf, targetOf, unlessMissing } from './folder.ts';
 import { describe } from './versions.ts';
 import { UNREADABLE, type Found } from './walk.ts';

@@ -18,7 +18,7 @@ import { lstat, mkdir, open, readdir, readFile, rename, rm, writeFile } from 'no
 import type { FileHandle } from 'node:fs/promises';
 import type { Timer } from '../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
-import type { Scope } from '../../ufs/cancel.ts';
+import type { Scope } from '../cancel.ts';
 import type {
   CompleteRequest,
   PartPage,
@@ -28,7 +28,7 @@ import type {
   UploadWriter,
   WriteAnswer,
   WriteField,
-} from '../../ufs/store-writer.ts';
+} from '../store-writer.ts';
 import {
   bytesOf,
   release,
@@ -38,7 +38,7 @@ import {
   unlessThere,
   type MountedFolder,
 } from './folder.ts';
-import type { UnderStoreDependencies } from '../kit/dependencies.ts';
+import type { UnderStoreDependencies } from '../dependencies.ts';
 
 /** What uploads use of the writer of whole files. */
 export interface WholeFiles extends Pick<UnderStoreDependencies, 'clock' | 'logger'> {

@@ -14,8 +14,8 @@
 import { createHash } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';
 import { RingloadError, type ErrorCode } from '../../base/errors.ts';
-import type { RangeRequest, UfsObject } from '../../ufs/under-store.ts';
-import { onMainThread, type UnderStoreDependencies } from '../kit/dependencies.ts';
+import type { RangeRequest, UfsObject } from '../under-store.ts';
+import { onMainThread, type UnderStoreDependencies } from '../dependencies.ts';
 import type { FileMount } from './kind.ts';
 
 /** Looks at a file now. `isShared`: the file system is known to give all hosts the same inodes. */

@@ -14,9 +14,9 @@ import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { randomInt, type Random } from '../../base/random.ts';
-import { throwIfCancelled, type Scope } from '../../ufs/cancel.ts';
-import type { UfsLimits } from '../../ufs/mounts.ts';
-import type { PutRequest, StoreWriter, WriteAnswer } from '../../ufs/store-writer.ts';
+import { throwIfCancelled, type Scope } from '../cancel.ts';
+import type { UfsLimits } from '../mounts.ts';
+import type { PutRequest, StoreWriter, WriteAnswer } from '../store-writer.ts';
 import { putInPlace, removeVersion, type Target } from './conditions.ts';
 import { classed, describe, type FileVersions } from './versions.ts';
 import {
@@ -30,7 +30,7 @@ import {
   type MountedFolder,
 } from './folder.ts';
 import { keyOfName, textOf } from './names.ts';
-import { openScope } from '../kit/dependencies.ts';
+import { openScope } from '../dependencies.ts';
 import { FileUploads } from './uploads.ts';
 
 export interface FileWriterParts {

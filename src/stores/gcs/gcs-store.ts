@@ -1,8 +1,8 @@
 /** Google Cloud Storage as an under store: listings and descriptions of objects. */
 import { RingloadError } from '../../base/errors.ts';
-import { comparePaths, parsePath } from '../../ufs/path.ts';
-import type { ObjectChecksum, UfsObject } from '../../ufs/under-store.ts';
-import type { UnderStoreDependencies } from '../kit/dependencies.ts';
+import { comparePaths, parsePath } from '../path.ts';
+import type { ObjectChecksum, UfsObject } from '../under-store.ts';
+import type { UnderStoreDependencies } from '../dependencies.ts';
 import { jsonOf } from '../kit/http-store.ts';
 import { KeyStore, type KeyEntry, type KeyQuery } from '../kit/key-store.ts';
 import { badListing, type StorePage } from '../kit/listing-order.ts';

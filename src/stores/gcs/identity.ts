@@ -11,9 +11,9 @@ import { Agent } from 'node:http';
 import { join } from 'node:path';
 import type * as Library from 'google-auth-library';
 import { RingloadError } from '../../base/errors.ts';
-import { UFS_DEFAULT_LIMITS, type MountConfig } from '../../ufs/mounts.ts';
+import { UFS_DEFAULT_LIMITS, type MountConfig } from '../mounts.ts';
 import type { BearerToken, TokenSource } from '../kit/bearer-tokens.ts';
-import type { UnderStoreDependencies } from '../kit/dependencies.ts';
+import type { UnderStoreDependencies } from '../dependencies.ts';
 import { Secrets } from '../kit/secrets.ts';
 import { createSockets } from '../kit/sockets.ts';
 

@@ -1,7 +1,7 @@
 /** How Google's two APIs describe an object, and what that is in Ringload's terms. */
 import { attributesAmong, type ObjectAttributes } from '../../base/object-attributes.ts';
-import type { WriteField } from '../../ufs/store-writer.ts';
-import type { UfsObject } from '../../ufs/under-store.ts';
+import type { WriteField } from '../store-writer.ts';
+import type { UfsObject } from '../under-store.ts';
 import { badResponse } from '../kit/failures.ts';
 import type { Headers } from '../kit/protocol.ts';
 

@@ -7,11 +7,11 @@
  */
 import { RingloadError } from '../../base/errors.ts';
 import { fitInRecord } from '../../base/object-attributes.ts';
-import type { Failure } from '../../ufs/retry.ts';
-import type { RangeRequest } from '../../ufs/under-store.ts';
-import type { ResponseHead } from '../../wire/http-head.ts';
+import type { Failure } from '../retry.ts';
+import type { RangeRequest } from '../under-store.ts';
+import type { ResponseHead } from '../../base/net/http-head.ts';
 import { BearerTokens } from '../kit/bearer-tokens.ts';
-import { onMainThread, type UnderStoreDependencies } from '../kit/dependencies.ts';
+import { onMainThread, type UnderStoreDependencies } from '../dependencies.ts';
 import { badResponse, forbidden, INVALID, NO_BUCKET } from '../kit/failures.ts';
 import { throttled, unauthorized, type StoreDialect } from '../kit/failures.ts';
 import { namesOf } from '../kit/key-store.ts';

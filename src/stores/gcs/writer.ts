@@ -4,9 +4,9 @@
  */
 import { randomUUID } from 'node:crypto';
 import { RingloadError } from '../../base/errors.ts';
-import type { CompleteRequest, CopyRequest, PutRequest } from '../../ufs/store-writer.ts';
-import type { StoreWriter, WriteAnswer, WriteField } from '../../ufs/store-writer.ts';
-import { inDoubt } from '../../ufs/write-outcome.ts';
+import type { CompleteRequest, CopyRequest, PutRequest } from '../store-writer.ts';
+import type { StoreWriter, WriteAnswer, WriteField } from '../store-writer.ts';
+import { inDoubt } from '../write-outcome.ts';
 import { badResponse, unlessMissing } from '../kit/failures.ts';
 import { jsonOf, type HttpStore } from '../kit/http-store.ts';
 import { namesOf } from '../kit/key-store.ts';

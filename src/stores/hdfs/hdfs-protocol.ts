@@ -1,8 +1,8 @@
 /** Who asks the name nodes, and what the exceptions and responses of WebHDFS mean. */
 import { RingloadError } from '../../base/errors.ts';
-import { parsePath } from '../../ufs/path.ts';
+import { parsePath } from '../path.ts';
 import type { MountOf } from '../kind.ts';
-import type { UnderStoreDependencies } from '../kit/dependencies.ts';
+import type { UnderStoreDependencies } from '../dependencies.ts';
 import { badResponse, CHANGED, forbidden, NOT_FOUND, throttled } from '../kit/failures.ts';
 import { unauthorized, UNAVAILABLE, type StoreDialect } from '../kit/failures.ts';
 import { anonymous, withPassword, type Refusal, type StoreProtocol } from '../kit/protocol.ts';

@@ -17,11 +17,11 @@
 import { BoundedMap } from '../../base/bounded-map.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { MIB } from '../../base/units.ts';
-import { Scope, throwIfCancelled } from '../../ufs/cancel.ts';
-import { parsePath } from '../../ufs/path.ts';
-import type { RangeRequest, UfsObject } from '../../ufs/under-store.ts';
+import { Scope, throwIfCancelled } from '../cancel.ts';
+import { parsePath } from '../path.ts';
+import type { RangeRequest, UfsObject } from '../under-store.ts';
 import type { MountOf } from '../kind.ts';
-import type { UnderStoreDependencies } from '../kit/dependencies.ts';
+import type { UnderStoreDependencies } from '../dependencies.ts';
 import {
   badResponse,
   classifyFailure,

@@ -4,7 +4,7 @@
  * out of it.
  */
 import { decodeXmlText } from '../../base/text/xml-text.ts';
-import { splitPath } from '../../ufs/path.ts';
+import { splitPath } from '../path.ts';
 import { pathFault, plainKey } from './kind.ts';
 
 export interface IndexEntry {

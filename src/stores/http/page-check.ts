@@ -3,7 +3,7 @@
  * or a page in the file's place, for signing in or for maintenance. Such a page has the status 200 and
  * a version of its own, so it would replace the cached file.
  */
-import type { Scope } from '../../ufs/cancel.ts';
+import type { Scope } from '../cancel.ts';
 import { refusedIn, type StoreClient, type StoreResponse } from '../kit/store-client.ts';
 import { hasPageType, isPageText } from '../kit/web-pages.ts';
 import { isIndexOf } from './index-page.ts';

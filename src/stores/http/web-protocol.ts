@@ -7,9 +7,9 @@
  */
 import { RingloadError } from '../../base/errors.ts';
 import { attributesIn, type ObjectAttributes } from '../../base/object-attributes.ts';
-import { parsePath } from '../../ufs/path.ts';
-import { checkValidatorKept } from '../../ufs/validators.ts';
-import type { ResponseHead } from '../../wire/http-head.ts';
+import { parsePath } from '../path.ts';
+import { checkValidatorKept } from '../validators.ts';
+import type { ResponseHead } from '../../base/net/http-head.ts';
 import type { MountOf } from '../kind.ts';
 import { versionFrom } from '../kit/etags.ts';
 import { forbidden, NOT_FOUND, throttled, unauthorized } from '../kit/failures.ts';

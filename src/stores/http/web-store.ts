@@ -15,7 +15,7 @@ import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { SharedResults } from '../../base/shared-results.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import { forEachAtOnce } from '../../base/work-limit.ts';
-import { Scope } from '../../ufs/cancel.ts';
+import { Scope } from '../cancel.ts';
 import {
   checkRange,
   type DirectReads,
@@ -24,10 +24,10 @@ import {
   type RangeMover,
   type RangeRequest,
   type UfsObject,
-} from '../../ufs/under-store.ts';
-import { lacksValidator } from '../../ufs/validators.ts';
+} from '../under-store.ts';
+import { lacksValidator } from '../validators.ts';
 import type { MountOf } from '../kind.ts';
-import type { UnderStoreDependencies } from '../kit/dependencies.ts';
+import type { UnderStoreDependencies } from '../dependencies.ts';
 import { badResponse, statusOf, unlessMissing } from '../kit/failures.ts';
 import { isWhole, mtimeMsIn, type StoreRequest } from '../kit/protocol.ts';
 import { Secrets } from '../kit/secrets.ts';

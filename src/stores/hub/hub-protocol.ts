@@ -1,11 +1,11 @@
 /** How the hub is asked for bytes, who asks, and what its refusals mean. */
 import { BoundedMap } from '../../base/bounded-map.ts';
 import type { SumAlgorithm } from '../../base/checksums/crc-combine.ts';
-import type { MountConfig } from '../../ufs/mounts.ts';
-import type { Failure } from '../../ufs/retry.ts';
-import type { RangeRequest, UfsObject } from '../../ufs/under-store.ts';
-import type { ResponseHead } from '../../wire/http-head.ts';
-import type { StoreFunction, UnderStoreDependencies } from '../kit/dependencies.ts';
+import type { MountConfig } from '../mounts.ts';
+import type { Failure } from '../retry.ts';
+import type { RangeRequest, UfsObject } from '../under-store.ts';
+import type { ResponseHead } from '../../base/net/http-head.ts';
+import type { StoreFunction, UnderStoreDependencies } from '../dependencies.ts';
 import { CREDENTIALS, FORBIDDEN, NOT_FOUND, type StoreDialect } from '../kit/failures.ts';
 import { anonymous, checkExtent, isWhole, rangeHeader, withHeaders } from '../kit/protocol.ts';
 import type { RangeFacts, Refusal, Signer, StoreProtocol, StoreRequest } from '../kit/protocol.ts';

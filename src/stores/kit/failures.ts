@@ -8,9 +8,9 @@
  */
 import { isOutOfDescriptors } from '../../base/descriptors.ts';
 import { RingloadError, type ErrorCode } from '../../base/errors.ts';
-import type { Failure } from '../../ufs/retry.ts';
-import { AUTHORITY_VARIABLES } from '../../wire/io/authorities.ts';
-import { ProxyRefusal } from '../../wire/io/tunnel.ts';
+import type { Failure } from '../retry.ts';
+import { AUTHORITY_VARIABLES } from '../../base/net/io/authorities.ts';
+import { ProxyRefusal } from '../../base/net/io/tunnel.ts';
 
 type Again = Failure['again'];
 

@@ -4,9 +4,9 @@
  */
 import type { Clock } from '../../base/clock.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
-import { nameOf } from '../../wire/endpoint.ts';
-import { HEAD_MAX_BYTES, type ResponseHead } from '../../wire/http-head.ts';
-import { ConnectionPool } from '../../wire/io/connection-pool.ts';
+import { nameOf } from '../../base/net/endpoint.ts';
+import { HEAD_MAX_BYTES, type ResponseHead } from '../../base/net/http-head.ts';
+import { ConnectionPool } from '../../base/net/io/connection-pool.ts';
 import type { LaneWay } from './lanes.ts';
 
 /** Servers close idle connections after 5 s or more. */

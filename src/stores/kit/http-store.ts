@@ -6,8 +6,8 @@
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
-import { Scope, throwIfCancelled } from '../../ufs/cancel.ts';
-import { UFS_DEFAULT_LIMITS, type MountConfig, type UfsLimits } from '../../ufs/mounts.ts';
+import { Scope, throwIfCancelled } from '../cancel.ts';
+import { UFS_DEFAULT_LIMITS, type MountConfig, type UfsLimits } from '../mounts.ts';
 import {
   checkRange,
   type DirectReads,
@@ -18,8 +18,8 @@ import {
   type RangeRequest,
   type UfsObject,
   type UnderStore,
-} from '../../ufs/under-store.ts';
-import { openScope, type UnderStoreDependencies } from './dependencies.ts';
+} from '../under-store.ts';
+import { openScope, type UnderStoreDependencies } from '../dependencies.ts';
 import { badResponse } from './failures.ts';
 import { LaneReads } from './lane-reads.ts';
 import { checkEncoding, encodingIn } from './protocol.ts';

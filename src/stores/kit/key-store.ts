@@ -4,10 +4,10 @@
  * where the store has an order of its own or cannot begin at a key.
  */
 import { RingloadError } from '../../base/errors.ts';
-import { beyond } from '../../ufs/browse.ts';
-import { throwIfCancelled } from '../../ufs/cancel.ts';
-import type { MountConfig } from '../../ufs/mounts.ts';
-import { comparePaths, isAtOrBelow, parsePath } from '../../ufs/path.ts';
+import { beyond } from '../browse.ts';
+import { throwIfCancelled } from '../cancel.ts';
+import type { MountConfig } from '../mounts.ts';
+import { comparePaths, isAtOrBelow, parsePath } from '../path.ts';
 import type {
   BrowsedObject,
   BrowsePage,
@@ -15,8 +15,8 @@ import type {
   ListPage,
   ListRequest,
   UfsObject,
-} from '../../ufs/under-store.ts';
-import type { UnderStoreDependencies } from './dependencies.ts';
+} from '../under-store.ts';
+import type { UnderStoreDependencies } from '../dependencies.ts';
 import { HttpStore } from './http-store.ts';
 import { badListing, firstFilled, ListingOrder } from './listing-order.ts';
 import type { Answer, PageStart, StorePage } from './listing-order.ts';

@@ -1,7 +1,7 @@
 /** What all stores need to send a request through a lane: its endpoint, its timeouts, its head. */
-import type { UfsLimits } from '../../ufs/mounts.ts';
-import type { AnswerWatch, DirectEndpoint } from '../../ufs/under-store.ts';
-import { proxyHeaders } from '../../wire/endpoint.ts';
+import type { UfsLimits } from '../mounts.ts';
+import type { AnswerWatch, DirectEndpoint } from '../under-store.ts';
+import { proxyHeaders } from '../../base/net/endpoint.ts';
 import { hostOf, type StoreNetwork } from './sockets.ts';
 
 /** How a lane reaches an origin. */

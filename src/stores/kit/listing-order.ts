@@ -13,7 +13,7 @@
  */
 import { BoundedMap } from '../../base/bounded-map.ts';
 import { RingloadError } from '../../base/errors.ts';
-import { comparePaths } from '../../ufs/path.ts';
+import { comparePaths } from '../path.ts';
 
 /** An object, or a group of keys up to a delimiter. */
 export interface Entry {

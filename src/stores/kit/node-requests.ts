@@ -2,8 +2,8 @@
 import { request as requestPlain, type ClientRequest, type IncomingMessage } from 'node:http';
 import { request as requestSecure } from 'node:https';
 import { pipeline } from 'node:stream/promises';
-import { proxyHeaders } from '../../wire/endpoint.ts';
-import type { ResponseHead } from '../../wire/http-head.ts';
+import { proxyHeaders } from '../../base/net/endpoint.ts';
+import type { ResponseHead } from '../../base/net/http-head.ts';
 import type { StoreRequest } from './protocol.ts';
 import type { StoreSockets } from './sockets.ts';
 

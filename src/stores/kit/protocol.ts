@@ -4,9 +4,9 @@
  */
 import type { SumAlgorithm } from '../../base/checksums/crc-combine.ts';
 import type { ObjectAttributes } from '../../base/object-attributes.ts';
-import type { Failure } from '../../ufs/retry.ts';
-import type { ObjectSum, RangeRequest, UfsObject } from '../../ufs/under-store.ts';
-import type { ResponseHead } from '../../wire/http-head.ts';
+import type { Failure } from '../retry.ts';
+import type { ObjectSum, RangeRequest, UfsObject } from '../under-store.ts';
+import type { ResponseHead } from '../../base/net/http-head.ts';
 import { badResponse, type StoreDialect } from './failures.ts';
 
 export type Headers = Readonly<Record<string, string>>;

@@ -3,7 +3,7 @@
  * too, with the rules of curl. The name in lower case wins. Loopback addresses are never proxied.
  */
 import { BlockList, isIP } from 'node:net';
-import type { HttpProxy } from '../../wire/endpoint.ts';
+import type { HttpProxy } from '../../base/net/endpoint.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 

@@ -1,8 +1,8 @@
 /** Reads the secrets that the `credentials` of a mount name. */
 import { readFileSync } from 'node:fs';
 import { RingloadError } from '../../base/errors.ts';
-import type { MountConfig } from '../../ufs/mounts.ts';
-import type { UnderStoreDependencies } from './dependencies.ts';
+import type { MountConfig } from '../mounts.ts';
+import type { UnderStoreDependencies } from '../dependencies.ts';
 
 /** So long a file is not read again, because each request asks for it. */
 const KEPT_MS = 1_000;

@@ -3,11 +3,11 @@ import { Agent as HttpAgent, type ClientRequestArgs } from 'node:http';
 import { Agent as HttpsAgent, type RequestOptions } from 'node:https';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { ADDRESS_BOOK, AddressBook } from '../../wire/io/address-book.ts';
-import { authorityFilesOf, trustIn } from '../../wire/io/authorities.ts';
-import { connectToProxy, openTunnel } from '../../wire/io/tunnel.ts';
-import type { UfsLimits } from '../../ufs/mounts.ts';
-import type { UnderStoreDependencies } from './dependencies.ts';
+import { ADDRESS_BOOK, AddressBook } from '../../base/net/io/address-book.ts';
+import { authorityFilesOf, trustIn } from '../../base/net/io/authorities.ts';
+import { connectToProxy, openTunnel } from '../../base/net/io/tunnel.ts';
+import type { UfsLimits } from '../mounts.ts';
+import type { UnderStoreDependencies } from '../dependencies.ts';
 import { Proxies } from './proxies.ts';
 
 /** How the endpoints of a mount are reached. */

@@ -10,11 +10,11 @@ import { setMaxListeners } from 'node:events';
 
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
-import { cancellation, Scope, throwIfCancelled } from '../../ufs/cancel.ts';
-import type { UfsLimits } from '../../ufs/mounts.ts';
-import type { Failure, RetryLoop } from '../../ufs/retry.ts';
-import type { ObjectSum, RangeRequest } from '../../ufs/under-store.ts';
-import { lacksValidator } from '../../ufs/validators.ts';
+import { cancellation, Scope, throwIfCancelled } from '../cancel.ts';
+import type { UfsLimits } from '../mounts.ts';
+import type { Failure, RetryLoop } from '../retry.ts';
+import type { ObjectSum, RangeRequest } from '../under-store.ts';
+import { lacksValidator } from '../validators.ts';
 import { ExtraSum } from '../../base/io/running-sum.ts';
 import { mismatchOf } from '../table.ts';
 

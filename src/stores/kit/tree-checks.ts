@@ -3,8 +3,8 @@
  * is a link to one above it.
  */
 import { RingloadError, toWireError, type ErrorCode } from '../../base/errors.ts';
-import { PATH_MAX_BYTES } from '../../ufs/path.ts';
-import type { UnlistedPath } from '../../ufs/under-store.ts';
+import { PATH_MAX_BYTES } from '../path.ts';
+import type { UnlistedPath } from '../under-store.ts';
 import { unlessMissing } from './failures.ts';
 
 /** They look the same for one bad path and for a store that fails as a whole. */

@@ -6,10 +6,10 @@
  */
 import type { Clock } from '../../base/clock.ts';
 import { fromWireError, RingloadError } from '../../base/errors.ts';
-import { browseByList } from '../../ufs/browse.ts';
-import { comparePaths } from '../../ufs/path.ts';
-import type { BrowsePage, BrowseRequest, ListPage, ListRequest } from '../../ufs/under-store.ts';
-import type { UnlistedPath } from '../../ufs/under-store.ts';
+import { browseByList } from '../browse.ts';
+import { comparePaths } from '../path.ts';
+import type { BrowsePage, BrowseRequest, ListPage, ListRequest } from '../under-store.ts';
+import type { UnlistedPath } from '../under-store.ts';
 import { unlessMissing } from './failures.ts';
 import { HttpStore } from './http-store.ts';
 import { KeptWalks } from './kept-walks.ts';

@@ -13,9 +13,9 @@
  */
 import { fromWireError } from '../../base/errors.ts';
 import { forEachAtOnce } from '../../base/work-limit.ts';
-import { throwIfCancelled } from '../../ufs/cancel.ts';
-import { comparePaths, parsePath, textFault } from '../../ufs/path.ts';
-import type { UfsObject, UnlistedPath } from '../../ufs/under-store.ts';
+import { throwIfCancelled } from '../cancel.ts';
+import { comparePaths, parsePath, textFault } from '../path.ts';
+import type { UfsObject, UnlistedPath } from '../under-store.ts';
 import { unlessMissing } from './failures.ts';
 import { TokenChain } from './listing-order.ts';
 import { TreeChecks, type Visited } from './tree-checks.ts';

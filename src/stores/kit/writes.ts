@@ -1,6 +1,6 @@
 /** What the writers of stores share: their requests, and what they tell the S3 port in its terms. */
 import { RingloadError } from '../../base/errors.ts';
-import type { PutRequest, WriteAnswer, WriteField } from '../../ufs/store-writer.ts';
+import type { PutRequest, WriteAnswer, WriteField } from '../store-writer.ts';
 import type { Upload } from './http-store.ts';
 import type { Headers, StoreRequest } from './protocol.ts';
 

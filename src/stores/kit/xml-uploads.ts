@@ -3,13 +3,8 @@
  * each part may pass another peer.
  */
 import type { XmlElement } from '../../base/text/xml-text.ts';
-import type { CompleteRequest, PartPage, PartRequest } from '../../ufs/store-writer.ts';
-import type {
-  UploadTarget,
-  UploadWriter,
-  WriteAnswer,
-  WriteField,
-} from '../../ufs/store-writer.ts';
+import type { CompleteRequest, PartPage, PartRequest } from '../store-writer.ts';
+import type { UploadTarget, UploadWriter, WriteAnswer, WriteField } from '../store-writer.ts';
 import { badResponse } from './failures.ts';
 import type { HttpStore } from './http-store.ts';
 import { queryOf, type Headers, type Query, type StoreRequest } from './protocol.ts';

@@ -8,12 +8,12 @@
  * address that a redirect names is never contacted.
  */
 import { invariant } from '../../base/invariant.ts';
-import { Scope } from '../../ufs/cancel.ts';
-import { UFS_DEFAULT_LIMITS, type UfsLimits } from '../../ufs/mounts.ts';
-import { parsePath } from '../../ufs/path.ts';
-import type { Failure } from '../../ufs/retry.ts';
-import type { ResponseHead } from '../../wire/http-head.ts';
-import type { UnderStoreDependencies } from '../kit/dependencies.ts';
+import { Scope } from '../cancel.ts';
+import { UFS_DEFAULT_LIMITS, type UfsLimits } from '../mounts.ts';
+import { parsePath } from '../path.ts';
+import type { Failure } from '../retry.ts';
+import type { ResponseHead } from '../../base/net/http-head.ts';
+import type { UnderStoreDependencies } from '../dependencies.ts';
 import type { RefusedRequest, Signer, StoreRequest } from '../kit/protocol.ts';
 import { createSockets, type StoreSockets } from '../kit/sockets.ts';
 import { refusedIn } from '../kit/store-client.ts';

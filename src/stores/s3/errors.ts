@@ -1,6 +1,6 @@
 /** What the errors of S3 mean, by the error code in the XML body or by the status. */
-import type { Failure } from '../../ufs/retry.ts';
-import type { ResponseHead } from '../../wire/http-head.ts';
+import type { Failure } from '../retry.ts';
+import type { ResponseHead } from '../../base/net/http-head.ts';
 import { CHANGED, CREDENTIALS, FORBIDDEN, INVALID, NO_BUCKET, NOT_FOUND } from '../kit/failures.ts';
 import { THROTTLED, UNAVAILABLE, type StoreDialect, type Verdict } from '../kit/failures.ts';
 import type { RefusedRequest } from '../kit/protocol.ts';

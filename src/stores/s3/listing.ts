@@ -1,8 +1,8 @@
 /** Requests a page by ListObjectsV2, and checks it. `KeyStore` continues a listing from page to page. */
 import { COMBINABLE_SUMS } from '../../base/checksums/crc-combine.ts';
 import type { XmlElement } from '../../base/text/xml-text.ts';
-import { parsePath } from '../../ufs/path.ts';
-import type { BrowsedObject, UfsObject } from '../../ufs/under-store.ts';
+import { parsePath } from '../path.ts';
+import type { BrowsedObject, UfsObject } from '../under-store.ts';
 import { percentDecoded } from '../kind.ts';
 import { versionFrom } from '../kit/etags.ts';
 import type { KeyEntry, KeyQuery } from '../kit/key-store.ts';

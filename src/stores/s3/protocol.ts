@@ -6,9 +6,9 @@
  */
 import { RingloadError } from '../../base/errors.ts';
 import { attributesIn, fitInRecord } from '../../base/object-attributes.ts';
-import type { Failure } from '../../ufs/retry.ts';
-import type { RangeRequest } from '../../ufs/under-store.ts';
-import type { ResponseHead } from '../../wire/http-head.ts';
+import type { Failure } from '../retry.ts';
+import type { RangeRequest } from '../under-store.ts';
+import type { ResponseHead } from '../../base/net/http-head.ts';
 import { bareEtag, conditionHeader, isTimeVersion, versionFrom } from '../kit/etags.ts';
 import { badResponse } from '../kit/failures.ts';
 import { namesOf } from '../kit/key-store.ts';

@@ -2,11 +2,11 @@
 import { toRingloadError } from '../../base/errors.ts';
 import { attributesIn } from '../../base/object-attributes.ts';
 import { MIB } from '../../base/units.ts';
-import type { Scope } from '../../ufs/cancel.ts';
-import { checkMount } from '../../ufs/mounts.ts';
-import { parsePath } from '../../ufs/path.ts';
-import type { ObjectChecksum, ObjectPart, UfsObject } from '../../ufs/under-store.ts';
-import type { UnderStoreDependencies } from '../kit/dependencies.ts';
+import type { Scope } from '../cancel.ts';
+import { checkMount } from '../mounts.ts';
+import { parsePath } from '../path.ts';
+import type { ObjectChecksum, ObjectPart, UfsObject } from '../under-store.ts';
+import type { UnderStoreDependencies } from '../dependencies.ts';
 import { conditionHeader, versionFrom } from '../kit/etags.ts';
 import { statusOf } from '../kit/failures.ts';
 import type { StoreDocument, Upload } from '../kit/http-store.ts';

@@ -1,6 +1,6 @@
 /** Writes into S3: whole objects, copies and deletes. The fields of a write are passed on as they are. */
-import type { CopiedRange, CopyRequest, PartCopyRequest } from '../../ufs/store-writer.ts';
-import type { PutRequest, StoreWriter, WriteAnswer, WriteField } from '../../ufs/store-writer.ts';
+import type { CopiedRange, CopyRequest, PartCopyRequest } from '../store-writer.ts';
+import type { PutRequest, StoreWriter, WriteAnswer, WriteField } from '../store-writer.ts';
 import { conditionHeader } from '../kit/etags.ts';
 import { badResponse } from '../kit/failures.ts';
 import type { HttpStore } from '../kit/http-store.ts';

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import test from 'ava';
 import { RingloadError } from '../../../src/base/errors.ts';
 import { jobId } from '../../../src/base/ids.ts';
-import { retentionOf } from '../../../src/cached/retention-keeper.ts';
-import { RuleBook } from '../../../src/cluster/rule-book.ts';
+import { retentionOf } from '../../../src/upkeep/retention/retention-keeper.ts';
+import { RuleBook } from '../../../src/cluster/state/rule-book.ts';
 import { newFaultyDisk } from '../support/faulty-disk.ts';
 import {
   bytesOf,

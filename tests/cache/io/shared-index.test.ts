@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { Worker } from 'node:worker_threads';
 import test from 'ava';
 import { randomInt, SeededRandom } from '../../../src/base/random.ts';
-import { nativeCrc32c } from '../../../src/cache/io/native-crc32c.ts';
+import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
 import { SharedRecords } from '../../../src/cache/index/shared-records.ts';
 import { SharedSegments } from '../../../src/cache/index/shared-segments.ts';
 import {

@@ -7,7 +7,7 @@ import { wallClock } from './wall-clock.ts';
 import type { JobId } from '../../../src/base/ids.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
-import { nativeCrc32c } from '../../../src/cache/io/native-crc32c.ts';
+import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
 import {
   openFileSegmentStore,
   type FileSegmentStoreOptions,
@@ -19,7 +19,7 @@ import {
   type SegmentKey,
   type SegmentStore,
 } from '../../../src/cache/segment-store.ts';
-import type { ExtentWriter } from '../../../src/data/data-plane.ts';
+import type { ExtentWriter } from '../../../src/load/fill/data-plane.ts';
 
 export type TestStore = SegmentStore & ExtentWriter;
 

@@ -4,7 +4,7 @@
  */
 import { openSync, readSync } from 'node:fs';
 import { parentPort, workerData } from 'node:worker_threads';
-import { nativeCrc32c } from '../../../src/cache/io/native-crc32c.ts';
+import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
 import { SharedRecords, type SharedRecordMemory } from '../../../src/cache/index/shared-records.ts';
 import {
   SharedSegments,

@@ -2,7 +2,7 @@ import { PassThrough } from 'node:stream';
 import test from 'ava';
 import { PLAIN_INTERVAL_MS, ProgressReporter } from '../../../src/cli/progress/reporter.ts';
 import { Terminal } from '../../../src/cli/terminal.ts';
-import { type JobStatus, ZERO_COUNTERS } from '../../../src/job/report/job-status.ts';
+import { type JobStatus, ZERO_COUNTERS } from '../../../src/load/job/report/job-status.ts';
 import { specOf, statusOf } from '../support/world.ts';
 
 const MIB = 1024 * 1024;

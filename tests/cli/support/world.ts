@@ -4,10 +4,10 @@
  */
 import { Readable } from 'node:stream';
 import type { ByteRange } from '../../../src/base/http/byte-range.ts';
-import type { OpenRange } from '../../../src/files/door.ts';
-import { ReplicatedState } from '../../../src/member/replicated-state.ts';
-import { EventBook } from '../../../src/services/event-book.ts';
-import { isMeant } from '../../../src/cluster/job-record.ts';
+import type { OpenRange } from '../../../src/read/engine/door.ts';
+import { ReplicatedState } from '../../../src/cluster/membership/replicated-state.ts';
+import { EventBook } from '../../../src/admin/services/event-book.ts';
+import { isMeant } from '../../../src/cluster/state/job-record.ts';
 import { RingloadError } from '../../../src/base/errors.ts';
 import { clusterId, epoch, jobId, peerId, term, type PeerId } from '../../../src/base/ids.ts';
 import type { FileRecord } from '../../../src/cache/file-catalog.ts';
@@ -22,17 +22,21 @@ import type {
   FullDiskView,
   RepairView,
   SegmentPlacement,
-} from '../../../src/http/services.ts';
-import { isActive, type JobStatus, ZERO_COUNTERS } from '../../../src/job/report/job-status.ts';
-import { JOB_DEFAULTS, type JobSpec } from '../../../src/job/spec/spec.ts';
-import type { VerifyEvent } from '../../../src/verify/report.ts';
-import { FakePlans } from '../../http/fake-plans.ts';
-import { FakeWaits } from '../../http/fake-waits.ts';
-import { FakeCache } from '../../http/fake-cache.ts';
-import { fakeDoctor, fakeSupport } from '../../http/fake-doctor.ts';
-import { fakeHistory } from '../../http/fake-history.ts';
-import { FAKE_SETUP, fakeSchedules, NO_SNAPSHOTS } from '../../http/fake-setup.ts';
-import { fakeMounts } from '../../http/fake-mounts.ts';
+} from '../../../src/http/contract/services.ts';
+import {
+  isActive,
+  type JobStatus,
+  ZERO_COUNTERS,
+} from '../../../src/load/job/report/job-status.ts';
+import { JOB_DEFAULTS, type JobSpec } from '../../../src/load/job/spec/spec.ts';
+import type { VerifyEvent } from '../../../src/upkeep/reports/verify-report.ts';
+import { FakePlans } from '../../http/rest/fake-plans.ts';
+import { FakeWaits } from '../../http/rest/fake-waits.ts';
+import { FakeCache } from '../../http/rest/fake-cache.ts';
+import { fakeDoctor, fakeSupport } from '../../http/rest/fake-doctor.ts';
+import { fakeHistory } from '../../http/rest/fake-history.ts';
+import { FAKE_SETUP, fakeSchedules, NO_SNAPSHOTS } from '../../http/rest/fake-setup.ts';
+import { fakeMounts } from '../../http/rest/fake-mounts.ts';
 import { piecesOf } from '../../support/threads.ts';
 
 export const PEER_A = peerId('aaaaaaaa-0000-4000-8000-000000000001');

@@ -5,10 +5,10 @@
 import { createHash } from 'node:crypto';
 import { Cluster } from '../../support/cluster.ts';
 import type { Peer } from '../../support/peer-process.ts';
-import { type VirtualObject } from '../../../src/sample/object-set.ts';
+import { type VirtualObject } from '../../../src/cli/sample/object-set.ts';
 import { sha256Of } from '../../support/sample-objects.ts';
 import { runCli, type CliResult } from '../../cli/support/run-cli.ts';
-import type { JobStatus } from '../../../src/job/report/job-status.ts';
+import type { JobStatus } from '../../../src/load/job/report/job-status.ts';
 import type { SubmitRequest } from '../../support/peer-api.ts';
 import { CountingProxy } from './counting-proxy.ts';
 import { Uploader, type RealStore } from './real-store.ts';

@@ -12,7 +12,7 @@ import {
   S3Client,
   UploadPartCommand,
 } from '@aws-sdk/client-s3';
-import { type VirtualObject } from '../../../src/sample/object-set.ts';
+import { type VirtualObject } from '../../../src/cli/sample/object-set.ts';
 import { bytesOf } from '../../support/sample-objects.ts';
 
 export interface RealStore extends AsyncDisposable {

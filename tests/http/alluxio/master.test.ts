@@ -1,6 +1,6 @@
 import test from 'ava';
 import { request } from 'undici';
-import { jobIdNumber, TestServer } from '../fake-services.ts';
+import { jobIdNumber, TestServer } from '../rest/fake-services.ts';
 
 const ID = jobIdNumber(1);
 

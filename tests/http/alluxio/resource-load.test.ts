@@ -1,7 +1,7 @@
 import test from 'ava';
 import { request } from 'undici';
 import { waitFor } from '../../support/wait-for.ts';
-import { jobIdNumber, TestServer } from '../fake-services.ts';
+import { jobIdNumber, TestServer } from '../rest/fake-services.ts';
 
 const ID = jobIdNumber(1);
 

@@ -1,13 +1,13 @@
 import test from 'ava';
 import { RingloadError } from '../../../src/base/errors.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
-import { nativeCrc32c } from '../../../src/cache/io/native-crc32c.ts';
+import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
 import { MemorySegmentStore } from '../../support/memory/memory-segment-store.ts';
-import { SegmentLoader, type LoadRequest } from '../../../src/data/segment-loader.ts';
-import { newMutes } from '../../data/support.ts';
+import { SegmentLoader, type LoadRequest } from '../../../src/load/fill/segment-loader.ts';
+import { newMutes } from '../../load/fill/support.ts';
 import { drainAwareCatalog } from '../../../src/node/parts/read-parts.ts';
-import { recordOf } from '../../repair/support/world.ts';
+import { recordOf } from '../../upkeep/repair/support/world.ts';
 import { idOf } from '../support/fakes.ts';
 
 const BYTES = new Uint8Array(1000).fill(7);

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { HotFigures } from '../../../src/serve/hot-memory.ts';
+import { HotFigures } from '../../../src/read/server/hot-memory.ts';
 import { memoryFigures, hotMemories } from '../../../src/node/parts/hot-memories.ts';
 
 const GIB = 1024 ** 3;

@@ -4,12 +4,12 @@ import type { ManualClock } from '../../support/memory/manual-clock.ts';
 import { RingloadError } from '../../../src/base/errors.ts';
 import { epoch, logIndex, raftId, term, type PeerId, type RaftId } from '../../../src/base/ids.ts';
 import type { LogFields, Logger } from '../../../src/base/logger.ts';
-import { EMPTY_STATE, type ClusterState } from '../../../src/cluster/cluster-state.ts';
-import type { JobRecord } from '../../../src/cluster/job-record.ts';
-import type { Announcement, Member } from '../../../src/cluster/member.ts';
-import type { LinkStatus, PeerNetwork } from '../../../src/peer/peer-network.ts';
+import { EMPTY_STATE, type ClusterState } from '../../../src/cluster/state/cluster-state.ts';
+import type { JobRecord } from '../../../src/cluster/state/job-record.ts';
+import type { Announcement, Member } from '../../../src/cluster/state/member.ts';
+import type { LinkStatus, PeerNetwork } from '../../../src/cluster/peer-network.ts';
 import type { Consensus, MembershipChange, RaftStatus } from '../../../src/raft/consensus.ts';
-import { CLUSTER, drainMicrotasks, idOf } from '../../peer/support/world.ts';
+import { CLUSTER, drainMicrotasks, idOf } from '../../cluster/links/support/world.ts';
 
 export { CLUSTER, drainMicrotasks, idOf };
 

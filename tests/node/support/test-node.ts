@@ -1,10 +1,10 @@
 /** Whole nodes in this process: real sockets, real files, a `file://` mount, port 0 everywhere. */
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { loadConfig } from '../../../src/config/load.ts';
-import type { Environment } from '../../../src/config/sources/text-sources.ts';
+import { loadConfig } from '../../../src/admin/config/load.ts';
+import type { Environment } from '../../../src/admin/config/sources/text-sources.ts';
 import { createNode, type Node } from '../../../src/node/node.ts';
-import { Metrics } from '../../../src/obs/metrics.ts';
+import { Metrics } from '../../../src/admin/obs/metrics.ts';
 import { PeerApi } from '../../support/peer-api.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { RecordingLogger } from './fakes.ts';

@@ -1,11 +1,11 @@
 /** Clients: they ask peers for what was planned, and check what they are told against the model. */
 import { toRingloadError, type ErrorCode } from '../../../src/base/errors.ts';
 import type { JobId } from '../../../src/base/ids.ts';
-import { newestJobOf } from '../../../src/cluster/cluster-state.ts';
-import { isActiveState, type JobRef } from '../../../src/cluster/job-record.ts';
-import { readRange } from '../../../src/files/door.ts';
-import { JOB_DEFAULTS, JOB_PRIORITIES, type JobSpec } from '../../../src/job/spec/spec.ts';
-import { comparePaths, isAtOrBelow } from '../../../src/ufs/path.ts';
+import { newestJobOf } from '../../../src/cluster/state/cluster-state.ts';
+import { isActiveState, type JobRef } from '../../../src/cluster/state/job-record.ts';
+import { readRange } from '../../../src/read/engine/door.ts';
+import { JOB_DEFAULTS, JOB_PRIORITIES, type JobSpec } from '../../../src/load/job/spec/spec.ts';
+import { comparePaths, isAtOrBelow } from '../../../src/stores/path.ts';
 import { CacheClients } from './cache-clients.ts';
 import { Chance } from '../raft/chance.ts';
 import type { ClientStep } from './client-step.ts';

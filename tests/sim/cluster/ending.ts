@@ -2,11 +2,15 @@
  * The end of a run whose faults are over: somebody leads, every job ends, placement is restored,
  * every peer serves every file, and what is cached is served without under store and quorum.
  */
-import { isActiveState, type JobRecord, isSameLoad } from '../../../src/cluster/job-record.ts';
-import { isOnRing } from '../../../src/cluster/member.ts';
-import { compileFilters } from '../../../src/job/spec/file-filter.ts';
-import type { JobSpec } from '../../../src/job/spec/spec.ts';
-import { serializeState } from '../../../src/cluster/cluster-state.ts';
+import {
+  isActiveState,
+  type JobRecord,
+  isSameLoad,
+} from '../../../src/cluster/state/job-record.ts';
+import { isOnRing } from '../../../src/cluster/state/member.ts';
+import { compileFilters } from '../../../src/load/job/spec/file-filter.ts';
+import type { JobSpec } from '../../../src/load/job/spec/spec.ts';
+import { serializeState } from '../../../src/cluster/state/cluster-state.ts';
 import { Chance } from '../raft/chance.ts';
 import type { Clients } from './clients.ts';
 import { keysOf } from './history.ts';

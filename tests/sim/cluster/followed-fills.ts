@@ -3,8 +3,8 @@
  * waits until that was judged good and stored, and gets it then, or nothing.
  */
 import { sleep, type Clock } from '../../../src/base/clock.ts';
-import type { DataPlane } from '../../../src/data/data-plane.ts';
-import type { Following } from '../../../src/data/fill-trail.ts';
+import type { DataPlane } from '../../../src/load/fill/data-plane.ts';
+import type { Following } from '../../../src/load/fill/fill-trail.ts';
 
 const LOOK_MS = 5;
 

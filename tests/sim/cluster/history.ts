@@ -4,20 +4,20 @@
  */
 import type { JobId, PeerId, Term } from '../../../src/base/ids.ts';
 import type { FileSegmentStore } from '../../../src/cache/io/file-segment-store.ts';
-import { nativeCrc32c } from '../../../src/cache/io/native-crc32c.ts';
-import { EMPTY_STATE, type ClusterState } from '../../../src/cluster/cluster-state.ts';
-import type { Command, CommandResult } from '../../../src/cluster/commands.ts';
+import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
+import { EMPTY_STATE, type ClusterState } from '../../../src/cluster/state/cluster-state.ts';
+import type { Command, CommandResult } from '../../../src/cluster/state/commands.ts';
 import {
   isActiveState,
   type JobCheckpoint,
   type JobRecord,
-} from '../../../src/cluster/job-record.ts';
-import { isOnRing } from '../../../src/cluster/member.ts';
-import type { ClusterParts } from '../../../src/member/cluster-parts.ts';
-import { isAtOrBelow } from '../../../src/ufs/path.ts';
-import { compileFilters, type FileFilter } from '../../../src/job/spec/file-filter.ts';
-import type { TaskBatch } from '../../../src/job/protocol.ts';
-import type { JobSpec } from '../../../src/job/spec/spec.ts';
+} from '../../../src/cluster/state/job-record.ts';
+import { isOnRing } from '../../../src/cluster/state/member.ts';
+import type { ClusterParts } from '../../../src/cluster/membership/cluster-parts.ts';
+import { isAtOrBelow } from '../../../src/stores/path.ts';
+import { compileFilters, type FileFilter } from '../../../src/load/job/spec/file-filter.ts';
+import type { TaskBatch } from '../../../src/load/job/protocol.ts';
+import type { JobSpec } from '../../../src/load/job/spec/spec.ts';
 import { loads, rootsOfJob } from './job-roots.ts';
 import { CACHE_DIRECTORY, SEGMENT_BYTES } from './sim-config.ts';
 import { newIds, segmentName, type Running, type SimPeer } from './sim-peer.ts';

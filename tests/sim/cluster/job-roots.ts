@@ -1,6 +1,6 @@
 /** What jobs of a run load, as roots. */
-import type { RecordedSpec } from '../../../src/cluster/job-record.ts';
-import { isAtOrBelow } from '../../../src/ufs/path.ts';
+import type { RecordedSpec } from '../../../src/cluster/state/job-record.ts';
+import { isAtOrBelow } from '../../../src/stores/path.ts';
 import { MOUNT } from './sim-ufs.ts';
 
 type Loaded = Pick<RecordedSpec, 'path' | 'paths' | 'index'>;

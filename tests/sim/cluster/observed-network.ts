@@ -1,8 +1,8 @@
 /** A peer's links as production uses them, with an eye on what passes. */
 import type { PeerId } from '../../../src/base/ids.ts';
 import type { RequestHandler, MessageHandler } from '../../../src/base/peer-call.ts';
-import type { TaskBatch } from '../../../src/job/protocol.ts';
-import type { LinkStatus, PeerAddress, PeerNetwork } from '../../../src/peer/peer-network.ts';
+import type { TaskBatch } from '../../../src/load/job/protocol.ts';
+import type { LinkStatus, PeerAddress, PeerNetwork } from '../../../src/cluster/peer-network.ts';
 import { never } from './sim-ufs.ts';
 import type { SimPeer } from './sim-peer.ts';
 import type { World } from './world.ts';

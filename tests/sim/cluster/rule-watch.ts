@@ -2,10 +2,10 @@
  * What rules and frees promise, looked at while the cluster works: who reads after a free gets what
  * the store had since; a bound on staleness is kept; what is pinned stays; a quota is not outgrown.
  */
-import type { FreeReport } from '../../../src/cached/report.ts';
-import { coversRecord } from '../../../src/cluster/frees.ts';
-import { isAtOrBelow } from '../../../src/ufs/path.ts';
-import type { RuleBook } from '../../../src/cluster/rule-book.ts';
+import type { FreeReport } from '../../../src/upkeep/reports/cache-report.ts';
+import { coversRecord } from '../../../src/cluster/state/frees.ts';
+import { isAtOrBelow } from '../../../src/stores/path.ts';
+import type { RuleBook } from '../../../src/cluster/state/rule-book.ts';
 import { keysOf } from './history.ts';
 import type { Plan } from './plan.ts';
 import { letsGo } from './plan-rules.ts';

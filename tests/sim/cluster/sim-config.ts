@@ -1,8 +1,8 @@
 /** The configuration of simulated peers: the defaults, with times short enough for many runs. */
-import { loadConfig } from '../../../src/config/load.ts';
-import type { RingloadConfig } from '../../../src/config/schema/schema.ts';
-import type { ExecutorLimits } from '../../../src/job/owner/executor.ts';
-import type { RunLimits } from '../../../src/job/leader/run-contract.ts';
+import { loadConfig } from '../../../src/admin/config/load.ts';
+import type { RingloadConfig } from '../../../src/admin/config/schema/schema.ts';
+import type { ExecutorLimits } from '../../../src/load/job/owner/executor.ts';
+import type { RunLimits } from '../../../src/load/job/leader/run-contract.ts';
 import { ownerLimits, runLimits } from '../../../src/node/limits.ts';
 
 export const SEGMENT_BYTES = 1024;

@@ -7,24 +7,24 @@ import { jobId, peerId, type JobId, type PeerId } from '../../../src/base/ids.ts
 import { silentLogger } from '../../../src/base/logger.ts';
 import type { FileSegmentStore } from '../../../src/cache/io/file-segment-store.ts';
 import { openFileSegmentStore } from '../../../src/cache/io/open-file-segment-store.ts';
-import { StreamDataPlane } from '../../../src/data/io/stream-data-plane.ts';
+import { StreamDataPlane } from '../../../src/load/fill/io/stream-data-plane.ts';
 import type { SegmentKey } from '../../../src/cache/segment-store.ts';
-import { DemandCount } from '../../../src/data/demand-count.ts';
-import { SilentPeers } from '../../../src/data/silent-peers.ts';
-import { CLUSTER_FORMAT } from '../../../src/cluster/cluster-format.ts';
-import { Announcer } from '../../../src/member/announcer.ts';
-import type { ClusterParts } from '../../../src/member/cluster-parts.ts';
-import type { Identity } from '../../../src/member/membership.ts';
+import { DemandCount } from '../../../src/load/fill/demand-count.ts';
+import { SilentPeers } from '../../../src/load/fill/silent-peers.ts';
+import { CLUSTER_FORMAT } from '../../../src/cluster/state/cluster-format.ts';
+import { Announcer } from '../../../src/cluster/membership/announcer.ts';
+import type { ClusterParts } from '../../../src/cluster/membership/cluster-parts.ts';
+import type { Identity } from '../../../src/cluster/membership/membership.ts';
 import { Closer } from '../../../src/node/closer.ts';
-import { NodeClusterService } from '../../../src/services/cluster-service.ts';
+import { NodeClusterService } from '../../../src/admin/services/cluster-service.ts';
 import { formCluster, type LinkRules } from '../../../src/node/parts/form-cluster.ts';
 import { openJobParts, releaseEndedJobLeases } from '../../../src/node/parts/job-parts.ts';
-import { NodeJobService } from '../../../src/services/job-service.ts';
-import { NodeScheduleService } from '../../../src/services/schedule-service.ts';
-import { NodeSnapshotService } from '../../../src/services/snapshot-service.ts';
+import { NodeJobService } from '../../../src/admin/services/job-service.ts';
+import { NodeScheduleService } from '../../../src/admin/services/schedule-service.ts';
+import { NodeSnapshotService } from '../../../src/admin/services/snapshot-service.ts';
 import type { LocalParts } from '../../../src/node/parts/local-parts.ts';
 import { openSegment } from '../../../src/node/parts/open-segment.ts';
-import { ReadLink } from '../../../src/files/read-link.ts';
+import { ReadLink } from '../../../src/read/engine/read-link.ts';
 import { openRepairParts, type RepairParts } from '../../../src/node/parts/repair-parts.ts';
 import type { MemoryPeerHub } from '../../support/memory/memory-peer-network.ts';
 import { WalLogStorage } from '../../../src/raft/log/wal-log-storage.ts';
@@ -41,7 +41,7 @@ import { DurableCatalog, SimCatalog } from './sim-catalog.ts';
 import { memoryChangeFiles, openSimChanges, type SimChanges } from './sim-changes.ts';
 import { openReading, openSimSnapshots, type Reading } from './sim-reader.ts';
 import type { World } from './world.ts';
-import { SegmentLoader } from '../../../src/data/segment-loader.ts';
+import { SegmentLoader } from '../../../src/load/fill/segment-loader.ts';
 
 /** A started process, as far as it has got. */
 export interface Running {

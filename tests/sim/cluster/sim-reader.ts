@@ -1,22 +1,22 @@
 /** The reading side of a simulated peer, and its part in rules and frees, wired as production does. */
 import { silentLogger } from '../../../src/base/logger.ts';
-import type { ClusterParts } from '../../../src/member/cluster-parts.ts';
+import type { ClusterParts } from '../../../src/cluster/membership/cluster-parts.ts';
 import { drainAwareCatalog } from '../../../src/node/parts/read-parts.ts';
 import type { Closer } from '../../../src/node/closer.ts';
-import { RetentionKeeper } from '../../../src/cached/retention-keeper.ts';
+import { RetentionKeeper } from '../../../src/upkeep/retention/retention-keeper.ts';
 import type { LocalParts } from '../../../src/node/parts/local-parts.ts';
-import type { ReadLink } from '../../../src/files/read-link.ts';
+import type { ReadLink } from '../../../src/read/engine/read-link.ts';
 import type { RepairParts } from '../../../src/node/parts/repair-parts.ts';
 import {
   openSnapshotParts,
   type OpenSnapshotParts,
 } from '../../../src/node/parts/snapshot-parts.ts';
-import { RulesInForce } from '../../../src/cluster/rule-book.ts';
-import type { FileReader } from '../../../src/files/file-reader.ts';
-import { SegmentSources } from '../../../src/files/segment-sources.ts';
-import { SourceChoice } from '../../../src/files/source-choice.ts';
-import { NodeCacheService } from '../../../src/services/cache-service.ts';
-import { SnapshotReader, type SnapshotParts } from '../../../src/snapshots/snapshot-reader.ts';
+import { RulesInForce } from '../../../src/cluster/state/rule-book.ts';
+import type { FileReader } from '../../../src/read/engine/file-reader.ts';
+import { SegmentSources } from '../../../src/read/engine/segment-sources.ts';
+import { SourceChoice } from '../../../src/read/engine/source-choice.ts';
+import { NodeCacheService } from '../../../src/admin/services/cache-service.ts';
+import { SnapshotReader, type SnapshotParts } from '../../../src/read/snapshots/snapshot-reader.ts';
 import type { SimChanges } from './sim-changes.ts';
 import type { SimConfig } from './sim-config.ts';
 

@@ -5,9 +5,9 @@
 import { sleep } from '../../../src/base/clock.ts';
 import { RingloadError, type ErrorCode } from '../../../src/base/errors.ts';
 import type { PeerId } from '../../../src/base/ids.ts';
-import { throwIfCancelled } from '../../../src/ufs/cancel.ts';
+import { throwIfCancelled } from '../../../src/stores/cancel.ts';
 import { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
-import { comparePaths, isAtOrBelow } from '../../../src/ufs/path.ts';
+import { comparePaths, isAtOrBelow } from '../../../src/stores/path.ts';
 import type {
   ListPage,
   ListRequest,
@@ -15,7 +15,7 @@ import type {
   UfsObject,
   UnderStore,
   UnderStores,
-} from '../../../src/ufs/under-store.ts';
+} from '../../../src/stores/under-store.ts';
 import type { Chance } from '../raft/chance.ts';
 import type { Life } from './life.ts';
 import type { World } from './world.ts';

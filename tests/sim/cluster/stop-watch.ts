@@ -3,7 +3,7 @@
  * when it is committed, and owners hear of it with the commit index. So there are two promises: who
  * knows of the stop begins nothing more, at once; and in a cluster that works everybody knows soon.
  */
-import { isAtOrBelow } from '../../../src/ufs/path.ts';
+import { isAtOrBelow } from '../../../src/stores/path.ts';
 import type { Stopped } from './clients.ts';
 import { USUAL_SYNC_MS } from './cache-disk.ts';
 import { loads } from './job-roots.ts';

@@ -3,8 +3,8 @@
  * and restart and the leader is lost, frees the load, idles, and takes a write. Each step checks its result.
  */
 import assert from 'node:assert/strict';
-import { isActiveState } from '../../../src/cluster/job-record.ts';
-import { JOB_DEFAULTS } from '../../../src/job/spec/spec.ts';
+import { isActiveState } from '../../../src/cluster/state/job-record.ts';
+import { JOB_DEFAULTS } from '../../../src/load/job/spec/spec.ts';
 import { Ring, type RingSpec } from '../../../src/ring/ring.ts';
 import { MOUNT } from '../cluster/sim-ufs.ts';
 import { Fleet } from './fleet.ts';

@@ -6,10 +6,18 @@ import { RingloadError, toRingloadError } from '../../../src/base/errors.ts';
 import { peerId, raftId, type ClusterId, type PeerId } from '../../../src/base/ids.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
-import type { Announcement } from '../../../src/cluster/member.ts';
-import { HomeListener } from '../../../src/member/entering/home-calls.ts';
-import { FOUNDER_RAFT_ID, type Identity, type Membership } from '../../../src/member/membership.ts';
-import { type JoinReply, OPEN_CALLS, peerCalls } from '../../../src/member/peer-calls.ts';
+import type { Announcement } from '../../../src/cluster/state/member.ts';
+import { HomeListener } from '../../../src/cluster/membership/entering/home-calls.ts';
+import {
+  FOUNDER_RAFT_ID,
+  type Identity,
+  type Membership,
+} from '../../../src/cluster/membership/membership.ts';
+import {
+  type JoinReply,
+  OPEN_CALLS,
+  peerCalls,
+} from '../../../src/cluster/membership/peer-calls.ts';
 import { answerAsMember, enterCluster } from '../../../src/node/parts/enter-cluster.ts';
 import type { MemoryPeerHub } from '../../support/memory/memory-peer-network.ts';
 import { Life } from '../cluster/life.ts';

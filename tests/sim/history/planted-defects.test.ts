@@ -1,10 +1,10 @@
 /** The checker of histories has to find each of these defects. */
 import test from 'ava';
-import { ChangeQueue } from '../../../src/cached/writes/change-queue.ts';
-import { ChangesInForce } from '../../../src/cluster/changes-in-force.ts';
-import { Currency } from '../../../src/files/currency.ts';
-import { LaterWrites } from '../../../src/snapshots/later-writes.ts';
-import { StepLease } from '../../../src/snapshots/snapshot-steps.ts';
+import { ChangeQueue } from '../../../src/upkeep/changes/writes/change-queue.ts';
+import { ChangesInForce } from '../../../src/cluster/state/changes-in-force.ts';
+import { Currency } from '../../../src/read/engine/currency.ts';
+import { LaterWrites } from '../../../src/read/snapshots/later-writes.ts';
+import { StepLease } from '../../../src/read/snapshots/snapshot-steps.ts';
 import type { PeerFault } from '../../history/rounds.ts';
 import { replaced } from '../cluster/planted-bugs.ts';
 import { runHistory } from './run-history.ts';

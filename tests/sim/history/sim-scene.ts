@@ -5,9 +5,9 @@
  */
 import { sleep } from '../../../src/base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../src/base/errors.ts';
-import { isActiveState } from '../../../src/cluster/job-record.ts';
-import { readRange } from '../../../src/files/door.ts';
-import { JOB_DEFAULTS, type JobSpec } from '../../../src/job/spec/spec.ts';
+import { isActiveState } from '../../../src/cluster/state/job-record.ts';
+import { readRange } from '../../../src/read/engine/door.ts';
+import { JOB_DEFAULTS, type JobSpec } from '../../../src/load/job/spec/spec.ts';
 import type { PeerFault, Scene } from '../../history/rounds.ts';
 import type { Life } from '../cluster/life.ts';
 import { SimCluster } from '../cluster/sim-cluster.ts';

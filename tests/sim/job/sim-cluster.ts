@@ -14,18 +14,18 @@ import {
 } from '../../../src/base/ids.ts';
 import { randomInt, SeededRandom } from '../../../src/base/random.ts';
 import type { SegmentKey } from '../../../src/cache/segment-store.ts';
-import { apply } from '../../../src/cluster/apply.ts';
-import { EMPTY_STATE, type ClusterState } from '../../../src/cluster/cluster-state.ts';
-import type { Command, CommandResult } from '../../../src/cluster/commands.ts';
-import type { JobCheckpoint, JobRecord } from '../../../src/cluster/job-record.ts';
-import { isOnRing } from '../../../src/cluster/member.ts';
-import type { Placement } from '../../../src/job/placement.ts';
-import type { ResultFrame, TaskBatch } from '../../../src/job/protocol.ts';
-import { JOB_DEFAULTS, type JobSpec } from '../../../src/job/spec/spec.ts';
+import { apply } from '../../../src/cluster/state/apply.ts';
+import { EMPTY_STATE, type ClusterState } from '../../../src/cluster/state/cluster-state.ts';
+import type { Command, CommandResult } from '../../../src/cluster/state/commands.ts';
+import type { JobCheckpoint, JobRecord } from '../../../src/cluster/state/job-record.ts';
+import { isOnRing } from '../../../src/cluster/state/member.ts';
+import type { Placement } from '../../../src/load/job/placement.ts';
+import type { ResultFrame, TaskBatch } from '../../../src/load/job/protocol.ts';
+import { JOB_DEFAULTS, type JobSpec } from '../../../src/load/job/spec/spec.ts';
 import { placementKey } from '../../../src/ring/hash-points.ts';
 import { Ring } from '../../../src/ring/ring.ts';
 import { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
-import { RUN_LIMITS } from '../../job/support/run-world.ts';
+import { RUN_LIMITS } from '../../load/job/support/run-world.ts';
 import { endpointOf, SimPeer, type SimNetwork } from './sim-peer.ts';
 
 export const SEGMENT_BYTES = 256;

@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
 import test from 'ava';
-import { withoutSecrets } from '../../../src/obs/redact.ts';
+import { withoutSecrets } from '../../../src/admin/obs/redact.ts';
 import { AZURE } from '../../../src/stores/azure/kind.ts';
 import { respelled } from '../../../src/stores/table.ts';
-import { parsePath } from '../../../src/ufs/path.ts';
-import type { ListPage, UnderStore } from '../../../src/ufs/under-store.ts';
+import { parsePath } from '../../../src/stores/path.ts';
+import type { ListPage, UnderStore } from '../../../src/stores/under-store.ts';
 import { listAll, read } from '../../conformance/under-store.ts';
 import { LaneReader } from '../../support/lane-reader.ts';
 import { containerSas, KEY, MOUNT } from '../../support/stores/azure-account.ts';

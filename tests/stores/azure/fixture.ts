@@ -1,10 +1,10 @@
 /** Opens a mount of Azure as a peer does. It resolves no host name, so it stays on loopback. */
 import type { Clock } from '../../../src/base/clock.ts';
 import type { RingloadError } from '../../../src/base/errors.ts';
-import { parseMount } from '../../../src/config/schema/list-items.ts';
-import { openUnderStore } from '../../../src/stores/open-stores.ts';
-import type { MountConfig } from '../../../src/ufs/mounts.ts';
-import type { UnderStore } from '../../../src/ufs/under-store.ts';
+import { parseMount } from '../../../src/admin/config/schema/list-items.ts';
+import { openUnderStore } from '../../../src/stores/kit/open-stores.ts';
+import type { MountConfig } from '../../../src/stores/mounts.ts';
+import type { UnderStore } from '../../../src/stores/under-store.ts';
 import { ufsDependencies } from '../../support/ufs-dependencies.ts';
 
 export const never = new AbortController().signal;

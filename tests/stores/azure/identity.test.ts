@@ -2,7 +2,7 @@ import { generateKeyPairSync } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
-import type { UnderStore } from '../../../src/ufs/under-store.ts';
+import type { UnderStore } from '../../../src/stores/under-store.ts';
 import { LaneReader } from '../../support/lane-reader.ts';
 import { containerSas, KEY, MOUNT, OTHER_KEY } from '../../support/stores/azure-account.ts';
 import { startAzure } from '../../support/stores/azure.ts';

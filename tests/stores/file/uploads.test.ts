@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { toRingloadError } from '../../../src/base/errors.ts';
 import { FileUnderStore } from '../../../src/stores/file/file-under-store.ts';
-import type { UploadTarget, UploadWriter, WriteField } from '../../../src/ufs/store-writer.ts';
+import type { UploadTarget, UploadWriter, WriteField } from '../../../src/stores/store-writer.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 import { tempFolder } from '../../support/temp-folder.ts';
 import { ufsDependencies } from '../../support/ufs-dependencies.ts';

@@ -2,9 +2,9 @@
 import { link, mkdir, rename, rm, symlink, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
-import type { InodeQuestion, OtherHosts } from '../../../src/stores/kit/dependencies.ts';
+import type { InodeQuestion, OtherHosts } from '../../../src/stores/dependencies.ts';
 import { FileUnderStore } from '../../../src/stores/file/file-under-store.ts';
-import type { MountConfig } from '../../../src/ufs/mounts.ts';
+import type { MountConfig } from '../../../src/stores/mounts.ts';
 import { tempFolder } from '../../support/temp-folder.ts';
 import { ufsDependencies } from '../../support/ufs-dependencies.ts';
 

@@ -1,8 +1,8 @@
 import type { Clock } from '../../../src/base/clock.ts';
-import { parseMount } from '../../../src/config/schema/list-items.ts';
-import { openUnderStore } from '../../../src/stores/open-stores.ts';
-import type { MountConfig } from '../../../src/ufs/mounts.ts';
-import type { UnderStore } from '../../../src/ufs/under-store.ts';
+import { parseMount } from '../../../src/admin/config/schema/list-items.ts';
+import { openUnderStore } from '../../../src/stores/kit/open-stores.ts';
+import type { MountConfig } from '../../../src/stores/mounts.ts';
+import type { UnderStore } from '../../../src/stores/under-store.ts';
 import { ufsDependencies } from '../../support/ufs-dependencies.ts';
 
 export const never = new AbortController().signal;

@@ -1,6 +1,6 @@
 /** What speaks WebHDFS besides a name node of today: HttpFS, routers, old name nodes and Knox. */
 import test from 'ava';
-import type { UnderStore } from '../../../src/ufs/under-store.ts';
+import type { UnderStore } from '../../../src/stores/under-store.ts';
 import { listAll, read } from '../../conformance/under-store.ts';
 import { startHdfs, type FakeHdfs, type Thrown } from '../../support/stores/hdfs.ts';
 import { openMount } from '../../support/stores/open-mount.ts';

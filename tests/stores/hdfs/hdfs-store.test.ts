@@ -3,7 +3,7 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import test from 'ava';
 import { tokenIn } from '../../../src/stores/hdfs/token-file.ts';
-import { comparePaths } from '../../../src/ufs/path.ts';
+import { comparePaths } from '../../../src/stores/path.ts';
 import { codeOf, listAll, read } from '../../conformance/under-store.ts';
 import { LaneReader } from '../../support/lane-reader.ts';
 import { startHdfs, type Thrown } from '../../support/stores/hdfs.ts';

@@ -1,7 +1,7 @@
 /** Web servers whose word is wrong or incomplete. */
 import type { OutgoingHttpHeaders } from 'node:http';
 import test from 'ava';
-import type { UfsObject } from '../../../src/ufs/under-store.ts';
+import type { UfsObject } from '../../../src/stores/under-store.ts';
 import { codeOf, read } from '../../conformance/under-store.ts';
 import { startWebServer } from '../../support/stores/http.ts';
 import { openMount } from '../../support/stores/open-mount.ts';

@@ -1,9 +1,9 @@
 import test from 'ava';
-import { PathLines } from '../../../src/job/spec/path-lines.ts';
+import { PathLines } from '../../../src/load/job/spec/path-lines.ts';
 import { entriesOf } from '../../../src/stores/http/index-page.ts';
 import { requestFor } from '../../../src/stores/http/web-protocol.ts';
 import { respelled } from '../../../src/stores/table.ts';
-import { parsePath } from '../../../src/ufs/path.ts';
+import { parsePath } from '../../../src/stores/path.ts';
 
 test('a URL has one canonical path, which respells to itself and is requested as the URL', (t) => {
   for (const [typed, key, target] of [

@@ -1,9 +1,9 @@
 import test from 'ava';
-import type { MountConfig } from '../../../src/ufs/mounts.ts';
+import type { MountConfig } from '../../../src/stores/mounts.ts';
 import { HUB_INDEX_FILE } from '../../../src/stores/hub/kind.ts';
 import { HubUnderStore, parseHubPath } from '../../../src/stores/hub/hub-under-store.ts';
-import type { HubIndex } from '../../../src/ufs/repository-index.ts';
-import type { UfsObject } from '../../../src/ufs/under-store.ts';
+import type { HubIndex } from '../../../src/stores/repository-index.ts';
+import type { UfsObject } from '../../../src/stores/under-store.ts';
 import { LaneReader } from '../../support/lane-reader.ts';
 import { LARGE_BYTES, TestHub } from '../../support/test-hub.ts';
 import { fastClock, ufsDependencies } from '../../support/ufs-dependencies.ts';

@@ -16,7 +16,7 @@ import {
   withHeaders,
   type StoreProtocol,
 } from '../../../src/stores/kit/protocol.ts';
-import type { ListPage, UfsObject } from '../../../src/ufs/under-store.ts';
+import type { ListPage, UfsObject } from '../../../src/stores/under-store.ts';
 import { CertificateAuthority, type Identity } from '../../support/certificates.ts';
 import { startHttpProxy, testLookup } from '../../support/http-proxy.ts';
 import { LaneReader } from '../../support/lane-reader.ts';

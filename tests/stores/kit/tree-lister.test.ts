@@ -1,8 +1,8 @@
 import test from 'ava';
 import { RingloadError } from '../../../src/base/errors.ts';
 import { TreeLister, type TreeOptions } from '../../../src/stores/kit/tree-lister.ts';
-import { comparePaths } from '../../../src/ufs/path.ts';
-import type { ListPage, UfsObject } from '../../../src/ufs/under-store.ts';
+import { comparePaths } from '../../../src/stores/path.ts';
+import type { ListPage, UfsObject } from '../../../src/stores/under-store.ts';
 import { namesBelow } from '../../support/stores/fake-port.ts';
 import { systemClock } from '../../support/ufs-dependencies.ts';
 

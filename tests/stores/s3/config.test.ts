@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import test from 'ava';
 
 import { RingloadError } from '../../../src/base/errors.ts';
-import { openUnderStores } from '../../../src/stores/open-stores.ts';
-import type { MountConfig } from '../../../src/ufs/mounts.ts';
+import { openUnderStores } from '../../../src/stores/kit/open-stores.ts';
+import type { MountConfig } from '../../../src/stores/mounts.ts';
 import { FaultyOrigin } from '../../support/faulty-origin.ts';
 import { failureOf } from '../../support/s3-fixture.ts';
 import { ufsDependencies } from '../../support/ufs-dependencies.ts';

@@ -3,7 +3,7 @@ import test from 'ava';
 
 import { xmlOf } from '../../../src/stores/kit/xml.ts';
 import { pageIn } from '../../../src/stores/s3/listing.ts';
-import type { UfsObject } from '../../../src/ufs/under-store.ts';
+import type { UfsObject } from '../../../src/stores/under-store.ts';
 import { listAll } from '../../conformance/under-store.ts';
 import { S3Fixture } from '../../support/s3-fixture.ts';
 

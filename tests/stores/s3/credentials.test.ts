@@ -7,9 +7,9 @@ import { join } from 'node:path';
 
 import test, { type ExecutionContext } from 'ava';
 
-import type { SampleRequest } from '../../../src/sample/s3-request.ts';
-import type { UfsLimits } from '../../../src/ufs/mounts.ts';
-import { RetryBudget } from '../../../src/ufs/retry.ts';
+import type { SampleRequest } from '../../../src/cli/sample/s3-request.ts';
+import type { UfsLimits } from '../../../src/stores/mounts.ts';
+import { RetryBudget } from '../../../src/stores/retry.ts';
 import { CredentialEndpoint } from '../../support/credential-endpoints.ts';
 import type { FaultRule } from '../../support/faulty-origin.ts';
 import { failureOf, PATIENT_LIMITS, S3Fixture } from '../../support/s3-fixture.ts';

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import test, { type ExecutionContext } from 'ava';
 import { S3UnderStore } from '../../../src/stores/s3/s3-under-store.ts';
-import type { WriteField } from '../../../src/ufs/store-writer.ts';
+import type { WriteField } from '../../../src/stores/store-writer.ts';
 import { ufsDependencies } from '../../support/ufs-dependencies.ts';
 
 const BYTES = Buffer.alloc(2 * 1024 * 1024, 'x');

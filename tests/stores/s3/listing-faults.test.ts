@@ -3,12 +3,12 @@ import test from 'ava';
 
 import type { ErrorCode } from '../../../src/base/errors.ts';
 import { NumberedObjects } from '../../support/sample-objects.ts';
-import { startSampleStore } from '../../../src/sample/sample-store.ts';
-import type { SampleRequest } from '../../../src/sample/s3-request.ts';
+import { startSampleStore } from '../../../src/cli/sample/sample-store.ts';
+import type { SampleRequest } from '../../../src/cli/sample/s3-request.ts';
 import { decodeUrlEncoded } from '../../../src/stores/s3/listing.ts';
 import { S3UnderStore } from '../../../src/stores/s3/s3-under-store.ts';
-import { UFS_DEFAULT_LIMITS } from '../../../src/ufs/mounts.ts';
-import { comparePaths } from '../../../src/ufs/path.ts';
+import { UFS_DEFAULT_LIMITS } from '../../../src/stores/mounts.ts';
+import { comparePaths } from '../../../src/stores/path.ts';
 import { listAll } from '../../conformance/under-store.ts';
 import { FaultyOrigin, type FaultAction } from '../../support/faulty-origin.ts';
 import { failureOf, S3Fixture, SHORT_LIMITS } from '../../support/s3-fixture.ts';

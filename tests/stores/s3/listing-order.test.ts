@@ -2,14 +2,14 @@
 import test from 'ava';
 
 import { randomInt, SeededRandom } from '../../../src/base/random.ts';
-import { ListAhead } from '../../../src/job/listing/list-ahead.ts';
-import { bucketsOf } from '../../../src/s3/buckets.ts';
-import { listObjects } from '../../../src/s3/listing.ts';
-import { browseStore } from '../../../src/ufs/browse.ts';
-import { parseTarget } from '../../../src/s3/target.ts';
-import { ObjectSet } from '../../../src/sample/object-set.ts';
+import { ListAhead } from '../../../src/load/job/listing/list-ahead.ts';
+import { bucketsOf } from '../../../src/http/contract/buckets.ts';
+import { listObjects } from '../../../src/http/s3/listing.ts';
+import { browseStore } from '../../../src/stores/browse.ts';
+import { parseTarget } from '../../../src/http/s3/target.ts';
+import { ObjectSet } from '../../../src/cli/sample/object-set.ts';
 import { S3UnderStore } from '../../../src/stores/s3/s3-under-store.ts';
-import type { UnderStore } from '../../../src/ufs/under-store.ts';
+import type { UnderStore } from '../../../src/stores/under-store.ts';
 import { drawKeys, drawOrder } from '../../support/drawn-store.ts';
 import { FaultyOrigin } from '../../support/faulty-origin.ts';
 import { byBlocks, byDirectory, listingsIn, type OwnOrder } from '../../support/own-order.ts';

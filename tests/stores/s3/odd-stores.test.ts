@@ -1,7 +1,7 @@
 /** What single kinds of stores and buckets do in their own way, read as a stream and over lanes. */
 import test from 'ava';
 
-import type { SampleRequest } from '../../../src/sample/s3-request.ts';
+import type { SampleRequest } from '../../../src/cli/sample/s3-request.ts';
 import { failureOf, S3Fixture, type ReadWay } from '../../support/s3-fixture.ts';
 
 const KEY = 'k';

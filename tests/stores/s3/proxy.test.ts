@@ -8,8 +8,8 @@ import { createServer } from 'node:tls';
 import test, { type ExecutionContext } from 'ava';
 
 import { type LogFields, silentLogger } from '../../../src/base/logger.ts';
-import { ObjectSet } from '../../../src/sample/object-set.ts';
-import { openUnderStores } from '../../../src/stores/open-stores.ts';
+import { ObjectSet } from '../../../src/cli/sample/object-set.ts';
+import { openUnderStores } from '../../../src/stores/kit/open-stores.ts';
 import { S3UnderStore } from '../../../src/stores/s3/s3-under-store.ts';
 import { CertificateAuthority } from '../../support/certificates.ts';
 import { FaultyOrigin } from '../../support/faulty-origin.ts';

@@ -10,7 +10,7 @@ import { setImmediate as nextTurn, setTimeout as delay } from 'node:timers/promi
 import test from 'ava';
 
 import { S3UnderStore } from '../../../src/stores/s3/s3-under-store.ts';
-import type { UfsLimits } from '../../../src/ufs/mounts.ts';
+import type { UfsLimits } from '../../../src/stores/mounts.ts';
 import { Child } from '../../support/child.ts';
 import { failureOf, PATIENT_LIMITS, SHORT_LIMITS } from '../../support/s3-fixture.ts';
 import { ufsDependencies } from '../../support/ufs-dependencies.ts';

@@ -1,11 +1,11 @@
 /** Pages side by side over the wire: what an S3 store is asked, and what comes of it. */
 import { setTimeout as delay } from 'node:timers/promises';
 import test from 'ava';
-import { ListAhead } from '../../../src/job/listing/list-ahead.ts';
-import { ObjectSet } from '../../../src/sample/object-set.ts';
-import { startSampleStore } from '../../../src/sample/sample-store.ts';
+import { ListAhead } from '../../../src/load/job/listing/list-ahead.ts';
+import { ObjectSet } from '../../../src/cli/sample/object-set.ts';
+import { startSampleStore } from '../../../src/cli/sample/sample-store.ts';
 import { S3UnderStore } from '../../../src/stores/s3/s3-under-store.ts';
-import { comparePaths } from '../../../src/ufs/path.ts';
+import { comparePaths } from '../../../src/stores/path.ts';
 import { ODD_KEYS } from '../../support/odd-keys.ts';
 import { ufsDependencies } from '../../support/ufs-dependencies.ts';
 

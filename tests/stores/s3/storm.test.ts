@@ -4,10 +4,10 @@ import test from 'ava';
 import { ERROR_TABLE, RingloadError } from '../../../src/base/errors.ts';
 import { randomInt, SeededRandom } from '../../../src/base/random.ts';
 import type { FaultAction } from '../../support/faulty-origin.ts';
-import { UFS_DEFAULT_LIMITS, type UfsLimits } from '../../../src/ufs/mounts.ts';
+import { UFS_DEFAULT_LIMITS, type UfsLimits } from '../../../src/stores/mounts.ts';
 import { S3Fixture } from '../../support/s3-fixture.ts';
 import { fastClock } from '../../support/ufs-dependencies.ts';
-import { RetryBudget } from '../../../src/ufs/retry.ts';
+import { RetryBudget } from '../../../src/stores/retry.ts';
 import { SEED } from '../../support/seed.ts';
 
 const READ_COUNT = 150;

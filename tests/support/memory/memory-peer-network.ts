@@ -9,23 +9,23 @@ import type { Clock } from '../../../src/base/clock.ts';
 import { RingloadError } from '../../../src/base/errors.ts';
 import type { Random } from '../../../src/base/random.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
-import { createPeerCounters } from '../../../src/peer/counters.ts';
-import type { PeerCounters } from '../../../src/peer/counters.ts';
-import { resolvePeerLimits } from '../../../src/peer/limits.ts';
-import type { PeerLimits } from '../../../src/peer/limits.ts';
+import { createPeerCounters } from '../../../src/cluster/links/counters.ts';
+import type { PeerCounters } from '../../../src/cluster/links/counters.ts';
+import { resolvePeerLimits } from '../../../src/cluster/links/limits.ts';
+import type { PeerLimits } from '../../../src/cluster/links/limits.ts';
 import { createWirePair } from './memory-wire.ts';
 import type { Carrier } from './memory-wire.ts';
-import { PeerLinks } from '../../../src/peer/peer-links.ts';
-import type { PeerLinksOptions } from '../../../src/peer/peer-links.ts';
-import { refusedError } from '../../../src/peer/handshake/refusal.ts';
+import { PeerLinks } from '../../../src/cluster/links/peer-links.ts';
+import type { PeerLinksOptions } from '../../../src/cluster/links/peer-links.ts';
+import { refusedError } from '../../../src/cluster/refusal.ts';
 import type {
   Dial,
   DialListener,
   DialRequest,
   RemotePeer,
   Wire,
-} from '../../../src/peer/frames/wire.ts';
-import type { PeerNetworkOptions } from '../../../src/peer/ws-peer-network.ts';
+} from '../../../src/cluster/links/frames/wire.ts';
+import type { PeerNetworkOptions } from '../../../src/cluster/links/ws-peer-network.ts';
 
 export interface NetworkFaults {
   /** The delay of each packet is drawn from this range. */

@@ -5,8 +5,8 @@
  * each call and may wait or throw: tests use it to cause faults without a network.
  */
 import { RingloadError } from '../../../src/base/errors.ts';
-import { browseByList } from '../../../src/ufs/browse.ts';
-import { throwIfCancelled } from '../../../src/ufs/cancel.ts';
+import { browseByList } from '../../../src/stores/browse.ts';
+import { throwIfCancelled } from '../../../src/stores/cancel.ts';
 import {
   checkRange,
   type BrowsePage,
@@ -17,9 +17,9 @@ import {
   type RangeRequest,
   type UfsObject,
   type UnderStore,
-} from '../../../src/ufs/under-store.ts';
+} from '../../../src/stores/under-store.ts';
 import { MemoryWriter } from './memory-writer.ts';
-import { comparePaths, isAtOrBelow } from '../../../src/ufs/path.ts';
+import { comparePaths, isAtOrBelow } from '../../../src/stores/path.ts';
 
 interface StoredObject extends UfsObject {
   readonly bytes: Uint8Array;

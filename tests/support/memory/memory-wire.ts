@@ -3,16 +3,16 @@
  * only JSON passes and the two sides never share an object. The carrier decides whether and when a
  * frame arrives.
  */
-import type { PeerCounters } from '../../../src/peer/counters.ts';
-import { decodeFrame, encodeFrame, type Frame } from '../../../src/peer/frames/frame.ts';
-import type { PeerLimits } from '../../../src/peer/limits.ts';
+import type { PeerCounters } from '../../../src/cluster/links/counters.ts';
+import { decodeFrame, encodeFrame, type Frame } from '../../../src/cluster/links/frames/frame.ts';
+import type { PeerLimits } from '../../../src/cluster/links/limits.ts';
 import {
   type SendUrgency,
   type Wire,
   type WireEnd,
   type WireEvents,
   SendBudget,
-} from '../../../src/peer/frames/wire.ts';
+} from '../../../src/cluster/links/frames/wire.ts';
 
 export interface Parcel {
   /** Called when the bytes leave the sender's buffer; at most once. */

@@ -1,6 +1,6 @@
 /** Writes into an under store in memory, for tests and simulators. */
 import { RingloadError } from '../../../src/base/errors.ts';
-import { throwIfCancelled } from '../../../src/ufs/cancel.ts';
+import { throwIfCancelled } from '../../../src/stores/cancel.ts';
 import type {
   CompleteRequest,
   PartPage,
@@ -11,7 +11,7 @@ import type {
   UploadWriter,
   WriteAnswer,
   WriteField,
-} from '../../../src/ufs/store-writer.ts';
+} from '../../../src/stores/store-writer.ts';
 
 export interface MemoryTarget {
   /** The current version of the object; undefined if there is none. */

@@ -9,7 +9,7 @@ import { createServer, type IncomingMessage, type OutgoingHttpHeaders } from 'no
 import { buffer } from 'node:stream/consumers';
 import { gunzipSync } from 'node:zlib';
 import { crc32c } from '@node-rs/crc32';
-import { comparePaths } from '../../../src/ufs/path.ts';
+import { comparePaths } from '../../../src/stores/path.ts';
 import { freePort } from '../free-port.ts';
 import type { StoreServer } from './store-server.ts';
 

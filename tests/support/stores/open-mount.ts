@@ -1,8 +1,8 @@
 /** A store as a peer opens it from the text of `--mount`, with short waits between retries. */
-import { parseMount } from '../../../src/config/schema/list-items.ts';
-import { openUnderStore } from '../../../src/stores/open-stores.ts';
-import type { MountConfig, UfsLimits } from '../../../src/ufs/mounts.ts';
-import type { UnderStore } from '../../../src/ufs/under-store.ts';
+import { parseMount } from '../../../src/admin/config/schema/list-items.ts';
+import { openUnderStore } from '../../../src/stores/kit/open-stores.ts';
+import type { MountConfig, UfsLimits } from '../../../src/stores/mounts.ts';
+import type { UnderStore } from '../../../src/stores/under-store.ts';
 import { ufsDependencies } from '../ufs-dependencies.ts';
 
 export async function openMount(

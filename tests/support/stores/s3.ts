@@ -1,9 +1,9 @@
 /** The sample store as a {@link StoreServer}, with a CRC32C of each object. */
 import { createHash } from 'node:crypto';
 import { crc32c } from '@node-rs/crc32';
-import { ObjectSet } from '../../../src/sample/object-set.ts';
-import { errorReply } from '../../../src/sample/s3-answer.ts';
-import { startSampleStore, type SampleStoreOptions } from '../../../src/sample/sample-store.ts';
+import { ObjectSet } from '../../../src/cli/sample/object-set.ts';
+import { errorReply } from '../../../src/cli/sample/s3-answer.ts';
+import { startSampleStore, type SampleStoreOptions } from '../../../src/cli/sample/sample-store.ts';
 import { freePort } from '../free-port.ts';
 import type { StoreServer } from './store-server.ts';
 

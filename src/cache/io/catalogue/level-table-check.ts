@@ -9,7 +9,7 @@
  */
 import { readFile } from 'node:fs/promises';
 
-import { nativeCrc32c } from '../native-crc32c.ts';
+import { nativeCrc32c } from '../checksums/native-crc32c.ts';
 
 const FOOTER_BYTES = 48;
 const TRAILER_BYTES = 5;

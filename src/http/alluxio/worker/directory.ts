@@ -1,10 +1,10 @@
 /** Status and direct children of paths for Alluxio's clients, as every other door has them. */
-import { mayUse, partsOf, requireUse } from '../../../access/principal.ts';
+import { mayUse, partsOf, requireUse } from '../../../read/rights/principal.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { formatBytes } from '../../../base/units.ts';
-import type { PermittedFiles } from '../../../files/permitted-files.ts';
-import { pagesOf } from '../../../ufs/browse.ts';
-import type { UfsObject } from '../../../ufs/under-store.ts';
+import type { PermittedFiles } from '../../../read/engine/permitted-files.ts';
+import { pagesOf } from '../../../stores/browse.ts';
+import type { UfsObject } from '../../../stores/under-store.ts';
 
 export interface UfsInfo {
   /** Path at the S3 endpoint: `/bucket`. */

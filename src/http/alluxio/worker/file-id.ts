@@ -9,9 +9,9 @@
 import { createHash } from 'node:crypto';
 import { BoundedMap } from '../../../base/bounded-map.ts';
 import { invalidArgument } from '../../../base/errors.ts';
-import { quoted } from '../../../job/spec/canonical-path.ts';
-import { pagesOf } from '../../../ufs/browse.ts';
-import type { FileService } from '../../services.ts';
+import { quoted } from '../../../load/job/spec/canonical-path.ts';
+import { pagesOf } from '../../../stores/browse.ts';
+import type { FileService } from '../../contract/services.ts';
 import { withoutClientPrefix } from '../load-request.ts';
 
 const ID = /^[0-9a-f]{64}$/i;

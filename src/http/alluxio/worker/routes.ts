@@ -3,17 +3,17 @@
  * whole files, pages, the first and last bytes of a file, eviction. Every peer answers for every path.
  * Writes are refused with a message that the clients show to their users.
  */
-import { mayUse, NOBODY, partsOf, type Principal } from '../../../access/principal.ts';
+import { mayUse, NOBODY, partsOf, type Principal } from '../../../read/rights/principal.ts';
 import { invalidArgument, RingloadError, toRingloadError } from '../../../base/errors.ts';
-import { checkFilePath, jobPathOf, quoted } from '../../../job/spec/canonical-path.ts';
-import type { HttpContext, HttpDeps, PortRole } from '../../context.ts';
-import { serveContent } from '../../doors/send.ts';
-import type { Query } from '../../query.ts';
+import { checkFilePath, jobPathOf, quoted } from '../../../load/job/spec/canonical-path.ts';
+import type { HttpContext, HttpDeps, PortRole } from '../../rest/context.ts';
+import { serveContent } from '../../rest/doors/send.ts';
+import type { Query } from '../../rest/query.ts';
 import { withoutClientPrefix } from '../load-request.ts';
-import { RefusedRequest } from '../../problem.ts';
-import { replyJson } from '../../reply.ts';
-import { foreignRoute, type Route } from '../../route.ts';
-import type { FileService } from '../../services.ts';
+import { RefusedRequest } from '../../rest/problem.ts';
+import { replyJson } from '../../rest/reply.ts';
+import { foreignRoute, type Route } from '../../rest/route.ts';
+import type { FileService } from '../../contract/services.ts';
 import { Directory, type UfsInfo, type WorkerServices } from './directory.ts';
 import { pathFromQuery, KnownIds } from './file-id.ts';
 import { countOf, edgeOf, pageOf, rangeOf, windowOf } from './windows.ts';

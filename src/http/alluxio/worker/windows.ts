@@ -7,8 +7,8 @@
  */
 import { invalidArgument, RingloadError } from '../../../base/errors.ts';
 import { resolveRange, type ByteRange, type RangeSpec } from '../../../base/http/byte-range.ts';
-import { quoted } from '../../../job/spec/canonical-path.ts';
-import type { Query } from '../../query.ts';
+import { quoted } from '../../../load/job/spec/canonical-path.ts';
+import type { Query } from '../../rest/query.ts';
 
 type Window = (sizeBytes: number) => ByteRange | undefined;
 

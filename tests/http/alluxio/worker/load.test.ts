@@ -1,6 +1,6 @@
 import test from 'ava';
 import { RingloadError } from '../../../../src/base/errors.ts';
-import { jobIdNumber, TestServer } from '../../fake-services.ts';
+import { jobIdNumber, TestServer } from '../../rest/fake-services.ts';
 
 const ID = jobIdNumber(1);
 

@@ -1,0 +1,336 @@
+/**
+ * Options for storing and moving data: cache, under file systems, load jobs. `schema.ts` has the
+ * whole schema and its conventions.
+ */
+import * as z from 'zod';
+import { GIB, KIB, MIB } from '../../../base/units.ts';
+import {
+  formatCacheDirectory,
+  formatMount,
+  parseCacheDirectory,
+  parseMount,
+  parseMountMembers,
+} from './list-items.ts';
+import { mount, MOUNT_PATHS } from './mount.ts';
+import {
+  bytes,
+  bytesValue,
+  choice,
+  DAY_MS,
+  durationMs,
+  HOUR_MS,
+  integer,
+  list,
+  MINUTE_MS,
+  SECOND_MS,
+  text,
+} from './option.ts';
+import { HUB } from '../../../stores/hub/kind.ts';
+import { anyOf } from '../../../stores/settings.ts';
+import { kindOf, STORE_KINDS } from '../../../stores/table.ts';
+
+const TIB = 1024 * GIB;
+
+const CACHE_DIRECTORY = z.strictObject({
+  path: z.string().min(1),
+  capacityBytes: bytesValue(16 * MIB, 1024 * TIB),
+  maxBytes: bytesValue(16 * MIB, 1024 * TIB).exactOptional(),
+});
+
+export const cache = z.strictObject({
+  directories: list({
+    description:
+      'Directories for cached segments, one per disk, each with the most that it may use (`capacityBytes`): a size, or a percentage of its disk such as 90%. A percentage is measured at the start, and leaves room for the log and the catalogue even at 100%. In a configuration file, `maxBytes` sets an upper limit for it.',
+    flag: 'cache-dir',
+    item: CACHE_DIRECTORY,
+    maxCount: 64,
+    placeholder: 'path=size',
+    range: 'up to 64, each of 16MiB to 1PiB, or up to 100%',
+    defaultText: '<peer.dataDir>/cache=10GiB',
+    parseItem: parseCacheDirectory,
+    formatItem: formatCacheDirectory,
+  }),
+  regionSizeBytes: bytes({
+    description:
+      'Size of one region file. Segments are appended to a region, and its space is freed as a whole.',
+    default: 256 * MIB,
+    min: 64 * KIB,
+    max: GIB,
+  }),
+  memoryBytes: bytes({
+    description:
+      'Most memory for data that readers request repeatedly: half for S3 clients, half for other peers. It is allocated only when needed, and never exceeds a quarter of the memory of the machine or container; 0: none.',
+    default: 2 * GIB,
+    min: 0,
+    max: 1024 * TIB,
+  }),
+  sendfile: choice({
+    description:
+      'Whether the peer uses `sendfile` and other system calls that Node lacks to send cached bytes: auto (on Linux, if the optional package `koffi` loads), off (every byte is copied to its socket). A peer with a TLS certificate always copies.',
+    values: ['auto', 'off'],
+    default: 'auto',
+  }),
+  idleMs: durationMs({
+    description:
+      'Data that was neither loaded nor read for this time gives its room to data that is read through, unless it is pinned. Choose it longer than an epoch.',
+    default: DAY_MS,
+    min: 1000,
+    max: 366 * DAY_MS,
+  }),
+  localSocket: text({
+    description:
+      'The Unix socket at which a folder on this host, of root or of the user of the peer, learns where the cache has the bytes and so reads them by itself: auto (a socket without a file, for the same network namespace), off, or a path, which the container of a folder must have under the same name. It needs Linux and the optional package `koffi`.',
+    default: 'auto',
+    placeholder: 'path',
+    schema: z
+      .string()
+      .regex(
+        /^(auto|off|\/[!-~]{1,106})$/,
+        'must be auto, off, or an absolute path of at most 107 ASCII characters without blanks',
+      ),
+    range: 'auto, off, or an absolute path',
+  }),
+  hotCopiesBytes: bytes({
+    description:
+      'Most bytes of extra copies. A peer keeps a copy of a segment that other peers own while its readers request the segment repeatedly; 0: none.',
+    default: 0,
+    min: 0,
+    max: 1024 * TIB,
+  }),
+});
+
+export const lanes = z.strictObject({
+  threadCount: integer({
+    description:
+      'Threads that receive data from stores over HTTP and from other peers and write it into the cache. Unless it is set, loads and readers each get a further thread when theirs are busy, up to the cores less one; if it is set, at most this many. 0: the store thread receives the data through the HTTP client of Node.',
+    default: 1,
+    min: 0,
+    max: 64,
+  }),
+  directIo: choice({
+    description:
+      'Whether large segments are written with direct I/O, without the page cache: auto (where this is not slower; measured in each cache directory at the start), off.',
+    values: ['auto', 'off'],
+    default: 'auto',
+  }),
+});
+
+export const ufs = z.strictObject({
+  mounts: list({
+    description:
+      'Prefixes of under stores that this peer may load and read, besides the mounts of the cluster (docs/MOUNTS.md); peers contact no other under store. A mount has a `path`, and optionally the settings of its kind of store: see "Settings of mounts" in docs/CONFIGURATION.md.',
+    flag: 'mount',
+    item: mount,
+    maxCount: 1_000,
+    placeholder: 'uri[,key=value...]',
+    range: `up to 1000 of ${MOUNT_PATHS}`,
+    defaultText: 'none',
+    parseItem: parseMount,
+    parseMembers: parseMountMembers,
+    formatItem: formatMount,
+  }),
+  metadataMaxAgeMs: durationMs({
+    description:
+      'How long a peer remembers the size and version of a file that was never loaded, and that a file does not exist; 0: not at all. If a `freshness` is set for the mount or path, it is used instead.',
+    default: SECOND_MS,
+    min: 0,
+    max: HOUR_MS,
+  }),
+  connectTimeoutMs: durationMs({
+    description: 'Time to open a TCP connection.',
+    default: 3 * SECOND_MS,
+    min: 10,
+    max: 5 * MINUTE_MS,
+  }),
+  requestTimeoutMs: durationMs({
+    description:
+      'Time from sending a request until all headers of the answer have arrived, including TLS handshake and queueing.',
+    default: 20 * SECOND_MS,
+    min: 10,
+    max: 10 * MINUTE_MS,
+  }),
+  listTimeoutMs: durationMs({
+    description: 'Time for a whole listing page or stat.',
+    default: MINUTE_MS,
+    min: 10,
+    max: HOUR_MS,
+  }),
+  readTimeoutMs: durationMs({
+    description: 'Total time that one ranged read may wait for the store, including retries.',
+    default: 10 * MINUTE_MS,
+    min: 10,
+    max: DAY_MS,
+  }),
+  throughputWindowMs: durationMs({
+    description:
+      'In each period of this length, a body must deliver at least `ufs.throughputMinBytes`. Only time spent waiting for the store counts.',
+    default: 10 * SECOND_MS,
+    min: 100,
+    max: 10 * MINUTE_MS,
+  }),
+  throughputMinBytes: bytes({
+    description:
+      'Fewest bytes that a body must deliver in each `ufs.throughputWindowMs`; otherwise the transfer has stalled and is retried. 0 turns this off.',
+    default: 64 * KIB,
+    min: 0,
+    max: GIB,
+  }),
+  retryMaxCount: integer({
+    description: 'Most retries of one request; a ranged read gets one more for every 16MiB.',
+    default: 4,
+    min: 0,
+    max: 100,
+  }),
+  retryDelayMs: durationMs({
+    description:
+      'Delay before the first retry. It doubles with every retry, with jitter, and is four times as long when the store asks to slow down.',
+    default: 100,
+    min: 1,
+    max: MINUTE_MS,
+  }),
+  retryDelayMaxMs: durationMs({
+    description: 'Longest delay before a retry.',
+    default: 5 * SECOND_MS,
+    min: 1,
+    max: 10 * MINUTE_MS,
+  }),
+  connectionMaxCount: integer({
+    description:
+      'Most sockets to one endpoint for listings, writes and streams. If it is set, also the most lanes to one endpoint, for loads and for readers each; otherwise these follow what the endpoint brings, up to 1,024.',
+    default: 128,
+    min: 1,
+    max: 10_000,
+  }),
+  bandwidthBps: bytes({
+    description:
+      'Most bytes per second that this peer receives from under stores, for loads and readers together; 0: no limit.',
+    default: 0,
+    min: 0,
+    max: TIB,
+  }),
+  clusterBandwidthBps: bytes({
+    description:
+      'Most bytes per second that all members together receive from under stores, divided by demand; must be the same on all members. The share of an unreachable member stays reserved until the member is removed; 0: no limit.',
+    default: 0,
+    min: 0,
+    max: TIB,
+  }),
+});
+
+export const load = z.strictObject({
+  segmentSizeBytes: bytes({
+    description: 'Segment size of a load that does not set one.',
+    default: 8 * MIB,
+    min: 64 * KIB,
+    max: GIB,
+  }),
+  batchSize: integer({
+    description: 'Most tasks in one batch to one owner, for a load that does not set a number.',
+    default: 200,
+    min: 1,
+    max: 10_000,
+  }),
+  concurrency: integer({
+    description:
+      'If it is set: most segments that this peer fills at the same time for loads, or 24 times as many small objects. Otherwise the number begins here, and follows what the stores bring.',
+    default: 16,
+    min: 1,
+    max: 1_024,
+  }),
+  checkpointIntervalMs: durationMs({
+    description:
+      'Time between checkpoints of a running job; above 50 peers it grows with their number. A new leader repeats at most the work since the last checkpoint.',
+    default: 2 * SECOND_MS,
+    min: 100,
+    max: 5 * MINUTE_MS,
+  }),
+  taskRetryMaxCount: integer({
+    description: 'How often a failed task is retried before its file counts as failed.',
+    default: 3,
+    min: 0,
+    max: 100,
+  }),
+  throttlePatienceMs: durationMs({
+    description:
+      'How long a load waits for an under store that asks to slow down, before this counts as a failure. A load fails at once if the store announces a longer wait.',
+    default: 10 * MINUTE_MS,
+    min: 0,
+    max: 24 * HOUR_MS,
+  }),
+  retryDelayMs: durationMs({
+    description:
+      'Delay before a task is retried the first time. It doubles with every retry, with jitter.',
+    default: 500,
+    min: 1,
+    max: 10 * MINUTE_MS,
+  }),
+  retryDelayMaxMs: durationMs({
+    description: 'Longest delay before a task is retried.',
+    default: 30 * SECOND_MS,
+    min: 1,
+    max: HOUR_MS,
+  }),
+  slowAfterMs: durationMs({
+    description:
+      'When an owner is much slower than the others and has had unfinished work for this time, other owners take over its fetches from the under store.',
+    default: 5 * SECOND_MS,
+    min: 100,
+    max: HOUR_MS,
+  }),
+  windowTasks: integer({
+    description:
+      'Unfinished tasks of a job at one owner. Unless it is set, the window begins here and grows with the requests of the owner.',
+    default: 512,
+    min: 1,
+    max: 100_000,
+  }),
+  windowBytes: bytes({
+    description:
+      'Bytes of unfinished tasks of a job at one owner. Unless it is set, the window begins here and grows with the requests of the owner.',
+    default: 256 * MIB,
+    min: 64 * KIB,
+    max: TIB,
+  }),
+  maxRunningJobs: integer({
+    description:
+      'Most jobs that run at the same time. Further jobs wait by priority, then by age. A running job gives way to a waiting one of a higher priority, and goes on when a place is free.',
+    default: 20,
+    min: 1,
+    max: 1_000,
+  }),
+  maxActiveJobs: integer({
+    description:
+      'Most jobs that may be waiting or running; further jobs are refused with `overloaded`.',
+    default: 1_000,
+    min: 1,
+    max: 10_000,
+  }),
+  jobRetentionMs: durationMs({
+    description:
+      'How long finished jobs stay in the list. The oldest leave it earlier when there are more than 1,000, or when they take more than 16 MiB. A new leader starts counting from zero.',
+    default: 7 * DAY_MS,
+    min: MINUTE_MS,
+    max: 366 * DAY_MS,
+  }),
+});
+
+const NOT_HUB = STORE_KINDS.filter((kind) => kind !== HUB);
+
+export const hf = z.strictObject({
+  repositories: text({
+    description:
+      'Directory whose subdirectories org/name and datasets/org/name are served as repositories at /hf, beside those of the mounts of the hub. Only cached files are served.',
+    default: '',
+    defaultText: 'none',
+    placeholder: 'uri',
+    schema: z
+      .string()
+      .refine(
+        (path) =>
+          path === '' ||
+          (NOT_HUB.some((kind) => kind === kindOf(path)) && /:\/\/.+[^/]$/.test(path)),
+        'expected a directory of another store, such as s3://bucket/prefix, without a slash at its end',
+      ),
+    range: anyOf(NOT_HUB.map(({ form }) => form)),
+  }),
+});

@@ -1,0 +1,180 @@
+/**
+ * Options of the ports for clients, and of who may use them. `schema.ts` has the whole schema and its
+ * conventions.
+ */
+import * as z from 'zod';
+import { GIB, KIB, MIB } from '../../../base/units.ts';
+import {
+  bytes,
+  choice,
+  durationMs,
+  HOUR_MS,
+  integer,
+  list,
+  MINUTE_MS,
+  SECOND_MS,
+  secretText,
+  text,
+  toggle,
+} from './option.ts';
+import { HOST } from './node-options.ts';
+
+export const http = z.strictObject({
+  bodyMaxBytes: bytes({
+    description: 'Largest request body.',
+    default: MIB,
+    min: KIB,
+    max: 64 * MIB,
+  }),
+  queryMaxBytes: bytes({
+    description: 'Longest query string.',
+    default: 8 * KIB,
+    min: 256,
+    max: 16 * KIB,
+  }),
+  hosts: list({
+    description:
+      'Further names under which clients on the same machine, such as a proxy, reach this peer. Its address, localhost and the name of the machine are always accepted; a request with another name may come from a page of another web site.',
+    item: z.string().regex(/^[a-z0-9._-]{1,253}$/, 'expected a host name in lower case'),
+    maxCount: 100,
+    placeholder: 'name',
+    range: 'up to 100 names',
+    defaultText: 'none',
+    splitCommas: true,
+    parseItem: (text) => text,
+    formatItem: String,
+  }),
+  headersTimeoutMs: durationMs({
+    description: 'Longest time for a client to send the headers of a request.',
+    default: 10 * SECOND_MS,
+    min: 100,
+    max: 10 * MINUTE_MS,
+  }),
+  requestTimeoutMs: durationMs({
+    description:
+      'Longest time for a client to send a whole request. On the S3 port: longest pause within a request body.',
+    default: 30 * SECOND_MS,
+    min: 100,
+    max: HOUR_MS,
+  }),
+});
+
+export const access = z.strictObject({
+  file: text({
+    description:
+      'File with the principals of the cluster: names, roles, paths, hashes of tokens, key pairs of S3 clients. Only its owner may have access. With it, REST and S3 answer only to principals. It is read again when it changes. SECURITY.md describes it.',
+    default: '',
+    defaultText: 'none: REST answers everybody',
+    placeholder: 'path',
+  }),
+  metrics: choice({
+    description:
+      'Whether `/metrics` wants a token where other routes do: open (no), token (of any principal).',
+    values: ['open', 'token'],
+    default: 'open',
+  }),
+});
+
+const ACCESS_KEYS = z
+  .string()
+  .min(1)
+  .max(64 * KIB);
+const ACCESS_KEYS_RANGE = 'id:secret pairs, separated by blanks or commas';
+
+export const s3 = z.strictObject({
+  enabled: toggle({
+    description: 'Serve files to S3 clients.',
+    default: true,
+  }),
+  host: text({
+    description:
+      'Address of the S3 endpoint. An address other than loopback needs key pairs or `cluster.insecure`. Without them, an endpoint that takes its address from `peer.host` stays closed.',
+    default: '',
+    defaultText: 'the value of peer.host',
+    placeholder: 'host',
+    schema: HOST,
+  }),
+  port: integer({
+    description: 'Port of the S3 endpoint; 0 selects a free port.',
+    default: 29_998,
+    min: 0,
+    max: 65_535,
+    placeholder: 'port',
+  }),
+  domain: text({
+    description:
+      'Domain of the S3 endpoint: a request to the host bucket.DOMAIN is for that bucket (virtual-hosted style). Its names have to lead to the peers. The path style works beside it.',
+    default: '',
+    defaultText: 'none: path style only',
+    placeholder: 'domain',
+    schema: HOST,
+  }),
+  threads: integer({
+    description:
+      'Most threads that serve files to clients, at the S3 port and at the other ports. The peer starts with one, and adds another when that one has too much to do; 0: one for each processor core but one, 8 at most. With a limit of fewer than 1,024 open files there is only one.',
+    default: 0,
+    min: 0,
+    max: 8,
+    placeholder: 'count',
+  }),
+  anonymous: choice({
+    description:
+      'Whether requests without a signature are accepted: auto (only when there are no key pairs, and the endpoint is on loopback or `cluster.insecure` is set), allow, refuse.',
+    values: ['auto', 'allow', 'refuse'],
+    default: 'auto',
+  }),
+  region: text({
+    description:
+      'Region that clients see and must use in their signatures. Without this option clients see us-east-1 and may sign for any region.',
+    default: '',
+    defaultText: 'any',
+    placeholder: 'region',
+    schema: z.string().regex(/^[a-z0-9-]{0,63}$/, 'expected a region such as us-east-1'),
+  }),
+  accessKeys: secretText({
+    description:
+      'Key pairs of S3 clients, the same on every peer. Do not use key pairs of an under store.',
+    schema: ACCESS_KEYS,
+    range: ACCESS_KEYS_RANGE,
+  }),
+  accessKeysFile: text({
+    description:
+      'File with the key pairs of S3 clients; only its owner may have access. One `id:secret` per line; lines that begin with # are comments.',
+    default: '',
+    defaultText: 'none',
+    placeholder: 'path',
+  }),
+});
+
+export const worker = z.strictObject({
+  enabled: toggle({
+    description:
+      'Open another port on `peer.host` that works like an Alluxio worker, for the Python packages alluxio and alluxiofs. These packages read through the S3 endpoint, so it must use port 29998 and accept requests without a signature.',
+    default: false,
+  }),
+  port: integer({
+    description: 'Port that works like an Alluxio worker; 0 selects a free port.',
+    default: 28_080,
+    min: 0,
+    max: 65_535,
+    placeholder: 'port',
+  }),
+  pageSizeBytes: bytes({
+    description:
+      'Size of the pages in which clients read from the worker port. It must be equal to the client option `alluxio.worker.page.store.page.size`, whose default is the same.',
+    default: MIB,
+    min: KIB,
+    max: GIB,
+  }),
+  missingStatus: choice({
+    description:
+      'Status of `/v1/info` for a file that does not exist: not-found (404), or internal (500), which alluxiofs up to 1.1.17 expects.',
+    values: ['not-found', 'internal'],
+    default: 'not-found',
+  }),
+  tellCredentials: toggle({
+    description:
+      'Send clients the credentials of mounts, so that they can read from the under store directly. Only for mounts that name files or variables for their credentials.',
+    default: false,
+  }),
+});

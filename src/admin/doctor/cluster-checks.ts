@@ -1,0 +1,193 @@
+/** Checks the cluster as a whole: leader, members, and what differs between them. */
+import { groupBy } from '../../base/group-by.ts';
+import type { CheckResult, ClusterView, MemberView } from '../../http/contract/services.ts';
+import type { ScheduleStatus } from '../../http/contract/setup-services.ts';
+import { note, ok, startOrRemove, wrong } from './check.ts';
+import { kindOf } from '../../stores/table.ts';
+
+/** What a peer's wall clock shows, less that of this peer, in milliseconds. */
+export type ClockOffsets = ReadonlyMap<string, number>;
+
+const CLUSTER = 'cluster';
+const CLOCK = 'clock';
+const CONFIG = 'config';
+const SCHEDULE = 'schedule';
+const ZONES = 'zones';
+/** Five peers in three zones differ by this factor, and cannot do better. */
+const UNEVEN_FACTOR = 2;
+/** Certificates, and the signatures of S3 requests, allow a difference of minutes. */
+const CLOCK_WRONG_MS = 60_000;
+const CLOCK_NOTE_MS = 2000;
+
+/**
+ * The part of a clock's offset that is certain. A response that was slow on its way makes the clock of
+ * its sender seem behind, by `travelMs` at most.
+ */
+export function leastOffset(seenMs: number, travelMs: number): number {
+  return seenMs >= 0 ? seenMs : Math.min(0, seenMs + travelMs);
+}
+
+/** @param offsets by the address of each peer that answered */
+export function checkCluster(view: ClusterView, offsets: ClockOffsets): readonly CheckResult[] {
+  return [
+    ...checkLeader(view),
+    ...checkMembers(view),
+    ...checkZones(view),
+    ...checkClocks(offsets),
+    ...checkVersions(view.members),
+    ...checkSettings(view),
+  ];
+}
+
+function checkLeader({ leaderId, stale, members }: ClusterView): readonly CheckResult[] {
+  const voters = members.filter(({ role }) => role !== 'learner');
+  const lost = voters.filter(({ reachable }) => reachable === false);
+  const counts = `${String(voters.length - lost.length)} of ${String(voters.length)} voters are reachable`;
+  const leader = members.find(({ id }) => id === leaderId);
+  if (stale || !leader) {
+    const [text, remedy] = withoutLeader(leader, lost, voters.length);
+    return [wrong(CLUSTER, `${text}: ${counts}; reads of cached files go on`, remedy)];
+  }
+  const results = [ok(CLUSTER, `peer ${leader.address} leads, ${counts}`)];
+  if (voters.length >= 3) return results;
+  const text = `with ${String(voters.length)} of 3 voters, no load goes on while one is down`;
+  const remedy =
+    members.length < 3
+      ? 'add peers: peer.join'
+      : 'keep three peers running, with raft.maxVoters at 3 or more';
+  return [note(CLUSTER, text, remedy), ...results];
+}
+
+/** Why no leader has confirmed the state of the cluster, and what to do. */
+function withoutLeader(
+  leader: MemberView | undefined,
+  lost: readonly MemberView[],
+  voterCount: number,
+): readonly [text: string, remedy: string] {
+  if (lost.length > 0 && 2 * lost.length >= voterCount) {
+    const names = lost.map(({ address }) => address).join(', ');
+    const recovery = 'if they or their disks are lost for good: ringload cluster recover';
+    return ['no quorum', `start peers ${names}, or check the network to them; ${recovery}`];
+  }
+  if (!leader || leader.reachable === false) {
+    const remedy = 'an election takes some seconds; if this lasts, see the logs of the voters';
+    return ['no leader is known', remedy];
+  }
+  const remedy = 'if this lasts, check the load of its host and the disks of the voters';
+  return [`peer ${leader.address} leads, but did not respond in time`, remedy];
+}
+
+function remedyFor({ address, state, reachable }: MemberView, mayRemove: boolean): string {
+  if (reachable === true) return 'it runs; if this lasts, see its log and its link to the leader';
+  if (state === 'suspect') return 'if this lasts, check its process and the network to it';
+  return startOrRemove(address, mayRemove);
+}
+
+function checkMembers({ members, repair, stale }: ClusterView): readonly CheckResult[] {
+  const results = members
+    .filter(({ state }) => state !== 'up' && state !== 'draining')
+    .map((member) =>
+      wrong(CLUSTER, `peer ${member.address} is ${member.state}`, remedyFor(member, !stale)),
+    );
+  const missingCount = repair.reduce((sum, { missingSegments }) => sum + missingSegments, 0);
+  if (missingCount > 0) {
+    const text = `${String(missingCount)} segments have no copy any more; reads get them from the store`;
+    results.push(note(CLUSTER, text, 'ringload job verify PATH --repair'));
+  }
+  const leftOutCount = repair.reduce((sum, { leftOutCopies = 0 }) => sum + leftOutCopies, 0);
+  if (leftOutCount > 0) {
+    const text = `repair has left out ${String(leftOutCount)} copies for lack of room`;
+    results.push(note(CLUSTER, text, 'add a peer, or free data and load the paths again'));
+  }
+  return results;
+}
+
+function checkZones({ placement, members }: ClusterView): readonly CheckResult[] {
+  const zones = [...groupBy(members, ({ zone }) => (zone === '' ? [] : [zone]))].sort(([a], [b]) =>
+    a.localeCompare(b),
+  );
+  const names = zones.map(([zone]) => zone).join(', ');
+  const without = members.filter(({ zone }) => zone === '').map(({ address }) => address);
+  const results: CheckResult[] = [];
+  if (zones.length > 0 && without.length > 0) {
+    const effect = placement === 'zones' ? ', and count as a zone of their own' : '';
+    const text = `peers ${without.join(', ')} have no zone${effect}`;
+    results.push(note(ZONES, text, 'give every peer its peer.zone'));
+  }
+  if (zones.length < 2) return results;
+  if (placement !== 'zones') {
+    const text = `the zones ${names} have no effect on placement: all copies of a file may lie in one`;
+    return [...results, note(ZONES, text, 'ringload cluster placement zones')];
+  }
+  const weights = zones.map(([, peers]) => peers.reduce((sum, { weight }) => sum + weight, 0));
+  const [least, most] = [Math.min(...weights), Math.max(...weights)];
+  if (most <= UNEVEN_FACTOR * least) {
+    return [...results, ok(ZONES, `copies are spread over the zones ${names}`)];
+  }
+  const smallest = zones[weights.indexOf(least)]?.[0] ?? '';
+  const text = `the largest zone has ${(most / least).toFixed(1)} times the weight of zone ${smallest}: with a copy for each zone, the caches there fill first`;
+  return [...results, note(ZONES, text, `add peers to zone ${smallest}`)];
+}
+
+export function checkSchedules(schedules: readonly ScheduleStatus[]): readonly CheckResult[] {
+  const results = schedules.flatMap(({ spec: { path }, behind, failure }) => {
+    const reason = failure ? `its last run has failed: ${failure.message}` : 'a run takes long';
+    const remedy = 'ringload job list has its last success';
+    if (behind) return { ...wrong(SCHEDULE, `${path} is behind: ${reason}`, remedy), path };
+    return failure ? { ...note(SCHEDULE, `${path}: ${reason}`, remedy), path } : [];
+  });
+  if (results.length > 0 || schedules.length === 0) return results;
+  return [ok(SCHEDULE, 'no schedule is behind')];
+}
+
+function checkClocks(offsets: ClockOffsets): readonly CheckResult[] {
+  const results = [...offsets].flatMap(([address, offsetMs]) => {
+    const seconds = `${(Math.abs(offsetMs) / 1000).toFixed(1)} s`;
+    const text = `the clock of peer ${address} is ${seconds} ${offsetMs > 0 ? 'ahead' : 'behind'}`;
+    const remedy = 'run a time service on every host, such as chrony';
+    if (Math.abs(offsetMs) > CLOCK_WRONG_MS) return [wrong(CLOCK, text, remedy)];
+    return Math.abs(offsetMs) > CLOCK_NOTE_MS ? [note(CLOCK, text, remedy)] : [];
+  });
+  if (results.length > 0 || offsets.size < 2) return results;
+  return [
+    ok(CLOCK, `the clocks of the peers differ by less than ${String(CLOCK_NOTE_MS / 1000)} s`),
+  ];
+}
+
+function checkVersions(members: readonly MemberView[]): readonly CheckResult[] {
+  const users = new Map<string, string[]>();
+  for (const { version, address } of members) {
+    if (version !== undefined) users.set(version, [...(users.get(version) ?? []), address]);
+  }
+  const [version = 'unknown'] = users.keys();
+  if (users.size < 2) return [ok('version', `Ringload ${version}`)];
+  const texts = [...users].map(([each, addresses]) => `${each} on ${addresses.join(', ')}`);
+  const text = `the versions differ: ${texts.join('; ')}`;
+  return [note('version', text, 'finish the upgrade, see docs/UPGRADES.md')];
+}
+
+function checkSettings({ differences = [], members }: ClusterView): readonly CheckResult[] {
+  if (differences.length === 0) return [ok(CONFIG, 'the peers have the same settings')];
+  const addresses = new Map(members.map(({ id, address }) => [id, address]));
+  return differences.map(({ setting, values }) => {
+    const texts = values.map(({ value, peers }) => {
+      const users = peers.map((id) => addresses.get(id) ?? id).join(', ');
+      return `${value === '' ? 'none' : value} on ${users}`;
+    });
+    const [, path] = /^(?:mount|endpoint of) (.*)$/.exec(setting) ?? [];
+    const remedy = remedyOfDifference(setting, path);
+    const check = note(CONFIG, `${setting} differs: ${texts.join('; ')}`, remedy);
+    return path === undefined ? check : { ...check, path };
+  });
+}
+
+function remedyOfDifference(setting: string, mount: string | undefined): string {
+  if (setting === 'access.file') return 'give all peers a copy of the same access file';
+  if (mount === undefined) return `give ${setting} one value on all peers`;
+  if (setting.startsWith('endpoint of ')) {
+    return 'if these are different stores, give the mount one endpoint on all peers';
+  }
+  return kindOf(mount)?.isDirectory
+    ? 'give it the same entry in ufs.mounts on all peers'
+    : `ringload mount add ${mount}, in place of ufs.mounts on each peer`;
+}

@@ -1,0 +1,115 @@
+/** Runs the checks of `ringload doctor`: each peer checks itself, and the one that is asked gathers. */
+import type { Clock } from '../../base/clock.ts';
+import type { PeerId } from '../../base/ids.ts';
+import type { StallWatch } from '../../base/stall-watch.ts';
+import { isPresent, presentIds } from '../../cluster/state/member.ts';
+import type {
+  CheckResult,
+  ClusterChecks,
+  ClusterService,
+  DoctorService,
+} from '../../http/contract/services.ts';
+import type { ScheduleStatus } from '../../http/contract/setup-services.ts';
+import { inTime } from './check.ts';
+import { checkCluster, checkSchedules, leastOffset } from './cluster-checks.ts';
+import { withHostCheck } from './host-checks.ts';
+import { checkReach } from './peer-checks.ts';
+import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
+import { gather } from '../../base/peer-call.ts';
+import type { DoctorReport } from '../../cluster/membership/peer-calls.ts';
+import type { Principal } from '../../read/rights/principal.ts';
+import { checkTeams } from './team-checks.ts';
+
+/** For each group of checks. */
+const GROUP_MAX_MS = 6000;
+
+type Group = readonly [subject: string, check: () => Promise<readonly CheckResult[]>];
+
+export interface DoctorOptions extends Pick<
+  ClusterParts,
+  'self' | 'network' | 'calls' | 'state' | 'leader'
+> {
+  readonly cluster: Pick<ClusterService, 'view'>;
+  /** Checks of this peer's own surroundings; the network is looked at besides. */
+  readonly groups: readonly Group[];
+  readonly schedules: () => readonly ScheduleStatus[];
+  /** Default: there is no access file. */
+  readonly principals?: () => readonly Principal[];
+  readonly stalls: StallWatch;
+  readonly clock: Clock;
+}
+
+export class NodeDoctorService implements DoctorService {
+  readonly #options: DoctorOptions;
+  /** One run serves all that ask meanwhile. */
+  #running: Promise<DoctorReport> | undefined;
+
+  constructor(options: DoctorOptions) {
+    this.#options = options;
+    const { calls, clock } = options;
+    calls.doctor.handle(async () => {
+      const arrivedMs = clock.nowMs();
+      return { ...(await this.#own()), heldMs: clock.nowMs() - arrivedMs };
+    });
+  }
+
+  async run(): Promise<ClusterChecks> {
+    const { self, state, clock, cluster, calls } = this.#options;
+    const { members } = state.current;
+    const addressOf = (peer: PeerId): string => members.get(peer)?.address ?? '';
+    const offsets = new Map<string, number>();
+    const checksOf = async (peer: PeerId): Promise<readonly CheckResult[]> => {
+      const sentMs = clock.nowMs();
+      const { atMs, heldMs = 0, checks } = await calls.doctor.askTogether(peer, null);
+      const travelMs = clock.nowMs() - sentMs - heldMs;
+      offsets.set(
+        addressOf(peer),
+        peer === self ? 0 : leastOffset(atMs - clock.wallMs(), travelMs),
+      );
+      return checks;
+    };
+    const [{ responses, failed }, view] = await Promise.all([
+      gather(presentIds(members), checksOf),
+      cluster.view(),
+    ]);
+    return {
+      atMs: clock.wallMs(),
+      cluster: [
+        ...checkCluster(view, offsets),
+        ...checkSchedules(this.#options.schedules()),
+        ...checkTeams(this.#options.principals?.() ?? [], state.current.pins),
+      ],
+      peers: [...responses].map(([id, checks]) => ({ peerId: id, address: addressOf(id), checks })),
+      unanswered: failed,
+    };
+  }
+
+  #own(): Promise<DoctorReport> {
+    return (this.#running ??= this.#check().finally(() => {
+      this.#running = undefined;
+    }));
+  }
+
+  async #check(): Promise<DoctorReport> {
+    const { self, state, network, clock, groups, leader, stalls } = this.#options;
+    const startedMs = clock.nowMs();
+    // A learner remembers a leader that is gone until it hears of another one.
+    const leaderId = leader();
+    const reachesLeader =
+      leaderId !== undefined && (leaderId === self || network.linkTo(leaderId)?.connected === true);
+    const reach: Group = [
+      'network',
+      () =>
+        checkReach(
+          [...state.current.members.values()].filter(isPresent),
+          self,
+          network,
+          reachesLeader,
+        ),
+    ];
+    const results = await Promise.all(
+      [reach, ...groups].map(([subject, check]) => inTime(clock, GROUP_MAX_MS, subject, check)),
+    );
+    return { atMs: clock.wallMs(), checks: withHostCheck(results.flat(), stalls, startedMs) };
+  }
+}

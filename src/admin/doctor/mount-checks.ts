@@ -1,0 +1,172 @@
+/** Checks the store of each mount: list it, read a piece of its first file, ask for a checksum. */
+import { type Clock, withTimeout } from '../../base/clock.ts';
+import { type ErrorCode, type RingloadError, toRingloadError } from '../../base/errors.ts';
+import { formatSize, MIB } from '../../base/units.ts';
+import { forEachAtOnce } from '../../base/work-limit.ts';
+import type { CheckResult } from '../../http/contract/services.ts';
+import type { UfsObject, UnderStore, UnderStores } from '../../stores/under-store.ts';
+import { note, ok, timed, wrong } from './check.ts';
+import { settingNamesOf } from '../../stores/settings.ts';
+import { kindOf } from '../../stores/table.ts';
+
+const MOUNT = 'mount';
+const LISTED_MAX_COUNT = 20;
+const READ_MAX_BYTES = 4 * MIB;
+/** Mounts that are asked at the same time, and the time for each. */
+const TURN_COUNT = 32;
+const MOUNT_MAX_MS = 4000;
+/** How a server without an index of its directories responds. */
+const NO_INDEX: readonly ErrorCode[] = ['ufs_not_found', 'ufs_forbidden'];
+
+export interface MountOptions {
+  readonly stores: UnderStores;
+  /** Why the store of a mount could not be used lately; undefined if it could. */
+  readonly knownReason: (mount: string) => string | undefined;
+  /** False for a mount of this peer's configuration, which `ringload mount` does not change. */
+  readonly isOfCluster: (mount: string) => boolean;
+  readonly clock: Clock;
+}
+
+export async function checkMounts(options: MountOptions): Promise<readonly CheckResult[]> {
+  const { mounts } = options.stores;
+  if (mounts.length === 0) {
+    return [note(MOUNT, 'there is no mount', 'ringload mount add s3://bucket')];
+  }
+  const results: CheckResult[][] = [];
+  await forEachAtOnce(mounts, TURN_COUNT, async (path, at) => {
+    results[at] = (await checkMount(path, options)).map((check) => ({ ...check, path }));
+  });
+  return results.flat();
+}
+
+async function checkMount(path: string, options: MountOptions): Promise<readonly CheckResult[]> {
+  const { stores, knownReason, isOfCluster, clock } = options;
+  const progress = { step: 'list' };
+  try {
+    return await withTimeout(clock, MOUNT_MAX_MS, async (signal) => {
+      try {
+        return await tryStore(path, { store: stores.storeOf(path), clock, progress }, signal);
+      } catch (thrown) {
+        throw signal.aborted ? signal.reason : thrown;
+      }
+    });
+  } catch (thrown) {
+    const error = toRingloadError(thrown);
+    const isLate = error.code === 'deadline_exceeded';
+    const known = isLate ? knownReason(path) : undefined;
+    const text = `${path}: cannot ${progress.step} it: ${known ?? error.message}`;
+    const remedy = remedyOf(error, { path, step: progress.step, isOfCluster: isOfCluster(path) });
+    const result = wrong(MOUNT, text, remedy);
+    return [isLate && known === undefined ? timed(result) : result];
+  }
+}
+
+interface Trial {
+  readonly store: UnderStore;
+  readonly clock: Clock;
+  /** What is being tried, as a verb. */
+  readonly progress: { step: string };
+}
+
+async function tryStore(
+  path: string,
+  trial: Trial,
+  signal: AbortSignal,
+): Promise<readonly CheckResult[]> {
+  const { store, clock, progress } = trial;
+  const startedMs = clock.nowMs();
+  const kind = kindOf(path);
+  await store.probe?.(signal);
+  const page =
+    kind?.hasNoListing?.(path) === true
+      ? undefined
+      : await store
+          .list({ root: path, limit: LISTED_MAX_COUNT }, signal)
+          .catch((thrown: unknown) => {
+            if (kind?.listsPartly === true && NO_INDEX.includes(toRingloadError(thrown).code))
+              return undefined;
+            throw thrown;
+          });
+  if (!page) {
+    const ms = (clock.nowMs() - startedMs).toFixed();
+    return [
+      ok(MOUNT, `${path}: responds in ${ms} ms; the store has no listing of the whole mount`),
+    ];
+  }
+  const { objects } = page;
+  const listed = `${path}: lists in ${(clock.nowMs() - startedMs).toFixed()} ms`;
+  const [object] = objects
+    .filter(({ sizeBytes, refusal }) => sizeBytes > 0 && !refusal)
+    .sort((one, other) => other.sizeBytes - one.sizeBytes);
+  if (objects.length === 0 && kind?.isDirectory) {
+    const remedy = 'check the path, and that its file system is mounted on this host';
+    return [note(MOUNT, `${path}: the directory has no files`, remedy)];
+  }
+  if (!object) return [ok(MOUNT, `${listed}, has no file to read at its start`)];
+  progress.step = 'read';
+  const text = `${listed}, ${await readText(store, object, clock, signal)}`;
+  if (kind?.checksumAdvice === undefined) return [ok(MOUNT, text)];
+  progress.step = 'ask for a checksum of';
+  const checksum = await store.checksum(object, signal);
+  if (checksum) return [ok(MOUNT, `${text}, has checksums (${checksum.algorithm})`)];
+  const lack = `${path}: the store has no checksum of ${object.path}, so damage on the way here is not noticed`;
+  return [note(MOUNT, lack, kind.checksumAdvice), ok(MOUNT, text)];
+}
+
+async function readText(
+  store: UnderStore,
+  { path, version, sizeBytes }: UfsObject,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<string> {
+  const length = Math.min(sizeBytes, READ_MAX_BYTES);
+  const range = { path, version, sizeBytes, offset: 0, length };
+  const startedMs = clock.nowMs();
+  let bytes = 0;
+  for await (const chunk of store.readRange(range, signal)) bytes += chunk.length;
+  const seconds = Math.max(1e-3, (clock.nowMs() - startedMs) / 1000);
+  return `reads ${formatSize(bytes)} at ${formatSize(bytes / seconds)}/s`;
+}
+
+function remedyOf(
+  { code, message }: RingloadError,
+  mount: { readonly path: string; readonly step: string; readonly isOfCluster: boolean },
+): string {
+  const { path, step, isOfCluster } = mount;
+  const set = (setting: string): string =>
+    isOfCluster
+      ? `ringload mount set ${path} ${setting}`
+      : `restart the peer with ${setting} for this mount in ufs.mounts`;
+  if (code === 'ufs_changed' || (code === 'ufs_not_found' && step !== 'list')) {
+    return 'the file changed during the check: run it again';
+  }
+  const kind = kindOf(path);
+  const advice = kind?.advice?.[code];
+  if (advice !== undefined) return advice;
+  if (!kind || kind.isDirectory)
+    return 'check that its file system is mounted on this host and responds';
+  const names = settingNamesOf(kind);
+  switch (code) {
+    case 'ufs_credentials':
+      return kind.credentials?.one === undefined
+        ? `${set('credentials=env:ID:SECRET')}, and these variables on every peer`
+        : `${set('credentials=env:TOKEN')}, and this variable on every peer`;
+    case 'config_invalid': {
+      const named = names.findLast((name) => name in kind.settings && message.includes(name));
+      const name = named ?? names.find((each) => each === 'endpoint');
+      return name === undefined ? 'check the settings of the mount' : set(`${name}=…`);
+    }
+    case 'ufs_forbidden':
+      return `allow the identity of the mount to ${step === 'list' ? 'list' : 'read'} its files`;
+    case 'ufs_not_found':
+      return `check its name, or ${isOfCluster ? `ringload mount remove ${path}` : 'remove it from ufs.mounts'}`;
+    case 'ufs_throttled':
+      return 'the store limits requests: send fewer, or raise its limit';
+    default: {
+      const address = names.includes('endpoint')
+        ? `; if its address is wrong: ${set('endpoint=…')}`
+        : '';
+      return `check the store and the network to it${address}`;
+    }
+  }
+}

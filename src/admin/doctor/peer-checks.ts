@@ -1,0 +1,222 @@
+/** Checks that each peer makes of itself: whom it reaches, whom it is open to, and its limits. */
+import { connect } from 'node:net';
+import { availableParallelism } from 'node:os';
+import type { PeerId } from '../../base/ids.ts';
+import { FAN_OUT } from '../../base/relay-tree.ts';
+import { formatSize, MIB } from '../../base/units.ts';
+import { forEachAtOnce } from '../../base/work-limit.ts';
+import type { Member } from '../../cluster/state/member.ts';
+import type { LoadedConfig } from '../config/load.ts';
+import { memoryLimit, openFileLimit } from '../config/system-limits.ts';
+import { allowsAnonymousS3, isLoopback, isRestOpen, mayOpenS3 } from '../config/trust.ts';
+import type { CheckResult } from '../../http/contract/services.ts';
+import { REFUSALS, type RefusalReason } from '../../cluster/refusal.ts';
+import type { LinkStatus, PeerNetwork } from '../../cluster/peer-network.ts';
+import { BUSY_REMEDY, ok, startOrRemove, timed, wrong, note } from './check.ts';
+
+const NETWORK = 'network';
+/** A connection gets 2 s, counted in steps: a stall of this process takes one step only. */
+const CONNECT_STEP_MS = 100;
+const CONNECT_STEP_COUNT = 20;
+/** Peers that are tried at the same time. */
+const TURN_COUNT = 32;
+const NAME_REMEDY = 'add the name to DNS, or set peer.advertiseHost there';
+const ROUTE_REMEDY = 'start its host, check the route, or set peer.advertiseHost there';
+/** By the error code of the system. */
+const TROUBLES: Readonly<Record<string, readonly [reason: string, remedy?: string]>> = {
+  ECONNREFUSED: ['connection refused'],
+  ECONNRESET: ['connection reset', 'see its log, and any proxy on the way'],
+  ENOTFOUND: ['its name is unknown here', NAME_REMEDY],
+  EAI_AGAIN: ['its name cannot be resolved here', 'check the DNS resolver of this host'],
+  EHOSTUNREACH: ['no route to it', ROUTE_REMEDY],
+  ENETUNREACH: ['no route to its network', ROUTE_REMEDY],
+  ETIMEDOUT: ['no answer', 'start its host, or open the port in the firewall'],
+  EMFILE: ['this peer has too many open files', 'raise its limit: LimitNOFILE, ulimit -n'],
+};
+const SECRET_REMEDY = 'give both peers the same cluster.secretFile';
+const TLS_REMEDY = 'compare tls.* on both peers';
+const ADDRESS_REMEDY = 'check what listens at that address, and peer.advertiseHost there';
+const REFUSAL_REMEDIES: Partial<Record<RefusalReason, string>> = {
+  secret_required: SECRET_REMEDY,
+  wrong_secret: SECRET_REMEDY,
+  tls_required: TLS_REMEDY,
+  certificate_required: TLS_REMEDY,
+  not_a_peer: ADDRESS_REMEDY,
+  wrong_target: ADDRESS_REMEDY,
+  other_cluster: ADDRESS_REMEDY,
+  protocol_version: 'finish the upgrade, see docs/UPGRADES.md',
+};
+
+/**
+ * Checks whether this peer reaches the others: by links, and at their data ports. In a large cluster it
+ * checks those that follow it among the members, so each peer is checked by as many.
+ */
+export async function checkReach(
+  members: readonly Member[],
+  self: PeerId,
+  network: Pick<PeerNetwork, 'linkTo'>,
+  hasLeader: boolean,
+): Promise<readonly CheckResult[]> {
+  const own = members.findIndex(({ id }) => id === self);
+  const all = [...members.slice(own + 1), ...members.slice(0, Math.max(0, own))];
+  const others = all.slice(0, FAN_OUT);
+  const results: CheckResult[] = [];
+  await forEachAtOnce(others, TURN_COUNT, async (member) => {
+    results.push(...(await checkMember(member, network, hasLeader)));
+  });
+  if (results.length > 0 || others.length === 0) return results;
+  const which = all.length > FAN_OUT ? `the next ${FAN_OUT} peers` : 'every other peer';
+  return [ok(NETWORK, `reaches the REST and the data port of ${which}`)];
+}
+
+async function checkMember(
+  { id, address, dataEndpoint }: Member,
+  network: Pick<PeerNetwork, 'linkTo'>,
+  hasLeader: boolean,
+): Promise<CheckResult[]> {
+  const unheard = await troubleAt(address);
+  if (unheard !== undefined) {
+    if (isStalled(unheard, network.linkTo(id))) return [stalledPeer('REST', address)];
+    const [reason, remedy = 'see the log of this peer'] = TROUBLES[unheard] ?? [unheard];
+    const text = `cannot reach the REST port of peer ${address}: ${reason}`;
+    const isStopped = unheard === 'ECONNREFUSED';
+    return [wrong(NETWORK, text, isStopped ? startOrRemove(address, hasLeader) : remedy)];
+  }
+  const link = network.linkTo(id);
+  if (link?.reachable !== true) {
+    const reason = link?.refusal && `: ${REFUSALS[link.refusal].meaning}`;
+    const text = `has no link to peer ${address}${reason ?? ''}`;
+    const remedy = link?.refusal && REFUSAL_REMEDIES[link.refusal];
+    const result = wrong(NETWORK, text, remedy ?? 'if this lasts, see the logs of both peers');
+    return [link?.refusal ? result : timed(result)];
+  }
+  const mute = dataEndpoint === '' ? undefined : await troubleAt(new URL(dataEndpoint).host);
+  if (mute === undefined) return [];
+  if (isStalled(mute, network.linkTo(id))) return [stalledPeer('data', address)];
+  const text = `cannot reach the data port of peer ${address} at ${dataEndpoint}: ${TROUBLES[mute]?.[0] ?? mute}`;
+  return [wrong(NETWORK, text, 'open it in the firewall; peer.dataPort gives it a fixed number')];
+}
+
+/** A process that stalls accepts no connections, and its system drops new ones when too many wait. */
+function isStalled(trouble: string, link: LinkStatus | undefined): boolean {
+  return trouble === 'ETIMEDOUT' && link?.connected === true && (link.graceMs ?? 0) > 0;
+}
+
+function stalledPeer(port: 'REST' | 'data', address: string): CheckResult {
+  const text = `the ${port} port of peer ${address} did not respond in time, and that peer or this one has stalled lately`;
+  return note(NETWORK, text, `${BUSY_REMEDY}; then check again`);
+}
+
+/** The error code of a connection to `host:port`; undefined if it succeeds. */
+function troubleAt(address: string): Promise<string | undefined> {
+  const { hostname, port } = new URL(`http://${address}`);
+  return new Promise((resolve) => {
+    const socket = connect({ host: hostname.replace(/^\[|\]$/g, ''), port: Number(port || 80) });
+    const end = (trouble?: string): void => {
+      clearInterval(timer);
+      socket.destroy();
+      resolve(trouble);
+    };
+    let stepCount = 0;
+    const timer = setInterval(() => {
+      if (++stepCount >= CONNECT_STEP_COUNT) end('ETIMEDOUT');
+    }, CONNECT_STEP_MS);
+    socket.once('connect', () => {
+      end();
+    });
+    socket.on('error', ({ code = '' }: NodeJS.ErrnoException) => {
+      end(code);
+    });
+  });
+}
+
+const ACCESS = 'access';
+
+/** Tells which port of this peer is open to whom, from its configuration. */
+export function checkExposure({
+  config,
+  secrets,
+}: Pick<LoadedConfig, 'config' | 'secrets'>): readonly CheckResult[] {
+  const { peer, cluster, s3, worker, tls } = config;
+  const isPublic = !isLoopback(peer.host);
+  const results: CheckResult[] = [];
+  const add = (result: CheckResult): void => void results.push(result);
+
+  const place = placeOf(peer.host);
+  const needs = secrets.access === undefined ? 'without a token' : 'with a token';
+  if (isRestOpen(config, secrets)) {
+    add(note(ACCESS, `REST is open to ${place}, ${needs}`, 'set access.file'));
+  } else add(ok(ACCESS, `REST is open to ${place}, ${needs}`));
+
+  if (secrets.clusterSecret !== undefined && !cluster.secretOptional) {
+    add(ok(ACCESS, `the ports for peers are open to ${place}, with the secret of the cluster`));
+  } else {
+    const text = `the ports for peers are open to ${place}, without a secret`;
+    add(isPublic ? note(ACCESS, text, secretRemedy(cluster.secretOptional)) : ok(ACCESS, text));
+  }
+
+  if (mayOpenS3(config, secrets)) {
+    const isAnonymous = allowsAnonymousS3(config, secrets);
+    const text = `S3 is open to ${placeOf(s3.host)}, ${isAnonymous ? 'without' : 'with'} a key pair`;
+    const isOpen = isAnonymous && !isLoopback(s3.host);
+    const remedy =
+      s3.anonymous === 'allow'
+        ? 'remove s3.anonymous: allow, and give clients key pairs'
+        : 'set access.file or s3.accessKeysFile';
+    add(isOpen ? note(ACCESS, text, remedy) : ok(ACCESS, text));
+  } else if (s3.enabled) {
+    const text = `the S3 port is closed, because ${s3.host} is not loopback and there is no key pair`;
+    add(note(ACCESS, text, 'set access.file or s3.accessKeysFile, or s3.enabled: false'));
+  }
+  if (worker.enabled) add(ok(ACCESS, `the worker port is open to ${place}, ${needs}`));
+
+  if (isPublic && tls.certFile === '') {
+    const text = 'tokens and data travel without TLS';
+    add(note(ACCESS, text, 'set tls.certFile and tls.keyFile, unless the network is trusted'));
+  }
+  return results;
+}
+
+function placeOf(host: string): string {
+  return isLoopback(host) ? 'this machine only' : `whoever reaches ${host}`;
+}
+
+function secretRemedy(isOptional: boolean): string {
+  return isOptional ? 'remove cluster.secretOptional' : 'set cluster.secretFile';
+}
+
+const LIMITS = 'limits';
+const SENDING = 'sending';
+/** With fewer, peers and clients share few connections. */
+const OPEN_FILE_COUNT = 4096;
+/** For the process itself, its buffers, and the pages of files that are being read. */
+const MEMORY_BYTES = 1024 * MIB;
+
+/** @param whyCopying undefined: the peer uses `sendfile` */
+export function checkSending(whyCopying: string | undefined): CheckResult {
+  if (whyCopying === undefined) return ok(SENDING, 'repeated reads leave by sendfile');
+  const text = `every byte is copied to its socket: ${whyCopying}`;
+  // Every other reason is a choice, or the nature of the system.
+  if (!whyCopying.includes('koffi')) return ok(SENDING, text);
+  return note(SENDING, text, 'install Ringload with its optional dependencies');
+}
+
+/** Checks what the system lets this process use: open files, memory, processors, system calls. */
+export function checkLimits(
+  openFileCount = openFileLimit(),
+  memoryBytes = memoryLimit(),
+): readonly CheckResult[] {
+  const files = openFileCount === Infinity ? 'no limit of' : String(openFileCount);
+  const results: CheckResult[] = [];
+  if (openFileCount < OPEN_FILE_COUNT) {
+    const text = `${files} open files allow few connections`;
+    results.push(note(LIMITS, text, 'LimitNOFILE=65536 in the systemd unit, or ulimit -n 65536'));
+  }
+  if (memoryBytes < MEMORY_BYTES) {
+    const text = `${formatSize(memoryBytes)} of memory are little for loads and many readers`;
+    results.push(note(LIMITS, text, 'give the machine or container 1 GiB or more'));
+  }
+  const cores = `${String(availableParallelism())} processors`;
+  const text = `${files} open files, ${formatSize(memoryBytes)} of memory, ${cores}`;
+  return [...results, ok(LIMITS, text)];
+}

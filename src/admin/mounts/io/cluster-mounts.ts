@@ -1,0 +1,77 @@
+/**
+ * Keeps the mounts of this peer as the cluster has agreed on them.
+ *
+ * The last ones that this peer knew are in a file of its data directory. Without it a peer that starts
+ * while the cluster has no quorum could not serve what it has cached of them.
+ */
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { toRingloadError, errorFields } from '../../../base/errors.ts';
+import type { PeerId } from '../../../base/ids.ts';
+import { replaceFile } from '../../../base/io/replace-file.ts';
+import type { Logger } from '../../../base/logger.ts';
+import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
+import type { MountRecord } from '../../../cluster/state/mount-record.ts';
+import type { ReplicatedState } from '../../../cluster/membership/replicated-state.ts';
+import type { LiveMounts } from '../live-mounts.ts';
+
+export interface FollowOptions {
+  readonly dataDir: string;
+  readonly state: ReplicatedState;
+  readonly self: PeerId;
+  /** Start generation of this process. */
+  readonly generation: number;
+  readonly logger: Logger;
+}
+
+/** The mounts that this peer knew when it ended; none after damage, since the cluster tells them again. */
+export async function rememberedMounts(
+  dataDir: string,
+  logger: Logger,
+): Promise<readonly MountRecord[]> {
+  const path = pathIn(dataDir);
+  try {
+    const { mounts } = JSON.parse(await readFile(path, 'utf8')) as { mounts: MountRecord[] };
+    return mounts.filter((mount) => typeof mount.path === 'string');
+  } catch (thrown) {
+    if ((thrown as NodeJS.ErrnoException).code !== 'ENOENT') {
+      logger.warn('file ignored', { path, reason: toRingloadError(thrown).message });
+    }
+    return [];
+  }
+}
+
+export function followClusterMounts(mounts: LiveMounts, options: FollowOptions): void {
+  const { dataDir, state, self, generation, logger } = options;
+  let seen: ClusterState['mounts'] | undefined;
+  let written: Promise<void> = Promise.resolve();
+  const look = ({ mounts: ofCluster, members }: ClusterState): void => {
+    // Before this start of the peer is in the state, the log may lack the newest changes of mounts.
+    if (ofCluster === seen || members.get(self)?.generation !== generation) return;
+    const isFirst = seen === undefined;
+    seen = ofCluster;
+    const records = [...ofCluster.values()];
+    mounts.use(records).catch((thrown: unknown) => {
+      logger.error('the mounts of the cluster are not in force here', errorFields(thrown));
+    });
+    if (isFirst && records.length === 0) {
+      // Most clusters have no such mount: nothing is written for them.
+      written = rememberedMounts(dataDir, logger).then((known) =>
+        known.length === 0 ? undefined : remember(dataDir, records),
+      );
+    } else written = written.then(() => remember(dataDir, records));
+    written = written.catch((thrown: unknown) => {
+      logger.warn('the mounts of the cluster are not in the data directory', errorFields(thrown));
+    });
+  };
+  state.onChange(look);
+  look(state.current);
+}
+
+function remember(dataDir: string, mounts: readonly MountRecord[]): Promise<void> {
+  return replaceFile(pathIn(dataDir), `${JSON.stringify({ mounts }, undefined, 2)}\n`);
+}
+
+function pathIn(dataDir: string): string {
+  return join(dataDir, 'mounts.json');
+}

@@ -1,0 +1,161 @@
+/**
+ * Whether each mount's store can be reached from this peer. Every call to a store tells it; a remote store
+ * that got no request for a minute is probed.
+ */
+import { sleep, withTimeout, type Clock, type Timer, repeat } from '../../base/clock.ts';
+import { toRingloadError, type ErrorCode, type RingloadError } from '../../base/errors.ts';
+import { forEachAtOnce } from '../../base/work-limit.ts';
+import type { UnderStore, UnderStores } from '../../stores/under-store.ts';
+import { kindOf } from '../../stores/table.ts';
+
+export interface StoreState {
+  readonly isReachable: boolean;
+  /** Why the store cannot be used; absent if it can. */
+  readonly reason?: string;
+}
+
+interface Heard extends StoreState {
+  readonly atMs: number;
+  /** The store has refused the probe. Further refusals are no sign of health. */
+  readonly isRefused?: true;
+}
+
+const LOOK_INTERVAL_MS = 60_000;
+const PROBE_TIMEOUT_MS = 10_000;
+/** Stores that are asked at the same time: each question needs a connection. */
+const PROBE_MAX_COUNT = 16;
+/** Errors after which no call of the mount can succeed until something changes outside this peer. */
+const AWAY: readonly ErrorCode[] = [
+  'ufs_unavailable',
+  'ufs_credentials',
+  'ufs_bad_response',
+  'deadline_exceeded',
+  'config_invalid',
+];
+
+export class MountHealth {
+  readonly #clock: Clock;
+  readonly #heard = new Map<string, Heard>();
+  readonly #probes = new Map<UnderStore, Promise<void>>();
+  /** By mount: what its newest store reports to. */
+  readonly #reporters = new Map<string, unknown>();
+  #stores: UnderStores | undefined;
+  #timer: Timer | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Begins to look after the stores that are not used. */
+  watch(stores: UnderStores): void {
+    this.#stores = stores;
+    this.#timer = repeat(this.#clock, LOOK_INTERVAL_MS, () => this.#probeIdle());
+  }
+
+  /**
+   * Forgets the state of a mount whose store is opened anew. Returns the {@link note} for that store,
+   * which has no effect after the next one is opened.
+   */
+  restart(mount: string): (error?: RingloadError) => void {
+    const report = (error?: RingloadError): void => {
+      if (this.#reporters.get(mount) === report) this.note(mount, error);
+    };
+    this.#reporters.set(mount, report);
+    this.#heard.delete(mount);
+    return report;
+  }
+
+  /** A call to the store of the mount has ended. */
+  note(mount: string, error?: RingloadError): void {
+    // Such a call may not have reached the store.
+    if (error?.code === 'cancelled' || error?.code === 'invalid_argument') return;
+    const isAway = error !== undefined && isAwayBy(error);
+    const atMs = this.#clock.nowMs();
+    if (error?.code === 'ufs_forbidden' && this.#heard.get(mount)?.isRefused) return;
+    this.#heard.set(
+      mount,
+      isAway ? { isReachable: false, reason: error.message, atMs } : { isReachable: true, atMs },
+    );
+  }
+
+  /** Undefined before the first answer of the store. */
+  stateOf(mount: string): StoreState | undefined {
+    return this.#heard.get(mount);
+  }
+
+  /** Of all mounts whose stores have answered or failed. */
+  states(): readonly { readonly path: string; readonly isReachable: boolean }[] {
+    return (this.#stores?.mounts ?? []).flatMap((path) => {
+      const state = this.#heard.get(path);
+      return state ? [{ path, isReachable: state.isReachable }] : [];
+    });
+  }
+
+  /** Resolves when the state of each mount is at most that old, or after `waitMs`. */
+  async refresh(maxAgeMs: number, waitMs: number): Promise<void> {
+    const mounts = (this.#stores?.mounts ?? []).filter((mount) => this.#isOlder(mount, maxAgeMs));
+    if (mounts.length === 0) return;
+    const answered = new AbortController();
+    const late = sleep(this.#clock, waitMs, answered.signal).catch(() => undefined);
+    await Promise.race([this.#probeAll(mounts), late]);
+    answered.abort();
+  }
+
+  close(): void {
+    this.#timer?.cancel();
+    this.#stores = undefined;
+  }
+
+  #probeIdle(): void {
+    const mounts = this.#stores?.mounts ?? [];
+    for (const mount of this.#heard.keys()) if (!mounts.includes(mount)) this.#heard.delete(mount);
+    // One key of a directory may cost a look at all of it.
+    const idle = mounts.filter(
+      (mount) => !kindOf(mount)?.isDirectory && this.#isOlder(mount, LOOK_INTERVAL_MS),
+    );
+    void this.#probeAll(idle);
+  }
+
+  #isOlder(mount: string, ageMs: number): boolean {
+    const heard = this.#heard.get(mount);
+    return heard === undefined || this.#clock.nowMs() - heard.atMs > ageMs;
+  }
+
+  #probeAll(mounts: readonly string[]): Promise<void> {
+    return forEachAtOnce(mounts, PROBE_MAX_COUNT, (mount) => this.#probe(mount));
+  }
+
+  /** The call tells {@link note} its end, as all calls do. */
+  #probe(mount: string): Promise<void> {
+    const store = this.#storeOf(mount);
+    if (!store) return Promise.resolve();
+    const known = this.#probes.get(store);
+    if (known) return known;
+    const probe = withTimeout(this.#clock, PROBE_TIMEOUT_MS, async (signal) => {
+      await (store.probe?.(signal) ?? store.list({ root: mount, limit: 1 }, signal));
+    })
+      .catch((thrown: unknown) => {
+        if (store === this.#storeOf(mount)) this.#noteProbe(mount, toRingloadError(thrown));
+      })
+      .finally(() => this.#probes.delete(store));
+    this.#probes.set(store, probe);
+    return probe;
+  }
+
+  #storeOf(mount: string): UnderStore | undefined {
+    return this.#stores?.mounts.includes(mount) ? this.#stores.storeOf(mount) : undefined;
+  }
+
+  #noteProbe(mount: string, error: RingloadError): void {
+    if (error.code !== 'ufs_forbidden' || kindOf(mount)?.mayRefuseListing === true) {
+      this.note(mount, error);
+      return;
+    }
+    const atMs = this.#clock.nowMs();
+    this.#heard.set(mount, { isReachable: false, reason: error.message, isRefused: true, atMs });
+  }
+}
+
+export function isAwayBy({ code, details }: RingloadError): boolean {
+  return AWAY.includes(code) || (code === 'ufs_not_found' && details['bucket'] === true);
+}

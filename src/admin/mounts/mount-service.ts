@@ -1,0 +1,117 @@
+/** Changes the mounts of the cluster through Raft, and shows what each peer says about them. */
+import { type Clock, pollUntil } from '../../base/clock.ts';
+import type { PeerId } from '../../base/ids.ts';
+import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import { presentIds } from '../../cluster/state/member.ts';
+import { changedMount, type MountRecord } from '../../cluster/state/mount-record.ts';
+import { checkClusterMountPath, checkMountSettings } from '../config/cluster-mount.ts';
+import type {
+  MountAnswer,
+  MountList,
+  MountService,
+  MountView,
+  RemovedMount,
+  SentSettings,
+} from '../../http/contract/services.ts';
+import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
+import { canonicalRoot, isAtOrBelow } from '../../stores/path.ts';
+import type { LiveMounts } from './live-mounts.ts';
+
+export interface MountServiceOptions extends Pick<ClusterParts, 'calls' | 'proposer'> {
+  readonly state: () => ClusterState;
+  readonly mounted: Pick<LiveMounts, 'ofCluster'>;
+  readonly clock: Clock;
+}
+
+interface Expected {
+  readonly path: string;
+  /** Null: the cluster has no such mount. */
+  readonly mount: MountRecord | null;
+}
+
+export class NodeMountService implements MountService {
+  readonly #options: MountServiceOptions;
+
+  constructor(options: MountServiceOptions) {
+    this.#options = options;
+    options.calls.mountInForce.handle((expected) => this.#isInForce(expected));
+  }
+
+  async list(): Promise<MountList> {
+    const { calls, state } = this.#options;
+    const { responses, failed } = await calls.facts.askAll(this.#members(), { asksStores: true });
+    const views = new Map<string, MountView>();
+    for (const mount of state().mounts.values()) {
+      views.set(mount.path, { ...mount, source: 'cluster', peers: [] });
+    }
+    for (const [id, { mounts }] of responses) {
+      for (const { mount, ...told } of mounts) {
+        const view = views.get(mount.path) ?? { ...mount, source: 'configuration', peers: [] };
+        views.set(mount.path, { ...view, peers: [...view.peers, { id, ...told }] });
+      }
+    }
+    return {
+      mounts: [...views.values()].sort((a, b) => (a.path < b.path ? -1 : 1)),
+      unanswered: failed,
+    };
+  }
+
+  async add(path: string, settings: SentSettings): Promise<MountAnswer> {
+    const mount = { path: pathOf(path) };
+    const changes = checkMountSettings(mount.path, settings);
+    return this.#change({ kind: 'mount.add', mount: changedMount(mount, changes) });
+  }
+
+  async set(path: string, settings: SentSettings): Promise<MountAnswer> {
+    const mountPath = pathOf(path);
+    const known = this.#options.state().mounts.get(mountPath);
+    const changes = checkMountSettings(mountPath, settings, known);
+    return this.#change({ kind: 'mount.set', path: mountPath, changes });
+  }
+
+  async remove(text: string): Promise<RemovedMount> {
+    const { proposer, calls, clock } = this.#options;
+    const path = pathOf(text);
+    const request = { asksStores: false };
+    const told = await calls.facts.askAll(this.#members(), request, calls.mountInForce.deadlineMs);
+    const configured = [...told.responses.values()].flatMap(({ mounts }) =>
+      mounts.filter(({ source }) => source === 'configuration').map(({ mount }) => mount.path),
+    );
+    const kept = [...new Set(configured)].filter((other) => isAtOrBelow(path, other)).sort();
+    const command = { kind: 'mount.remove', path, kept, atMs: clock.wallMs() } as const;
+    const { removed } = (await proposer.commit(command)) as {
+      readonly removed: boolean;
+    };
+    return { removed, waitingFor: await this.#untilInForce({ path, mount: null }) };
+  }
+
+  async #change(command: Parameters<ClusterParts['proposer']['commit']>[0]): Promise<MountAnswer> {
+    const { mount } = (await this.#options.proposer.commit(command)) as {
+      readonly mount: MountRecord;
+    };
+    return { mount, waitingFor: await this.#untilInForce({ path: mount.path, mount }) };
+  }
+
+  /** Waits for all members. Returns those that did not confirm the change in time. */
+  async #untilInForce(expected: Expected): Promise<readonly PeerId[]> {
+    const members = this.#members();
+    const { responses } = await this.#options.calls.mountInForce.askAll(members, expected);
+    return members.filter((id) => responses.get(id) !== true);
+  }
+
+  #isInForce({ path, mount }: Expected): Promise<boolean> {
+    const { mounted, clock, calls } = this.#options;
+    const wanted = JSON.stringify(mount);
+    const isThere = (): boolean => JSON.stringify(mounted.ofCluster(path) ?? null) === wanted;
+    return pollUntil(clock, calls.mountInForce.deadlineMs / 2, isThere);
+  }
+
+  #members(): PeerId[] {
+    return presentIds(this.#options.state().members);
+  }
+}
+
+/** @throws invalid_argument */
+function pathOf(text: string): string {
+  return canonicalRoot(checkClusterMountPath(text));
+}

@@ -1,0 +1,208 @@
+/**
+ * Frees paths, checks what is cached of them and sets their rules, on any peer. Also does this peer's
+ * part of the frees that other peers started.
+ */
+import { type Clock, pollUntil } from '../../base/clock.ts';
+import { invalidArgument } from '../../base/errors.ts';
+import type { JobId } from '../../base/ids.ts';
+import { snapshotPlaceOf } from '../../base/snapshot-path.ts';
+import type { FileCatalog } from '../../cache/file-catalog.ts';
+import type { SegmentKey, SegmentStore } from '../../cache/segment-store.ts';
+import type { Logger } from '../../base/logger.ts';
+import { type CheckOptions, checkPath, listed } from '../../upkeep/retention/check-path.ts';
+import {
+  type FreeParts,
+  freePath,
+  type FreeRequest,
+  SubmittedFrees,
+} from '../../upkeep/retention/free-path.ts';
+import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
+import { newestRecord, type JobOrder } from '../../upkeep/repair/record-order.ts';
+import type { CheckRequest, CacheService } from '../../http/contract/services.ts';
+import { FreeExecutor } from '../../upkeep/retention/free-executor.ts';
+import type { CheckEvent, FreeEvent, FreeStatus } from '../../upkeep/reports/cache-report.ts';
+import type { UnderStores } from '../../stores/under-store.ts';
+import type { ReadLink } from '../../read/engine/read-link.ts';
+import type { PathRule, RuleChanges } from '../../base/path-rule.ts';
+import type { RulesInForce } from '../../cluster/state/rule-book.ts';
+import type { FileService } from '../../read/engine/door.ts';
+import { isSpace } from '../../read/snapshots/spaces.ts';
+import { isAtOrBelow } from '../../stores/path.ts';
+import type { CommandOf } from '../../cluster/state/commands.ts';
+import { catchUp } from './catch-up.ts';
+
+/** Longest time to wait until this peer has applied the change that the leader committed. */
+const APPLY_WAIT_MS = 2000;
+
+export interface CachedPathOptions extends Pick<
+  ClusterParts,
+  'self' | 'calls' | 'state' | 'proposer' | 'ring' | 'consensus' | 'leader'
+> {
+  readonly rules: RulesInForce;
+  readonly readLink: ReadLink;
+  readonly catalog: FileCatalog;
+  readonly store: SegmentStore & { leasesOf(key: SegmentKey): JobId[] };
+  /** Lists the own paths of snapshots. */
+  readonly files: Pick<FileService, 'list'>;
+  readonly stores: UnderStores;
+  /** Start generation of this process. */
+  readonly generation: number;
+  readonly jobOrder: JobOrder;
+  readonly segmentSizeBytes: number;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class NodeCacheService implements CacheService {
+  readonly #options: CachedPathOptions;
+  readonly #frees: SubmittedFrees;
+  readonly #duty: FreeExecutor;
+
+  constructor(options: CachedPathOptions) {
+    const { calls, clock, state, store, catalog } = options;
+    this.#options = options;
+    this.#frees = new SubmittedFrees(clock);
+    this.#duty = new FreeExecutor({
+      ...options,
+      state: () => state.current,
+      parts: { store, catalog, isInSnapshot: (key) => store.leasesOf(key).some(isSpace) },
+      tell: (number) => this.#tell(number),
+    });
+    state.onChange(() => {
+      this.#duty.look();
+    });
+    this.#duty.look();
+    calls.freed.handle(({ number }) => this.#duty.freed(number, new AbortController().signal));
+    calls.freeStatus.handle(({ path }) => this.#frees.statusOf(path));
+  }
+
+  /** @throws path_not_mounted */
+  free(request: FreeRequest, signal: AbortSignal): AsyncGenerator<FreeEvent> {
+    const { ring } = this.#options;
+    this.#requireFreeable(request.path);
+    const parts = {
+      network: this.#asNetwork(),
+      placement: ring.readPlacement(),
+      agree: ({ path, evenPinned }: FreeRequest) => this.#agree(path, evenPinned),
+    };
+    return freePath(request, parts, signal);
+  }
+
+  /**
+   * Starts a free in the background. If one is already running for the path, returns its status.
+   */
+  submitFree(request: FreeRequest): FreeStatus {
+    const { path } = request;
+    this.#requireFreeable(path);
+    return this.#frees.start(path, (signal) => this.free(request, signal));
+  }
+
+  /** The latest free of the path, submitted on any peer. */
+  async freeStatus(path: string): Promise<FreeStatus | undefined> {
+    const { calls, ring, self } = this.#options;
+    const { members, isReachable } = ring.readPlacement();
+    const others = members.filter((peer) => peer !== self && isReachable(peer));
+    const { responses } = await calls.freeStatus.askAll([self, ...others], { path });
+    return [...responses.values()]
+      .flatMap((status) => status ?? [])
+      .sort((a, b) => b.startedAtMs - a.startedAtMs)
+      .at(0);
+  }
+
+  /**
+   * Stops a free that was submitted on this peer; returns false when none is running. Files that
+   * the cluster has already agreed to free are still removed.
+   */
+  stopFree(path: string): boolean {
+    return this.#frees.stop(path);
+  }
+
+  /** @throws path_not_mounted */
+  check(request: CheckRequest, signal: AbortSignal): AsyncGenerator<CheckEvent> {
+    const { stores, ring, segmentSizeBytes, jobOrder, files } = this.#options;
+    const store = stores.storeOf(request.path);
+    const events = checkPath(
+      {
+        path: request.path,
+        ...(request.asksStore && { store }),
+        ...(snapshotPlaceOf(request.path) && { snapshot: files }),
+        linksWithin: request.linksWithin,
+        shows: request.shows,
+        network: this.#asNetwork(),
+        placement: ring.readPlacement(),
+        segmentSizeBytes,
+        newestOf: (records) => newestRecord(records, jobOrder),
+      },
+      signal,
+    );
+    return listed(request, events);
+  }
+
+  rules(): readonly PathRule[] {
+    return this.#options.rules.book.rules;
+  }
+
+  rulesFor(path: string): readonly PathRule[] {
+    return this.rules().filter((rule) => isAtOrBelow(rule.path, path));
+  }
+
+  async setRule(path: string, changes: RuleChanges, owner?: string): Promise<PathRule | null> {
+    const { proposer, stores } = this.#options;
+    stores.storeOf(path);
+    const isOwned = changes.pinned === true && owner !== undefined && proposer.mayOwnPins(owner);
+    return this.#changeRule({ kind: 'rule.set', path, changes, ...(isOwned && { owner }) });
+  }
+
+  async endPin(path: string, owner: string): Promise<PathRule | null | undefined> {
+    await catchUp(this.#options);
+    const own = this.#options.state.current.pins.filter((pin) => pin.owner === owner);
+    if (!own.some((pin) => pin.path === path && pin.untilMs !== undefined)) return undefined;
+    return this.#changeRule({ kind: 'pin.end', path, owner });
+  }
+
+  async #changeRule(command: CommandOf<'rule.set' | 'pin.end'>): Promise<PathRule | null> {
+    const { proposer, state, clock } = this.#options;
+    const { path } = command;
+    const { rule } = (await proposer.commit(command)) as {
+      rule: PathRule | null;
+    };
+    // The next request to this peer should see the rule.
+    const wanted = JSON.stringify(rule);
+    const isApplied = () => JSON.stringify(state.current.rules.get(path) ?? null) === wanted;
+    await pollUntil(clock, APPLY_WAIT_MS, isApplied);
+    return rule;
+  }
+
+  close(): void {
+    this.#frees.close();
+    this.#duty.close();
+  }
+
+  #requireFreeable(path: string): void {
+    this.#options.stores.storeOf(path);
+    const place = snapshotPlaceOf(path);
+    if (!place) return;
+    const advice = `'ringload snapshot remove ${place.root} ${place.id}' removes it`;
+    throw invalidArgument(`free ${path}: it is the path of a snapshot; ${advice}`);
+  }
+
+  #asNetwork(): CheckOptions['network'] & FreeParts['network'] {
+    const { readLink, calls } = this.#options;
+    return {
+      scan: calls.scan.askTogether,
+      holds: (peer, keys) => readLink.holds(peer, keys),
+      freed: (peer, number) => calls.freed.askTogether(peer, { number }),
+    };
+  }
+
+  async #agree(path: string, evenPinned: boolean): Promise<number> {
+    const command = { kind: 'cache.free', path, evenPinned } as const;
+    const answer = await this.#options.proposer.commit(command);
+    return (answer as { number: number }).number;
+  }
+
+  async #tell(number: number): Promise<void> {
+    const { proposer, self } = this.#options;
+    await proposer.commit({ kind: 'cache.freed', peer: self, number });
+  }
+}

@@ -1,0 +1,156 @@
+/**
+ * What a client needs that remembers names and asks owners directly: the ring, the rules of freshness,
+ * and the paths at which loads, frees and writes have changed what this peer serves. Nothing is kept for
+ * a client that is not connected.
+ */
+import type { Clock } from '../../base/clock.ts';
+import { formatFreshness } from '../../base/path-rule.ts';
+import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import { isActiveState, rootsOf } from '../../cluster/state/job-record.ts';
+import { isOnRing } from '../../cluster/state/member.ts';
+import type { RuleBook } from '../../cluster/state/rule-book.ts';
+import type { ChangeService, FileChanges } from '../../http/contract/services.ts';
+import type { ReplicatedState } from '../../cluster/membership/replicated-state.ts';
+import { isAtOrBelow } from '../../stores/path.ts';
+
+export interface ChangeFeedOptions {
+  readonly state: Pick<ReplicatedState, 'current' | 'onChange'>;
+  readonly book: () => RuleBook;
+  readonly clock: Clock;
+}
+
+interface Follower {
+  readonly root: string;
+  readonly changed: Set<string>;
+  wake: () => void;
+}
+
+/** So that a client notices a cut network. */
+const HEARTBEAT_MS = 1000;
+/** A client with more unsent paths is told that all of its directory has changed. */
+const UNSENT_MAX_COUNT = 1000;
+
+export class ChangeFeed implements ChangeService {
+  readonly #options: ChangeFeedOptions;
+  readonly #followers = new Set<Follower>();
+  readonly #unsubscribe: () => void;
+  #isClosed = false;
+
+  constructor(options: ChangeFeedOptions) {
+    this.#options = options;
+    let before = options.state.current;
+    this.#unsubscribe = options.state.onChange((after, { isSnapshot }) => {
+      if (this.#followers.size > 0) {
+        for (const path of isSnapshot ? [undefined] : pathsBetween(before, after)) {
+          this.changed(path);
+        }
+        const isSameRing = before.members === after.members && before.epoch === after.epoch;
+        if (!isSameRing || before.rules !== after.rules) this.#wakeAll();
+      }
+      before = after;
+    });
+  }
+
+  /** @param path a file or directory. Undefined: any path may have changed. */
+  changed(path: string | undefined): void {
+    for (const { root, changed, wake } of this.#followers) {
+      const isAll = path === undefined || isAtOrBelow(path, root);
+      if (!isAll && !isAtOrBelow(root, path)) continue;
+      const isFull = changed.size >= UNSENT_MAX_COUNT;
+      if (isAll || isFull) changed.clear();
+      if (!changed.has(root)) changed.add(isAll || isFull ? root : path);
+      wake();
+    }
+  }
+
+  async *follow(root: string, signal: AbortSignal): AsyncGenerator<FileChanges> {
+    const { state, book, clock } = this.#options;
+    const follower: Follower = { root, changed: new Set(), wake: () => undefined };
+    const wake = (): void => {
+      follower.wake();
+    };
+    let sentMembers: ClusterState['members'] | undefined;
+    let sentEpoch: number | undefined;
+    let sentRules: string | undefined;
+    this.#followers.add(follower);
+    signal.addEventListener('abort', wake);
+    try {
+      while (!signal.aborted && !this.#isClosed) {
+        const woken = new Promise<void>((resolve) => (follower.wake = resolve));
+        const { members, epoch } = state.current;
+        const freshness = freshnessAt(root, book());
+        const rules = JSON.stringify(freshness);
+        // Names that a client trusts for ever may have come under a rule.
+        if (sentRules !== undefined && rules !== sentRules) follower.changed.add(root);
+        const line: FileChanges = {
+          ...((members !== sentMembers || epoch !== sentEpoch) && { ring: ringOf(state.current) }),
+          ...(rules !== sentRules && { freshness }),
+          ...(follower.changed.size > 0 && { changed: [...follower.changed] }),
+        };
+        [sentMembers, sentEpoch, sentRules] = [members, epoch, rules];
+        follower.changed.clear();
+        yield line;
+        const timer = clock.setTimer(HEARTBEAT_MS, wake);
+        await woken;
+        timer.cancel();
+      }
+    } finally {
+      signal.removeEventListener('abort', wake);
+      this.#followers.delete(follower);
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#unsubscribe();
+    this.#wakeAll();
+  }
+
+  #wakeAll(): void {
+    for (const { wake } of this.#followers) wake();
+  }
+}
+
+/** Undefined among them: a load of an index file, whose paths the state does not have. */
+function pathsBetween(before: ClusterState, after: ClusterState): (string | undefined)[] {
+  const paths: (string | undefined)[] = [];
+  for (const [id, job] of before.jobs === after.jobs ? [] : after.jobs) {
+    const old = before.jobs.get(id);
+    if (isActiveState(job.state) || (old && !isActiveState(old.state))) continue;
+    for (const root of job.spec.index === undefined ? rootsOf(job.spec) : [undefined]) {
+      paths.push(root);
+    }
+  }
+  // A free counts when it is agreed, and again when the last peer has carried it out.
+  for (const free of before.frees === after.frees ? [] : after.frees) {
+    const isFinished = free.waitsFor.length === 0 && !before.frees.includes(free);
+    if (isFinished || free.number > before.lastFree) paths.push(free.path);
+  }
+  for (const [root, set] of before.snapshots === after.snapshots ? [] : before.snapshots) {
+    const next = after.snapshots.get(root);
+    if (next?.current !== set.current || next.snapshots.length < set.snapshots.length)
+      paths.push(root);
+  }
+  for (const [path, mount] of before.mounts === after.mounts ? [] : after.mounts) {
+    if (before.mounts.get(path) !== mount) paths.push(path);
+  }
+  return paths;
+}
+
+function ringOf({ members, placement }: ClusterState): NonNullable<FileChanges['ring']> {
+  return [...members.values()].filter(isOnRing).map(({ id, address, weight, state, zone }) => ({
+    id,
+    address,
+    weight,
+    isSuspect: state !== 'up',
+    ...(placement === 'zones' && { zone }),
+  }));
+}
+
+/** What is in force at the root, and the rules below it. */
+function freshnessAt(root: string, book: RuleBook): NonNullable<FileChanges['freshness']> {
+  const below = book.rules.filter(({ path }) => path !== root && isAtOrBelow(root, path));
+  return [{ ...book.effective(root), path: root }, ...below].flatMap(({ path, freshness }) =>
+    freshness === undefined ? [] : [{ path, value: formatFreshness(freshness) }],
+  );
+}

@@ -1,0 +1,257 @@
+/** Shows the cluster and carries out the requests of operators, on any peer. */
+import type { MountRecord } from '../../cluster/state/mount-record.ts';
+import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
+import type { RepairReport, PeerFacts } from '../../cluster/membership/peer-calls.ts';
+import { type Clock, pollUntil } from '../../base/clock.ts';
+import { RingloadError } from '../../base/errors.ts';
+import { clusterId, type PeerId } from '../../base/ids.ts';
+import type { FileCatalog } from '../../cache/file-catalog.ts';
+import type { CacheUsage, SegmentStore } from '../../cache/segment-store.ts';
+import type { PlacementKind } from '../../base/placement.ts';
+import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import { isPresent, type Member } from '../../cluster/state/member.ts';
+import type {
+  ClusterService,
+  ClusterView,
+  MemberView,
+  PlacementChange,
+  RecoveryPlan,
+  RepairView,
+  DifferenceView,
+} from '../../http/contract/services.ts';
+import { forceOut, checkLeave } from '../../cluster/membership/leaving.ts';
+import { COMMIT_DEADLINE_MS } from '../../cluster/membership/proposer.ts';
+import { changePlacement, expectedMoves } from './placement-change.ts';
+
+/** Short, because reports are only displayed: an unreachable member must not delay the answer. */
+const REPORT_DEADLINE_MS = 500;
+
+export interface ClusterServiceOptions extends Pick<
+  ClusterParts,
+  'self' | 'network' | 'calls' | 'consensus' | 'proposer' | 'recovery' | 'ring' | 'leader'
+> {
+  readonly state: () => ClusterState;
+  readonly store: SegmentStore;
+  readonly catalog: FileCatalog;
+  readonly clock: Clock;
+}
+
+export class NodeClusterService implements ClusterService {
+  readonly #options: ClusterServiceOptions;
+  #catalogCount = 0;
+
+  constructor(options: ClusterServiceOptions) {
+    this.#options = options;
+    const { calls, consensus, leader, self } = options;
+    calls.readIndex.handle(async () => {
+      await consensus.readBarrier(calls.readIndex.deadlineMs);
+      return consensus.status().appliedIndex;
+    });
+    calls.placementMoves.handle((placement) => expectedMoves(options, placement));
+    calls.transferLeadership.handle(async ({ to }) => {
+      // Why the request is not forwarded: two peers that each believe the other is the leader would
+      // forward it forever.
+      const { raftId } = this.#memberOf(to);
+      if (leader() !== self) throw new RingloadError('not_leader', 'this peer does not lead');
+      if (to !== self) await consensus.transferLeadership(raftId, COMMIT_DEADLINE_MS);
+    });
+  }
+
+  async view(): Promise<ClusterView> {
+    const stale = !(await this.#isCurrent());
+    const { consensus, state, leader, calls } = this.#options;
+    const status = consensus.status();
+    const current = state();
+    const leaderId = leader();
+    const shares = this.#options.ring.ring().shares();
+    const present = [...current.members.values()].filter(isPresent);
+    const ids = present.map(({ id }) => id);
+    const [repair, { responses: facts }] = await Promise.all([
+      calls.repairStatus.askAll(ids, null, REPORT_DEADLINE_MS),
+      calls.facts.askAll(ids, { asksStores: false }, REPORT_DEADLINE_MS),
+    ]);
+    const reports = [...repair.responses];
+    return {
+      clusterId: current.clusterId ?? clusterId(''),
+      ...(leaderId !== undefined && { leaderId }),
+      term: status.term,
+      epoch: current.epoch,
+      placement: current.placement === 'zones' ? 'zones' : 'ring',
+      commitIndex: status.commitIndex,
+      appliedIndex: status.appliedIndex,
+      members: present.map((member) => ({
+        ...this.#viewOf(member, shares.get(member.id) ?? 0),
+        ...toldBy(facts.get(member.id)),
+      })),
+      repair: reports.map(([id, report]) => viewOfRepair(id, report)),
+      fullDisks: reports.flatMap(([id, { fullDisks = [] }]) =>
+        fullDisks.map((disk) => ({ id, ...disk })),
+      ),
+      openRest: reports.flatMap(([id, report]) => (report.isRestOpen === true ? [id] : [])),
+      differences: differencesOf(facts),
+      troubles: [...facts].flatMap(([id, told]) => troublesOf(told).map((text) => ({ id, text }))),
+      stale,
+    };
+  }
+
+  self(): {
+    readonly id: PeerId;
+    readonly address: string;
+    readonly usage: CacheUsage;
+    readonly catalogCount: number;
+  } {
+    const { self, state, store, catalog } = this.#options;
+    void catalog.count().then(
+      (count) => (this.#catalogCount = count),
+      () => undefined,
+    );
+    const address = state().members.get(self)?.address ?? '';
+    return { id: self, address, usage: store.usage(), catalogCount: this.#catalogCount };
+  }
+
+  async transferLeadership(to: PeerId): Promise<void> {
+    const { leader, calls } = this.#options;
+    this.#memberOf(to);
+    const from = leader();
+    if (from === undefined) throw new RingloadError('no_leader', 'no leader is known');
+    if (from !== to) await calls.transferLeadership.ask(from, { to });
+  }
+
+  async remove(id: PeerId, options: { readonly force: boolean }): Promise<void> {
+    const { proposer, state, clock, consensus } = this.#options;
+    await this.#isCurrent();
+    checkLeave(this.#memberOf(id), state(), consensus.status(), options.force);
+    if (options.force) {
+      await forceOut(this.#options, id, COMMIT_DEADLINE_MS);
+      return;
+    }
+    await proposer.commit({ kind: 'member.drain', id, atMs: clock.wallMs() });
+  }
+
+  async place(placement: PlacementKind, dryRun: boolean): Promise<PlacementChange> {
+    await this.#isCurrent();
+    return changePlacement(this.#options, placement, dryRun);
+  }
+
+  recover(lost?: readonly PeerId[]): Promise<RecoveryPlan> {
+    return this.#options.recovery.run(lost);
+  }
+
+  #memberOf(id: PeerId): Member {
+    const member = this.#options.state().members.get(id);
+    if (!member) throw new RingloadError('not_found', `no member has the id ${id}`);
+    return member;
+  }
+
+  /**
+   * Waits until this peer has applied all entries that the leader had committed at the time of the
+   * request. Returns false when that fails.
+   */
+  async #isCurrent(): Promise<boolean> {
+    const { consensus, calls, leader, clock } = this.#options;
+    const to = leader();
+    if (to === undefined) return false;
+    try {
+      const index = await calls.readIndex.ask(to, null);
+      const isApplied = (): boolean => consensus.status().appliedIndex >= index;
+      return await pollUntil(clock, calls.readIndex.deadlineMs, isApplied);
+    } catch {
+      return false;
+    }
+  }
+
+  #viewOf(member: Member, share: number): MemberView {
+    const { consensus, leader, self, network } = this.#options;
+    const { voters } = consensus.status();
+    const role =
+      member.id === leader() ? 'leader' : voters.includes(member.raftId) ? 'voter' : 'learner';
+    return {
+      id: member.id,
+      address: member.address,
+      dataEndpoint: member.dataEndpoint,
+      state: member.state === 'joining' ? 'down' : member.state,
+      role,
+      weight: member.weight,
+      zone: member.zone,
+      ...(member.labels && { labels: member.labels }),
+      share,
+      self: member.id === self,
+      reachable: member.id === self || network.linkTo(member.id)?.reachable === true,
+    };
+  }
+}
+
+function toldBy(facts: PeerFacts | undefined): Partial<MemberView> {
+  if (!facts) return {};
+  const { version, startedAtMs, cache, endpoints } = facts;
+  return { version, startedAtMs, ...cache, ...endpoints };
+}
+
+function troublesOf({ troubles, mounts }: PeerFacts): readonly string[] {
+  const away = mounts.filter(({ reachable }) => reachable === false);
+  return [
+    ...troubles,
+    ...away.map(
+      ({ mount, reason }) => `the store of ${mount.path} cannot be used: ${reason ?? ''}`,
+    ),
+  ];
+}
+
+function viewOfRepair(id: PeerId, report: RepairReport): RepairView {
+  const { epoch, idle, movedSegments, movedBytes, leftSegments, leftBytes } = report;
+  const { leftOutCopyCount = 0 } = report;
+  return {
+    id,
+    // Why not only undefined: over a link, an absent epoch arrives as null.
+    ...(typeof epoch === 'number' && { epoch }),
+    idle,
+    movedSegments,
+    movedBytes,
+    leftSegments,
+    leftBytes,
+    leftFiles: report.leftFiles,
+    bytesPerSecond: report.bytesPerSecond,
+    missingSegments: report.missingSegmentCount,
+    ...(leftOutCopyCount > 0 && { leftOutCopies: leftOutCopyCount }),
+  };
+}
+
+const NOT_MOUNTED = 'not mounted';
+
+/** Each setting that has several values, with the peers that use each value. */
+export function differencesOf(facts: ReadonlyMap<PeerId, PeerFacts>): readonly DifferenceView[] {
+  const told = [...facts].map(([id, peer]) => ({ id, values: valuesOf(peer) }));
+  const names = new Set(told.flatMap(({ values }) => [...values.keys()]));
+  const differences: DifferenceView[] = [];
+  for (const setting of [...names].sort()) {
+    const peersOf = new Map<string, PeerId[]>();
+    for (const { id, values } of told) {
+      // A peer of another version may not have the option, but every peer can have every mount.
+      const value = values.get(setting) ?? (setting.startsWith('mount ') ? NOT_MOUNTED : undefined);
+      if (value !== undefined) peersOf.set(value, [...(peersOf.get(value) ?? []), id]);
+    }
+    if (peersOf.size < 2) continue;
+    differences.push({
+      setting,
+      values: [...peersOf].map(([value, peers]) => ({ value, peers })),
+    });
+  }
+  return differences;
+}
+
+function valuesOf({ settings, mounts }: PeerFacts): Map<string, string> {
+  const values = new Map(Object.entries(settings));
+  for (const { mount, endpoint } of mounts) {
+    values.set(`mount ${mount.path}`, rulesOf(mount));
+    if (endpoint !== undefined) values.set(`endpoint of ${mount.path}`, endpoint);
+  }
+  return values;
+}
+
+/** What decides which bytes clients get. How a peer reaches the store may differ. */
+function rulesOf({ freshness, writes, responseChecksums, inodes, bucket }: MountRecord): string {
+  const rules = Object.entries({ freshness, writes, responseChecksums, inodes, bucket }).flatMap(
+    ([name, value]) => (typeof value === 'string' ? [`${name}=${value}`] : []),
+  );
+  return rules.length === 0 ? 'default settings' : rules.join(' ');
+}

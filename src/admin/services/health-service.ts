@@ -1,0 +1,89 @@
+/** Reports whether this peer can do its work, with the reasons if it cannot. */
+import { shortageText } from '../../base/disk-shortage.ts';
+import type { PeerId, RaftId } from '../../base/ids.ts';
+import type { SegmentStore } from '../../cache/segment-store.ts';
+import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import { isPresent, type Member } from '../../cluster/state/member.ts';
+import type { HealthService } from '../../http/contract/services.ts';
+
+export interface HealthOptions {
+  readonly self: PeerId;
+  readonly state: () => ClusterState;
+  readonly leader: () => PeerId | undefined;
+  readonly store: SegmentStore;
+  /** Why clients should not send requests here yet, or any more. Undefined if they may. */
+  readonly obstacle?: () => string | undefined;
+  /** Other troubles with which the peer still works. */
+  readonly troubles?: () => readonly string[];
+  /** Why the cluster of this peer should take no loads. Undefined if it should. */
+  readonly secondCluster?: () => string | undefined;
+}
+
+export class NodeHealthService implements HealthService {
+  readonly #options: HealthOptions;
+
+  constructor(options: HealthOptions) {
+    this.#options = options;
+  }
+
+  notReadyReasons(purpose: 'loads' | 'reads'): readonly string[] {
+    const { self, state, leader, store, obstacle, secondCluster } = this.#options;
+    const reasons: string[] = [];
+    const found = obstacle?.();
+    if (found !== undefined) reasons.push(found);
+    if (!store.usage().directories.some((directory) => directory.state === 'ok')) {
+      reasons.push('no cache directory is in service');
+    }
+    if (purpose === 'reads') return reasons;
+    const isSecond = secondCluster?.();
+    if (isSecond !== undefined) reasons.push(isSecond);
+    if (leader() === undefined) reasons.push('no leader is elected');
+    const memberState = state().members.get(self)?.state;
+    if (memberState === undefined) reasons.push('this peer is not a member yet');
+    else if (memberState !== 'up') reasons.push(`this peer is ${memberState}`);
+    return reasons;
+  }
+
+  warnings(): readonly string[] {
+    const { self, state, store, troubles } = this.#options;
+    const address = state().members.get(self)?.address ?? self;
+    const ofDisks = store
+      .usage()
+      .directories.map(({ path, shortage }) => shortage && shortageText(path, shortage));
+    return [...ofDisks, ...(troubles?.() ?? [])].flatMap((text) =>
+      text === undefined ? [] : [`peer ${address}: ${text}`],
+    );
+  }
+}
+
+/**
+ * What this peer sees of the others by its own links. No peer judges which members are alive while there is no
+ * quorum: the states of the members are then those of the last moment with one.
+ */
+export interface Sight {
+  readonly self: PeerId;
+  readonly members: readonly Member[];
+  readonly voters: readonly RaftId[];
+  readonly isLinked: (peer: PeerId) => boolean;
+}
+
+/** The members with a vote, and how many of them this peer reaches, itself included. */
+export function votersSeen({ self, members, voters, isLinked }: Sight): {
+  readonly count: number;
+  readonly reachableCount: number;
+} {
+  const present = members.filter((member) => isPresent(member) && voters.includes(member.raftId));
+  const reachable = present.filter(({ id }) => id === self || isLinked(id));
+  return { count: present.length, reachableCount: reachable.length };
+}
+
+/** The members with their states. Without a quorum those that this peer does not reach are down. */
+export function membersSeen(sight: Sight): readonly Pick<Member, 'id' | 'state'>[] {
+  const { self, members, isLinked } = sight;
+  const { count, reachableCount } = votersSeen(sight);
+  if (2 * reachableCount > count) return members;
+  return members.map(({ id, state }) => {
+    const isLost = state !== 'left' && id !== self && !isLinked(id);
+    return { id, state: isLost ? 'down' : state };
+  });
+}

@@ -1,0 +1,82 @@
+/** The last hour of all peers. Each peer keeps its own; the one that is asked gathers them. */
+import type { Clock } from '../../base/clock.ts';
+import { HISTORY_SERIES } from '../../http/contract/schemas/cluster.ts';
+import type {
+  ClusterHistory,
+  HistorySeries,
+  HistoryService,
+} from '../../http/contract/services.ts';
+import { History, type HistoryView, STEP_MS } from '../obs/history.ts';
+import type { Metrics } from '../obs/metrics.ts';
+import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
+import { presentIds } from '../../cluster/state/member.ts';
+import type { PeerHistory } from '../../cluster/membership/peer-calls.ts';
+
+type View = HistoryView<HistorySeries>;
+
+export interface HistoryServiceOptions extends Pick<ClusterParts, 'self' | 'calls' | 'state'> {
+  readonly metrics: Pick<Metrics, 'total'>;
+  readonly clock: Clock;
+}
+
+export class NodeHistoryService implements HistoryService {
+  readonly #options: HistoryServiceOptions;
+  readonly #own: History<HistorySeries>;
+
+  constructor(options: HistoryServiceOptions) {
+    const { clock, metrics, calls } = options;
+    this.#options = options;
+    this.#own = new History({ clock, names: HISTORY_SERIES, totals: () => totalsOf(metrics) });
+    calls.history.handle(({ count }) => this.#own.view(count));
+  }
+
+  async view(count: number): Promise<ClusterHistory> {
+    const { self, calls, state, clock } = this.#options;
+    const { members } = state.current;
+    const own = await this.#own.view(count);
+    const endedMs = clock.wallMs() - own.ageMs;
+    // One more, because the newest step of another peer may have ended after this peer's.
+    const asked = await calls.history.askAll(presentIds(members), { count: count + 1 });
+    return {
+      stepMs: STEP_MS,
+      endsAtMs: Math.round(endedMs / STEP_MS) * STEP_MS,
+      peers: [...asked.responses].map(([peerId, view]) => ({
+        peerId,
+        address: members.get(peerId)?.address ?? '',
+        series: peerId === self ? own.series : alignedSeries(view, own.ageMs, count),
+      })),
+      unanswered: asked.failed,
+    };
+  }
+
+  close(): void {
+    this.#own.close();
+  }
+}
+
+/** Moves another peer's steps to those of this peer, by their age: their clocks may differ. */
+function alignedSeries(
+  { ageMs, series }: PeerHistory,
+  ownAgeMs: number,
+  count: number,
+): View['series'] {
+  const shift = Math.round((ageMs - ownAgeMs) / STEP_MS);
+  const aligned = HISTORY_SERIES.map((name) => {
+    const amounts = series[name] ?? [];
+    const first = amounts.length - count + shift;
+    return [name, Array.from({ length: count }, (_, index) => amounts[first + index] ?? null)];
+  });
+  return Object.fromEntries(aligned) as View['series'];
+}
+
+async function totalsOf(metrics: Pick<Metrics, 'total'>): Promise<Record<HistorySeries, number>> {
+  return {
+    readBytes: await metrics.total('read_bytes_total'),
+    readRequests: await metrics.total('cache_requests_total'),
+    cacheHits: await metrics.total('cache_requests_total', 'result', ['hit', 'peer']),
+    cacheMisses: await metrics.total('cache_requests_total', 'result', ['miss']),
+    storeRequests: await metrics.total('ufs_requests_total'),
+    storeBytes: await metrics.total('ufs_bytes_total'),
+    loadedBytes: await metrics.total('load_bytes_total'),
+  };
+}

@@ -1,0 +1,298 @@
+/**
+ * Load jobs, offered by every peer. Changes go through Raft and questions go to the leader. Without
+ * a leader, this peer answers from the replicated checkpoint and marks the answer as `stale`.
+ */
+import { sleep, type Clock } from '../../base/clock.ts';
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import { failpoint, pausePoint } from '../../base/failpoint.ts';
+import type { JobId } from '../../base/ids.ts';
+import type { Call } from '../../base/peer-call.ts';
+import { jobOf, type ClusterState } from '../../cluster/state/cluster-state.ts';
+import type { SubmitResult } from '../../cluster/state/commands.ts';
+import { refText, type JobRecord, isActiveState } from '../../cluster/state/job-record.ts';
+import type {
+  JobRef,
+  JobService,
+  SubmitOutcome,
+  JobWaitService,
+} from '../../http/contract/services.ts';
+import type { Coordinator } from '../../load/job/leader/coordinator.ts';
+import { viewJob } from '../../load/job/leader/job-view.ts';
+import type { RunTimes } from '../../load/job/leader/run-times.ts';
+import { JobPreflight, type PreflightOptions } from '../../load/job/listing/job-preflight.ts';
+import type { JobState, JobStatus } from '../../load/job/report/job-status.ts';
+import type { JobSpec } from '../../load/job/spec/spec.ts';
+import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
+import { COMMIT_DEADLINE_MS } from '../../cluster/membership/proposer.ts';
+import type { ReplicatedState } from '../../cluster/membership/replicated-state.ts';
+import type { VerifyEvent } from '../../upkeep/reports/verify-report.ts';
+import type { VerifyService } from './verify-service.ts';
+
+const QUESTION_DEADLINE_MS = 3000;
+const RETRY_DELAY_MS = 100;
+
+export interface JobServiceOptions
+  extends
+    PreflightOptions,
+    Pick<ClusterParts, 'self' | 'calls' | 'consensus' | 'proposer' | 'leader'> {
+  readonly coordinator: Coordinator;
+  readonly verifier: Pick<VerifyService, 'verify'>;
+  readonly state: () => ClusterState;
+  readonly times: Pick<RunTimes, 'timed' | 'elapsedOf'>;
+  /** Called when a load is submitted: this peer gets ready for it while the load is checked. */
+  readonly expectLoad?: (() => void) | undefined;
+  /** @throws cache_full when the load is soon found too large for the caches */
+  readonly refuseOversized?: (spec: JobSpec) => Promise<void>;
+  /** Returns a new, unique id. */
+  readonly newJobId: () => JobId;
+  readonly activeMaxCount: number;
+  /** Path of the list of a job's failed files; the list may not exist on this peer. */
+  readonly failureListOf: (jobId: JobId) => string;
+}
+
+export class NodeJobService implements JobService {
+  readonly #options: JobServiceOptions;
+  readonly #preflight: JobPreflight;
+
+  constructor(options: JobServiceOptions) {
+    this.#options = options;
+    this.#preflight = new JobPreflight(options);
+    options.calls.jobStatus.handle((ref) => this.#statusAsLeader(ref));
+    options.calls.jobList.handle(async (filter) =>
+      this.#listed(filter, !(await this.#isCurrent())),
+    );
+  }
+
+  async submit(
+    spec: JobSpec,
+    mayLoad?: (path: string) => void,
+  ): Promise<{ readonly jobId: JobId; readonly outcome: SubmitOutcome }> {
+    this.#options.expectLoad?.();
+    const checked = await this.#preflight.check(spec);
+    if (mayLoad) await this.#preflight.checkIndex(checked, mayLoad);
+    const parsed = pausePoint('job.submit.parsed');
+    if (parsed) await parsed;
+    const { proposer, clock, activeMaxCount, newJobId } = this.#options;
+    const { keepMs, ...submitted } = checked;
+    if (keepMs !== undefined) await this.#options.refuseOversized?.(submitted);
+    const isOwned =
+      keepMs !== undefined && spec.owner !== undefined && proposer.mayOwnPins(spec.owner);
+    // Before the load, so that nothing of it is evicted while it runs.
+    if (keepMs !== undefined && !isOwned) await this.#keep(checked.paths ?? [checked.path], keepMs);
+    const command = {
+      kind: 'job.submit',
+      jobId: newJobId(),
+      spec: submitted,
+      activeMaxCount,
+      ...(isOwned && { keepUntilMs: clock.wallMs() + keepMs }),
+      atMs: clock.wallMs(),
+    } as const;
+    const result = (await proposer.commit(command)) as SubmitResult;
+    failpoint('job.submit.committed');
+    return result;
+  }
+
+  async #keep(paths: readonly string[], keepMs: number): Promise<void> {
+    const { proposer, clock } = this.#options;
+    const atMs = clock.wallMs();
+    for (const path of paths) {
+      const command = { kind: 'rule.keep', path, untilMs: atMs + keepMs, atMs } as const;
+      await proposer.commit(command);
+    }
+  }
+
+  status(ref: JobRef): Promise<JobStatus | undefined> {
+    return this.#askLeader(this.#options.calls.jobStatus, ref).catch(() => {
+      const record = jobOf(this.#options.state(), ref);
+      if (!record) throw unknownJobError();
+      return this.#view(record, { stale: true, places: this.#places() });
+    });
+  }
+
+  list(filter: { readonly states?: readonly JobState[] }): Promise<readonly JobStatus[]> {
+    const { jobList } = this.#options.calls;
+    return this.#askLeader(jobList, filter).catch(() => this.#listed(filter, true));
+  }
+
+  async stop(ref: JobRef): Promise<boolean> {
+    const jobId = await this.#jobIdOf(ref);
+    if (jobId === undefined) return false;
+    const { proposer, clock, times } = this.#options;
+    const command = times.timed({ kind: 'job.stop', jobId, atMs: clock.wallMs() });
+    const result = (await proposer.commit(command)) as { stopped: boolean };
+    failpoint('job.stop.committed');
+    return result.stopped;
+  }
+
+  async retry(ref: JobRef, mayLoad?: (path: string) => void): Promise<{ readonly jobId: JobId }> {
+    const jobId = await this.#jobIdOf(ref);
+    if (jobId === undefined)
+      throw new RingloadError('not_found', `no job found for ${refText(ref)}`);
+    const status = mayLoad && (await this.status({ id: jobId }));
+    if (status) await this.#preflight.checkIndex(status.spec, mayLoad);
+    const { proposer, clock } = this.#options;
+    const command = { kind: 'job.retry', jobId, atMs: clock.wallMs() } as const;
+    return (await proposer.commit(command)) as { jobId: JobId };
+  }
+
+  async verify(
+    ref: JobRef,
+    options: { readonly repair: boolean },
+    signal: AbortSignal,
+  ): Promise<AsyncIterable<VerifyEvent>> {
+    // Why a stale answer is enough: a certificate never changes after its commit.
+    const status = await this.status(ref);
+    if (!status) throw new RingloadError('not_found', `no job found for ${refText(ref)}`);
+    return this.#options.verifier.verify(status, options, signal);
+  }
+
+  /**
+   * Finds the job on the leader, because this peer may not know a running job yet.
+   * @throws no_leader, or another error when the leader cannot be asked
+   */
+  async #jobIdOf(ref: JobRef): Promise<JobId | undefined> {
+    const { clock, state, leader, self, consensus, calls } = this.#options;
+    if ('id' in ref && state().jobs.has(ref.id)) return ref.id;
+    const untilMs = clock.nowMs() + COMMIT_DEADLINE_MS;
+    for (;;) {
+      try {
+        if (leader() !== self) return (await this.#askLeader(calls.jobStatus, ref))?.id;
+        await consensus.readBarrier(QUESTION_DEADLINE_MS);
+        return jobOf(state(), ref)?.id;
+      } catch (thrown) {
+        const error = toRingloadError(thrown);
+        if (!error.retryable || clock.nowMs() + RETRY_DELAY_MS >= untilMs) throw error;
+      }
+      await sleep(clock, RETRY_DELAY_MS);
+    }
+  }
+
+  async #askLeader<Request, Response>(
+    call: Call<Request, Response>,
+    request: Request,
+  ): Promise<Response> {
+    const to = this.#options.leader();
+    if (to === undefined) throw new RingloadError('no_leader', 'no leader is elected');
+    return call.ask(to, request);
+  }
+
+  async #statusAsLeader(ref: JobRef): Promise<JobStatus | undefined> {
+    const stale = !(await this.#isCurrent());
+    const record = jobOf(this.#options.state(), ref);
+    // Why an error: a peer that cannot confirm its leadership may have missed the submit.
+    if (!record && stale) throw unknownJobError();
+    return record && this.#view(record, { stale, places: this.#places() });
+  }
+
+  #listed(filter: { readonly states?: readonly JobState[] }, stale: boolean): JobStatus[] {
+    const places = this.#places();
+    const jobs = [...this.#options.state().jobs.values()].map((record) =>
+      this.#view(record, { stale, places, brief: true }),
+    );
+    return jobs.filter(({ state }) => filter.states?.includes(state) ?? true).reverse();
+  }
+
+  async #isCurrent(): Promise<boolean> {
+    try {
+      await this.#options.consensus.readBarrier(QUESTION_DEADLINE_MS / 2);
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  /** The places of waiting jobs in the queue, as this peer knows them. */
+  #places(): ReadonlyMap<JobId, number> {
+    const { coordinator, state } = this.#options;
+    return coordinator.queueOf(state()).places;
+  }
+
+  /**
+   * @param brief leaves out the lists of failures and peers, because the answer for all jobs must
+   *   fit into one frame.
+   */
+  #view(record: JobRecord, { stale, places, brief = false }: ViewOptions): JobStatus {
+    const { coordinator, consensus, state, leader, times } = this.#options;
+    const driver = coordinator.driverOf(record.id);
+    return viewJob(record, driver?.run === record.run ? driver.view : undefined, {
+      state: state(),
+      term: consensus.status().term,
+      leaderId: leader(),
+      elapsedMs: times.elapsedOf(record),
+      stale,
+      brief,
+      storeWaitMs: driver?.storeWaitMs,
+      bottlenecks: driver?.bottlenecks,
+      queuePlace: places.get(record.id),
+      failuresSavedTo: this.#options.failureListOf(record.id),
+    });
+  }
+}
+
+interface ViewOptions {
+  readonly stale: boolean;
+  readonly places: ReadonlyMap<JobId, number>;
+  readonly brief?: boolean;
+}
+
+function unknownJobError(): RingloadError {
+  return new RingloadError(
+    'no_leader',
+    'no leader could be asked, and this peer does not know the job',
+  );
+}
+
+export interface JobWaitsOptions {
+  readonly state: Pick<ReplicatedState, 'current' | 'onChange'>;
+  readonly clock: Clock;
+}
+
+/** Waits for the ends of jobs, which this peer learns when it applies their verdicts. */
+export class JobWaits implements JobWaitService {
+  readonly #options: JobWaitsOptions;
+  readonly #unsubscribe: () => void;
+  readonly #waiting = new Map<JobId, Set<() => void>>();
+  #isClosed = false;
+
+  constructor(options: JobWaitsOptions) {
+    this.#options = options;
+    this.#unsubscribe = options.state.onChange(() => {
+      for (const [jobId, wakes] of this.#waiting) if (this.#isOver(jobId)) wakeAll(wakes);
+    });
+  }
+
+  /** As `JobWaitService` says; it also resolves when the peer closes. */
+  async untilEnded(jobId: JobId, maxMs: number, signal: AbortSignal): Promise<void> {
+    if (this.#isOver(jobId) || signal.aborted) return;
+    const wakes = this.#waiting.get(jobId) ?? new Set();
+    this.#waiting.set(jobId, wakes);
+    await new Promise<void>((resolve) => {
+      const wake = (): void => {
+        timer.cancel();
+        signal.removeEventListener('abort', wake);
+        wakes.delete(wake);
+        if (wakes.size === 0) this.#waiting.delete(jobId);
+        resolve();
+      };
+      const timer = this.#options.clock.setTimer(maxMs, wake);
+      signal.addEventListener('abort', wake);
+      wakes.add(wake);
+    });
+  }
+
+  /** Ends all waits, so that their requests are answered before the REST port closes. */
+  close(): void {
+    this.#isClosed = true;
+    this.#unsubscribe();
+    for (const wakes of this.#waiting.values()) wakeAll(wakes);
+  }
+
+  #isOver(jobId: JobId): boolean {
+    const job = this.#options.state.current.jobs.get(jobId);
+    return this.#isClosed || (job !== undefined && !isActiveState(job.state));
+  }
+}
+
+function wakeAll(wakes: ReadonlySet<() => void>): void {
+  for (const wake of [...wakes]) wake();
+}

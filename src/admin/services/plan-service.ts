@@ -1,0 +1,104 @@
+/** Plans loads, on any peer. Every peer tells what is in its own caches. */
+import { randomUUID } from 'node:crypto';
+import type { Clock } from '../../base/clock.ts';
+import type { Logger } from '../../base/logger.ts';
+import type { Random } from '../../base/random.ts';
+import { isActiveState, isSameLoad } from '../../cluster/state/job-record.ts';
+import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import type { PlanService } from '../../http/contract/services.ts';
+import type { Caches } from '../../load/job/leader/deleted-files.ts';
+import type { RunLimits } from '../../load/job/leader/run-contract.ts';
+import type { PlannedTasks } from '../../load/job/owner/planned-tasks.ts';
+import { planLoad } from '../../load/job/plan/load-planner.ts';
+import type { PlanTransport } from '../../load/job/plan/planned-owners.ts';
+import type { LoadPlan } from '../../load/job/report/load-plan.ts';
+import type { JobSpec } from '../../load/job/spec/spec.ts';
+import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
+import type { RingView } from '../../cluster/membership/ring-view.ts';
+import type { ReadLink } from '../../read/engine/read-link.ts';
+import { JobPreflight, type PreflightOptions } from '../../load/job/listing/job-preflight.ts';
+
+export interface PlanServiceOptions
+  extends PreflightOptions, Pick<ClusterParts, 'self' | 'calls' | 'leader'> {
+  readonly state: () => ClusterState;
+  readonly ring: Pick<RingView, 'placement'>;
+  readonly tasks: PlannedTasks;
+  readonly readLink: Pick<ReadLink, 'holds'>;
+  readonly caches: Caches | undefined;
+  readonly limits: RunLimits;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+export class NodePlanService implements PlanService {
+  readonly #options: PlanServiceOptions;
+  readonly #preflight: JobPreflight;
+
+  constructor(options: PlanServiceOptions) {
+    this.#options = options;
+    this.#preflight = new JobPreflight(options);
+    const { calls, tasks } = options;
+    calls.planTasks.handle(({ id, batch }, from) => tasks.answer(`${from} ${id}`, batch));
+    calls.planEnd.handle(({ id }, from) => tasks.end(`${from} ${id}`));
+    calls.planDrop.handle(({ id }, from) => tasks.drop(`${from} ${id}`));
+  }
+
+  async plan(
+    asked: JobSpec,
+    withinMs: number,
+    signal: AbortSignal,
+    mayLoad?: (path: string) => void,
+  ): Promise<LoadPlan> {
+    const { keepMs: _, ...spec } = await this.#preflight.check(asked);
+    if (mayLoad) await this.#preflight.checkIndex(spec, mayLoad);
+    const { calls, ring, state, stores, caches, limits, clock, random, logger } = this.#options;
+    const leader = this.#options.leader();
+    // If no leader can be asked, the plan looks for segments on more peers.
+    const isInOrder =
+      leader !== undefined && (await calls.placementInOrder.ask(leader, null).catch(() => false));
+    const plan = await planLoad(
+      spec,
+      withinMs,
+      {
+        stores,
+        caches,
+        limits,
+        clock,
+        random,
+        logger,
+        roomCalls: calls,
+        state: state(),
+        placement: ring.placement(isInOrder),
+        owners: this.#transportOf(randomUUID()),
+      },
+      signal,
+    );
+    const remark = this.#remarkOn(spec);
+    return remark === undefined ? plan : { ...plan, warnings: [...plan.warnings, remark] };
+  }
+
+  /** @param id of the plan: no other one has it */
+  #transportOf(id: string): PlanTransport {
+    const { self, calls, readLink } = this.#options;
+    return {
+      plan: async (to, batch) => {
+        // Other work of this peer goes on between two batches.
+        if (to === self) await new Promise((resolve) => setImmediate(resolve));
+        return calls.planTasks.ask(to, { id, batch });
+      },
+      outcome: (to) => calls.planEnd.ask(to, { id }),
+      drop: (to) => calls.planDrop.send(to, { id }),
+      holds: (peer, keys) => readLink.holds(peer, keys),
+    };
+  }
+
+  /** What a submit would do instead of starting a new job. */
+  #remarkOn(spec: JobSpec): string | undefined {
+    const jobs = [...this.#options.state().jobs.values()];
+    const job = jobs.findLast((each) => isSameLoad(each.spec, spec));
+    if (job && isActiveState(job.state)) return `job ${job.id} loads this already`;
+    if (job?.state !== 'STOPPED') return undefined;
+    return `job ${job.id} was stopped: a new submit goes on where it ended`;
+  }
+}

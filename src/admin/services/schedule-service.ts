@@ -1,0 +1,112 @@
+/** Schedules, offered by every peer, and their runs while this peer leads. */
+import { mayUse } from '../../read/rights/principal.ts';
+import { RingloadError } from '../../base/errors.ts';
+import type { ScheduleResult } from '../../cluster/state/commands.ts';
+import { isBehind, type ScheduleRecord } from '../../cluster/state/schedule-record.ts';
+import type {
+  ScheduleRequest,
+  ScheduleService,
+  ScheduleStatus,
+} from '../../http/contract/setup-services.ts';
+import { Scheduler, type SchedulerOptions } from '../../load/job/leader/scheduler.ts';
+import { JobPreflight, type PreflightOptions } from '../../load/job/listing/job-preflight.ts';
+import { hiddenWarnings } from '../../load/job/report/warnings.ts';
+import type { JobSpec } from '../../load/job/spec/spec.ts';
+import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
+import { catchUp, type CatchUpOptions } from './catch-up.ts';
+
+export interface ScheduleServiceOptions
+  extends
+    PreflightOptions,
+    CatchUpOptions,
+    Omit<SchedulerOptions, 'prepare' | 'commit'>,
+    Pick<ClusterParts, 'proposer'> {
+  readonly limits: SchedulerOptions['limits'];
+  readonly onChange: (listener: () => void) => void;
+}
+
+export class NodeScheduleService implements ScheduleService {
+  readonly #options: ScheduleServiceOptions;
+  readonly #preflight: JobPreflight;
+  readonly #scheduler: Scheduler;
+
+  constructor(options: ScheduleServiceOptions) {
+    this.#options = options;
+    this.#preflight = new JobPreflight(options);
+    this.#scheduler = new Scheduler({
+      ...options,
+      limitsOf: options.proposer.limitsOf,
+      prepare: (schedule) => this.#prepare(schedule),
+      commit: (command) => options.proposer.commitAsLeader(command),
+    });
+    options.onChange(() => this.#scheduler.follow());
+    this.#scheduler.follow();
+  }
+
+  async set(settings: ScheduleRequest): ReturnType<ScheduleService['set']> {
+    const { proposer, clock, newJobId, activeMaxCount, onJob } = this.#options;
+    const spec = await this.#prepare(settings);
+    const { schedule, job } = (await proposer.commit({
+      kind: 'schedule.set',
+      id: newJobId(),
+      settings,
+      start: { spec, jobId: newJobId(), activeMaxCount },
+      atMs: clock.wallMs(),
+    })) as Required<ScheduleResult>;
+    onJob?.(spec);
+    return { schedule: this.#statusOf(schedule), ...job };
+  }
+
+  async list(): ReturnType<ScheduleService['list']> {
+    const stale = !(await catchUp(this.#options));
+    return { schedules: this.known(), stale };
+  }
+
+  /** As this peer knows them. */
+  known(): ScheduleStatus[] {
+    return [...this.#options.state().schedules.values()].map((each) => this.#statusOf(each));
+  }
+
+  async remove(id: string): Promise<boolean> {
+    const result = await this.#options.proposer.commit({ kind: 'schedule.remove', id });
+    return (result as { readonly removed: boolean }).removed;
+  }
+
+  close(): void {
+    this.#scheduler.close();
+  }
+
+  /** Checks a run as a submit is checked. The index file may have got other lines since the last one. */
+  async #prepare({ spec, indexWithin }: ScheduleRequest): Promise<JobSpec> {
+    const checked = await this.#preflight.check(spec);
+    if (!indexWithin) return checked;
+    await this.#preflight.checkIndex(checked, (line) => {
+      if (mayUse({ name: '', role: 'load', paths: indexWithin }, line)) return;
+      const message = `the index file lists a path that the principal who set the schedule may not use: '${line.slice(0, 200)}'`;
+      throw new RingloadError('forbidden', message);
+    });
+    return checked;
+  }
+
+  #statusOf(record: ScheduleRecord): ScheduleStatus {
+    const { id, spec, everyMs, sinceMs, jobId, isRunning, lastRun, lastSuccess } = record;
+    const [warning] = hiddenWarnings(spec as JobSpec, this.#options.state());
+    return {
+      id,
+      spec: spec as JobSpec,
+      everyMs,
+      sinceMs,
+      running: isRunning === true,
+      behind: isBehind(record, this.#options.clock.wallMs()),
+      ...(record.isPaused && { paused: true }),
+      ...(warning !== undefined && { warning }),
+      ...(jobId !== undefined && { jobId }),
+      ...(lastRun && { lastRunAtMs: lastRun.endedAtMs }),
+      ...(lastRun?.failure && { failure: lastRun.failure }),
+      ...(lastSuccess && {
+        lastSuccessAtMs: lastSuccess.endedAtMs,
+        lastSuccessElapsedMs: lastSuccess.elapsedMs,
+      }),
+    };
+  }
+}

@@ -1,0 +1,172 @@
+/**
+ * The entries of a setup (docs/EXPORT.md), in both directions: from a record of the state to the names
+ * and texts that people write, and back. Reading what was written gives the same record.
+ */
+import { EVERY_PEER, isSameCopies } from '../../../base/copies.ts';
+import { invalidArgument, toRingloadError } from '../../../base/errors.ts';
+import {
+  formatFreshness,
+  parseFreshness,
+  parsePriority,
+  parseQuotaBytes,
+  parseTtlMs,
+  type PathRule,
+} from '../../../base/path-rule.ts';
+import { formatExactDuration, formatExactSize } from '../../../base/units.ts';
+import { changedMount, type MountRecord } from '../../../cluster/state/mount-record.ts';
+import {
+  checkClusterMountPath,
+  checkMountSettings,
+  parseMountSettings,
+} from '../../config/cluster-mount.ts';
+import { didYouMean } from '../../config/nearest.ts';
+import { formatMountSettings } from '../../config/schema/list-items.ts';
+import type { ScheduleRequest, SetupEntry } from '../../../http/contract/setup-services.ts';
+import { canonicalLoadPath, canonicalRoot, quoted } from '../../../load/job/spec/canonical-path.ts';
+import { parseSchedule } from '../../../load/job/spec/parse-schedule.ts';
+import type { SpecBounds } from '../../../load/job/spec/parse-spec.ts';
+import { refused, texts } from '../../../load/job/spec/spec-fields.ts';
+import { JOB_DEFAULTS, SPEC_FIELDS, specFieldOf } from '../../../load/job/spec/spec.ts';
+import { canonicalRoot as withoutSlash } from '../../../stores/path.ts';
+
+export function mountEntry(mount: MountRecord): SetupEntry {
+  const { credentials } = mount;
+  // The short form cannot have a name with a colon.
+  if (!credentials || Object.values(credentials).some((name) => name.includes(':'))) return mount;
+  const [text = ''] = formatMountSettings({ credentials });
+  return { ...mount, credentials: text.slice(text.indexOf('=') + 1) };
+}
+
+/** No message repeats a value that may be a secret. @throws invalid_argument */
+export function parseMountEntry({ path, ...given }: SetupEntry): MountRecord {
+  const mount = { path: withoutSlash(checkClusterMountPath(pathIn(path))) };
+  const written = Object.entries(given).flatMap(([name, value]) =>
+    typeof value === 'string' ? `${name}=${value}` : [],
+  );
+  const settings = { ...given, ...parseMountSettings(written) };
+  try {
+    return changedMount(mount, checkMountSettings(mount.path, settings));
+  } catch (thrown) {
+    const { message } = toRingloadError(thrown);
+    const [, name = ''] = /^setting (\w+) /.exec(message) ?? [];
+    const value = given[name];
+    // A short word in a setting that takes no key is a slip of the pen.
+    if (name === 'credentials' || typeof value !== 'string' || !/^[A-Za-z -]{1,15}$/.test(value))
+      throw thrown;
+    throw invalidArgument(message.replace(name, `${name} ${quoted(value)}`));
+  }
+}
+
+/** Without the pin that a load has set for a time: that is no part of a setup. */
+export function lastingRule({ keepUntilMs, pinned, ...rule }: PathRule): PathRule {
+  return pinned === undefined || keepUntilMs !== undefined ? rule : { ...rule, pinned };
+}
+
+export function ruleEntry(rule: PathRule): SetupEntry {
+  const { path, pinned, priority, ttlMs, quotaBytes, freshness } = rule;
+  return {
+    path,
+    ...(pinned !== undefined && { pinned }),
+    ...(priority !== undefined && { priority }),
+    ...(ttlMs !== undefined && { ttl: formatExactDuration(ttlMs) }),
+    ...(quotaBytes !== undefined && { quota: formatExactSize(quotaBytes) }),
+    ...(freshness !== undefined && { freshness: formatFreshness(freshness) }),
+  };
+}
+
+const RULE_NAMES = ['pinned', 'priority', 'ttl', 'quota', 'freshness'];
+
+/** @throws invalid_argument */
+export function parseRuleEntry(entry: SetupEntry): PathRule {
+  refuseUnknown(entry, (name) => name === 'path' || RULE_NAMES.includes(name), [
+    'path',
+    ...RULE_NAMES,
+  ]);
+  const { path, pinned = null } = entry;
+  if (pinned !== null && typeof pinned !== 'boolean') {
+    throw refused({ name: 'pinned', value: pinned }, 'must be true or false');
+  }
+  const [priority, ttl, quota, freshness] = RULE_NAMES.slice(1).map((name) => {
+    const value = entry[name] ?? undefined;
+    if (value === undefined) return undefined;
+    if (typeof value !== 'string' && typeof value !== 'number') {
+      throw refused({ name, value }, 'must be text');
+    }
+    const isBare = (name === 'ttl' || name === 'freshness') && /^[\d.]+$/.test(String(value));
+    if (isBare) throw refused({ name, value }, 'needs a unit, such as 30s or 7d');
+    return String(value);
+  });
+  const rule: PathRule = {
+    path: canonicalLoadPath(pathIn(path)),
+    ...(pinned === true && { pinned }),
+    ...(priority !== undefined && { priority: parsePriority(priority) }),
+    ...(ttl !== undefined && { ttlMs: parseTtlMs(ttl) }),
+    ...(quota !== undefined && { quotaBytes: parseQuotaBytes(quota) }),
+    ...(freshness !== undefined && { freshness: parseFreshness(freshness) }),
+  };
+  if (Object.keys(rule).length > 1) return rule;
+  throw invalidArgument(`the rule of ${rule.path} sets nothing: use ${RULE_NAMES.join(', ')}`);
+}
+
+/** Leaves out what has its default, but for the segment size, whose default is a setting of each peer. */
+export function scheduleEntry({ spec, everyMs, indexWithin }: ScheduleRequest): SetupEntry {
+  const { path, paths, index, linksWithin, skipIfExists, reload, on, ...options } = spec;
+  const isAll = isSameCopies(spec, { replicaCount: 1, on: [EVERY_PEER] });
+  const defaults: SetupEntry = { ...JOB_DEFAULTS, segmentSizeBytes: undefined };
+  const written = Object.entries(options)
+    .filter(([name, value]) => value !== defaults[name])
+    .map(([name, value]): [string, unknown] => {
+      const field = specFieldOf(name.replace(/Bps$/, '')) ?? name;
+      if (/(?:Bytes|Bps)$/.test(name)) return [field, formatExactSize(Number(value))];
+      const time = new Date(name.endsWith('Ms') ? Number(value) : Number.NaN);
+      return [field, time.getUTCFullYear() < 10_000 ? time.toISOString() : value];
+    });
+  return {
+    ...(index ? { index: path } : paths ? { paths } : { path }),
+    every: formatExactDuration(everyMs),
+    ...(isAll ? { replicas: 'all' } : on && { on }),
+    ...Object.fromEntries(written),
+    ...(reload ? { reload } : !skipIfExists && { skipIfExists, reload }),
+    ...(linksWithin && { linksWithin }),
+    ...(indexWithin && { indexWithin }),
+  };
+}
+
+const SCHEDULE_NAMES = ['every', 'linksWithin', 'indexWithin', 'owner'];
+
+/** @throws invalid_argument */
+export function parseScheduleEntry(entry: SetupEntry, bounds: SpecBounds): ScheduleRequest {
+  const isKnown = (name: string): boolean => SCHEDULE_NAMES.includes(name) || !!specFieldOf(name);
+  refuseUnknown(entry, isKnown, ['every', ...SPEC_FIELDS.filter((name) => name !== 'keep')]);
+  const { linksWithin, indexWithin, owner, ...request } = entry;
+  const { spec: given, everyMs } = parseSchedule(request, bounds);
+  if (owner !== undefined && !(typeof owner === 'string' && owner !== '')) {
+    throw refused({ name: 'owner', value: owner }, 'must be the name of a principal');
+  }
+  const spec = typeof owner === 'string' ? { ...given, owner } : given;
+  const roots = (name: string, value: unknown): string[] =>
+    texts({ name, value }).map(canonicalRoot);
+  return {
+    spec: linksWithin ? { ...spec, linksWithin: roots('linksWithin', linksWithin) } : spec,
+    everyMs,
+    ...(indexWithin ? { indexWithin: roots('indexWithin', indexWithin) } : {}),
+  };
+}
+
+function pathIn(path: unknown): string {
+  if (typeof path === 'string') return path;
+  const fault = path === undefined || path === null ? 'is missing' : 'must be text';
+  throw invalidArgument(`path ${fault}, such as s3://bucket/data`);
+}
+
+/** @throws invalid_argument */
+function refuseUnknown(
+  entry: SetupEntry,
+  isKnown: (name: string) => boolean,
+  names: readonly string[],
+): void {
+  const stray = Object.keys(entry).find((name) => !isKnown(name));
+  if (stray === undefined) return;
+  const hint = didYouMean(stray, names) || `: use ${names.join(', ')}`;
+  throw invalidArgument(`field ${quoted(stray)} is unknown${hint}`);
+}

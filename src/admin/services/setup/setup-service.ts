@@ -1,0 +1,68 @@
+/** Exports and applies the mounts, rules and schedules of the cluster, on any peer. */
+import { RingloadError, toRingloadError } from '../../../base/errors.ts';
+import { formatNeededBy } from '../../../cluster/state/cluster-format.ts';
+import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
+import type { Command } from '../../../cluster/state/commands.ts';
+import type { MountService } from '../../../http/contract/services.ts';
+import type { SetupService } from '../../../http/contract/setup-services.ts';
+import type { ClusterParts } from '../../../cluster/membership/cluster-parts.ts';
+import { catchUp, untilCaughtUp, type CatchUpOptions } from '../catch-up.ts';
+import { planSetup, setupOf, type PlanOptions } from './setup-plan.ts';
+
+export interface SetupServiceOptions
+  extends
+    CatchUpOptions,
+    Pick<ClusterParts, 'proposer'>,
+    Omit<PlanOptions, 'prune' | 'by' | 'atMs' | 'configured'> {
+  readonly state: () => ClusterState;
+  readonly mounts: MountService;
+  readonly configured: () => PlanOptions['configured'];
+}
+
+export class NodeSetupService implements SetupService {
+  readonly #options: SetupServiceOptions;
+
+  constructor(options: SetupServiceOptions) {
+    this.#options = options;
+  }
+
+  async export(): ReturnType<SetupService['export']> {
+    const stale = !(await catchUp(this.#options));
+    return { setup: setupOf(this.#options.state()), stale };
+  }
+
+  async apply(
+    ...[setup, { dryRun, prune, by, onChange }]: Parameters<SetupService['apply']>
+  ): ReturnType<SetupService['apply']> {
+    const { state, clock, proposer, configured } = this.#options;
+    await untilCaughtUp(this.#options);
+    const steps = planSetup(state(), setup, {
+      ...this.#options,
+      configured: configured(),
+      prune,
+      by,
+      atMs: clock.wallMs(),
+    });
+    for (const { command } of steps) proposer.requireFormat(formatNeededBy(command));
+    for (const [doneCount, { change, command }] of dryRun ? [] : steps.entries()) {
+      await this.#commit(command).catch((thrown: unknown) => {
+        const { code, message, details } = toRingloadError(thrown);
+        const rest = `${doneCount} of ${steps.length} changes are made, and another apply makes the rest`;
+        const what = `${change.action} ${change.kind} ${change.path}`;
+        throw new RingloadError(code, `${what}: ${message}; ${rest}`, { details, cause: thrown });
+      });
+      onChange?.(change);
+    }
+    return steps.map(({ change }) => change);
+  }
+
+  /** The service of mounts waits until a change is in force, and asks all peers what a removal keeps. */
+  async #commit(command: Command): Promise<unknown> {
+    const { mounts, proposer } = this.#options;
+    if (command.kind === 'mount.set') return mounts.set(command.path, command.changes);
+    if (command.kind === 'mount.remove') return mounts.remove(command.path);
+    if (command.kind !== 'mount.add') return proposer.commit(command);
+    const { path, ...settings } = command.mount;
+    return mounts.add(path, settings);
+  }
+}

@@ -1,0 +1,149 @@
+/** Snapshots, offered by every peer. While this peer leads, it ends the holds and steps that were left. */
+import { repeat, type Timer } from '../../base/clock.ts';
+import { RingloadError } from '../../base/errors.ts';
+import { copiesOf } from '../../base/copies.ts';
+import { snapshotPathOf } from '../../base/snapshot-path.ts';
+import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import type { Command } from '../../cluster/state/commands.ts';
+import type { SnapshotRecord, SnapshotSet } from '../../cluster/state/snapshot-record.ts';
+import type { SnapshotService, SnapshotStatus } from '../../http/contract/snapshot-services.ts';
+import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
+import type { SnapshotNames } from '../../read/snapshots/snapshot-names.ts';
+import { commitStep } from '../../read/snapshots/snapshot-steps.ts';
+import { catchUp, type CatchUpOptions } from './catch-up.ts';
+import { isAtOrBelow } from '../../stores/path.ts';
+
+export interface SnapshotServiceOptions extends CatchUpOptions, Pick<ClusterParts, 'proposer'> {
+  readonly state: () => ClusterState;
+  readonly names: Pick<SnapshotNames, 'missing'>;
+  readonly isLeading: () => boolean;
+  readonly onChange: (listener: () => void) => void;
+  readonly newId: () => string;
+}
+
+const TICK_MS = 500;
+/** A step that was announced and has not come within this time is withdrawn, and refused if it comes. */
+const STEP_MAX_MS = 30_000;
+
+export class NodeSnapshotService implements SnapshotService {
+  readonly #options: SnapshotServiceOptions;
+  /** When this leader saw each hold and step first, by the command that ends it. */
+  #sinceMs = new Map<string, number>();
+  #timer: Timer | undefined;
+  #isClosed = false;
+
+  constructor(options: SnapshotServiceOptions) {
+    this.#options = options;
+    const follow = (): void => {
+      if (options.state().lastSnapshot === 0 || this.#isClosed) return;
+      this.#timer ??= repeat(options.clock, TICK_MS, () => this.#expire());
+    };
+    options.onChange(follow);
+    follow();
+  }
+
+  async list(path: string | undefined): ReturnType<SnapshotService['list']> {
+    const stale = !(await catchUp(this.#options));
+    const snapshots = this.known().filter(({ root }) => isAtOrBelow(root, path ?? root));
+    return { snapshots, stale };
+  }
+
+  known(): SnapshotStatus[] {
+    const sets = [...this.#options.state().snapshots.values()];
+    return sets.flatMap((set) => set.snapshots.map((each) => statusOf(set, each)));
+  }
+
+  missing({ root, id }: SnapshotStatus): ReturnType<SnapshotService['missing']> {
+    const { state, names } = this.#options;
+    const snapshot = state()
+      .snapshots.get(root)
+      ?.snapshots.find((each) => each.id === id);
+    if (!snapshot) throw new RingloadError('not_found', `${root} has no snapshot ${id}`);
+    return names.missing(root, snapshot);
+  }
+
+  async rollBack(root: string, id: string): Promise<void> {
+    await this.#step({ kind: 'snapshot.rollback', root, id, atMs: this.#options.clock.wallMs() });
+  }
+
+  async remove(root: string, id: string | undefined, force: boolean): Promise<void> {
+    const atMs = this.#options.clock.wallMs();
+    await this.#step({
+      kind: 'snapshot.remove',
+      root,
+      ...(id !== undefined && { id }),
+      force,
+      atMs,
+    });
+  }
+
+  async hold(...[{ root, id }, given]: Parameters<SnapshotService['hold']>): Promise<void> {
+    const { proposer, clock } = this.#options;
+    const holder = { ...given, renewedAtMs: clock.wallMs() };
+    await proposer.commit({ kind: 'snapshot.hold', root, id, holder });
+  }
+
+  async release(...[{ root, id }, holder]: Parameters<SnapshotService['release']>): Promise<void> {
+    await this.#options.proposer.commit({ kind: 'snapshot.release', root, id, ...holder });
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+  }
+
+  #step(command: Parameters<typeof commitStep>[2]): Promise<unknown> {
+    const { proposer, clock, newId } = this.#options;
+    return commitStep({ commit: (each) => proposer.commit(each), clock }, newId(), command);
+  }
+
+  /** By the monotonic clock, and anew under each leader: nobody can renew a hold without one. */
+  async #expire(): Promise<void> {
+    const { state, clock, isLeading, proposer } = this.#options;
+    const before = this.#sinceMs;
+    this.#sinceMs = new Map();
+    const due = (isLeading() ? endsOf(state()) : []).filter(({ command, afterMs }) => {
+      const name = JSON.stringify(command);
+      const sinceMs = before.get(name) ?? clock.nowMs();
+      this.#sinceMs.set(name, sinceMs);
+      return clock.nowMs() - sinceMs >= afterMs;
+    });
+    // What is not committed is due again at the next tick.
+    await Promise.allSettled(due.map(({ command }) => proposer.commitAsLeader(command)));
+  }
+}
+
+function endsOf(state: ClusterState): { readonly command: Command; readonly afterMs: number }[] {
+  const steps = state.snapshotSteps
+    .filter(({ isOpen }) => isOpen)
+    .map(({ name }) => ({
+      command: { kind: 'snapshot.withdraw', name } as const,
+      afterMs: STEP_MAX_MS,
+    }));
+  const holds = [...state.snapshots.values()].flatMap(({ root, snapshots }) =>
+    snapshots.flatMap(({ id, holders }) =>
+      holders.map(({ leaseMs, ...holder }) => ({
+        command: { kind: 'snapshot.release', root, id, ...holder } as const,
+        afterMs: leaseMs,
+      })),
+    ),
+  );
+  return [...steps, ...holds];
+}
+
+function statusOf({ root, current }: SnapshotSet, snapshot: SnapshotRecord): SnapshotStatus {
+  const { id, jobId, createdAtMs, fileCount, bytes, madeBy, holders } = snapshot;
+  const path = snapshotPathOf(root, id);
+  const counts = { fileCount, bytes, ...copiesOf(snapshot) };
+  return {
+    id,
+    root,
+    path,
+    current: id === current,
+    jobId,
+    createdAtMs,
+    ...counts,
+    madeBy,
+    holders,
+  };
+}

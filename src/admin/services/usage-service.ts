@@ -1,0 +1,137 @@
+/** Who uses the caches: what all peers hold and have served, by path and by owner. See docs/TEAMS.md. */
+import { mayUse, type Principal } from '../../read/rights/principal.ts';
+import { groupBy } from '../../base/group-by.ts';
+import type { LimitsOf } from '../../base/principal-limits.ts';
+import type { CachedBytesCount, PeerUsage } from '../../upkeep/retention/usage/cached-bytes.ts';
+import { NO_READS, sumOfReads, type ReadBook } from '../../upkeep/retention/usage/read-book.ts';
+import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import { rootsOf } from '../../cluster/state/job-record.ts';
+import { keptItems, sumOfBytes } from '../../cluster/state/kept-bytes.ts';
+import { presentIds } from '../../cluster/state/member.ts';
+import { activeJobsOf, schedulesOf } from '../../cluster/state/owner-limits.ts';
+import { pathsUpwards, type RuleBook } from '../../cluster/state/rule-book.ts';
+import { currentOf } from '../../cluster/state/snapshot-record.ts';
+import type {
+  OwnerUsage,
+  PathUsage,
+  Usage,
+  UsageService,
+} from '../../http/contract/usage-services.ts';
+import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
+
+export interface UsageServiceOptions extends Pick<ClusterParts, 'calls' | 'state'> {
+  readonly reads: Pick<ReadBook, 'all' | 'paths'>;
+  readonly cached: Pick<CachedBytesCount, 'get'>;
+  readonly rules: () => RuleBook;
+  readonly principals: () => readonly Principal[];
+  readonly limitsOf: LimitsOf;
+}
+
+export class NodeUsageService implements UsageService {
+  readonly #options: UsageServiceOptions;
+
+  constructor(options: UsageServiceOptions) {
+    this.#options = options;
+    const { calls, cached, reads } = options;
+    calls.usage.handle(async () => ({ cached: await cached.get(), reads: reads.all() }));
+  }
+
+  async view(viewer: Principal): Promise<Usage> {
+    const { calls, state, principals } = this.#options;
+    const { members } = state.current;
+    const { responses, failed } = await calls.usage.askAll(presentIds(members), null);
+    const isShown = (name: string): boolean => viewer.role === 'admin' || name === viewer.name;
+    const answers = [...responses.values()];
+    const cached = answers.flatMap((answer) => answer.cached);
+    const reads = answers.flatMap((each) => each.reads).filter((r) => isShown(r.principal));
+    const paths = this.#paths({ cached, reads }, isShown)
+      .filter(({ path }) => mayUse(viewer, path))
+      .filter(
+        ({ owner, pins, lastReadAtMs }) =>
+          viewer.role === 'admin' ||
+          viewer.paths !== undefined ||
+          (owner ?? pins[0] ?? lastReadAtMs) !== undefined,
+      );
+    const byReader = groupBy(reads, ({ principal }) => [principal]);
+    const named = [...principals().map(({ name }) => name), ...paths.flatMap((p) => p.owner ?? [])];
+    const owners = [...new Set([...named, ...byReader.keys()])].filter(isShown).map((name) => ({
+      ...this.#owner(name, paths, viewer),
+      ...(byReader.get(name) ?? []).reduce(sumOfReads, NO_READS),
+    }));
+    return {
+      paths: paths.sort((a, b) => b.cachedBytes - a.cachedBytes || a.path.localeCompare(b.path)),
+      owners: owners.sort((a, b) => b.cachedBytes - a.cachedBytes || a.name.localeCompare(b.name)),
+      unanswered: failed.map((peer) => members.get(peer)?.address ?? peer),
+    };
+  }
+
+  /** A row for each path that has bytes, reads, a pin or a quota. */
+  #paths({ cached, reads }: PeerUsage, isShown: (name: string) => boolean): PathUsage[] {
+    const { state, principals, reads: book } = this.#options;
+    const rules = this.#options.rules();
+    // A path under which a peer has counted may have lost its name since.
+    const rowOf = ({ path }: { readonly path: string }): string[] => [book.paths.of(`${path}/`)];
+    const [bytesAt, readsAt] = [groupBy(cached, rowOf), groupBy(reads, rowOf)];
+    const pinsAt = groupBy(state.current.pins, ({ path }) => [path]);
+    const owners = ownersOfPaths(state.current, principals());
+    const ruled = rules.rules.filter((rule) => rule.pinned ?? rule.quotaBytes ?? rule.keepUntilMs);
+    const all = new Set([...bytesAt.keys(), ...readsAt.keys(), ...ruled.map(({ path }) => path)]);
+    all.delete('');
+    return [...all].map((path) => {
+      const parts = bytesAt.get(path) ?? [];
+      const cachedBytes = sumOfBytes(parts);
+      const snapshotBytes = parts.reduce((sum, part) => sum + part.snapshotBytes, 0);
+      const [owner] = [path, ...pathsUpwards(path)].flatMap((above) => owners.get(above) ?? []);
+      const quota = rules.quotasOf(path).find((each) => each.path === path);
+      return {
+        path,
+        ...(owner !== undefined && isShown(owner) && { owner }),
+        cachedBytes,
+        pinnedBytes: rules.effective(path).pinned === true ? cachedBytes : snapshotBytes,
+        ...(readsAt.get(path) ?? []).reduce(sumOfReads, NO_READS),
+        ...(quota && { quotaBytes: quota.quotaBytes }),
+        pins: (pinsAt.get(path) ?? [])
+          .filter((pin) => pin.owner !== '' && isShown(pin.owner))
+          .map(({ owner, untilMs, isLifted = false }) => ({
+            owner,
+            ...(untilMs !== undefined && { untilMs }),
+            lifted: isLifted,
+          })),
+      };
+    });
+  }
+
+  #owner(name: string, paths: readonly PathUsage[], viewer: Principal): OwnerUsage {
+    const state = this.#options.state.current;
+    const limits = this.#options.limitsOf(name);
+    const own = paths.filter(({ owner }) => owner === name);
+    const kept = limits?.maxKept === undefined ? undefined : keptItems(state, name);
+    return {
+      name,
+      cachedBytes: own.reduce((sum, { cachedBytes }) => sum + cachedBytes, 0),
+      pinnedBytes: own.reduce((sum, { pinnedBytes }) => sum + pinnedBytes, 0),
+      ...NO_READS,
+      jobs: activeJobsOf(state, name).length,
+      schedules: schedulesOf(state, name).length,
+      ...(kept && {
+        keptBytes: sumOfBytes(kept),
+        kept: kept.filter(({ path }) => name === viewer.name || mayUse(viewer, path)),
+      }),
+      ...limits,
+    };
+  }
+}
+
+/** By path: who has pinned it; else who has its snapshot, its schedule, its newest job, or it alone. */
+function ownersOfPaths(state: ClusterState, principals: readonly Principal[]): Map<string, string> {
+  const loaders = principals.filter(({ role }) => role !== 'read');
+  const granted = [...groupBy(loaders, ({ paths = [] }) => paths)];
+  const loads = [...state.jobs.values(), ...state.schedules.values()].map(({ spec }) => spec);
+  const weakestFirst: (readonly [path: string, owner: string | undefined])[] = [
+    ...granted.map(([path, [first, second]]) => [path, second ? undefined : first?.name] as const),
+    ...loads.flatMap((spec) => rootsOf(spec).map((root) => [root, spec.owner] as const)),
+    ...[...state.snapshots].map(([root, set]) => [root, currentOf(set).madeBy] as const),
+    ...state.pins.toReversed().map(({ path, owner }) => [path, owner] as const),
+  ];
+  return new Map(weakestFirst.flatMap(([path, owner]) => (owner ? [[path, owner]] : [])));
+}

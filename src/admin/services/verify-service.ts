@@ -1,0 +1,139 @@
+/**
+ * Verifies jobs, on any peer: reads the certificate from the replicated state and lets the owners
+ * check their disks.
+ */
+import { copiesOf } from '../../base/copies.ts';
+import { wholeCopyAmong } from '../../cluster/state/job-record.ts';
+import { RingloadError } from '../../base/errors.ts';
+import type { FileCatalog, FileRecord } from '../../cache/file-catalog.ts';
+import { Attempts, type AttemptsOptions } from '../../load/job/leader/attempts.ts';
+import { compileFilters } from '../../load/job/spec/file-filter.ts';
+import type { JobStatus } from '../../load/job/report/job-status.ts';
+import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
+import { type JobOrder, storeOffered } from '../../upkeep/repair/record-order.ts';
+import { objectsOf, scopeOf, type JobScope } from '../../load/job/listing/roots.ts';
+import type { UnderStores } from '../../stores/under-store.ts';
+import { overriding, wrapStores } from '../../stores/wrap-stores.ts';
+import { JobVerifier, type VerifiedJob } from '../../upkeep/verify/job-verifier.ts';
+import type { VerifyEvent } from '../../upkeep/reports/verify-report.ts';
+import type { LocalVerifier } from '../../upkeep/verify/local-verifier.ts';
+
+/**
+ * Most verifications at a time. Each reads whole disks, so more would only slow each other down.
+ */
+const RUNNING_MAX_COUNT = 2;
+
+export interface VerifyServiceOptions
+  extends AttemptsOptions, Pick<ClusterParts, 'calls' | 'ring'> {
+  readonly here: LocalVerifier;
+  readonly catalog: FileCatalog;
+  readonly stores: UnderStores;
+  readonly jobOrder: JobOrder;
+  readonly isFreed: (record: FileRecord) => boolean;
+}
+
+export class VerifyService {
+  readonly #options: VerifyServiceOptions;
+  #runningCount = 0;
+
+  constructor(options: VerifyServiceOptions) {
+    const { calls, here, catalog, jobOrder, isFreed } = options;
+    this.#options = options;
+    calls.verifyCheck.handle((lists) => here.check(lists));
+    calls.verifyRestore.handle((order) => here.restore(order));
+    calls.verifyRecord.handle(async (record) => {
+      const { kept } = await storeOffered(catalog, [record], jobOrder, isFreed);
+      return kept.length === 0;
+    });
+  }
+
+  /**
+   * Verifies a job until the report is complete or `signal` aborts.
+   * @throws conflict for a job without a certificate; overloaded.
+   */
+  async verify(
+    status: JobStatus,
+    options: { readonly repair: boolean },
+    signal: AbortSignal,
+  ): Promise<AsyncGenerator<VerifyEvent>> {
+    const { ring, stores, jobOrder, clock, calls } = this.#options;
+    const scope = await scopeOf(status.spec, stores, signal);
+    const current = ring.ring();
+    const verifier = new JobVerifier({
+      job: verifiedJobOf(status, scope),
+      network: {
+        scan: calls.scan.askTogether,
+        check: calls.verifyCheck.ask,
+        restore: calls.verifyRestore.ask,
+        restoreRecord: calls.verifyRecord.ask,
+      },
+      placement: {
+        ...ring.readPlacement(),
+        epoch: current.epoch,
+        isOnRing: (peer) => current.has(peer),
+      },
+      currentEpoch: () => ring.ring().epoch,
+      list: (abort) => objectsOf(status.spec, this.#patient(stores), abort),
+      jobOrder,
+      clock,
+      repair: options.repair,
+    });
+    if (this.#runningCount >= RUNNING_MAX_COUNT) {
+      throw new RingloadError('overloaded', 'other verifications run on this peer: try later');
+    }
+    return this.#counted(verifier.run(signal));
+  }
+
+  /** Their listings obey the waits that a store announces. */
+  #patient(stores: UnderStores): UnderStores {
+    const attempts = new Attempts(this.#options);
+    return wrapStores(stores, (store) =>
+      overriding(store, (inner) => ({
+        list: (request, signal) => attempts.obeyWaits(() => inner.list(request, signal), signal),
+      })),
+    );
+  }
+
+  async *#counted(events: AsyncGenerator<VerifyEvent>): AsyncGenerator<VerifyEvent> {
+    this.#runningCount += 1;
+    try {
+      yield* events;
+    } finally {
+      this.#runningCount -= 1;
+    }
+  }
+}
+
+/** @throws conflict */
+function verifiedJobOf(
+  { id, spec, state, endedAtMs, certificate, fit, caveats = [] }: JobStatus,
+  scope: JobScope,
+): VerifiedJob {
+  if (!certificate) {
+    throw new RingloadError(
+      'conflict',
+      `verify job ${id}: it is ${state}; only a job that SUCCEEDED has a certificate`,
+    );
+  }
+  const { path, on, metadataOnly, segmentSizeBytes, segmented } = spec;
+  const isKept = compileFilters(spec);
+  return {
+    id,
+    path,
+    ...copiesOf(spec),
+    metadataOnly,
+    part: fit?.part,
+    segmentSizeBytes,
+    segmented,
+    roots: scope.roots,
+    caveats,
+    accepts: (file) => scope.holds(file.path) && isKept(file),
+    endedAtMs: endedAtMs ?? Infinity,
+    certified: sumsOf((on && wholeCopyAmong(certificate.peers)) ?? certificate),
+  };
+}
+
+function sumsOf(certificate: VerifiedJob['certified']): VerifiedJob['certified'] {
+  const { segmentCount, bytes, digest, recordCount, recordDigest } = certificate;
+  return { segmentCount, bytes, digest, recordCount, recordDigest };
+}

@@ -1,0 +1,87 @@
+/**
+ * Checks answers of the REST API against the schemas of its OpenAPI document, so that the rest of
+ * the command line can rely on their form. A check returns the same value that it got, so fields
+ * that a newer peer added stay in the JSON output.
+ */
+import { toRingloadError } from '../base/errors.ts';
+import type { JobId } from '../base/ids.ts';
+import type { rule, ruleChange } from '../http/contract/schemas/files.ts';
+import type { Schema, ValueOf } from '../http/contract/schemas/json-schema.ts';
+import type { SubmitOutcome } from '../http/contract/services.ts';
+
+export class MalformedAnswer extends Error {}
+
+export interface SubmitAnswer {
+  readonly jobId: JobId;
+  readonly outcome: SubmitOutcome;
+}
+
+/** A rule as the API sends it, with freshness as text. */
+export type RuleAnswer = ValueOf<typeof rule>;
+/** Changes to a rule, with `ttl` and `quota` as text; null removes a field. */
+export type RuleRequest = ValueOf<typeof ruleChange>;
+
+/** For `catch`: `not_found` becomes undefined, and every other error is thrown again. */
+export function ifNotFound(thrown: unknown): undefined {
+  if (toRingloadError(thrown).code !== 'not_found') throw thrown;
+}
+
+/** @throws MalformedAnswer with the first place that has the wrong form. */
+export function checked<T>(schema: Schema<T>, value: unknown): T {
+  checkForm(schema, value, '');
+  return value as T;
+}
+
+const WORDS: Readonly<Record<string, string>> = {
+  string: 'a text',
+  boolean: 'true or false',
+  integer: 'a number',
+  number: 'a number',
+  array: 'a list',
+  object: 'an object',
+};
+
+/**
+ * Checks types, choices and required members, but no bounds or patterns.
+ * @param at the place of the value in the answer.
+ */
+function checkForm(schema: Schema, value: unknown, at: string): void {
+  const { type, items, properties = {}, required = [], additionalProperties } = schema;
+  // The alternatives of a response differ in their types.
+  const { oneOf = [] } = schema;
+  const isOfType = (each: Schema): boolean =>
+    each.type?.replace('integer', 'number') === typeOf(value);
+  const alternative = oneOf.find(isOfType) ?? oneOf[0];
+  if (alternative) {
+    if (value !== null) checkForm(alternative, value, at);
+    return;
+  }
+  if (type === undefined) return;
+  if (schema.enum && !schema.enum.includes(value as string)) {
+    throw wrong(at, `one of ${schema.enum.join(', ')}`);
+  }
+  if (typeOf(value) !== type.replace('integer', 'number')) throw wrong(at, WORDS[type] ?? type);
+  if (items) {
+    const list = value as readonly unknown[];
+    if (list.length < (schema.minItems ?? 0)) throw wrong(at, 'complete');
+    for (const [index, item] of list.entries()) checkForm(items, item, `${at}[${index}]`);
+  }
+  if (type !== 'object') return;
+  const members = new Map(Object.entries(value as object));
+  const place = at === '' ? '' : `${at}.`;
+  for (const name of new Set([...required, ...members.keys()])) {
+    const member = properties[name] ?? additionalProperties;
+    if (member) checkForm(member, members.get(name), `${place}${name}`);
+  }
+}
+
+/** The type in the words of JSON Schema. Null and numbers that are not finite have none. */
+function typeOf(value: unknown): string {
+  if (Array.isArray(value)) return 'array';
+  const isNone = value === null || (typeof value === 'number' && !Number.isFinite(value));
+  return isNone ? 'none' : typeof value;
+}
+
+function wrong(at: string, wanted: string): MalformedAnswer {
+  return new MalformedAnswer(`${at === '' ? 'the answer' : at} is not ${wanted}`);
+}

@@ -1,0 +1,418 @@
+/**
+ * The client of a cluster: typed calls of the REST API, sent to any peer that answers
+ * (`peer-caller.ts`). Every call may be sent twice. When a repeated call gets a different answer
+ * (such as "already stopped"), the client finds out the result of the first one.
+ */
+import { RingloadError, toRingloadError } from '../base/errors.ts';
+import type { JobId, PeerId } from '../base/ids.ts';
+import type {
+  CheckedFile,
+  CheckReport,
+  FreeReport,
+  FreeStatus,
+} from '../upkeep/reports/cache-report.ts';
+import * as cluster from '../http/contract/schemas/cluster.ts';
+import * as files from '../http/contract/schemas/files.ts';
+import * as jobs from '../http/contract/schemas/jobs.ts';
+import type { ValueOf } from '../http/contract/schemas/json-schema.ts';
+import type {
+  AuditView,
+  ChildrenPage,
+  ClusterChecks,
+  ClusterView,
+  FilePlacement,
+  FileStat,
+  MountAnswer,
+  MountList,
+  PeerReport,
+  RemovedMount,
+} from '../http/contract/services.ts';
+import { isActive, type JobStatus } from '../load/job/report/job-status.ts';
+import type { LoadPlan } from '../load/job/report/load-plan.ts';
+import type { FileRecord } from '../cache/file-catalog.ts';
+import type { VerifyProgress, VerifyReport } from '../upkeep/reports/verify-report.ts';
+import type { RuleAnswer, RuleRequest, SubmitAnswer } from './answers.ts';
+import type { PeerReply } from './exchange.ts';
+import { type ClientOptions, type CallOptions, PeerCaller, wasRepeated } from './peer-caller.ts';
+import { call, readReport, send, type Call, type Routes } from './route-calls.ts';
+import { ScheduleCalls, SetupCalls } from './setup-calls.ts';
+import { SnapshotCalls } from './snapshot-calls.ts';
+import { usage } from '../http/contract/schemas/usage.ts';
+import type { Usage } from '../http/contract/usage-services.ts';
+
+/** Time for the peers to tell what would be evicted, after the listing has ended. */
+const PLAN_EXTRA_MS = 60_000;
+
+/** What a job loads; the API uses it to identify the job. */
+export type LoadSource =
+  { readonly path: string } | { readonly paths: readonly string[] } | { readonly index: string };
+
+/** Body of `POST /v1/jobs`. It has exactly one of `path`, `paths` and `index`. */
+export type SubmitRequest = ValueOf<typeof jobs.jobRequest>;
+
+type FreeAnswer = ValueOf<typeof files.freeOutcome>;
+
+/** `path`, and settings by name; null gives a default back. */
+export type MountRequest = Readonly<Record<string, unknown>> & { readonly path: string };
+
+export interface EventFilter {
+  readonly kind?: string | undefined;
+  readonly id?: string | undefined;
+}
+
+export interface JobListFilter {
+  readonly state?: string | undefined;
+  /** At most one of these. */
+  readonly path?: string | undefined;
+  readonly index?: string;
+  readonly alias?: string;
+}
+
+/** Long enough for an attempt of 10 s, also where other peers could be asked. */
+const DOCTOR_TIMEOUT_MS = 30_000;
+
+export class RingloadClient implements AsyncDisposable {
+  readonly #caller: PeerCaller;
+  /** False once a peer has refused the parameter `wait`, as peers of older versions do. */
+  #areWaitsKnown = true;
+
+  readonly schedules: ScheduleCalls;
+  readonly snapshots: SnapshotCalls;
+  readonly setup: SetupCalls;
+  readonly recovery = {
+    plan: () => this.#value(call('GET /v1/cluster/recovery', cluster.recoveryPlan, {})),
+    run: (lost: readonly PeerId[]) =>
+      this.#value(call('POST /v1/cluster/recovery', cluster.recoveryPlan, {}, { lost })),
+  };
+  readonly renames = {
+    ready: () => this.#value(call('GET /v1/writes/rename', files.written, {})),
+    ask: (input: { id: string; source: string; path: string }) =>
+      this.#value(call('POST /v1/writes/rename', files.renamed, input)),
+  };
+  readonly mounts = {
+    list: (): Promise<MountList> => this.#value(call('GET /v1/mounts', cluster.mountList, {})),
+    add: (body: MountRequest): Promise<MountAnswer> =>
+      this.#value(call('POST /v1/mounts', cluster.mountAnswer, {}, body)),
+    set: (body: MountRequest): Promise<MountAnswer> =>
+      this.#value(call('PATCH /v1/mounts', cluster.mountAnswer, {}, body)),
+    remove: async (path: string): Promise<RemovedMount> => {
+      const request = call('DELETE /v1/mounts', cluster.mountRemoved, { path });
+      const { value, repeated } = await send(this.#caller, request);
+      // The first attempt may have removed the mount although its response was lost.
+      return repeated ? { ...value, removed: true } : value;
+    },
+  };
+
+  constructor(options: ClientOptions) {
+    this.#caller = new PeerCaller(options);
+    this.schedules = new ScheduleCalls(this.#caller);
+    this.snapshots = new SnapshotCalls(this.#caller);
+    this.setup = new SetupCalls(this.#caller);
+  }
+
+  /** @throws the refusal that a write of this path would get */
+  async checkWrite(path: string): Promise<void> {
+    await this.#value(call('GET /v1/writes', files.written, { path })).catch((thrown: unknown) => {
+      if (toRingloadError(thrown).code !== 'not_found') throw thrown;
+      throw new RingloadError('peer_refused', 'the peer is too old to take writes: upgrade it');
+    });
+  }
+
+  async submit(request: SubmitRequest): Promise<SubmitAnswer> {
+    const schema = { ...jobs.jobAccepted, required: ['jobId', 'outcome'] };
+    return this.#value(call('POST /v1/jobs', schema, {}, request));
+  }
+
+  /**
+   * What a submit of this load would do.
+   * @param withinMs the peer answers after this time with what it has found so far: 100 ms to 5 min
+   */
+  async plan(request: SubmitRequest, withinMs: number, signal: AbortSignal): Promise<LoadPlan> {
+    const plan = call('POST /v1/plan', jobs.loadPlan, { within: `${withinMs}ms` }, request);
+    return this.#value(plan, { timeoutMs: withinMs + PLAN_EXTRA_MS, signal });
+  }
+
+  /**
+   * @param options.waitMs how long the peer may wait for the end of the job before it answers. Default
+   *   0. Peers that do not know the parameter answer at once.
+   */
+  async job(id: string, options?: CallOptions & { readonly waitMs?: number }): Promise<JobStatus> {
+    const ask = (wait?: string): Promise<JobStatus> =>
+      this.#value(call('GET /v1/jobs/:id', jobs.jobStatus, { id, wait }), options);
+    const waitMs = Math.floor(options?.waitMs ?? 0);
+    if (waitMs > 0 && this.#areWaitsKnown) {
+      try {
+        return await ask(`${waitMs}ms`);
+      } catch (thrown) {
+        if (toRingloadError(thrown).code !== 'invalid_argument') throw thrown;
+        this.#areWaitsKnown = false;
+      }
+    }
+    return ask();
+  }
+
+  /** The newest job for a path, for several paths, or for an index file. @throws not_found */
+  async jobOf(source: LoadSource): Promise<JobStatus> {
+    return this.#value(call('POST /v1/jobs/lookup', jobs.jobStatus, {}, source));
+  }
+
+  /** Lists jobs, newest first. */
+  async jobs(filter: JobListFilter = {}): Promise<readonly JobStatus[]> {
+    const { state, path, index, alias } = filter;
+    return (await this.#value(call('GET /v1/jobs', jobs.jobList, { state, path, index, alias })))
+      .jobs;
+  }
+
+  /** Stops a job. Returns false when it was not running. */
+  async stop(id: string): Promise<boolean> {
+    const { value, repeated } = await send(
+      this.#caller,
+      call('POST /v1/jobs/:id/stop', jobs.stopped, { id }),
+    );
+    if (value.stopped || !repeated) return value.stopped;
+    return (await this.job(id)).state === 'STOPPED';
+  }
+
+  async retry(id: string): Promise<JobId> {
+    try {
+      return (await this.#value(call('POST /v1/jobs/:id/retry', jobs.jobAccepted, { id }))).jobId;
+    } catch (error) {
+      const running = await this.#runningAfterRepeatedRetry(id, error);
+      if (running === undefined) throw error;
+      return running;
+    }
+  }
+
+  /** Verifies a job and resolves with the report. Reports progress meanwhile. */
+  async verify(
+    id: string,
+    options: { readonly repair: boolean; readonly onProgress: (progress: VerifyProgress) => void },
+  ): Promise<VerifyReport> {
+    const repair = options.repair ? 'true' : undefined;
+    const request = call('POST /v1/jobs/:id/verify', jobs.verifyEvent, { id, repair });
+    return readReport(this.#caller, request, (line) => {
+      if ('progress' in line) options.onProgress(line.progress);
+    });
+  }
+
+  async cluster(options?: CallOptions): Promise<ClusterView> {
+    const view = await this.#value(call('GET /v1/cluster', cluster.cluster, {}), options);
+    this.#caller.learnFrom(view);
+    return view;
+  }
+
+  /** The last changes that clients made at any peer, oldest first. */
+  async audit(): Promise<AuditView> {
+    return this.#value(call('GET /v1/cluster/audit', cluster.audit, {}));
+  }
+
+  /** Lets every peer check itself, which takes up to 10 seconds. */
+  async doctor(): Promise<ClusterChecks> {
+    return this.#value(call('POST /v1/doctor', cluster.checks, {}), {
+      timeoutMs: DOCTOR_TIMEOUT_MS,
+    });
+  }
+
+  /** Log, metrics, settings and state of a member, without secrets. */
+  async support(peer: PeerId): Promise<PeerReport> {
+    return this.#value(call('GET /v1/support', cluster.peerReport, { peer }));
+  }
+
+  /** An answer as it is, to be kept and not read. */
+  async document(target: string): Promise<unknown> {
+    return (await this.#caller.call({ method: 'GET', target }, {})).value;
+  }
+
+  /** Asks this peer and no other one. Resolves with the milliseconds that it took. */
+  async reach(address: string): Promise<number> {
+    return this.#caller.reach(address);
+  }
+
+  async transferLeadership(to: PeerId): Promise<void> {
+    await send(this.#caller, call('POST /v1/cluster/transfer', cluster.transferred, {}, { to }));
+  }
+
+  async removeMember(id: PeerId, options: { readonly force: boolean }): Promise<void> {
+    const force = options.force ? 'true' : undefined;
+    try {
+      await send(
+        this.#caller,
+        call('DELETE /v1/cluster/members/:id', cluster.removed, { id, force }),
+      );
+    } catch (error) {
+      if (!(wasRepeated(error) && toRingloadError(error).code === 'not_found')) throw error;
+    }
+  }
+
+  /** Frees a path and resolves with the report. */
+  async freePath(path: string, options: { readonly evenPinned: boolean }): Promise<FreeReport> {
+    const body = { path, evenPinned: options.evenPinned };
+    return readReport(this.#caller, call('POST /v1/cache/free', files.freeEvent, {}, body));
+  }
+
+  async submitFree(path: string): Promise<FreeAnswer> {
+    return this.#value(
+      call('POST /api/v1/master/submit_job/free', files.freeOutcome, {}, { path }),
+    );
+  }
+
+  async stopFree(path: string): Promise<FreeAnswer> {
+    return this.#value(call('POST /api/v1/master/stop_job/free', files.freeOutcome, {}, { path }));
+  }
+
+  async freeStatus(path: string): Promise<FreeStatus> {
+    return this.#value(call('GET /api/v1/master/progress_job/free', files.freeStatus, { path }));
+  }
+
+  /** Checks a path. Calls `onFile` for each file, then resolves with the report. */
+  async checkPath(
+    path: string,
+    options: {
+      readonly asksStore: boolean;
+      readonly onFile: (file: CheckedFile) => Promise<void>;
+    },
+  ): Promise<CheckReport> {
+    const store = options.asksStore ? undefined : 'false';
+    let last: string | undefined;
+    return readReport(
+      this.#caller,
+      call('GET /v1/cache/check', files.checkEvent, { path, store }),
+      async (line) => {
+        // Why: the peer repeats the last line while there is no new one. Files arrive in order, each
+        // once.
+        if (!('file' in line) || line.file.path === last) return;
+        last = line.file.path;
+        await options.onFile(line.file);
+      },
+    );
+  }
+
+  /** The peers read the index files of their caches for it. */
+  usage(): Promise<Usage> {
+    return this.#value(call('GET /v1/cache/usage', usage, {}), { timeoutMs: 130_000 });
+  }
+
+  async rules(path?: string): Promise<readonly RuleAnswer[]> {
+    return (await this.#value(call('GET /v1/cache/rules', files.ruleList, { path }))).rules;
+  }
+
+  async setRule(request: RuleRequest): Promise<RuleAnswer | null> {
+    return (await this.#value(call('POST /v1/cache/rules', files.ruleAnswer, {}, request))).rule;
+  }
+
+  async stat(path: string): Promise<FileStat> {
+    return this.#value(call('GET /v1/files', files.fileStat, { path }));
+  }
+
+  /** All pages. Ends early, with `next`, when the file changes meanwhile. */
+  async placement(path: string): Promise<FilePlacement> {
+    const pageAt = (from?: string): Promise<FilePlacement> =>
+      this.#value(call('GET /v1/files/placement', files.placement, { path, from }));
+    const first = await pageAt();
+    const segments = [...first.segments];
+    const unanswered = new Set(first.unanswered);
+    let { next } = first;
+    // Why the comparison: a wrong `next` must not make the loop endless.
+    while (next !== undefined && next === segments.length) {
+      const page = await pageAt(String(next));
+      if (page.record.version !== first.record.version) break;
+      for (const segment of page.segments) segments.push(segment);
+      for (const peer of page.unanswered) unanswered.add(peer);
+      ({ next } = page);
+    }
+    const { next: _next, ...known } = first;
+    const rest = next === undefined ? {} : { next };
+    return { ...known, segments, unanswered: [...unanswered], ...rest };
+  }
+
+  async listFiles(request: { root: string; after?: string | undefined; limit: number }): Promise<{
+    readonly files: readonly FileRecord[];
+    readonly next?: string;
+    readonly unanswered?: readonly PeerId[];
+  }> {
+    const { root, after, limit } = request;
+    return this.#value(
+      call('GET /v1/files/list', files.fileList, { root, after, limit: String(limit) }),
+    );
+  }
+
+  /** A page of one level of a directory. */
+  async children(request: {
+    path: string;
+    after?: string | undefined;
+    limit: number;
+    recursive?: true;
+  }): Promise<ChildrenPage> {
+    // The peer takes one slash away, and the last part of a path may be empty.
+    const input = { path: `${request.path}/`, after: request.after, limit: String(request.limit) };
+    const depth = request.recursive && { recursive: 'true' };
+    return this.#value(call('GET /v1/files/children', files.children, { ...input, ...depth }));
+  }
+
+  /** Opens the stream of `FileChanges` of a directory at the best peer. */
+  async openChanges(path: string): Promise<PeerReply> {
+    return this.#caller.openBody(call('GET /v1/files/changes', {}, { path: `${path}/` }));
+  }
+
+  /** Adds members, by their `host:port`, to the peers that may be asked. */
+  learnAddresses(addresses: readonly string[]): void {
+    this.#caller.learn(addresses);
+  }
+
+  /**
+   * Opens the content of a file at the best peer. After a failure, the caller must open the rest.
+   */
+  async openContent(path: string, headers: Readonly<Record<string, string>>): Promise<PeerReply> {
+    return this.#caller.openBody({
+      ...call('GET /v1/files/content', {}, { path }),
+      headers: { accept: 'application/octet-stream', ...headers },
+    });
+  }
+
+  /** Opens the stream of events after a number, or of all that there is, at the best peer. */
+  async openEvents(after: number | undefined, { kind, id }: EventFilter): Promise<PeerReply> {
+    return this.#caller.openBody({
+      ...call('GET /v1/events', {}, { after: after?.toString(), kind, id }),
+      headers: { accept: 'text/event-stream' },
+    });
+  }
+
+  /** Reports that a body ended too early, so that the next call asks another peer first. */
+  brokenBody(origin: string, thrown: unknown): RingloadError {
+    return this.#caller.broken(origin, thrown);
+  }
+
+  /** Learns the addresses of all members, in case the peers known so far fail. Never throws. */
+  async learnPeers(options: CallOptions): Promise<void> {
+    try {
+      await this.cluster(options);
+    } catch {
+      // Why ignored: more addresses are useful but not necessary, and other calls report their
+      // failures.
+    }
+  }
+
+  close(): Promise<void> {
+    this.#caller.close();
+    return Promise.resolve();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
+  }
+
+  async #value<Name extends keyof Routes>(
+    request: Call<Name>,
+    options?: CallOptions,
+  ): Promise<Routes[Name]['response']> {
+    return (await send(this.#caller, request, options)).value;
+  }
+
+  async #runningAfterRepeatedRetry(id: string, thrown: unknown): Promise<JobId | undefined> {
+    if (!wasRepeated(thrown) || toRingloadError(thrown).code !== 'conflict') return undefined;
+    const { spec } = await this.job(id);
+    const { path, paths, index } = spec;
+    const newest = await this.jobOf(index ? { index: path } : paths ? { paths } : { path });
+    return isActive(newest.state) ? newest.id : undefined;
+  }
+}

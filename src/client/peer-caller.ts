@@ -1,0 +1,262 @@
+/**
+ * Sends a call to the cluster: to any peer that answers.
+ *
+ * When a peer is dead or has no leader, the call goes to the next peer, round after round, until a
+ * peer answers or the time is over. So every call must be safe to send twice.
+ */
+import { setTimeout as delay } from 'node:timers/promises';
+import { RingloadError, toRingloadError } from '../base/errors.ts';
+import { cluster } from '../http/contract/schemas/cluster.ts';
+import type { Schema } from '../http/contract/schemas/json-schema.ts';
+import type { ClusterView } from '../http/contract/services.ts';
+import { checked, MalformedAnswer } from './answers.ts';
+import {
+  Exchanger,
+  type PeerReply,
+  type PeerRequest,
+  transportError,
+  type Token,
+} from './exchange.ts';
+import {
+  addressOf,
+  describeFailure,
+  mayHaveArrived,
+  mostUsefulFailure,
+  pauseMs,
+  PeerList,
+  roundsMax,
+  summaryOf,
+} from './peer-list.ts';
+
+/**
+ * Longest attempt at one peer: enough for a commit during an election, but short enough to try
+ * other peers.
+ */
+const ATTEMPT_MAX_MS = 10_000;
+const ATTEMPT_MIN_MS = 500;
+const BODY_TIMEOUT_MS = 30_000;
+const REACH_TIMEOUT_MS = 3000;
+
+export interface ClientOptions {
+  /** Origins of the peers to ask, at least one. */
+  readonly peers: readonly string[];
+  readonly token?: Token;
+  /** Authorities for `https:` origins, in PEM form. Default: those of Node. */
+  readonly ca?: string | undefined;
+  /** Longest time for one call, over all peers and rounds. */
+  readonly timeoutMs: number;
+  readonly signal?: AbortSignal;
+  /** Called with a message when a peer does not answer. */
+  readonly onNotice?: (text: string) => void;
+}
+
+export interface CallOptions {
+  readonly timeoutMs?: number;
+  readonly signal?: AbortSignal;
+}
+
+export interface Answered<T> {
+  readonly value: T;
+  /** True when an earlier attempt may have been carried out although its answer did not arrive. */
+  readonly repeated: boolean;
+}
+
+export class PeerCaller {
+  readonly #options: ClientOptions;
+  readonly #peers: PeerList;
+  readonly #exchanger: Exchanger;
+  readonly #noticed = new Set<string>();
+
+  constructor(options: ClientOptions) {
+    this.#options = options;
+    this.#peers = new PeerList(options.peers);
+    this.#exchanger = new Exchanger(options);
+  }
+
+  /** Returns the answer of the best peer; its body is not read yet. */
+  async openBody(request: PeerRequest): Promise<PeerReply> {
+    const { timeoutMs, signal } = this.#options;
+    const { value } = await this.#failOver(timeoutMs, signal, (origin, headersTimeoutMs) => {
+      const limits = { headersTimeoutMs, bodyTimeoutMs: BODY_TIMEOUT_MS, signal };
+      return this.#exchanger.send(origin, request, limits);
+    });
+    return value;
+  }
+
+  /** Returns the checked JSON answer. */
+  async call<T>(
+    request: PeerRequest,
+    schema: Schema<T>,
+    options?: CallOptions,
+  ): Promise<Answered<T>> {
+    const { timeoutMs = this.#options.timeoutMs, signal = this.#options.signal } = options ?? {};
+    return this.#failOver(timeoutMs, signal, async (origin, attemptMs) => {
+      const answer = await this.#withDeadline(attemptMs, signal, (limited) =>
+        this.#json(origin, request, attemptMs, limited),
+      );
+      try {
+        return checked(schema, answer);
+      } catch (error) {
+        if (!(error instanceof MalformedAnswer)) throw error;
+        throw new RingloadError(
+          'peer_refused',
+          `${addressOf(origin)} answered ${request.method} ${request.target} in an unknown form (${error.message}): is it a Ringload peer of this version?`,
+          { cause: error },
+        );
+      }
+    });
+  }
+
+  async #failOver<T>(
+    timeoutMs: number,
+    signal: AbortSignal | undefined,
+    attempt: (origin: string, timeoutMs: number) => Promise<T>,
+  ): Promise<Answered<T>> {
+    const deadlineMs = performance.now() + timeoutMs;
+    const failures = new Map<string, RingloadError>();
+    let repeated = false;
+    for (let round = 1; ; round++) {
+      for (const origin of this.#peers.order()) {
+        const remainingMs = deadlineMs - performance.now();
+        if (remainingMs <= 0) break;
+        try {
+          const value = await attempt(origin, this.#attemptMs(remainingMs));
+          this.#peers.prefer(origin);
+          return { value, repeated };
+        } catch (thrown) {
+          const error = toRingloadError(thrown);
+          if (!error.retryable) {
+            if (repeated) repetitions.add(error);
+            throw error;
+          }
+          repeated ||= mayHaveArrived(error);
+          this.#peers.demote(origin);
+          failures.set(origin, error);
+          this.#notice(origin, error);
+        }
+      }
+      const waitMs = pauseMs(round, failures);
+      if (round >= roundsMax(failures) || performance.now() + waitMs >= deadlineMs) {
+        throw summaryOf(failures, timeoutMs);
+      }
+      const isAnswered = mostUsefulFailure(failures)?.details['httpStatus'] !== undefined;
+      if (round === 1 && isAnswered) await this.#learnFromAny();
+      await pause(waitMs, signal);
+    }
+  }
+
+  /**
+   * Limits one attempt, so that a paused peer, which neither answers nor refuses, does not use up
+   * all the time.
+   */
+  #attemptMs(remainingMs: number): number {
+    const share = this.#peers.order().length > 1 ? remainingMs / 2 : remainingMs;
+    return Math.min(ATTEMPT_MAX_MS, remainingMs, Math.max(ATTEMPT_MIN_MS, share));
+  }
+
+  /** Asks any peer for the members; a peer knows them even when it cannot serve the call. */
+  async #learnFromAny(): Promise<void> {
+    for (const origin of this.#peers.order()) {
+      try {
+        const view = await this.#json(origin, { method: 'GET', target: '/v1/cluster' }, 2_000);
+        this.learnFrom(checked(cluster, view));
+        return;
+      } catch {
+        // Why ignored: the next round reports failures that matter.
+      }
+    }
+  }
+
+  /**
+   * Asks the peer at that address whether it lives, and no other one.
+   * @returns milliseconds until the answer
+   * @throws peer_unreachable, deadline_exceeded
+   */
+  async reach(address: string): Promise<number> {
+    const [named = ''] = this.#options.peers;
+    const origin = `${new URL(named).protocol}//${address}`;
+    const startedMs = performance.now();
+    await this.#json(origin, { method: 'GET', target: '/livez' }, REACH_TIMEOUT_MS);
+    return performance.now() - startedMs;
+  }
+
+  /** Stores the addresses of the members, the leader first. */
+  learnFrom(view: ClusterView): void {
+    const rank = { leader: 0, voter: 1, learner: 2 } as const;
+    const members = view.members
+      .filter((member) => member.state === 'up' || member.state === 'suspect')
+      .sort((a, b) => rank[a.role] - rank[b.role]);
+    this.learn(members.map((member) => member.address));
+  }
+
+  learn(addresses: readonly string[]): void {
+    this.#peers.learn(addresses);
+  }
+
+  /** Reports that a body ended too early, so that the next call asks another peer first. */
+  broken(origin: string, thrown: unknown): RingloadError {
+    this.#peers.demote(origin);
+    return transportError(origin, thrown, this.#options.signal);
+  }
+
+  close(): void {
+    this.#exchanger.close();
+  }
+
+  #json(
+    origin: string,
+    request: PeerRequest,
+    timeoutMs: number,
+    signal = this.#options.signal,
+  ): Promise<unknown> {
+    const limits = { headersTimeoutMs: timeoutMs, bodyTimeoutMs: timeoutMs, signal };
+    return this.#exchanger.sendForJson(origin, request, limits);
+  }
+
+  /** Limits the whole attempt, including its body, to `timeoutMs`. */
+  async #withDeadline<T>(
+    timeoutMs: number,
+    signal: AbortSignal | undefined,
+    action: (signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    const deadline = new AbortController();
+    const timer = setTimeout(() => {
+      deadline.abort(new RingloadError('deadline_exceeded', 'no answer in time'));
+    }, timeoutMs);
+    try {
+      return await action(AbortSignal.any([deadline.signal, ...(signal ? [signal] : [])]));
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  /**
+   * Shows a message once per peer and kind of failure. When there is only one peer and it cannot be
+   * reached, the final error is enough.
+   */
+  #notice(origin: string, error: RingloadError): void {
+    const isLone = this.#peers.order().length === 1;
+    if (isLone && error.details['httpStatus'] === undefined) return;
+    const key = `${origin} ${error.code}`;
+    if (this.#noticed.has(key)) return;
+    this.#noticed.add(key);
+    const text = describeFailure(origin, error);
+    this.#options.onNotice?.(`${text}; ${isLone ? 'trying again' : 'asking another peer'}`);
+  }
+}
+
+/** Errors of calls that an earlier attempt may already have carried out. */
+const repetitions = new WeakSet<RingloadError>();
+
+export function wasRepeated(thrown: unknown): boolean {
+  return thrown instanceof RingloadError && repetitions.has(thrown);
+}
+
+/** @throws the reason of the signal when it aborts */
+export async function pause(delayMs: number, signal: AbortSignal | undefined): Promise<void> {
+  try {
+    await delay(delayMs, undefined, { signal });
+  } catch (error) {
+    throw signal?.reason instanceof RingloadError ? signal.reason : error;
+  }
+}

@@ -1,0 +1,180 @@
+/**
+ * The peers that a client may ask, in order: the peers that the user named, then members learned
+ * from the cluster. The peer that answered last comes first. The list is limited, so that asking
+ * every peer of a large, unavailable cluster does not take too long.
+ */
+import { invalidArgument, RingloadError } from '../base/errors.ts';
+import { backoff } from '../base/clock.ts';
+import { jitter } from '../base/random.ts';
+
+export const DEFAULT_PEER = '127.0.0.1:19999';
+const DEFAULT_PORT = 19999;
+const PEER_MAX_COUNT = 32;
+
+export class PeerList {
+  readonly #named: readonly string[];
+  #order: string[];
+
+  /** @param named origins such as `http://127.0.0.1:19999`, at least one. */
+  constructor(named: readonly string[]) {
+    this.#named = named;
+    this.#order = [...named];
+  }
+
+  /** Origins, the best peer first. */
+  order(): readonly string[] {
+    return this.#order;
+  }
+
+  /** Moves a peer that answered to the front. */
+  prefer(origin: string): void {
+    if (this.#order[0] === origin) return;
+    this.#order = [origin, ...this.#order.filter((other) => other !== origin)];
+  }
+
+  /** Moves a peer that failed to the end. */
+  demote(origin: string): void {
+    if (this.#order.at(-1) === origin) return;
+    this.#order = [...this.#order.filter((other) => other !== origin), origin];
+  }
+
+  /** Adds members by their `host:port`, the best first. Malformed addresses are ignored. */
+  learn(addresses: readonly string[]): void {
+    const scheme = this.#named[0]?.startsWith('https:') ? 'https' : 'http';
+    const learned = addresses.flatMap((address) => {
+      try {
+        return [parsePeer(`${scheme}://${address}`)];
+      } catch {
+        return [];
+      }
+    });
+    const current = this.#order.filter(
+      (origin) => this.#named.includes(origin) || learned.includes(origin),
+    );
+    this.#order = [...new Set([...current, ...learned])].slice(
+      0,
+      Math.max(PEER_MAX_COUNT, this.#named.length),
+    );
+  }
+}
+
+/** @throws invalid_argument with the first part that is not an address. */
+export function parsePeers(text: string): string[] {
+  const parts = text
+    .split(',')
+    .map((part) => part.trim())
+    .filter((part) => part !== '');
+  if (parts.length === 0) throw badPeer(text);
+  return [...new Set(parts.map(parsePeer))];
+}
+
+/** `host`, `host:port`, `[v6]:port`, with or without `http://` → an origin. */
+export function parsePeer(text: string): string {
+  const match = /^(?:(https?):\/\/)?(\[[0-9a-f:.]+\]|[a-z0-9._-]+)(?::(\d{1,5}))?\/?$/i.exec(text);
+  const port = match?.[3] === undefined ? DEFAULT_PORT : Number(match[3]);
+  if (!match?.[2] || port < 1 || port > 65_535) throw badPeer(text);
+  return `${(match[1] ?? 'http').toLowerCase()}://${match[2].toLowerCase()}:${port}`;
+}
+
+/** `http://127.0.0.1:19999` → `127.0.0.1:19999` */
+export function addressOf(origin: string): string {
+  return origin.replace(/^https?:\/\//, '');
+}
+
+function badPeer(text: string): RingloadError {
+  return invalidArgument(
+    `'${text}' is not a peer address: it must be host:port with a port from 1 to 65535`,
+  );
+}
+
+// Decides what to do after all peers were asked once (a round) and none gave an answer: how long to
+// wait, how many rounds to make, and which failure to report. Pure, except for the random jitter.
+
+const BACKOFF_MIN_MS = 200;
+const BACKOFF_MAX_MS = 2_000;
+/** Longest wait that a peer can request with `Retry-After`. */
+const RETRY_AFTER_MAX_MS = 5_000;
+/** Most rounds when all peers refuse connections: no peer is running, and waiting does not help. */
+const REFUSED_MAX_ROUNDS = 4;
+/** Most rounds for an error that is not caused by the cluster but that other peers may not have. */
+const FAULT_MAX_ROUNDS = 2;
+const FAILURES_SHOWN_MAX = 5;
+
+/** The last failure of each peer, by origin. */
+export type Failures = ReadonlyMap<string, RingloadError>;
+
+/** Time before the next round: the longer of the back-off and the wait that the peers request. */
+export function pauseMs(round: number, failures: Failures): number {
+  const backoffMs = jitter({ next: Math.random }, backoff(round, BACKOFF_MIN_MS, BACKOFF_MAX_MS));
+  return Math.max(backoffMs, retryAfterMs(failures));
+}
+
+function retryAfterMs(failures: Failures): number {
+  const told = [...failures.values()].flatMap(({ details }) =>
+    typeof details['retryAfterMs'] === 'number' ? [details['retryAfterMs']] : [],
+  );
+  return Math.min(RETRY_AFTER_MAX_MS, ...told, told.length === 0 ? 0 : RETRY_AFTER_MAX_MS);
+}
+
+/**
+ * Whether the peer may have received the request. Only a refused connection proves that it did not.
+ */
+export function mayHaveArrived(error: RingloadError): boolean {
+  const code = error.details['systemCode'];
+  if (typeof code === 'string') return !NEVER_DELIVERED.has(code);
+  return error.code === 'deadline_exceeded' || error.code === 'peer_unreachable';
+}
+
+const NEVER_DELIVERED: ReadonlySet<string> = new Set([
+  'ECONNREFUSED',
+  'ENOTFOUND',
+  'EAI_AGAIN',
+  'EHOSTUNREACH',
+  'ENETUNREACH',
+  'CONNECT_TIMEOUT',
+]);
+
+/** Codes of temporary states, such as an election or overload: retry until the time is over. */
+const WAIT_OUT: ReadonlySet<string> = new Set([
+  'no_leader',
+  'not_leader',
+  'stale_epoch',
+  'overloaded',
+  'deadline_exceeded',
+]);
+
+/** Most rounds after these failures, if the caller's time allows them. */
+export function roundsMax(failures: Failures): number {
+  const errors = [...failures.values()];
+  if (errors.some((error) => WAIT_OUT.has(error.code))) return Number.POSITIVE_INFINITY;
+  return errors.every((error) => error.code === 'peer_unreachable')
+    ? REFUSED_MAX_ROUNDS
+    : FAULT_MAX_ROUNDS;
+}
+
+/** The most useful failure: an answer from a peer, or else a peer that could not be reached. */
+export function mostUsefulFailure(failures: Failures): RingloadError | undefined {
+  const errors = [...failures.values()];
+  return errors.find((error) => error.details['httpStatus'] !== undefined) ?? errors[0];
+}
+
+export function summaryOf(failures: Failures, timeoutMs: number): RingloadError {
+  const telling = mostUsefulFailure(failures);
+  if (telling === undefined) {
+    return new RingloadError('deadline_exceeded', `no peer answered within ${timeoutMs} ms`);
+  }
+  if (telling.details['httpStatus'] !== undefined) return telling;
+  const shown = [...failures]
+    .slice(0, FAILURES_SHOWN_MAX)
+    .map(([origin, error]) => describeFailure(origin, error));
+  if (failures.size > shown.length) shown.push(`and ${failures.size - shown.length} more`);
+  return new RingloadError(telling.code, `no peer answers (${shown.join('; ')})`, {
+    cause: telling,
+  });
+}
+
+/** `10.0.0.1:19999: connection refused` */
+export function describeFailure(origin: string, error: RingloadError): string {
+  const address = addressOf(origin);
+  return error.message.startsWith(address) ? error.message : `${address}: ${error.message}`;
+}

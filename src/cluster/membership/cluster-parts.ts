@@ -1,0 +1,35 @@
+/** What a peer has once it is connected to its cluster. */
+import type { PeerId } from '../../base/ids.ts';
+import type { ChangesInForce } from '../state/changes-in-force.ts';
+import type { Announcement } from '../state/member.ts';
+import type { PeerNetwork } from '../peer-network.ts';
+import type { Consensus } from '../../raft/consensus.ts';
+import type { DuplicateIdWatch } from './duplicate-id-watch.ts';
+import type { HomeListener } from './entering/home-calls.ts';
+import type { FreesInForce } from './frees-in-force.ts';
+import type { Membership } from './membership.ts';
+import type { PeerCalls } from './peer-calls.ts';
+import type { Proposer } from './proposer.ts';
+import type { Recovery } from './recovery.ts';
+import type { ReplicatedState } from './replicated-state.ts';
+import type { RingView } from './ring-view.ts';
+
+export interface ClusterParts {
+  readonly self: PeerId;
+  readonly membership: Membership;
+  readonly announcement: Announcement;
+  readonly network: PeerNetwork;
+  readonly calls: PeerCalls;
+  readonly state: ReplicatedState;
+  readonly consensus: Consensus;
+  readonly proposer: Proposer;
+  readonly recovery: Pick<Recovery, 'run'>;
+  readonly ring: RingView;
+  readonly frees: FreesInForce;
+  readonly changes: ChangesInForce;
+  /** The leader that this peer knows; undefined: none. */
+  readonly leader: () => PeerId | undefined;
+  readonly endpointOf: (peer: PeerId) => string | undefined;
+  readonly duplicateId: DuplicateIdWatch;
+  readonly homes: HomeListener;
+}

@@ -1,0 +1,98 @@
+/**
+ * Rules by which peers without a cluster found one together. Pure functions; `entrance.ts` asks the other
+ * peers and acts. docs/CONSENSUS.md shows the protocol and why it cannot make two clusters.
+ */
+import type { RingloadError } from '../../../base/errors.ts';
+import type { ClusterId, PeerId } from '../../../base/ids.ts';
+
+/** A cluster to be founded. */
+export interface Founding {
+  readonly clusterId: ClusterId;
+  /** The only peer that may found this cluster. */
+  readonly founder: PeerId;
+}
+
+export interface Proposal {
+  readonly founding: Founding;
+  /** Peers that have agreed to this founding. */
+  readonly agreedBy: readonly PeerId[];
+}
+
+/**
+ * The founding that a peer agrees to after a proposal. It has to be durable before the peer answers.
+ *
+ * A peer leaves a founding only when the founder has left it too, and thus never founds that cluster. A
+ * founder leaves its own founding for that of a lower id.
+ */
+export function agreementAfter(
+  self: PeerId,
+  agreed: Founding | undefined,
+  { founding, agreedBy }: Proposal,
+): Founding {
+  if (!agreed) return founding;
+  const isFree =
+    agreed.founder === self ? founding.founder < self : agreedBy.includes(agreed.founder);
+  return isFree ? founding : agreed;
+}
+
+/** What a peer sees at one address. */
+export type Sight =
+  | { readonly kind: 'self' }
+  | { readonly kind: 'empty'; readonly id: PeerId; readonly agreed: Founding | undefined }
+  | { readonly kind: 'member' }
+  /** An empty peer of a version that founds no cluster with others. */
+  | { readonly kind: 'old' }
+  | { readonly kind: 'silent' }
+  /** A peer that refuses this one until a person changes some setting. */
+  | { readonly kind: 'refused'; readonly error: RingloadError };
+
+export interface Outlook {
+  readonly self: PeerId;
+  /** The founding that this peer has agreed to. */
+  readonly agreed: Founding | undefined;
+  /** Peers that found a cluster together, at least a majority of the addresses; 0: never. */
+  readonly expect: number;
+  /** One sight for each address of the configuration that has been asked. */
+  readonly sights: readonly Sight[];
+  /** Milliseconds for which enough empty peers have been seen. */
+  readonly waitedMs: number;
+}
+
+/** Time that a peer leaves to each peer with a lower id to propose a founding. */
+const COURTESY_MS = 2000;
+
+/** `propose`: agree to a founding of one's own. `found`: enough peers have agreed to it. */
+export function nextStep(outlook: Outlook): 'join' | 'propose' | 'found' | 'wait' {
+  const { self, agreed, expect, sights, waitedMs } = outlook;
+  if (sights.some(({ kind }) => kind === 'member')) return 'join';
+  if (!canFound(outlook)) return 'wait';
+  if (agreed) {
+    const isMine = agreed.founder === self;
+    return isMine && supportersOf(agreed, outlook).length >= expect ? 'found' : 'wait';
+  }
+  const seen = emptyPeers(outlook);
+  const lowerCount = seen.filter((id) => id < self).length;
+  return seen.length >= expect && waitedMs >= lowerCount * COURTESY_MS ? 'propose' : 'wait';
+}
+
+/** Only peers that the configuration names found a cluster, so that any two majorities of them meet. */
+function canFound({ expect, sights }: Outlook): boolean {
+  return expect > 0 && sights.some(({ kind }) => kind === 'self');
+}
+
+/** The empty peers that this peer sees, itself included. */
+export function emptyPeers({ self, sights }: Pick<Outlook, 'self' | 'sights'>): PeerId[] {
+  const ids = sights.map((sight) => (sight.kind === 'empty' ? sight.id : self));
+  return [...new Set([self, ...ids])];
+}
+
+/** Peers that have agreed to the founding of this peer, itself included. */
+export function supportersOf(
+  { clusterId }: Founding,
+  { self, sights }: Pick<Outlook, 'self' | 'sights'>,
+): PeerId[] {
+  const ids = sights.flatMap((sight) =>
+    sight.kind === 'empty' && sight.agreed?.clusterId === clusterId ? [sight.id] : [],
+  );
+  return [...new Set([self, ...ids])];
+}

@@ -1,0 +1,142 @@
+/**
+ * How the members of a cluster find each other when they come back at other addresses, as hosts of a cloud
+ * do after a restart. The cluster state then has the old addresses, and without a leader it cannot change.
+ *
+ * A member without a leader asks the peers at the addresses of its configuration. It tells them where it
+ * is itself, and they answer with their own address and those of all members that have asked. So one
+ * address that leads to a member is enough for all.
+ */
+import { repeat, type Clock, type Timer } from '../../base/clock.ts';
+import { toRingloadError } from '../../base/errors.ts';
+import type { PeerId } from '../../base/ids.ts';
+import type { PeerAddress } from '../peer-network.ts';
+import type { PeerCalls, Place } from './peer-calls.ts';
+
+const SEARCH_EVERY_MS = 1000;
+const ADDRESS_MAX_LENGTH = 512;
+
+export interface SearchOptions {
+  readonly self: Place;
+  readonly calls: PeerCalls;
+  /** `host:port` of the configured peers. */
+  readonly addresses: readonly string[];
+  readonly book: AddressBook;
+  readonly isMember: (id: PeerId) => boolean;
+  /** Whether this peer knows a leader: it then learns new addresses from the cluster state. */
+  readonly hasLeader: () => boolean;
+  /** Called when the book has a new place. */
+  readonly onFound: () => void;
+  /** Called when the peer at that address belongs to the cluster, and takes this one for no member. */
+  readonly onRefused?: (address: string) => Promise<void>;
+  readonly clock: Clock;
+}
+
+export class MemberSearch {
+  readonly #options: SearchOptions;
+  readonly #timer: Timer | undefined;
+
+  constructor(options: SearchOptions) {
+    this.#options = options;
+    options.calls.places.handle((places) => {
+      this.#note(places);
+      return this.#places();
+    });
+    if (options.addresses.length === 0) return;
+    this.#timer = repeat(options.clock, SEARCH_EVERY_MS, () => this.#search());
+  }
+
+  close(): void {
+    this.#timer?.cancel();
+  }
+
+  async #search(): Promise<void> {
+    const { calls, addresses, hasLeader, onRefused } = this.#options;
+    if (hasLeader()) return;
+    await Promise.all(
+      addresses.map(async (address) => {
+        try {
+          this.#note(await calls.places.askAt(address, this.#places()));
+        } catch (thrown) {
+          // Else no member is there, or one of an older version: the next search asks again.
+          if (toRingloadError(thrown).code === 'forbidden') await onRefused?.(address);
+        }
+      }),
+    );
+  }
+
+  #places(): Place[] {
+    const { self, book } = this.#options;
+    const { id, address, generation } = self;
+    return [{ id, address, generation }, ...book.places()];
+  }
+
+  #note(told: unknown): void {
+    const { book, isMember, onFound } = this.#options;
+    if (!Array.isArray(told)) return;
+    const places = told.filter((place): place is Place => isPlace(place) && isMember(place.id));
+    if (places.filter((place) => book.note(place)).length > 0) onFound();
+  }
+}
+
+function isPlace(told: unknown): told is Place {
+  const { id, address, generation } = (told ?? {}) as Partial<Record<keyof Place, unknown>>;
+  const isAddress = typeof address === 'string' && address.length <= ADDRESS_MAX_LENGTH;
+  return typeof id === 'string' && isAddress && Number.isSafeInteger(generation);
+}
+
+/**
+ * Where the other members are reached, also when the cluster state does not have their addresses.
+ */
+export class AddressBook {
+  readonly #self: PeerId;
+  #told: readonly PeerAddress[] = [];
+  readonly #places = new Map<PeerId, Place>();
+
+  constructor(self: PeerId) {
+    this.#self = self;
+  }
+
+  /** Takes the members that the cluster named when this peer joined. */
+  tell(members: readonly PeerAddress[]): void {
+    this.#told = members;
+  }
+
+  /** Empty unless this peer joined since it started. */
+  get told(): readonly PeerAddress[] {
+    return this.#told;
+  }
+
+  knows(id: PeerId): boolean {
+    return this.#told.some((peer) => peer.id === id);
+  }
+
+  /** Takes the place of another peer. Returns whether it was not known. */
+  note(place: Place): boolean {
+    const known = this.#places.get(place.id);
+    if (place.id === this.#self || (known && known.generation >= place.generation)) return false;
+    this.#places.set(place.id, place);
+    return true;
+  }
+
+  /** The places that other peers told. */
+  places(): Place[] {
+    return [...this.#places.values()];
+  }
+
+  /** The member, at the address of a later start of it if one is known. */
+  locate<Known extends Place>(member: Known): Known {
+    const place = this.#places.get(member.id);
+    const hasMoved = place !== undefined && place.generation > member.generation;
+    return hasMoved ? { ...member, address: place.address } : member;
+  }
+
+  /** The other members of the state, or while it has none, those that this peer was told. */
+  peers(members: Iterable<Place>): PeerAddress[] {
+    const known = [...members].map((member): PeerAddress => {
+      const { id, address } = this.locate(member);
+      return { id, address };
+    });
+    const peers = known.length > 0 ? known : this.#told;
+    return peers.filter(({ id }) => id !== this.#self);
+  }
+}

@@ -1,0 +1,339 @@
+/**
+ * Everything that peers ask and send each other over their links: name on the wire, payloads, and
+ * deadline. Peers of released versions use the same names and payloads, so a row never changes its
+ * meaning; docs/UPGRADES.md tells what those peers do with a new row or field.
+ */
+import type { AuditEntry } from '../../base/audit.ts';
+import type { DiskShortage } from '../../base/disk-shortage.ts';
+import type { ClusterId, PeerId, RaftId } from '../../base/ids.ts';
+import type { ObjectAttributes } from '../../base/object-attributes.ts';
+import {
+  bindCalls,
+  call,
+  message,
+  type BoundCalls,
+  type CallTransport,
+} from '../../base/peer-call.ts';
+import type { TreeOptions } from '../../base/relay-tree.ts';
+import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
+import type { CacheUsage, SegmentCheck, SegmentKey } from '../../cache/segment-store.ts';
+import type { VersionName } from '../../cache/index/open-reads.ts';
+import type { ReplacedReport } from '../../upkeep/retention/versions/dead-versions.ts';
+import type { PeerUsage } from '../../upkeep/retention/usage/cached-bytes.ts';
+import type { SpaceByRule } from '../../upkeep/retention/usage/pin-meter.ts';
+import type { FreedAmounts, FreeStatus } from '../../upkeep/reports/cache-report.ts';
+import type { WriteBegin, WriteEnd, WriteNote } from '../../upkeep/changes/written-names.ts';
+import type { PlacementKind } from '../../base/placement.ts';
+import type { ChangeGroup } from '../state/changes.ts';
+import type { Command, CommandResult } from '../state/commands.ts';
+import type { ExpectedInventory, JobRef } from '../state/job-record.ts';
+import type { Announcement } from '../state/member.ts';
+import type { MountRecord } from '../state/mount-record.ts';
+import type { KeptNote } from '../../load/fill/kept-writes.ts';
+import { type Lease, LEASE_DEADLINE_MS, type LeaseRequest } from './lease-book.ts';
+import type { LargestParts, PartDemand } from '../../cache/plan/part-room.ts';
+import type { RoomLimit } from '../../load/job/room/rooms.ts';
+import type { JobSpec } from '../../load/job/spec/spec.ts';
+import type { PlannedAnswers, PlannedOutcome } from '../../load/job/plan/planned-owners.ts';
+import type * as heir from '../../load/job/owner/inheritance.ts';
+import type * as task from '../../load/job/protocol.ts';
+import type { JobState, JobStatus } from '../../load/job/report/job-status.ts';
+import type { PeerAddress } from '../peer-network.ts';
+import type { LogEnd } from '../../raft/forced-snapshot.ts';
+import type { CopyOrder, CopyResult } from '../../upkeep/repair/repair-network.ts';
+import type { Amount } from '../../upkeep/repair/repair-progress.ts';
+import type { RepairStatus } from '../../upkeep/repair/repairer.ts';
+import type { Restored, RestoreOrder, SegmentList } from '../../upkeep/verify/verify-network.ts';
+import type { Founding, Proposal } from './entering/founding.ts';
+
+type Records = readonly FileRecord[];
+/** The peer may have to read the records of ten million files, or all index files of its cache. */
+const WHOLE_CACHE_MS = 600_000;
+
+export const PEER_CALLS = {
+  // Raft
+  raft: message<RaftFrame>('raft'),
+  snapshotPiece: call<SnapshotPiece, { next: number }>('raft.snapshotPiece', 10_000),
+  /** The whole snapshot in one request: the only form that the first release reads. */
+  snapshot: call<{ from: number; message: string }>('raft.snapshot', 30_000),
+  /** The deadline is short, so that the proposer has time left for another leader. */
+  propose: call<Command, CommandResult>('cluster.propose', 3000),
+  /**
+   * For commands of a newer format than the first. A leader of the first release would append them
+   * to its log, and so stop every peer of its version.
+   */
+  proposeInFormat: call<{ command: Command; format: number }, CommandResult>(
+    'cluster.proposeInFormat',
+    3000,
+  ),
+  /** Responds with the index that the leader has applied after a read barrier. */
+  readIndex: call<null, number>('cluster.readIndex', 2000),
+  transferLeadership: call<{ to: PeerId }>('cluster.transfer', 15_000),
+
+  // Members
+  /** It has no handler: the handshake shows whether the peer belongs to another cluster. */
+  hello: call<null>('cluster.hello', 2000),
+  /** Asks whether the peer belongs to a cluster, and may propose to found one. */
+  meet: call<Proposal | null, MeetReply>('cluster.meet', 2000),
+  join: call<Announcement, JoinReply>('cluster.join', 5000),
+  belong: call<Home>('cluster.belong', 2000),
+  /** The request has the caller's Raft id; older peers send null. */
+  alive: call<{ raftId: RaftId } | null, AliveReply>('cluster.alive', 1000),
+  places: call<readonly Place[], readonly Place[]>('cluster.places', 2000),
+  announceAgain: call<null>('cluster.announceAgain', 2000),
+  forceOut: call<{ id: PeerId }>('cluster.forceOut', 5000),
+  logReport: call<null, LogReport>('cluster.logReport', 3000),
+  /** Without `lost` it changes nothing. */
+  recover: call<{ lost: readonly PeerId[] | undefined }, RecoveryPlan>('cluster.recover', 10_000),
+
+  // Loads
+  jobStatus: call<JobRef, JobStatus | undefined>('job.status', 3000),
+  jobList: call<{ states?: readonly JobState[] }, readonly JobStatus[]>('job.list', 3000),
+  taskBatch: call<task.TaskBatch, task.BatchAck>('task.batch', 10_000),
+  taskResults: call<task.ResultFrame>('task.results', 10_000),
+  taskInventory: call<task.InventoryRequest, task.InventoryReply>('task.inventory', WHOLE_CACHE_MS),
+  taskDiscard: call<task.DiscardedFile>('task.discard', 10_000),
+  /** Several requests share one thread, and each has up to 128 MiB or one segment. */
+  taskHash: call<task.HashRequest, task.HashReply>('task.hash', 120_000),
+  taskRecord: call<task.ComparedRecord>('task.record', 10_000),
+  taskInherit: call<heir.InheritRequest>('task.inherit', 10_000),
+  taskReleaseRecords: call<heir.RecordRelease, heir.ReleasedRecords>('task.releaseRecords', 10_000),
+  taskReleaseSegments: call<heir.SegmentRelease, ExpectedInventory>('task.releaseSegments', 10_000),
+  taskCancel: message<task.PassRef>('task.cancel'),
+  taskRecall: message<task.TaskRecall>('task.recall'),
+  /** The attributes that the under store sent to the owner that fetched the segment. */
+  attributes: call<SegmentKey, ObjectAttributes | undefined>('object.told', 10_000),
+  deletedCandidates: call<ScanRequest, Records>('deleted.candidates', WHOLE_CACHE_MS),
+  deletedRemove: call<Records>('deleted.remove', WHOLE_CACHE_MS),
+  planTasks: call<{ id: string; batch: task.TaskBatch }, PlannedAnswers>('plan.tasks', 30_000),
+  /** The peer reads the names of what would be evicted from its disk. */
+  planEnd: call<{ id: string }, PlannedOutcome>('plan.end', 60_000),
+  roomLimit: call<{ paths: readonly string[] }, RoomLimit>('room.limit', 2000),
+  roomParts: call<{ spec: JobSpec; demand: PartDemand }, LargestParts>(
+    'room.parts',
+    WHOLE_CACHE_MS,
+  ),
+  roomTrim: call<{ spec: JobSpec; demand: PartDemand; part: number }>('room.trim', WHOLE_CACHE_MS),
+  planDrop: message<{ id: string }>('plan.drop'),
+  /** Asks the leader whether every segment lies on its owners. */
+  placementInOrder: call<null, boolean>('plan.order', 2000),
+  bandwidthLease: call<LeaseRequest, Lease>('bandwidth.lease', LEASE_DEADLINE_MS),
+  readerWaits: message<null>('read.waits'),
+
+  // What is cached
+  record: call<{ path: string }, FileRecord | undefined>('catalog.get', 5000),
+  /** Those of the files that the peer has a record of. */
+  records: call<readonly string[], Records>('catalog.getAll', 5000),
+  versionsReplaced: call<ReplacedReport>('versions.replaced', 2000),
+  /** For each version, whether a response of the peer has yet to open segments of it. */
+  versionsRead: call<readonly VersionName[], readonly boolean[]>('versions.read', 5000),
+  scan: call<ScanRequest, Records>('catalog.scan', 5000),
+  holds: call<readonly SegmentKey[], readonly boolean[]>('segments.held', 5000),
+  isLoading: call<SegmentKey, boolean>('segments.loading', 2000),
+  freed: call<{ number: number }, FreedAmounts>('cache.freed', WHOLE_CACHE_MS),
+  freeStatus: call<{ path: string }, FreeStatus | undefined>('cache.freeStatus', 3000),
+
+  // Usage
+  /** The peer reads the index files of its cache. */
+  usage: call<null, PeerUsage>('usage.view', 120_000),
+  spaceByRule: call<null, SpaceByRule>('usage.spaceByRule', 2000),
+
+  // Changes of files
+  /** The leader responds when the group is committed, and every current peer has applied it. */
+  changesOrder: call<ChangeGroup>('changes.order', 10_000),
+  /** Responds with the revision of the changes that the holder of the lease has to apply first. */
+  changesLease: call<null, number>('changes.lease', 2000),
+  /** Whether the peer has applied that revision. It waits for that. */
+  changesApplied: call<number, boolean>('changes.applied', 3000),
+  /** A linked peer responds in milliseconds; a stopped one loses its link within the deadline. */
+  writeBegin: call<WriteBegin>('write.begin', 3000),
+  writeEnd: call<WriteEnd>('write.end', 3000),
+  writeNotes: call<null, readonly WriteNote[]>('write.notes', 3000),
+  /** Where the bytes of written files are held for their loads. */
+  writesKept: call<readonly KeptNote[]>('write.kept', 3000),
+
+  // Repair and verification
+  repairStatus: call<null, RepairReport>('repair.status', 2000),
+  placementMoves: call<PlacementKind, Amount>('repair.moves', 20_000),
+  repairPaths: call<readonly string[]>('repair.look', 10_000),
+  repairCopy: call<CopyOrder, CopyResult>('repair.copy', 300_000),
+  repairHandOver: call<Records, Records>('repair.handOver', 10_000),
+  repairKeep: call<Records, readonly (readonly number[])[]>('repair.keep', WHOLE_CACHE_MS),
+  /** The deadline is enough to read the segments from a slow disk that is in use. */
+  verifyCheck: call<readonly SegmentList[], readonly SegmentCheck[]>('verify.check', 300_000),
+  verifyRestore: call<RestoreOrder, readonly Restored[]>('verify.restore', 300_000),
+  verifyRecord: call<FileRecord, boolean>('verify.record', 10_000),
+
+  // Mounts
+  /** Whether the peer uses the mount of the cluster, or for null has removed it. */
+  mountInForce: call<{ path: string; mount: MountRecord | null }, boolean>('mounts.inForce', 2000),
+  /** The sender's endpoint of each mount. */
+  mountEndpoints: message<Readonly<Record<string, string>>>('mounts.endpoints'),
+  /** For each other endpoint that the sender has met on its links, one peer that uses it. */
+  otherEndpoints:
+    message<Readonly<Record<PeerId, Readonly<Record<string, string>>>>>('mounts.otherEndpoints'),
+  /** The response has no version if the store has no such object. */
+  objectVersion: call<{ path: string }, { version?: string }>('mounts.version', 5000),
+  /** Versions by path of the objects after `after` up to `last`; nothing if the digest is the same. */
+  pageVersions: call<
+    { root: string; after?: string; last: string; digest: string },
+    Readonly<Record<string, string>> | undefined
+  >('mounts.page', 20_000),
+  /** The version that a file of a `file://` mount has on the peer's host. */
+  inodes: call<{ mount: string; path: string; differs: boolean }, string | undefined>(
+    'mounts.inodes',
+    2000,
+  ),
+
+  // For operators
+  /** With `asksStores` the peer first probes stores that were not used lately, for up to 3 s. */
+  facts: call<{ asksStores: boolean }, PeerFacts>('peer.facts', 5000),
+  /** Clients of REST wait 10 s. */
+  doctor: call<null, DoctorReport>('doctor.checks', 7500),
+  history: call<{ count: number }, PeerHistory>('history.view', 2000),
+  audit: call<null, readonly AuditEntry[]>('audit.entries', 2000),
+  supportFiles: call<null, readonly { name: string; text: string }[]>('support.report', 8000),
+};
+
+/** The calls that a peer may make before it is a member. */
+export const OPEN_CALLS: readonly string[] = (['join', 'alive', 'meet', 'belong'] as const).map(
+  (key) => PEER_CALLS[key].name,
+);
+
+export type PeerCalls = BoundCalls<typeof PEER_CALLS>;
+
+/** The first cluster format whose peers relay calls. */
+export const RELAY_FORMAT = 5;
+
+export function peerCalls(self: PeerId, network: CallTransport, tree?: TreeOptions): PeerCalls {
+  return bindCalls(PEER_CALLS, self, network, tree);
+}
+
+/** The response is the number of characters that the receiver has without a gap. */
+export interface SnapshotPiece {
+  /** Raft number of the sender. */
+  readonly from: number;
+  /** The same for all pieces of one snapshot. */
+  readonly snapshot: string;
+  /** Characters of the state before this piece. */
+  readonly offset: number;
+  readonly text: string;
+  /** The Raft message; present in the last piece only. */
+  readonly message?: string;
+}
+
+export type MeetReply =
+  | { readonly isMember: true }
+  | { readonly isMember: false; readonly id: PeerId; readonly agreed: Founding | null };
+
+export interface RaftFrame {
+  readonly from: number;
+  readonly message: string;
+  /** How long the sender is likely to stall. Absent on a calm host. */
+  readonly delayMs?: number;
+}
+
+export interface JoinReply {
+  readonly clusterId: ClusterId;
+  readonly raftId: RaftId;
+  readonly members: readonly PeerAddress[];
+}
+
+/** The cluster to which a peer at some address belongs. */
+export interface Home {
+  readonly clusterId: ClusterId;
+  /** `host:port` of members, at least one. */
+  readonly addresses: readonly string[];
+}
+
+export interface AliveReply {
+  /** The process to which the member has a live link under the caller's id; absent without a link. */
+  readonly instance: string | undefined;
+  /** The cluster has removed the caller. */
+  readonly left: boolean;
+}
+
+/** What a member reports for a recovery. */
+export interface LogReport extends LogEnd {
+  readonly id: PeerId;
+  readonly term: number;
+  readonly appliedIndex: number;
+  /** As of `appliedIndex`. */
+  readonly voters: readonly RaftId[];
+  readonly isLeader: boolean;
+  /** The peers to which it has a link. */
+  readonly linked: readonly PeerId[];
+}
+
+export interface RecoveryPlan {
+  /** The survivor whose state the cluster takes. */
+  readonly sourceId: PeerId;
+  readonly survivors: readonly (PeerAddress & { readonly lastIndex: number })[];
+  readonly lost: readonly (PeerAddress & { readonly reason: string })[];
+  readonly kept: Readonly<Record<'mounts' | 'rules' | 'schedules' | 'jobs', number>>;
+}
+
+export interface RepairReport extends RepairStatus {
+  /** Index of the last log entry that the peer had applied when it reported. */
+  readonly appliedIndex: number;
+  /** Cache directories whose disk is too full for their configured size. Absent from older peers. */
+  readonly fullDisks?: readonly ({ readonly path: string } & DiskShortage)[];
+  /** Whether everybody on another machine may use the peer's REST port. Absent from older peers. */
+  readonly isRestOpen?: boolean;
+}
+
+/** A mount that the peer has, and whether the peer can use its store. */
+export interface MountFacts {
+  readonly mount: MountRecord;
+  readonly source: 'cluster' | 'configuration';
+  readonly endpoint?: string;
+  readonly reachable?: boolean;
+  readonly reason?: string;
+  /** Its place at the S3 port, see `stores/bucket-names.ts`. Absent from older peers. */
+  readonly bucket?: string;
+  readonly base?: string;
+  readonly whyNoBucket?: string;
+}
+
+/** What a peer reports about itself for `cluster status` and `mount list`. */
+export interface PeerFacts {
+  readonly version: string;
+  /** Wall-clock milliseconds. */
+  readonly startedAtMs: number;
+  /** Settings that are meant to be the same on all peers, as text by their keys. */
+  readonly settings: Readonly<Record<string, string>>;
+  readonly mounts: readonly MountFacts[];
+  /** Absent from older peers. */
+  readonly cache?: Pick<CacheUsage, 'capacityBytes' | 'usedBytes'>;
+  /** Where clients reach the peer. Absent from older peers. */
+  readonly endpoints?: { restEndpoint: string; s3Endpoint?: string; s3Anonymous?: boolean };
+  /** Directories that fail or have no room, each with a phrase that says so. */
+  readonly troubles: readonly string[];
+}
+
+export interface DoctorReport {
+  /** The peer's wall clock at the end of the checks. */
+  readonly atMs: number;
+  /** From the arrival of the request to the response. Absent from older peers. */
+  readonly heldMs?: number;
+  readonly checks: readonly {
+    level: 'wrong' | 'note' | 'ok';
+    subject: string;
+    text: string;
+    remedy?: string;
+    path?: string;
+  }[];
+}
+
+export interface PeerHistory {
+  /** Milliseconds since the end of the newest step. */
+  readonly ageMs: number;
+  /** Amounts by the name of their series, newest last. */
+  readonly series: Readonly<Record<string, readonly (number | null)[]>>;
+}
+
+/** Where one process of a peer is reached. */
+export interface Place extends PeerAddress {
+  /** Start generation of that process: a later start may be elsewhere. */
+  readonly generation: number;
+}

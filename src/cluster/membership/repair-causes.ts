@@ -1,0 +1,87 @@
+/** Tells repair what it has to check after a change of the cluster state. */
+import type { JobId } from '../../base/ids.ts';
+import type { ClusterState } from '../state/cluster-state.ts';
+import { isActiveState, rootsOf, type JobRecord } from '../state/job-record.ts';
+import { isOnRing } from '../state/member.ts';
+import type { Repairer } from '../../upkeep/repair/repairer.ts';
+import { spaceOfPass } from '../state/snapshot-record.ts';
+
+type Repair = Pick<Repairer, 'request' | 'requestAfterJob'> & {
+  readonly status: { readonly requestCount: number };
+};
+
+interface ActiveJob {
+  readonly roots: readonly string[];
+  /** Requests that repair had got before the job began. */
+  readonly requestCount: number;
+}
+
+export class RepairCauses {
+  readonly #repair: Repair;
+  readonly #active = new Map<JobId, ActiveJob>();
+  #walkCauses = '';
+  #members: ClusterState['members'] = new Map();
+
+  constructor(repair: Repair) {
+    this.#repair = repair;
+  }
+
+  changed(state: ClusterState): void {
+    const repair = this.#repair;
+    for (const { id, spec, state: jobState } of state.jobs.values()) {
+      if (!isActiveState(jobState) || this.#active.has(id)) continue;
+      // The cluster does not know what an index file lists.
+      const roots = spec.index === undefined ? rootsOf(spec) : [''];
+      this.#active.set(id, { roots, requestCount: repair.status.requestCount });
+    }
+    const walkCauses = walkCausesOf(state);
+    if (walkCauses !== this.#walkCauses || hasRestart(this.#members, state.members)) {
+      repair.request();
+    }
+    this.#members = state.members;
+    this.#walkCauses = walkCauses;
+    for (const [id, { roots, requestCount }] of this.#active) {
+      const job = state.jobs.get(id);
+      if (job && isActiveState(job.state)) continue;
+      this.#active.delete(id);
+      // Repair leaves the files of active jobs out, so a request of that time is still open for them.
+      const wasQuiet = requestCount === repair.status.requestCount;
+      const isSound = wasQuiet && job !== undefined && isCertified(job, state);
+      // The ring is that of the last job, after which former homes have lost their records.
+      if (isSound && job.checkpoint?.hasInherited) continue;
+      const space = job && !isSound ? spaceOfPass(job, job.checkpoint?.pass ?? 1) : undefined;
+      repair.requestAfterJob(space ? [...roots, space] : roots, isSound);
+    }
+  }
+}
+
+/**
+ * Returns a text that changes whenever repair must check all files again. This is necessary when
+ * the ring changes, or a member heard of a free so late that it may have dropped copies that other
+ * peers count on.
+ */
+function walkCausesOf({ epoch, frees }: ClusterState): string {
+  const late = frees.filter(({ isOvertaken, waitsFor }) => isOvertaken && waitsFor.length === 0);
+  return `${epoch} free ${late.at(-1)?.number ?? 0}`;
+}
+
+/** A member that restarts may have lost data, because of a new disk or a power cut. */
+function hasRestart(before: ClusterState['members'], after: ClusterState['members']): boolean {
+  if (before === after) return false;
+  for (const { id, generation } of after.values()) {
+    if ((before.get(id)?.generation ?? generation) !== generation) return true;
+  }
+  return false;
+}
+
+/**
+ * Whether the verdict proves that the owners of this ring hold all of the job. A member that is not
+ * in the certificate may have been silent, with other peers in its place.
+ */
+function isCertified(
+  { state, run, checkpoint }: JobRecord,
+  { epoch, members }: ClusterState,
+): boolean {
+  if (state !== 'SUCCEEDED' || run > 1 || checkpoint?.epoch !== epoch) return false;
+  return [...members.values()].filter(isOnRing).every(({ id }) => id in checkpoint.expected);
+}

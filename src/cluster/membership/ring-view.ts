@@ -1,0 +1,239 @@
+/** The current ring and which of its members can be reached, as schedulers, readers and repair need it. */
+import { isSelected, ownersOfCopies } from '../../base/copies.ts';
+import {
+  crossesZones,
+  type FileSegment,
+  type Owners,
+  type PlacementKind,
+  type SelectedPeer,
+} from '../../base/placement.ts';
+import type { Clock } from '../../base/clock.ts';
+import { groupBy } from '../../base/group-by.ts';
+import type { PeerId } from '../../base/ids.ts';
+import { isOnRing, isPresent, presentIds } from '../state/member.ts';
+import type { ClusterState } from '../state/cluster-state.ts';
+import type { Placement } from '../../load/job/placement.ts';
+import type { PeerNetwork } from '../peer-network.ts';
+import type { FirstOwners } from './first-owners.ts';
+import type { ReadPlacement } from '../../read/engine/read-network.ts';
+import type { RepairPlacement } from '../../upkeep/repair/repair-network.ts';
+import { placementKey } from '../../ring/hash-points.ts';
+import { Ring } from '../../ring/ring.ts';
+
+/** Which peers can be reached, according to the links. */
+export interface LinkView {
+  isReachable(peer: PeerId): boolean;
+  /** The peer was heard a moment ago, or is up and needs no link. */
+  wasHeardLately(peer: PeerId): boolean;
+}
+
+export class RingView {
+  readonly #self: PeerId;
+  readonly #state: () => ClusterState;
+  readonly #links: LinkView;
+  #ring: Ring | undefined;
+  #formerRing: Ring | undefined;
+  /** The members from which the two rings were built. */
+  #ringMembers: Members = new Map();
+  #formerMembers: Members = new Map();
+  /** Asked for with every file that is read or stored. */
+  #forReads: { readonly state: ClusterState; readonly placement: ReadPlacement } | undefined;
+  #far: { readonly members: Members; readonly endpoints: ReadonlySet<string> } | undefined;
+
+  constructor(self: PeerId, state: () => ClusterState, links: LinkView) {
+    this.#self = self;
+    this.#state = state;
+    this.#links = links;
+  }
+
+  /** The ring of the current epoch. It is built again only when the epoch has changed. */
+  ring(): Ring {
+    const { epoch, members, placement } = this.#state();
+    if (this.#ring?.epoch !== epoch) {
+      const owners = [...members.values()].filter(isOnRing);
+      const spec = {
+        epoch,
+        byZone: placement === 'zones',
+        members: owners.map(({ id, weight, zone }) => ({ id, weight, zone })),
+      };
+      this.#formerRing = this.#ring;
+      [this.#formerMembers, this.#ringMembers] = [this.#ringMembers, members];
+      this.#ring = Ring.from(spec, this.#ring);
+    }
+    return this.#ring;
+  }
+
+  /** A snapshot of ring and reachability for the scheduler; it does not change later. */
+  placement(isInOrder: boolean): Placement {
+    const ring = this.ring();
+    const { members } = this.#state();
+    const owners = [...members.values()].filter(isOnRing);
+    const ids = new Set(owners.map(({ id }) => id));
+    const reachable = new Set(
+      [...ids, ...this.#draining()].filter(
+        (id) => id === this.#self || this.#links.wasHeardLately(id),
+      ),
+    );
+    return {
+      epoch: ring.epoch,
+      isInOrder,
+      memberCount: owners.length,
+      reachableCount: [...ids].filter((id) => reachable.has(id)).length,
+      capacityBytes: owners.reduce((sum, { capacityBytes }) => sum + capacityBytes, 0),
+      ownersOf: (segment, count) => ring.ownersOf(placementKey(segment), count),
+      selected: selectionAmong(members),
+      clockwiseOf: clockwiseIn(ring),
+      zoneOf: (peer) => members.get(peer)?.zone ?? '',
+      isOnRing: (peer) => ids.has(peer),
+      isReachable: (peer) => reachable.has(peer),
+    };
+  }
+
+  repairPlacement(): RepairPlacement {
+    const ring = this.ring();
+    const former = this.#formerRing;
+    const before = former && {
+      ownersOf: (segment: FileSegment, count: number) =>
+        former.ownersOf(placementKey(segment), count),
+      selected: selectionAmong(this.#formerMembers),
+    };
+    const draining = this.#draining();
+    const isReachable = (peer: PeerId): boolean =>
+      peer === this.#self || this.#links.isReachable(peer);
+    const isExpected = (peer: PeerId): boolean => isReachable(peer) || ring.has(peer);
+    return {
+      epoch: ring.epoch,
+      members: this.#present(),
+      ownersOf: (segment, count) => ring.ownersOf(placementKey(segment), count),
+      selected: selectionAmong(this.#state().members),
+      ownersBefore: (segment, copies) => before && ownersOfCopies(before, segment, copies),
+      zoneOf: (peer) => this.#state().members.get(peer)?.zone ?? '',
+      formerOwnersOf: (segment, count) => [
+        ...(before?.ownersOf(segment, count) ?? []).filter(isExpected),
+        ...draining,
+      ],
+      isReachable,
+    };
+  }
+
+  /** As if the cluster had just changed to that placement. */
+  repairPlacementUnder(placement: PlacementKind): RepairPlacement {
+    const now = this.repairPlacement();
+    const ring = this.ring();
+    // Under placement by ring a change of zone makes no new ring, so its zones may be outdated.
+    const members = ring.members.map((each) => ({ ...each, zone: now.zoneOf?.(each.id) ?? '' }));
+    const next = Ring.from({ epoch: ring.epoch, members, byZone: placement === 'zones' }, ring);
+    return {
+      ...now,
+      ownersOf: (segment, count) => next.ownersOf(placementKey(segment), count),
+      ownersBefore: (segment, copies) => ownersOfCopies(now, segment, copies),
+    };
+  }
+
+  /** Other members that are draining and can be reached. */
+  drainingPeers(): PeerId[] {
+    return this.#draining().filter((peer) => peer !== this.#self && this.#links.isReachable(peer));
+  }
+
+  #present(): PeerId[] {
+    return presentIds(this.#state().members);
+  }
+
+  #draining(): PeerId[] {
+    const members = [...this.#state().members.values()];
+    return members.filter(({ state }) => state === 'draining').map(({ id }) => id);
+  }
+
+  /** @param endpointOf the data endpoint of a peer */
+  firstOwners(endpointOf: (peer: PeerId) => string | undefined): FirstOwners {
+    const { table, members } = this.ring();
+    const isAsked = (peer: PeerId): boolean => peer !== this.#self && this.#links.isReachable(peer);
+    const endpoints = members.map(({ id }) => (isAsked(id) && endpointOf(id)) || null);
+    const far = members.flatMap(({ id }, at) => (this.isFar(id) && endpoints[at]) || []);
+    return { table, endpoints, far: new Set(far) };
+  }
+
+  /** Whether the peer is in another zone than this one. */
+  isFar(peer: PeerId): boolean {
+    const { members } = this.#state();
+    return crossesZones(members.get(this.#self)?.zone, members.get(peer)?.zone);
+  }
+
+  /** As {@link isFar}, for a data endpoint with `http:` or `https:`. */
+  isFarEndpoint(endpoint: string): boolean {
+    const { members } = this.#state();
+    if (this.#far?.members !== members) {
+      const far = [...members.values()].filter((each) => isPresent(each) && this.isFar(each.id));
+      this.#far = { members, endpoints: new Set(far.map(({ dataEndpoint }) => dataEndpoint)) };
+    }
+    return this.#far.endpoints.has(endpoint.replace(/^https:/, 'http:'));
+  }
+
+  readPlacement(): ReadPlacement {
+    const state = this.#state();
+    if (this.#forReads?.state !== state) this.#forReads = { state, placement: this.#newForReads() };
+    return this.#forReads.placement;
+  }
+
+  #newForReads(): ReadPlacement {
+    const ring = this.ring();
+    return {
+      self: this.#self,
+      labelGroups: () => labelGroupsOf(this.#state().members),
+      selected: selectionAmong(this.#state().members),
+      clockwiseOf: clockwiseIn(ring),
+      members: this.#present(),
+      ownersOf: (segment, count) => ring.ownersOf(placementKey(segment), count),
+      isReachable: (peer) => peer === this.#self || this.#links.isReachable(peer),
+    };
+  }
+}
+
+type Members = ClusterState['members'];
+
+function labelGroupsOf(members: Members): PeerId[][] {
+  const groups = groupBy([...members.values()].filter(isOnRing), ({ labels = [] }) =>
+    labels.length > 0 ? [labels.join(',')] : [],
+  );
+  return [...groups.values()].map((group) => group.map(({ id }) => id));
+}
+
+/** By the members of a state, and by selectors: owners are asked for with every segment. */
+const selections = new WeakMap<Members, Map<string, readonly SelectedPeer[]>>();
+
+function selectionAmong(members: Members): NonNullable<Owners['selected']> {
+  const known = selections.get(members) ?? new Map<string, readonly SelectedPeer[]>();
+  selections.set(members, known);
+  return (on) => {
+    const name = on.join(' ');
+    const peers =
+      known.get(name) ??
+      [...members.values()]
+        .filter((member) => isOnRing(member) && isSelected(member.labels, on))
+        .sort((a, b) => (a.id < b.id ? -1 : 1));
+    known.set(name, peers);
+    return peers;
+  };
+}
+
+function clockwiseIn(ring: Ring): Owners['clockwiseOf'] {
+  return ring.table.zones && ((segment, count) => ring.clockwiseOf(placementKey(segment), count));
+}
+
+export function linkView(
+  network: Pick<PeerNetwork, 'linkTo'>,
+  { suspectAfterMs }: { readonly suspectAfterMs: number },
+  clock: Clock,
+): LinkView {
+  return {
+    isReachable: (peer) => network.linkTo(peer)?.reachable === true,
+    wasHeardLately: (peer) => {
+      const link = network.linkTo(peer);
+      if (link?.reachable === true && !link.connected) return true;
+      if (link?.lastHeardMs === undefined) return false;
+      // Without a link there is no grace: a stall of this process must not bring a dead peer back.
+      const graceMs = link.connected ? (link.graceMs ?? 0) : 0;
+      return clock.nowMs() - link.lastHeardMs < suspectAfterMs + graceMs;
+    },
+  };
+}

@@ -1,0 +1,167 @@
+/**
+ * The cluster format: which log entries and which fields of the cluster state may be used.
+ *
+ * A peer stops at a log entry that its version does not know, so a new kind of entry may only be
+ * used when every member knows it. Each version reads all formats up to its own, `CLUSTER_FORMAT`,
+ * and tells the cluster that number with every start. The cluster goes on using its old format until
+ * a peer proposes a command that needs a newer one and every member reads it. From then on the
+ * state holds the new format: the cluster refuses members that do not read it.
+ *
+ * Why one number and not a list of features: each member has to read the whole log, so it either
+ * reads what the others write or it cannot be a member. A list would allow combinations of features
+ * that no test covers.
+ *
+ * docs/UPGRADES.md tells how to add a command, a state field or a message.
+ */
+import { RingloadError } from '../../base/errors.ts';
+import type { PeerId } from '../../base/ids.ts';
+import { FORMAT_2_SETTINGS } from '../../stores/settings.ts';
+import { CHANGES_FORMAT } from './changes.ts';
+import type { Command } from './commands.ts';
+import { isPresent, type Announcement, type Member } from './member.ts';
+import type { MountChanges } from './mount-record.ts';
+import { OWNERS_FORMAT } from './pin-record.ts';
+import { RENAMES_FORMAT } from './renames.ts';
+
+/** Format of the first release, whose peers do not announce a format. */
+export const FIRST_FORMAT = 1;
+
+/** The newest format that this version reads and writes. */
+export const CLUSTER_FORMAT = 6;
+
+/** The first format with labels of members, and with copies on selected peers. */
+export const COPIES_FORMAT = 5;
+
+/** The format in which members that have left are dropped from the state. */
+export const PRUNE_FORMAT = 5;
+
+/** The format in which a kind of command was added; kinds that are not listed are in the first one. */
+const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
+  'cluster.useFormat': 2,
+  'rule.keep': 2,
+  'mount.remove': 2,
+  'schedule.set': 4,
+  'schedule.run': 4,
+  'schedule.remove': 4,
+  'changes.order': CHANGES_FORMAT,
+  'rename.begin': RENAMES_FORMAT,
+  'rename.claim': RENAMES_FORMAT,
+  'rename.end': RENAMES_FORMAT,
+  'cluster.place': 5,
+  'member.prune': PRUNE_FORMAT,
+  'job.claim': OWNERS_FORMAT,
+  'pin.end': OWNERS_FORMAT,
+  'pin.measure': OWNERS_FORMAT,
+  'snapshot.announce': 6,
+  'snapshot.withdraw': 6,
+  'snapshot.rollback': 6,
+  'snapshot.remove': 6,
+  'snapshot.hold': 6,
+  'snapshot.release': 6,
+};
+
+/** The format that the cluster has to use before the command may be written to the log. */
+export function formatNeededBy(command: Command): number {
+  if (command.kind === 'mount.add') return formatOfMount(command.mount.path, command.mount);
+  if (command.kind === 'mount.set') return formatOfMount(command.path, command.changes);
+  if (command.limits ?? ownsPins(command)) return OWNERS_FORMAT;
+  if (makesSnapshots(command) || loadsPart(command)) return 6;
+  if (selectsPeers(command)) return COPIES_FORMAT;
+  if (command.kind === 'cache.freed' && command.others) return 5;
+  return FORMAT_OF_KIND[command.kind] ?? FIRST_FORMAT;
+}
+
+function ownsPins(command: Command): boolean {
+  if (command.kind === 'rule.set') return command.owner !== undefined;
+  return command.kind === 'job.submit' && command.keepUntilMs !== undefined;
+}
+
+function makesSnapshots(command: Command): boolean {
+  if (command.kind === 'schedule.set') return command.settings.spec.snapshot === true;
+  return command.kind === 'job.submit' && command.spec.snapshot === true;
+}
+
+function loadsPart(command: Command): boolean {
+  if (command.kind === 'schedule.set') return command.settings.spec.fit !== undefined;
+  return command.kind === 'job.submit' && command.spec.fit !== undefined;
+}
+
+function selectsPeers(command: Command): boolean {
+  if (command.kind === 'member.announce') return command.member.labels !== undefined;
+  if (command.kind === 'schedule.set') return command.settings.spec.on !== undefined;
+  return command.kind === 'job.submit' && command.spec.on !== undefined;
+}
+
+const FORMAT_2_PATH = /^(?:s3|hf):\/\/[^/]/;
+const FORMAT_2_ENDPOINT = /^https?:\/\/[^/]+\/?$/;
+
+/**
+ * Peers of format 2 drop other settings from their state, and with another path in it they take up no
+ * mount at all. From format 3 on a peer stores any mount, and leaves out only those it cannot use.
+ */
+function formatOfMount(path: string, { path: _path, ...settings }: MountChanges): number {
+  const isKnown = ([name, value]: [string, unknown]): boolean =>
+    name === 'endpoint' && typeof value === 'string'
+      ? FORMAT_2_ENDPOINT.test(value)
+      : value === null || FORMAT_2_SETTINGS.includes(name);
+  return FORMAT_2_PATH.test(path) && Object.entries(settings).every(isKnown) ? 2 : 3;
+}
+
+/** The error of a peer that meets a format which it does not read. */
+export function newerFormat(format: number): RingloadError {
+  const message = `read the cluster state: the cluster uses format ${String(format)}, this version of Ringload reads up to ${String(CLUSTER_FORMAT)}; install the version that the other peers run`;
+  return new RingloadError('data_dir_foreign', message);
+}
+
+/** The part of the cluster state that this module looks at. */
+interface State {
+  readonly format: number;
+  readonly members: ReadonlyMap<PeerId, Member>;
+}
+
+type Announcing = Pick<Announcement, 'generation' | 'reads'>;
+
+/**
+ * The newest format that the peer reads, as its current process announced it. Undefined: that
+ * process did not announce one, or the announcement was lost in a snapshot of an older version.
+ */
+export function announcedFormat({ generation, reads }: Announcing): number | undefined {
+  // Why the generation is compared: a peer of the first release keeps this field of a member from a
+  // snapshot, even after the member was started again with an older version.
+  return reads?.generation === generation ? reads.format : undefined;
+}
+
+/** Whether the peer may be sent what was added in that format. */
+export function readsFormat(peer: Announcing, format: number): boolean {
+  return (announcedFormat(peer) ?? FIRST_FORMAT) >= format;
+}
+
+/** Whether everything that was added in that format may be used now. */
+export function mayUseFormat(state: State, format: number): boolean {
+  return state.format >= format || membersWithout(state, format).length === 0;
+}
+
+/** Members that keep the cluster from using the format; those that are down count as well. */
+export function membersWithout({ members }: State, format: number): Member[] {
+  return [...members.values()].filter((each) => isPresent(each) && !readsFormat(each, format));
+}
+
+/** The start generation of each member: it changes whenever a member may have another version. */
+export function startsOf({ members }: State): [PeerId, number][] {
+  return [...members.values()].filter(isPresent).map(({ id, generation }) => [id, generation]);
+}
+
+/** The first cluster format whose peers know the request. */
+const BATCH_FORMAT = 2;
+
+/**
+ * Whether the peer responds to requests for many small segments, see `load/fill/batch-request.ts`.
+ * @param endpoint the data endpoint of the peer, with `http:` or `https:`
+ */
+export function knowsBatches({ members }: State, endpoint: string): boolean {
+  const announced = endpoint.replace(/^https:/, 'http:');
+  for (const member of members.values()) {
+    if (member.dataEndpoint === announced) return readsFormat(member, BATCH_FORMAT);
+  }
+  return false;
+}

@@ -1,0 +1,214 @@
+/**
+ * The state that the cluster agrees on: members, ring epoch, jobs, schedules, path rules, frees, mounts.
+ *
+ * States are immutable: `apply` returns a new one, so a reader may keep the state that it has. Equal
+ * states are serialised to equal bytes on every peer.
+ */
+import { RingloadError, toWireError, type ErrorCode } from '../../base/errors.ts';
+import { epoch, type ClusterId, type Epoch, type JobId, type PeerId } from '../../base/ids.ts';
+import type { PathRule } from '../../base/path-rule.ts';
+import type { PlacementKind } from '../../base/placement.ts';
+import { NO_CHANGES, type ChangeLog } from './changes.ts';
+import { CLUSTER_FORMAT, FIRST_FORMAT, newerFormat } from './cluster-format.ts';
+import type { CommandResult } from './commands.ts';
+import type { FreeRecord } from './frees.ts';
+import {
+  isMeant,
+  isSameLoad,
+  type JobRef,
+  isActiveState,
+  type JobRecord,
+  type RecordedSpec,
+} from './job-record.ts';
+import type { Member } from './member.ts';
+import type { MountRecord } from './mount-record.ts';
+import type { PinState } from './pin-record.ts';
+import { NO_RENAMES, type RenameLog } from './renames.ts';
+import type { ScheduleRecord } from './schedule-record.ts';
+import type { SnapshotState, SnapshotSet } from './snapshot-record.ts';
+
+export interface ClusterState extends SnapshotState, PinState {
+  /** The cluster format in use; see `cluster-format.ts`. */
+  readonly format: number;
+  /** Absent before `cluster.create` is applied. */
+  readonly clusterId: ClusterId | undefined;
+  /** Raft number of the next member. */
+  readonly nextRaftId: number;
+  readonly epoch: Epoch;
+  /**
+   * `new` is `ring` in a cluster that changes to `zones` by itself: see `areZonesDue`. Older versions
+   * drop that value, so `apply` must treat it as `ring`.
+   */
+  readonly placement: PlacementKind | 'new';
+  readonly members: ReadonlyMap<PeerId, Member>;
+  readonly jobs: ReadonlyMap<JobId, JobRecord>;
+  /** By path; the rule that was changed last is the last one. */
+  readonly rules: ReadonlyMap<string, PathRule>;
+  /** Number of the newest free; 0 before the first. */
+  readonly lastFree: number;
+  /** By number: all frees that some member has not carried out yet, and the newest finished ones. */
+  readonly frees: readonly FreeRecord[];
+  /** Writes and deletes through peers, and removals by loads. */
+  readonly changes: ChangeLog;
+  readonly renames: RenameLog;
+  /** By path. Mounts of the peers' own configurations are not among them. */
+  readonly mounts: ReadonlyMap<string, MountRecord>;
+  /** By id. */
+  readonly schedules: ReadonlyMap<string, ScheduleRecord>;
+  /** Number of the newest job that a schedule has started; 0 before the first. */
+  readonly lastRun: number;
+}
+
+export const EMPTY_STATE: ClusterState = {
+  format: FIRST_FORMAT,
+  clusterId: undefined,
+  nextRaftId: 1,
+  epoch: epoch(0),
+  placement: 'ring',
+  members: new Map(),
+  jobs: new Map(),
+  rules: new Map(),
+  lastFree: 0,
+  frees: [],
+  changes: NO_CHANGES,
+  renames: NO_RENAMES,
+  mounts: new Map(),
+  schedules: new Map(),
+  lastRun: 0,
+  snapshots: new Map(),
+  lastSnapshot: 0,
+  snapshotSteps: [],
+  pins: [],
+  claims: [],
+};
+
+/** The active job that loads the same; if there is none, the job of it that was created last. */
+export function newestJobOf(
+  state: ClusterState,
+  spec: Pick<RecordedSpec, 'path' | 'paths' | 'index'>,
+): JobRecord | undefined {
+  return newestWhere(state, (job) => isSameLoad(job.spec, spec));
+}
+
+/** The job that the reference names: of several the active one, else the one created last. */
+export function jobOf(state: ClusterState, ref: JobRef): JobRecord | undefined {
+  if ('id' in ref) return state.jobs.get(ref.id);
+  return newestWhere(state, ({ spec }) => isMeant(ref, spec));
+}
+
+function newestWhere(
+  state: ClusterState,
+  matches: (job: JobRecord) => boolean,
+): JobRecord | undefined {
+  let newest: JobRecord | undefined;
+  for (const job of state.jobs.values()) {
+    if (!matches(job)) continue;
+    // Why not simply the newest: a retry may have started an older job again.
+    if (isActiveState(job.state)) return job;
+    newest = job;
+  }
+  return newest;
+}
+
+/** Whether the job is one of the last two of a schedule. These take no room in the history of jobs. */
+export function isScheduled(
+  { schedules }: Pick<ClusterState, 'schedules'>,
+  job: JobRecord,
+): boolean {
+  return job.scheduleId !== undefined && schedules.has(job.scheduleId);
+}
+
+export function serializeState(state: ClusterState): string {
+  return JSON.stringify({
+    format: state.format,
+    clusterId: state.clusterId,
+    nextRaftId: state.nextRaftId,
+    epoch: state.epoch,
+    members: [...state.members.values()],
+    jobs: [...state.jobs.values()],
+    rules: [...state.rules.values()],
+    lastFree: state.lastFree,
+    frees: state.frees,
+    // Absent where there is none: states of the first format have the bytes that its versions write.
+    ...(state.placement !== 'ring' && { placement: state.placement }),
+    ...(state.changes.revision > 0 && { changes: state.changes }),
+    ...(state.renames.last > 0 && { renames: state.renames }),
+    ...(state.mounts.size > 0 && { mounts: [...state.mounts.values()] }),
+    ...(state.schedules.size > 0 && { schedules: [...state.schedules.values()] }),
+    ...(state.pins.length > 0 && { pins: state.pins }),
+    ...(state.claims.length > 0 && { claims: state.claims }),
+    ...(state.lastRun > 0 && { lastRun: state.lastRun }),
+    ...(state.lastSnapshot > 0 && {
+      lastSnapshot: state.lastSnapshot,
+      snapshotSteps: state.snapshotSteps,
+      snapshots: [...state.snapshots.values()],
+    }),
+  });
+}
+
+/** @throws data_dir_foreign when a newer version wrote the state */
+export function parseState(serialized: string): ClusterState {
+  const raw = JSON.parse(serialized) as {
+    format: number;
+    clusterId?: ClusterId;
+    nextRaftId: number;
+    epoch: Epoch;
+    placement?: ClusterState['placement'];
+    members: Member[];
+    jobs: JobRecord[];
+    /** Absent in states of versions without rules. */
+    rules?: PathRule[];
+    /** Absent in states of versions without frees. */
+    lastFree?: number;
+    frees?: FreeRecord[];
+    changes?: ChangeLog;
+    renames?: RenameLog;
+    mounts?: MountRecord[];
+    schedules?: ScheduleRecord[];
+    lastRun?: number;
+    pins?: PinState['pins'];
+    claims?: PinState['claims'];
+    snapshots?: SnapshotSet[];
+    lastSnapshot?: number;
+    snapshotSteps?: ClusterState['snapshotSteps'];
+  };
+  if (!(raw.format >= FIRST_FORMAT && raw.format <= CLUSTER_FORMAT)) {
+    throw newerFormat(raw.format);
+  }
+  return {
+    format: raw.format,
+    clusterId: raw.clusterId,
+    nextRaftId: raw.nextRaftId,
+    epoch: raw.epoch,
+    placement: raw.placement ?? 'ring',
+    members: new Map(raw.members.map((member) => [member.id, member])),
+    jobs: new Map(raw.jobs.map((job) => [job.id, job])),
+    rules: new Map((raw.rules ?? []).map((rule) => [rule.path, rule])),
+    lastFree: raw.lastFree ?? 0,
+    frees: raw.frees ?? [],
+    changes: raw.changes ?? NO_CHANGES,
+    renames: raw.renames ?? NO_RENAMES,
+    mounts: new Map((raw.mounts ?? []).map((mount) => [mount.path, mount])),
+    schedules: new Map((raw.schedules ?? []).map((schedule) => [schedule.id, schedule])),
+    lastRun: raw.lastRun ?? 0,
+    pins: raw.pins ?? [],
+    claims: raw.claims ?? [],
+    snapshots: new Map((raw.snapshots ?? []).map((set) => [set.root, set])),
+    lastSnapshot: raw.lastSnapshot ?? 0,
+    snapshotSteps: raw.snapshotSteps ?? [],
+  };
+}
+
+/** The result of applying a command: the next state, and the answer to the proposer. */
+export interface Applied {
+  readonly state: ClusterState;
+  readonly result: CommandResult;
+}
+
+export function done(state: ClusterState, value: unknown): Applied {
+  return { state, result: { ok: true, value } };
+}
+
+export function refuse(state: ClusterState, code: ErrorCode, message: string): Applied {
+  return { state, result: { ok: false, error: toWireError(new RingloadError(code, message)) } };
+}

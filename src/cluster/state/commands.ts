@@ -1,0 +1,241 @@
+/**
+ * Commands of the replicated log. A kind never changes its meaning. A peer stops at a kind that it does
+ * not know, because its state would differ from the others if it skipped the entry: docs/UPGRADES.md
+ * tells how to add a kind.
+ */
+import type { WireError } from '../../base/errors.ts';
+import type { ClusterId, JobId, PeerId, Term } from '../../base/ids.ts';
+import type { RuleChanges } from '../../base/path-rule.ts';
+import type { PlacementKind } from '../../base/placement.ts';
+import type { PrincipalLimits } from '../../base/principal-limits.ts';
+import type { ChangeGroup } from './changes.ts';
+import type { JobCheckpoint, RecordedSpec, RecordedState } from './job-record.ts';
+import type { Announcement } from './member.ts';
+import type { MountChanges, MountRecord } from './mount-record.ts';
+import type { RenameCommand } from './renames.ts';
+import type { RunFailure, ScheduleRecord, ScheduleSettings } from './schedule-record.ts';
+import type { SnapshotHolder, SnapshotRecord } from './snapshot-record.ts';
+
+export type Command = Change & {
+  /** The command is refused if it takes the principal beyond these. The proposer adds them. */
+  readonly limits?: PrincipalLimits & { readonly owner: string };
+};
+
+type Change =
+  | {
+      readonly kind: 'cluster.create';
+      readonly clusterId: ClusterId;
+      readonly founder: Announcement;
+      /** Set by versions that know zones. Older versions ignore it. */
+      readonly placement?: 'new';
+      readonly atMs: number;
+    }
+  | { readonly kind: 'cluster.place'; readonly placement: PlacementKind }
+  /**
+   * From now on the log and the state may hold what was added up to that format. Refused when a
+   * member was admitted or started again since the proposer looked at what the members read.
+   */
+  | {
+      readonly kind: 'cluster.useFormat';
+      readonly format: number;
+      /** Start generation of each member, as the proposer saw them. */
+      readonly starts: readonly (readonly [PeerId, number])[];
+      /** For the operator: a peer of an older version stops here, and its log shows this entry. */
+      readonly advice: string;
+    }
+  | { readonly kind: 'member.admit'; readonly member: Announcement; readonly atMs: number }
+  | { readonly kind: 'member.announce'; readonly member: Announcement; readonly atMs: number }
+  /** Whether a member is alive, as the leader judged it, for one start generation of the member. */
+  | {
+      readonly kind: 'member.judge';
+      readonly id: PeerId;
+      readonly generation: number;
+      readonly verdict: 'up' | 'suspect' | 'down';
+      readonly atMs: number;
+    }
+  | { readonly kind: 'member.drain'; readonly id: PeerId; readonly atMs: number }
+  | { readonly kind: 'member.remove'; readonly id: PeerId; readonly atMs: number }
+  /** Drops those of the members that have left. Their Raft ids stay used up. */
+  | { readonly kind: 'member.prune'; readonly ids: readonly PeerId[] }
+  | {
+      readonly kind: 'job.submit';
+      readonly jobId: JobId;
+      readonly spec: RecordedSpec;
+      readonly activeMaxCount: number;
+      /** Pins the paths until then, on the account of the job's owner. */
+      readonly keepUntilMs?: number;
+      readonly atMs: number;
+    }
+  /** The job will keep so many bytes from eviction: see `pin-record.ts`. */
+  | {
+      readonly kind: 'job.claim';
+      readonly jobId: JobId;
+      readonly run: number;
+      readonly bytes: number;
+    }
+  | {
+      readonly kind: 'job.stop';
+      readonly jobId: JobId;
+      readonly atMs: number;
+      /** Milliseconds that this run has taken, by the proposer's monotonic clock. */
+      readonly elapsedMs?: number;
+    }
+  | { readonly kind: 'job.retry'; readonly jobId: JobId; readonly atMs: number }
+  | {
+      readonly kind: 'job.checkpoint';
+      readonly jobId: JobId;
+      readonly run: number;
+      readonly term: Term;
+      readonly state: Extract<RecordedState, 'RUNNING' | 'VERIFYING'>;
+      readonly checkpoint: JobCheckpoint;
+      /** As in `job.stop`. */
+      readonly elapsedMs?: number;
+    }
+  | {
+      readonly kind: 'job.finish';
+      readonly jobId: JobId;
+      readonly run: number;
+      readonly term: Term;
+      readonly state: Extract<RecordedState, 'SUCCEEDED' | 'FAILED'>;
+      readonly checkpoint: JobCheckpoint;
+      readonly failure?: WireError;
+      readonly digest?: string;
+      /** The announced step that this command takes. */
+      readonly step?: string;
+      /** Of a load that makes a snapshot: its files. */
+      readonly listed?: Pick<SnapshotRecord, 'fileCount' | 'bytes' | 'digest'>;
+      /**
+       * Number of the newest free that the verdict takes into account: SUCCEEDED is refused when a
+       * later free names the job. Absent: the proposer's version does not look at frees.
+       */
+      readonly afterFree?: number;
+      readonly atMs: number;
+      /** As in `job.stop`. */
+      readonly elapsedMs?: number;
+    }
+  /** Drops those of the jobs that have ended. */
+  | { readonly kind: 'job.prune'; readonly jobIds: readonly JobId[] }
+  | {
+      readonly kind: 'schedule.set';
+      /** Used if no schedule loads the same. */
+      readonly id: string;
+      readonly settings: ScheduleSettings;
+      /** Starts a run at once. If its job is refused, so is the command. */
+      readonly start?: RunStart;
+      readonly atMs: number;
+    }
+  /** A run needs a job, has failed before it got one, or has found no change in so much time. */
+  | {
+      readonly kind: 'schedule.run';
+      readonly id: string;
+      /** Of the schedule when the run began. */
+      readonly revision: number;
+      readonly outcome:
+        | { readonly start: RunStart }
+        | { readonly failure: RunFailure }
+        | { readonly elapsedMs: number };
+      readonly atMs: number;
+    }
+  | { readonly kind: 'schedule.remove'; readonly id: string }
+  /** A command with this `step` will change what a root shows, unless the step is withdrawn. */
+  | { readonly kind: 'snapshot.announce'; readonly name: string }
+  | { readonly kind: 'snapshot.withdraw'; readonly name: string }
+  | {
+      readonly kind: 'snapshot.rollback';
+      readonly root: string;
+      readonly id: string;
+      readonly atMs: number;
+      readonly step?: string;
+    }
+  /** Without `id`: all snapshots of the root, and what would make more. `force`: also held ones. */
+  | {
+      readonly kind: 'snapshot.remove';
+      readonly root: string;
+      readonly id?: string;
+      readonly force: boolean;
+      readonly atMs: number;
+      readonly step?: string;
+    }
+  | {
+      readonly kind: 'snapshot.hold';
+      readonly root: string;
+      readonly id: string;
+      readonly holder: SnapshotHolder;
+    }
+  /** With `renewedAtMs`: the lease has run out, unless the hold was renewed since. */
+  | {
+      readonly kind: 'snapshot.release';
+      readonly root: string;
+      readonly id: string;
+      readonly name: string;
+      readonly by: string;
+      readonly renewedAtMs?: number;
+    }
+  | {
+      readonly kind: 'rule.set';
+      readonly path: string;
+      readonly changes: RuleChanges;
+      /** Of the pin that it sets. */
+      readonly owner?: string;
+    }
+  | { readonly kind: 'pin.end'; readonly path: string; readonly owner: string }
+  | {
+      readonly kind: 'pin.measure';
+      readonly owner: string;
+      readonly sizes: readonly (readonly [path: string, bytes: number])[];
+      /** Jobs with claims that had ended before the caches were asked. */
+      readonly settled: readonly JobId[];
+      readonly maxKept?: number;
+    }
+  /** Pins the path until a time. Null: takes back the pin whose time is over. */
+  | {
+      readonly kind: 'rule.keep';
+      readonly path: string;
+      readonly untilMs: number | null;
+      readonly atMs: number;
+    }
+  | { readonly kind: 'mount.add'; readonly mount: MountRecord }
+  | { readonly kind: 'mount.set'; readonly path: string; readonly changes: MountChanges }
+  | {
+      readonly kind: 'mount.remove';
+      readonly path: string;
+      /** Mounts at and below the path that peers go on to have by their configuration. */
+      readonly kept: readonly string[];
+      readonly atMs: number;
+    }
+  | ({ readonly kind: 'changes.order' } & ChangeGroup)
+  | RenameCommand
+  | { readonly kind: 'cache.free'; readonly path: string; readonly evenPinned: boolean }
+  /** The peer has dropped everything that the frees up to that number cover. */
+  | {
+      readonly kind: 'cache.freed';
+      readonly peer: PeerId;
+      readonly number: number;
+      /** Further peers that have done the same. From format 5 on. */
+      readonly others?: readonly PeerId[];
+    };
+
+export type CommandOf<Kind extends Command['kind']> = Extract<Command, { kind: Kind }>;
+
+export type SubmitResult = {
+  readonly jobId: JobId;
+  readonly outcome: 'created' | 'already-running' | 'resumed';
+};
+
+/** The job of a run. Its id is made from this random one: see `runIdOf`. */
+export interface RunStart {
+  readonly jobId: JobId;
+  readonly spec: RecordedSpec;
+  readonly activeMaxCount: number;
+}
+
+export interface ScheduleResult {
+  readonly schedule: ScheduleRecord;
+  /** Only for a command that starts a run. */
+  readonly job?: SubmitResult;
+}
+
+/** What `apply` answers to the proposer. A refusal is the same on every peer, too. */
+export type CommandResult =
+  | { readonly ok: true; readonly value: unknown }
+  | { readonly ok: false; readonly error: WireError };

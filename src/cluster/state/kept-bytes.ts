@@ -1,0 +1,95 @@
+/** What counts toward the bytes that a principal keeps from eviction. */
+import { isSelected, type Copies } from '../../base/copies.ts';
+import { isAtOrBelow } from '../../stores/path.ts';
+import type { ClusterState } from './cluster-state.ts';
+import { isActiveState, rootsOf, type JobRecord } from './job-record.ts';
+import { isOnRing } from './member.ts';
+import type { PinRecord } from './pin-record.ts';
+import type { SnapshotRecord } from './snapshot-record.ts';
+
+export interface KeptItem {
+  /** `load`: what a load has listed, and the other items do not contain yet. */
+  readonly kind: 'pin' | 'snapshot' | 'held snapshot' | 'load';
+  readonly path: string;
+  readonly bytes: number;
+}
+
+export function keptItems(state: ClusterState, owner: string): KeptItem[] {
+  const pins = state.pins
+    .filter((pin) => pin.owner === owner)
+    .map(({ path, bytes }): KeptItem => ({ kind: 'pin', path, bytes }));
+  const loads = state.claims.flatMap(({ jobId, bytes: claimed, ...claim }): KeptItem[] => {
+    const job = claim.owner === owner && state.jobs.get(jobId);
+    if (!job) return [];
+    const bytes = beyondPins(state, job, claimed) + beyondSnapshots(state, job, claimed);
+    return bytes > 0 ? [{ kind: 'load', path: job.spec.path, bytes }] : [];
+  });
+  return [...pins, ...snapshotItems(state, owner), ...loads];
+}
+
+export function sumOfBytes(items: readonly { readonly bytes: number }[]): number {
+  return items.reduce((sum, { bytes }) => sum + bytes, 0);
+}
+
+/** Each snapshot counts in full, but snapshots of the same files count once. */
+export function snapshotItems(state: ClusterState, owner: string): KeptItem[] {
+  return [...state.snapshots.values()].flatMap(({ root, snapshots }) => {
+    const byContent = new Map<string, KeptItem>();
+    for (const each of snapshots) {
+      const isOwn = each.madeBy === owner && !each.isSurplus;
+      if (!isOwn && !isHeldBy(each, owner)) continue;
+      const bytes = each.bytes * copyCountOf(state, each);
+      if (bytes < (byContent.get(each.digest)?.bytes ?? 0)) continue;
+      byContent.set(each.digest, { kind: isOwn ? 'snapshot' : 'held snapshot', path: root, bytes });
+    }
+    return [...byContent.values()];
+  });
+}
+
+/** With selected peers, the most that a segment can have. */
+export function copyCountOf({ members }: ClusterState, { replicaCount, on }: Copies): number {
+  if (!on) return replicaCount;
+  const live = [...members.values()].filter(isOnRing);
+  const selected = live.filter(({ labels }) => isSelected(labels, on));
+  return Math.min(live.length, selected.length + replicaCount);
+}
+
+/** Whether what the job loads is kept on the account of its owner. */
+export function keepsData(state: ClusterState, job: JobRecord): boolean {
+  return job.spec.snapshot === true || isPinnedByOwner(state, job);
+}
+
+function isPinnedByOwner({ pins }: ClusterState, { spec }: JobRecord): boolean {
+  // The pin of an index file covers that file, and not what it lists.
+  if (spec.index !== undefined) return false;
+  const own = pins.filter(({ owner }) => owner === spec.owner);
+  return own.some((pin) => rootsOf(spec).some((root) => isAtOrBelow(pin.path, root)));
+}
+
+/** The pins may hold the same files already. Where they hold others, the next measurement tells. */
+function beyondPins(state: ClusterState, job: JobRecord, claimedBytes: number): number {
+  if (!isPinnedByOwner(state, job)) return 0;
+  const overlaps = ({ owner, path }: PinRecord): boolean =>
+    owner === job.spec.owner &&
+    rootsOf(job.spec).some((root) => isAtOrBelow(path, root) || isAtOrBelow(root, path));
+  return Math.max(0, claimedBytes - sumOfBytes(state.pins.filter(overlaps)));
+}
+
+/** The new snapshot takes the place of those that it will push out. */
+function beyondSnapshots(state: ClusterState, job: JobRecord, claimedBytes: number): number {
+  const { snapshot, path, owner = '', keepSnapshots = 1 } = job.spec;
+  if (!snapshot || !isActiveState(job.state)) return 0;
+  const all = state.snapshots.get(path)?.snapshots ?? [];
+  const own = all.filter(({ madeBy, isSurplus }) => madeBy === owner && !isSurplus);
+  const old = own.slice(0, Math.max(0, own.length - keepSnapshots + 1));
+  const snapshots = all.filter((each) => !old.includes(each) || isHeldBy(each, owner));
+  const bytesOf = (kept: readonly SnapshotRecord[]): number => {
+    const set = { root: path, current: '', snapshots: kept };
+    return sumOfBytes(snapshotItems({ ...state, snapshots: new Map([[path, set]]) }, owner));
+  };
+  return Math.max(0, claimedBytes - bytesOf(all) + bytesOf(snapshots));
+}
+
+function isHeldBy({ holders }: SnapshotRecord, owner: string): boolean {
+  return holders.some(({ by }) => by === owner);
+}

@@ -1,0 +1,144 @@
+/**
+ * Which rules apply to a path. A rule applies to its own path and to everything below it, compared by
+ * whole names: a rule for `s3://b/a` does not apply to `s3://b/ab`. When several rules that apply set the
+ * same field, the one with the longest path wins. Quotas are the exception: all of them apply.
+ */
+import { type PathRule, parseFreshness, type Freshness } from '../../base/path-rule.ts';
+import { isAtOrBelow, canonicalRoot } from '../../stores/path.ts';
+
+export type Effective = Omit<PathRule, 'path' | 'quotaBytes'>;
+
+export interface Quota {
+  readonly path: string;
+  readonly quotaBytes: number;
+}
+
+export class RuleBook {
+  readonly rules: readonly PathRule[];
+  readonly #byPath: ReadonlyMap<string, PathRule>;
+  readonly #effective = new Map<string, Effective>();
+
+  /** @param rules when two rules of one path set the same field, the later one wins */
+  constructor(rules: Iterable<PathRule>) {
+    const byPath = new Map<string, PathRule>();
+    for (const rule of rules) byPath.set(rule.path, { ...byPath.get(rule.path), ...rule });
+    this.#byPath = byPath;
+    this.rules = [...byPath.values()];
+  }
+
+  /**
+   * Path of the innermost rule at or above `path`; empty when there is none. The same rules apply to all
+   * paths with the same answer.
+   */
+  groupOf(path: string): string {
+    if (this.#byPath.size === 0) return '';
+    for (const candidate of ruledUpwards(path)) if (this.#byPath.has(candidate)) return candidate;
+    return '';
+  }
+
+  effective(path: string): Effective {
+    const group = this.groupOf(path);
+    const known = this.#effective.get(group);
+    if (known) return known;
+    let merged: Effective = {};
+    for (const { path: _path, quotaBytes: _quota, ...fields } of this.#above(group)) {
+      merged = { ...fields, ...merged };
+    }
+    this.#effective.set(group, merged);
+    return merged;
+  }
+
+  /** Whether the path, or anything below it, is pinned. */
+  pinsAnyOf(path: string): boolean {
+    const isBelow = (rule: PathRule): boolean =>
+      rule.pinned === true && isAtOrBelow(path, rule.path);
+    return this.effective(path).pinned === true || this.rules.some(isBelow);
+  }
+
+  /** All quotas that apply to the path, innermost first. */
+  quotasOf(path: string): readonly Quota[] {
+    return [...this.#above(path)].flatMap(({ path: own, quotaBytes }) =>
+      quotaBytes === undefined ? [] : [{ path: own, quotaBytes }],
+    );
+  }
+
+  /** Rules at and above `path`, innermost first. */
+  *#above(path: string): Generator<PathRule> {
+    for (const candidate of ruledUpwards(path)) {
+      const rule = this.#byPath.get(candidate);
+      if (rule) yield rule;
+    }
+  }
+}
+
+/** The rules without the pins that loads have set for a time: only an admin lifts these. */
+export function adminPinsOf(rules: Iterable<PathRule>): RuleBook {
+  return new RuleBook([...rules].filter(({ keepUntilMs }) => keepUntilMs === undefined));
+}
+
+/** `path` and the directories above it, up to the bucket. */
+export function pathsUpwards(path: string): string[] {
+  const root = path.indexOf('://') + 3;
+  const paths: string[] = [];
+  for (let end = path.length; end > root; end = path.lastIndexOf('/', end - 1)) {
+    paths.push(path.slice(0, end));
+  }
+  return paths;
+}
+
+/** A mount, and so a rule, may be of a whole scheme. */
+function ruledUpwards(path: string): string[] {
+  return [...pathsUpwards(path), path.slice(0, path.indexOf('://') + 3)];
+}
+
+/** The part of the cluster state that has the rules. */
+interface RuledState {
+  readonly rules: ReadonlyMap<string, PathRule>;
+}
+
+/** A mount, and its freshness as text. */
+export interface RuledMount {
+  readonly path: string;
+  readonly freshness?: string;
+}
+
+/** The rules of all paths: those from the settings of mounts, and those that users have set. */
+export class RulesInForce {
+  readonly #state: () => RuledState;
+  readonly #mounts: () => readonly RuledMount[];
+  #seenMounts: readonly RuledMount[] | undefined;
+  #seen: RuledState['rules'] | undefined;
+  #book = new RuleBook([]);
+
+  /** @param mounts gives the same array until a mount changes */
+  constructor(state: () => RuledState, mounts: () => readonly RuledMount[]) {
+    this.#state = state;
+    this.#mounts = mounts;
+  }
+
+  /** Returns the same object until a rule changes. */
+  get book(): RuleBook {
+    const { rules } = this.#state();
+    const mounts = this.#mounts();
+    if (rules !== this.#seen || mounts !== this.#seenMounts) {
+      this.#seen = rules;
+      this.#seenMounts = mounts;
+      this.#book = new RuleBook([...mounts.flatMap(ruleOfMount), ...rules.values()]);
+    }
+    return this.#book;
+  }
+
+  freshnessOf(path: string): Freshness {
+    return this.explicitFreshnessOf(path) ?? 'immutable';
+  }
+
+  /** The freshness that a rule or a mount sets; undefined: none. */
+  explicitFreshnessOf(path: string): Freshness | undefined {
+    return this.book.effective(path).freshness;
+  }
+}
+
+function ruleOfMount({ path, freshness }: RuledMount): PathRule[] {
+  if (freshness === undefined) return [];
+  return [{ path: canonicalRoot(path), freshness: parseFreshness(freshness) }];
+}

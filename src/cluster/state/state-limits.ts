@@ -1,0 +1,136 @@
+/**
+ * Limits of the parts of the cluster state that only users or operators can make smaller. The leader
+ * checks them before it appends a command.
+ *
+ * Why `apply` does not check them: versions without these limits apply the same log, and all peers have
+ * to come to the same state. A few commands that are appended together may exceed a limit together.
+ */
+import { RingloadError } from '../../base/errors.ts';
+import { MIB } from '../../base/units.ts';
+import { apply } from './apply.ts';
+import type { ClusterState } from './cluster-state.ts';
+import type { Command, CommandOf } from './commands.ts';
+import { isActiveState, type JobRecord } from './job-record.ts';
+import { isPresent } from './member.ts';
+
+export interface StateLimits {
+  /**
+   * Jobs that wait or run. Why so much: it has room for the largest list of paths in each of 1,000 jobs,
+   * the default of `load.maxActiveJobs`.
+   */
+  readonly activeJobsMaxBytes: number;
+  readonly memberMaxCount: number;
+  /** One free: it names each path below its own that a job is loading. */
+  readonly freeMaxBytes: number;
+  /** All frees that wait for members. */
+  readonly openFreesMaxBytes: number;
+}
+
+export const STATE_LIMITS: StateLimits = {
+  activeJobsMaxBytes: 96 * MIB,
+  memberMaxCount: 1000,
+  freeMaxBytes: 4 * MIB,
+  openFreesMaxBytes: 32 * MIB,
+};
+
+/** @throws overloaded, conflict when the command would make a part of the state too large */
+export function checkRoom(
+  state: ClusterState,
+  command: Command,
+  limits: StateLimits = STATE_LIMITS,
+): void {
+  switch (command.kind) {
+    case 'job.submit':
+    case 'job.retry':
+      checkJobs(state, command, limits);
+      return;
+    case 'member.admit':
+      checkMembers(state, command, limits);
+      return;
+    case 'cache.free':
+      checkFrees(state, command, limits);
+      return;
+    default:
+  }
+}
+
+function checkJobs(
+  state: ClusterState,
+  command: CommandOf<'job.submit' | 'job.retry'>,
+  { activeJobsMaxBytes }: StateLimits,
+): void {
+  const before = activeJobsSize(state);
+  if (before < activeJobsMaxBytes) return;
+  // A submit of what is being loaded already makes no new job.
+  if (activeJobsSize(apply(state, command).state) <= before) return;
+  const message = `Too many jobs running, please submit later. The jobs that run or wait take ${before} bytes, the limit is ${activeJobsMaxBytes}. A list of paths takes no room when it is an index file.`;
+  throw new RingloadError('overloaded', message);
+}
+
+function activeJobsSize({ jobs }: ClusterState): number {
+  return jobsSize([...jobs.values()].filter((job) => isActiveState(job.state)));
+}
+
+function checkMembers(
+  { members }: ClusterState,
+  { member }: CommandOf<'member.admit'>,
+  { memberMaxCount }: StateLimits,
+): void {
+  const count = [...members.values()].filter(isPresent).length;
+  if (count < memberMaxCount || members.has(member.id)) return;
+  const message = `admit peer ${member.id}: the cluster has ${count} members, the limit is ${memberMaxCount}; remove those that are gone, with ringload cluster remove or liveness.removeAfterMs`;
+  throw new RingloadError('conflict', message);
+}
+
+function checkFrees(
+  state: ClusterState,
+  command: CommandOf<'cache.free'>,
+  { freeMaxBytes, openFreesMaxBytes }: StateLimits,
+): void {
+  const { path } = command;
+  const free = apply(state, command).state.frees.at(-1);
+  if (!free || free.number === state.lastFree) return;
+  const sizeBytes = sizeOf(free);
+  if (sizeBytes > freeMaxBytes) {
+    const message = `free ${path}: jobs load ${free.inUse.length} paths below it, and the list of what to keep has ${sizeBytes} bytes, the limit is ${freeMaxBytes}; wait until the jobs have ended, or free the directories below it one by one`;
+    throw new RingloadError('conflict', message);
+  }
+  const open = state.frees.filter(({ waitsFor }) => waitsFor.length > 0);
+  const openBytes = open.reduce((sum, each) => sum + sizeOf(each), sizeBytes);
+  if (openBytes <= openFreesMaxBytes) return;
+  const message = `free ${path}: ${open.length} frees wait for members that are away, with this one they take ${openBytes} bytes, the limit is ${openFreesMaxBytes}`;
+  throw new RingloadError('conflict', message);
+}
+
+/**
+ * Sizes of records in the cluster state, in bytes of their serialized form. States are immutable, so
+ * each record is measured once, and a sum costs as little as looking at each record.
+ */
+const known = new WeakMap<object, number>();
+const encoder = new TextEncoder();
+
+export function sizeOf(record: object): number {
+  let sizeBytes = known.get(record);
+  if (sizeBytes === undefined) {
+    sizeBytes = encoder.encode(JSON.stringify(record)).length;
+    known.set(record, sizeBytes);
+  }
+  return sizeBytes;
+}
+
+export function jobsSize(jobs: Iterable<JobRecord>): number {
+  let sizeBytes = 0;
+  for (const job of jobs) sizeBytes += jobSize(job);
+  return sizeBytes;
+}
+
+/** The spec is measured apart: it is the largest part, and each checkpoint replaces the others. */
+export function jobSize(job: JobRecord): number {
+  let sizeBytes = known.get(job);
+  if (sizeBytes === undefined) {
+    const { spec, ...rest } = job;
+    sizeBytes = sizeOf(spec) + encoder.encode(JSON.stringify(rest)).length;
+    known.set(job, sizeBytes);
+  }
+  return sizeBytes;
+}

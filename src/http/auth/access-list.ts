@@ -1,0 +1,60 @@
+/** All principals of a cluster, found by what they present: a token, or a key pair of an S3 client. */
+import { createHash } from 'node:crypto';
+import { finiteLimits, type PrincipalLimits } from '../../base/principal-limits.ts';
+import { withDefaults } from './file-limits.ts';
+import type { Principal } from '../../read/rights/principal.ts';
+
+export interface AccessEntry extends Principal {
+  /** SHA-256 of each token, in lower-case hex digits. */
+  readonly tokenHashes: readonly string[];
+  /** Secrets by access key id. */
+  readonly keys: ReadonlyMap<string, string>;
+}
+
+/** A key pair and its owner. */
+export interface OwnedKey {
+  readonly secret: string;
+  readonly principal: Principal;
+}
+
+export class AccessList {
+  readonly principals: readonly Principal[];
+  /** Equal for equal principals with equal tokens and key pairs. */
+  readonly digest: string;
+  /** By {@link hashOf} their tokens. */
+  readonly byTokenHash = new Map<string, Principal>();
+  /** By access key id. */
+  readonly keys: ReadonlyMap<string, OwnedKey>;
+  readonly #limits: ReadonlyMap<string, PrincipalLimits | undefined>;
+  readonly #defaults: PrincipalLimits | undefined;
+
+  /** @param given no two have the same token or access key id. */
+  constructor(given: readonly AccessEntry[], defaults: PrincipalLimits = {}) {
+    const entries = given.map((entry) => withDefaults(entry, defaults));
+    this.#limits = new Map(entries.map(({ name, limits }) => [name, limits]));
+    this.#defaults = finiteLimits(defaults);
+    const keys = new Map<string, OwnedKey>();
+    this.principals = entries.map(({ tokenHashes, keys: own, ...principal }) => {
+      for (const hash of tokenHashes) this.byTokenHash.set(hash, principal);
+      for (const [id, secret] of own) keys.set(id, { secret, principal });
+      return principal;
+    });
+    this.keys = keys;
+    const described = entries.map((entry) => [entry, ...entry.keys]);
+    this.digest = hashOf(JSON.stringify(this.#defaults ? [described, this.#defaults] : described));
+  }
+
+  /** The jobs and pins of a principal that has left the file have the defaults. */
+  limitsOf(name: string): PrincipalLimits | undefined {
+    return this.#limits.has(name) ? this.#limits.get(name) : this.#defaults;
+  }
+
+  ofToken(token: string): Principal | undefined {
+    return this.byTokenHash.get(hashOf(token));
+  }
+}
+
+/** How the access file holds a token. Tokens are random and long, so a plain hash cannot be reversed. */
+export function hashOf(token: string): string {
+  return createHash('sha256').update(token).digest('hex');
+}

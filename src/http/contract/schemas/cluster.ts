@@ -1,0 +1,325 @@
+/** Requests and responses of the routes for the cluster: members, checks, history, mounts, health. */
+import { AUDIT_ACTIONS, type AuditAction } from '../../../base/audit.ts';
+import type { ClusterId, Epoch, Term } from '../../../base/ids.ts';
+import { freshness } from './files.ts';
+import { PLACEMENTS } from '../../../base/placement.ts';
+import type { MountRecord } from '../../../cluster/state/mount-record.ts';
+import type { StoreKind } from '../../../stores/kind.ts';
+import { inOrder, settingNamesOf, settingsNamed } from '../../../stores/settings.ts';
+import { REMOTE_KINDS, STORE_KINDS } from '../../../stores/table.ts';
+import {
+  choice,
+  count,
+  counts,
+  described,
+  flag,
+  listOf,
+  named,
+  number,
+  object,
+  optional,
+  orNull,
+  path,
+  peerId,
+  text,
+  uuid,
+  type Schema,
+  type ValueOf,
+} from './json-schema.ts';
+
+/** Members that did not respond. What only they know is missing. */
+const unanswered = listOf(peerId);
+const epoch = count as Schema<Epoch>;
+const placement = choice(PLACEMENTS);
+const shortage = counts('freeBytes', 'neededBytes');
+
+/** Optional members are absent if the member or the responding peer is too old to report them. */
+const member = object({
+  id: peerId,
+  address: text,
+  dataEndpoint: text,
+  state: choice(['up', 'suspect', 'down', 'draining', 'left']),
+  role: choice(['leader', 'voter', 'learner']),
+  weight: number,
+  zone: text,
+  labels: optional(listOf(text), '`LABEL=VALUE`; absent if it has none'),
+  /** Share of the ring. A member that is not an owner has 0. */
+  share: { ...number, minimum: 0, maximum: 1 },
+  self: flag,
+  reachable: optional(flag, 'whether the peer that answers has a link to it'),
+  version: optional(text),
+  startedAtMs: optional(count),
+  capacityBytes: optional(count, 'bytes that its cache may use'),
+  usedBytes: optional(count, 'bytes that its cache uses'),
+  restEndpoint: optional(text, 'URL of its REST port'),
+  s3Endpoint: optional(text, 'URL of its S3 port, if that is open'),
+  s3Anonymous: optional(flag, 'whether that port takes unsigned requests'),
+});
+
+/** The progress of one member in restoring placement after a change of the ring. */
+const repair = object({
+  id: peerId,
+  /** The last epoch for which the member has checked all its files. Absent before the first check. */
+  epoch: optional(epoch),
+  /** True if nothing is left to do. */
+  idle: flag,
+  // Copies made since this repair began, and copies that are known to be missing still.
+  ...counts('movedSegments', 'movedBytes', 'leftSegments', 'leftBytes'),
+  /** Files in the member's catalogue that are not checked yet. */
+  leftFiles: count,
+  bytesPerSecond: count,
+  /** Segments that no member has. The next read or load fetches them from the under store. */
+  missingSegments: count,
+  leftOutCopies: optional(count, 'replicas that their owners have no room for; absent if none'),
+});
+
+/** `repair` and the optional lists cover the members that responded. Older peers send no such lists. */
+export const cluster = named('Cluster', {
+  clusterId: uuid<ClusterId>(),
+  leaderId: optional(peerId),
+  term: count as Schema<Term>,
+  epoch,
+  placement: optional(
+    placement,
+    'whether owners are the next peers on the ring, or spread over zones',
+  ),
+  ...counts('commitIndex', 'appliedIndex'),
+  members: listOf(member),
+  repair: listOf(repair),
+  /** Cache directories whose disk is too full for their configured size. */
+  fullDisks: optional(listOf(object({ id: peerId, path: text, ...shortage }))),
+  openRest: optional(
+    listOf(peerId),
+    'members whose REST port other machines reach without a token',
+  ),
+  /** `setting` is the key of an option, `mount PATH`, or `endpoint of PATH`. */
+  differences: optional(
+    listOf(
+      object({ setting: text, values: listOf(object({ value: text, peers: listOf(peerId) })) }),
+    ),
+    'settings that are not the same on all members that answered',
+  ),
+  troubles: optional(
+    listOf(object({ id: peerId, text })),
+    'what does not work on a member that still serves',
+  ),
+  /** True if this peer could not confirm the state with a quorum. */
+  stale: flag,
+});
+
+export const self = named('Self', {
+  id: peerId,
+  address: text,
+  usage: object({
+    ...counts('capacityBytes', 'usedBytes', 'segmentCount', 'leasedBytes', 'pinnedBytes'),
+    ...counts('evictedSegmentCount', 'corruptSegmentCount'),
+    directories: listOf(
+      object({ path: text, state: choice(['ok', 'failed']), shortage: optional(object(shortage)) }),
+    ),
+  }),
+  catalogCount: count,
+});
+
+export const transferRequest = named('TransferRequest', { to: peerId });
+export const transferred = named('Transferred', { to: peerId });
+export const removed = named('Removed', { removed: peerId });
+
+export const placementRequest = named('PlacementRequest', {
+  placement,
+  dryRun: optional(flag, 'true only tells what would move'),
+});
+export const placementChange = named('PlacementChange', {
+  before: placement,
+  placement,
+  zones: listOf(text, 'of the members on the ring; empty text for those without one'),
+  segments: described(count, 'copies that peers make from other peers, estimated from the records'),
+  bytes: described(count, 'bytes of these copies'),
+  unanswered,
+});
+
+export const recoveryRequest = named('RecoveryRequest', {
+  lost: listOf(peerId, 'the ids of all lost members of the plan'),
+});
+export const recoveryPlan = named('RecoveryPlan', {
+  sourceId: described(peerId, 'the survivor whose state the cluster takes'),
+  survivors: listOf(
+    object({ id: peerId, address: text, lastIndex: described(count, 'last entry of its log') }),
+  ),
+  lost: listOf(
+    object({ id: peerId, address: text, reason: described(text, 'why it counts as lost') }),
+    'members that are removed for good',
+  ),
+  kept: described(object(counts('mounts', 'rules', 'schedules', 'jobs')), 'what that state has'),
+});
+
+export const audit = named('Audit', {
+  entries: listOf(
+    object({
+      atMs: described(count, 'milliseconds since 1970'),
+      action: described(text as Schema<AuditAction>, AUDIT_ACTIONS.join(', ')),
+      who: described(text, 'name of the principal, or anyone'),
+      from: described(text, 'address of the client, or of its proxy'),
+      subject: described(text, 'path, job or member that was changed'),
+      details: optional(text),
+      peer: described(peerId, 'the member that carried out the request'),
+    }),
+  ),
+  unanswered,
+});
+
+const check = object({
+  level: described(
+    choice(['wrong', 'note', 'ok']),
+    'wrong: it does not work; note: it could be better or safer',
+  ),
+  subject: described(text, 'what was looked at, such as disk or mount'),
+  text,
+  remedy: optional(text, 'the setting or command that mends it'),
+  path: optional(path, 'the mount that the check is about'),
+});
+
+export const checks = named('Checks', {
+  atMs: described(count, 'by the clock of the peer that answers, since 1970'),
+  cluster: listOf(check, 'about several peers, or all'),
+  peers: listOf(object({ peerId, address: text, checks: listOf(check) })),
+  unanswered,
+});
+
+export const peerReport = named('PeerReport', {
+  peerId,
+  address: text,
+  files: listOf(object({ name: text, text })),
+});
+
+const amounts = listOf(orNull(count));
+const series = {
+  readBytes: described(amounts, 'bytes that clients of the peer read'),
+  readRequests: described(amounts, 'segments that they read, or could not read'),
+  cacheHits: described(amounts, 'segments that were found in a cache, of this or another peer'),
+  cacheMisses: described(amounts, 'segments that were read from the under store'),
+  storeRequests: described(amounts, 'requests to under stores'),
+  storeBytes: described(amounts, 'bytes loaded from under stores'),
+  loadedBytes: described(
+    amounts,
+    'bytes that came into the cache, from under stores and other peers',
+  ),
+};
+export const HISTORY_SERIES = Object.keys(series) as readonly (keyof typeof series)[];
+
+export const history = named('History', {
+  stepMs: count,
+  endsAtMs: described(count, 'end of the newest step, in milliseconds since 1970'),
+  peers: listOf(
+    object({
+      peerId,
+      address: text,
+      series: described(
+        object(series),
+        'amounts per step, newest last; null where the amount is not known',
+      ),
+    }),
+  ),
+  unanswered,
+});
+
+const variable = optional(text, 'name of an environment variable of each peer');
+const file = optional(text, 'path of a file on each peer');
+
+const credentials = optional(
+  object({
+    kind: choice(['anonymous', 'env', 'file', 'env-token', 'file-token']),
+    accessKeyIdName: variable,
+    accessKeyIdPath: file,
+    secretAccessKeyName: variable,
+    secretAccessKeyPath: file,
+    sessionTokenName: variable,
+    sessionTokenPath: file,
+    tokenName: variable,
+    tokenPath: file,
+  }),
+  'where each peer finds the secrets of the store; without it the usual identity of that store is used',
+);
+
+/** Admits the values that any kind of store has for the setting. */
+function settingSchema(name: string): Schema {
+  const forms = settingsNamed(name);
+  const description = [...new Set(forms.map((form) => form.description))].join('; or ');
+  if (forms.every((form) => 'isFlag' in form)) return described(flag, description);
+  if (!forms.every((form) => 'values' in form)) return described(text, description);
+  return described(choice([...new Set(forms.flatMap(({ values }) => values))]), description);
+}
+
+function settingsOf(kinds: readonly StoreKind[]) {
+  const names = inOrder(kinds.flatMap(settingNamesOf));
+  const all = Object.fromEntries(names.map((name) => [name, optional(settingSchema(name))]));
+  // The type names only the settings that code outside the stores reads.
+  const typed = all as {
+    [Name in 'endpoint' | 'responseChecksums' | 'writes' | 'bucket']: ReturnType<
+      typeof optional<NonNullable<MountRecord[Name]>>
+    >;
+  };
+  return { ...typed, credentials, freshness: optional(freshness) };
+}
+
+const settings = settingsOf(REMOTE_KINDS);
+type Settings = typeof settings;
+
+const changes = Object.fromEntries(
+  Object.entries(object(settings).properties ?? {}).map(([name, schema]) => [
+    name,
+    optional(orNull(schema)),
+  ]),
+) as { [Name in keyof Settings]: ReturnType<typeof optional<ValueOf<Settings[Name]> | null>> };
+
+export const mount = named('Mount', { path, ...settings });
+export const mountChange = named(
+  'MountChange',
+  { path, ...changes },
+  { description: 'settings that are not named stay as they are; null gives the default back' },
+);
+
+const waitingFor = listOf(
+  peerId,
+  'members that do not answer; the change is in force on all others',
+);
+
+const record = { path, ...settingsOf(STORE_KINDS) };
+
+export const mountAnswer = named('MountAnswer', {
+  mount: object(record),
+  waitingFor,
+});
+export const mountRemoved = named('MountRemoved', {
+  removed: described(flag, 'false if the cluster had no such mount'),
+  waitingFor,
+});
+
+/** `configuration`: the settings come from the configuration of a peer. */
+const source = choice(['cluster', 'configuration']);
+
+export const mountAtPeer = object({
+  id: peerId,
+  source,
+  /** Where the peer reaches the store. Absent for a directory. */
+  endpoint: optional(text),
+  /** Absent while the peer does not know yet. */
+  reachable: optional(flag, 'whether the peer can use the store'),
+  reason: optional(text, 'why it cannot'),
+  bucket: optional(text, 'the name of the mount at the S3 port of the peer'),
+  base: optional(text, 'the path of a key of that bucket is this text and the key'),
+  whyNoBucket: optional(text, 'why the mount is no bucket there'),
+});
+
+export const mountList = named('MountList', {
+  mounts: listOf(object({ ...record, source, peers: listOf(mountAtPeer) })),
+  unanswered,
+});
+
+export const health = named('Health', { status: text });
+export const readiness = named('Readiness', {
+  status: text,
+  check: text,
+  reasons: listOf(text),
+  warnings: listOf(text),
+});
+export const version = named('Version', { name: text, version: text });

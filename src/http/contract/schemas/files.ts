@@ -1,0 +1,197 @@
+/** Requests and responses of the routes for files and caches. */
+import { PRIORITIES } from '../../../base/path-rule.ts';
+import { BATCH_FORMATS, BATCH_MAX_COUNT } from '../batch-request.ts';
+import {
+  choice,
+  count,
+  counts,
+  described,
+  either,
+  flag,
+  listOf,
+  named,
+  object,
+  optional,
+  orNull,
+  path,
+  peerId,
+  text,
+  uuid,
+  type Schema,
+} from './json-schema.ts';
+
+const record = {
+  path,
+  sizeBytes: count,
+  version: text,
+  mtimeMs: count,
+  linkTarget: optional(
+    text,
+    'only in a directory of the hosts: the path that symbolic links lead to; empty without a link',
+  ),
+  segmentSizeBytes: count,
+  segmented: flag,
+  replicaCount: count,
+  on: optional(listOf(text), 'the peers that have a copy too: labels, or `*` for all'),
+  part: optional(
+    count,
+    'only so many ten-thousandths of the segments belong in the caches: see `fit`',
+  ),
+  loadedBy: optional(uuid()),
+  afterFree: optional(count, 'number of the newest free at the time of the load'),
+  afterChange: optional(count, 'number of the newest write or removal at the time of the load'),
+  isDoubted: optional(flag, 'the file may have changed since, so the store was asked'),
+  attributes: optional(
+    listOf({ ...listOf(text), minItems: 2, maxItems: 2 }),
+    'header fields of the S3 object, such as content type and user metadata',
+  ),
+  snapshot: optional(text, 'id of the snapshot that has this version'),
+  comparison: optional(
+    text,
+    '`corrupt` if the file is refused because it did not match the checksum of its store; any other value if a load has found it to match',
+  ),
+};
+const fileRecord = named('FileRecord', record);
+
+export const fileStat = named('FileStat', { ...record, source: choice(['catalog', 'ufs']) });
+
+export const placeOffer = named('PlaceOffer', { socket: text, challenge: text, proof: text });
+
+export const fileList = named('FileList', {
+  files: listOf(fileRecord),
+  next: optional(text),
+  unanswered: optional(listOf(peerId)),
+});
+
+export const children = named('Children', {
+  directories: listOf(path),
+  files: listOf(object({ path, ...counts('sizeBytes', 'mtimeMs'), version: text })),
+  hasMarker: optional(flag, 'the store has an object with the name of the directory and a slash'),
+  next: optional(text),
+});
+
+export const written = named('Written', {
+  etag: optional(text, 'of the object or part'),
+  upload: optional(text, 'the id of a new upload'),
+});
+
+export const renamed = named('Renamed', {
+  isDone: described(flag, 'false: it goes on, and the same request tells its outcome'),
+  versions: listOf(
+    object({ path, version: text, etag: text }),
+    'files whose copy has another ETag, each with the version of its source; may be incomplete',
+  ),
+});
+
+export const placement = named('Placement', {
+  record: fileRecord,
+  segmentCount: optional(count),
+  segments: listOf(
+    object({
+      ...counts('index', 'lengthBytes'),
+      owners: listOf(peerId),
+      residentOn: listOf(peerId),
+    }),
+  ),
+  unanswered: listOf(peerId),
+  next: optional(count),
+});
+
+const part = object({ path, offset: optional(count), length: optional(count) });
+
+export const batchRequest = named('BatchRequest', {
+  files: {
+    ...listOf(either(path, part), 'paths; an object asks for a part of a file, in bytes'),
+    maxItems: BATCH_MAX_COUNT,
+  },
+  base: optional(
+    { ...text, default: '' },
+    'goes before each path: with s3://bucket/ the paths are S3 keys',
+  ),
+  format: optional({ ...choice(BATCH_FORMATS), default: 'tar' }),
+});
+
+/** The last line of a stream that failed. */
+export const lineError = object({ code: text, detail: text });
+
+const amount = object(counts('segments', 'bytes'));
+const inSnapshots = optional(amount, 'the part of `leased` that snapshots need');
+const amounts = { freed: amount, leased: amount, inSnapshots, pinned: amount };
+const freeProgress = optional(object(counts('files', 'peersDone', 'peersAsked')));
+const freeReport = optional(
+  object({
+    path,
+    files: count,
+    ...amounts,
+    peers: listOf(object({ id: peerId, records: count, ...amounts, error: optional(text) })),
+    complete: described(flag, 'true if all peers have removed everything'),
+  }),
+);
+
+export const freeRequest = named('FreeRequest', { path, evenPinned: optional(flag) });
+export const freeEvent = named('FreeEvent', {
+  progress: freeProgress,
+  report: freeReport,
+  error: optional(lineError),
+});
+
+/** Responses of Alluxio's routes for frees, which the command line calls. */
+export const freeOutcome = object({ success: flag, message: text });
+export const freeStatus = object({
+  path: text,
+  state: choice(['RUNNING', 'SUCCEEDED', 'FAILED', 'STOPPED']),
+  startedAtMs: count,
+  progress: freeProgress,
+  report: freeReport,
+  error: optional(text),
+});
+
+const STATES = ['loaded', 'outdated', 'not-loaded', 'gone', 'unchecked'] as const;
+const peerBytes: Schema<Readonly<Record<string, number>>> = {
+  type: 'object',
+  additionalProperties: count,
+};
+const shares = {
+  replicaBytes: listOf(count, 'bytes that are on at least 1, 2, … peers'),
+  peerBytes,
+  lackingBytes: optional(peerBytes, 'bytes that peers which `on` selects should hold and do not'),
+};
+const sums = {
+  path,
+  ...counts('files', 'sizeBytes', 'residentFiles', 'residentBytes'),
+  states: object(counts(...STATES)),
+  ...shares,
+};
+
+export const checkEvent = named('CheckEvent', {
+  file: optional(object({ path, sizeBytes: count, state: choice(STATES), ...shares })),
+  directory: optional(
+    object(sums),
+    'sums of a directory; for a large one they come again as they grow',
+  ),
+  report: optional(object({ ...sums, unanswered: listOf(peerId), storeError: optional(text) })),
+  error: optional(lineError),
+});
+
+export const freshness = { ...text, examples: ['immutable', 'always', 'skip', '30s'] };
+
+export const rule = object({
+  path,
+  pinned: optional(flag),
+  priority: optional(choice(PRIORITIES)),
+  ttlMs: optional(count),
+  quotaBytes: optional(count),
+  freshness: optional(freshness),
+  keepUntilMs: optional(count, 'the time until which a load has pinned the path'),
+});
+
+export const ruleChange = named('RuleChange', {
+  path,
+  pinned: optional(orNull(flag)),
+  priority: optional(orNull(choice<string>(PRIORITIES))),
+  ttl: optional(orNull({ ...text, examples: ['7d'] })),
+  quota: optional(orNull({ ...text, examples: ['500GiB'] })),
+  freshness: optional(orNull(freshness)),
+});
+export const ruleAnswer = named('RuleAnswer', { rule: orNull(rule) });
+export const ruleList = named('RuleList', { rules: listOf(rule) });

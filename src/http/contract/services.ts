@@ -1,0 +1,394 @@
+/** Interfaces of the services that the routes call. `src/admin/services` implements them. */
+import type { AuditEntry } from '../../base/audit.ts';
+import type { Principal } from '../../read/rights/principal.ts';
+import type { ResolveLinks } from '../../read/rights/link-rights.ts';
+import type { JobId, LogIndex, PeerId } from '../../base/ids.ts';
+import type { CacheUsage } from '../../cache/segment-store.ts';
+import type { FileRecord } from '../../cache/file-catalog.ts';
+import type { ClusterEvent } from '../../cluster/state/cluster-events.ts';
+import type { JobRef } from '../../cluster/state/job-record.ts';
+import type { MountRecord } from '../../cluster/state/mount-record.ts';
+import type { Rename } from '../../cluster/state/renames.ts';
+import type { FileService } from '../../read/engine/door.ts';
+import type { JobState, JobStatus } from '../../load/job/report/job-status.ts';
+import type { LoadPlan } from '../../load/job/report/load-plan.ts';
+import type { JobSpec } from '../../load/job/spec/spec.ts';
+import type { PathRule, RuleChanges } from '../../base/path-rule.ts';
+import type {
+  CheckEvent,
+  CheckList,
+  FreeEvent,
+  FreeStatus,
+} from '../../upkeep/reports/cache-report.ts';
+import type { LinkLimit } from '../../stores/under-store.ts';
+import type { VerifyEvent } from '../../upkeep/reports/verify-report.ts';
+import type { PlaceOffer } from '../../base/net/places.ts';
+import type { ScheduleService, SetupService } from './setup-services.ts';
+import type * as schemas from './schemas/cluster.ts';
+import type { renamed } from './schemas/files.ts';
+import type { ValueOf } from './schemas/json-schema.ts';
+import type { SnapshotService } from './snapshot-services.ts';
+import type { UsageService } from './usage-services.ts';
+
+export type { JobRef, MountRecord };
+
+export type SubmitOutcome = 'created' | 'already-running' | 'resumed';
+
+export interface JobService {
+  /**
+   * Resolves when the job is committed. If an active job loads the same, returns that job.
+   * @param mayLoad throws for a path that the caller may not load. Called for the lines of an index file.
+   * @throws invalid_argument, overloaded, path_not_mounted, no_leader, deadline_exceeded
+   */
+  submit(
+    spec: JobSpec,
+    mayLoad?: (path: string) => void,
+  ): Promise<{ readonly jobId: JobId; readonly outcome: SubmitOutcome }>;
+  /** Undefined if the job does not exist. */
+  status(ref: JobRef): Promise<JobStatus | undefined>;
+  list(filter: { readonly states?: readonly JobState[] }): Promise<readonly JobStatus[]>;
+  /** Resolves after the stop is committed. False if the job was not running. */
+  stop(ref: JobRef): Promise<boolean>;
+  /**
+   * Loads the failed files again.
+   * @param mayLoad as for {@link submit}
+   * @throws not_found; conflict if the job runs or no file failed
+   */
+  retry(ref: JobRef, mayLoad?: (path: string) => void): Promise<{ readonly jobId: JobId }>;
+  /**
+   * Recomputes the job's certificate from the disks. With `repair`, restores missing and damaged copies.
+   * @throws not_found; conflict if the job has no certificate; overloaded
+   */
+  verify(
+    ref: JobRef,
+    options: { readonly repair: boolean },
+    signal: AbortSignal,
+  ): Promise<AsyncIterable<VerifyEvent>>;
+}
+
+export interface PlanService {
+  /**
+   * Tells what a submit of this load would do, and does nothing of it.
+   * @param withinMs after this time the answer covers the part of the listing that came so far
+   * @param mayLoad as for {@link JobService.submit}
+   * @throws as a submit, and the reason of the signal once it is aborted
+   */
+  plan(
+    spec: JobSpec,
+    withinMs: number,
+    signal: AbortSignal,
+    mayLoad?: (path: string) => void,
+  ): Promise<LoadPlan>;
+}
+
+export interface JobWaitService {
+  /**
+   * Resolves when the job has ended, after `maxMs`, or when the signal aborts. A job that is not known
+   * yet counts as running.
+   */
+  untilEnded(id: JobId, maxMs: number, signal: AbortSignal): Promise<void>;
+}
+
+export type ClusterView = ValueOf<typeof schemas.cluster>;
+export type MemberView = ClusterView['members'][number];
+export type RepairView = ClusterView['repair'][number];
+export type FullDiskView = NonNullable<ClusterView['fullDisks']>[number];
+export type DifferenceView = NonNullable<ClusterView['differences']>[number];
+
+export type PlacementChange = ValueOf<typeof schemas.placementChange>;
+export type RecoveryPlan = ValueOf<typeof schemas.recoveryPlan>;
+
+export interface ClusterService {
+  view(): Promise<ClusterView>;
+  /** Facts about this peer. Needs no quorum. */
+  self(): {
+    readonly id: PeerId;
+    readonly address: string;
+    readonly usage: CacheUsage;
+    readonly catalogCount: number;
+  };
+  transferLeadership(to: PeerId): Promise<void>;
+  /** Drains and removes a member. `force` removes a dead member without a drain. */
+  remove(id: PeerId, options: { readonly force: boolean }): Promise<void>;
+  /** Changes how owners are chosen, and tells what will move. @throws conflict, no_leader */
+  place(placement: PlacementChange['placement'], dryRun: boolean): Promise<PlacementChange>;
+  /** Makes a cluster of the survivors. Without `lost` it only returns the plan. @throws conflict */
+  recover(lost?: readonly PeerId[]): Promise<RecoveryPlan>;
+}
+
+export interface FileStat extends FileRecord {
+  /** Whether the record comes from a catalogue of the cluster or from the under store. */
+  readonly source: 'catalog' | 'ufs';
+}
+
+export type { FilePlacement, FileService, SegmentPlacement } from '../../read/engine/door.ts';
+export type { ChildrenPage } from '../../read/engine/permitted-files.ts';
+
+/** Asks to remove a path from the caches. `evenPinned` also removes pinned files. */
+export interface FreeRequest {
+  readonly path: string;
+  readonly evenPinned: boolean;
+}
+
+export interface CheckRequest extends LinkLimit {
+  readonly path: string;
+  /** Whether a cached file is reported. Default: all are. */
+  readonly shows?: (record: FileRecord) => Promise<boolean>;
+  /** False: the files come from the catalogues of the peers. */
+  readonly asksStore: boolean;
+  readonly list: CheckList;
+}
+
+export interface CacheService {
+  /**
+   * Removes all cached data of a path on all peers. The under store does not change.
+   * @throws path_not_mounted
+   */
+  free(request: FreeRequest, signal: AbortSignal): AsyncIterable<FreeEvent>;
+  /** Starts the same and returns at once. @throws path_not_mounted */
+  submitFree(request: FreeRequest): FreeStatus;
+  /** The newest free of a path. Undefined if no peer knows one. */
+  freeStatus(path: string): Promise<FreeStatus | undefined>;
+  /** False if this peer runs no free of the path. */
+  stopFree(path: string): boolean;
+  /** How much of each file of a path is cached. @throws path_not_mounted */
+  check(request: CheckRequest, signal: AbortSignal): AsyncIterable<CheckEvent>;
+  /** All rules that this peer knows, including the rules of the mounts. */
+  rules(): readonly PathRule[];
+  /** The rules that apply to a path. */
+  rulesFor(path: string): readonly PathRule[];
+  /** Null if the rule has no fields left. @throws path_not_mounted, conflict, no_leader */
+  setRule(path: string, changes: RuleChanges, owner?: string): Promise<PathRule | null>;
+  /** Ends the pin that a load of the principal has set. @returns undefined if there is no such pin */
+  endPin(path: string, owner: string): Promise<PathRule | null | undefined>;
+}
+
+/** The last changes that clients made at any peer, oldest first. */
+export type AuditView = ValueOf<typeof schemas.audit>;
+
+export interface AuditService {
+  /** Writes the entry to the log, and keeps it. */
+  note(entry: AuditEntry): void;
+  view(): Promise<AuditView>;
+}
+
+/** Changes of jobs, members, mounts and rules, by the numbers of their log entries. */
+export interface EventPage {
+  /** True: `events` tell all that there is, because not every change since the number is known. */
+  readonly isWhole: boolean;
+  /** Pass it to get the next events. */
+  readonly number: LogIndex;
+  readonly events: readonly ClusterEvent[];
+}
+
+export interface RingPeer {
+  readonly id: PeerId;
+  readonly address: string;
+  readonly weight: number;
+  readonly isSuspect: boolean;
+  /** Present while owners are spread over zones. */
+  readonly zone?: string;
+}
+
+/** The first line has `ring` and `freshness`; later ones have what has changed, or nothing. */
+export interface FileChanges {
+  readonly ring?: readonly RingPeer[];
+  readonly freshness?: readonly { readonly path: string; readonly value: string }[];
+  /** Files and directories whose names or versions may have changed. */
+  readonly changed?: readonly string[];
+}
+
+export interface ChangeService {
+  /** Changes at and below a directory, until the signal aborts or the peer closes. */
+  follow(root: string, signal: AbortSignal): AsyncIterable<FileChanges>;
+}
+
+export interface EventService {
+  /** @param after absent: from what there is now on */
+  since(after: LogIndex | undefined): EventPage;
+  /** Resolves when there is something after that number, the signal aborts, or the peer closes. */
+  untilNewer(number: LogIndex, signal: AbortSignal): Promise<void>;
+  readonly isClosed: boolean;
+}
+
+export type MountAtPeer = ValueOf<typeof schemas.mountAtPeer>;
+
+/** A mount with its settings: those of the cluster, else those of the first peer that has it. */
+export interface MountView extends MountRecord {
+  /** `configuration`: the mount is only in the configuration of peers. */
+  readonly source: 'cluster' | 'configuration';
+  /** Contains only the peers that answered and have the mount. */
+  readonly peers: readonly MountAtPeer[];
+}
+
+export interface MountList {
+  readonly mounts: readonly MountView[];
+  /** Members that did not answer. */
+  readonly unanswered: readonly PeerId[];
+}
+
+export interface MountAnswer {
+  readonly mount: MountRecord;
+  /** Unreachable members, on which the change is not in force yet. */
+  readonly waitingFor: readonly PeerId[];
+}
+
+export type RemovedMount = ValueOf<typeof schemas.mountRemoved>;
+
+/**
+ * Settings as a client sent them. Null stands for the default. The service checks them, and none of its
+ * messages repeats a value, because it may be a secret.
+ */
+export type SentSettings = Readonly<Record<string, unknown>>;
+
+export interface MountService {
+  list(): Promise<MountList>;
+  /**
+   * Resolves when the mount is in force on all peers that answer. Adding the same mount again changes
+   * nothing.
+   * @throws invalid_argument; conflict if the cluster has the mount with other settings, or a member is
+   *   too old; no_leader
+   */
+  add(path: string, settings: SentSettings): Promise<MountAnswer>;
+  /** Changes the settings that are named. @throws as `add`; not_found */
+  set(path: string, changes: SentSettings): Promise<MountAnswer>;
+  /** Also ends the loads below the mount and frees what is cached of it. @throws conflict, no_leader */
+  remove(path: string): Promise<RemovedMount>;
+}
+
+export type ClusterChecks = ValueOf<typeof schemas.checks>;
+export type PeerChecks = ClusterChecks['peers'][number];
+export type CheckResult = PeerChecks['checks'][number];
+export type CheckLevel = CheckResult['level'];
+
+export interface DoctorService {
+  /** Takes 10 seconds at most. Each peer reads and writes some MiB at its disks and stores. */
+  run(): Promise<ClusterChecks>;
+}
+
+export type ClusterHistory = ValueOf<typeof schemas.history>;
+export type HistorySeries = (typeof schemas.HISTORY_SERIES)[number];
+
+/** Steps that a peer keeps: one hour. */
+export const HISTORY_MAX_COUNT = 360;
+
+export interface HistoryService {
+  /** @param count the newest steps, 1 to {@link HISTORY_MAX_COUNT} */
+  view(count: number): Promise<ClusterHistory>;
+}
+
+export type PeerReport = ValueOf<typeof schemas.peerReport>;
+
+export interface SupportService {
+  /**
+   * @param peer default: the peer that is asked
+   * @throws not_found, peer_unreachable, deadline_exceeded
+   */
+  report(peer?: PeerId): Promise<PeerReport>;
+}
+
+export interface HealthService {
+  /** Empty if the peer is ready. `reads` checks only what reads of cached files need. */
+  notReadyReasons(purpose: 'loads' | 'reads'): readonly string[];
+  /** Troubles with which the peer still works, such as a disk that is too full. */
+  warnings(): readonly string[];
+}
+
+export interface MetricsService {
+  contentType: string;
+  /** Prometheus text exposition. */
+  render(): Promise<string>;
+}
+
+/** Both present: the bytes are a part of that upload. */
+interface OfPart {
+  readonly upload: string | undefined;
+  readonly part: number | undefined;
+}
+
+export type WriteStep = {
+  readonly path: string;
+  /** The header `x-ringload-keep`. */
+  readonly keep?: string;
+} & (
+  | { readonly kind: 'check' | 'begin' }
+  | (OfPart &
+      Conditional & {
+        readonly kind: 'put';
+        /** The header Content-Length. */
+        readonly length: string;
+        readonly crc32c: string | undefined;
+        /** Undefined if the request has none, or no serving thread has its connection. */
+        readonly body: AsyncIterable<Uint8Array> | undefined;
+      })
+  | (OfPart & {
+      readonly kind: 'copy';
+      readonly source: string;
+      readonly match: string | undefined;
+      readonly range: string | undefined;
+    })
+  | (Conditional & {
+      readonly kind: 'complete';
+      readonly upload: string;
+      readonly etags: readonly string[];
+    })
+  | (Conditional & { readonly kind: 'delete'; readonly upload: string | undefined })
+);
+
+interface Conditional {
+  /** The headers If-Match and If-None-Match, by their names in lower case. */
+  readonly conditions: Readonly<Record<string, string | undefined>>;
+}
+
+export interface WriteOutcome {
+  readonly etag?: string;
+  readonly upload?: string;
+}
+
+/** The route checks the caller's rights. */
+export interface RenameService {
+  /** @throws unless the cluster can begin a rename now */
+  ready(): Promise<void>;
+  rename(rename: Rename): Promise<ValueOf<typeof renamed>>;
+}
+
+/** It checks the caller's rights itself, as for the S3 port. `from` is the client's address. */
+export type WriteService = (
+  step: WriteStep,
+  client: { readonly caller: Principal; readonly from: string },
+) => Promise<WriteOutcome>;
+
+export interface HttpServices {
+  readonly write: WriteService;
+  readonly renames: RenameService;
+  readonly jobs: JobService;
+  readonly schedules: ScheduleService;
+  readonly snapshots: SnapshotService;
+  readonly plans: PlanService;
+  readonly waits: JobWaitService;
+  readonly cluster: ClusterService;
+  readonly files: FileService;
+  readonly cache: CacheService;
+  readonly audit: AuditService;
+  readonly events: EventService;
+  readonly changes: ChangeService;
+  readonly history: HistoryService;
+  readonly usage: UsageService;
+  readonly doctor: DoctorService;
+  readonly support: SupportService;
+  readonly mounts: MountService;
+  readonly setup: SetupService;
+  readonly resolveLinks: ResolveLinks;
+  /** The path in a store for `/bucket/key` of the S3 port; undefined without such a bucket. */
+  readonly pathOfBucket?: (name: string) => string | undefined;
+  /** Undefined: this peer has no local socket. */
+  readonly offerPlaces?: () => PlaceOffer | undefined;
+  readonly health: HealthService;
+  readonly metrics: MetricsService;
+  /** Limits of requests, and the default segment size. */
+  readonly limits: {
+    readonly bodyMaxBytes: number;
+    readonly queryMaxBytes: number;
+    readonly defaultSegmentSizeBytes: number;
+  };
+}

@@ -1,0 +1,63 @@
+/** Interfaces of the services for schedules and for the setup. `src/admin/services` implements them. */
+import type { JobId } from '../../base/ids.ts';
+import type { SubmitResult } from '../../cluster/state/commands.ts';
+import type { RunFailure, ScheduleSettings } from '../../cluster/state/schedule-record.ts';
+import type { JobSpec } from '../../load/job/spec/spec.ts';
+import type { ValueOf } from './schemas/json-schema.ts';
+import type * as schemas from './schemas/setup.ts';
+
+export type ScheduleRequest = ScheduleSettings<JobSpec>;
+
+/** `schemas/setup.ts` describes the members. */
+export interface ScheduleStatus {
+  readonly id: string;
+  readonly spec: JobSpec;
+  readonly everyMs: number;
+  readonly sinceMs: number;
+  readonly running: boolean;
+  readonly behind: boolean;
+  readonly paused?: boolean;
+  readonly warning?: string;
+  readonly jobId?: JobId;
+  readonly lastRunAtMs?: number;
+  readonly failure?: RunFailure;
+  readonly lastSuccessAtMs?: number;
+  readonly lastSuccessElapsedMs?: number;
+}
+
+export interface ScheduleService {
+  /**
+   * Adds or changes the schedule, and starts a run unless a job loads the same.
+   * @throws as a submit; conflict if a member is too old
+   */
+  set(request: ScheduleRequest): Promise<SubmitResult & { readonly schedule: ScheduleStatus }>;
+  /** Works without a quorum, and is stale then. */
+  list(): Promise<{ readonly schedules: readonly ScheduleStatus[]; readonly stale: boolean }>;
+  /** False if there is no such schedule. */
+  remove(id: string): Promise<boolean>;
+}
+
+/** The mounts, rules and schedules of a cluster, as people write them. */
+export type Setup = Required<ValueOf<typeof schemas.setup>>;
+export type SetupEntry = Readonly<Record<string, unknown>>;
+export type SetupChange = ValueOf<typeof schemas.setupApplied>['changes'][number];
+
+export interface SetupService {
+  /** Works without a quorum, and is stale then. */
+  export(): Promise<{ readonly setup: Setup; readonly stale: boolean }>;
+  /**
+   * Checks all of the setup, and then makes the changes one by one.
+   * @param setup as a client sent it
+   * @throws invalid_argument with a line for each fault; conflict if a member is too old; no_leader
+   */
+  apply(
+    setup: SetupEntry,
+    options: {
+      readonly dryRun: boolean;
+      readonly prune: boolean;
+      /** The principal. It is the maker of the snapshots of a new schedule that names none. */
+      readonly by?: string;
+      readonly onChange?: (change: SetupChange) => void;
+    },
+  ): Promise<readonly SetupChange[]>;
+}

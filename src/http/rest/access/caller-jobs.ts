@@ -1,0 +1,280 @@
+/**
+ * Load jobs as one caller may use them. A caller with paths of its own sees only jobs that load nothing
+ * but these; any other job does not exist for it. A load by index file belongs to the path of that file.
+ * An alias names the newest job that the caller sees, so nobody can take over the alias of another.
+ */
+import { ANYONE, mayUse, messageFor, textFor } from '../../../read/rights/principal.ts';
+import { RingloadError } from '../../../base/errors.ts';
+import { formatExactDuration } from '../../../base/units.ts';
+import { refText, type JobRef } from '../../../cluster/state/job-record.ts';
+import {
+  isActive,
+  type FailedFile,
+  type JobStatus,
+  type TaskIncident,
+} from '../../../load/job/report/job-status.ts';
+import type { LoadPlan, PlannedEviction } from '../../../load/job/report/load-plan.ts';
+import type { JobSpec } from '../../../load/job/spec/spec.ts';
+import type { VerifyEvent } from '../../../upkeep/reports/verify-report.ts';
+import type { ScheduleService, ScheduleStatus } from '../../contract/setup-services.ts';
+import type { JobService, PlanService } from '../../contract/services.ts';
+import { requireAdmin, requirePath, type Use } from './use.ts';
+
+const TASK_PATH = /UfsPath=(.*?), ShardingKey=/s;
+
+export class CallerJobs implements JobService {
+  readonly #jobs: JobService;
+  readonly #use: Use;
+
+  constructor(jobs: JobService, use: Use) {
+    this.#jobs = jobs;
+    this.#use = use;
+  }
+
+  async submit(spec: JobSpec): ReturnType<JobService['submit']> {
+    const roots = rootsOf(spec);
+    const answer = await this.#jobs.submit(await specFor(this.#use, spec), mayLoad(this.#use));
+    if (answer.outcome !== 'already-running') {
+      const more = roots.length > 1 ? ` and ${String(roots.length - 1)} more` : '';
+      this.#use.note({ action: 'submit', subject: `${spec.path}${more}`, details: answer.jobId });
+    }
+    return answer;
+  }
+
+  async status(ref: JobRef): Promise<JobStatus | undefined> {
+    const status = await this.#find(ref);
+    return status && this.#shown(status);
+  }
+
+  async list(filter: Parameters<JobService['list']>[0]): Promise<readonly JobStatus[]> {
+    const all = await this.#jobs.list(filter);
+    return Promise.all(all.filter((job) => this.#sees(job)).map((job) => this.#shown(job)));
+  }
+
+  async stop(ref: JobRef): Promise<boolean> {
+    const own = await this.#own(ref);
+    const stopped = own !== undefined && (await this.#jobs.stop(own));
+    if (stopped) this.#use.note({ action: 'stop', subject: refText(ref) });
+    return stopped;
+  }
+
+  async retry(ref: JobRef): ReturnType<JobService['retry']> {
+    const own = await this.#own(ref);
+    if (!own) throw missing(ref);
+    await this.#requireMaker(own);
+    const answer = await this.#jobs.retry(own, mayLoad(this.#use));
+    this.#use.note({ action: 'retry', subject: refText(ref), details: answer.jobId });
+    return answer;
+  }
+
+  async verify(
+    ...[ref, ...rest]: Parameters<JobService['verify']>
+  ): ReturnType<JobService['verify']> {
+    const own = await this.#own(ref);
+    if (!own) throw missing(ref);
+    const events = await this.#jobs.verify(own, ...rest);
+    return this.#isLimited ? this.#shownEvents(events) : events;
+  }
+
+  async #find(ref: JobRef): Promise<JobStatus | undefined> {
+    this.#requireRef(ref);
+    const newest = await this.#jobs.status(ref);
+    if (!newest || this.#sees(newest)) return newest;
+    if (!('alias' in ref)) return undefined;
+    const named = (await this.#jobs.list({})).filter(({ spec }) => spec.alias === ref.alias);
+    const candidates = [...named.filter(({ state }) => isActive(state)), ...named];
+    // A list has only the first paths of each job.
+    for (const { id } of candidates.filter((job) => this.#sees(job))) {
+      const status = await this.#find({ id });
+      if (status) return status;
+    }
+    return undefined;
+  }
+
+  /** The job by its id, so that the check and the request are about the same job. */
+  async #own(ref: JobRef): Promise<JobRef | undefined> {
+    if (!this.#isLimited) return ref;
+    const status = await this.#find(ref);
+    return status && { id: status.id };
+  }
+
+  /** A retry publishes in the name of who has submitted the job, and so pushes out snapshots of that one. */
+  async #requireMaker(ref: JobRef): Promise<void> {
+    const { name, role } = this.#use.caller;
+    const job = role === 'admin' ? undefined : await this.#jobs.status(ref);
+    const maker = (job?.spec.snapshot && job.spec.owner) ?? name;
+    if (maker !== name) requireAdmin(this.#use, `retry a load that makes a snapshot for ${maker}`);
+  }
+
+  async #shown(job: JobStatus): Promise<JobStatus> {
+    const status = { ...job, spec: shownSpec(job.spec) };
+    if (!this.#isLimited) return status;
+    const { caller } = this.#use;
+    const { failure, warning } = status;
+    const isConfined = job.spec.linksWithin?.every((path) => mayUse(caller, path));
+    return {
+      ...status,
+      ...(failure && { failure: messageFor(caller, failure) }),
+      ...(warning !== undefined && { warning: textFor(caller, warning) }),
+      failedFiles: await failuresFor(this.#use, status.failedFiles, isConfined),
+      recentFailedTasks: await this.#shownIncidents(status.recentFailedTasks),
+      recentRetryingTasks: await this.#shownIncidents(status.recentRetryingTasks),
+    };
+  }
+
+  async #shownIncidents(incidents: readonly TaskIncident[]): Promise<readonly TaskIncident[]> {
+    const withPaths = incidents.map((each) => ({
+      ...each,
+      path: TASK_PATH.exec(each.task)?.[1] ?? '',
+    }));
+    return (await failuresFor(this.#use, withPaths)).map(({ path: _, ...incident }) => incident);
+  }
+
+  async *#shownEvents(events: AsyncIterable<VerifyEvent>): AsyncGenerator<VerifyEvent> {
+    for await (const event of events) {
+      if (!('report' in event)) {
+        yield event;
+        continue;
+      }
+      const { report } = event;
+      const notes = report.notes.map((note) => textFor(this.#use.caller, note));
+      yield {
+        report: { ...report, notes, differences: await failuresFor(this.#use, report.differences) },
+      };
+    }
+  }
+
+  get #isLimited(): boolean {
+    return this.#use.caller.paths !== undefined;
+  }
+
+  #sees({ spec }: JobStatus): boolean {
+    return rootsOf(spec).every((path) => mayUse(this.#use.caller, path));
+  }
+
+  /** @throws forbidden for a job that is named by a path of others */
+  #requireRef(ref: JobRef): void {
+    if ('path' in ref) requirePath(this.#use, ref.path);
+    else if ('index' in ref) requirePath(this.#use, ref.index);
+    else if ('paths' in ref) for (const path of ref.paths) requirePath(this.#use, path);
+  }
+}
+
+/** A caller sets, sees and ends a schedule if it may submit, see and stop its jobs. */
+export function schedulesFor(schedules: ScheduleService, use: Use): ScheduleService {
+  const { caller, note } = use;
+  const shown = ({ failure, warning, ...schedule }: ScheduleStatus): ScheduleStatus => ({
+    ...schedule,
+    ...(warning !== undefined && { warning: textFor(caller, warning) }),
+    spec: shownSpec(schedule.spec),
+    ...(failure && { failure: messageFor(caller, failure) }),
+  });
+  const list: ScheduleService['list'] = async () => {
+    const all = await schedules.list();
+    const own = all.schedules.filter(({ spec }) =>
+      rootsOf(spec).every((path) => mayUse(caller, path)),
+    );
+    return { ...all, schedules: own.map(shown) };
+  };
+  return {
+    list,
+    set: async ({ spec, everyMs }) => {
+      const limit = spec.index && caller.paths && { indexWithin: caller.paths };
+      const answer = await schedules.set({ spec: await specFor(use, spec), everyMs, ...limit });
+      const details = `every ${formatExactDuration(everyMs)}`;
+      note({ action: 'schedule', subject: spec.path, details });
+      return { ...answer, schedule: shown(answer.schedule) };
+    },
+    remove: async (id) => {
+      const { schedules: own, stale } = await list();
+      const schedule = own.find((each) => each.id === id);
+      if (!schedule && stale) {
+        throw new RingloadError(
+          'no_leader',
+          'no leader could be asked, and this peer does not know the schedule',
+        );
+      }
+      if (!schedule || !(await schedules.remove(id))) return false;
+      note({ action: 'schedule', subject: schedule.spec.path, details: 'ended' });
+      return true;
+    },
+  };
+}
+
+/** Plans of the loads that the caller may submit. Evictions of other paths are shown without names. */
+export function plansFor(plans: PlanService, use: Use): PlanService {
+  const { caller } = use;
+  if (caller.paths === undefined) return plans;
+  return {
+    plan: async (spec, withinMs, signal) => {
+      const plan = await plans.plan(await specFor(use, spec), withinMs, signal, mayLoad(use));
+      return {
+        ...plan,
+        spec: shownSpec(plan.spec),
+        warnings: plan.warnings.map((warning) => textFor(caller, warning)),
+        failedFiles: await failuresFor(use, plan.failedFiles, true),
+        evictions: plan.evictions.map((each) => withoutNames(each, use)),
+      } satisfies LoadPlan;
+    },
+  };
+}
+
+function withoutNames(eviction: PlannedEviction, { caller }: Use): PlannedEviction {
+  const { path, rule, ...rest } = eviction;
+  return {
+    ...rest,
+    ...(path !== undefined && mayUse(caller, path) && { path }),
+    ...(rule !== undefined && mayUse(caller, rule) && { rule }),
+  };
+}
+
+/** Checks the lines of an index file, which only the service reads. */
+function mayLoad(use: Use): ((path: string) => void) | undefined {
+  if (use.caller.paths === undefined) return undefined;
+  return (path) => {
+    requirePath(use, path);
+  };
+}
+
+/** The load as the caller may have it done. @throws forbidden for a path of others */
+async function specFor(use: Use, spec: JobSpec): Promise<JobSpec> {
+  const roots = rootsOf(spec);
+  for (const path of roots) requirePath(use, path);
+  if (spec.evenPinned) requireAdmin(use, 'load with evenPinned');
+  for (const path of roots) await use.links.require({ path });
+  // An index file may list any path of the caller.
+  const limit = await use.links.limit(spec.index ? undefined : roots);
+  const isOwned = use.caller !== ANYONE || spec.snapshot;
+  return { ...spec, ...limit, ...(isOwned && { owner: use.caller.name }) };
+}
+
+/** Others may see the job, and must not learn the paths of who submitted it. */
+function shownSpec({ linksWithin: _, ...spec }: JobSpec): JobSpec {
+  return spec;
+}
+
+/**
+ * The job of another principal may have followed links or the lines of an index file to any file.
+ * @param isConfined the job has followed no link out of the caller's paths
+ */
+async function failuresFor<
+  Failure extends Pick<FailedFile, 'path'> & { readonly message?: string },
+>(
+  { caller, links }: Use,
+  failures: readonly Failure[],
+  isConfined = false,
+): Promise<readonly Failure[]> {
+  const named = failures.filter(({ path }) => mayUse(caller, path));
+  const own = isConfined ? named : await links.among(named);
+  return own.map((each) =>
+    each.message === undefined ? each : { ...each, message: textFor(caller, each.message) },
+  );
+}
+
+function rootsOf({ path, paths }: JobSpec): readonly string[] {
+  return paths ?? [path];
+}
+
+function missing(ref: JobRef): RingloadError {
+  return new RingloadError('not_found', `no job found for ${refText(ref)}`);
+}

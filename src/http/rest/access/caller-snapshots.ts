@@ -1,0 +1,111 @@
+/**
+ * Snapshots as one caller may use them. It sees and holds those of which it may read a part. It rolls back
+ * and removes those that it has made; an admin all of its paths.
+ */
+import { mayUse, partsOf } from '../../../read/rights/principal.ts';
+import { RingloadError } from '../../../base/errors.ts';
+import { quoted } from '../../../load/job/spec/canonical-path.ts';
+import { isAtOrBelow } from '../../../stores/path.ts';
+import type { SnapshotService, SnapshotStatus } from '../../contract/snapshot-services.ts';
+import { requireAdmin, requirePath, type Use } from './use.ts';
+
+export class CallerSnapshots {
+  readonly #snapshots: SnapshotService;
+  readonly #use: Use;
+
+  constructor(snapshots: SnapshotService, use: Use) {
+    this.#snapshots = snapshots;
+    this.#use = use;
+  }
+
+  /** @param isChecked looks for the files of those snapshots that the caller may read in whole */
+  async list(path: string | undefined, isChecked = false): ReturnType<SnapshotService['list']> {
+    const { caller, links } = this.#use;
+    if (path !== undefined && partsOf(caller, path).length === 0) requirePath(this.#use, path);
+    const { snapshots: all, stale } = await this.#snapshots.list(path);
+    const snapshots: SnapshotStatus[] = [];
+    for (const each of all.filter(({ root }) => partsOf(caller, root).length > 0)) {
+      const missing =
+        isChecked && mayUse(caller, each.root) && (await this.#snapshots.missing(each));
+      const examples = missing && links.concern(each.root) ? { examples: [] } : {};
+      snapshots.push(missing ? { ...each, missing: { ...missing, ...examples } } : each);
+    }
+    return { snapshots, stale };
+  }
+
+  async rollBack(root: string, id: string | undefined): Promise<SnapshotStatus> {
+    const all = await this.#ofRoot(root);
+    const current = named(all, root, 'current');
+    const wanted = id === undefined ? all[all.indexOf(current) - 1] : named(all, root, id);
+    if (!wanted)
+      throw new RingloadError(
+        'conflict',
+        `roll back ${root}: it has no snapshot before ${current.id}`,
+      );
+    this.#requireMaker([current], 'roll back');
+    await this.#snapshots.rollBack(root, wanted.id);
+    this.#use.note({ action: 'snapshot', subject: root, details: `rolled back to ${wanted.id}` });
+    return { ...wanted, current: true };
+  }
+
+  /** @param id undefined: all @returns the ids */
+  async remove(root: string, id: string | undefined, force: boolean): Promise<string[]> {
+    const all = await this.#ofRoot(root);
+    const one = id === undefined ? undefined : named(all, root, id);
+    const meant = one ? [one] : all;
+    this.#requireMaker(meant, 'remove');
+    await this.#snapshots.remove(root, one?.id, force);
+    this.#use.note({ action: 'snapshot', subject: root, details: `removed ${one?.id ?? 'all'}` });
+    return meant.map((each) => each.id);
+  }
+
+  async hold(path: string, id: string, name: string, leaseMs: number): Promise<SnapshotStatus> {
+    const snapshot = named(await this.#current(path), path, id);
+    await this.#snapshots.hold(snapshot, { name, by: this.#use.caller.name, leaseMs });
+    return snapshot;
+  }
+
+  /** False if the caller has no such hold. */
+  async release(path: string, id: string, name: string): Promise<boolean> {
+    const by = this.#use.caller.name;
+    const snapshot = named(await this.#current(path), path, id);
+    await this.#snapshots.release(snapshot, { name, by });
+    return snapshot.holders.some((each) => each.name === name && each.by === by);
+  }
+
+  /** A free of pinned files removes the snapshots at and below its path. @throws forbidden */
+  requireFree(path: string): void {
+    const below = this.#snapshots.known().filter(({ root }) => isAtOrBelow(path, root));
+    this.#requireMaker(below, 'free');
+  }
+
+  async #current(path: string): Promise<readonly SnapshotStatus[]> {
+    const { snapshots, stale } = await this.list(path);
+    if (stale) throw new RingloadError('no_leader', 'no leader could be asked for the snapshots');
+    return snapshots;
+  }
+
+  async #ofRoot(root: string): Promise<readonly SnapshotStatus[]> {
+    requirePath(this.#use, root);
+    const all = await this.#current(root);
+    if (all[0]?.root === root) return all;
+    const hint = all[0] ? `: it lies below ${all[0].root}, which has` : '';
+    throw new RingloadError('not_found', `${root} has no snapshots${hint}`);
+  }
+
+  #requireMaker(snapshots: readonly SnapshotStatus[], verb: string): void {
+    const foreign = snapshots.find(({ madeBy }) => madeBy !== this.#use.caller.name);
+    if (foreign)
+      requireAdmin(this.#use, `${verb} snapshot ${foreign.id}, which ${foreign.madeBy} has made`);
+  }
+}
+
+/** @throws not_found */
+function named(all: readonly SnapshotStatus[], path: string, name: string): SnapshotStatus {
+  const found = all.find(({ id, current }) =>
+    name === 'current' ? current : id === name || id.startsWith(`${name}-`),
+  );
+  if (found) return found;
+  const known = all.length > 0 ? `: it has ${all.map(({ id }) => id).join(', ')}` : '';
+  throw new RingloadError('not_found', `${path} has no snapshot ${quoted(name)}${known}`);
+}

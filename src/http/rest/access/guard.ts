@@ -1,0 +1,111 @@
+/** Finds out who sent a request, and refuses it if the caller's role is too small for the route. */
+import type { Socket } from 'node:net';
+import type { Middleware } from 'koa';
+import {
+  ANYONE,
+  includesRole,
+  NOBODY,
+  type Principal,
+  type Role,
+} from '../../../read/rights/principal.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { RingloadError } from '../../../base/errors.ts';
+import { PermittedFiles } from '../../../read/engine/permitted-files.ts';
+import { asksForProgress } from '../../alluxio/load-request.ts';
+import type { HttpContext, HttpState } from '../context.ts';
+import type { Route } from '../route.ts';
+import type { HttpServices } from '../../contract/services.ts';
+import { servicesFor, type GuardedServices } from './caller-services.ts';
+
+/** Who may use a port. It may change at any time. */
+export interface Callers {
+  /** False: nobody needs a token, and everybody may do everything. */
+  readonly wantsTokens: boolean;
+  /** Whether `/metrics` wants a token too. */
+  readonly guardsMetrics: boolean;
+  /** The principal whose token it is. */
+  find(token: string): Principal | undefined;
+}
+
+export const OPEN: Callers = {
+  wantsTokens: false,
+  guardsMetrics: false,
+  find: () => undefined,
+};
+
+const CHALLENGE = 'Bearer realm="ringload"';
+
+/**
+ * Sets `caller` and `services` of `ctx.state`. It refuses nothing: some routes are open to everybody.
+ */
+export function findCaller(
+  callers: Callers,
+  services: GuardedServices & Pick<HttpServices, 'resolveLinks'>,
+  clock: Clock,
+): Middleware<HttpState> {
+  return async (ctx, next) => {
+    const token = callers.wantsTokens ? tokenOf(ctx.get('Authorization')) : undefined;
+    if (!callers.wantsTokens) ctx.state.caller = ANYONE;
+    else if (token !== undefined) ctx.state.caller = callers.find(token);
+    const caller = ctx.state.caller ?? NOBODY;
+    const from = ctx.req.socket.remoteAddress ?? '';
+    const files = new PermittedFiles(services.files, caller, services.resolveLinks);
+    ctx.state.services = servicesFor(services, files, (change) => {
+      services.audit.note({ atMs: clock.wallMs(), who: caller.name, from, ...change });
+    });
+    await next();
+  };
+}
+
+/** @throws as {@link requireRole} */
+export function guard(ctx: HttpContext, route: Route, callers: Callers): void {
+  const role = asksForProgress(ctx.state.query) ? (route.progressRole ?? route.role) : route.role;
+  if (role === 'open' || (role === 'metrics' && !callers.guardsMetrics)) return;
+  requireRole(ctx, role === 'metrics' ? 'read' : role);
+}
+
+/** @throws unauthenticated (401) with WWW-Authenticate; forbidden (403) */
+export function requireRole(ctx: HttpContext, role: Role): void {
+  const { caller } = ctx.state;
+  if (caller === undefined) {
+    const isMissing = ctx.get('Authorization') === '';
+    ctx.set('WWW-Authenticate', isMissing ? CHALLENGE : `${CHALLENGE}, error="invalid_token"`);
+    const message = isMissing
+      ? 'this cluster wants a token: send Authorization: Bearer …, or set RINGLOAD_TOKEN'
+      : 'this peer does not know the token';
+    throw new RingloadError('unauthenticated', message);
+  }
+  if (includesRole(caller.role, role)) return;
+  ctx.set('WWW-Authenticate', `${CHALLENGE}, error="insufficient_scope", scope="${role}"`);
+  throw new RingloadError(
+    'forbidden',
+    `${caller.name} has the role ${caller.role}: this request needs the role ${role}`,
+  );
+}
+
+/**
+ * For a route of the role admin that open REST does not offer to the network.
+ * @throws forbidden if the peer has no access file, and the request comes from another host
+ */
+export function requireAdminOrHost(
+  caller: Principal | undefined,
+  { remoteAddress = '', localAddress }: Pick<Socket, 'remoteAddress' | 'localAddress'>,
+): void {
+  const isHost =
+    remoteAddress === localAddress || /^(?:::1$|(?:::ffff:)?127\.)/.test(remoteAddress);
+  if (caller !== ANYONE || isHost) return;
+  const message = `this peer has no access file, so it takes this request only from its own host, not from ${remoteAddress}: run the command there, or set up a token with the role admin`;
+  throw new RingloadError('forbidden', message);
+}
+
+/**
+ * The token of an Authorization header: `Bearer TOKEN`, or `Basic` with the token as password, for
+ * clients that read it from a `.netrc` file or a URL.
+ */
+export function tokenOf(header: string): string | undefined {
+  const [, scheme = '', value = ''] =
+    /^(Bearer|Basic) +([A-Za-z0-9._~+/=-]+) *$/i.exec(header) ?? [];
+  if (scheme.toLowerCase() !== 'basic') return value === '' ? undefined : value;
+  const pair = Buffer.from(value, 'base64').toString();
+  return pair.slice(pair.indexOf(':') + 1);
+}

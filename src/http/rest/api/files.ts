@@ -1,0 +1,146 @@
+/** Routes for files: metadata, bytes, listings, placement. */
+import * as z from 'zod';
+import { RingloadError } from '../../../base/errors.ts';
+import { parseRange } from '../../../base/http/byte-range.ts';
+import { checkFilePath, jobPathOf } from '../../../load/job/spec/canonical-path.ts';
+import { parseBatchRequest } from '../../contract/batch-request.ts';
+import { FRAMES, TAR } from '../../contract/batch-formats.ts';
+import { minimalStat, prefersMinimal } from '../doors/content.ts';
+import { LIST_LIMIT_MAX } from '../doors/listings.ts';
+import { serveBatch, serveContent } from '../doors/send.ts';
+import { LINES_TYPE, streamLines } from '../reply.ts';
+import { boolean, json, raw, route, whole, type Route } from '../route.ts';
+import * as schemas from '../../contract/schemas/files.ts';
+
+const path = z
+  .string()
+  .transform((text) => checkFilePath(text))
+  .describe('a URI such as s3://bucket/key, encoded once');
+const directory = z.string().transform((text) => checkFilePath(jobPathOf(text)));
+const after = z.string().default('').describe('`next` of the previous page');
+const limit = whole(`must be between 1 and ${LIST_LIMIT_MAX}`, 1, LIST_LIMIT_MAX)
+  .default(LIST_LIMIT_MAX)
+  .describe(`1 to ${LIST_LIMIT_MAX}, default ${LIST_LIMIT_MAX}`);
+const headers = { Range: 'one range of bytes' };
+const bytes = raw(
+  'the bytes; if they cannot be sent completely, the connection is cut',
+  'application/octet-stream',
+);
+
+export const FILE_ROUTES = [
+  route('GET /v1/files', {
+    role: 'read',
+    summary: "Show a file's metadata. With a Range header, return those bytes of the file",
+    input: { path },
+    headers: {
+      ...headers,
+      Prefer: '`return=minimal`: metadata without its optional fields',
+    },
+    output: { 200: json(schemas.fileStat, 'metadata'), 206: bytes },
+    run: async ({ path }, { services, ctx }) => {
+      if (ctx.method === 'GET' && parseRange(ctx.get('Range'))) return serveContent(ctx, path);
+      const { mark: _mark, ...stat } = await services.files.find(path);
+      return prefersMinimal(ctx) ? minimalStat(stat, stat.source) : stat;
+    },
+  }),
+
+  route('GET /v1/files/content', {
+    role: 'read',
+    summary:
+      "Return a file's bytes. Range, If-Range and the conditional headers of RFC 9110 are supported",
+    input: { path },
+    headers,
+    output: { 200: bytes, 206: bytes, 304: raw('the client already has this version') },
+    head: {
+      summary: 'Return size, ETag and date of a file as headers',
+      output: { 200: raw('headers only'), 304: raw('not modified') },
+    },
+    run: ({ path }, { ctx }) => serveContent(ctx, path),
+  }),
+
+  route('POST /v1/files/batch', {
+    role: 'read',
+    summary:
+      'Return many files in one answer, in the order asked. A file that cannot be given is an empty entry that tells why',
+    body: { schema: schemas.batchRequest, parse: parseBatchRequest },
+    output: {
+      200: raw(
+        'a tar archive or frames; if a file cannot be sent completely, the connection is cut',
+        TAR.type,
+        FRAMES.type,
+      ),
+    },
+    run: ({ body }, { ctx, deps }) => serveBatch(ctx, deps, body),
+  }),
+
+  route('GET /v1/files/list', {
+    role: 'read',
+    summary: 'List the cached files of the cluster in the order of their UTF-8 bytes',
+    input: { root: directory.describe('file or directory to list'), after, limit },
+    output: { 200: json(schemas.fileList, 'a page') },
+    run: ({ root, after, limit }, { services }) =>
+      services.files.list({ root, limit, ...(after !== '' && { after: checkFilePath(after) }) }),
+  }),
+
+  route('GET /v1/files/children', {
+    role: 'read',
+    summary:
+      'List a directory of the under store. While the store is unreachable, a directory that is completely loaded is listed from the caches',
+    input: {
+      path: directory.describe('directory'),
+      after,
+      limit,
+      recursive: boolean(false).describe('`true`: the files at every depth, and no directories'),
+    },
+    output: { 200: json(schemas.children, 'a page') },
+    run: ({ path, after, limit, recursive }, { services, deps }) => {
+      const request = { path, limit, isRecursive: recursive, ...(after !== '' && { after }) };
+      return deps.requestLimits.directories.run(() => services.files.children(request));
+    },
+  }),
+
+  route('GET /v1/files/changes', {
+    role: 'read',
+    summary:
+      'Follow the paths below a directory that loads, frees and writes change, with the ring and the rules of freshness. A new stream does not tell what was missed',
+    input: { path: directory.describe('directory') },
+    output: {
+      200: raw(
+        'a JSON object per line, at least one a second, with what has changed: `ring` (id, address, weight, isSuspect, and zone under placement by zone), `freshness` (path, value), `changed` (paths)',
+        LINES_TYPE,
+      ),
+    },
+    run: async ({ path }, { services, ctx, deps }) => {
+      if (ctx.method === 'HEAD') ctx.type = LINES_TYPE;
+      else {
+        const begin = (gone: AbortSignal) => services.changes.follow(path, gone);
+        await streamLines(ctx, deps, begin, deps.requestLimits.watches);
+      }
+    },
+  }),
+
+  route('GET /v1/files/places', {
+    role: 'read',
+    summary:
+      'Name the local socket at which a folder on the host of this peer learns where its cache has the bytes',
+    output: { 200: json(schemas.placeOffer, 'the socket, and how to recognise this peer there') },
+    run: (_input, { deps }) => {
+      const offer = deps.services.offerPlaces?.();
+      if (offer) return offer;
+      throw new RingloadError('not_found', 'this peer has no local socket: see cache.localSocket');
+    },
+  }),
+
+  route('GET /v1/files/placement', {
+    role: 'read',
+    summary: 'Show where each segment of a file belongs and where it is, 10,000 segments a page',
+    input: {
+      path,
+      from: whole('must be the index of a segment')
+        .default(0)
+        .describe('index of the first segment, 0 by default'),
+    },
+    output: { 200: json(schemas.placement, 'segments') },
+    run: ({ path, from }, { services }) => services.files.placement(path, from),
+  }),
+] satisfies readonly Route[];

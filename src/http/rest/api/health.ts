@@ -1,0 +1,83 @@
+/** Routes for orchestrators and monitoring: health, readiness, metrics, version. */
+import * as z from 'zod';
+import { NOBODY, textFor, type Principal } from '../../../read/rights/principal.ts';
+import { RETRY_AFTER_S } from '../problem.ts';
+import { replyText } from '../reply.ts';
+import { json, raw, route, type Route } from '../route.ts';
+import * as schemas from '../../contract/schemas/cluster.ts';
+import type { MetricsService } from '../../contract/services.ts';
+
+/** It checks no dependencies, because a restart of the peer would not repair a dependency. */
+const liveness = {
+  role: 'open',
+  summary: 'Check that the process is alive',
+  ignoresUnknown: true,
+  output: { 200: json(schemas.health, 'alive') },
+  run: () => ({ status: 'ok' }),
+} as const;
+
+/** One text serves all requests that arrive while it is rendered. */
+const rendering = new WeakMap<MetricsService, Promise<string>>();
+
+const SERIES_OF_PRINCIPAL = /^ringload_principal_\w+\{principal="([^"]*)".*\n/gm;
+
+/** Only an admin sees the series of other principals. */
+function metricsFor(caller: Principal | undefined, text: string): string {
+  if (caller?.role === 'admin') return text;
+  return text.replace(SERIES_OF_PRINCIPAL, (line, name) => (name === caller?.name ? line : ''));
+}
+
+export const HEALTH_ROUTES = [
+  route('GET /healthz', liveness),
+  route('GET /livez', liveness),
+
+  route('GET /readyz', {
+    role: 'open',
+    summary: 'Check whether this peer can accept loads, or serve reads of cached files',
+    ignoresUnknown: true,
+    input: {
+      check: z
+        .enum(['load', 'loads', 'read', 'reads'], 'is unknown: use loads or reads')
+        .transform((word) => (word.startsWith('load') ? 'loads' : 'reads'))
+        .default('loads')
+        .describe('loads (default) or reads; load and read mean the same'),
+    },
+    output: {
+      200: json(schemas.readiness, 'ready'),
+      503: json(schemas.readiness, 'not ready, and why'),
+    },
+    run: ({ check }, { ctx, deps }) => {
+      const { health } = deps.services;
+      // Everybody may ask, and the reason of a broken access file may quote a path.
+      const shown = (text: string): string => textFor(ctx.state.caller ?? NOBODY, text);
+      const reasons = health.notReadyReasons(check).map(shown);
+      const warnings = health.warnings().map(shown);
+      if (reasons.length === 0) return { status: 'ready', check, reasons, warnings };
+      ctx.status = 503;
+      ctx.set('Retry-After', String(RETRY_AFTER_S));
+      return { status: 'not ready', check, reasons, warnings };
+    },
+  }),
+
+  route('GET /metrics', {
+    role: 'metrics',
+    summary: 'Return the metrics of this peer',
+    ignoresUnknown: true,
+    output: { 200: raw('metrics in the text format of Prometheus', 'text/plain') },
+    run: async (_, { ctx, deps }) => {
+      const { metrics } = deps.services;
+      const text =
+        rendering.get(metrics) ?? metrics.render().finally(() => rendering.delete(metrics));
+      rendering.set(metrics, text);
+      replyText(ctx, metrics.contentType, metricsFor(ctx.state.caller, await text));
+    },
+  }),
+
+  route('GET /version', {
+    role: 'read',
+    summary: "Return Ringload's version",
+    ignoresUnknown: true,
+    output: { 200: json(schemas.version, 'version') },
+    run: (_, { deps }) => ({ name: 'ringload', version: deps.version }),
+  }),
+] satisfies readonly Route[];

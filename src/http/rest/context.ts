@@ -1,0 +1,49 @@
+/** What every route gets: the services, logger and clock, and the typed context of Koa. */
+import type { ParameterizedContext } from 'koa';
+import type { Principal } from '../../read/rights/principal.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { Logger } from '../../base/logger.ts';
+import type { CallerServices } from './access/caller-services.ts';
+import type { Query } from './query.ts';
+import type { RequestLimits } from './request-limits.ts';
+import type { HttpServices } from '../contract/services.ts';
+
+export interface HttpState {
+  /** From X-Request-Id, or new. Safe to use in headers and logs. */
+  requestId: string;
+  /** The path of the URL, still percent-encoded. */
+  path: string;
+  query: Query;
+  pathOfBucket: NonNullable<HttpServices['pathOfBucket']>;
+  /** Undefined if the request has no valid token. */
+  caller: Principal | undefined;
+  /** The services as the caller may use them. */
+  services: CallerServices;
+  /** True if all errors include the member `message`, which Alluxio's clients read. */
+  tellsMessage: boolean;
+}
+
+export type HttpContext = ParameterizedContext<HttpState>;
+
+/** The API of a port: `worker` on the port for Alluxio's Python clients, else `rest`. */
+export type PortRole = 'rest' | 'worker';
+
+export interface HttpDeps {
+  /** Services that no caller's rights limit. `ctx.state.services` has the others. */
+  readonly services: Omit<HttpServices, keyof CallerServices>;
+  readonly requestLimits: RequestLimits;
+  readonly logger: Logger;
+  readonly clock: Clock;
+  /** Ringload's version, which `/version` returns. */
+  readonly version: string;
+  /** Called after each answer, for metrics. */
+  readonly onExchange: (exchange: HttpExchange) => void;
+}
+
+export interface HttpExchange {
+  /** The pattern of the route, or `other` if no route matched. */
+  readonly route: string;
+  readonly method: string;
+  readonly status: number;
+  readonly seconds: number;
+}

@@ -1,0 +1,277 @@
+/**
+ * The doors of the REST port and of the port for Alluxio's clients in a serving thread: files by path,
+ * their metadata and listings, batches, the files of the hub's protocol, and Alluxio's pages. Whatever they do not
+ * take, or refuse, goes to the routes.
+ */
+import { hashOf } from '../../auth/access-list.ts';
+import { ANYONE, mayUse, type Principal } from '../../../read/rights/principal.ts';
+import { BoundedMap } from '../../../base/bounded-map.ts';
+import { parseRange, type RangeSpec } from '../../../base/http/byte-range.ts';
+import { HeaderMap, type Field } from '../../../base/http/header-map.ts';
+import type { DescribedFile } from '../../../cache/file-catalog.ts';
+import type { FileRequest, FileResponse } from '../../../read/engine/door.ts';
+import type { ListingRequest } from '../../../read/engine/permitted-files.ts';
+import { checkFilePath, jobPathOf } from '../../../load/job/spec/canonical-path.ts';
+import type {
+  CountedRequests,
+  GuestClient,
+  PostedOrder,
+  RequestHead,
+} from '../../../read/read-plan.ts';
+import { tokenOf } from '../access/guard.ts';
+import { pathFromQuery } from '../../alluxio/worker/file-id.ts';
+import { pageOf, rangeOf, windowOf } from '../../alluxio/worker/windows.ts';
+import { refuseForeignPage, NOSNIFF, requestIdOf } from '../middleware.ts';
+import { parseTarget, type RequestTarget } from '../query.ts';
+import { parseJsonObject } from '../../contract/strict-json.ts';
+import { parseBatchRequest } from '../../contract/batch-request.ts';
+import { FORMATS, type BatchOrder } from './batch.ts';
+import { contentResponse, minimalStat, prefersMinimal, type ContentRequest } from './content.ts';
+import { jsonResponse, listingOf, problemResponse } from './listings.ts';
+
+/** Plain values. */
+export interface DoorSettings {
+  /** Names of this peer. */
+  readonly hosts: readonly string[];
+  readonly queryMaxBytes: number;
+  readonly bodyMaxBytes: number;
+  readonly pageSizeBytes: number;
+}
+
+/** What a route of the hub has found out about a repository at a revision. Plain values. */
+export interface RepositoryAdvice {
+  /** The URL's path up to the name of a file. */
+  readonly prefix: string;
+  readonly route: string;
+  readonly root: string;
+  readonly commit: string;
+  /** Of the files of that commit, by name. */
+  readonly versions: ReadonlyMap<string, string>;
+  /** Present for a branch or tag of the hub: it is at that commit while its index has this version. */
+  readonly index?: { readonly path: string; readonly version: string } | undefined;
+}
+
+/** What a target asks for. */
+interface Named extends Pick<ContentRequest, 'window'> {
+  /** For metrics. */
+  readonly route: string;
+  readonly path: string;
+  /** Default: that of the Range header. */
+  readonly range?: RangeSpec | undefined;
+  /** The file has to be in this version, which belongs to this commit. */
+  readonly pinned?: { readonly version: string; readonly commit: string };
+}
+
+export const RESOLVE = /^(\/hf\/(?:datasets\/)?[^/]+\/[^/]+\/resolve\/[^/]+\/)(.+)$/;
+const BY_ID = /^\/v1\/(chunk|range|file)\/([0-9a-fA-F]{64})(?:\/page\/([^/]+))?$/;
+/** After this time one request goes to the route, which renews the advice. */
+const ADVICE_RENEW_MS = 2000;
+const REPOSITORY_MAX_COUNT = 32;
+const BATCH_ROUTE = '/v1/files/batch';
+/** Larger bodies count toward the memory that the routes bound. */
+const BATCH_BODY_MAX_BYTES = 1024 * 1024;
+
+export class ThreadDoors {
+  /** By the hash of their tokens. Undefined: nobody needs a token. */
+  principals: ReadonlyMap<string, Principal> | undefined = new Map();
+  readonly #settings: DoorSettings;
+  readonly #nowMs: () => number;
+  readonly #versionOf: (path: string) => string | undefined;
+  readonly #repositories = new BoundedMap<string, RepositoryAdvice & { sinceMs: number }>(
+    REPOSITORY_MAX_COUNT,
+  );
+  #counted: CountedRequests[] = [];
+
+  /** @param versionOf the version of a file that this thread serves; undefined: it does not know */
+  constructor(
+    settings: DoorSettings,
+    nowMs: () => number,
+    versionOf: (path: string) => string | undefined,
+  ) {
+    this.#versionOf = versionOf;
+    this.#settings = settings;
+    this.#nowMs = nowMs;
+  }
+
+  /** Undefined: it is no plain read of a file. @throws where the route would refuse the request */
+  match(head: RequestHead, client: GuestClient): FileRequest | undefined {
+    const { hosts, queryMaxBytes } = this.#settings;
+    const sinceMs = this.#nowMs();
+    const { method } = head;
+    const isHead = method === 'HEAD';
+    const headers = HeaderMap.ofFlat(head.headers);
+    const principal = this.principalOf(headers.find('authorization') ?? '');
+    if (!principal) return undefined;
+    refuseForeignPage(headers, client.localAddress, hosts);
+    const isWorker = client.port === 'worker';
+    const target = parseTarget(head.target, queryMaxBytes, { isLenient: isWorker });
+    const asked = parseRange(headers.get('range'));
+    const isStat = target.path === '/v1/files' && !asked;
+    const named = isWorker
+      ? this.#page(target, head.target)
+      : (fileOf(target, isHead) ?? (isHead ? undefined : this.#hubFile(target, principal)));
+    if (!named) return undefined;
+    const { route, path, window, pinned } = named;
+    let status = 0;
+    return {
+      path,
+      principal,
+      range: window ? named.range : asked,
+      isHead: isHead || isStat,
+      respond: (record) => {
+        if (pinned && pinned.version !== record.version) throw new Error('another commit');
+        const response = isStat
+          ? statResponse(record, prefersMinimal(headers))
+          : contentResponse(record, { isHead, headers, window });
+        const all: Field[] = [['X-Request-Id', requestIdOf(headers.get('x-request-id'))], NOSNIFF];
+        if (pinned) all.push(['X-Repo-Commit', pinned.commit]);
+        all.push(...response.headers);
+        ({ status } = response);
+        return { ...response, headers: all };
+      },
+      onDone: () => {
+        this.#count(route, method, status).push((this.#nowMs() - sinceMs) / 1000);
+      },
+    };
+  }
+
+  /** Undefined: it is no listing of the REST port. @throws where the route would refuse the request */
+  matchListing(head: RequestHead, client: GuestClient): ListingRequest | undefined {
+    if (head.method !== 'GET' || client.port === 'worker') return undefined;
+    const sinceMs = this.#nowMs();
+    const target = parseTarget(head.target, this.#settings.queryMaxBytes);
+    const listing = listingOf(target);
+    const headers = HeaderMap.ofFlat(head.headers);
+    const principal = listing && this.principalOf(headers.find('authorization') ?? '');
+    if (!principal) return undefined;
+    refuseForeignPage(headers, client.localAddress, this.#settings.hosts);
+    const requestId = requestIdOf(headers.get('x-request-id'));
+    let status: number | undefined;
+    return {
+      principal,
+      list: async (names, logger) => {
+        const response = await listing(names).then(jsonResponse, (thrown: unknown) =>
+          problemResponse(thrown, { requestId, caller: principal }, logger),
+        );
+        ({ status } = response);
+        return {
+          ...response,
+          headers: [['X-Request-Id', requestId], NOSNIFF, ...response.headers],
+        };
+      },
+      onDone: () => {
+        if (status) this.#count(target.path, 'GET', status).push((this.#nowMs() - sinceMs) / 1000);
+      },
+    };
+  }
+
+  /** Undefined: it is no plain request for a batch. @throws where the route would refuse the request */
+  matchBatch(head: RequestHead, client: GuestClient): PostedOrder | undefined {
+    const { method, target } = head;
+    if (method !== 'POST' || target !== BATCH_ROUTE || client.port === 'worker') return undefined;
+    const sinceMs = this.#nowMs();
+    const headers = HeaderMap.ofFlat(head.headers);
+    const principal = this.principalOf(headers.find('authorization') ?? '');
+    const bodyBytes = Number(headers.find('content-length'));
+    const isPlain =
+      bodyBytes <= Math.min(BATCH_BODY_MAX_BYTES, this.#settings.bodyMaxBytes) &&
+      /^application\/json(?:;|$)/.test(headers.get('content-type')) &&
+      headers.find('content-encoding') === undefined;
+    if (!principal || !isPlain) return undefined;
+    refuseForeignPage(headers, client.localAddress, this.#settings.hosts);
+    return {
+      bodyBytes,
+      parse: (body) => {
+        try {
+          const order: BatchOrder = { ...parseBatchRequest(parseJsonObject(body)), principal };
+          const id = requestIdOf(headers.get('x-request-id'));
+          const fields = [
+            'X-Request-Id',
+            id,
+            ...NOSNIFF,
+            'Content-Type',
+            FORMATS[order.format].type,
+          ];
+          return { status: 200, headers: fields, order };
+        } catch {
+          return undefined;
+        }
+      },
+      onDone: () => {
+        this.#count(BATCH_ROUTE, method, 200).push((this.#nowMs() - sinceMs) / 1000);
+      },
+    };
+  }
+
+  advise(advice: RepositoryAdvice): void {
+    this.#repositories.set(advice.prefix, { ...advice, sinceMs: this.#nowMs() });
+  }
+
+  /** The requests that were served since the last call. */
+  takeCounted(): readonly CountedRequests[] {
+    const counted = this.#counted;
+    this.#counted = [];
+    return counted;
+  }
+
+  principalOf(authorization: string): Principal | undefined {
+    if (!this.principals) return ANYONE;
+    const token = tokenOf(authorization);
+    return token === undefined ? undefined : this.principals.get(hashOf(token));
+  }
+
+  /**
+   * The bytes are those that the route would send. Only the commit of a directory may be an earlier one
+   * that has the same file. Clients take the commit from HEAD, which always goes to the route.
+   */
+  #hubFile({ path }: RequestTarget, principal: Principal): Named | undefined {
+    const [, prefix = '', encoded = ''] = RESOLVE.exec(path) ?? [];
+    const repository = this.#repositories.get(prefix);
+    if (!repository || !mayUse(principal, repository.root)) return undefined;
+    const { route, root, commit, versions, index } = repository;
+    if (index && this.#versionOf(index.path) !== index.version) return undefined;
+    if (this.#nowMs() - repository.sinceMs > ADVICE_RENEW_MS) {
+      repository.sinceMs = this.#nowMs();
+      return undefined;
+    }
+    const name = decodeURIComponent(encoded);
+    const version = versions.get(name);
+    if (version === undefined) return undefined;
+    return { route, path: `${root}/${name}`, pinned: { version, commit } };
+  }
+
+  /** Clients that send only the id of a file, or a path of Alluxio, need the route. */
+  #page({ path: urlPath, query }: RequestTarget, rawTarget: string): Named | undefined {
+    const [, kind, id, index] = BY_ID.exec(urlPath) ?? [];
+    if (id === undefined || (kind === 'file') !== (index !== undefined)) return undefined;
+    const given = pathFromQuery(rawTarget.slice(urlPath.length + 1), 'ufsFullPath', id);
+    if (given === undefined || given.startsWith('/')) return undefined;
+    const path = checkFilePath(jobPathOf(given));
+    if (kind === 'chunk') return { route: '/v1/chunk/:id', path, window: windowOf() };
+    const range =
+      index === undefined ? rangeOf(query) : pageOf(query, index, this.#settings.pageSizeBytes);
+    const route = index === undefined ? '/v1/range/:id' : '/v1/file/:id/page/:index';
+    return range && { route, path, range, window: windowOf(range) };
+  }
+
+  #count(route: string, method: string, status: number): number[] {
+    let counted = this.#counted.find(
+      (each) => each.route === route && each.method === method && each.status === status,
+    );
+    if (!counted) this.#counted.push((counted = { route, method, status, seconds: [] }));
+    return counted.seconds;
+  }
+}
+
+/** @throws if only the main thread has the whole record */
+function statResponse(record: DescribedFile, isMinimal: boolean): FileResponse {
+  if (isMinimal) return jsonResponse(minimalStat(record, 'catalog'));
+  const { hasOwnAttributes, attributes, ...rest } = record;
+  if (hasOwnAttributes === undefined) throw new Error('the record is not whole');
+  return jsonResponse({ ...rest, ...(hasOwnAttributes && { attributes }), source: 'catalog' });
+}
+
+function fileOf({ path: route, query }: RequestTarget, isHead: boolean): Named | undefined {
+  if (route !== '/v1/files/content' && !(route === '/v1/files' && !isHead)) return undefined;
+  return { route, path: checkFilePath(query.allowOnly('path').require('path')) };
+}

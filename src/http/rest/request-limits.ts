@@ -1,0 +1,106 @@
+/**
+ * Limits for requests whose work or answer is large: lists of files and jobs, and streams over a whole
+ * path. What exceeds a limit is refused with 503 and Retry-After. All other requests, such as health
+ * checks, have no limit, so they are answered while a crowd of clients lists files.
+ */
+import { ByteRoom } from '../../base/byte-room.ts';
+import type { ServerResponse } from 'node:http';
+import type { Clock } from '../../base/clock.ts';
+import { OVERLOADED, WorkLimit } from '../../base/work-limit.ts';
+import { RefusedRequest } from './problem.ts';
+import type { FileService, HttpServices, JobService } from '../contract/services.ts';
+
+/** An answer costs about 1 MB of memory while it is built. */
+const ANSWER_MAX_COUNT = 8;
+/** A stream reads catalogues and the under store for as long as its path has files. */
+const STREAM_MAX_COUNT = 16;
+/** Each reads ahead of its client: see `src/read/engine/gatherer.ts`. */
+const BATCH_MAX_COUNT = 256;
+/** Least limit of {@link HeldBytes}. */
+const HELD_MAX_BYTES = 64 * 1024 * 1024;
+
+/** Each goes through a whole listing, with thousands of files in memory. */
+const PLAN_MAX_COUNT = 2;
+/** Each costs a connection and little memory. */
+const WATCH_MAX_COUNT = 500;
+
+export class RequestLimits {
+  readonly held: HeldBytes;
+  /** For requests that work through a whole path. */
+  readonly streams: WorkLimit;
+  /** For clients that follow events. */
+  readonly watches: WorkLimit;
+  /** For answers with many files. */
+  readonly batches: WorkLimit;
+  /** For plans of loads. */
+  readonly plans: WorkLimit;
+  /** For listings of directories at the under store. */
+  readonly directories: WorkLimit;
+  readonly #files: WorkLimit;
+  readonly #jobs: WorkLimit;
+
+  constructor(clock: Clock, bodyMaxBytes: number) {
+    this.held = new HeldBytes(Math.max(HELD_MAX_BYTES, 4 * bodyMaxBytes));
+    this.watches = new WorkLimit(clock, { runningMaxCount: WATCH_MAX_COUNT, refusal });
+    this.streams = new WorkLimit(clock, { runningMaxCount: STREAM_MAX_COUNT, refusal });
+    this.batches = new WorkLimit(clock, { runningMaxCount: BATCH_MAX_COUNT, refusal });
+    this.plans = new WorkLimit(clock, { runningMaxCount: PLAN_MAX_COUNT, refusal });
+    this.directories = new WorkLimit(clock, { runningMaxCount: ANSWER_MAX_COUNT, refusal });
+    this.#files = new WorkLimit(clock, { runningMaxCount: ANSWER_MAX_COUNT, refusal });
+    this.#jobs = new WorkLimit(clock, { runningMaxCount: ANSWER_MAX_COUNT, refusal });
+  }
+
+  /** The same services. Their calls with large results wait for their turn, and may be refused. */
+  limited(services: HttpServices): HttpServices {
+    const { files, jobs } = services;
+    return {
+      ...services,
+      files: {
+        browse: (request) => files.browse(request),
+        find: (path) => files.find(path),
+        open: (...read) => files.open(...read),
+        placement: (path, from) => this.#run(this.#files, () => files.placement(path, from)),
+        list: (request) => this.#run(this.#files, () => files.list(request)),
+      } satisfies FileService,
+      jobs: {
+        submit: (spec, mayLoad) => jobs.submit(spec, mayLoad),
+        stop: (ref) => jobs.stop(ref),
+        retry: (ref, mayLoad) => jobs.retry(ref, mayLoad),
+        verify: (ref, options, signal) => jobs.verify(ref, options, signal),
+        status: (ref) => this.#run(this.#jobs, () => jobs.status(ref)),
+        list: (filter) => this.#run(this.#jobs, () => jobs.list(filter)),
+      } satisfies JobService,
+    };
+  }
+
+  async #run<T>(limit: WorkLimit, work: () => Promise<T>): Promise<T> {
+    if (this.held.isFull) throw refusal();
+    return limit.run(work);
+  }
+}
+
+/** Counts what requests keep in memory: their bodies, and answers that clients have not read yet. */
+export class HeldBytes extends ByteRoom {
+  get isFull(): boolean {
+    return !this.fits(1);
+  }
+
+  /** Returns a function that counts bytes of the request. They count until it has ended. */
+  of(response: ServerResponse): (bytes: number) => void {
+    let ownBytes = 0;
+    response.once('close', () => {
+      this.giveBack(ownBytes);
+      ownBytes = 0;
+    });
+    return (bytes) => {
+      if (response.closed) return;
+      ownBytes += bytes;
+      this.take(bytes);
+    };
+  }
+}
+
+/** The answer 503 with Retry-After. */
+export function refusal(): RefusedRequest {
+  return new RefusedRequest(503, 'overloaded', OVERLOADED);
+}

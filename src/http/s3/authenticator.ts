@@ -1,0 +1,207 @@
+/**
+ * Finds out who sent a request: a client that signed it with one of the cluster's key pairs (in the
+ * Authorization header or in a presigned URL), or an anonymous client if those are allowed.
+ */
+import { foreignNameIn, isFromForeignPage, unknownNameMessage } from '../auth/foreign-page.ts';
+import { ANYONE, type Principal } from '../../read/rights/principal.ts';
+import type { HeaderMap } from '../../base/http/header-map.ts';
+import type { HeldReads, Resumed } from '../../load/fill/pieces.ts';
+import { S3Error } from './s3-error.ts';
+import {
+  SignatureVerifier,
+  type ChunkSigning,
+  type ParsedRequest,
+  type SignedParts,
+} from './sigv4.ts';
+import type { Target } from './target.ts';
+
+export type Caller =
+  /** An anonymous client may write only if no key pairs are configured. */
+  | { readonly kind: 'anonymous'; readonly mayWrite: boolean }
+  /** Signed with a key pair of the client's, while no key pairs are configured to compare it with. */
+  | { readonly kind: 'unverified' }
+  /** A writer at the REST port. */
+  | { readonly kind: 'token'; readonly principal: Principal }
+  | {
+      readonly kind: 'signed';
+      readonly accessKeyId: string;
+      /** The owner of the key pair. */
+      readonly principal: Principal;
+      readonly chunks: ChunkSigning;
+    };
+
+/** Who may ask. It can change while the peer runs. */
+export interface S3Clients {
+  /** Secrets by access key id. */
+  readonly accessKeys: ReadonlyMap<string, string>;
+  /** Owners by access key id. A key pair without one may read and write everywhere. */
+  readonly owners?: ReadonlyMap<string, Principal>;
+  readonly allowsAnonymous: boolean;
+  /** The region that signatures must contain. Absent: any region. */
+  readonly region?: string;
+  /** Names of this peer. Requests without a checked signature must use one. Absent: any name. */
+  readonly names?: readonly string[];
+}
+
+export interface AuthenticatorOptions extends S3Clients {
+  readonly wallMs: () => number;
+}
+
+/** A request after its caller was authenticated. */
+export interface Call extends ParsedRequest {
+  readonly caller: Caller;
+  readonly body: AsyncIterable<Uint8Array> | undefined;
+  /** In place of `body`: a document that the main thread has made. */
+  readonly document?: Uint8Array | undefined;
+  /** Set if another thread sends the bytes to the client. */
+  readonly via: HeldReads | undefined;
+  readonly resumed: Resumed | undefined;
+}
+
+const ALGORITHM = 'AWS4-HMAC-SHA256';
+
+export class Authenticator {
+  readonly #wallMs: () => number;
+  #clients: S3Clients;
+  #verifier: SignatureVerifier;
+  /** The last `Host` that names this peer. Most requests have the same. */
+  #ownHost: string | undefined;
+
+  constructor({ wallMs, ...clients }: AuthenticatorOptions) {
+    this.#wallMs = wallMs;
+    this.#clients = clients;
+    this.#verifier = new SignatureVerifier({ ...clients, wallMs });
+  }
+
+  /** From now on, only these clients are answered. */
+  replace(clients: S3Clients): void {
+    this.#clients = clients;
+    this.#ownHost = undefined;
+    // The old verifier keeps signing keys of secrets that may have changed.
+    this.#verifier = new SignatureVerifier({ ...clients, wallMs: this.#wallMs });
+  }
+
+  /** Whether a client without a key pair may write. */
+  get allowsUnsignedWrites(): boolean {
+    return this.#clients.allowsAnonymous && this.#clients.accessKeys.size === 0;
+  }
+
+  /** @throws S3Error */
+  authenticate(request: ParsedRequest): Caller {
+    const { accessKeys, owners, allowsAnonymous } = this.#clients;
+    const hasKeys = accessKeys.size > 0;
+    // Most S3 clients sign with whatever key pair they find.
+    if (!hasKeys && allowsAnonymous && isSigned(request)) {
+      this.#refuseForeignPage(request);
+      return { kind: 'unverified' };
+    }
+    const parts = signedPartsOf(request);
+    if (parts) {
+      const verified = this.#verifier.verify(request, parts);
+      const principal = owners?.get(verified.accessKeyId) ?? ANYONE;
+      return { kind: 'signed', ...verified, principal };
+    }
+    if (!allowsAnonymous) throw new S3Error('AccessDenied');
+    this.#refuseForeignPage(request);
+    return { kind: 'anonymous', mayWrite: !hasKeys };
+  }
+
+  /**
+   * Pages of other sites may show objects, as images for example: their browser does not let them read
+   * the bytes. They may change nothing.
+   */
+  #refuseForeignPage({ method, headers }: ParsedRequest): void {
+    const host = headers.find('host');
+    if (method !== 'GET' && method !== 'HEAD') {
+      const page = { host, origin: headers.find('origin'), site: headers.find('sec-fetch-site') };
+      if (isFromForeignPage(page)) {
+        throw new S3Error('AccessDenied', 'A page of another web site caused this request.');
+      }
+    }
+    const { names } = this.#clients;
+    if (!names || host === this.#ownHost) return;
+    const name = foreignNameIn(host, names);
+    if (name !== undefined) throw new S3Error('AccessDenied', unknownNameMessage(name));
+    this.#ownHost = host;
+  }
+}
+
+/** What the caller may do. {@link Caller} tells whether an anonymous one may write. */
+export function principalOf(caller: Caller): Principal {
+  return 'principal' in caller ? caller.principal : ANYONE;
+}
+
+/** Whether the request has a signature of any kind. */
+function isSigned({ target, headers }: ParsedRequest): boolean {
+  return (
+    headers.find('authorization') !== undefined ||
+    target.query.some(([name]) => name === 'X-Amz-Signature' || name === 'Signature')
+  );
+}
+
+/** Undefined if the request is not signed. @throws S3Error */
+function signedPartsOf({ target, headers }: ParsedRequest): SignedParts | undefined {
+  const header = headers.find('authorization');
+  if (header === undefined && target.query.length === 0) return undefined;
+  const names = new Set(target.query.map(([name]) => name));
+  const isPresigned = names.has('X-Amz-Algorithm') || names.has('X-Amz-Signature');
+  if (header !== undefined && isPresigned) {
+    const message =
+      'Only one auth mechanism allowed; only the X-Amz-Algorithm query parameter, Signature query string parameter or the Authorization header should be specified';
+    throw new S3Error('InvalidArgument', message);
+  }
+  if (header !== undefined) return fromHeader(header, headers);
+  if (isPresigned) return fromQuery(target);
+  if (names.has('AWSAccessKeyId') || names.has('Signature')) throw unsupported();
+  return undefined;
+}
+
+function fromHeader(header: string, headers: HeaderMap): SignedParts {
+  const space = header.indexOf(' ');
+  if (header.slice(0, space) !== ALGORITHM) throw unsupported();
+  const fields = new Map<string, string>();
+  for (const part of header.slice(space + 1).split(',')) {
+    const equals = part.indexOf('=');
+    fields.set(part.slice(0, equals).trim(), part.slice(equals + 1).trim());
+  }
+  const [credential, signedHeaders, signature] = ['Credential', 'SignedHeaders', 'Signature'].map(
+    (name) => fields.get(name),
+  );
+  if (!credential || !signedHeaders || !signature || fields.size !== 3) {
+    throw new S3Error(
+      'AuthorizationHeaderMalformed',
+      'The authorization header is malformed; it needs Credential, SignedHeaders and Signature.',
+    );
+  }
+  const date = headers.find('x-amz-date') ?? headers.find('date');
+  return { form: 'header', credential, signedHeaders, signature, date };
+}
+
+function fromQuery({ query }: Target): SignedParts {
+  const once = (name: string): string => {
+    const values = query.filter(([known]) => known === name);
+    const [first] = values;
+    if (values.length !== 1 || !first) {
+      const message = `Query-string authentication version 4 requires ${name} exactly once.`;
+      throw new S3Error('AuthorizationQueryParametersError', message);
+    }
+    return first[1];
+  };
+  if (once('X-Amz-Algorithm') !== ALGORITHM) throw unsupported();
+  return {
+    form: 'query',
+    credential: once('X-Amz-Credential'),
+    signedHeaders: once('X-Amz-SignedHeaders'),
+    signature: once('X-Amz-Signature'),
+    date: once('X-Amz-Date'),
+    expires: once('X-Amz-Expires'),
+  };
+}
+
+/** For Signature Version 2 and 4A, Basic, Bearer and all other mechanisms. */
+function unsupported(): S3Error {
+  return new S3Error(
+    'InvalidRequest',
+    `The authorization mechanism you have provided is not supported. Please use ${ALGORITHM}.`,
+  );
+}

@@ -1,0 +1,111 @@
+/**
+ * Requests to the S3 endpoint and their answers as values. They contain no sockets, so that another
+ * thread can receive the request and send the answer, and tests can create both.
+ */
+import { randomBytes } from 'node:crypto';
+import { textFor, type Principal } from '../../read/rights/principal.ts';
+import { announcedWaitMs, toRingloadError } from '../../base/errors.ts';
+import type { Field } from '../../base/http/header-map.ts';
+import type { Logger } from '../../base/logger.ts';
+import type { HeldReads, Resumed } from '../../load/fill/pieces.ts';
+import type { OpenRange } from '../../read/engine/door.ts';
+import { toS3Error } from './s3-error.ts';
+import { errorXml } from '../contract/s3-xml.ts';
+
+export interface S3Request {
+  readonly method: string;
+  /** The raw request target, one byte per character. */
+  readonly target: string;
+  /** As received: same order, same upper and lower case, one byte per character. */
+  readonly headers: readonly Field[];
+  readonly body?: AsyncIterable<Uint8Array>;
+  /** Set if another thread sends the bytes to the client. */
+  readonly via?: HeldReads;
+  /** Set if a part of the answer was sent: only the rest of the body is wanted, in the same version. */
+  readonly resumed?: Resumed;
+}
+
+export interface S3Answer {
+  readonly status: number;
+  /** Includes `content-length` if the length is known, also for HEAD. */
+  readonly headers: readonly Field[];
+  /**
+   * Absent if the answer has no body. An `OpenRange` already has its first bytes; the receiver has to
+   * close it.
+   */
+  readonly body?: Uint8Array | OpenRange;
+  /** Present if `body` is only the beginning: blanks follow, and then these bytes. Never rejects. */
+  readonly rest?: Promise<Uint8Array>;
+}
+
+export type WholeAnswer = S3Answer & { readonly body?: Uint8Array };
+
+/** An XML document that may take longer than a client waits in silence. */
+export interface LongAnswer {
+  /** Rejects with an S3Error. */
+  readonly pending: Promise<S3Answer>;
+  /** The headers that are known so far. */
+  earlyHeaders(): readonly Field[];
+}
+
+/** An answer with an XML document as its body. */
+export function xmlAnswer(status: number, xml: string): WholeAnswer {
+  const body = Buffer.from(xml);
+  const headers: Field[] = [
+    ['content-type', 'application/xml'],
+    ['content-length', String(body.length)],
+  ];
+  return { status, headers, body };
+}
+
+/** The headers that every answer has. */
+export function commonHeaders(requestId: string): Field[] {
+  return [
+    ['x-amz-request-id', requestId],
+    ['server', 'Ringload'],
+  ];
+}
+
+const ID_LENGTH = 16;
+/** Drawn at once: each call of the generator costs as much as a signature check. */
+const ID_COUNT = 512;
+let digits = '';
+let usedLength = 0;
+
+export function newRequestId(): string {
+  if (usedLength === digits.length) {
+    digits = randomBytes((ID_COUNT * ID_LENGTH) / 2)
+      .toString('hex')
+      .toUpperCase();
+    usedLength = 0;
+  }
+  usedLength += ID_LENGTH;
+  return digits.slice(usedLength - ID_LENGTH, usedLength);
+}
+
+/** The response to a request that has failed, with what the principal may see. Faults are logged. */
+export function refusalAnswer(
+  thrown: unknown,
+  request: Pick<S3Request, 'method' | 'target'>,
+  { requestId, principal, logger }: { requestId: string; principal: Principal; logger: Logger },
+): WholeAnswer {
+  const error = toS3Error(thrown);
+  const { code, message, stack } = toRingloadError(thrown);
+  // S3 has no code for some faults of a store, such as a damaged file.
+  if (error.code === 'InternalError' && !code.startsWith('ufs_')) {
+    logger.error('request failed: internal error', { requestId, error: message, stack });
+  } else if (error.status >= 500 && code !== 'overloaded') {
+    // A crowd of refused clients would fill the log.
+    logger.warn('request failed', { requestId, code: error.code, error: error.message });
+  }
+  error.message = textFor(principal, error.message);
+  const resource = request.target.split('?', 1)[0] ?? '/';
+  const fields: Field[] = [...error.fields, ['Resource', resource], ['RequestId', requestId]];
+  const answer = xmlAnswer(error.status, errorXml(error.code, error.message, fields));
+  const headers = [...commonHeaders(requestId), ...error.headers, ...answer.headers];
+  if (error.status === 503) {
+    const waitMs = announcedWaitMs(toRingloadError(error.cause)) ?? 1000;
+    headers.push(['retry-after', String(Math.ceil(waitMs / 1000))]);
+  }
+  return request.method === 'HEAD' ? { status: error.status, headers } : { ...answer, headers };
+}

@@ -1,0 +1,249 @@
+/**
+ * GetObject and HeadObject with conditions, ranges and parts. Conditions are checked in the order of
+ * RFC 9110.
+ */
+import { toRingloadError } from '../../base/errors.ts';
+import { parseRange, resolveRange, type ByteRange } from '../../base/http/byte-range.ts';
+import {
+  checkPreconditions,
+  entityTagOf,
+  ifRangeHolds,
+  lastModifiedOf,
+} from '../contract/conditions.ts';
+import type { Field, HeaderMap } from '../../base/http/header-map.ts';
+import type { ObjectAttributes } from '../../base/object-attributes.ts';
+import type { DescribedFile, FileRecord } from '../../cache/file-catalog.ts';
+import {
+  openResponse,
+  type FileResponse,
+  type FileSource,
+  type ReadCall,
+} from '../../read/engine/door.ts';
+import type { FileFinder, FoundFile } from '../../read/engine/file-finder.ts';
+import type { UnderStores } from '../../stores/under-store.ts';
+import type { S3Answer } from './message.ts';
+import { S3Error } from './s3-error.ts';
+import { livePathOf } from '../../base/snapshot-path.ts';
+
+/** Where the attributes of an object and the places of its parts come from. */
+export interface ObjectFacts {
+  readonly files: Pick<FileFinder, 'attributesAtStore'>;
+  readonly stores: UnderStores;
+}
+
+export interface ObjectCall extends ReadCall {
+  readonly method: 'GET' | 'HEAD';
+  readonly headers: HeaderMap;
+  /** Headers that the client asked for in place of the object's own headers. */
+  readonly overrides: readonly Field[];
+  /** The requested part. It cannot be combined with a range. */
+  readonly partNumber?: number | undefined;
+  /** The requested version. Only the newest one can be read. */
+  readonly versionId?: string | undefined;
+}
+
+export async function answerObject(
+  source: FileSource,
+  { files, stores }: ObjectFacts,
+  call: ObjectCall,
+): Promise<S3Answer> {
+  if (call.partNumber !== undefined && call.headers.get('range') !== '') {
+    throw new S3Error('InvalidRequest', 'Cannot specify both Range header and partNumber');
+  }
+  const { status, headers, opened } = await openResponse(source, call, async (found) => {
+    const refused = refusalOf(found, call.headers);
+    if (refused) return refused;
+    const part = await partOf(stores, call, found);
+    const own = found.attributes;
+    const isEnough = own && (!asksChecksums(call) || tellsChecksums(found, own));
+    const known = isEnough ? own : ((await files.attributesAtStore(found)) ?? own);
+    if (call.versionId !== undefined) checkVersionId(call.versionId, known);
+    return headOf(found, call, known ?? [], part);
+  });
+  return { status, headers, ...(opened && { body: opened }) };
+}
+
+/** @throws S3Error unless the object that is read has this version id */
+export function checkVersionId(asked: string, attributes: ObjectAttributes = []): void {
+  const [, id] = attributes.find(([name]) => name === 'x-amz-version-id') ?? [];
+  if (id === asked) return;
+  const why =
+    id === undefined
+      ? 'The version id of the object is not known here.'
+      : `Only the version ${id} can be read here.`;
+  throw new S3Error('NoSuchVersion', why, { fields: [['VersionId', asked]] });
+}
+
+/** The first headers of a usual answer, which are the same for every range. */
+export function usualFieldsOf(record: DescribedFile): readonly Field[] {
+  return fieldsOf(record, [], record.attributes, false);
+}
+
+/**
+ * The answer for an object whose record and attributes are known. Not for parts.
+ * @param usualFields gives {@link usualFieldsOf} the record
+ * @throws S3Error
+ */
+export function headOfKnown(
+  record: DescribedFile,
+  call: ObjectCall,
+  usualFields: () => readonly Field[],
+): FileResponse {
+  const refused = refusalOf(record, call.headers);
+  if (refused) return refused;
+  const { attributes } = record;
+  if (asksChecksums(call) && !tellsChecksums(record, attributes)) {
+    throw new S3Error('NotImplemented', 'The checksums of the object are not known here.');
+  }
+  const isUsual = !asksChecksums(call) && call.overrides.length === 0;
+  return headOf(record, call, attributes, undefined, isUsual ? usualFields() : undefined);
+}
+
+/** @param usualFields the first headers, if they are known already */
+function headOf(
+  record: FileRecord,
+  call: ObjectCall,
+  attributes: ObjectAttributes,
+  part: (ByteRange & { readonly partCount?: number }) | undefined,
+  usualFields?: readonly Field[],
+): FileResponse {
+  const { sizeBytes } = record;
+  const within = part ?? rangeWithin(record, call.headers);
+  const range = within ?? { offset: 0, length: sizeBytes };
+  const { offset, length } = range;
+  const first = usualFields ?? fieldsOf(record, call.overrides, attributes, asksChecksums(call));
+  const headers: Field[] = [...first, ['content-length', String(length)]];
+  if (within && length > 0) {
+    headers.push(['content-range', `bytes ${offset}-${offset + length - 1}/${sizeBytes}`]);
+  }
+  if (part?.partCount !== undefined) headers.push(['x-amz-mp-parts-count', String(part.partCount)]);
+  return { status: within ? 206 : 200, headers, range: call.method === 'HEAD' ? undefined : range };
+}
+
+/** Checks the four conditions of a read. @param prefix of the names of their headers */
+export function verdictOf(
+  record: Parameters<typeof checkPreconditions>[0],
+  headers: HeaderMap,
+  prefix = '',
+): ReturnType<typeof checkPreconditions> {
+  return checkPreconditions(record, {
+    ifMatch: withQuotes(headers.get(`${prefix}if-match`)),
+    ifNoneMatch: withQuotes(headers.get(`${prefix}if-none-match`)),
+    ifUnmodifiedSince: headers.get(`${prefix}if-unmodified-since`),
+    ifModifiedSince: headers.get(`${prefix}if-modified-since`),
+  });
+}
+
+/** The answer 304 if a condition asks for it. @throws S3Error (412) if a condition is not met */
+function refusalOf(record: FileRecord, headers: HeaderMap): FileResponse | undefined {
+  const verdict = verdictOf(record, headers);
+  if (verdict === 'go-on') return undefined;
+  if (verdict === 'failed') {
+    const name = headers.get('if-match') === '' ? 'If-Unmodified-Since' : 'If-Match';
+    throw new S3Error('PreconditionFailed', undefined, { fields: [['Condition', name]] });
+  }
+  return { status: 304, headers: identityOf(record) };
+}
+
+/** Adds missing quotes to entity tags, because S3 accepts tags without quotes. */
+function withQuotes(header: string): string {
+  if (header === '') return header;
+  const tags = header.split(',').map((part) => part.trim());
+  return tags.map((tag) => (/^(?:W\/)?"|^\*$/.test(tag) ? tag : `"${tag}"`)).join(', ');
+}
+
+/** Undefined: the whole object. @throws S3Error if the range is outside the object */
+function rangeWithin(record: FileRecord, headers: HeaderMap): ByteRange | undefined {
+  const { sizeBytes } = record;
+  const range = parseRange(headers.get('range'));
+  if (!range || !ifRangeHolds(record, headers.get('if-range'))) return undefined;
+  const within = resolveRange(range, sizeBytes);
+  if (within) return within;
+  throw new S3Error('InvalidRange', undefined, {
+    fields: [
+      ['RangeRequested', headers.get('range')],
+      ['ActualObjectSize', String(sizeBytes)],
+    ],
+    headers: [['content-range', `bytes */${sizeBytes}`]],
+  });
+}
+
+/** @param isTelling includes checksums */
+function fieldsOf(
+  record: FileRecord,
+  overrides: readonly Field[],
+  attributes: ObjectAttributes,
+  isTelling: boolean,
+): Field[] {
+  const isOverridden = (name: string): boolean => overrides.some(([known]) => known === name);
+  const own = attributes.filter(
+    ([name, value]) =>
+      (isTelling || !name.startsWith('x-amz-checksum-')) &&
+      !(name === 'x-amz-storage-class' && value === 'STANDARD') &&
+      !isOverridden(name),
+  );
+  const fields = identityOf(record);
+  fields.push(RANGES_FIELD);
+  if (!own.some(isType) && !overrides.some(isType)) fields.push(DEFAULT_TYPE_FIELD);
+  fields.push(...own, ...overrides);
+  return fields;
+}
+
+const RANGES_FIELD: Field = ['accept-ranges', 'bytes'];
+const DEFAULT_TYPE_FIELD: Field = ['content-type', 'binary/octet-stream'];
+
+function isType([name]: Field): boolean {
+  return name === 'content-type';
+}
+
+/** As in S3, checksums are sent only for whole objects and only if the client asks for them. */
+function asksChecksums({ headers, partNumber }: ObjectCall): boolean {
+  const isWhole = partNumber === undefined && headers.get('range') === '';
+  return isWhole && headers.get('x-amz-checksum-mode').toUpperCase() === 'ENABLED';
+}
+
+/** @throws S3Error if the part does not exist, or the under store does not say where it is */
+async function partOf(
+  stores: UnderStores,
+  { partNumber }: ObjectCall,
+  found: FoundFile,
+): Promise<(ByteRange & { readonly partCount?: number }) | undefined> {
+  if (partNumber === undefined) return undefined;
+  const { version } = found;
+  const path = livePathOf(found.path);
+  const store = stores.storeOf(path);
+  // An object that was not written by a multipart upload has one part: the whole object.
+  // So has an empty one: the AWS CRT asks for its first part, which no store can place.
+  if (found.sizeBytes === 0 || !/-\d+$/.test(version) || !store.part) {
+    if (partNumber > 1) throw new S3Error('InvalidPartNumber');
+    return { offset: 0, length: found.sizeBytes };
+  }
+  const { signal } = new AbortController();
+  const part = await store.part({ path, version, partNumber }, signal).catch((thrown: unknown) => {
+    const { code } = toRingloadError(thrown);
+    if (code === 'range_not_satisfiable') throw new S3Error('InvalidPartNumber');
+    throw thrown;
+  });
+  if (part) return part;
+  throw new S3Error('NotImplemented', 'The under store does not say where the parts are.');
+}
+
+function identityOf(record: FileRecord): Field[] {
+  // The AWS CLI fails without a date. A store that has none gets 1970, as in listings.
+  const modified = lastModifiedOf(record) ?? 'Thu, 01 Jan 1970 00:00:00 GMT';
+  return [
+    ['etag', entityTagOf(record)],
+    ['last-modified', modified],
+  ];
+}
+
+/** Whether the attributes contain all checksums that the object has. */
+function tellsChecksums(
+  found: Pick<FoundFile, 'sizeBytes' | 'segmentSizeBytes'> & Partial<Pick<FoundFile, 'source'>>,
+  attributes: ObjectAttributes,
+): boolean {
+  const { source, sizeBytes, segmentSizeBytes } = found;
+  // An object of several segments is fetched in ranges, and answers to ranges give no checksums.
+  if (source === 'ufs' || sizeBytes <= segmentSizeBytes) return true;
+  return attributes.some(([name]) => name.startsWith('x-amz-checksum-'));
+}

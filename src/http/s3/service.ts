@@ -1,0 +1,199 @@
+/**
+ * The S3 endpoint as a function from a request to an answer. It authenticates the client first, then
+ * answers the request. It has no sockets: a thread of `src/read/server/io` receives requests and sends answers.
+ *
+ * Every error is an S3 XML document with a request id. Clients are never redirected, because common S3
+ * clients follow redirects wrongly.
+ */
+import { linkResolver } from '../../read/rights/link-rights.ts';
+import { ANYONE, mayUse, NOBODY } from '../../read/rights/principal.ts';
+import { within, type Clock } from '../../base/clock.ts';
+import { toRingloadError } from '../../base/errors.ts';
+import { HeaderMap, type Field } from '../../base/http/header-map.ts';
+import type { Logger } from '../../base/logger.ts';
+import type { FileService } from '../../read/engine/door.ts';
+import { PermittedFiles } from '../../read/engine/permitted-files.ts';
+import type { UnderStores } from '../../stores/under-store.ts';
+import { principalOf, type Authenticator, type Call } from './authenticator.ts';
+import { bucketFor, bucketsOf, pathOf, type Bucket } from '../contract/buckets.ts';
+import { listObjects, OWNER } from './listing.ts';
+import { commonHeaders, refusalAnswer, xmlAnswer } from './message.ts';
+import type { LongAnswer, S3Answer, S3Request } from './message.ts';
+import { answerObject, type ObjectFacts } from './objects.ts';
+import {
+  refuseSubResources,
+  versionIdOf,
+  partNumberOf,
+  bucketLimitOf,
+  overridesOf,
+} from './parameters.ts';
+import { S3Error, toS3Error } from './s3-error.ts';
+import { bucketOfHost, parseTarget, queryValue } from './target.ts';
+import type { Writes } from './writes/object-writes.ts';
+import { bucketsXml, locationXml, XML_HEAD } from '../contract/s3-xml.ts';
+
+export interface S3ServiceOptions extends ObjectFacts {
+  readonly files: FileService & ObjectFacts['files'];
+  readonly stores: UnderStores;
+  readonly writes: Writes;
+  readonly authenticator: Authenticator;
+  /** The region that clients are told for every bucket. */
+  readonly region: string;
+  /** Host names below this one begin with the name of a bucket. Default: the path always has it. */
+  readonly domain?: string;
+  readonly newRequestId: () => string;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** A long answer is begun after this time. Until then an error still gets its own status. */
+const SILENCE_MAX_MS = 3_000;
+
+export class S3Service {
+  readonly #options: S3ServiceOptions;
+
+  constructor(options: S3ServiceOptions) {
+    this.#options = options;
+  }
+
+  get #buckets(): ReadonlyMap<string, Bucket> {
+    return bucketsOf(this.#options.stores);
+  }
+
+  /** Never rejects: every error becomes an answer. */
+  async answer(request: S3Request): Promise<S3Answer> {
+    const requestId = this.#options.newRequestId();
+    let principal = NOBODY;
+    const refuse = (thrown: unknown): S3Answer =>
+      refusalAnswer(thrown, request, { requestId, principal, logger: this.#options.logger });
+    try {
+      const headers = new HeaderMap(request.headers);
+      const named = bucketOfHost(headers.get('host'), this.#options.domain ?? '');
+      const target = parseTarget(request.target, named);
+      const { method, body, via, resumed } = request;
+      const caller = this.#options.authenticator.authenticate({ method, target, headers });
+      principal = principalOf(caller);
+      const routed = await this.#route({ method, target, headers, caller, body, via, resumed });
+      const answer = 'pending' in routed ? await this.#inTime(routed, refuse) : routed;
+      return { ...answer, headers: [...commonHeaders(requestId), ...answer.headers] };
+    } catch (thrown) {
+      return refuse(thrown);
+    }
+  }
+
+  /** The answer to send if the body of an answer fails before any byte was sent. */
+  errorAnswer(thrown: unknown, request: Pick<S3Request, 'method' | 'target'>): S3Answer {
+    // The caller is not known here. Only a full cache names paths besides that of the object.
+    const principal = toRingloadError(thrown).code === 'cache_full' ? NOBODY : ANYONE;
+    const { logger, newRequestId } = this.#options;
+    return refusalAnswer(thrown, request, { requestId: newRequestId(), principal, logger });
+  }
+
+  /**
+   * The whole answer if it is ready soon. Otherwise, as in S3, the status 200 and the XML declaration;
+   * the document follows, and it is an error document if the request fails.
+   */
+  async #inTime(long: LongAnswer, refuse: (thrown: unknown) => S3Answer): Promise<S3Answer> {
+    const whole = await within(this.#options.clock, SILENCE_MAX_MS, long.pending);
+    if (whole) return whole;
+    return {
+      status: 200,
+      // Without the last field, nginx would hold the blanks back.
+      headers: [
+        ...long.earlyHeaders(),
+        ['content-type', 'application/xml'],
+        ['x-accel-buffering', 'no'],
+      ],
+      body: Buffer.from(XML_HEAD),
+      rest: long.pending
+        .catch(refuse)
+        .then(({ body }) => (body as Uint8Array).subarray(XML_HEAD.length)),
+    };
+  }
+
+  async #route(call: Call): Promise<S3Answer | LongAnswer> {
+    const { method, target } = call;
+    const isWrite = method === 'PUT' || method === 'POST' || method === 'DELETE';
+    if (method !== 'GET' && method !== 'HEAD' && !isWrite) throw notAllowed();
+    if (target.bucket === '') return this.#listBuckets(call);
+    const bucket = this.#buckets.get(target.bucket);
+    if (!bucket) {
+      const fields: Field[] = [['BucketName', target.bucket]];
+      throw new S3Error('NoSuchBucket', undefined, { fields });
+    }
+    if (isWrite) return this.#options.writes.answer(call, bucket);
+    if (target.key !== '') return this.#object(call, bucket);
+    const seen = bucketFor(principalOf(call.caller), bucket);
+    if (seen.mounts.length === 0) throw new S3Error('AccessDenied');
+    return this.#bucket(call, seen);
+  }
+
+  #listBuckets({ method, target, caller }: Call): S3Answer {
+    if (method !== 'GET') throw notAllowed();
+    refuseSubResources(target);
+    const prefix = queryValue(target, 'prefix');
+    const token = queryValue(target, 'continuation-token') ?? '';
+    const maxCount = bucketLimitOf(target);
+    const seen = [...this.#buckets.values()].filter(
+      (bucket) => bucketFor(principalOf(caller), bucket).mounts.length > 0,
+    );
+    const names = seen
+      .map(({ name }) => name)
+      .filter((name) => name > token && name.startsWith(prefix ?? ''));
+    const buckets = names.slice(0, maxCount).map((name) => ({ name, createdMs: 0 }));
+    const next = names.length > buckets.length ? buckets.at(-1)?.name : undefined;
+    return xmlAnswer(200, bucketsXml({ owner: OWNER, buckets, prefix, next }));
+  }
+
+  #filesFor({ caller }: Call): PermittedFiles {
+    const { files, stores, clock } = this.#options;
+    return new PermittedFiles(files, principalOf(caller), linkResolver(stores, clock));
+  }
+
+  async #bucket(call: Call, bucket: Bucket): Promise<S3Answer> {
+    const { method, target } = call;
+    const { region } = this.#options;
+    if (method === 'HEAD') {
+      await this.#requireBucket(call, bucket);
+      return { status: 200, headers: [['x-amz-bucket-region', region]] };
+    }
+    if (queryValue(target, 'location') !== undefined) return xmlAnswer(200, locationXml(region));
+    refuseSubResources(target);
+    return listObjects(this.#filesFor(call), bucket, target);
+  }
+
+  /**
+   * Fails only if the under store says that the bucket does not exist. Other errors are ignored,
+   * because cached objects can be read without the under store.
+   */
+  async #requireBucket(call: Call, bucket: Bucket): Promise<void> {
+    const query: Field[] = [['max-keys', '1']];
+    const target = { rawPath: '/', bucket: bucket.name, key: '', query };
+    await listObjects(this.#filesFor(call), bucket, target).catch((thrown: unknown) => {
+      if (toS3Error(thrown).code === 'NoSuchBucket') throw thrown;
+    });
+  }
+
+  async #object(call: Call, bucket: Bucket): Promise<S3Answer | LongAnswer> {
+    const { method, target, headers, caller, via, resumed } = call;
+    const isUpload = method === 'GET' && queryValue(target, 'uploadId') !== undefined;
+    if (isUpload) return this.#options.writes.answer(call, bucket);
+    refuseSubResources(target);
+    const path = pathOf(bucket, target.key);
+    if (!mayUse(principalOf(caller), path)) throw new S3Error('AccessDenied');
+    return answerObject(this.#filesFor(call), this.#options, {
+      method: method === 'HEAD' ? 'HEAD' : 'GET',
+      path,
+      headers,
+      overrides: overridesOf(target, caller),
+      partNumber: partNumberOf(target),
+      versionId: versionIdOf(target),
+      via,
+      resumed,
+    });
+  }
+}
+
+function notAllowed(): S3Error {
+  return new S3Error('MethodNotAllowed', undefined, { headers: [['allow', 'GET, HEAD']] });
+}

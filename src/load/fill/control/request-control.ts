@@ -1,0 +1,168 @@
+/**
+ * The controllers of all endpoints of a peer (`request-limit.ts`), and what follows from them for the
+ * work that feeds them: an owner runs as many tasks as keep the requests going, and grants the leader a
+ * window that keeps those tasks going.
+ *
+ * While it is in use, it measures the delay of the main thread's event loop for them.
+ */
+import type { Bottleneck } from '../../../base/bottleneck.ts';
+import type { Clock, Timer } from '../../../base/clock.ts';
+import { LATE_MS, RequestLimit, type LimitBounds } from './request-limit.ts';
+import { SAMPLE_MS, type Sample } from './request-meter.ts';
+
+export interface RequestControlOptions extends LimitBounds {
+  readonly clock: Clock;
+  /** The share of its time in which the main thread has worked since the last call. */
+  readonly busyShare?: () => number;
+}
+
+/** How much work the endpoints take at the moment. */
+export interface Demand {
+  /** Requests that stores may have under way. */
+  readonly requestCount: number;
+  /** What arrives in a second, from stores and from peers. */
+  readonly requestRate: number;
+  readonly byteRate: number;
+  /** The event loop is late. */
+  readonly isLate: boolean;
+  /** At the endpoint that has most requests under way. Undefined: there is none. */
+  readonly bottleneck: Bottleneck | undefined;
+}
+
+/** `streams`: a mount whose bytes no lane receives. */
+export type EndpointKind = 'store' | 'streams' | 'peer';
+
+interface Controlled {
+  readonly limit: RequestLimit;
+  readonly kind: EndpointKind;
+  usedMs: number;
+  /** Requests under way in the last sample. */
+  count: number;
+}
+
+/**
+ * A few connections between two peers fill any line, and each costs the other peer a descriptor. A stream
+ * costs more memory and processor time than a lane.
+ */
+const MAX_COUNTS: Record<EndpointKind, number> = { store: Infinity, streams: 128, peer: 16 };
+/** An endpoint is active for so long after its last use, and its controller is kept for so long. */
+const ACTIVE_MS = 1000;
+const KEPT_MS = 10_000;
+/** A thread that works so much of its time is what its requests wait for. */
+const BUSY_SHARE = 0.85;
+/** The weight of one look in the mean share of work. */
+const SMOOTHING = 0.2;
+
+export class RequestControl {
+  /** Called when an owner may run more tasks. */
+  onMore: () => void = () => undefined;
+  readonly #options: RequestControlOptions;
+  readonly #endpoints = new Map<string, Controlled>();
+  #timer: Timer | undefined;
+  #usedMs = -Infinity;
+  #lateMs = 0;
+  #mainShare = 0;
+  #laneShare = 0;
+
+  constructor(options: RequestControlOptions) {
+    this.#options = options;
+  }
+
+  /** The controller of an endpoint that is about to get a request. */
+  limitOf(name: string, kind: EndpointKind): RequestLimit {
+    const { startCount, maxCount } = this.#options;
+    const usedMs = this.#use();
+    let endpoint = this.#endpoints.get(name);
+    if (!endpoint || usedMs - endpoint.usedMs >= KEPT_MS) {
+      const bounds = { startCount, maxCount: Math.min(maxCount, MAX_COUNTS[kind]) };
+      endpoint = { limit: new RequestLimit(bounds), kind, usedMs, count: 0 };
+      this.#endpoints.set(name, endpoint);
+    }
+    endpoint.usedMs = usedMs;
+    return endpoint.limit;
+  }
+
+  /** The endpoint has refused a request, and asks for fewer of them. */
+  refused(name: string): void {
+    this.#endpoints.get(name)?.limit.refused();
+  }
+
+  /**
+   * @param source the thread that has taken the sample, with the share of its time in which it works
+   * @returns the controller of the endpoint
+   */
+  take(
+    name: string,
+    sample: Sample,
+    source: { readonly busyShare: number },
+  ): RequestLimit | undefined {
+    const endpoint = this.#endpoints.get(name);
+    if (!endpoint) return undefined;
+    const { limit } = endpoint;
+    const before = limit.value;
+    endpoint.usedMs = this.#use();
+    endpoint.count = sample.requestMs / Math.max(1, sample.elapsedMs);
+    this.#laneShare = source.busyShare;
+    limit.take(sample, source, this.#lateMs);
+    if (limit.value > before) this.onMore();
+    return limit;
+  }
+
+  demand(): Demand {
+    const nowMs = this.#use();
+    let [requestCount, requestRate, byteRate] = [0, 0, 0];
+    let busiest: Controlled | undefined;
+    for (const endpoint of this.#endpoints.values()) {
+      const { limit, kind, usedMs, count } = endpoint;
+      if (nowMs - usedMs >= ACTIVE_MS) continue;
+      if (kind !== 'peer') requestCount += limit.value;
+      requestRate += limit.requestRate;
+      byteRate += limit.byteRate;
+      if (!busiest || count > busiest.count) busiest = endpoint;
+    }
+    const isLate = this.#lateMs >= LATE_MS;
+    return { requestCount, requestRate, byteRate, isLate, bottleneck: this.#bottleneckOf(busiest) };
+  }
+
+  close(): void {
+    this.#timer?.cancel();
+  }
+
+  #bottleneckOf(endpoint: Controlled | undefined): Bottleneck | undefined {
+    const isBusy = Math.max(this.#mainShare, this.#laneShare) >= BUSY_SHARE;
+    if (!endpoint) return isBusy ? 'processor' : undefined;
+    const { bottleneck, isRefused } = endpoint.limit;
+    if (isRefused || bottleneck === 'disk') return bottleneck;
+    if (isBusy) return 'processor';
+    if (endpoint.kind === 'peer') return bottleneck === 'processor' ? bottleneck : 'line';
+    // Streams do not show where they wait, and a directory has no line.
+    const isUnknown = endpoint.kind === 'streams' && bottleneck === 'line';
+    return isUnknown ? 'store' : bottleneck;
+  }
+
+  /** @returns the time */
+  #use(): number {
+    this.#usedMs = this.#options.clock.nowMs();
+    this.#timer ??= this.#lookLater();
+    return this.#usedMs;
+  }
+
+  #lookLater(): Timer {
+    const { clock, busyShare } = this.#options;
+    const dueMs = clock.nowMs() + SAMPLE_MS;
+    return clock.setTimer(SAMPLE_MS, () => {
+      const nowMs = clock.nowMs();
+      const wasLate = this.#lateMs >= LATE_MS;
+      // A delay is remembered for a moment: samples that it has held up are judged after it.
+      this.#lateMs = Math.max(nowMs - dueMs, this.#lateMs / 2);
+      this.#mainShare += SMOOTHING * ((busyShare?.() ?? 0) - this.#mainShare);
+      for (const [name, { usedMs }] of this.#endpoints) {
+        if (nowMs - usedMs >= KEPT_MS) this.#endpoints.delete(name);
+      }
+      const isUsed = nowMs - this.#usedMs < ACTIVE_MS;
+      this.#timer = isUsed ? this.#lookLater() : undefined;
+      if (!isUsed) this.#lateMs = this.#mainShare = this.#laneShare = 0;
+      if (wasLate && this.#lateMs < LATE_MS) this.onMore();
+    });
+  }
+}

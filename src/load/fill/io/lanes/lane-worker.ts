@@ -1,0 +1,179 @@
+/**
+ * A lane thread: it owns sockets, buffers and file descriptors, and executes orders. It knows
+ * neither segments nor jobs. Orders and reports are sent in groups, because each message between
+ * threads has a price.
+ */
+import { performance } from 'node:perf_hooks';
+import { parentPort, workerData } from 'node:worker_threads';
+import type { DirectEndpoint } from '../../../../stores/under-store.ts';
+import { nameOf } from '../../../../base/net/endpoint.ts';
+import { ConnectionPool } from '../../../../base/net/io/connection-pool.ts';
+import { BandwidthBuckets } from '../../bandwidth-buckets.ts';
+import { SAMPLE_MS } from '../../control/request-meter.ts';
+import { NICENESS, lowerPriority } from '../thread-priority.ts';
+import { DemandCount } from '../../demand-count.ts';
+import { WriteTurns } from '../../write-turns.ts';
+import { DemandPause } from './demand-pause.ts';
+import { LANE_SCRATCH } from './exchange.ts';
+import type {
+  FromLanes,
+  GroupOrder,
+  LaneCrew,
+  LaneRequest,
+  LaneThreadOptions,
+  ThreadSample,
+} from './lane-orders.ts';
+import { targetAt } from './lane-orders.ts';
+import { LaneSet } from './lane-set.ts';
+import { PageBuffers } from './page-buffers.ts';
+import { TargetFiles } from './target-files.ts';
+
+/** Reports of a group wait for others, so that the main thread handles many at once. */
+const GATHER_MS = 40;
+const GATHER_MAX_COUNT = 128;
+/** Object stores close idle connections after 10 to 60 s. */
+const IDLE_MAX_MS = 8000;
+const IDLE_CHECK_MS = 1000;
+
+const options = workerData as LaneThreadOptions & { readonly crew: LaneCrew };
+lowerPriority(NICENESS[options.crew]);
+const sets = new Map<string, LaneSet>();
+const pool = new ConnectionPool({
+  ...LANE_SCRATCH,
+  maxCount: options.socketMaxCount,
+  idleMaxCount: Infinity,
+  idleMaxMs: IDLE_MAX_MS,
+  nowMs: () => performance.now(),
+  onRoom: () => {
+    for (const set of sets.values()) set.startWaiting();
+  },
+});
+const pause = new DemandPause(new DemandCount(options.demands), () => performance.now());
+const turns = new WriteTurns(() => pause.isOn, options.writeMaxCount);
+const parts = {
+  buffers: new PageBuffers(),
+  files: new TargetFiles(
+    options.directIo,
+    options.openFileMaxCount,
+    options.crew === 'loads' ? turns : undefined,
+  ),
+  bandwidth: new BandwidthBuckets(options.bandwidth),
+  pause,
+  pool,
+  laneMaxCount: options.laneMaxCount,
+  nowMs: () => performance.now(),
+  tell,
+};
+let reports: FromLanes[] = [];
+/** Ids of the orders of groups that have no report yet. */
+const grouped = new Set<number>();
+let sending: NodeJS.Immediate | undefined;
+let gathering: NodeJS.Timeout | undefined;
+/** Runs while the thread has orders. */
+let sampling: NodeJS.Timeout | undefined;
+let utilization = performance.eventLoopUtilization();
+
+parentPort?.on('message', (requests: readonly LaneRequest[]) => {
+  for (const request of requests) {
+    if (request.kind === 'cancel') {
+      for (const set of sets.values()) set.cancel(request.id);
+    } else if (request.kind === 'hurry') {
+      const { id } = request;
+      if ([...sets.values()].some((set) => set.recall(id))) gather({ kind: 'recalled', id });
+      else for (const set of sets.values()) set.exchangeOf(id)?.hurry();
+    } else if (request.kind === 'follow') {
+      for (const set of sets.values()) set.exchangeOf(request.id)?.follow(request.trail);
+    } else if (request.kind === 'group') {
+      runGroup(request.order, request.limit);
+    } else if (request.kind === 'limit') {
+      sets.get(request.name)?.setLimit(request.limit);
+    } else {
+      setOf(request.order.request.endpoint, request.limit).run(request.order, tell);
+    }
+  }
+});
+
+setInterval(() => {
+  pool.closeIdle();
+  for (const [name, set] of sets) if (set.isUnused) sets.delete(name);
+}, IDLE_CHECK_MS).unref();
+
+function sample(): void {
+  const nowMs = parts.nowMs();
+  const endpoints = [...sets.values()].flatMap((set) => set.check(nowMs) ?? []);
+  const before = utilization;
+  utilization = performance.eventLoopUtilization();
+  const busyShare = performance.eventLoopUtilization(utilization, before).utilization;
+  if (endpoints.length === 0) {
+    clearInterval(sampling);
+    sampling = undefined;
+  }
+  parentPort?.postMessage({ busyShare, endpoints } satisfies ThreadSample);
+}
+
+function tell(report: FromLanes): void {
+  reports.push(report);
+  sending ??= setImmediate(send);
+}
+
+function send(): void {
+  clearImmediate(sending);
+  clearTimeout(gathering);
+  sending = gathering = undefined;
+  parentPort?.postMessage(reports);
+  reports = [];
+}
+
+function gather(report: FromLanes): void {
+  grouped.delete(report.id);
+  const isAwaited = report.kind === 'recalled' || pause.isOn;
+  if (
+    isAwaited ||
+    report.kind !== 'moved' ||
+    grouped.size === 0 ||
+    reports.length + 1 >= GATHER_MAX_COUNT
+  ) {
+    tell(report);
+    return;
+  }
+  reports.push(report);
+  gathering ??= setTimeout(send, GATHER_MS);
+}
+
+function runGroup(group: GroupOrder, limit: number): void {
+  const { id, endpoint, watch, share, heads, sums, targets, tellsMiddle } = group;
+  const set = setOf(endpoint, limit);
+  for (let position = 0; position < heads.length; position++) grouped.add(id + position);
+  heads.forEach((head, position) => {
+    const target = targetAt(targets, position);
+    const sum = sums?.[position];
+    const request = sum ? { endpoint, head, sum } : { endpoint, head };
+    set.run(
+      {
+        id: id + position,
+        request,
+        watch,
+        target,
+        start: 0,
+        isPrefetch: true,
+        share,
+        tellsMiddle,
+      },
+      gather,
+    );
+  });
+}
+
+function setOf(endpoint: DirectEndpoint, limit: number): LaneSet {
+  if (!sampling) {
+    // The time without orders belongs to no sample.
+    for (const set of sets.values()) set.check(parts.nowMs());
+    utilization = performance.eventLoopUtilization();
+    sampling = setInterval(sample, SAMPLE_MS).unref();
+  }
+  const name = nameOf(endpoint);
+  const set = sets.get(name) ?? new LaneSet(name, endpoint, limit, parts);
+  sets.set(name, set);
+  set.setLimit(limit);
+  return set;
+}

@@ -1,0 +1,97 @@
+/** Copies a segment from another peer's data endpoint over a lane; see `data-endpoint.ts`. */
+import type { StopSignal } from '../../../../base/stop-signal.ts';
+import { RingloadError } from '../../../../base/errors.ts';
+import type {
+  AnswerWatch,
+  DirectRequest,
+  MoveOutcome,
+  RangeMover,
+} from '../../../../stores/under-store.ts';
+import { SLOW_CONNECTION } from '../../../../stores/under-store.ts';
+import { peerEndpoint } from '../../../../base/net/endpoint.ts';
+import { formatSegmentRequest, TAIL_HEADER } from '../../segment-request.ts';
+import type { FillSource } from '../../data-plane.ts';
+import {
+  asUnreachable,
+  connectTimeoutMs,
+  formatDataRequest,
+  judgeDataAnswer,
+  type DataRequest,
+  type PeerAccess,
+  type PeerTimeouts,
+} from '../data-endpoint.ts';
+
+/** What to copy. `isAhead`: no reader waits for it. `offset`: the bytes before it are written. */
+export type PeerCopy = Extract<FillSource, { kind: 'peer' }> & {
+  readonly isAhead: boolean;
+  readonly offset?: number;
+};
+
+/**
+ * False: a lane cannot read the response; a stream has to.
+ * @throws peer_unreachable, deadline_exceeded, segment_corrupt, or what the peer answered.
+ */
+export async function copyFromPeer(
+  { endpoint, key, isAhead, follows, offset = 0 }: PeerCopy,
+  mover: RangeMover,
+  access: PeerAccess,
+  signal: StopSignal,
+): Promise<boolean> {
+  const move = (start: number): Promise<MoveOutcome> => {
+    const target = formatSegmentRequest({ key, offset: start, ...(follows && { follows }) });
+    // A copy that follows a fill is as slow as that fill.
+    const request = requestTo({ endpoint, target, isAhead }, access, follows !== true);
+    return mover.move(request, start, watchOf(access), signal);
+  };
+  let outcome = await move(offset);
+  while (outcome.kind === 'broken' && outcome.systemCode === SLOW_CONNECTION)
+    outcome = await move(outcome.keptBytes);
+  if (outcome.kind === 'answered' && outcome.head.status === 503) mover.refused();
+  if (outcome.kind === 'unfit') return false;
+  if (checksumOf(outcome, endpoint) === mover.crc32c()) return true;
+  const message = 'a peer sent a segment that does not match its checksum';
+  throw new RingloadError('segment_corrupt', message);
+}
+
+export function watchOf(timeouts: PeerTimeouts): AnswerWatch {
+  return {
+    connectTimeoutMs: connectTimeoutMs(timeouts),
+    headTimeoutMs: timeouts.headTimeoutMs,
+    windowMs: timeouts.stallTimeoutMs,
+    minBytesPerWindow: 1,
+    bodyTimeoutMs: Infinity,
+  };
+}
+
+export function requestTo(
+  asked: Omit<DataRequest, 'token'>,
+  access: PeerAccess,
+  isReplaceable = false,
+): DirectRequest {
+  const endpoint = peerEndpoint(asked.endpoint, access.tls);
+  return {
+    endpoint: { ...endpoint, isPeer: true },
+    head: formatDataRequest({ ...asked, token: access.token() }),
+    tailHeader: TAIL_HEADER,
+    isReplaceable,
+  };
+}
+
+/** The error of an answer that broke off. */
+export function brokenOff(systemCode: string, endpoint: string): RingloadError {
+  if (systemCode !== 'ETIMEDOUT') return asUnreachable(systemCode, endpoint);
+  return new RingloadError('deadline_exceeded', `read from ${endpoint}: ${systemCode}`);
+}
+
+/** The CRC32C that the peer vouches for. */
+function checksumOf(outcome: Exclude<MoveOutcome, { kind: 'unfit' }>, endpoint: string): number {
+  if (outcome.kind === 'broken') throw brokenOff(outcome.systemCode, endpoint);
+  const { head } = outcome;
+  const crc32c = judgeDataAnswer(head, outcome.kind === 'answered' ? outcome.body : '', endpoint);
+  if (outcome.kind === 'moved') {
+    return outcome.tail === undefined ? crc32c : parseInt(outcome.tail, 16);
+  }
+  const length = head.headers['content-length'] ?? '?';
+  const message = `${endpoint} sent ${length} bytes, the segment has another length`;
+  throw new RingloadError('segment_corrupt', message);
+}

@@ -1,0 +1,235 @@
+/**
+ * Typed calls between two threads, in both directions. Inputs and results are cloned.
+ *
+ * A call settles only when its handler has ended, also after an abort. So the caller knows that the
+ * other thread has stopped writing on its behalf. While a call runs, the handler may emit events, and
+ * the caller may reply once.
+ */
+import type { MessagePort, Transferable } from 'node:worker_threads';
+import {
+  fromWireError,
+  RingloadError,
+  toWireError,
+  type WireError,
+} from '../../../../base/errors.ts';
+import { cancellation, type StopSignal } from '../../../../base/stop-signal.ts';
+
+/** The name of a call, which carries its types. */
+export type CallName<Input, Result = void, Event = never, Reply = never> = string & {
+  readonly types?: (input: Input, reply: Reply) => readonly [Result, Event];
+};
+
+/** A running call as its handler sees it. */
+export interface RunningCall<Event, Reply> {
+  /** Aborts if the caller cancels, or if its thread ends. */
+  readonly signal: AbortSignal;
+  /** Undefined if the signal aborts before the reply. */
+  readonly reply: Promise<Reply | undefined>;
+  readonly emit: (event: Event) => void;
+}
+
+export interface CallOptions<Event> {
+  readonly signal?: StopSignal | undefined;
+  readonly onEvent?: (event: Event) => void;
+  /** Ports and memory in the input. They move to the other thread. */
+  readonly transfer?: readonly Transferable[];
+}
+
+export interface StartedCall<Result, Reply> {
+  readonly result: Promise<Result>;
+  /** Returns false if the call has ended or was cancelled: the reply is dropped then. */
+  readonly reply: (reply: Reply, transfer?: readonly Transferable[]) => boolean;
+  /** As an abort of the signal. */
+  readonly cancel: () => void;
+}
+
+export type CallMessage =
+  | { readonly kind: 'notify'; readonly name: string; readonly value: unknown }
+  | { readonly kind: 'call'; readonly id: number; readonly name: string; readonly value: unknown }
+  | { readonly kind: 'event' | 'reply' | 'result'; readonly id: number; readonly value: unknown }
+  | { readonly kind: 'abort' | 'error'; readonly id: number; readonly error: WireError };
+
+type Handler = (input: unknown, call?: RunningCall<unknown, unknown>) => unknown;
+
+interface Outgoing {
+  readonly resolve: (result: unknown) => void;
+  readonly reject: (error: RingloadError) => void;
+  readonly onEvent: ((event: never) => void) | undefined;
+}
+
+interface Incoming {
+  readonly abort: (reason: RingloadError) => void;
+  readonly onReply: (reply: unknown) => void;
+}
+
+export abstract class ThreadCalls {
+  readonly #handlers = new Map<string, Handler>();
+  readonly #outgoing = new Map<number, Outgoing>();
+  #incoming = new Map<number, Incoming>();
+  #lastId = 0;
+
+  /** @throws if the message cannot be cloned, or if there is no other thread */
+  protected abstract post(message: CallMessage, transfer?: readonly Transferable[]): void;
+
+  /** A later handler of the same name replaces this one. */
+  handle<Input, Result, Event, Reply>(
+    name: CallName<Input, Result, Event, Reply>,
+    handler: (input: Input, call: RunningCall<Event, Reply>) => Result | Promise<Result>,
+  ): void {
+    this.#handlers.set(name, handler as Handler);
+  }
+
+  /** Handles a notification, which has no result. */
+  on<Input>(name: CallName<Input>, listener: (input: Input) => void): void {
+    this.#handlers.set(name, listener as Handler);
+  }
+
+  notify<Input>(name: CallName<Input>, value: Input): void {
+    this.post({ kind: 'notify', name, value });
+  }
+
+  /** Rejects with the handler's error as a RingloadError, without its cause. */
+  call<Input, Result, Event, Reply>(
+    name: CallName<Input, Result, Event, Reply>,
+    value: Input,
+    { signal, onEvent, transfer }: CallOptions<Event> = {},
+  ): StartedCall<Result, Reply> {
+    const id = ++this.#lastId;
+    let isCancelled = false;
+    const isRunning = (): boolean => !isCancelled && this.#outgoing.has(id);
+    const abort = (): void => {
+      if (isRunning()) this.post({ kind: 'abort', id, error: toWireError(cancellation(signal)) });
+      isCancelled = true;
+    };
+    const result = new Promise((resolve, reject) => {
+      if (signal?.aborted) throw cancellation(signal);
+      this.post({ kind: 'call', id, name, value }, transfer);
+      this.#outgoing.set(id, { resolve, reject, onEvent });
+      signal?.addEventListener('abort', abort, { once: true });
+    }).finally(() => signal?.removeEventListener('abort', abort));
+    return {
+      result: result as Promise<Result>,
+      reply: (reply, ports) => {
+        if (isRunning()) this.post({ kind: 'reply', id, value: reply }, ports);
+        return isRunning();
+      },
+      cancel: abort,
+    };
+  }
+
+  /** Starts a call and waits for its first event. Its handler must emit one, or fail. */
+  open<Input, Result, Event, Reply>(
+    name: CallName<Input, Result, Event, Reply>,
+    value: Input,
+    options: Omit<CallOptions<Event>, 'onEvent'> = {},
+  ): Promise<StartedCall<Result, Reply> & { readonly event: Event }> {
+    return new Promise((resolve, reject) => {
+      const onEvent = (event: Event): void => {
+        resolve({ ...started, event });
+      };
+      const started = this.call(name, value, { ...options, onEvent });
+      started.result.catch(reject);
+    });
+  }
+
+  /** Calls of this thread that have not settled. */
+  protected get pendingCount(): number {
+    return this.#outgoing.size;
+  }
+
+  receive(message: CallMessage): void {
+    switch (message.kind) {
+      case 'notify':
+        this.#handlers.get(message.name)?.(message.value);
+        break;
+      case 'call':
+        void this.#run(message);
+        break;
+      case 'abort':
+        this.#incoming.get(message.id)?.abort(fromWireError(message.error));
+        break;
+      case 'reply':
+        this.#incoming.get(message.id)?.onReply(message.value);
+        break;
+      case 'event':
+        this.#outgoing.get(message.id)?.onEvent?.(message.value as never);
+        break;
+      case 'result':
+        this.#outgoing.get(message.id)?.resolve(message.value);
+        this.#outgoing.delete(message.id);
+        break;
+      case 'error':
+        this.#outgoing.get(message.id)?.reject(fromWireError(message.error));
+        this.#outgoing.delete(message.id);
+    }
+  }
+
+  /** Ends the calls of both directions, because the other thread has ended. */
+  endAll(error: RingloadError): void {
+    const incoming = this.#incoming;
+    this.#incoming = new Map();
+    for (const { reject } of this.#outgoing.values()) reject(error);
+    this.#outgoing.clear();
+    for (const { abort } of incoming.values()) abort(error);
+  }
+
+  async #run({ id, name, value }: Extract<CallMessage, { kind: 'call' }>): Promise<void> {
+    const incoming = this.#incoming;
+    // The successor of an ended thread uses the same ids for other calls.
+    const send = (message: CallMessage): void => {
+      if (incoming === this.#incoming) this.post(message);
+    };
+    const emit = (event: unknown): void => {
+      send({ kind: 'event', id, value: event });
+    };
+    const controller = new AbortController();
+    const reply = new Promise((onReply) => {
+      const abort = (reason: RingloadError): void => {
+        controller.abort(reason);
+        onReply(undefined);
+      };
+      incoming.set(id, { abort, onReply });
+    });
+    try {
+      const handler = this.#handlers.get(name);
+      if (!handler) throw new RingloadError('internal', `the call ${name} has no handler`);
+      const result = await handler(value, { signal: controller.signal, reply, emit });
+      send({ kind: 'result', id, value: result });
+    } catch (thrown) {
+      send({ kind: 'error', id, error: toWireError(thrown) });
+    } finally {
+      incoming.delete(id);
+    }
+  }
+}
+
+/** Calls to the thread at the other end of a port. */
+export class PortCalls extends ThreadCalls {
+  readonly #port: MessagePort;
+
+  constructor(port: MessagePort) {
+    super();
+    this.#port = port;
+    port.on('message', (message: CallMessage) => {
+      this.receive(message);
+    });
+  }
+
+  protected post(message: CallMessage, transfer: readonly Transferable[] = []): void {
+    this.#port.postMessage(message, transfer);
+  }
+}
+
+/** Calls that travel among the other messages of two threads. They take no ports along. */
+export class MessageCalls extends ThreadCalls {
+  readonly #send: (message: CallMessage) => void;
+
+  constructor(send: (message: CallMessage) => void) {
+    super();
+    this.#send = send;
+  }
+
+  protected post(message: CallMessage): void {
+    this.#send(message);
+  }
+}

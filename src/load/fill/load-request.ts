@@ -1,0 +1,122 @@
+/** What is asked of the segment loader, and what it returns. */
+import type { Share } from '../../base/fair-queue.ts';
+import type { CombinableSum } from '../../base/checksums/crc-combine.ts';
+import type { RingloadError } from '../../base/errors.ts';
+import type { JobId } from '../../base/ids.ts';
+import type { ObjectAttributes } from '../../base/object-attributes.ts';
+import type { Admission, ResidentSegment, SegmentKey } from '../../cache/segment-store.ts';
+import { BATCHED_MAX_BYTES } from './batch-request.ts';
+import type { FillSource } from './data-plane.ts';
+
+export interface LoadRequest {
+  readonly key: SegmentKey;
+  readonly lengthBytes: number;
+  /** Size of the whole file, as listed. */
+  readonly fileSizeBytes: number;
+  /** Data endpoints of peers that may hold the segment, tried in order before the UFS. */
+  readonly peerEndpoints: readonly string[];
+  /** Why the first of `peerEndpoints` did not send the segment, if it was asked already. */
+  readonly copyFailure?: RingloadError;
+  /** False: never touch the under store; `not_found` when no peer has the segment. */
+  readonly allowUfs: boolean;
+  /** Ask the peers for the bytes of fills that they are running, as they arrive. */
+  readonly follows?: boolean | undefined;
+  /** A copy may be followed like a fetch, and keeps its bytes from one source to the next. */
+  readonly isChained?: boolean | undefined;
+  /** Called when other peers may follow this fill: bytes arrive, and can be passed on. */
+  readonly onBegun?: (() => void) | undefined;
+  /** If a peer could not be reached, fail with that error instead of reading the UFS. */
+  readonly waitForPeers?: boolean;
+  /** The job that loads the segment; absent for read-through. */
+  readonly job?: JobId;
+  /**
+   * No job loads the segment, but it belongs in the cache: it counts as loaded, unlike segments
+   * that readers read through.
+   */
+  readonly isWanted?: boolean;
+  /** The job may not evict other loaded data for it. */
+  readonly isSparing?: boolean | undefined;
+  /** A copy that restores placement. No reader waits for it. */
+  readonly isRepair?: boolean;
+  /** With `isRepair`: another owner has the segment. */
+  readonly isFurther?: boolean;
+  /** Fetch again although resident, unless this job put it there. */
+  readonly reload?: boolean;
+  /** The file did not match its store's checksum, so a twin may be damaged too. */
+  readonly isRefetched?: boolean | undefined;
+  /** Read and check a resident copy before trusting it. */
+  readonly deepVerify?: boolean;
+  /** A second checksum to compute during the fill. */
+  readonly sum?: CombinableSum | undefined;
+  /** See `Urgency.share`. */
+  readonly share?: Share | undefined;
+  readonly bandwidthBps?: number | undefined;
+  readonly bandwidthGroup?: string | undefined;
+  /** Called with the bytes received for this request, also when the fill failed. */
+  readonly meter?: (from: FillSource['kind'], receivedBytes: number) => void;
+}
+
+/** A segment of another path that has the same bytes, and the data endpoint of a peer that holds it. */
+export interface Twin {
+  readonly key: SegmentKey;
+  readonly endpoint: string;
+}
+
+/** Both return undefined for a path that can have no twins, and never reject. */
+export interface Twins {
+  mayExist(path: string): Promise<boolean> | undefined;
+  find(key: SegmentKey): Promise<Twin | undefined> | undefined;
+}
+
+export interface LoadOutcome {
+  readonly segment: ResidentSegment;
+  /** False: the segment was resident already. */
+  readonly filled: boolean;
+  /** False: it shared the fill of another request. */
+  readonly own: boolean;
+  /** Digest of the segment (see `segmentDigestText`), when it was stored just now. */
+  readonly digest?: string | undefined;
+  /** The second checksum, of the kind that the request which began the fill asked for. */
+  readonly sum?: string | undefined;
+  /** The segment is a whole object and matched the checksum of its under store. */
+  readonly isChecked?: boolean | undefined;
+  /**
+   * Attributes of the object, from the under store. Present when the fill read the object's first
+   * bytes.
+   */
+  readonly attributes?: ObjectAttributes | undefined;
+}
+
+/** The end of one of several requests. */
+export interface Loaded<Request> {
+  readonly request: Request;
+  readonly outcome: LoadOutcome | RingloadError;
+}
+
+/** Called after every fill, or once for fills that ended together, for metrics. */
+export type FillObserver = (fill: {
+  readonly from: FillSource['kind'];
+  readonly receivedBytes: number;
+  readonly error?: RingloadError;
+}) => void;
+
+/** Whether a segment of that length is a whole file, and small enough for a group. */
+export function isSmallObject(lengthBytes: number, fileSizeBytes: number | undefined): boolean {
+  return lengthBytes > 0 && lengthBytes <= BATCHED_MAX_BYTES && lengthBytes === fileSizeBytes;
+}
+
+export function admissionOf(request: LoadRequest): Admission {
+  const { job, isWanted, isRepair, isSparing, isFurther } = request;
+  if (isFurther) return 'further';
+  if (isSparing) return 'sparing';
+  return job !== undefined || isWanted === true || isRepair === true ? 'wanted' : 'trial';
+}
+
+export function storeSourceOf({ key, lengthBytes, fileSizeBytes }: LoadRequest): FillSource {
+  const { path, version, index, segmentSizeBytes } = key;
+  const offset = index * segmentSizeBytes;
+  return {
+    kind: 'ufs',
+    range: { path, version, sizeBytes: fileSizeBytes, offset, length: lengthBytes },
+  };
+}

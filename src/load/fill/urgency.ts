@@ -1,0 +1,41 @@
+import type { Share } from '../../base/fair-queue.ts';
+
+/**
+ * Whether a reader waits for a fill. A fill that began as a prefetch becomes urgent when the first
+ * reader joins it, and stays urgent.
+ */
+export class Urgency {
+  /** Its share beside other prefetches, by the priority of its job (`FairQueue`). */
+  readonly share: Share | undefined;
+  #isUrgent: boolean;
+  #listeners: (() => void)[] = [];
+
+  constructor(isUrgent: boolean, share?: Share) {
+    this.share = share;
+    this.#isUrgent = isUrgent;
+  }
+
+  get isUrgent(): boolean {
+    return this.#isUrgent;
+  }
+
+  raise(): void {
+    if (this.#isUrgent) return;
+    this.#isUrgent = true;
+    const listeners = this.#listeners;
+    this.#listeners = [];
+    for (const listener of listeners) listener();
+  }
+
+  /**
+   * Calls `listener` once, when the fill becomes urgent; never when it is urgent already.
+   * @returns a function that removes the listener
+   */
+  onRaised(listener: () => void): () => void {
+    if (this.#isUrgent) return () => undefined;
+    this.#listeners.push(listener);
+    return () => {
+      this.#listeners = this.#listeners.filter((each) => each !== listener);
+    };
+  }
+}

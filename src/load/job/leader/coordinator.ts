@@ -1,0 +1,267 @@
+/**
+ * Runs on the leader and keeps one driver for each job that has a place to run. A driver stops when
+ * the run ends, when the job gives way to another one (`job-queue.ts`), or when another peer leads.
+ */
+import type { Timer } from '../../../base/clock.ts';
+import { toRingloadError, RingloadError } from '../../../base/errors.ts';
+import { failpoint } from '../../../base/failpoint.ts';
+import { term as asTerm, type JobId, type PeerId, type Term } from '../../../base/ids.ts';
+import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
+import { isActiveState, type JobRecord } from '../../../cluster/state/job-record.ts';
+import { compileFilters } from '../spec/file-filter.ts';
+import { type DriverOptions, JobDriver, type FailureSink } from './job-driver.ts';
+import type { RunLimits } from './run-contract.ts';
+import type { Placement } from '../placement.ts';
+import type { ResultFrame } from '../protocol.ts';
+import { queueOf, type JobQueue } from './job-queue.ts';
+import type { RunListings } from './runs/run-listings.ts';
+import type { JobSpec } from '../spec/spec.ts';
+import type { LimitsOf } from '../../../base/principal-limits.ts';
+import { claimOf } from './kept-claim.ts';
+
+export interface CoordinatorOptions extends Omit<
+  DriverOptions,
+  'start' | 'failures' | 'onGiveUp' | 'listing' | 'claim'
+> {
+  /** Absent: each job of a schedule looks at every file. */
+  readonly listings?: RunListings;
+  readonly failuresOf: (jobId: JobId) => FailureSink;
+  readonly limits: RunLimits;
+  /** Absent: no principal has limits. */
+  readonly limitsOf?: LimitsOf;
+  /** Number of jobs that may run at once. Further jobs wait in the queue. */
+  readonly runningMaxCount: number;
+}
+
+/** A job fails after so many of its drivers ended with an internal error. */
+const BREAK_MAX_COUNT = 3;
+const RESTART_DELAY_MS = 1000;
+/** Task ids reserved for one driver. The next driver of the same run starts above them. */
+const TASK_IDS_PER_DRIVER = 2 ** 32;
+
+/**
+ * A checkpoint has figures of each member, and each member gets it. Above this size checkpoints become
+ * rarer, so that a member gets the same bytes in a second.
+ */
+const CHECKPOINT_MEMBER_COUNT = 50;
+
+export class Coordinator {
+  readonly #options: CoordinatorOptions;
+  readonly #drivers = new Map<JobId, JobDriver>();
+  /** Jobs whose driver will be restarted, and how many of their drivers broke. */
+  readonly #restarts = new Map<JobId, Timer>();
+  readonly #breakCounts = new Map<JobId, number>();
+  #driverCount = 0;
+  #state: ClusterState | undefined;
+  #term: Term | undefined;
+  #placement: Placement | undefined;
+
+  constructor(options: CoordinatorOptions) {
+    this.#options = options;
+  }
+
+  get isLeading(): boolean {
+    return this.#term !== undefined;
+  }
+
+  /** True while a job runs here or waits for the restart of its driver. */
+  get isBusy(): boolean {
+    return this.#drivers.size > 0 || this.#restarts.size > 0;
+  }
+
+  /** This peer leads `term`. `state` includes everything that was committed before. */
+  lead(term: Term, state: ClusterState, placement: Placement): void {
+    this.resign();
+    this.#term = term;
+    this.#placement = placement;
+    this.reconcile(state);
+  }
+
+  /** Stops all drivers, because this peer does not lead any more. */
+  resign(): void {
+    this.#term = undefined;
+    this.#state = undefined;
+    for (const driver of this.#drivers.values()) driver.stop();
+    this.#drivers.clear();
+    for (const timer of this.#restarts.values()) timer.cancel();
+    this.#restarts.clear();
+    this.#breakCounts.clear();
+  }
+
+  setPlacement(placement: Placement): void {
+    this.#placement = placement;
+    for (const driver of this.#drivers.values()) driver.setPlacement(placement);
+  }
+
+  losePeer(peer: PeerId): void {
+    for (const driver of this.#drivers.values()) driver.losePeer(peer);
+  }
+
+  /** Starts and stops drivers so that they match the committed jobs. */
+  reconcile(state: ClusterState): void {
+    if (this.#term === undefined || !this.#placement) return;
+    this.#state = state;
+    for (const [jobId, driver] of this.#drivers) {
+      const record = state.jobs.get(jobId);
+      if (record && isActiveState(record.state) && record.run === driver.run) {
+        driver.takeFrees(record.lastFree ?? 0, state.frees);
+        continue;
+      }
+      driver.stop();
+      this.#drivers.delete(jobId);
+      if (record?.state === 'STOPPED') failpoint('job.stop.silenced');
+      this.#cancelAtOwners(state, jobId, driver.run);
+    }
+    for (const jobId of this.#breakCounts.keys()) {
+      const record = state.jobs.get(jobId);
+      if (!record || !isActiveState(record.state)) this.#breakCounts.delete(jobId);
+    }
+    const { running, places } = this.queueOf(state);
+    for (const jobId of places.keys()) if (this.#hasPlace(jobId)) this.#takePlaceFrom(jobId);
+    for (const record of running) if (!this.#hasPlace(record.id)) this.#drive(record);
+  }
+
+  /** A peer that does not lead tells what it would do as the leader. */
+  queueOf(state: ClusterState): JobQueue {
+    return queueOf(state, this.#options.runningMaxCount, (jobId) => this.#hasPlace(jobId));
+  }
+
+  driverOf(jobId: JobId): JobDriver | undefined {
+    return this.#drivers.get(jobId);
+  }
+
+  /** @throws stale_term when no driver here expects this frame. */
+  takeResults(from: PeerId, frame: ResultFrame): void {
+    if (this.#drivers.get(frame.jobId)?.takeResults(from, frame)) return;
+    const message = `results of job ${frame.jobId}, run ${String(frame.run)}, term ${String(frame.term)} refused: no driver here expects them`;
+    throw new RingloadError('stale_term', message);
+  }
+
+  #hasPlace(jobId: JobId): boolean {
+    return this.#drivers.has(jobId) || this.#restarts.has(jobId);
+  }
+
+  /**
+   * Nothing is cancelled at the owners, because the bytes of a running fetch would be read twice. An
+   * owner drops the tasks that it has not begun when its next results are refused.
+   */
+  #takePlaceFrom(jobId: JobId): void {
+    const driver = this.#drivers.get(jobId);
+    this.#drivers.delete(jobId);
+    this.#restarts.get(jobId)?.cancel();
+    this.#restarts.delete(jobId);
+    driver?.giveWay();
+    this.#options.logger.info('job gives way to one of a higher priority', { job: jobId });
+  }
+
+  #drive(record: JobRecord): void {
+    const term = this.#term;
+    const placement = this.#placement;
+    if (term === undefined || !placement) return;
+    const spec = record.spec as JobSpec;
+    const { limits, limitsOf } = this.#options;
+    const stretch = Math.max(1, placement.memberCount / CHECKPOINT_MEMBER_COUNT);
+    const logger = this.#options.logger.child({ job: record.id });
+    try {
+      failpoint('job.drive.begin');
+      const driver = new JobDriver({
+        ...this.#options,
+        logger,
+        listing: this.#state && this.#options.listings?.listingFor(record, this.#state),
+        failures: this.#options.failuresOf(record.id),
+        afterChange: this.#state?.changes.last ?? 0,
+        start: {
+          ref: { jobId: record.id, run: record.run, term },
+          spec,
+          checkpoint: record.checkpoint,
+          accepts: compileFilters(spec),
+          placement,
+          limits: { ...limits, checkpointIntervalMs: limits.checkpointIntervalMs * stretch },
+          random: this.#options.random,
+          firstTaskId: 1 + this.#driverCount++ * TASK_IDS_PER_DRIVER,
+          ...(record.lastFree !== undefined && { lastFree: record.lastFree }),
+        },
+        claim: () =>
+          this.#state &&
+          limitsOf &&
+          claimOf(this.#state, { jobId: record.id, run: record.run }, limitsOf),
+        onGiveUp: (error) => {
+          this.#restart(record, term, error);
+        },
+      });
+      this.#drivers.set(record.id, driver);
+      logger.info('start the driver of a job', {
+        path: spec.path,
+        run: record.run,
+        term,
+        pass: record.checkpoint?.pass,
+      });
+    } catch (thrown) {
+      this.#restartLater(record.id, term);
+      void this.#failUndriveable(record, term, thrown);
+    }
+  }
+
+  /**
+   * Replaces a driver that gave up while this peer still leads. The new driver continues from the
+   * last checkpoint. If drivers of the job keep failing with internal errors, the job fails.
+   */
+  #restart(record: JobRecord, term: Term, error: RingloadError): void {
+    if (this.#term !== term) return;
+    if (error.code === 'internal') {
+      const breakCount = (this.#breakCounts.get(record.id) ?? 0) + 1;
+      this.#breakCounts.set(record.id, breakCount);
+      if (breakCount >= BREAK_MAX_COUNT) void this.#failUndriveable(record, term, error);
+    }
+    this.#restartLater(record.id, term);
+  }
+
+  #restartLater(jobId: JobId, term: Term): void {
+    const timer = this.#options.clock.setTimer(RESTART_DELAY_MS, () => {
+      this.#restarts.delete(jobId);
+      this.#drivers.delete(jobId);
+      if (this.#term === term && this.#state) this.reconcile(this.#state);
+    });
+    this.#restarts.get(jobId)?.cancel();
+    this.#restarts.set(jobId, timer);
+  }
+
+  /**
+   * Ends a job that cannot be driven, for example because its mount is not configured here. The job
+   * gets the reason as its failure.
+   */
+  async #failUndriveable(record: JobRecord, term: Term, thrown: unknown): Promise<void> {
+    const { code, message } = toRingloadError(thrown);
+    this.#options.logger.error('job cannot be driven', { job: record.id, code, reason: message });
+    const latest = this.#state?.jobs.get(record.id) ?? record;
+    const checkpoint = latest.checkpoint ?? {
+      pass: 1,
+      epoch: 0,
+      listingDone: false,
+      counters: {},
+      tallies: {},
+      expected: {},
+      failures: [],
+    };
+    try {
+      await this.#options.commit({
+        kind: 'job.finish',
+        jobId: record.id,
+        run: record.run,
+        term,
+        state: 'FAILED',
+        checkpoint,
+        failure: { code, message },
+        atMs: this.#options.clock.wallMs(),
+      });
+    } catch {
+      // Nothing to do here: the next leader finds the job still active and fails it in the same
+      // way.
+    }
+  }
+
+  #cancelAtOwners(state: ClusterState, jobId: JobId, run: number): void {
+    const pass = { jobId, run, term: this.#term ?? asTerm(0), pass: 0 };
+    for (const member of state.members.values()) this.#options.owners.cancel(member.id, pass);
+  }
+}

@@ -1,0 +1,264 @@
+/**
+ * Removes from all caches the files that the under store has deleted below the roots of a load.
+ *
+ * A file is a candidate when a peer has it and the load has not confirmed it there. Usually there is
+ * none, and the store gets no request. Most candidates still exist: a filter left them out, or they lie
+ * on a peer that is no owner. A listing clears those, a page at a time. For each of the rest the store
+ * is asked by name, just before the removal. So a file stays that was written after the listing had
+ * passed its name, and so does one that a faulty or partial listing lacks.
+ *
+ * A missing file also stays, and is counted, if a filter of the load leaves it out, if an admin has
+ * pinned it, or if the store's word is weak evidence: the root is empty, the store doubts the absence,
+ * or it fails.
+ *
+ * Memory is bounded: one batch of candidates, and one page of each catalogue.
+ */
+import { type RingloadError, toRingloadError } from '../../../base/errors.ts';
+import type { JobId, PeerId } from '../../../base/ids.ts';
+import type { Logger } from '../../../base/logger.ts';
+import type { FileRecord } from '../../../cache/file-catalog.ts';
+import type { KeptFiles } from '../../../cluster/state/job-record.ts';
+import type { RuleBook } from '../../../cluster/state/rule-book.ts';
+import { kindOf } from '../../../stores/table.ts';
+import { isOwnFile } from '../../../stores/table.ts';
+import { comparePaths } from '../../../stores/path.ts';
+import type {
+  ListPage,
+  ListRequest,
+  UnderStore,
+  UnderStores,
+} from '../../../stores/under-store.ts';
+import { Fifo } from '../fifo.ts';
+import { directoriesOf, rootOf } from '../listing/roots.ts';
+import { compileFilters, type FileFilter } from '../spec/file-filter.ts';
+import type { PathList } from '../spec/path-list.ts';
+import type { JobSpec } from '../spec/spec.ts';
+import type { TaskSignals } from '../task-signals.ts';
+import type { Attempts } from './attempts.ts';
+
+export interface CachedFile {
+  readonly path: string;
+  /** Peers may have different versions. */
+  readonly records: ReadonlyMap<PeerId, FileRecord>;
+}
+
+/** The caches of all members. */
+export interface Caches {
+  /**
+   * The files below the roots, in order within each root. Never fails: members that do not respond are
+   * added to `unreached`.
+   * @param notHeldBy leaves out the records that this pass holds
+   */
+  files(
+    roots: readonly string[],
+    options: { readonly notHeldBy: JobId | undefined; readonly unreached: Set<PeerId> },
+  ): AsyncIterator<CachedFile>;
+  /** Removes these versions on all members. Never fails, as `files`. */
+  remove(records: readonly FileRecord[], unreached: Set<PeerId>): Promise<void>;
+  adminPins(): RuleBook;
+}
+
+export interface DeletedFilesOptions {
+  readonly spec: JobSpec;
+  readonly roots: PathList;
+  readonly stores: UnderStores;
+  readonly caches: Caches;
+  /** The pass that has confirmed files. Absent: a plan, which only counts. */
+  readonly holder?: JobId;
+  readonly onRemoved: (count: number) => void;
+  readonly attempts: Attempts;
+  /** Their abort ends the work. */
+  readonly signals: TaskSignals;
+  readonly logger: Logger;
+}
+
+type Evidence = 'present' | 'absent' | 'weak';
+
+const BATCH_MAX_COUNT = 256;
+const PARALLEL_COUNT = 16;
+/** For so few candidates, a request for each costs less than a listing. */
+const FEW_COUNT = 2 * PARALLEL_COUNT;
+const PAGE_MAX_COUNT = 1000;
+
+export class DeletedFiles {
+  readonly #options: DeletedFilesOptions;
+  readonly #accepts: FileFilter;
+  readonly #source: AsyncIterator<CachedFile>;
+  readonly #candidates = new Fifo<CachedFile>();
+  readonly #kept = { pinned: 0, filtered: 0, unsure: 0 };
+  readonly #examples: Record<string, string> = {};
+  readonly #unreached = new Set<PeerId>();
+  /** Candidates that no page has cleared. */
+  #batch: CachedFile[] = [];
+  #lastRoot: { readonly path: string; readonly hasFiles: Promise<boolean> } | undefined;
+  #storeFailure: RingloadError | undefined;
+
+  constructor(options: DeletedFilesOptions) {
+    const { spec, roots, stores, caches, holder } = options;
+    this.#options = options;
+    this.#accepts = compileFilters(spec);
+    const request = { notHeldBy: holder, unreached: this.#unreached };
+    this.#source = caches.files(directoriesOf(roots, stores), request);
+  }
+
+  /** Why the store gets no further request. The remaining candidates then count as unsure. */
+  get storeFailure(): RingloadError | undefined {
+    return this.#storeFailure;
+  }
+
+  /** Does all the work. `list` gives the pages of the load's listing, and is called only if that pays. */
+  async run(
+    list: (after: string | undefined, limit: number) => Promise<ListPage>,
+  ): Promise<KeptFiles> {
+    let isListing = await this.#has(FEW_COUNT + 1);
+    for (let after: string | undefined; isListing && (await this.#has(1));) {
+      const page = await list(after, PAGE_MAX_COUNT).catch((thrown: unknown) => {
+        this.#storeFailed(thrown);
+      });
+      if (page) await this.passOver(page);
+      after = page?.cursor ?? after;
+      isListing = page?.done === false;
+    }
+    return this.finish();
+  }
+
+  /** Settles the candidates up to the end of the next page of the listing. */
+  async passOver({ objects }: ListPage): Promise<void> {
+    const last = objects.at(-1)?.path;
+    if (last === undefined || !(await this.#has(1))) return;
+    const listed = new Set(objects.flatMap(({ path, isRemembered }) => (isRemembered ? [] : path)));
+    await this.#settleWhile((path) => comparePaths(path, last) <= 0, listed);
+  }
+
+  /** Settles the remaining candidates. @throws the reason of an abort */
+  async finish(): Promise<KeptFiles> {
+    await this.#settleWhile(() => true, new Set());
+    await this.#settleBatch();
+    return { ...this.#kept, examples: this.#examples, unreached: [...this.#unreached] };
+  }
+
+  /** Whether at least so many candidates are left. */
+  async #has(count: number): Promise<boolean> {
+    while (this.#candidates.length < count) {
+      this.#options.signals.throwIfAborted();
+      const next = await this.#source.next();
+      if (next.done === true) return false;
+      if (rootOf(this.#options.roots, next.value.path)) this.#candidates.push(next.value);
+    }
+    return true;
+  }
+
+  async #settleWhile(isDue: (path: string) => boolean, listed: ReadonlySet<string>): Promise<void> {
+    while (await this.#has(1)) {
+      const file = this.#candidates.peek();
+      if (!file || !isDue(file.path)) return;
+      this.#candidates.shift();
+      if (!listed.has(file.path)) this.#batch.push(file);
+      if (this.#batch.length === BATCH_MAX_COUNT) await this.#settleBatch();
+    }
+  }
+
+  async #settleBatch(): Promise<void> {
+    const { caches, holder, onRemoved, signals } = this.#options;
+    const waiting = this.#batch.values();
+    this.#batch = [];
+    const deleted: CachedFile[] = [];
+    const work = async (): Promise<void> => {
+      for (const file of waiting) {
+        const evidence = await this.#evidenceOf(file.path);
+        if (evidence === 'present') continue;
+        const reason = evidence === 'weak' ? 'unsure' : this.#reasonToKeep(file);
+        if (!reason) deleted.push(file);
+        else if (this.#kept[reason]++ === 0) this.#examples[reason] = file.path;
+      }
+    };
+    await Promise.all(Array.from({ length: PARALLEL_COUNT }, work));
+    signals.throwIfAborted();
+    if (deleted.length === 0) return;
+    if (holder !== undefined) await caches.remove(deleted.flatMap(versionsOf), this.#unreached);
+    onRemoved(deleted.filter(({ path }) => !isOwnFile(path)).length);
+  }
+
+  #reasonToKeep({ path, records }: CachedFile): 'filtered' | 'pinned' | undefined {
+    const { spec, caches } = this.#options;
+    if (![...records.values()].every(this.#accepts)) return 'filtered';
+    const isPinned = spec.evenPinned !== true && caches.adminPins().effective(path).pinned === true;
+    return isPinned ? 'pinned' : undefined;
+  }
+
+  async #evidenceOf(path: string): Promise<Evidence> {
+    const evidence = await this.#lookUp(path);
+    if (evidence !== 'absent') return evidence;
+    const root = rootOf(this.#options.roots, path) ?? path;
+    if (this.#lastRoot?.path !== root) {
+      const first = this.#list({ root, limit: 1, namesUnlisted: true });
+      const hasFiles = first.then((found) => !!found && (found.objects.length > 0 || !found.done));
+      this.#lastRoot = { path: root, hasFiles };
+    }
+    return (await this.#lastRoot.hasFiles) ? 'absent' : 'weak';
+  }
+
+  /**
+   * By a listing, because S3 refuses the HEAD of a missing key where a policy names prefixes. Where a
+   * listing may leave out files, the name has to be missing too.
+   */
+  async #lookUp(path: string): Promise<Evidence> {
+    if (kindOf(path)?.listsPartly === true) {
+      const found = await this.#ask(path, (store, signal) =>
+        store.stat(path, signal).then(() => 'present' as const, absentIfNotFound),
+      );
+      if (found !== 'absent') return found ?? 'weak';
+    }
+    const request = { root: path, limit: 1, namesUnlisted: true, provesAbsence: true };
+    const page = await this.#list(request);
+    if (page?.objects[0]?.path === path) return 'present';
+    const isOpen = !page || (page.objects.length === 0 && !page.done);
+    return isOpen || page.unlisted?.some((each) => each.path === path) ? 'weak' : 'absent';
+  }
+
+  #list(request: ListRequest): Promise<ListPage | undefined> {
+    return this.#ask(request.root, (store, signal) => store.list(request, signal));
+  }
+
+  /** Undefined if the store refuses the request, or fails. */
+  async #ask<T>(
+    path: string,
+    ask: (store: UnderStore, signal: AbortSignal) => Promise<T>,
+  ): Promise<T | undefined> {
+    const { stores, attempts, signals } = this.#options;
+    let attemptCount = 0;
+    const attempt = async (signal: AbortSignal): Promise<T | undefined> => {
+      attemptCount += 1;
+      return this.#storeFailure ? undefined : ask(stores.storeOf(path), signal);
+    };
+    try {
+      return await signals.runAbortable((signal) => attempts.insist(() => attempt(signal), signal));
+    } catch (thrown) {
+      // A refusal at the first attempt concerns only this name.
+      const isRefusal = attemptCount === 1 && toRingloadError(thrown).code !== 'ufs_throttled';
+      if (!isRefusal || signals.isAborted) this.#storeFailed(thrown);
+      return undefined;
+    }
+  }
+
+  #storeFailed(thrown: unknown): void {
+    const { signals, logger } = this.#options;
+    signals.throwIfAborted();
+    if (this.#storeFailure) return;
+    const { code, message } = (this.#storeFailure = toRingloadError(thrown));
+    logger.warn('deleted files are not removed: the store failed', { code, reason: message });
+  }
+}
+
+function absentIfNotFound(thrown: unknown): Evidence {
+  if (toRingloadError(thrown).code !== 'ufs_not_found') throw thrown;
+  return 'absent';
+}
+
+/** One record for each version and segment size that a peer has of the file. */
+function versionsOf({ records }: CachedFile): FileRecord[] {
+  const keyed = [...records.values()].map(({ attributes: _, ...record }) => {
+    return [`${String(record.segmentSizeBytes)} ${record.version}`, record] as const;
+  });
+  return [...new Map(keyed).values()];
+}

@@ -1,0 +1,67 @@
+/** Whether a load can succeed at all in the cluster as it is. */
+import { selectionText } from '../../../base/copies.ts';
+import type { WireError } from '../../../base/errors.ts';
+import { formatSize } from '../../../base/units.ts';
+import type { Placement } from '../placement.ts';
+import type { JobCounters } from '../report/job-status.ts';
+import { noMatchWarning } from '../report/warnings.ts';
+import type { JobSpec } from '../spec/spec.ts';
+
+/** Undefined when there are enough peers for all replicas. */
+export function lackOfPeers(spec: JobSpec, placement: Placement): WireError | undefined {
+  const { replicaCount } = spec;
+  const { memberCount } = placement;
+  if (memberCount >= replicaCount) return lackOfSelected(spec, placement);
+  const message = `${String(replicaCount)} replicas need ${String(replicaCount)} live peers, but only ${String(memberCount)} are left`;
+  return { code: 'conflict', message };
+}
+
+/** Undefined when each selector of the load matches a peer that takes part in it. */
+export function lackOfSelected({ on }: JobSpec, { selected }: Placement): WireError | undefined {
+  const unmatched = on?.find((selector) => !selected?.([selector]).length);
+  if (unmatched === undefined) return undefined;
+  return { code: 'conflict', message: `on ${unmatched}: no live peer has this label` };
+}
+
+/**
+ * Undefined when the caches of all peers together are large enough for `listedBytes` in all replicas,
+ * and that of each selected peer for one copy. Other single caches may still be too small.
+ */
+export function lackOfCapacity(
+  spec: JobSpec,
+  listedBytes: number,
+  { capacityBytes, selected }: Placement,
+): WireError | undefined {
+  const { replicaCount, on, metadataOnly } = spec;
+  if (metadataOnly) return undefined;
+  const small = on && selected?.(on).find((peer) => peer.capacityBytes < listedBytes);
+  if (small) {
+    const message = `a copy on ${selectionText(on)} needs at least ${formatSize(listedBytes)} of each cache, but peer ${small.address} has only ${formatSize(small.capacityBytes)}`;
+    return lackOfRoom(spec, message);
+  }
+  const neededBytes = listedBytes * replicaCount;
+  if (neededBytes <= capacityBytes) return undefined;
+  const message = `the load needs at least ${formatSize(neededBytes)} of cache, but the peers have only ${formatSize(capacityBytes)}`;
+  return lackOfRoom(spec, message);
+}
+
+export function lackOfRoom({ snapshot, fit }: JobSpec, reason: string): WireError {
+  const advice = (snapshot ?? fit) ? '' : "; 'ringload load --fit' loads the part that has room";
+  return { code: 'cache_full', message: reason + advice };
+}
+
+/**
+ * An empty snapshot would hide all files of its root, and a wrong filter or endpoint looks the same.
+ * @param counters of a complete listing
+ */
+export function lackOfFiles(
+  spec: JobSpec,
+  counters: Pick<JobCounters, 'listedFiles' | 'filteredFiles'>,
+): WireError | undefined {
+  if (!spec.snapshot) return undefined;
+  const start = `no snapshot of ${spec.path} can be made`;
+  const noMatch = noMatchWarning(spec, counters);
+  if (noMatch !== undefined) return { code: 'invalid_argument', message: `${start}: ${noMatch}` };
+  if (counters.listedFiles > 0) return undefined;
+  return { code: 'ufs_not_found', message: `${start}: the store lists no file there` };
+}

@@ -1,0 +1,220 @@
+/**
+ * Lists what a job loads: the pages of its path, or of all the paths that it names. It asks the store
+ * again while that may help. If the store is away and the caches know all names, they answer.
+ */
+import { sleep, type Clock } from '../../../base/clock.ts';
+import { fromWireError, type RingloadError } from '../../../base/errors.ts';
+import { failpoint, pausePoint } from '../../../base/failpoint.ts';
+import { invariant } from '../../../base/invariant.ts';
+import type { Logger } from '../../../base/logger.ts';
+import { mountOf } from '../../../stores/path.ts';
+import type { ListPage, ListRequest, UnderStores } from '../../../stores/under-store.ts';
+import { type PageRequest, ListAhead } from '../listing/list-ahead.ts';
+import { MissingPrefixes, nothingAt, RootPages, type PageSource } from '../listing/root-pages.ts';
+import { hasOneRoot, rootsOf, touches, unfitRoot } from '../listing/roots.ts';
+import { unlistedFilter } from '../listing/unlisted-filter.ts';
+import { caveatsOf, unversionedWarning } from '../report/warnings.ts';
+import type { PathList } from '../spec/path-list.ts';
+import type { JobSpec } from '../spec/spec.ts';
+import type { TaskSignals } from '../task-signals.ts';
+import type { Attempts } from './attempts.ts';
+
+/** After so many attempts a load goes on with what the caches know, if they know everything. */
+const ATTEMPTS_BEFORE_CACHES = 3;
+
+export interface JobListerOptions {
+  readonly spec: JobSpec;
+  readonly stores: UnderStores;
+  readonly attempts: Attempts;
+  /** Their abort ends every request. */
+  readonly signals: TaskSignals;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** What former loads have left in the caches. Absent: the store has to answer. */
+  readonly cached?: CachedObjects | undefined;
+}
+
+export interface CachedObjects {
+  /** Whether the caches have every name at and below a path. */
+  areKnown(path: string): Promise<boolean>;
+  list(request: ListRequest): Promise<ListPage>;
+}
+
+export class JobLister {
+  readonly #options: JobListerOptions;
+  #pages: PageSource | undefined;
+  /** Undefined until they are known. */
+  #roots: PathList | undefined;
+  /** Why the store cannot be asked: the names come from the caches from here on. */
+  #storeFailure: RingloadError | undefined;
+  #warning: string | undefined;
+  /** The first listed file of which the store tells no version. */
+  #unversioned: string | undefined;
+  #filtered: ((page: ListPage) => ListPage) | undefined;
+  /** See {@link ListRequest.listing}. Each pass has its own. */
+  #listing = {};
+
+  /** @throws path_not_mounted when the job has one path and it lies outside all mounts. */
+  constructor(options: JobListerOptions) {
+    this.#options = options;
+    const { spec } = options;
+    if (hasOneRoot(spec)) this.#pages = this.#pagesOfRoot(spec.path);
+  }
+
+  /** Says that the index file has paths that are not loaded, and that changes may go unnoticed. */
+  get warning(): string | undefined {
+    const path = this.#options.spec.reload ? undefined : this.#unversioned;
+    const all = [this.#warning ?? [], path === undefined ? [] : unversionedWarning(path)].flat();
+    return all.length > 0 ? all.join('; ') : undefined;
+  }
+
+  /** What the stores of the job cannot promise. For an index file, once it was read. */
+  get caveats(): string[] {
+    const { spec, stores } = this.#options;
+    const roots = this.#roots;
+    const listed =
+      spec.index && roots ? stores.mounts.filter((mount) => touches(roots, mount)) : [];
+    return caveatsOf(spec, listed);
+  }
+
+  /** Whether the path may contain or be a file of the job. */
+  isTouchedBy(path: string): boolean {
+    return this.#roots === undefined || touches(this.#roots, path);
+  }
+
+  /** @throws RingloadError when the index file cannot be read */
+  async roots(): Promise<PathList> {
+    const { stores, spec, signals } = this.#options;
+    const onWarning = (warning: string): void => {
+      this.#warning = warning;
+    };
+    return (this.#roots ??= await signals.runAbortable((signal) =>
+      this.#insist(() => rootsOf(spec, stores, { signal, onWarning }), signal),
+    ));
+  }
+
+  /**
+   * The next page.
+   * @throws RingloadError when the store fails for good, too many attempts have failed, or nothing
+   * exists at or below the only path.
+   */
+  async next(after: string | undefined, limit: number): Promise<ListPage> {
+    if (after === undefined) this.#listing = {};
+    this.#pages ??= this.#pagesOfRoots(await this.roots());
+    const page = await this.#pages.next(after, limit);
+    if (after === undefined) this.#checkExists(page);
+    this.#unversioned ??= page.objects.find(({ isUnversioned }) => isUnversioned)?.path;
+    return page.unlisted ? (this.#filtered ??= unlistedFilter(this.#options.spec))(page) : page;
+  }
+
+  /**
+   * The submit checks this, too, but not while the store is away. A whole mount may be empty, and
+   * several roots are reported one by one.
+   * @throws ufs_not_found when nothing exists at or below the only root; the store's own failure when it
+   *   could not be asked.
+   */
+  #checkExists({ objects, unlisted, done }: ListPage): void {
+    const { stores, spec } = this.#options;
+    const { path } = spec;
+    if (objects.length > 0 || unlisted || !done || !hasOneRoot(spec)) return;
+    if (stores.mounts.includes(path)) return;
+    // The store may have got files below the path that the caches do not know.
+    throw this.#storeFailure ?? fromWireError(nothingAt(path));
+  }
+
+  #pagesOfRoot(root: string): PageSource {
+    return new ListAhead({
+      root,
+      isKeyed: this.#options.stores.storeOf(root).listsByKey === true,
+      list: (request) => this.#listPage(root, request),
+    });
+  }
+
+  #pagesOfRoots(list: PathList): PageSource {
+    const { stores, clock } = this.#options;
+    return new RootPages({
+      list,
+      check: (line) => unfitRoot(line, stores),
+      isKeyed: (root) => stores.storeOf(root).listsByKey === true,
+      listPage: (root, request) => this.#listPage(root, request),
+      missing: new MissingPrefixes({
+        mountOf: (path) => mountOf(path, stores.mounts) ?? '',
+        isEmpty: (prefix, path) => this.#hasNoKeys(prefix, path),
+      }),
+      rest: () => sleep(clock, 0),
+    });
+  }
+
+  async #hasNoKeys(prefix: string, path: string): Promise<boolean> {
+    const request = { prefix, delimiter: '', limit: 1 };
+    try {
+      const page = await this.#options.signals.runAbortable(
+        (signal) =>
+          this.#options.stores.storeOf(path).browse?.(request, signal) ??
+          Promise.resolve(undefined),
+      );
+      return page !== undefined && page.done && page.objects.length + page.groups.length === 0;
+    } catch {
+      // The names are looked up one by one, which tells the error of the store.
+      return false;
+    }
+  }
+
+  /** @throws RingloadError when the store fails for good or too many attempts have failed. */
+  #listPage(root: string, page: PageRequest): Promise<ListPage> {
+    const { after } = page;
+    return this.#options.signals.runAbortable((signal) =>
+      this.#insist(async () => {
+        const begins = after === undefined && pausePoint('job.list.begin');
+        if (begins) await begins;
+        const { linksWithin, paths, index } = this.#options.spec;
+        const asked = { root, ...page, namesUnlisted: true, listing: this.#listing };
+        const request: ListRequest = {
+          ...asked,
+          ...(linksWithin && { linksWithin }),
+          ...(!paths && !index && { expects: 'many' }),
+        };
+        if (this.#storeFailure) return this.#listCached(request);
+        const listed = await this.#options.stores.storeOf(root).list(request, signal);
+        failpoint('job.list.received');
+        return listed;
+      }, signal),
+    );
+  }
+
+  async #listCached(request: ListRequest): Promise<ListPage> {
+    const page = await this.#options.cached?.list(request);
+    invariant(page !== undefined, 'the caches know all names');
+    const objects = page.objects.map(({ path, sizeBytes, version, mtimeMs }) => {
+      return { path, sizeBytes, version, mtimeMs, isRemembered: true };
+    });
+    return { ...page, objects };
+  }
+
+  /**
+   * Whether the load can go on without the store: it has one path, whose names are all known, and does
+   * not have to fetch files anew.
+   */
+  async #canDoWithout(error: RingloadError): Promise<boolean> {
+    const { cached, spec } = this.#options;
+    const isAway = error.code === 'ufs_unavailable' || error.code === 'deadline_exceeded';
+    if (!isAway || !cached || spec.reload || spec.snapshot || !hasOneRoot(spec)) return false;
+    return cached.areKnown(spec.path);
+  }
+
+  /**
+   * Calls `ask` again while it fails with errors that a retry may solve.
+   * @throws RingloadError when a retry cannot help, or after too many attempts.
+   */
+  #insist<T>(ask: () => Promise<T>, signal: AbortSignal): Promise<T> {
+    const { attempts, logger } = this.#options;
+    return attempts.insist(ask, signal, async (error, attempt) => {
+      logger.warn('listing failed', { code: error.code, reason: error.message, attempt });
+      const mayUseCaches = attempt >= ATTEMPTS_BEFORE_CACHES && !this.#storeFailure;
+      const usesCaches = mayUseCaches && (await this.#canDoWithout(error));
+      if (usesCaches) this.#storeFailure = error;
+      else this.#pages?.slowDown();
+      return usesCaches;
+    });
+  }
+}

@@ -1,0 +1,51 @@
+/** Which active jobs have a place to run, and in which order the others wait. */
+import type { JobId } from '../../../base/ids.ts';
+import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
+import { isActiveState, type JobRecord } from '../../../cluster/state/job-record.ts';
+import { JOB_PRIORITIES } from '../spec/spec.ts';
+
+export interface JobQueue {
+  readonly running: readonly JobRecord[];
+  /** Places of the other active jobs in the queue. The next job has place 1. */
+  readonly places: ReadonlyMap<JobId, number>;
+}
+
+/**
+ * Orders the jobs by priority. Within a priority the owners take turns: the first job of each comes before
+ * the second of any. Otherwise jobs that run come first, then those that have run, then those whose owner
+ * was served longest ago, then the oldest. So a job only gives way to a higher priority or to an owner with
+ * fewer places, and the replicated state alone tells the next leader which jobs go on.
+ * @param isDriven whether the job runs on this peer. The state knows that only from its first checkpoint.
+ */
+export function queueOf(
+  state: ClusterState,
+  runningMaxCount: number,
+  isDriven: (id: JobId) => boolean = () => false,
+): JobQueue {
+  const servedMs = new Map<string | undefined, number>();
+  for (const { spec, endedAtMs = 0 } of state.jobs.values()) {
+    servedMs.set(spec.owner, Math.max(endedAtMs, servedMs.get(spec.owner) ?? 0));
+  }
+  const turnCounts = new Map<string, number>();
+  // The sorts are stable, so jobs of equal rank stay in the order of their submission.
+  const jobs = [...state.jobs.values()]
+    .filter((job) => isActiveState(job.state))
+    .map((job) => ({ job, claim: isDriven(job.id) ? 0 : job.state === 'WAITING' ? 2 : 1 }))
+    .sort((a, b) => a.claim - b.claim)
+    .map(({ job, claim }) => {
+      const { priority = 'medium', owner } = job.spec;
+      const line = `${priority} ${owner ?? ''}`;
+      const turn = turnCounts.get(line) ?? 0;
+      turnCounts.set(line, turn + 1);
+      const rank = JOB_PRIORITIES.indexOf(priority);
+      return { job, rank, turn, claim, sinceMs: servedMs.get(owner) ?? 0 };
+    })
+    .sort(
+      (a, b) => a.rank - b.rank || a.turn - b.turn || a.claim - b.claim || a.sinceMs - b.sinceMs,
+    )
+    .map(({ job }) => job);
+  return {
+    running: jobs.slice(0, runningMaxCount),
+    places: new Map(jobs.slice(runningMaxCount).map(({ id }, index) => [id, index + 1])),
+  };
+}

@@ -1,0 +1,103 @@
+/**
+ * A listing is no instant of the store: a file may change after the listing has passed its name. So a
+ * load that makes a snapshot lists once more after its pass. If both listings have the same versions, the
+ * store had all of them at once, between the two. Otherwise another pass loads what has changed.
+ *
+ * Such an instant may still be in the middle of a publisher's work. A marker tells that it is not.
+ */
+import { sleep, type Clock } from '../../../base/clock.ts';
+import { toRingloadError, type WireError } from '../../../base/errors.ts';
+import { DigestSum, recordDigestText } from '../../../cache/digest.ts';
+import { wholeCopyAmong, type JobCheckpoint } from '../../../cluster/state/job-record.ts';
+import type { SnapshotRecord } from '../../../cluster/state/snapshot-record.ts';
+import type { UnderStores } from '../../../stores/under-store.ts';
+import type { FileFilter } from '../spec/file-filter.ts';
+import type { JobSpec } from '../spec/spec.ts';
+import type { TaskSignals } from '../task-signals.ts';
+import type { Attempts } from './attempts.ts';
+import { InventorySum } from './counters.ts';
+import type { JobLister } from './job-lister.ts';
+
+export type Listed = Pick<SnapshotRecord, 'fileCount' | 'bytes' | 'digest'>;
+
+interface Parts {
+  readonly spec: JobSpec;
+  readonly accepts: FileFilter;
+  readonly lister: JobLister;
+  readonly stores: UnderStores;
+  readonly attempts: Attempts;
+  readonly signals: TaskSignals;
+  readonly clock: Clock;
+}
+
+/** The load fails when the store has outdated so many of its passes. */
+export const CHANGED_PASS_MAX_COUNT = 5;
+const MARKER_POLL_MS = 1000;
+const PAGE_MAX_COUNT = 1000;
+
+export function changingError({ path }: JobSpec): WireError {
+  const message = `no snapshot of ${path} was made: its files changed during each of ${String(CHANGED_PASS_MAX_COUNT)} passes; load it when its writer has finished, or wait for a marker with --when`;
+  return { code: 'ufs_changed', message };
+}
+
+/** @throws RingloadError when the store fails for good */
+export async function untilMarker(parts: Parts): Promise<void> {
+  while (!(await hasMarker(parts))) {
+    await parts.signals.runAbortable((signal) => sleep(parts.clock, MARKER_POLL_MS, signal));
+  }
+}
+
+async function hasMarker({ spec, stores, attempts, signals }: Parts): Promise<boolean> {
+  if (spec.when === undefined) return true;
+  const path = `${spec.path}/${spec.when}`;
+  const ask = (signal: AbortSignal): Promise<boolean> =>
+    stores
+      .storeOf(path)
+      .stat(path, signal)
+      .then(
+        () => true,
+        (thrown: unknown) => {
+          if (toRingloadError(thrown).code === 'ufs_not_found') return false;
+          throw thrown;
+        },
+      );
+  return signals.runAbortable((signal) => attempts.insist(() => ask(signal), signal));
+}
+
+/**
+ * The files that the store has now. Undefined unless they are those whose records the owners have
+ * acknowledged, and the marker is there. @throws RingloadError when the store cannot be listed
+ */
+export async function listAgain(
+  parts: Parts,
+  expected: JobCheckpoint['expected'],
+): Promise<Listed | undefined> {
+  const { spec, accepts, lister } = parts;
+  const { on, segmentSizeBytes, segmented } = spec;
+  // Before the listing too, since the instant that both listings prove lies between them.
+  if (!(await hasMarker(parts))) return undefined;
+  const digest = new DigestSum();
+  let fileCount = 0;
+  let bytes = 0;
+  for (let after: string | undefined, isDone = false; !isDone;) {
+    const page = await lister.next(after, PAGE_MAX_COUNT);
+    if (page.unlisted?.some(({ isExcluded }) => !isExcluded)) return undefined;
+    for (const { path, version, sizeBytes } of page.objects.filter(accepts)) {
+      digest.add(recordDigestText({ path, version, sizeBytes, segmentSizeBytes, segmented }));
+      fileCount += 1;
+      bytes += sizeBytes;
+    }
+    after = page.cursor ?? after;
+    isDone = page.done;
+  }
+  // With selected peers the number of homes differs from file to file, so one copy is compared.
+  const whole = on && wholeCopyAmong(Object.values(expected));
+  const acknowledged = new InventorySum();
+  for (const sum of whole ? [whole] : Object.values(expected)) {
+    acknowledged.addAll(new InventorySum(sum));
+  }
+  const copies = new DigestSum();
+  for (let copy = 0; copy < (whole ? 1 : spec.replicaCount); copy++) copies.addAll(digest);
+  if (copies.toString() !== acknowledged.toJSON().recordDigest) return undefined;
+  return (await hasMarker(parts)) ? { fileCount, bytes, digest: digest.toString() } : undefined;
+}

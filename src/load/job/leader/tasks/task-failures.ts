@@ -1,0 +1,153 @@
+/** Decides what follows a failed task: another attempt, or the failure of its file or job. */
+import { announcedWaitMs, type WireError } from '../../../../base/errors.ts';
+import type { Assigner } from './assigner.ts';
+import type { PassFile } from '../file-window.ts';
+import type { IncidentLog } from '../incident-log.ts';
+import type { PassAccount } from '../pass-account.ts';
+import { beyondPatience, classify, renewalPatienceMs } from '../../retry-policy.ts';
+import type { RunLimits } from '../run-contract.ts';
+import type { PassTask } from './unit.ts';
+
+export interface TaskFailuresOptions {
+  readonly limits: Pick<RunLimits, 'taskRetryMaxCount' | 'throttlePatienceMs' | 'silentAfterMs'>;
+  readonly assigner: Assigner;
+  readonly account: PassAccount;
+  readonly incidents: IncidentLog;
+  readonly failJob: (error: WireError) => void;
+  readonly failFile: (file: PassFile, error: WireError) => void;
+  /** Called when the owner's cache is full. True: the unit waits for room. */
+  readonly waitsForRoom: (task: PassTask, error: WireError) => boolean;
+  /** Called when the object has changed or is gone. */
+  readonly restat: (task: PassTask, error: WireError) => void;
+}
+
+export class TaskFailures {
+  readonly #options: TaskFailuresOptions;
+  /** No task is sent before this time, because the under store has asked for that. */
+  pausedUntilMs = -Infinity;
+  /** The first announced wait since the last successful fetch. */
+  #pausedSinceMs: number | undefined;
+
+  constructor(options: TaskFailuresOptions) {
+    this.#options = options;
+  }
+
+  take(task: PassTask, error: WireError, nowMs: number): void {
+    const { assigner, failJob, restat } = this.#options;
+    const { unit } = task;
+    if (unit.closed || unit.file.failure) return;
+    // A failed `follow` task costs nothing: the owner copies the unit when a peer holds it.
+    if (task.kind === 'follow') {
+      assigner.again(unit);
+      return;
+    }
+    if (task.kind === 'relay') unit.mayHaveHelper = false;
+    if (task.recalledMs !== undefined && error.code === 'cancelled') {
+      assigner.again(unit);
+      return;
+    }
+    const action = classify(error);
+    // Errors such as a full cache concern the helper only, not the owner.
+    if (task.kind === 'relay' && action === 'fail-file') {
+      assigner.again(unit);
+      return;
+    }
+    if (error.code === 'cache_full' && this.#options.waitsForRoom(task, error)) return;
+    if (action === 'restat') restat(task, error);
+    else if (action === 'fail-job') failJob(error);
+    else if (action === 'fail-file') this.fail(task, error);
+    else if (action === 'refetch') this.#refetch(task, error, nowMs);
+    else if (action === 'wait') this.#waitForStore(task, error, nowMs);
+    else if (action === 'renew') this.#waitForRenewal(task, error, nowMs);
+    else this.retry(task, error, nowMs, action === 'elsewhere');
+  }
+
+  /** The under store has sent a segment: a load that gets on between its waits has patience again. */
+  takeProgress(): void {
+    this.#pausedSinceMs = undefined;
+  }
+
+  /** The owner of the task fell silent. */
+  takeSilence(task: PassTask, nowMs: number): void {
+    const seconds = String(Math.round(this.#options.limits.silentAfterMs / 1000));
+    const message = `peer ${task.owner} sent nothing about the job for ${seconds} s`;
+    this.take(task, { code: 'deadline_exceeded', message }, nowMs);
+  }
+
+  /** Tries the unit again if it has attempts left. Otherwise its file fails. */
+  retry(task: PassTask, error: WireError, nowMs: number, elsewhere = false): void {
+    const { limits, assigner } = this.#options;
+    const { unit } = task;
+    if (unit.attempts >= limits.taskRetryMaxCount) {
+      this.fail(task, error);
+      return;
+    }
+    this.#note(task, error);
+    assigner.retryLater(unit, nowMs, elsewhere);
+  }
+
+  /** The task and its file fail. */
+  fail(task: PassTask, error: WireError): void {
+    this.#options.incidents.taskFailed(task, error);
+    this.#options.failFile(task.unit.file, error);
+  }
+
+  /** The under store is busy: waits without using up an attempt. */
+  #waitForStore(task: PassTask, error: WireError, nowMs: number): void {
+    const { limits, assigner } = this.#options;
+    const { unit } = task;
+    const waitMs = announcedWaitMs(error);
+    if (waitMs !== undefined) {
+      this.#pause(task, error, nowMs, nowMs + waitMs);
+      return;
+    }
+    unit.throttledSinceMs ??= nowMs;
+    if (nowMs - unit.throttledSinceMs >= limits.throttlePatienceMs) {
+      this.retry(task, error, nowMs);
+      return;
+    }
+    this.#note(task, error);
+    assigner.waitForStore(unit, nowMs);
+  }
+
+  /** The whole pass waits, because a quota holds for all peers. */
+  #pause(task: PassTask, error: WireError, nowMs: number, endMs: number): void {
+    const { limits, assigner, failJob } = this.#options;
+    const refusal = beyondPatience(error, endMs - (this.#pausedSinceMs ??= nowMs), limits);
+    if (refusal) {
+      failJob(refusal);
+      return;
+    }
+    this.pausedUntilMs = Math.max(this.pausedUntilMs, endMs);
+    this.#note(task, error);
+    assigner.again(task.unit);
+  }
+
+  /** The store refuses the credentials: the job fails if they are not renewed in time. */
+  #waitForRenewal(task: PassTask, error: WireError, nowMs: number): void {
+    const { assigner, failJob, limits } = this.#options;
+    const { unit } = task;
+    unit.refusedSinceMs ??= nowMs;
+    if (nowMs - unit.refusedSinceMs >= renewalPatienceMs(limits)) {
+      failJob(error);
+      return;
+    }
+    this.#note(task, error);
+    assigner.waitForStore(unit, nowMs);
+  }
+
+  /**
+   * Bytes that do not match their checksum may have been damaged on the way, so they are fetched
+   * once more. A second mismatch is a failure.
+   */
+  #refetch(task: PassTask, error: WireError, nowMs: number): void {
+    if (task.unit.refetched) this.fail(task, error);
+    else this.retry(task, error, nowMs);
+    task.unit.refetched = true;
+  }
+
+  #note(task: PassTask, error: WireError): void {
+    this.#options.incidents.taskRetried(task, error);
+    this.#options.account.countRetry(task.unit.file);
+  }
+}

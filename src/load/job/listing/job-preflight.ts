@@ -1,0 +1,115 @@
+/** Checks a load before it is submitted or planned, while its user still waits for the answer. */
+import { withTimeout, type Clock } from '../../../base/clock.ts';
+import {
+  announcedWaitMs,
+  invalidArgument,
+  RingloadError,
+  toRingloadError,
+} from '../../../base/errors.ts';
+import { pinIndex, rootsOf } from './roots.ts';
+import { nothingAt } from './root-pages.ts';
+import { FREE_ADVICE } from '../report/warnings.ts';
+import { beyondPatience, haveExpired } from '../retry-policy.ts';
+import type { JobSpec } from '../spec/spec.ts';
+import type { UnderStores } from '../../../stores/under-store.ts';
+import { snapshotPlaceOf } from '../../../base/snapshot-path.ts';
+
+const PREFLIGHT_TIMEOUT_MS = 5000;
+const INDEX_TIMEOUT_MS = 15_000;
+
+export interface PreflightOptions {
+  readonly stores: UnderStores;
+  readonly clock: Clock;
+  /** Whether a rule forbids caching the path. Default: there are no rules. */
+  readonly isSkipped?: (path: string) => boolean;
+  /** Whether the caches have a file at or below the path. Default: they have none. */
+  readonly isCached?: (path: string) => Promise<boolean>;
+  /** Absent: a refusal for the index file does not say whether it is worth the wait. */
+  readonly limits?: { readonly throttlePatienceMs: number };
+  /** Largest segment: a segment must fit into one region of the cache. */
+  readonly segmentMaxBytes: number;
+}
+
+export class JobPreflight {
+  readonly #options: PreflightOptions;
+
+  constructor(options: PreflightOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Refuses requests that can never succeed while the user still waits for the answer.
+   * @returns the spec with the version of its index file.
+   */
+  async check(spec: JobSpec): Promise<JobSpec> {
+    const { stores, segmentMaxBytes, clock, limits } = this.#options;
+    const store = stores.storeOf(spec.path);
+    for (const path of [spec.path, ...(spec.paths ?? [])]) {
+      stores.storeOf(path);
+      if (snapshotPlaceOf(path))
+        throw invalidArgument(
+          `load ${path}: it is the path of a snapshot, which is cached already`,
+        );
+      if (this.#options.isSkipped?.(path) !== true) continue;
+      const message = `load ${path}: its freshness is skip, so it is never cached`;
+      throw new RingloadError('conflict', message);
+    }
+    if (spec.segmentSizeBytes > segmentMaxBytes) {
+      const message = `segment size ${String(spec.segmentSizeBytes)}: a cache region holds at most ${String(segmentMaxBytes)} bytes`;
+      throw invalidArgument(message);
+    }
+    if (spec.index) {
+      const index = await withTimeout(clock, PREFLIGHT_TIMEOUT_MS, (signal) =>
+        pinIndex(store, spec.path, signal, spec),
+      ).catch((thrown: unknown) => {
+        // Without the version of its index there is no job yet, so the wait is the caller's.
+        const error = toRingloadError(thrown);
+        throw (limits && beyondPatience(error, announcedWaitMs(error) ?? 0, limits)) ?? thrown;
+      });
+      return { ...spec, index };
+    }
+    // When one of several paths does not exist, the job reports it as a failed file.
+    // A load that waits for its marker may begin before the first file is there.
+    if (spec.paths ?? spec.when) return spec;
+    try {
+      const page = await withTimeout(clock, PREFLIGHT_TIMEOUT_MS, (signal) =>
+        store.list(
+          {
+            root: spec.path,
+            limit: 1,
+            expects: 'any',
+            namesUnlisted: true,
+            linksWithin: spec.linksWithin,
+          },
+          signal,
+        ),
+      );
+      const isMount = stores.mounts.includes(spec.path);
+      if (page.objects.length > 0 || page.unlisted || !page.done || isMount) return spec;
+    } catch (thrown) {
+      const error = toRingloadError(thrown);
+      // Why accepted: the store may be unavailable only for a moment, and the job retries.
+      if (error.retryable || error.code === 'internal' || error.code === 'cancelled') return spec;
+      // Why accepted: the job waits for renewed credentials.
+      if (haveExpired(error)) return spec;
+      throw error;
+    }
+    const { code, message } = nothingAt(spec.path);
+    const isCached = await this.#options.isCached?.(spec.path).catch(() => false);
+    const advice = `; its files stay cached, because an empty listing proves no deletion: ${FREE_ADVICE}`;
+    throw new RingloadError(code, isCached === true ? message + advice : message);
+  }
+
+  /**
+   * Calls `mayLoad` for every line of the job's index file, in the version that the job loads.
+   * @throws the error of `mayLoad`; ufs_* when the file cannot be read
+   */
+  async checkIndex(spec: JobSpec, mayLoad: (path: string) => void): Promise<void> {
+    if (!spec.index) return;
+    const { clock, stores } = this.#options;
+    const roots = await withTimeout(clock, INDEX_TIMEOUT_MS, (signal) =>
+      rootsOf(spec, stores, { signal }),
+    );
+    for (const root of roots.after()) mayLoad(root);
+  }
+}

@@ -1,0 +1,33 @@
+/** A path that cannot be listed fails a load only if the load's filters of names let it pass. */
+import type { ListPage, UnlistedPath } from '../../../stores/under-store.ts';
+import { compileFilters } from '../spec/file-filter.ts';
+import type { JobSpec } from '../spec/spec.ts';
+
+/** Only a pattern that matches all of a directory matches this below it. */
+const ANY_FILE = '\u0001/\u0001';
+
+/** Marks as excluded what the filters leave out. Size and time of such a path are unknown. */
+export function unlistedFilter({
+  include,
+  exclude,
+  fileFilterRegex,
+}: JobSpec): (page: ListPage) => ListPage {
+  const ofDirectories = { ...(exclude && { exclude }) };
+  const mayEnter = compileFilters(ofDirectories);
+  const accepts = compileFilters({
+    ...ofDirectories,
+    ...(include && { include }),
+    ...(fileFilterRegex !== undefined && { fileFilterRegex }),
+  });
+  const facts = { sizeBytes: 0, mtimeMs: 0 };
+  const isWanted = ({ path, isFile }: UnlistedPath): boolean =>
+    isFile
+      ? accepts({ path, ...facts })
+      : !path.endsWith('/') || mayEnter({ path: path + ANY_FILE, ...facts });
+  return (page) => {
+    const unlisted = page.unlisted?.map((each) =>
+      isWanted(each) ? each : { ...each, isExcluded: true },
+    );
+    return unlisted ? { ...page, unlisted } : page;
+  };
+}

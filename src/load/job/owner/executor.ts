@@ -1,0 +1,397 @@
+/**
+ * The owner's side of a load: accepts tasks from leaders, runs them and reports the results. Keeps
+ * track of the orders of each leader, and of orders that are not valid any more.
+ *
+ * Bounded: it grants the leader a window. Fenced: it refuses an order of a lower term, and an order
+ * of a run that has ended.
+ */
+import { RingloadError, toWireError } from '../../../base/errors.ts';
+import type { Clock, Timer } from '../../../base/clock.ts';
+import type { JobId, PeerId, Term } from '../../../base/ids.ts';
+import type { Logger } from '../../../base/logger.ts';
+import { nameOf, type FileCatalog } from '../../../cache/file-catalog.ts';
+import { endedLease, type SegmentStore } from '../../../cache/segment-store.ts';
+import {
+  leaseOf,
+  type BatchAck,
+  type ComparedRecord,
+  type DiscardedFile,
+  type HashReply,
+  type HashRequest,
+  type InventoryReply,
+  type InventoryRequest,
+  type LeaderTransport,
+  type PassRef,
+  type Task,
+  type TaskBatch,
+  type TaskRecall,
+  type TaskResult,
+} from '../protocol.ts';
+import { ChainedTasks } from './chained-tasks.ts';
+import { hashSegments, type HasherOptions } from './file-hasher.ts';
+import { Intake, type IntakeLimits, type IntakeOptions } from './intake.ts';
+import { ResultOutbox } from './result-outbox.ts';
+import { TaskPerformer, type EndedTask, type PerformerOptions } from './task-performer.ts';
+import { TaskQueue, type Order } from './task-queue.ts';
+import { TaskSignals } from '../task-signals.ts';
+
+export interface ExecutorLimits extends IntakeLimits {
+  /** How long a result waits for others, so that they are sent together. */
+  readonly resultDelayMs: number;
+  readonly resultBatchMaxCount: number;
+}
+
+export interface ExecutorOptions extends PerformerOptions, HasherOptions, IntakeOptions {
+  readonly store: SegmentStore & {
+    /** Jobs that hold leases in this cache. */
+    leaseHolders(): ReadonlySet<JobId>;
+  };
+  readonly catalog: FileCatalog;
+  readonly leader: LeaderTransport;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly limits: ExecutorLimits;
+  /** Address of this peer, for messages about its cache. Absent: they name no peer. */
+  readonly address?: () => string;
+  /** Start generation of this process. */
+  readonly generation: number;
+  /** Called for every batch that comes from a deposed leader or for an ended run. */
+  readonly onRefused?: () => void;
+  /** Whether this peer has deleted everything that frees up to this number cover. */
+  readonly hasLetGo?: (afterFree: number) => boolean;
+  /** Highest Raft term that this peer knows. */
+  readonly currentTerm: () => Term;
+  /** The run of the job in the replicated state. Undefined when this peer does not know the job. */
+  readonly runOf: (jobId: JobId) => { readonly run: number; readonly active: boolean } | undefined;
+}
+
+const SWEEP_MS = 1000;
+/** Number of sweeps between two signs of life to the leader. */
+const SWEEPS_PER_BEAT = 5;
+/** A leader that was unreachable for this time has given its tasks to other owners. */
+const LEADER_LOST_MS = 15_000;
+/** Waiting tasks of one job, in windows. A leader that sends more has lost count. */
+const PENDING_MAX_WINDOWS = 2;
+
+export class Executor {
+  readonly chained: ChainedTasks;
+  readonly #options: ExecutorOptions;
+  readonly #orders = new Map<JobId, Order>();
+  readonly #performer: TaskPerformer;
+  readonly #intake: Intake;
+  readonly #queue: TaskQueue;
+  readonly #inventories = new SharedCount<InventoryReply>();
+  #sweepTimer: Timer | undefined;
+  #sweepCount = 0;
+  #closed = false;
+
+  constructor(options: ExecutorOptions) {
+    this.#options = options;
+    this.#performer = new TaskPerformer(options);
+    this.chained = new ChainedTasks(options);
+    this.#intake = new Intake(options);
+    this.#queue = new TaskQueue(this.#intake, this.#run.bind(this));
+    this.#scheduleSweep();
+  }
+
+  /** Number of tasks that wait or run. */
+  get pendingCount(): number {
+    return this.#queue.pendingCount;
+  }
+
+  /**
+   * Accepts a batch of tasks.
+   * @throws stale_term for an order of a deposed leader or an ended run; overloaded when the leader
+   * sends more than its window; cancelled while this peer shuts down, or when a newer order has
+   * replaced this one.
+   */
+  accept(from: PeerId, batch: TaskBatch): BatchAck {
+    if (this.#closed) throw new RingloadError('cancelled', 'this peer is shutting down');
+    const order = this.#orderFor(from, batch);
+    this.#checkRoom(order, batch);
+    order.pendingCount += batch.tasks.length;
+    this.#queue.add(order, batch);
+    return this.#intake.windowFor(batch.options);
+  }
+
+  /** More tasks may run than before: starts them, and lets the leaders send more. */
+  widen(): void {
+    this.#queue.startTasks();
+    this.#beat();
+  }
+
+  /**
+   * Counts what this peer holds for the pass: leased segments by the index, held records by the
+   * catalogue.
+   * @throws overloaded while this peer has not yet deleted what an earlier free covers.
+   */
+  async inventory(request: InventoryRequest): Promise<InventoryReply> {
+    const { afterFree = 0 } = request;
+    if (this.#options.hasLetGo?.(afterFree) === false) {
+      const message = `this peer has not yet deleted what free ${String(afterFree)} covers`;
+      throw new RingloadError('overloaded', message);
+    }
+    const lease = request.hasEnded ? endedLease(leaseOf(request)) : leaseOf(request);
+    return await this.#inventories.take(lease, async () => {
+      const { store, catalog, generation } = this.#options;
+      const inventory = await store.inventory(lease);
+      const { path = '', space } = request;
+      const records = await catalog.heldInventory(
+        leaseOf(request),
+        space ? nameOf({ path, space }) : path,
+      );
+      return { inventory, records, generation };
+    });
+  }
+
+  /** Deletes a file whose bytes do not match the checksum of its object. */
+  async discard({ mark, ...file }: DiscardedFile): Promise<void> {
+    const { path, version, sizeBytes, segmentSizeBytes } = file;
+    const { store, catalog } = this.#options;
+    // The job itself replaces its pass as a holder, so the mark counts in no inventory.
+    const isMarked = mark?.loadedBy !== undefined && !(await this.#performer.old.hides(mark));
+    if (isMarked) await this.#performer.records.put([mark], true, mark.loadedBy);
+    for (let index = 0; index * segmentSizeBytes < sizeBytes; index += 1) {
+      await store.drop({ path, version, segmentSizeBytes, index });
+    }
+    if (!mark && (await catalog.get(path))?.version === version) await catalog.delete(path);
+  }
+
+  hash(request: HashRequest): Promise<HashReply> {
+    return hashSegments(request, this.#options);
+  }
+
+  /** Stores the result of a comparison in the record of its file. */
+  async record({ record, ...pass }: ComparedRecord): Promise<void> {
+    const known = await this.#options.catalog.get(record.path);
+    // A write or another load may have replaced the record while the file was hashed.
+    if (known?.version !== record.version || this.#isOver(pass.jobId, pass.run)) return;
+    await this.#performer.records.put([record], false, leaseOf(pass));
+  }
+
+  /**
+   * Drops these tasks of an order and answers them as cancelled, because the leader has a faster
+   * peer for them. A segment that is already stored stays and is reported as stored. A group of
+   * small objects is stopped only if all its running tasks are recalled.
+   */
+  recall(from: PeerId, { taskIds, alsoRunning, sources, ...pass }: TaskRecall): void {
+    const order = this.#orders.get(pass.jobId);
+    if (!order || order.abandoned || order.leader !== from || !samePass(order.pass, pass)) return;
+    const recalled = new Set(sources ? this.chained.move(order, taskIds, sources) : taskIds);
+    for (const queued of this.#queue.takeBack(order, recalled)) {
+      this.#answer(order, failureOf(queued.task, RECALLED));
+    }
+    if (alsoRunning) order.signals.abortTasks(recalled, RECALLED);
+  }
+
+  /** Drops all waiting and running tasks of this run of the job. */
+  cancel(pass: PassRef): void {
+    const order = this.#orders.get(pass.jobId);
+    if (order && order.pass.run <= pass.run && order.pass.term <= pass.term) this.#drop(order);
+  }
+
+  /** Ends work and leases of ended runs. Called after every change of the replicated state. */
+  sweep(): void {
+    const nowMs = this.#options.clock.nowMs();
+    for (const order of this.#orders.values()) {
+      if (this.#isOver(order.pass.jobId, order.pass.run)) this.#drop(order);
+      else if (order.outbox.silentForMs(nowMs) >= LEADER_LOST_MS) this.#abandon(order);
+    }
+    // A fill that was running when its run ended takes its lease afterwards, so the cache is asked
+    // for all leases.
+    for (const holder of this.#options.store.leaseHolders()) {
+      const { jobId, run } = parseLease(holder);
+      if (this.#isOver(jobId, run)) this.#options.store.releaseLease(holder);
+    }
+  }
+
+  close(): void {
+    this.#closed = true;
+    this.#sweepTimer?.cancel();
+    for (const order of [...this.#orders.values()]) this.#drop(order);
+    this.#queue.clear();
+    this.chained.close();
+  }
+
+  /** @param run undefined: the latest run, whichever it is. */
+  #isOver(jobId: JobId, run: number | undefined): boolean {
+    const known = this.#options.runOf(jobId);
+    if (!known || (run !== undefined && known.run < run)) return false;
+    return !known.active || (run !== undefined && known.run > run);
+  }
+
+  #orderFor(from: PeerId, batch: TaskBatch): Order {
+    const known = this.#orders.get(batch.jobId);
+    this.#checkFence(batch, known);
+    const isSame = known && samePass(known.pass, batch) && known.leader === from;
+    if (isSame && !known.abandoned) return known;
+    const { jobId, run, term, pass } = batch;
+    const firstTaskId = batch.tasks[0]?.id ?? 0;
+    if (known?.pass.term === term && known.pass.run === run && firstTaskId < known.firstTaskId) {
+      throw new RingloadError(
+        'cancelled',
+        `pass ${String(pass)} of job ${jobId} was replaced by a newer one`,
+      );
+    }
+    // For another pass or leader of the same run, running work is not aborted: the new tasks join
+    // the running fills.
+    const isSameRun = known?.pass.run === run;
+    if (known && isSameRun) this.#abandon(known);
+    else if (known) this.#drop(known);
+    const order: Order = {
+      pass: { jobId, run, term, pass },
+      leader: from,
+      signals: known && isSameRun ? known.signals : new TaskSignals(),
+      outbox: new ResultOutbox({
+        ...this.#options,
+        pass: { jobId, run, term, pass },
+        to: from,
+        tally: () => this.#performer.tallyOf(jobId),
+        pace: () => this.#intake.paceOf(jobId, batch.options, this.#queue.isHeldBySetting(jobId)),
+        onRefused: () => {
+          this.#abandon(order);
+        },
+      }),
+      firstTaskId,
+      abandoned: false,
+      pendingCount: 0,
+    };
+    this.#orders.set(jobId, order);
+    return order;
+  }
+
+  #checkFence(batch: TaskBatch, known: Order | undefined): void {
+    const { jobId, run, term } = batch;
+    const isStale =
+      term < Math.max(this.#options.currentTerm(), known?.pass.term ?? 0) ||
+      (known !== undefined && known.pass.run > run);
+    if (!isStale && !this.#isOver(jobId, run)) return;
+    this.#options.onRefused?.();
+    const message = `tasks of job ${jobId} refused: run ${String(run)} or term ${String(term)} has ended`;
+    throw new RingloadError('stale_term', message);
+  }
+
+  #checkRoom(order: Order, batch: TaskBatch): void {
+    const maxCount = PENDING_MAX_WINDOWS * this.#intake.windowMaxCount;
+    if (order.pendingCount === 0 || order.pendingCount + batch.tasks.length <= maxCount) return;
+    const message = `${String(order.pendingCount)} tasks of job ${batch.jobId} are already waiting here`;
+    throw new RingloadError('overloaded', message);
+  }
+
+  #abandon(order: Order): void {
+    order.abandoned = true;
+    order.outbox.close();
+  }
+
+  #drop(order: Order): void {
+    this.#abandon(order);
+    order.signals.abort(new RingloadError('cancelled', 'the run of the job has ended'));
+    if (this.#orders.get(order.pass.jobId) === order) this.#orders.delete(order.pass.jobId);
+  }
+
+  #run(order: Order, batch: TaskBatch, tasks: readonly Task[]): void {
+    const open = new Set(tasks);
+    const signal = order.signals.begin(open);
+    for (const task of tasks) this.chained.started(order, batch, task);
+    const onBegun = ({ id }: Task): void => {
+      if (!order.abandoned) order.outbox.begun(id);
+    };
+    const onEnded = (ended: readonly EndedTask[]): void => {
+      for (const { task, result, isReplacing } of ended) {
+        open.delete(task);
+        this.chained.ended(task);
+        const answer = result instanceof RingloadError ? this.#failed(task, result) : result;
+        this.#answer(order, isReplacing ? { ...answer, isReplacing } : answer);
+      }
+      if (open.size === 0) order.signals.end(signal);
+      this.#queue.ended(
+        order,
+        ended.map(({ task }) => task),
+      );
+    };
+    void this.#performer.perform({ pass: order.pass, batch, tasks, signal, onBegun, onEnded });
+  }
+
+  #failed(task: Task, error: RingloadError): TaskResult {
+    const { code, message } = error;
+    if (code === 'internal') this.#options.logger.error('task failed', { message });
+    return failureOf(task, this.#named(error));
+  }
+
+  /** Errors of this peer's cache name the peer, because reports show them without it. */
+  #named(error: RingloadError): RingloadError {
+    const { code, message, details } = error;
+    const address = this.#options.address?.() ?? '';
+    if ((code !== 'cache_full' && code !== 'cache_io') || address === '') return error;
+    return new RingloadError(code, `peer ${address}: ${message}`, { details, cause: error });
+  }
+
+  #answer(order: Order, result: TaskResult): void {
+    order.pendingCount -= 1;
+    if (!order.abandoned) order.outbox.add(result);
+  }
+
+  /** Tells the leaders that work goes on, because a large segment may take long. */
+  #beat(): void {
+    for (const order of this.#orders.values()) if (order.pendingCount > 0) order.outbox.beat();
+  }
+
+  /** Sweeps regularly, because the replicated state may change without another batch arriving. */
+  #scheduleSweep(): void {
+    this.#sweepTimer = this.#options.clock.setTimer(SWEEP_MS, () => {
+      this.sweep();
+      if (++this.#sweepCount % SWEEPS_PER_BEAT === 0) this.#beat();
+      this.#scheduleSweep();
+    });
+  }
+}
+
+const RECALLED = new RingloadError('cancelled', 'a faster peer does this task');
+
+function failureOf({ id }: Task, error: RingloadError): TaskResult {
+  return { id, status: 'failed', error: toWireError(error) };
+}
+
+/** The inverse of {@link leaseOf}. The lease of a fill names only the job, not the run. */
+function parseLease(holder: JobId): { readonly jobId: JobId; readonly run: number | undefined } {
+  const [jobId = '', rest] = holder.split('/');
+  const run = rest === undefined ? undefined : Number.parseInt(rest, 10);
+  return { jobId: jobId as JobId, run };
+}
+
+function samePass(a: PassRef, b: PassRef): boolean {
+  return a.jobId === b.jobId && a.run === b.run && a.term === b.term && a.pass === b.pass;
+}
+
+/**
+ * Shares long-running counts that are requested repeatedly. For each name, one count runs at a
+ * time. Callers that come during a count share the next one, so their result includes everything
+ * that happened before their call.
+ */
+export class SharedCount<T> {
+  readonly #running = new Map<string, Promise<unknown>>();
+  readonly #next = new Map<string, Promise<T>>();
+
+  take(name: string, count: () => Promise<T>): Promise<T> {
+    const waiting = this.#next.get(name);
+    if (waiting) return waiting;
+    const running = this.#running.get(name);
+    if (!running) return this.#run(name, count);
+    const next = running.then(() => {
+      this.#next.delete(name);
+      return this.#run(name, count);
+    });
+    this.#next.set(name, next);
+    return next;
+  }
+
+  #run(name: string, count: () => Promise<T>): Promise<T> {
+    const counted = count();
+    const end = (): void => {
+      if (this.#running.get(name) === ended) this.#running.delete(name);
+    };
+    const ended: Promise<void> = counted.then(end, end);
+    this.#running.set(name, ended);
+    return counted;
+  }
+}

@@ -1,0 +1,125 @@
+/**
+ * Writes file records in groups. Records that arrive during a write share the next write, so a
+ * million small files do not need a million syncs.
+ */
+import { withPart } from '../../../base/part.ts';
+import { withCopiesOf } from '../../../base/copies.ts';
+import type { JobId } from '../../../base/ids.ts';
+import { withAttributes } from '../../../base/object-attributes.ts';
+import {
+  isCorrupt,
+  isSameContent,
+  nameOf,
+  withLinkTarget,
+  type FileCatalog,
+  type FileRecord,
+  type HeldRecord,
+} from '../../../cache/file-catalog.ts';
+
+/** Records that tasks want to store, and the pass that holds them. */
+interface Waiting {
+  readonly records: readonly FileRecord[];
+  readonly reload: boolean;
+  readonly holder: JobId;
+  readonly resolve: (stored: FileRecord[]) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+export class RecordWriter {
+  readonly #catalog: FileCatalog;
+  #waiting: Waiting[] = [];
+  #writing = false;
+
+  constructor(catalog: FileCatalog) {
+    this.#catalog = catalog;
+  }
+
+  /**
+   * Stores each record unless an equal one exists, and holds it for `holder`. Resolves with the
+   * stored records once they are durable.
+   *
+   * If another job has stored an equal record, the name of that job stays in it, and its copies
+   * are never reduced. The attributes of both records are kept, and the known
+   * comparison unless the record has one.
+   */
+  put(records: readonly FileRecord[], reload: boolean, holder: JobId): Promise<FileRecord[]> {
+    return new Promise((resolve, reject) => {
+      this.#waiting.push({ records, reload, holder, resolve, reject });
+      void this.#flush();
+    });
+  }
+
+  async #flush(): Promise<void> {
+    if (this.#writing) return;
+    this.#writing = true;
+    while (this.#waiting.length > 0) {
+      const group = this.#waiting;
+      this.#waiting = [];
+      try {
+        const stored = await this.#write(group);
+        for (const { records, resolve } of group) resolve(stored.splice(0, records.length));
+      } catch (error) {
+        for (const { reject } of group) reject(error);
+      }
+    }
+    this.#writing = false;
+  }
+
+  async #write(group: readonly Waiting[]): Promise<FileRecord[]> {
+    const paths = group.flatMap(({ records }) => records).map(nameOf);
+    const known = await this.#catalog.getAll(paths);
+    // A later record of this group may have the same path.
+    const written = new Map<string, FileRecord>();
+    const held: HeldRecord[] = [];
+    for (const { records, reload, holder } of group) {
+      records.forEach((wanted) => {
+        const before = written.get(nameOf(wanted)) ?? known[held.length];
+        const merged = confirmed(changed(before, wanted, reload), wanted);
+        const record = compared(merged, wanted.comparison ?? lastingComparison(before, wanted));
+        written.set(nameOf(wanted), record);
+        held.push({ holder, record, isNew: record !== before });
+      });
+    }
+    await this.#catalog.hold(held);
+    return held.map(({ record }) => record);
+  }
+}
+
+/** The record to store, given the record that may be known already: that one, if nothing changes. */
+function changed(known: FileRecord | undefined, record: FileRecord, reload: boolean): FileRecord {
+  if (!known || !isSameContent(known, record)) return record;
+  const { attributes = known.attributes } = record;
+  if (reload || isCorrupt(known)) return attributed(record, attributes);
+  const more = withCopiesOf(known, record) === known ? known : widened(known, record);
+  return withLinkTarget(attributed(withPart(more, record.part), attributes), record.linkTarget);
+}
+
+/** A load that has found the version of a doubted record in the store gives it its number. */
+function confirmed(record: FileRecord, { afterChange = 0 }: FileRecord): FileRecord {
+  const isLater = record.isDoubted && afterChange > (record.afterChange ?? 0);
+  return isLater ? { ...record, afterChange } : record;
+}
+
+/** The mark of a corrupt version holds however the file is cut. */
+function lastingComparison(known: FileRecord | undefined, record: FileRecord): string | undefined {
+  if (known?.version !== record.version) return undefined;
+  return isCorrupt(known) || isSameContent(known, record) ? known.comparison : undefined;
+}
+
+/** The record with this comparison. Returns the same object if it has it already. */
+function compared(record: FileRecord, comparison: string | undefined): FileRecord {
+  const isKnown = comparison === undefined || comparison === record.comparison;
+  return isKnown ? record : { ...record, comparison };
+}
+
+/** The wanted record, with the known copies too, and the job that loaded the file as it is known. */
+function widened(known: FileRecord, wanted: FileRecord): FileRecord {
+  const { loadedBy: _, ...rest } = withCopiesOf(wanted, known);
+  return known.loadedBy === undefined ? rest : { loadedBy: known.loadedBy, ...rest };
+}
+
+/** The record with these attributes. Returns the same object if it has them already. */
+function attributed(record: FileRecord, attributes: FileRecord['attributes']): FileRecord {
+  const isKnown = JSON.stringify(record.attributes) === JSON.stringify(attributes);
+  return isKnown || !attributes ? record : withAttributes(record, attributes);
+}

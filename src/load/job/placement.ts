@@ -1,0 +1,52 @@
+/** The cluster as the scheduler of a job sees it: owners of keys, and reachable peers. */
+import type { Epoch, PeerId } from '../../base/ids.ts';
+import type { Owners } from '../../base/placement.ts';
+
+export interface Placement extends Pick<Owners, 'ownersOf' | 'selected' | 'clockwiseOf'> {
+  readonly epoch: Epoch;
+  /** Peers on the ring for which the next peers on the ring stand in. Absent: none. */
+  readonly missed?: ReadonlySet<PeerId>;
+  /** All resident segments are on their owners. False while some may be on other peers. */
+  readonly isInOrder: boolean;
+  /** Peers on the ring. */
+  readonly memberCount: number;
+  /** Peers on the ring that are reachable. */
+  readonly reachableCount: number;
+  /** Bytes that all caches together can hold. */
+  readonly capacityBytes: number;
+  /** The zone of a member; empty if it has none. Absent: no member has one. */
+  readonly zoneOf?: (peer: PeerId) => string;
+  /** Whether the peer is on the ring. It may be alive or suspect. */
+  isOnRing(peer: PeerId): boolean;
+  /**
+   * Whether the peer, on the ring or draining, sent a sign of life lately. The current state of its
+   * link does not count: otherwise each short break of a link would make other peers fetch its work
+   * a second time.
+   */
+  isReachable(peer: PeerId): boolean;
+}
+
+/** The placement in which the next peers on the ring stand in for the `missed` ones. */
+export function withoutPeers(placement: Placement, missed: ReadonlySet<PeerId>): Placement {
+  if (missed.size === 0) return placement;
+  const onRing = [...missed].filter((peer) => placement.isOnRing(peer));
+  const reachable = onRing.filter((peer) => placement.isReachable(peer));
+  return {
+    ...placement,
+    missed,
+    memberCount: placement.memberCount - onRing.length,
+    reachableCount: placement.reachableCount - reachable.length,
+    ownersOf: (segment, count) =>
+      placement
+        .ownersOf(segment, count + missed.size)
+        .filter((peer) => !missed.has(peer))
+        .slice(0, count),
+    selected: (on) => placement.selected?.(on).filter(({ id }) => !missed.has(id)) ?? [],
+    isOnRing: (peer) => placement.isOnRing(peer) && !missed.has(peer),
+  };
+}
+
+/** Whether both have the same owners for every key. */
+export function hasSameOwners(one: Placement, other: Placement): boolean {
+  return one.epoch === other.epoch && one.missed === other.missed;
+}

@@ -1,0 +1,264 @@
+/**
+ * The messages between leader and owners about a job. A task is one segment, or the metadata of one
+ * file, for one owner in one attempt. Tasks travel in batches, answers in result frames.
+ *
+ * Every order carries (job, run, term, epoch). An owner refuses an order that is older than what it
+ * knows.
+ */
+import type { Bottleneck } from '../../base/bottleneck.ts';
+import { WEIGHTS, type Share } from '../../base/fair-queue.ts';
+import type { Copies } from '../../base/copies.ts';
+import type { CombinableSum, HashAlgorithm } from '../../base/checksums/crc-combine.ts';
+import type { WireError } from '../../base/errors.ts';
+import type { Epoch, JobId, PeerId, Term } from '../../base/ids.ts';
+import type { ObjectAttributes } from '../../base/object-attributes.ts';
+import type { FileRecord, RecordInventory } from '../../cache/file-catalog.ts';
+import type { Inventory } from '../../cache/segment-store.ts';
+import type { TallyCounts } from '../../cluster/state/job-record.ts';
+
+/** Index that stands for "no segment": the task only stores the file's metadata. */
+export const METADATA_ONLY_INDEX = -1;
+
+/** A file in the version that was listed. Sent once per batch. */
+export interface TaskFile {
+  readonly path: string;
+  readonly version: string;
+  readonly sizeBytes: number;
+  readonly mtimeMs: number;
+  readonly linkTarget?: string;
+  /** As the record has it. */
+  readonly part?: number;
+  /** Kind of the under store's checksum of the whole file. Owners compute it per segment. */
+  readonly sum?: CombinableSum;
+  /** The listing has a hash of the file, so its record keeps the result of a comparison. */
+  readonly hasHash?: boolean;
+  /** The resident segments did not match that checksum and must be fetched again. */
+  readonly isRefetched?: boolean;
+  /** Further properties of the object, for its record. */
+  readonly attributes?: ObjectAttributes;
+}
+
+export interface Task {
+  /** Unique within (job, run, term), and higher than the ids of all earlier passes. */
+  readonly id: number;
+  readonly attempt: number;
+  /** Position in {@link TaskBatch.files}. */
+  readonly file: number;
+  /** 0-based segment, or {@link METADATA_ONLY_INDEX}. */
+  readonly index: number;
+  /** Bytes of the segment; 0 for metadata. */
+  readonly length: number;
+  /** The task also stores the file's metadata, because this owner is one of its homes. */
+  readonly record: boolean;
+  /**
+   * Peers that should hold the segment. They are asked in order, before the under store. Empty:
+   * fetch from the under store.
+   */
+  readonly sources: readonly PeerId[];
+  /** The sources acknowledged the segment. Copies go before tasks that may have to fetch. */
+  readonly copy: boolean;
+  /** The sources still receive the segment. The owner copies what they receive, or nothing. */
+  readonly follows?: boolean;
+  /** Others may follow this task also if it is a copy. The owner reports its begin and its progress. */
+  readonly isChained?: boolean;
+  /** The peer that knows the attributes of the object. Default: the first source. */
+  readonly fetcher?: PeerId;
+}
+
+/** Names one pass of one run of a job. The inventories of owners are counted by pass. */
+export interface PassRef {
+  readonly jobId: JobId;
+  readonly run: number;
+  readonly term: Term;
+  readonly pass: number;
+}
+
+export interface TaskBatch extends PassRef {
+  readonly epoch: Epoch;
+  readonly files: readonly TaskFile[];
+  readonly tasks: readonly Task[];
+  readonly options: TaskOptions;
+  /** Number of the newest free that the leader knows. Default 0. */
+  readonly afterFree?: number;
+  /** Number of the newest change that the leader knew before it listed the files. Default 0. */
+  readonly afterChange?: number;
+  /** Of a load that makes a snapshot: where the owner keeps the files of this pass. */
+  readonly space?: string | undefined;
+}
+
+/** The part of the job's spec that owners need. */
+export interface TaskOptions extends Copies {
+  readonly segmentSizeBytes: number;
+  readonly segmented: boolean;
+  readonly metadataOnly: boolean;
+  /** Fetch resident segments again, unless this job loaded them. */
+  readonly reload: boolean;
+  /** Read and check resident segments before reporting them as resident. */
+  readonly deepVerify: boolean;
+  /** In attempts below this, an unreachable source is waited for. The UFS is not used. */
+  readonly patientAttemptCount: number;
+  readonly bandwidthBps?: number;
+  /** Default: medium. */
+  readonly priority?: keyof typeof WEIGHTS;
+  /** On whose account the job runs. */
+  readonly principal?: string;
+  /**
+   * When a fetch of at least this size begins, the owner reports it, so that others can follow it.
+   * Absent: no fetch is followed.
+   */
+  readonly followMinBytes?: number;
+  /** The leader switches records: see {@link TaskResult.isReplacing}. Absent from older leaders. */
+  readonly switchesRecords?: true;
+  /** No loaded data may be evicted for these segments. */
+  readonly isSparing?: true;
+}
+
+/** How many tasks and bytes the leader may have outstanding at this owner. */
+export interface BatchAck {
+  readonly windowTasks: number;
+  readonly windowBytes: number;
+}
+
+export interface TaskResult {
+  readonly id: number;
+  /** `loaded`: by this job, now or earlier. `resident`: before this job. `failed`: see `error`. */
+  readonly status: 'loaded' | 'resident' | 'failed';
+  /** Digest of the stored segment, 16 hex digits. Absent for metadata and failures. */
+  readonly digest?: string;
+  /** Digest of the file's record, 16 hex digits, if the task stored one. */
+  readonly recordDigest?: string;
+  /** Checksum of the segment, of the kind that {@link TaskFile.sum} names, if it was computed. */
+  readonly sum?: string;
+  /** The segment is the whole file and matched the checksum that came with it. */
+  readonly isChecked?: boolean;
+  /** As the file's record has it, if the task stored one. */
+  readonly comparison?: string;
+  /** Further properties of the object that the other homes of its record do not know yet. */
+  readonly attributes?: ObjectAttributes;
+  /**
+   * The file is cached in another version, whose record this home keeps until a task without a segment
+   * brings the new one. Also with the error `cache_full`.
+   */
+  readonly isReplacing?: true;
+  readonly error?: WireError;
+}
+
+/** How often an owner reports the progress of chained tasks. */
+export const PROGRESS_INTERVAL_MS = 400;
+
+/** What an owner reports about tasks that still run. */
+export interface RunningNews {
+  /** Tasks whose bytes arrive now, so that other owners can follow. */
+  readonly begun?: readonly number[];
+  readonly progress?: readonly (readonly [taskId: number, receivedBytes: number])[];
+  /** The window from now on. Absent in frames of earlier builds. */
+  readonly window?: BatchAck;
+  /** What keeps the owner from doing the job's tasks faster. Absent: it does not know. */
+  readonly bottleneck?: Bottleneck;
+}
+
+export interface ResultFrame extends PassRef, RunningNews {
+  /** Empty: the owner reports that it is still working on its tasks. */
+  readonly results: readonly TaskResult[];
+  /** The owner's work for the job since the owner's process started. */
+  readonly tally: TallyCounts;
+  readonly generation: number;
+}
+
+export interface InventoryRequest extends PassRef {
+  /** The path of the job: only records at or below it are counted. Absent: all records. */
+  readonly path?: string;
+  /** The owner counts only after it has deleted what frees up to this number cover. Default 0. */
+  readonly afterFree?: number;
+  /** The job has ended: the owner counts what is left of it. Since cluster format 4. */
+  readonly hasEnded?: true;
+  /** As in {@link TaskBatch}: the records of that space are counted. */
+  readonly space?: string | undefined;
+}
+
+export interface InventoryReply {
+  readonly inventory: Inventory;
+  /** Absent in answers of peers that do not count records. */
+  readonly records?: RecordInventory;
+  readonly generation: number;
+}
+
+/** Tasks that the owner shall give back, because another peer will do them sooner. */
+export interface TaskRecall extends PassRef {
+  readonly taskIds: readonly number[];
+  /** False: running tasks are completed, so that their fetched bytes are not wasted. */
+  readonly alsoRunning: boolean;
+  /** Running copies go on from these peers instead. Peers of earlier builds give them back. */
+  readonly sources?: readonly PeerId[];
+}
+
+/** A version of a file that must not be served any more. */
+export interface DiscardedFile {
+  readonly path: string;
+  readonly version: string;
+  readonly sizeBytes: number;
+  readonly segmentSizeBytes: number;
+  /** Only for a home of the file: the record that takes the place of its own. */
+  readonly mark?: FileRecord;
+}
+
+export interface HashedSegment {
+  /** A peer that holds it. */
+  readonly source: PeerId;
+  /** As that peer has acknowledged it. */
+  readonly digest: string;
+}
+
+/** The next segments of a file, in order, for its running hash. */
+export interface HashRequest {
+  /** The same for all requests about one attempt at one file. */
+  readonly id: string;
+  readonly file: Omit<DiscardedFile, 'mark'>;
+  readonly algorithm: HashAlgorithm;
+  readonly firstIndex: number;
+  readonly segments: readonly HashedSegment[];
+}
+
+export interface HashReply {
+  /** Lower-case hex digits; present after the last segment of the file. */
+  readonly value?: string;
+}
+
+/** A record that the pass holds already, with the result of the comparison of its file. */
+export interface ComparedRecord extends PassRef {
+  readonly record: FileRecord;
+}
+
+/** How the leader reaches owners. The node implements it with peer links. */
+export interface OwnerTransport {
+  /** @throws peer_unreachable, deadline_exceeded, stale_term, overloaded, … */
+  sendBatch(to: PeerId, batch: TaskBatch): Promise<BatchAck>;
+  /** @throws as above; overloaded while the owner has not yet deleted what was freed. */
+  inventory(to: PeerId, request: InventoryRequest): Promise<InventoryReply>;
+  /** Deletes a file that does not match the checksum of its object. */
+  discard(to: PeerId, file: DiscardedFile): Promise<void>;
+  /** @throws as `sendBatch`, and the error of a segment that cannot be read. */
+  hash(to: PeerId, request: HashRequest): Promise<HashReply>;
+  record(to: PeerId, compared: ComparedRecord): Promise<void>;
+  /** Best effort: drop these tasks and answer them as cancelled. */
+  recall(to: PeerId, recall: TaskRecall): void;
+  /** Best effort: drop all waiting tasks of this run of the job. */
+  cancel(to: PeerId, pass: PassRef): void;
+}
+
+/** How an owner reaches the leader that sent a batch. */
+export interface LeaderTransport {
+  /** @throws as above; stale_term when that leader does not drive the job any more. */
+  sendResults(to: PeerId, frame: ResultFrame): Promise<void>;
+}
+
+/** The share that a job gets of an owner. The jobs of one principal and priority have one together. */
+export function shareOf(jobId: JobId, { priority = 'medium', principal }: TaskOptions): Share {
+  const id = principal === undefined ? jobId : `${principal} ${priority}`;
+  return { id, weight: WEIGHTS[priority] };
+}
+
+/** The key of an owner's leases for one pass. */
+export function leaseOf(pass: PassRef): JobId {
+  return `${pass.jobId}/${String(pass.run)}.${String(pass.pass)}` as JobId;
+}

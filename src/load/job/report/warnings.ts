@@ -1,0 +1,138 @@
+/**
+ * The warnings that a status and a plan share: filters that leave out every file, what a store cannot
+ * promise or makes a load wait for, and deleted files that stay in the caches.
+ */
+import { formatSize } from '../../../base/units.ts';
+import type { Fit, KeptFiles } from '../../../cluster/state/job-record.ts';
+import { kindOf } from '../../../stores/table.ts';
+import type { JobSpec } from '../spec/spec.ts';
+import type { JobCounters } from './job-status.ts';
+import { hasSeveralCopies } from '../../../base/copies.ts';
+import {
+  currentOf,
+  setsAround,
+  type SnapshotState,
+} from '../../../cluster/state/snapshot-record.ts';
+
+type Counters = Pick<JobCounters, 'listedFiles' | 'filteredFiles'>;
+
+function isAllFiltered({ path }: JobSpec, { listedFiles, filteredFiles }: Counters): boolean {
+  // A whole revision has an index, which passes all filters.
+  const ownFiles = kindOf(path)?.revisionOf?.(path)?.root === path ? 1 : 0;
+  return filteredFiles > 0 && filteredFiles + ownFiles >= listedFiles;
+}
+
+/**
+ * @param counters of a complete listing
+ * @returns undefined when some file passes the filters
+ */
+export function noMatchWarning(spec: JobSpec, counters: Counters): string | undefined {
+  // What is outside the part counts as filtered, too.
+  if (!isAllFiltered(spec, counters) || conditionsOf(spec).length === 0) return undefined;
+  const [mistake] = (spec.include ?? []).flatMap((glob) => mistakeIn(glob, spec.path) ?? []);
+  const cause = mistake ?? `check ${conditionsOf(spec).join(' and ')}`;
+  return `no file matches the filters (${counters.listedFiles} listed): ${cause}`;
+}
+
+/** What people write who know the patterns of other tools. */
+function mistakeIn(glob: string, path: string): string | undefined {
+  const said = (rule: string, meant?: string): string =>
+    `include '${glob}' ${rule}${meant === undefined ? '' : `; write '${meant}'`}`;
+  if (/^\^|\$$|\\\.|^\.[*+]\w/.test(glob)) {
+    return said("is read as a glob such as '*.json', not as a regular expression");
+  }
+  const listed = /[[{]/.test(glob) ? [] : glob.split(/\s*[,;|]\s*|\s+(?=\*)/).filter(Boolean);
+  if (listed.length > 1) return said('is one pattern, not a list', `{${listed.join(',')}}`);
+  const key = /^\w+:\/\/[^/]*(\/.*)/.exec(glob)?.[1];
+  if (key !== undefined) return said('is matched without scheme and bucket', key);
+  if (glob.startsWith('./')) return said("begins with './', which no key has", glob.slice(2));
+  const directory = path.replace(/^\w+:\/\/[^/]*/, '');
+  if (glob.startsWith('/') && !glob.startsWith(`${directory}/`)) {
+    return said('is matched from the start of the key', `${directory}${glob}`);
+  }
+  if (/^\.\w+$/.test(glob)) return said('has to match a whole name', `*${glob}`);
+  if (/^[\w-]+$/.test(glob)) {
+    return said(`has to match a whole name; a directory is '${glob}/', an extension '*.${glob}'`);
+  }
+  return undefined;
+}
+
+function conditionsOf(spec: JobSpec): string[] {
+  const { include, exclude, fileFilterRegex, minSizeBytes, maxSizeBytes } = spec;
+  const { modifiedAfterMs, modifiedBeforeMs } = spec;
+  const globs = (all: readonly string[]): string => all.map((glob) => `'${glob}'`).join(', ');
+  return [
+    include && `include ${globs(include)}`,
+    exclude && `exclude ${globs(exclude)}`,
+    fileFilterRegex !== undefined &&
+      `the regex '${fileFilterRegex}' (it has to match a whole name)`,
+    minSizeBytes !== undefined && `the minimum size of ${formatSize(minSizeBytes)}`,
+    maxSizeBytes !== undefined && `the maximum size of ${formatSize(maxSizeBytes)}`,
+    (modifiedAfterMs ?? modifiedBeforeMs) !== undefined &&
+      'the limits for the time of modification',
+  ].filter((condition) => typeof condition === 'string');
+}
+
+/** What the stores of a load cannot promise. @param listed paths that its index file reaches */
+export function caveatsOf(
+  { path, paths = [path], index }: JobSpec,
+  listed: readonly string[] = [],
+): string[] {
+  return [...new Set((index ? listed : paths).flatMap((root) => kindOf(root)?.caveats ?? []))];
+}
+
+/** Undefined if the part is everything. Rounds down, so that a part is never 100 %. */
+export function partWarning(fit: Fit | undefined, verb = 'cached'): string | undefined {
+  if (!fit || fit.bytes >= fit.totalBytes) return undefined;
+  const percent = Math.floor((100 * fit.bytes) / fit.totalBytes);
+  return `${percent} % ${verb}, as asked; each epoch reads ${formatSize(fit.totalBytes - fit.bytes)} from the store`;
+}
+
+export function storeWaitWarning(waitMs: number): string {
+  return `the store limits requests, and has asked to wait: the load goes on in ${Math.ceil(waitMs / 1000)} s`;
+}
+
+export function unversionedWarning(path: string): string {
+  return `the store tells neither an ETag nor a time of some files (such as ${path}), so a change that keeps the size is not noticed: 'ringload load --reload' fetches them anew`;
+}
+
+/** For a load that makes no snapshot of a path that has one. */
+export function hiddenWarnings(
+  { snapshot, path, paths = [path], index }: JobSpec,
+  state: SnapshotState,
+): string[] {
+  const sets = new Set((snapshot ?? index) ? [] : paths.flatMap((each) => setsAround(state, each)));
+  return [...sets]
+    .slice(0, 1)
+    .map(
+      (set) =>
+        `readers of ${set.root} stay on snapshot ${currentOf(set).id}: 'ringload load --snapshot' makes the next one`,
+    );
+}
+
+export function singleCopyWarnings(spec: JobSpec): string[] {
+  if (!spec.snapshot || hasSeveralCopies(spec)) return [];
+  return [
+    'the snapshot has a single copy: with one peer it loses files that the store may not have any more; use --replicas 2',
+  ];
+}
+
+export const FREE_ADVICE = "'ringload cache free PATH' removes what must not be served";
+
+const WHY = {
+  pinned:
+    "under an admin's pin: an admin removes pinned files with 'ringload load --even-pinned' or 'ringload cache free --even-pinned'",
+  filtered: `outside the filters of this load: ${FREE_ADVICE}`,
+  unsure: `because an empty or unreadable directory, or a store that fails, proves no deletion: ${FREE_ADVICE}`,
+} as const;
+
+export function keptFileWarnings(kept: KeptFiles): string[] {
+  return (['pinned', 'filtered', 'unsure'] as const).flatMap((reason) => {
+    const count = kept[reason];
+    if (count === 0) return [];
+    const what = reason === 'unsure' ? 'possibly deleted' : 'deleted';
+    const example = kept.examples[reason] ?? '';
+    const files = count === 1 ? `file (${example}) stays` : `files (such as ${example}) stay`;
+    return `${count} ${what} ${files} cached ${WHY[reason]}`;
+  });
+}

@@ -1,0 +1,115 @@
+/**
+ * Chooses the part that a load with `fit` caches: lists everything, adds up for each owner the bytes of each
+ * step (`base/part.ts`), and takes the largest part for which every owner has room.
+ */
+import { ownersOfCopies } from '../../../base/copies.ts';
+import { RingloadError } from '../../../base/errors.ts';
+import type { PeerId } from '../../../base/ids.ts';
+import { stepOf, WHOLE_PART } from '../../../base/part.ts';
+import { bytesBelow, largestPart, type PartDemand } from '../../../cache/plan/part-room.ts';
+import { spaceOf } from '../../../cache/regions/layout.ts';
+import { segmentLengthOf } from '../../../cache/segment-store.ts';
+import type { Fit } from '../../../cluster/state/job-record.ts';
+import type { ListPage } from '../../../stores/under-store.ts';
+import type { Placement } from '../placement.ts';
+import { compileFilters } from '../spec/file-filter.ts';
+import type { JobSpec } from '../spec/spec.ts';
+import type { RoomCalls } from './rooms.ts';
+
+export interface PartOptions {
+  readonly spec: JobSpec;
+  readonly placement: Placement;
+  readonly calls: Pick<RoomCalls, 'roomParts'>;
+  readonly list: (after: string | undefined, limit: number) => Promise<ListPage>;
+  /** Lets other work run. */
+  readonly rest: () => Promise<void>;
+  /** Repeats a question that has failed. */
+  readonly insist: <T>(ask: () => Promise<T>) => Promise<T>;
+}
+
+const PAGE_MAX_COUNT = 1000;
+const SEGMENTS_BETWEEN_RESTS = 4096;
+
+class Demand {
+  readonly steps = new Map<number, number>();
+  #bytes = 0;
+  #squares = 0;
+  #least = Infinity;
+  #most = 0;
+
+  add(step: number, bytes: number): void {
+    this.steps.set(step, (this.steps.get(step) ?? 0) + bytes);
+    this.#bytes += bytes;
+    this.#squares += bytes ** 2;
+    this.#least = Math.min(this.#least, bytes);
+    this.#most = Math.max(this.#most, bytes);
+  }
+
+  toJSON(): PartDemand {
+    const isUniform = this.#least === this.#most;
+    const typicalBytes = isUniform ? this.#most : Math.ceil(this.#squares / this.#bytes);
+    return { steps: [...this.steps], typicalBytes, isUniform };
+  }
+}
+
+/** @returns also the owners that hold some of the files, with their demands @throws what `list` throws; peer_unreachable */
+export async function choosePart(
+  options: PartOptions,
+): Promise<{ fit: Fit; owners: [PeerId, PartDemand][] }> {
+  const { spec, placement, calls, insist } = options;
+  const { one, all, byOwner } = await demandsOf(options);
+  const reachable = [...byOwner].filter(([peer]) => placement.isReachable(peer));
+  if (reachable.length === 0 && byOwner.size > 0)
+    throw new RingloadError('peer_unreachable', 'no owner can be asked for its room');
+  const parts = await Promise.all(
+    reachable.map(([peer, demand]) =>
+      insist(() => calls.roomParts.ask(peer, { spec, demand: demand.toJSON() })),
+    ),
+  );
+  const sparing = Math.min(WHOLE_PART, ...parts.map((each) => each.sparing));
+  const { fit: sizeBytes } = spec;
+  const part =
+    typeof sizeBytes === 'number'
+      ? Math.min(
+          largestPart((each) => bytesBelow(all.steps, each) <= sizeBytes),
+          ...parts.map((each) => each.wanted),
+        )
+      : sparing;
+  const fit = {
+    part,
+    bytes: bytesBelow(one.steps, part),
+    totalBytes: bytesBelow(one.steps, WHOLE_PART),
+    evictsLoaded: part > sparing,
+  };
+  return { fit, owners: reachable.map(([peer, demand]) => [peer, demand.toJSON()]) };
+}
+
+/** Of one copy, of all copies, and of each owner. */
+async function demandsOf({ spec, placement, list, rest }: PartOptions) {
+  const { segmentSizeBytes, segmented } = spec;
+  const accepts = compileFilters(spec);
+  const demands = { one: new Demand(), all: new Demand(), byOwner: new Map<PeerId, Demand>() };
+  const add = (path: string, index: number, length: number): void => {
+    const step = stepOf(path, index);
+    demands.one.add(step, length);
+    for (const owner of ownersOfCopies(placement, { path, index, segmented }, spec)) {
+      const demand = demands.byOwner.get(owner) ?? new Demand();
+      demands.byOwner.set(owner, demand);
+      demand.add(step, spaceOf(length));
+      demands.all.add(step, length);
+    }
+  };
+  let count = 0;
+  for (let after: string | undefined, isDone = false; !isDone;) {
+    const page = await list(after, PAGE_MAX_COUNT);
+    for (const { path, sizeBytes } of page.objects.filter(accepts)) {
+      for (let index = 0; index * segmentSizeBytes < sizeBytes; index += 1) {
+        add(path, index, segmentLengthOf({ sizeBytes, segmentSizeBytes }, index));
+        if (++count % SEGMENTS_BETWEEN_RESTS === 0) await rest();
+      }
+    }
+    after = page.cursor ?? after;
+    isDone = page.done;
+  }
+  return demands;
+}

@@ -1,0 +1,115 @@
+/**
+ * Compares what a load has listed so far with the room of each owner, before any of it is loaded. All sums
+ * are lower bounds and all rooms upper bounds, so it never stops a load that would fit.
+ */
+import { ownersOfCopies } from '../../../base/copies.ts';
+import type { WireError } from '../../../base/errors.ts';
+import type { PeerId } from '../../../base/ids.ts';
+import { formatSize } from '../../../base/units.ts';
+import { spaceOf } from '../../../cache/regions/layout.ts';
+import { segmentLengthOf } from '../../../cache/segment-store.ts';
+import type { UfsObject } from '../../../stores/under-store.ts';
+import { lackOfCapacity, lackOfRoom } from '../leader/feasibility.ts';
+import type { Placement } from '../placement.ts';
+import { compileFilters, type FileFilter } from '../spec/file-filter.ts';
+import type { JobSpec } from '../spec/spec.ts';
+import type { RoomLimit, Rooms } from './rooms.ts';
+
+/** Where no rule narrows the room, a load below this share of a cache is not looked at. */
+const SMALL_SHARE = 1 / 64;
+/** Segments of one page whose owners are looked up. The others count only in the sum of all peers. */
+const PLACED_MAX_COUNT = 16 * 1024;
+
+export class RoomCheck {
+  readonly #spec: JobSpec;
+  readonly #accepts: FileFilter;
+  readonly #rooms: Rooms;
+  readonly #paths: () => Promise<readonly string[]>;
+  readonly #neededBytes = new Map<PeerId, number>();
+  #limits: Map<PeerId, RoomLimit | undefined> | undefined;
+  #listedBytes = 0;
+  #epoch: number | undefined;
+
+  /** @param paths contain all files of the load */
+  constructor(spec: JobSpec, rooms: Rooms, paths: () => Promise<readonly string[]>) {
+    this.#spec = spec;
+    this.#accepts = compileFilters(spec);
+    this.#rooms = rooms;
+    this.#paths = paths;
+  }
+
+  /**
+   * Takes the next page of the listing.
+   * @returns why the load cannot fit, once that is certain; `details.path` is the last file that counts
+   */
+  async take(objects: readonly UfsObject[], placement: Placement): Promise<WireError | undefined> {
+    const spec = this.#spec;
+    if (spec.metadataOnly || spec.fit !== undefined) return undefined;
+    if (this.#epoch !== placement.epoch) {
+      this.#epoch = placement.epoch;
+      this.#neededBytes.clear();
+      this.#limits = undefined;
+    }
+    const files = objects.filter((object) => !object.refusal && this.#accepts(object));
+    for (const { sizeBytes } of files) this.#listedBytes += sizeBytes;
+    const tooSmall = spec.on && lackOfCapacity(spec, this.#listedBytes, placement);
+    if (tooSmall) return tooSmall;
+    const smallBytes = (SMALL_SHARE * placement.capacityBytes) / placement.memberCount;
+    if (this.#listedBytes <= smallBytes && !this.#rooms.areNarrowed) return undefined;
+    this.#place(files, placement);
+    const wasKnown = this.#limits !== undefined;
+    let lack = this.#lack((this.#limits ??= await this.#ask(placement)));
+    // A pin may have ended since the peers were asked.
+    if (lack && wasKnown) lack = this.#lack((this.#limits = await this.#ask(placement)));
+    const path = files.at(-1)?.path;
+    return lack && path !== undefined ? { ...lack, details: { path } } : lack;
+  }
+
+  #place(files: readonly UfsObject[], placement: Placement): void {
+    const { segmentSizeBytes, segmented } = this.#spec;
+    let count = 0;
+    for (const { path, sizeBytes } of files) {
+      for (let index = 0; index * segmentSizeBytes < sizeBytes; index += 1) {
+        if (++count > PLACED_MAX_COUNT) return;
+        const space = spaceOf(segmentLengthOf({ sizeBytes, segmentSizeBytes }, index));
+        for (const owner of ownersOfCopies(placement, { path, index, segmented }, this.#spec))
+          this.#neededBytes.set(owner, (this.#neededBytes.get(owner) ?? 0) + space);
+      }
+    }
+  }
+
+  /** A peer that does not tell, such as one of an older version, has no limit. */
+  async #ask(placement: Placement): Promise<Map<PeerId, RoomLimit | undefined>> {
+    const { calls, members } = this.#rooms;
+    const request = { paths: await this.#paths() };
+    const limitOf = async (peer: PeerId) => {
+      const limit = placement.isReachable(peer)
+        ? calls.roomLimit.askTogether(peer, request)
+        : undefined;
+      return [peer, await limit?.catch(() => undefined)] as const;
+    };
+    return new Map(
+      await Promise.all(members.filter((peer) => placement.isOnRing(peer)).map(limitOf)),
+    );
+  }
+
+  #lack(limits: ReadonlyMap<PeerId, RoomLimit | undefined>): WireError | undefined {
+    let roomBytes = 0;
+    for (const [peer, limit] of limits) {
+      roomBytes += limit?.bytes ?? Infinity;
+      const neededBytes = this.#neededBytes.get(peer) ?? 0;
+      if (!limit || neededBytes <= limit.bytes) continue;
+      const where = `on peer ${this.#rooms.addressOf(peer)}, which has room for ${formatSize(limit.bytes)}`;
+      return lackOfRoom(
+        this.#spec,
+        `the load needs at least ${formatSize(neededBytes)} ${where}: ${limit.reason}`,
+      );
+    }
+    const neededBytes = this.#listedBytes * this.#spec.replicaCount;
+    if (limits.size === 0 || neededBytes <= roomBytes) return undefined;
+    return lackOfRoom(
+      this.#spec,
+      `the load needs at least ${formatSize(neededBytes)} of cache, but the peers have room for only ${formatSize(roomBytes)}`,
+    );
+  }
+}

@@ -1,0 +1,104 @@
+/** Asks the peers how much room they have for a load, and answers these questions on each peer. */
+import { withTimeout, type Clock } from '../../../base/clock.ts';
+import type { JobId, PeerId } from '../../../base/ids.ts';
+import type { Call } from '../../../base/peer-call.ts';
+import type { LargestParts, PartDemand } from '../../../cache/plan/part-room.ts';
+import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
+import { setsAround } from '../../../cluster/state/snapshot-record.ts';
+import { isAtOrBelow } from '../../../stores/path.ts';
+import type { UnderStores } from '../../../stores/under-store.ts';
+import { directoriesOf, rootOf, rootsOf } from '../listing/roots.ts';
+import { compileFilters } from '../spec/file-filter.ts';
+import type { JobSpec } from '../spec/spec.ts';
+
+/** The most bytes of a load that a peer can hold, whatever it evicts. */
+export interface RoomLimit {
+  readonly bytes: number;
+  readonly reason: string;
+}
+
+export interface RoomCalls {
+  readonly roomLimit: Call<{ paths: readonly string[] }, RoomLimit>;
+  readonly roomParts: Call<{ spec: JobSpec; demand: PartDemand }, LargestParts>;
+  readonly roomTrim: Call<{ spec: JobSpec; demand: PartDemand; part: number }>;
+}
+
+type IsOwn = (path: string) => boolean;
+
+/** See `cache/io/store-room.ts`. */
+interface CacheRoom {
+  limit(paths: readonly string[], mayBeOwn: IsOwn, isLasting: (lease: JobId) => boolean): RoomLimit;
+  largestParts(paths: readonly string[], isOwn: IsOwn, demand: PartDemand): Promise<LargestParts>;
+  trim(paths: readonly string[], isOwn: IsOwn, demand: PartDemand, part: number): Promise<void>;
+}
+
+export interface RoomsOptions {
+  readonly calls: RoomCalls;
+  readonly store: { room(): CacheRoom };
+  readonly stores: UnderStores;
+  readonly state: () => ClusterState;
+  readonly isOfSnapshot: (lease: JobId) => boolean;
+  readonly clock: Clock;
+}
+
+const INDEX_TIMEOUT_MS = 30_000;
+
+export class Rooms {
+  readonly calls: RoomCalls;
+  readonly #options: RoomsOptions;
+
+  constructor(options: RoomsOptions) {
+    const { calls, store, state, isOfSnapshot } = options;
+    this.#options = options;
+    this.calls = calls;
+    calls.roomLimit.handle(({ paths }) => {
+      const mayBeOwn = (group: string): boolean =>
+        paths.some((path) => isAtOrBelow(group, path) || isAtOrBelow(path, group));
+      const hasSnapshots = paths.some((path) => setsAround(state(), path).length > 0);
+      return store.room().limit(paths, mayBeOwn, hasSnapshots ? () => false : isOfSnapshot);
+    });
+    calls.roomParts.handle(async ({ spec, demand }) => {
+      const { paths, isOwn } = await this.#filesOf(spec);
+      return store.room().largestParts(paths, isOwn, demand);
+    });
+    calls.roomTrim.handle(async ({ spec, demand, part }) => {
+      const { paths, isOwn } = await this.#filesOf(spec);
+      await store.room().trim(paths, isOwn, demand, part);
+    });
+  }
+
+  /** Whether a peer may have less room for a load than its caches hold. */
+  get areNarrowed(): boolean {
+    const { rules, snapshots } = this.#options.state();
+    return rules.size > 0 || snapshots.size > 0;
+  }
+
+  get members(): readonly PeerId[] {
+    return [...this.#options.state().members.keys()];
+  }
+
+  addressOf(peer: PeerId): string {
+    return this.#options.state().members.get(peer)?.address ?? peer;
+  }
+
+  /** The cache knows neither size nor date of a file, so only the filters of names apply. */
+  async #filesOf(spec: JobSpec): Promise<{ paths: readonly string[]; isOwn: IsOwn }> {
+    const { stores, clock } = this.#options;
+    const roots = await withTimeout(clock, INDEX_TIMEOUT_MS, (signal) =>
+      rootsOf(spec, stores, { signal }),
+    );
+    const {
+      minSizeBytes: _a,
+      maxSizeBytes: _b,
+      modifiedAfterMs: _c,
+      modifiedBeforeMs: _d,
+      ...names
+    } = spec;
+    const accepts = compileFilters(names);
+    return {
+      paths: directoriesOf(roots, stores),
+      isOwn: (path) =>
+        rootOf(roots, path) !== undefined && accepts({ path, sizeBytes: 0, mtimeMs: 0 }),
+    };
+  }
+}

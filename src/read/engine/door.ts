@@ -1,0 +1,181 @@
+/**
+ * What a door gives the engine. A door is a protocol in which clients read files: S3, REST, the hub,
+ * batches, Alluxio's pages. It parses a request into a {@link FileRequest}, and formats the head of the
+ * response for a version of the file. The engine finds the version and the bytes: in a serving thread
+ * where it can (`thread-files.ts`), and else in the main thread ({@link openResponse}). Both call the
+ * same `respond`, so a client cannot tell which of them it met.
+ *
+ * Invariant: the head of a response and its bytes come from one record, so they belong to one version.
+ */
+import type { Principal } from '../rights/principal.ts';
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import type { ByteRange, RangeSpec } from '../../base/http/byte-range.ts';
+import type { Field } from '../../base/http/header-map.ts';
+import type { PeerId } from '../../base/ids.ts';
+import type { DescribedFile, FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
+import type { HeldReads, PieceFlow, Resumed } from '../../load/fill/pieces.ts';
+import type { BrowsePage, BrowseRequest } from '../../stores/under-store.ts';
+import type { MarkedFile } from './file-finder.ts';
+
+/** Each of them has a row in the test of all doors. */
+export const DOORS = ['s3', 'rest', 'hub', 'batch', 'alluxio'] as const;
+
+export interface FileResponse {
+  readonly status: number;
+  readonly headers: readonly Field[];
+  /** The bytes of the file that are the body. */
+  readonly range?: ByteRange | undefined;
+  /** In place of `range`, in a serving thread: a body that the door has made of the record. */
+  readonly bytes?: Uint8Array | undefined;
+}
+
+export interface FileRequest {
+  readonly path: string;
+  readonly principal: Principal;
+  /** The bytes that the response will probably have, so that a home can send them with the record. */
+  readonly range: RangeSpec | undefined;
+  /** Only the record is needed. */
+  readonly isHead: boolean;
+  /** @throws the error that the client is to get. A serving thread leaves that to the main thread. */
+  readonly respond: (record: DescribedFile) => FileResponse;
+  /** Called if the serving thread has ended the response without the main thread. */
+  readonly onDone?: () => void;
+}
+
+export interface OpenRange {
+  readonly record: FileRecord;
+  readonly offset: number;
+  readonly length: number;
+  /** The bytes, read and checked on this thread. */
+  readonly body: AsyncIterable<Uint8Array>;
+  /** The same range for a thread that reads and sends it. Use either `body` or `pieces`, and close it. */
+  readonly pieces: PieceFlow;
+}
+
+/** The engine in the main thread, which knows every source. */
+export interface FileSource {
+  /** @throws path_not_mounted, ufs_not_found, ufs_* */
+  find(path: string): Promise<MarkedFile>;
+  /**
+   * Resolves when the first piece is open, so that an early failure can still get an error response.
+   * @param via the serving thread, which reads from other peers itself
+   * @param reader the principal for which the bytes count
+   * @throws ufs_changed if that version cannot be read any more
+   */
+  open(found: MarkedFile, range: ByteRange, via?: HeldReads, reader?: string): Promise<OpenRange>;
+}
+
+export interface SegmentPlacement {
+  readonly index: number;
+  readonly lengthBytes: number;
+  readonly owners: readonly PeerId[];
+  /** Peers that have the segment now. Contains only peers that answered. */
+  readonly residentOn: readonly PeerId[];
+}
+
+export interface FilePlacement {
+  readonly record: FileRecord;
+  /** Segments of the whole file. Absent in answers of peers that do not count them. */
+  readonly segmentCount?: number;
+  /** At most 10,000, in order. */
+  readonly segments: readonly SegmentPlacement[];
+  /** Index of the first segment of the next page; absent on the last page. */
+  readonly next?: number;
+  /** Members that did not answer. They may have segments too. */
+  readonly unanswered: readonly PeerId[];
+}
+
+export interface FilePage {
+  readonly files: readonly FileRecord[];
+  /** The path after which the next page begins; absent on the last page. */
+  readonly next?: string;
+  /** Members that did not answer. Files that only they know are missing in the page. */
+  readonly unanswered?: readonly PeerId[];
+}
+
+export interface LevelRequest extends BrowseRequest {
+  /** The mount whose store is asked. Default: the innermost one that has the prefix. */
+  readonly mount?: string;
+}
+
+export interface NameLevel extends BrowsePage {
+  /** The page was made from the caches, because the store is unreachable. */
+  readonly isCached?: true;
+}
+
+/** Pages of names, before any rights are applied: see `names.ts`. */
+export interface NameSource {
+  /** Cached files of the whole cluster at or below `root`, in order of UTF-8 bytes. */
+  list(request: ScanRequest): Promise<FilePage>;
+  /** A text is the page as JSON, which threads pass on without parsing it. @throws ufs_* */
+  browse(request: LevelRequest): Promise<NameLevel | string>;
+}
+
+/** All operations of the engine in the main thread. Doors get them through `permitted-files.ts`. */
+export interface FileService extends FileSource, NameSource {
+  /** Where each segment is and where it belongs, one page from segment `from` on (default 0). */
+  placement(path: string, from?: number): Promise<FilePlacement>;
+}
+
+export interface ReadCall {
+  readonly path: string;
+  readonly via?: HeldReads | undefined;
+  /** Present if a serving thread has sent a part of the body: only the rest is opened. */
+  readonly resumed?: Resumed | undefined;
+}
+
+/** How often a file may change between its lookup and its read before the request fails. */
+const ATTEMPT_MAX_COUNT = 3;
+
+/** Finds the file, lets the door make its response, and opens the bytes of that response. */
+export async function openResponse<Response extends Pick<FileResponse, 'range'>>(
+  files: FileSource,
+  { path, via, resumed }: ReadCall,
+  respond: (found: MarkedFile) => Response | Promise<Response>,
+): Promise<Response & { readonly opened?: OpenRange }> {
+  for (let attempt = 1; ; attempt++) {
+    const found = await files.find(path);
+    if (resumed && resumed.version !== found.version) {
+      throw new RingloadError('ufs_changed', 'the file has changed since the response began');
+    }
+    const response = await respond(found);
+    if (!response.range) return response;
+    const sentBytes = resumed?.sentBytes ?? 0;
+    const { offset, length } = response.range;
+    try {
+      const rest = { offset: offset + sentBytes, length: length - sentBytes };
+      return { ...response, opened: await files.open(found, rest, via) };
+    } catch (thrown) {
+      const isChanged = toRingloadError(thrown).code === 'ufs_changed';
+      if (!isChanged || resumed || attempt === ATTEMPT_MAX_COUNT) throw thrown;
+    }
+  }
+}
+
+/** A part of a file. Without `length` it reaches to the end. */
+export interface WantedPart {
+  readonly offset: number;
+  readonly length?: number;
+}
+
+/** The part, cut at the end of the file. Default: the whole file. @throws range_not_satisfiable */
+export function rangeOf({ sizeBytes }: FileRecord, part?: WantedPart): ByteRange {
+  const offset = part?.offset ?? 0;
+  const length = Math.min(part?.length ?? Infinity, sizeBytes - offset);
+  if (!part || length > 0) return { offset, length };
+  const details = { sizeBytes };
+  throw new RingloadError('range_not_satisfiable', `the file has ${sizeBytes} bytes`, { details });
+}
+
+/** Opens a file, or a part of it. @throws as {@link rangeOf} and {@link FileSource} */
+export async function readRange(
+  files: FileSource,
+  path: string,
+  part?: WantedPart,
+  via?: HeldReads,
+): Promise<OpenRange> {
+  const { opened } = await openResponse(files, { path, via }, (found) => ({
+    range: rangeOf(found, part),
+  }));
+  return opened as OpenRange;
+}

@@ -1,0 +1,338 @@
+/**
+ * Finds files of the whole cluster on any peer: their size, version and attributes.
+ *
+ * A loaded file is answered as it was loaded, without the under store and without a quorum. A file that
+ * was never loaded is looked up in the under store. A path with a freshness rule is looked up as often
+ * as the rule says. It is not answered when the under store cannot be asked, so the promised bound on
+ * its age holds. A version that a load has marked as corrupt is refused.
+ *
+ * A record counts only if the store confirms it while its file is written, when a change has overtaken
+ * it, and while this peer is not current.
+ *
+ * The finder keeps no metadata itself: see `head-cache.ts` for the two memories.
+ */
+import { BoundedMap } from '../../base/bounded-map.ts';
+import { hashOfText, type Mark } from '../../base/change-marks.ts';
+import { within, withTimeout, type Clock } from '../../base/clock.ts';
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import type { ObjectAttributes } from '../../base/object-attributes.ts';
+import { withPart } from '../../base/part.ts';
+import type { Freshness } from '../../base/path-rule.ts';
+import {
+  isCorrupt,
+  withLinkTarget,
+  type FileCatalog,
+  type FileRecord,
+} from '../../cache/file-catalog.ts';
+import type { SharedRecords } from '../../cache/index/shared-records.ts';
+import { isAtOrBelow } from '../../stores/path.ts';
+import type { UfsObject, UnderStores } from '../../stores/under-store.ts';
+import { checkValidatorKept } from '../../stores/validators.ts';
+import type { Currency } from './currency.ts';
+import { HeadCache } from './head-cache.ts';
+import { isHome, recordAtHomes, type ReadNetwork, type ReadPlacement } from './read-network.ts';
+import type { WrittenPaths } from './written-paths.ts';
+
+export interface FileFinderOptions {
+  readonly catalog: Pick<FileCatalog, 'get'>;
+  readonly stores: UnderStores;
+  readonly network: ReadNetwork;
+  readonly placement: () => ReadPlacement;
+  /**
+   * Whether the file was freed after the record was written: then the record does not count.
+   * Absent: no file was freed.
+   */
+  readonly isFreed?: (record: FileRecord) => boolean;
+  /** Segment size of files that were never loaded. */
+  readonly segmentSizeBytes: number;
+  readonly statTimeoutMs: number;
+  readonly clock: Clock;
+  /**
+   * The freshness rule of a path. Undefined: a loaded file never changes, and the metadata of other
+   * files is trusted for `metadataMaxAgeMs`.
+   */
+  readonly freshnessOf?: (path: string) => Freshness | undefined;
+  /**
+   * How long the metadata of files that were never loaded is trusted, and that a file does not
+   * exist. Default: 0.
+   */
+  readonly metadataMaxAgeMs?: number;
+  /** Is told to forget files that are not to be answered with their records any more. */
+  readonly shared?: SharedRecords;
+  /** The ordered changes of files. Absent: there are none. */
+  readonly changes?: { isOpen(path: string): boolean; doubts(record: FileRecord): boolean };
+  /** Absent: this peer knows of all changes. */
+  readonly currency?: Pick<Currency, 'isCurrent' | 'fromStore' | 'followsWrites'>;
+  /** Paths of writes that this peer was told of outside that order. Absent: no such writes. */
+  readonly written?: Pick<WrittenPaths, 'stateOf' | 'trusts'>;
+}
+
+export interface FoundFile extends FileRecord {
+  /** Present when the under store was asked now or a short time ago. */
+  readonly attributes?: ObjectAttributes;
+  readonly source: 'catalog' | 'ufs';
+}
+
+export interface MarkedFile extends FoundFile {
+  /**
+   * Present if every read of the file is answered like this, as long as the mark of the path in
+   * {@link SharedRecords} is the same.
+   */
+  readonly mark?: Mark;
+}
+
+/** Most files in `#incomplete`. */
+const INCOMPLETE_MAX_COUNT = 10_000;
+const ATTRIBUTES_TIMEOUT_MS = 2_000;
+const ATTRIBUTES_PAUSE_MS = 10_000;
+
+export class FileFinder {
+  readonly #options: FileFinderOptions;
+  /**
+   * By path, a version that can no longer be read completely: some of its bytes are in no cache,
+   * and the under store has another version.
+   */
+  readonly #incomplete = new BoundedMap<string, string>(INCOMPLETE_MAX_COUNT, {
+    onDrop: (path) => this.#options.shared?.release(path),
+  });
+
+  readonly #heads: HeadCache;
+  /** Until then the store is not asked for attributes, because it has just failed. */
+  #attributesPausedUntilMs = -Infinity;
+
+  constructor(options: FileFinderOptions) {
+    this.#options = options;
+    const { stores, clock, statTimeoutMs } = options;
+    this.#heads = new HeadCache(clock, (path) =>
+      withTimeout(clock, statTimeoutMs, (signal) => stores.storeOf(path).stat(path, signal)),
+    );
+  }
+
+  /** @throws path_not_mounted, ufs_not_found, ufs_* */
+  async stat(path: string): Promise<FoundFile> {
+    const { mark: _mark, ...found } = await this.find(path);
+    return found;
+  }
+
+  /** As `stat`, with marks that tell how long the result stays true. */
+  async find(path: string): Promise<MarkedFile> {
+    // First: a path outside the mounts is refused, even if it is cached.
+    this.#options.stores.storeOf(path);
+    const said = this.#options.freshnessOf?.(path);
+    if (said === 'skip') return this.#fromStore(await this.#heads.get(path, 0));
+    // Before the search, so that every later change raises the mark.
+    const mark = this.#options.shared?.marks.now(hashOfText(path));
+    const { changes, currency } = this.#options;
+    const isCurrent = currency?.isCurrent(path) !== false;
+    const { record, isOwn } = await this.#cachedRecord(path);
+    if (record && isCorrupt(record)) return this.#otherVersionThan(record);
+    const written = this.#options.written?.stateOf(path);
+    const isLinked = record !== undefined && currency?.followsWrites(record) === true;
+    const isOpen = changes?.isOpen(path) === true || changes?.isOpen(record?.linkTarget ?? '');
+    if (written === 'open' || isOpen) return this.#validate(path, record, 0);
+    if (!isCurrent) {
+      const found = await currency.fromStore(path, () => this.#validate(path, record, 0));
+      if (found) return found;
+    }
+    if (typeof said === 'object') return this.#validate(path, record, said.revalidateAfterMs);
+    if (record && changes?.doubts(record)) {
+      return this.#validate(path, record, this.#options.metadataMaxAgeMs ?? 0);
+    }
+    if (written) return this.#validateWritten(path, record);
+    // Where the rule says that files never change, the first answer of the store is valid for ever.
+    const maxAgeMs = said === 'immutable' ? Infinity : (this.#options.metadataMaxAgeMs ?? 0);
+    const found = await this.#statImmutable(path, record, maxAgeMs);
+    const isServed = isOwn && !isLinked && record?.version !== this.#incomplete.get(path);
+    return mark && isServed ? { ...found, mark } : found;
+  }
+
+  /**
+   * The attributes of a version whose record lacks some. Undefined if the store has another version or
+   * does not respond soon: cached bytes never depend on it.
+   */
+  async attributesAtStore(found: FoundFile): Promise<ObjectAttributes | undefined> {
+    const { stores, clock } = this.#options;
+    const { path, version } = found;
+    if (stores.storeOf(path).hasAttributes !== true) return found.attributes ?? [];
+    let object = this.#heads.peek(path);
+    if (object?.version !== version && clock.nowMs() >= this.#attributesPausedUntilMs) {
+      const asked = this.#heads.get(path, 0).catch(() => undefined);
+      object = await within(clock, ATTRIBUTES_TIMEOUT_MS, asked);
+      if (!object) this.#attributesPausedUntilMs = clock.nowMs() + ATTRIBUTES_PAUSE_MS;
+    }
+    return object?.version === version ? (object.attributes ?? []) : undefined;
+  }
+
+  /** The record that `stat` finds, or the mark for which it refuses the file. */
+  protected async recordOrMark(path: string): Promise<FileRecord> {
+    try {
+      const { source: _, ...record } = await this.stat(path);
+      return record;
+    } catch (thrown) {
+      const isRefused = toRingloadError(thrown).code === 'ufs_corrupt';
+      const mark = isRefused ? (await this.#cachedRecord(path)).record : undefined;
+      if (!mark) throw thrown;
+      return mark;
+    }
+  }
+
+  /** Whether the rules for a path let cached files be served without asking the store. */
+  mayTrustCaches(path: string): boolean {
+    const said = this.#options.freshnessOf?.(path);
+    return said === undefined || said === 'immutable';
+  }
+
+  /**
+   * Whether every read of the file is answered with this record, which is in the catalogue of this
+   * peer, until {@link SharedRecords} forgets it.
+   */
+  isServed(record: FileRecord): boolean {
+    const { written, changes, currency, placement, stores } = this.#options;
+    const { path, version } = record;
+    if (!stores.mounts.some((mount) => isAtOrBelow(mount, path))) return false;
+    if (!this.mayTrustCaches(path) || isCorrupt(record)) return false;
+    // A change makes the threads forget its own path only.
+    if (currency?.followsWrites(record)) return false;
+    if (changes && (changes.isOpen(path) || changes.doubts(record))) return false;
+    if (written?.stateOf(path) !== undefined || this.#incomplete.get(path) === version)
+      return false;
+    const here = placement();
+    return this.#unlessFreed(record) !== undefined && isHome(here, record, here.self);
+  }
+
+  /** The files at or below `root` that this peer has lately looked up in the store, in no order. */
+  readThroughBelow(root: string): FileRecord[] {
+    return this.#heads.below(root).map((object) => this.#fromStore(object));
+  }
+
+  /** The file was written or deleted: the remembered version is no longer valid. */
+  forget(path: string): void {
+    this.#options.shared?.forget(path);
+    this.#heads.forget(path);
+  }
+
+  /** Files at or below `root` were freed or changed: forgets what is known of them. */
+  forgetBelow(root: string): void {
+    this.#heads.forgetBelow(root);
+  }
+
+  /** @param maxAgeMs greatest age of remembered metadata of a file that was never loaded */
+  async #statImmutable(
+    path: string,
+    record: FileRecord | undefined,
+    maxAgeMs: number,
+  ): Promise<FoundFile> {
+    const cached: FoundFile | undefined = record && { ...record, source: 'catalog' };
+    const isWhole = record?.version !== this.#incomplete.get(path);
+    if (cached && isWhole) return cached;
+    try {
+      const absentMaxAgeMs = this.#options.metadataMaxAgeMs ?? 0;
+      return this.#fromStore(
+        await this.#heads.get(path, cached ? 0 : maxAgeMs, { absentMaxAgeMs }),
+        record?.part,
+      );
+    } catch (thrown) {
+      // The cached part can still be read while the store cannot be asked.
+      if (cached) return cached;
+      throw thrown;
+    }
+  }
+
+  /** @throws ufs_corrupt unless the store has replaced or deleted the marked version */
+  async #otherVersionThan({ path, version, part }: FileRecord): Promise<FoundFile> {
+    const object = await this.#heads.get(path, 0).catch((thrown: unknown) => {
+      if (toRingloadError(thrown).code === 'ufs_not_found') throw thrown;
+    });
+    if (object && object.version !== version) return this.#fromStore(object, part);
+    const message = `${path} did not match the checksum of its store when it was loaded: load it again when the store has the right bytes`;
+    throw new RingloadError('ufs_corrupt', message, { details: { final: true } });
+  }
+
+  async #validateWritten(path: string, record: FileRecord | undefined): Promise<FoundFile> {
+    const { metadataMaxAgeMs = 0, written } = this.#options;
+    try {
+      return await this.#validate(path, record, metadataMaxAgeMs);
+    } catch (thrown) {
+      if (!record || !toRingloadError(thrown).retryable || !written?.trusts(record)) throw thrown;
+      return { ...record, source: 'catalog' };
+    }
+  }
+
+  async #validate(
+    path: string,
+    record: FileRecord | undefined,
+    maxAgeMs: number,
+  ): Promise<FoundFile> {
+    const object = await this.#heads.get(path, maxAgeMs, { loadedVersion: record?.version });
+    if (record?.version === object.version && record.sizeBytes === object.sizeBytes)
+      return {
+        ...withLinkTarget(record, object.linkTarget),
+        ...attributesIn(object),
+        source: 'catalog',
+      };
+    checkValidatorKept(path, record?.version, object.version);
+    return this.#fromStore(object, record?.part);
+  }
+
+  /** @param part of the version that was loaded: a changed file keeps its place in it */
+  #fromStore(found: UfsObject, part?: number): FoundFile {
+    const { path, sizeBytes, version, mtimeMs } = found;
+    const { segmentSizeBytes } = this.#options;
+    const object = { path, sizeBytes, version, mtimeMs, ...attributesIn(found) };
+    const file: FoundFile = {
+      ...object,
+      segmentSizeBytes,
+      segmented: true,
+      replicaCount: 1,
+      source: 'ufs',
+    };
+    return withLinkTarget(withPart(file, part), found.linkTarget);
+  }
+
+  /** The version that the store has now; the record, if it is of that version. */
+  protected confirmed(path: string, record: FileRecord | undefined): Promise<FoundFile> {
+    return this.#validate(path, record, 0);
+  }
+
+  /** The under store has another version than what is remembered. */
+  protected forgetHead(path: string): void {
+    this.#heads.forget(path);
+  }
+
+  /**
+   * A stopped load leaves a part of a version in the caches. When the object changes after that, a
+   * range that began with cached bytes has to be cut. The next read gets the version of the store.
+   */
+  protected noteIncomplete({ path, version }: FileRecord): void {
+    this.#heads.forget(path);
+    this.#options.shared?.forget(path);
+    if (!this.#incomplete.has(path)) this.#options.shared?.reserve(path);
+    this.#incomplete.set(path, version);
+  }
+
+  /** `isOwn`: this peer is a home of the file, so it learns of every change. */
+  async #cachedRecord(path: string): Promise<{ record?: FileRecord; isOwn?: true }> {
+    const { catalog, network, changes } = this.#options;
+    const here = this.#unlessFreed(await catalog.get(path));
+    const placement = this.#options.placement();
+    // Only as a home: a former home keeps its record but does not learn of later loads.
+    const isOwn = here && isHome(placement, here, placement.self);
+    // Another home may have the record of a later load.
+    const isFreed = (record: FileRecord): boolean =>
+      !this.#unlessFreed(record) || (!isCorrupt(record) && changes?.doubts(record) === true);
+    if (isOwn && !isFreed(here)) return { record: here, isOwn };
+    // The store is mostly asked for files that no home knows.
+    const isUnlikely = this.#heads.peek(path) !== undefined;
+    const there = await recordAtHomes({ network, placement, isFreed, isUnlikely }, path);
+    const record = there ?? here;
+    return record ? { record } : {};
+  }
+
+  #unlessFreed(record: FileRecord | undefined): FileRecord | undefined {
+    return record && this.#options.isFreed?.(record) === true ? undefined : record;
+  }
+}
+
+function attributesIn({ attributes }: UfsObject): Pick<FoundFile, 'attributes'> {
+  return attributes === undefined ? {} : { attributes };
+}

@@ -1,0 +1,158 @@
+/**
+ * The one memory of what the under store has said about files: version and attributes, or that a file
+ * does not exist. The age of a response counts from its request, so "not older than" holds however long
+ * the response took.
+ *
+ * `SharedRecords` is the only other memory of metadata, and the two cannot be one. It has records of
+ * the catalogue, which hold until the main thread takes them out, so any thread may use them without a
+ * check. An entry here is true only for a time that depends on the rule of its path, may say "missing",
+ * and is compared with the record: a file can have both, in different versions.
+ */
+import { BoundedMap } from '../../base/bounded-map.ts';
+import type { Clock } from '../../base/clock.ts';
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import { hasLinks } from '../../stores/table.ts';
+import { isAtOrBelow } from '../../stores/path.ts';
+import type { UfsObject } from '../../stores/under-store.ts';
+
+/** An entry takes up to 1 KB. */
+const ENTRY_MAX_COUNT = 20_000;
+
+interface Entry {
+  readonly askedMs: number;
+  /** Absent: the file did not exist. */
+  readonly object?: UfsObject;
+  /** The version of the file's record at the time of the request. */
+  readonly loadedVersion?: string | undefined;
+  /** The file was forgotten. Answers to earlier questions are ignored. */
+  readonly isForgotten?: true;
+}
+
+interface Limits {
+  /** Greatest age of an answer that the file does not exist, if that is less. */
+  readonly absentMaxAgeMs?: number;
+  /** The version of the file's record. An answer from before that load cannot contradict it. */
+  readonly loadedVersion?: string | undefined;
+}
+
+export class HeadCache {
+  readonly #clock: Clock;
+  readonly #ask: (path: string) => Promise<UfsObject>;
+  readonly #requests = new SharedStat<UfsObject>();
+  readonly #entries = new BoundedMap<string, Entry>(ENTRY_MAX_COUNT);
+  /** Answers to questions from before this time are not remembered. */
+  #forgotMs = Number.NEGATIVE_INFINITY;
+  /** When a file of a store with symbolic links was last forgotten. Any link may lead to it. */
+  #targetForgotMs = Number.NEGATIVE_INFINITY;
+
+  constructor(clock: Clock, ask: (path: string) => Promise<UfsObject>) {
+    this.#clock = clock;
+    this.#ask = ask;
+  }
+
+  /** @throws ufs_not_found, also from memory; ufs_* */
+  async get(path: string, maxAgeMs: number, limits: Limits = {}): Promise<UfsObject> {
+    const { absentMaxAgeMs = maxAgeMs, loadedVersion } = limits;
+    const nowMs = this.#clock.nowMs();
+    const entry = this.#entries.get(path);
+    const entryMaxAgeMs = entry?.object ? maxAgeMs : Math.min(maxAgeMs, absentMaxAgeMs);
+    const isFresh = entry !== undefined && nowMs - entry.askedMs < entryMaxAgeMs;
+    if (isFresh && !isOutdated(entry, loadedVersion) && !this.#mayLeadToForgotten(path, entry)) {
+      this.#entries.use(path);
+      if (entry.object) return entry.object;
+      throw new RingloadError(
+        'ufs_not_found',
+        `the under store had no object ${path} a moment ago`,
+      );
+    }
+    try {
+      const object = await this.#requests.run(path, () => this.#ask(path));
+      this.#remember(path, { askedMs: nowMs, loadedVersion, object });
+      return object;
+    } catch (thrown) {
+      const error = toRingloadError(thrown);
+      if (error.code === 'ufs_not_found') this.#remember(path, { askedMs: nowMs, loadedVersion });
+      throw error;
+    }
+  }
+
+  /** The remembered object, of any age. */
+  peek(path: string): UfsObject | undefined {
+    return this.#entries.get(path)?.object;
+  }
+
+  /** The remembered objects at or below `root`. */
+  below(root: string): UfsObject[] {
+    const found: UfsObject[] = [];
+    for (const [path, { object }] of this.#entries)
+      if (object && isAtOrBelow(root, path)) found.push(object);
+    return found;
+  }
+
+  forget(path: string): void {
+    if (hasLinks(path)) this.#targetForgotMs = this.#clock.nowMs();
+    this.#entries.set(path, { askedMs: this.#clock.nowMs(), isForgotten: true });
+  }
+
+  /** Forgets all files at or below `root`. Answers to questions under way are ignored, too. */
+  forgetBelow(root: string): void {
+    this.#forgotMs = this.#clock.nowMs();
+    if (hasLinks(root)) this.#targetForgotMs = this.#forgotMs;
+    for (const path of [...this.#entries.keys()])
+      if (isAtOrBelow(root, path)) this.#entries.delete(path);
+  }
+
+  #mayLeadToForgotten(path: string, { askedMs, object }: Entry): boolean {
+    if (askedMs > this.#targetForgotMs) return false;
+    return object ? !!object.linkTarget : hasLinks(path);
+  }
+
+  #remember(path: string, entry: Entry): void {
+    const known = this.#entries.get(path);
+    if (entry.askedMs < this.#forgotMs) return;
+    // The answer to a later question arrived first.
+    if (known && known.askedMs > entry.askedMs) return;
+    // Asked in the same millisecond as the file was forgotten: the order is unknown.
+    if (known?.isForgotten === true && known.askedMs === entry.askedMs) return;
+    this.#entries.set(path, entry);
+  }
+}
+
+function isOutdated(entry: Entry, loadedVersion: string | undefined): boolean {
+  if (entry.isForgotten === true) return true;
+  return ![undefined, entry.loadedVersion, entry.object?.version].includes(loadedVersion);
+}
+
+interface Line<T> {
+  readonly running: Promise<T>;
+  following: Promise<T> | undefined;
+}
+
+/**
+ * Shares look-ups of a path among readers, one at a time. A reader that comes while a look-up runs
+ * shares the next one. So every answer belongs to a question that was asked after its reader came,
+ * and no reader gets a version that was replaced before.
+ */
+export class SharedStat<T> {
+  readonly #lines = new Map<string, Line<T>>();
+
+  /** The result of `stat`, which the first reader of each look-up calls. */
+  run(path: string, stat: () => Promise<T>): Promise<T> {
+    const line = this.#lines.get(path);
+    if (!line) return this.#start(path, stat);
+    const begin = (): Promise<T> => this.#start(path, stat);
+    line.following ??= line.running.then(begin, begin);
+    return line.following;
+  }
+
+  #start(path: string, stat: () => Promise<T>): Promise<T> {
+    const running = stat();
+    const line: Line<T> = { running, following: undefined };
+    this.#lines.set(path, line);
+    const end = (): void => {
+      if (this.#lines.get(path) === line) this.#lines.delete(path);
+    };
+    running.then(end, end);
+    return running;
+  }
+}

@@ -1,0 +1,197 @@
+/**
+ * Opens one of several ways to the same bytes. The first way that opens wins; the others are
+ * closed.
+ *
+ * The next way is tried when one fails, or when one is silent for longer than its patience. Where
+ * the next way is alike (another owner), it is also tried after the time within which nearly all
+ * requests are answered. A silent way stays in the race: when no other way has the bytes, it is
+ * waited for.
+ */
+import type { Clock, Timer } from '../../base/clock.ts';
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
+
+/** A timer that fires so late shows that this process stood still. */
+const LATE_MS = 250;
+
+export interface Way<Opened extends Closable> {
+  /** `onAsked` is to be called when the request is sent: the patience counts from then on. */
+  open(signal: AbortSignal, onAsked: () => void): Promise<Opened>;
+  /**
+   * How long an answer may take before the next way is tried. Absent: the way has its own
+   * time-outs.
+   */
+  readonly patienceMs?: number;
+  /**
+   * No answer came within the patience. @returns true to go on waiting, because the peer is only
+   * slow
+   */
+  onSilent?(): boolean;
+  /** May be tried beside another way that is alike. */
+  readonly isAlike?: boolean;
+}
+
+export interface Closable {
+  close(): void;
+}
+
+/** Ways in their order. Each is determined when its turn comes. */
+export class WayQueue<Opened extends Closable> {
+  readonly #ways: Iterator<Way<Opened>>;
+  #next: IteratorResult<Way<Opened>> | undefined;
+
+  constructor(ways: Iterator<Way<Opened>>) {
+    this.#ways = ways;
+  }
+
+  peek(): Way<Opened> | undefined {
+    this.#next ??= this.#ways.next();
+    return this.#next.done === true ? undefined : this.#next.value;
+  }
+
+  take(): Way<Opened> | undefined {
+    const way = this.peek();
+    this.#next = undefined;
+    return way;
+  }
+}
+
+export interface OpeningOptions<Opened extends Closable> {
+  readonly clock: Clock;
+  readonly ways: WayQueue<Opened>;
+  readonly signal: AbortSignal;
+  /** After this time without an answer a second way that is alike is tried, too. */
+  readonly hedgeAfterMs: number;
+  /** Whether the budget allows a second request now. */
+  readonly takeHedge: () => boolean;
+  /** @returns true when no other way can succeed */
+  readonly onFailed: (error: RingloadError) => boolean;
+  /** The error when there is no way at all. */
+  readonly failure: () => RingloadError;
+}
+
+interface Try {
+  readonly controller: AbortController;
+  readonly timers: Timer[];
+  isSilent: boolean;
+}
+
+export class Opening<Opened extends Closable> {
+  readonly #options: OpeningOptions<Opened>;
+  readonly #tries = new Set<Try>();
+  #failure: RingloadError | undefined;
+  #isHopeless = false;
+  #isOver = false;
+  #resolve!: (opened: Opened) => void;
+  #reject!: (error: Error) => void;
+
+  constructor(options: OpeningOptions<Opened>) {
+    this.#options = options;
+  }
+
+  /** @throws the error of the last way; the signal's reason */
+  first(): Promise<Opened> {
+    const { signal } = this.#options;
+    return new Promise<Opened>((resolve, reject) => {
+      this.#resolve = resolve;
+      this.#reject = reject;
+      signal.throwIfAborted();
+      signal.addEventListener('abort', this.#onAbort, { once: true });
+      this.#tryNext();
+    });
+  }
+
+  readonly #onAbort = (): void => {
+    this.#giveUp(this.#options.signal.reason as Error);
+  };
+
+  #tryNext(): void {
+    const { signal, ways } = this.#options;
+    const way = this.#isHopeless ? undefined : ways.take();
+    if (!way) {
+      if (this.#tries.size === 0) this.#giveUp(this.#failure ?? this.#options.failure());
+      return;
+    }
+    const attempt: Try = { controller: new AbortController(), timers: [], isSilent: false };
+    this.#tries.add(attempt);
+    if (way.isAlike === true) this.#hedge(attempt);
+    const onAsked = (): void => {
+      this.#watch(way, attempt);
+    };
+    way.open(AbortSignal.any([signal, attempt.controller.signal]), onAsked).then(
+      (opened) => {
+        this.#opened(attempt, opened);
+      },
+      (thrown: unknown) => {
+        this.#failed(attempt, toRingloadError(thrown));
+      },
+    );
+  }
+
+  #watch(way: Way<Opened>, attempt: Try): void {
+    const { patienceMs } = way;
+    if (patienceMs === undefined || this.#isOver || !this.#tries.has(attempt)) return;
+    const { clock } = this.#options;
+    const dueMs = clock.nowMs() + patienceMs;
+    const timer = clock.setTimer(patienceMs, () => {
+      // After a standstill of this process the answer may have arrived unnoticed.
+      const isLate = clock.nowMs() - dueMs > LATE_MS;
+      if (isLate || way.onSilent?.() === true) this.#watch(way, attempt);
+      else {
+        attempt.isSilent = true;
+        this.#goOn();
+      }
+    });
+    attempt.timers.push(timer);
+  }
+
+  #hedge(attempt: Try): void {
+    const { clock, hedgeAfterMs, takeHedge, ways } = this.#options;
+    const timer = clock.setTimer(hedgeAfterMs, () => {
+      if (this.#tries.size > 1) return;
+      if (ways.peek()?.isAlike === true && takeHedge()) this.#tryNext();
+    });
+    attempt.timers.push(timer);
+  }
+
+  #opened(attempt: Try, opened: Opened): void {
+    if (this.#isOver) {
+      opened.close();
+      return;
+    }
+    this.#leave(attempt);
+    this.#end();
+    this.#resolve(opened);
+  }
+
+  #failed(attempt: Try, error: RingloadError): void {
+    if (this.#isOver) return;
+    this.#leave(attempt);
+    this.#failure = error;
+    this.#isHopeless ||= this.#options.onFailed(error);
+    this.#goOn();
+  }
+
+  /** Tries the next way, unless another one may still answer within its patience. */
+  #goOn(): void {
+    if ([...this.#tries].every(({ isSilent }) => isSilent)) this.#tryNext();
+  }
+
+  #giveUp(error: Error): void {
+    this.#end();
+    this.#reject(error);
+  }
+
+  #leave(attempt: Try): void {
+    this.#tries.delete(attempt);
+    for (const timer of attempt.timers) timer.cancel();
+  }
+
+  #end(): void {
+    this.#isOver = true;
+    this.#options.signal.removeEventListener('abort', this.#onAbort);
+    for (const attempt of [...this.#tries]) {
+      this.#leave(attempt);
+      attempt.controller.abort(new RingloadError('cancelled', 'another source answered first'));
+    }
+  }
+}

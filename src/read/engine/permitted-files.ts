@@ -1,0 +1,175 @@
+/**
+ * The operations of the engine as one principal may use them, for the time of one request. Every door
+ * lists and finds files through these classes, so rights are checked in one place.
+ *
+ * {@link PermittedNames} runs in any thread: in a serving thread its source gets pages of names from the
+ * main thread. {@link PermittedFiles} adds what only the main thread can do.
+ */
+import { LinkRights, type ResolveLinks } from '../rights/link-rights.ts';
+import { partsOf, requireUse, type Principal } from '../rights/principal.ts';
+import type { ByteRange } from '../../base/http/byte-range.ts';
+import type { PeerId } from '../../base/ids.ts';
+import type { Logger } from '../../base/logger.ts';
+import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
+import type { HeldReads } from '../../load/fill/pieces.ts';
+import { isOwnFile } from '../../stores/table.ts';
+import { keptPage } from '../../stores/browse.ts';
+import { comparePaths, isAmong } from '../../stores/path.ts';
+import type { UfsObject } from '../../stores/under-store.ts';
+import type {
+  FilePage,
+  FilePlacement,
+  FileResponse,
+  FileService,
+  LevelRequest,
+  NameLevel,
+  NameSource,
+  OpenRange,
+} from './door.ts';
+import type { MarkedFile } from './file-finder.ts';
+import { livePathOf } from '../../base/snapshot-path.ts';
+
+export interface ChildrenRequest extends Pick<LevelRequest, 'after' | 'limit'> {
+  readonly path: string;
+  /** True: the files at every depth, and no directories. */
+  readonly isRecursive?: boolean;
+  /** True: the files include an object with the name of the directory and a slash. */
+  readonly withMarker?: boolean;
+}
+
+export interface ChildrenPage {
+  readonly directories: readonly string[];
+  readonly files: readonly Pick<UfsObject, 'path' | 'sizeBytes' | 'mtimeMs' | 'version'>[];
+  /** The page has that object, so the directory exists even if it is empty. */
+  readonly hasMarker?: true;
+  /** Absent on the last page. */
+  readonly next?: string;
+}
+
+/** A listing as a door in a serving thread has parsed it. */
+export interface ListingRequest {
+  readonly principal: Principal;
+  /** Lists, and formats the page or the error. Never rejects. */
+  readonly list: (names: PermittedNames, logger: Logger) => Promise<FileResponse>;
+  /** Called when the response has ended. */
+  readonly onDone?: () => void;
+}
+
+export class PermittedNames {
+  readonly principal: Principal;
+  readonly links: LinkRights;
+  readonly #source: NameSource;
+
+  constructor(source: NameSource, principal: Principal, resolveLinks: ResolveLinks) {
+    this.#source = source;
+    this.principal = principal;
+    this.links = new LinkRights(principal, resolveLinks);
+  }
+
+  /** The cached files at and below `root` that are the principal's. @throws forbidden if none can be */
+  async list({ root, limit, after }: ScanRequest): Promise<FilePage> {
+    const parts = partsOf(this.principal, root);
+    if (parts.length === 0) requireUse(this.principal, root);
+    const files: FileRecord[] = [];
+    const unanswered = new Set<PeerId>();
+    let next: string | undefined;
+    for (const part of parts) {
+      const page = await this.#listPart(part, limit - files.length, after);
+      files.push(...page.files);
+      for (const peer of page.unanswered ?? []) unanswered.add(peer);
+      const isFull = files.length >= limit && part !== parts.at(-1);
+      next = page.next ?? (isFull ? files.at(-1)?.path : undefined);
+      if (next !== undefined) break;
+    }
+    return {
+      files,
+      ...(next !== undefined && { next }),
+      ...(unanswered.size > 0 && { unanswered: [...unanswered] }),
+    };
+  }
+
+  /**
+   * One level of the names in the store, or of the cached names while the store is unreachable. Links
+   * that lead outside the principal's paths are left out. @throws forbidden, path_not_mounted, ufs_*
+   */
+  async browse(request: LevelRequest): Promise<NameLevel> {
+    const directory = request.prefix.slice(0, request.prefix.lastIndexOf('/'));
+    const { paths } = this.principal;
+    if (paths && !isAmong(paths, livePathOf(directory))) requireUse(this.principal, directory);
+    const page = await this.#source.browse({
+      ...request,
+      ...(await this.links.limit([request.mount ?? directory])),
+    });
+    return typeof page === 'string' ? (JSON.parse(page) as NameLevel) : page;
+  }
+
+  /**
+   * The content of a directory. Above its own paths a principal sees the directories that lead to them,
+   * one level at a time. @throws as {@link browse}
+   */
+  async children(request: ChildrenRequest): Promise<ChildrenPage> {
+    const { path, after, limit, isRecursive = false, withMarker = false } = request;
+    const parts = partsOf(this.principal, path);
+    if (parts.length === 0 || isRecursive) requireUse(this.principal, path);
+    const prefix = `${path}/`;
+    if (parts[0] !== path) {
+      const names = parts.map((part) => part.slice(prefix.length).split('/', 1)[0] ?? '');
+      return { directories: [...new Set(names)].map((name) => prefix + name), files: [] };
+    }
+    const page = await this.browse({ prefix, delimiter: isRecursive ? '' : '/', limit, after });
+    return {
+      directories: page.groups.map((group) => group.slice(0, -1)),
+      files: page.objects
+        .filter((object) => (withMarker || object.path !== prefix) && !isOwnFile(object.path))
+        .map(({ path, sizeBytes, mtimeMs, version }) => ({ path, sizeBytes, mtimeMs, version })),
+      ...(page.objects.some((object) => object.path === prefix) && { hasMarker: true }),
+      ...(!page.done && { next: cursorOf(page) }),
+    };
+  }
+
+  #listPart(root: string, limit: number, after: string | undefined): Promise<FilePage> {
+    const read = (from: string | undefined): Promise<FilePage> =>
+      this.#source.list({ root, limit, after: from });
+    if (!this.links.concern(root)) return read(after);
+    return keptPage(read, after, (files: FilePage['files']) => this.links.among(files));
+  }
+}
+
+/** The object or group after which the next page begins. */
+export function cursorOf({ cursor, objects, groups }: NameLevel): string {
+  const [object, group] = [objects.at(-1)?.path ?? '', groups.at(-1) ?? ''];
+  return cursor ?? (comparePaths(object, group) < 0 ? group : object);
+}
+
+export class PermittedFiles extends PermittedNames implements FileService {
+  readonly #files: FileService;
+
+  constructor(files: FileService, principal: Principal, resolveLinks: ResolveLinks) {
+    super(files, principal, resolveLinks);
+    this.#files = files;
+  }
+
+  async find(path: string): Promise<MarkedFile> {
+    requireUse(this.principal, path);
+    return this.links.found(path, () => this.#files.find(path));
+  }
+
+  /** The rights were checked when that version of the file was found. */
+  open(found: MarkedFile, range: ByteRange, via?: HeldReads): Promise<OpenRange> {
+    return this.#files.open(found, range, via, this.principal.name);
+  }
+
+  async placement(path: string, from?: number): Promise<FilePlacement> {
+    const { links } = this;
+    requireUse(this.principal, path);
+    const placement = await this.#files.placement(path, from).catch(async (thrown: unknown) => {
+      // The error could reveal the size of a foreign file, or that there is none.
+      if (links.concern(path)) {
+        await links.require(await this.#files.find(path).catch(() => ({ path })));
+      }
+      throw thrown;
+    });
+    await links.require(placement.record);
+    return placement;
+  }
+}

@@ -1,0 +1,112 @@
+/** Reads from other peers: metadata over peer links, segment bytes from data endpoints. */
+import { RingloadError } from '../../base/errors.ts';
+import type { PeerId } from '../../base/ids.ts';
+import type { FileCatalog, FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
+import type { SegmentKey, SegmentStore } from '../../cache/segment-store.ts';
+import type { SilentPeers } from '../../load/fill/silent-peers.ts';
+import type { PeerSegments } from '../../load/fill/peer-segments.ts';
+import { beginPiece, type Piece, type PieceWatch } from '../../load/fill/pieces.ts';
+import type { SegmentLoader } from '../../load/fill/segment-loader.ts';
+import type { SegmentRequest } from '../../load/fill/segment-request.ts';
+import type { ReadNetwork } from './read-network.ts';
+import type { WrittenPaths } from './written-paths.ts';
+import type { Call, LinkEvents } from '../../base/peer-call.ts';
+
+const SCAN_MAX_COUNT = 1000;
+const HOLDS_MAX_COUNT = 1000;
+
+export interface ReadLinkOptions {
+  readonly network: LinkEvents & { touch(peer: PeerId): void };
+  readonly calls: {
+    readonly record: Call<{ path: string }, FileRecord | undefined>;
+    readonly scan: Call<ScanRequest, readonly FileRecord[]>;
+    readonly holds: Call<readonly SegmentKey[], readonly boolean[]>;
+    readonly isLoading: Call<SegmentKey, boolean>;
+  };
+  readonly catalog: FileCatalog;
+  readonly store: SegmentStore;
+  readonly loader: Pick<SegmentLoader, 'isLoading'>;
+  readonly client: PeerSegments;
+  /** Default: no client writes through peers. */
+  readonly written?: Pick<WrittenPaths, 'trusts'>;
+  /**
+   * Endpoints that did not answer lately, which loads skip. They are told when an endpoint answers
+   * again.
+   */
+  readonly mutes: Pick<SilentPeers, 'responded'>;
+  readonly endpointOf: (peer: PeerId) => string | undefined;
+}
+
+export class ReadLink implements ReadNetwork {
+  readonly #options: ReadLinkOptions;
+
+  constructor(options: ReadLinkOptions) {
+    const { network, calls, catalog, store, loader, mutes, endpointOf } = options;
+    this.#options = options;
+    // The peer works again.
+    network.onLinkChange(({ peerId, reachable, wasExpected }) => {
+      const endpoint = endpointOf(peerId);
+      if (reachable && wasExpected !== true && endpoint !== undefined) mutes.responded(endpoint);
+    });
+    calls.record.handle(async ({ path }) => {
+      const record = await catalog.get(path);
+      // Why: the requesting peer may have dropped its own note of the write already, and would
+      // trust an outdated record.
+      return record?.space || (record && options.written?.trusts(record) !== false)
+        ? record
+        : undefined;
+    });
+    calls.scan.handle((request) =>
+      catalog.scan({ ...request, limit: Math.min(SCAN_MAX_COUNT, request.limit) }),
+    );
+    calls.isLoading.handle((key) => loader.isLoading(key));
+    calls.holds.handle(async (keys) => {
+      const found = await Promise.all(keys.map((key) => store.lookup(key)));
+      return found.map((segment) => segment !== undefined);
+    });
+  }
+
+  recordAt(peer: PeerId, path: string): Promise<FileRecord | undefined> {
+    return this.#options.calls.record.ask(peer, { path });
+  }
+
+  listAt(peer: PeerId, request: ScanRequest): Promise<readonly FileRecord[]> {
+    return this.#options.calls.scan.askTogether(peer, request);
+  }
+
+  async holds(peer: PeerId, keys: readonly SegmentKey[]): Promise<readonly boolean[]> {
+    const held: boolean[] = [];
+    for (let at = 0; at < keys.length; at += HOLDS_MAX_COUNT) {
+      held.push(
+        ...(await this.#options.calls.holds.askTogether(
+          peer,
+          keys.slice(at, at + HOLDS_MAX_COUNT),
+        )),
+      );
+    }
+    return held;
+  }
+
+  isLoading(peer: PeerId, key: SegmentKey): Promise<boolean> {
+    return this.#options.calls.isLoading.ask(peer, key);
+  }
+
+  async openSegment(
+    peer: PeerId,
+    request: SegmentRequest,
+    signal: AbortSignal,
+    { via, ...watch }: PieceWatch = {},
+  ): Promise<Piece> {
+    const endpoint = this.#options.endpointOf(peer);
+    if (endpoint === undefined)
+      throw new RingloadError('peer_unreachable', `peer ${peer} has no data endpoint`);
+    // The link tells a busy peer from a dead or cut-off one, if the data port is slow to respond.
+    this.#options.network.touch(peer);
+    // Why an endpoint is used even if it did not answer lately: a segment that only this peer holds
+    // would otherwise be read from the under store.
+    const opened = await (via ?? this.#options.client).open(endpoint, request, signal, watch);
+    const piece = 'body' in opened ? await beginPiece(opened.lengthBytes, opened.body) : opened;
+    this.#options.mutes.responded(endpoint);
+    return piece;
+  }
+}

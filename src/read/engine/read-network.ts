@@ -1,0 +1,85 @@
+/** How readers reach the other peers. The node implements it over links and data endpoints. */
+import { homesOf } from '../../base/copies.ts';
+import type { PeerId } from '../../base/ids.ts';
+import { peersNear, type Owners } from '../../base/placement.ts';
+import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
+import type { SegmentKey } from '../../cache/segment-store.ts';
+import type { Piece, PieceWatch } from '../../load/fill/pieces.ts';
+import type { SegmentRequest } from '../../load/fill/segment-request.ts';
+
+export interface ReadNetwork {
+  /** The record of a file at one of its homes. @throws peer_unreachable, deadline_exceeded */
+  recordAt(peer: PeerId, path: string): Promise<FileRecord | undefined>;
+  listAt(peer: PeerId, request: ScanRequest): Promise<readonly FileRecord[]>;
+  /** Whether the peer is filling that segment. @throws peer_unreachable, deadline_exceeded */
+  isLoading(peer: PeerId, key: SegmentKey): Promise<boolean>;
+  /** For each of the segments, whether the peer holds it. */
+  holds(peer: PeerId, keys: readonly SegmentKey[]): Promise<readonly boolean[]>;
+  /**
+   * Bytes `[offset, offset + length)` of a segment from that peer. With `fill` the peer first fills
+   * a missing segment from the under store. Resolves when the peer has begun to answer. With
+   * `watch.via` the bytes stay in the thread that will send them.
+   * @throws not_found, peer_unreachable, ufs_*
+   */
+  openSegment(
+    peer: PeerId,
+    request: SegmentRequest & { readonly length: number },
+    signal: AbortSignal,
+    watch?: PieceWatch,
+  ): Promise<Piece>;
+}
+
+/** The ring as readers see it. */
+export interface ReadPlacement extends Owners {
+  readonly self: PeerId;
+  /** The peers of each set of labels: a selector takes all of them or none. Absent: no labels. */
+  readonly labelGroups?: () => readonly (readonly PeerId[])[];
+}
+
+interface HomeSearch {
+  readonly network: Pick<ReadNetwork, 'recordAt'>;
+  readonly placement: ReadPlacement;
+  readonly isFreed: (record: FileRecord) => boolean;
+  /**
+   * No home knew the file a moment ago. All homes are then asked at once, so that another "unknown"
+   * comes quickly.
+   */
+  readonly isUnlikely?: boolean;
+}
+
+/** Homes that are asked: enough for the usual number of replicas and former owners. */
+const HOME_MAX_COUNT = 5;
+
+const LABEL_GROUP_MAX_COUNT = 16;
+
+/**
+ * The record from the first reachable other home that knows the file. Only the record names the labels of
+ * further homes, so without the first home one peer of each set of labels is asked too.
+ * @param name of the record in their catalogues
+ */
+export async function recordAtHomes(
+  { network, placement, isFreed, isUnlikely = false }: HomeSearch,
+  path: string,
+  name = path,
+): Promise<FileRecord | undefined> {
+  const near = peersNear(placement, { path, index: 0, segmented: true }, HOME_MAX_COUNT);
+  const away = new Set(near.filter((peer) => !placement.isReachable(peer)));
+  const ask = (peer: PeerId): Promise<FileRecord | undefined> =>
+    network.recordAt(peer, name).catch(() => void away.add(peer));
+  const reachable = near.filter((peer) => peer !== placement.self && !away.has(peer));
+  const answers = isUnlikely ? reachable.map(ask) : [];
+  for (const [position, peer] of reachable.entries()) {
+    const found = await (answers[position] ?? ask(peer));
+    if (found && !isFreed(found)) return found;
+  }
+  if (!near[0] || !away.has(near[0])) return undefined;
+  const isNew = (peer: PeerId): boolean => !near.includes(peer) && placement.isReachable(peer);
+  const labelled = (placement.labelGroups?.() ?? []).flatMap((group) => group.find(isNew) ?? []);
+  const records = await Promise.all(labelled.slice(0, LABEL_GROUP_MAX_COUNT).map(ask));
+  return records.find((record) => record && !isFreed(record));
+}
+
+/** Whether `peer` is a home of the file. Homes learn of every change of its record. */
+export function isHome(placement: ReadPlacement, record: FileRecord, peer: PeerId): boolean {
+  return homesOf(placement, record.path, record).includes(peer);
+}

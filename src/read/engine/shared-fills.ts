@@ -1,0 +1,178 @@
+/**
+ * Asks owners to fill segments, once for all readers of this peer. Only the reader that asked first
+ * keeps a connection, and its bytes come with the answer.
+ *
+ * A fill may take long for good reasons, so no time-out ends it. While the owner is silent, it is
+ * asked over its link whether it works on the segment. If it does not answer, or does not know of
+ * the fill, the request is cancelled.
+ */
+import type { StopSignal } from '../../base/stop-signal.ts';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { RingloadError } from '../../base/errors.ts';
+import type { PeerId } from '../../base/ids.ts';
+import { segmentName, type SegmentKey } from '../../cache/segment-store.ts';
+import { SingleFlight } from '../../cache/single-flight.ts';
+import type { HeldReads, Piece } from '../../load/fill/pieces.ts';
+import type { ReadNetwork } from './read-network.ts';
+import type { SourceChoice } from './source-choice.ts';
+
+/**
+ * The request is cancelled after so many "no" in a row. After one "no" the request or its answer
+ * may still be on its way.
+ */
+const DOUBT_MAX_COUNT = 2;
+
+export interface FillRequest {
+  readonly key: SegmentKey;
+  readonly lengthBytes: number;
+  readonly fileSizeBytes: number;
+}
+
+/** The range that a reader needs, relative to the segment. */
+export interface FilledRange {
+  readonly offset: number;
+  readonly length: number;
+  readonly via?: HeldReads | undefined;
+}
+
+/** One byte proves that the segment is filled. */
+const ANY_BYTE: FilledRange = { offset: 0, length: 1 };
+
+/** The reader that began a fill, and its bytes once they arrived. */
+interface Beginner {
+  readonly range: FilledRange;
+  /** Ends the request and the body of its answer. */
+  readonly controller: AbortController;
+  piece?: Piece;
+  hasLeft: boolean;
+}
+
+export interface SharedFillsOptions {
+  readonly network: Pick<ReadNetwork, 'openSegment' | 'isLoading'>;
+  readonly clock: Clock;
+  /**
+   * Tells how long an owner may be silent before it is asked, and whether it answers other readers.
+   */
+  readonly choice: Pick<
+    SourceChoice,
+    'headPatienceMs' | 'bodyPatienceMs' | 'isMute' | 'noteAlive' | 'noteFailure'
+  >;
+}
+
+export class SharedFills {
+  readonly #options: SharedFillsOptions;
+  readonly #flights = new SingleFlight<void>();
+
+  constructor(options: SharedFillsOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Resolves when `peer` holds the segment.
+   * @throws deadline_exceeded, peer_unreachable, ufs_*, …
+   */
+  async run(peer: PeerId, request: FillRequest, signal: AbortSignal): Promise<void> {
+    (await this.read(peer, request, ANY_BYTE, signal))?.close();
+  }
+
+  /**
+   * As `run`, and returns the bytes of the range; the caller closes them. Undefined when another
+   * reader had begun the fill: then the caller has to ask for its bytes.
+   */
+  async read(
+    peer: PeerId,
+    request: FillRequest,
+    range: FilledRange,
+    signal: AbortSignal,
+  ): Promise<Piece | undefined> {
+    const name = `${peer}\0${segmentName(request.key)}`;
+    const controller = new AbortController();
+    const beginner: Beginner = { range, controller, hasLeft: false };
+    try {
+      await this.#flights.run(name, (all) => this.#fill(peer, request, beginner, all), signal);
+      if (!beginner.piece) return undefined;
+      signal.throwIfAborted();
+      // Not earlier: other readers wait for the same answer until the fill has ended.
+      signal.addEventListener('abort', () => {
+        controller.abort(signal.reason);
+      });
+      return beginner.piece;
+    } catch (thrown) {
+      beginner.hasLeft = true;
+      beginner.piece?.close();
+      throw thrown;
+    }
+  }
+
+  async #fill(
+    peer: PeerId,
+    { key, lengthBytes, fileSizeBytes }: FillRequest,
+    beginner: Beginner,
+    signal: StopSignal,
+  ): Promise<void> {
+    const { choice, network } = this.#options;
+    const { controller } = beginner;
+    const { via, offset, length } = beginner.range;
+    const leave = (): void => {
+      controller.abort(signal.reason);
+    };
+    signal.addEventListener('abort', leave, { once: true });
+    const watch = this.#watch(peer, key, controller);
+    try {
+      const request = { key, offset, length, fill: { lengthBytes, fileSizeBytes } };
+      const piece = await network.openSegment(peer, request, controller.signal, {
+        ...(via && { via }),
+        bodyPatienceMs: choice.bodyPatienceMs(peer),
+        onAsked: () => {
+          watch.begin();
+        },
+      });
+      choice.noteAlive(peer);
+      if (beginner.hasLeft) piece.close();
+      else beginner.piece = piece;
+    } catch (thrown) {
+      choice.noteFailure(peer, thrown);
+      throw controller.signal.aborted ? (controller.signal.reason as Error) : thrown;
+    } finally {
+      watch.end();
+      signal.removeEventListener('abort', leave);
+    }
+  }
+
+  #watch(
+    peer: PeerId,
+    key: SegmentKey,
+    controller: AbortController,
+  ): { begin(): void; end(): void } {
+    const { clock, network, choice } = this.#options;
+    let sinceMs = clock.nowMs();
+    let timer: Timer | undefined;
+    let doubtCount = 0;
+    let isOver = false;
+    const wait = (): void => {
+      timer?.cancel();
+      sinceMs = clock.nowMs();
+      if (!isOver) timer = clock.setTimer(choice.headPatienceMs, () => void look());
+    };
+    const look = async (): Promise<void> => {
+      const isAtWork = await network.isLoading(peer, key).catch(() => undefined);
+      // An owner that answers other readers is busy, and has not reached this request yet.
+      const isBusy = isAtWork === true || !choice.isMute(peer, sinceMs);
+      doubtCount = isBusy ? 0 : doubtCount + 1;
+      // An owner that does not answer over its link either is gone, or its process stands still.
+      const isGivenUp = (isAtWork === undefined && !isBusy) || doubtCount >= DOUBT_MAX_COUNT;
+      if (!isGivenUp) wait();
+      else if (!isOver) {
+        const message = `peer ${peer} does not work on segment ${String(key.index)} of ${key.path}`;
+        controller.abort(new RingloadError('deadline_exceeded', message));
+      }
+    };
+    return {
+      begin: wait,
+      end: () => {
+        isOver = true;
+        timer?.cancel();
+      },
+    };
+  }
+}

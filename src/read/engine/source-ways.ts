@@ -1,0 +1,372 @@
+/**
+ * The ways to the bytes of one segment, in the order in which they are tried:
+ * 1. the owners that hold it,
+ * 2. any other member that holds it,
+ * 3. an owner that fills it from the under store,
+ * 4. this peer's own fill,
+ * 5. the under store, past all caches.
+ *
+ * A segment outside the part that a load has chosen goes from the first way to the last one.
+ */
+import { ownersOfCopies } from '../../base/copies.ts';
+import { peersNear, type FileSegment } from '../../base/placement.ts';
+import { BoundedMap } from '../../base/bounded-map.ts';
+import type { Clock } from '../../base/clock.ts';
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import type { PeerId } from '../../base/ids.ts';
+import { isInPart } from '../../base/part.ts';
+import type { SegmentStore } from '../../cache/segment-store.ts';
+import {
+  storePiece,
+  type HeldReads,
+  type Piece,
+  type StoreRanges,
+} from '../../load/fill/pieces.ts';
+import type { SegmentLoader } from '../../load/fill/segment-loader.ts';
+import type { Way } from './opening.ts';
+import { PeerReads, type SourceChoice } from './source-choice.ts';
+import type { ReadNetwork, ReadPlacement } from './read-network.ts';
+import { fillOf, keyOf, type SegmentSlice } from './segment-slice.ts';
+import { SharedFills } from './shared-fills.ts';
+
+/** Peers that are asked one after another to fill a segment, before this peer fills it. */
+const FILLER_MAX_COUNT = 2;
+/** How often a peer that answers other readers gets more time. */
+const SLOW_MAX_COUNT = 5;
+/** How often a peer that is heard only over its link gets more time. */
+const LINKED_MAX_COUNT = 2;
+
+/**
+ * Peers after the owners on the ring that are asked as well: after a change of the ring the former
+ * owners are among them.
+ */
+const FORMER_OWNER_COUNT = 2;
+/** Selected peers that are asked in turn. The other ones are asked as any member is. */
+const SELECTED_MAX_COUNT = 3;
+const MISSED_FILE_MAX_COUNT = 1000;
+
+export interface WaysOptions extends StoreRanges {
+  readonly store: SegmentStore;
+  readonly loader: SegmentLoader;
+  readonly network: ReadNetwork;
+  readonly choice: SourceChoice;
+  readonly clock: Clock;
+  /** Called for second requests, stalled sources and failed ones. */
+  readonly onTrouble?: (trouble: 'hedge' | 'stall' | 'failure') => void;
+}
+
+export type ServedFrom = 'local' | 'peer' | 'ufs';
+
+export interface ReadHints {
+  /** The thread that reads from other peers for this client. */
+  readonly via?: HeldReads;
+  /** Called when the segment is in no cache. */
+  readonly onMiss?: () => void;
+  /** The reader comes later: what is read past the caches is received into memory. */
+  readonly isAhead?: boolean;
+  /** Called with the bytes that a source has given out in whole. */
+  readonly onSent?: ((from: ServedFrom, bytes: number) => void) | undefined;
+}
+
+/** One read of a slice: how many bytes were given out, and what went wrong. */
+export interface ReadProgress {
+  readonly slice: SegmentSlice;
+  readonly hints: ReadHints;
+  readonly placement: ReadPlacement;
+  done: number;
+  /** The under store has failed for this read: it is not asked again. */
+  hasStoreFailed: boolean;
+  /**
+   * Peers that stalled in a body. They are tried again, with more patience, when all else has
+   * failed.
+   */
+  readonly stalled: Set<PeerId>;
+}
+
+/** A piece, and where it comes from. */
+export interface OpenSource extends Piece {
+  readonly from: ServedFrom;
+  readonly peer?: PeerId;
+}
+
+export type SourceWay = Way<OpenSource>;
+
+export class SourceWays {
+  readonly #options: WaysOptions;
+  readonly #peers: PeerReads;
+  readonly #fills: SharedFills;
+  /**
+   * Files whose last read segment was in no cache. The next segment is probably in no cache either,
+   * so all peers are asked for it at once. To ask one after another would take several round trips.
+   */
+  readonly #misses = new BoundedMap<string, true>(MISSED_FILE_MAX_COUNT);
+
+  constructor(options: WaysOptions) {
+    this.#options = options;
+    const { choice, network, clock } = options;
+    this.#peers = new PeerReads({ network, choice, clock });
+    this.#fills = new SharedFills({ network, clock, choice });
+  }
+
+  /**
+   * All ways but this cache. Generated lazily: the later ways depend on the results of the earlier
+   * ones.
+   */
+  *of(progress: ReadProgress): Generator<SourceWay> {
+    const { slice, placement } = progress;
+    const { choice } = this.#options;
+    const { record } = slice;
+    const near = ownersAndNext(slice, placement);
+    const all = ownersOfCopies(placement, placeOf(slice), record).filter((peer) =>
+      isOther(placement, peer),
+    );
+    const maxCount = record.replicaCount + SELECTED_MAX_COUNT;
+    const awake = choice.among(all).slice(0, maxCount);
+    const quiet = all.filter((peer) => !awake.includes(peer)).slice(0, maxCount - awake.length);
+    const owners = [...awake, ...quiet];
+    // A file that no job loaded can only be on its owners or, after a ring change, on their
+    // successors.
+    const others = (record.loadedBy === undefined ? near : placement.members).filter(
+      (peer) => !owners.includes(peer) && isOther(placement, peer),
+    );
+    if (!isInPart(record, slice.index)) {
+      // An owner has it if it was pinned or leased when the part was chosen.
+      for (const peer of awake.slice(0, 1)) yield this.#peerWay(progress, peer);
+      yield this.#storeWay(progress);
+      // A body that breaks is asked for once more, from the byte that was reached.
+      if (progress.done > 0) yield this.#storeWay(progress);
+      return;
+    }
+    const isLikelyMissed = this.#misses.has(record.path);
+    const early = isLikelyMissed ? this.#askHolders(others, slice) : undefined;
+    for (const peer of awake) yield this.#peerWay(progress, peer);
+    if (others.length > 0) yield this.#holderWay(progress, others, early);
+    for (const peer of this.fillersOf(slice, placement)) {
+      if (peer === placement.self) break;
+      yield this.#fillWay(progress, peer);
+      if (progress.hasStoreFailed) break;
+      // Before the next peer is asked to fill, this one is asked again for its copy. It may only be
+      // slow, and the next peer would read the under store once more.
+      if (!choice.isQuiet(peer)) yield this.#peerWay(progress, peer);
+    }
+    yield this.#hereWay(progress);
+    if (!progress.hasStoreFailed) yield this.#storeWay(progress);
+    for (const peer of [...quiet, ...progress.stalled]) yield this.#peerWay(progress, peer, true);
+  }
+
+  /**
+   * The peers that fill the segment on a miss. They are the same for all readers, so that the under
+   * store is read once.
+   */
+  fillersOf(slice: SegmentSlice, placement: ReadPlacement): PeerId[] {
+    return ownersAndNext(slice, placement)
+      .filter((peer) => peer === placement.self || isOther(placement, peer))
+      .filter((peer) => !this.#options.choice.isQuiet(peer))
+      .slice(0, FILLER_MAX_COUNT);
+  }
+
+  /** Asks `peer` to fill the segment. @throws as {@link SharedFills.run} */
+  askToFill(peer: PeerId, slice: SegmentSlice, signal: AbortSignal): Promise<void> {
+    return this.#fills.run(peer, fillOf(slice), signal);
+  }
+
+  /** Fills the segment into this cache. @throws as {@link SegmentLoader} */
+  async load(slice: SegmentSlice, signal: AbortSignal): Promise<void> {
+    const request = { ...fillOf(slice), peerEndpoints: [], allowUfs: true };
+    await this.#options.loader.load(request, signal);
+  }
+
+  /** The rest of the slice from this cache; undefined when the segment is not there. */
+  async local(
+    slice: SegmentSlice,
+    done: number,
+    from: ServedFrom,
+  ): Promise<OpenSource | undefined> {
+    const reader = await this.#options.store.open(keyOf(slice));
+    if (!reader) return undefined;
+    const offset = slice.offset + done;
+    const length = slice.length - done;
+    return {
+      from,
+      length,
+      chunks: () => reader.read(offset, length),
+      ...(reader.placed && { placed: { segment: reader.placed, from: offset } }),
+      close: () => {
+        reader.close();
+      },
+    };
+  }
+
+  /** A segment of the file was found in a cache. */
+  noteHit(path: string): void {
+    this.#misses.delete(path);
+  }
+
+  #missed({ slice, hints }: ReadProgress): void {
+    this.#misses.set(slice.record.path, true);
+    hints.onMiss?.();
+  }
+
+  #peerWay(progress: ReadProgress, peer: PeerId, isPatient = false): SourceWay {
+    return {
+      isAlike: !isPatient,
+      ...(!isPatient && this.#patienceWith(peer)),
+      open: async (signal, onAsked) => {
+        const read = { ...rest(progress), signal, onAsked, isPatient };
+        return { ...(await this.#peers.open(peer, read)), from: 'peer', peer };
+      },
+    };
+  }
+
+  /** A peer that answers other readers is busy, so it gets more time. */
+  #patienceWith(peer: PeerId): Pick<SourceWay, 'patienceMs' | 'onSilent'> {
+    const { choice, clock, onTrouble } = this.#options;
+    let slowCount = 0;
+    let waitedSinceMs = clock.nowMs();
+    const maxCountOf = (sinceMs: number): number => {
+      if (!choice.isMute(peer, sinceMs)) return SLOW_MAX_COUNT;
+      return choice.isLinked(peer, sinceMs) ? LINKED_MAX_COUNT : 0;
+    };
+    return {
+      patienceMs: choice.headPatienceMs,
+      onSilent: () => {
+        if (slowCount++ < maxCountOf(waitedSinceMs)) {
+          waitedSinceMs = clock.nowMs();
+          return true;
+        }
+        choice.noteSilence(peer);
+        onTrouble?.('stall');
+        return false;
+      },
+    };
+  }
+
+  /**
+   * Any peer that says that it holds the segment: after several changes of the ring it may be on
+   * any member.
+   */
+  #holderWay(
+    progress: ReadProgress,
+    peers: readonly PeerId[],
+    asked: Promise<PeerId> | undefined,
+  ): SourceWay {
+    const { choice } = this.#options;
+    return {
+      patienceMs: choice.headPatienceMs,
+      open: async (signal, onAsked) => {
+        onAsked();
+        const holder = await (asked ?? this.#askHolders(peers, progress.slice));
+        const read = { ...rest(progress), signal, onAsked: () => undefined };
+        return { ...(await this.#peers.open(holder, read)), from: 'peer', peer: holder };
+      },
+    };
+  }
+
+  #askHolders(peers: readonly PeerId[], slice: SegmentSlice): Promise<PeerId> {
+    const asked = firstHolder(this.#options.network, peers, slice);
+    // The answer may not be needed in the end: then its failure must not count as unhandled.
+    asked.catch(() => undefined);
+    return asked;
+  }
+
+  #fillWay(progress: ReadProgress, peer: PeerId): SourceWay {
+    const { choice } = this.#options;
+    return {
+      ...this.#patienceWith(peer),
+      open: async (signal, onAsked) => {
+        this.#missed(progress);
+        let filled: Piece | undefined;
+        try {
+          filled = await this.#fills.read(peer, fillOf(progress.slice), rest(progress), signal);
+        } catch (thrown) {
+          const isSilent = toRingloadError(thrown).code === 'deadline_exceeded';
+          if (isSilent && !signal.aborted) choice.noteSilence(peer);
+          throw thrown;
+        }
+        const read = { ...rest(progress), signal, onAsked };
+        return { ...(filled ?? (await this.#peers.open(peer, read))), from: 'ufs', peer };
+      },
+    };
+  }
+
+  #hereWay(progress: ReadProgress): SourceWay {
+    return {
+      open: async (signal) => {
+        this.#missed(progress);
+        await this.load(progress.slice, signal);
+        const source = await this.local(progress.slice, progress.done, 'ufs');
+        if (source) return source;
+        throw new RingloadError('not_found', 'the segment was evicted right after its fill');
+      },
+    };
+  }
+
+  /** Reads past the cache, in which this peer has no room for the segment. */
+  #storeWay(progress: ReadProgress): SourceWay {
+    const { slice, done } = progress;
+    return {
+      open: async (signal) => {
+        const { path, version, sizeBytes, segmentSizeBytes } = slice.record;
+        const start = slice.index * segmentSizeBytes + slice.offset + done;
+        const length = slice.length - done;
+        const range = { path, version, sizeBytes, offset: start, length };
+        const piece = await storePiece(this.#options, range, signal);
+        return { ...(progress.hints.isAhead ? await received(piece) : piece), from: 'ufs' };
+      },
+    };
+  }
+}
+
+/** The same bytes from memory. A piece that breaks gives what it has, and then its error. */
+async function received(piece: Piece): Promise<Piece> {
+  const chunks: Uint8Array[] = [];
+  let failure: RingloadError | undefined;
+  try {
+    // A source may use the memory of a chunk again.
+    for await (const chunk of piece.chunks()) chunks.push(new Uint8Array(chunk));
+  } catch (thrown) {
+    failure = toRingloadError(thrown);
+  } finally {
+    piece.close();
+  }
+  async function* again(): AsyncGenerator<Uint8Array> {
+    for (const chunk of chunks) yield await Promise.resolve(chunk);
+    if (failure) throw failure;
+  }
+  return { length: piece.length, chunks: again, close: () => undefined };
+}
+
+/** The part of the slice that was not given out yet. */
+function rest({ slice, done, hints: { via } }: ReadProgress) {
+  return { slice, offset: slice.offset + done, length: slice.length - done, via };
+}
+
+/** The owners of the segment, and the next peers on the ring. */
+function ownersAndNext(slice: SegmentSlice, placement: ReadPlacement): readonly PeerId[] {
+  return peersNear(placement, placeOf(slice), slice.record.replicaCount + FORMER_OWNER_COUNT);
+}
+
+function placeOf({ record, index }: SegmentSlice): FileSegment {
+  return { path: record.path, index, segmented: record.segmented };
+}
+
+/** Whether it is another peer that can be reached. */
+function isOther(placement: ReadPlacement, peer: PeerId): boolean {
+  return peer !== placement.self && placement.isReachable(peer);
+}
+
+/** The first of the peers that says that it holds the segment. @throws not_found when none does */
+async function firstHolder(
+  network: ReadNetwork,
+  peers: readonly PeerId[],
+  slice: SegmentSlice,
+): Promise<PeerId> {
+  const answers = peers.map(async (peer) => {
+    const [isHeld] = await network.holds(peer, [keyOf(slice)]);
+    if (isHeld !== true) throw new RingloadError('not_found', `${peer} does not hold it`);
+    return peer;
+  });
+  return Promise.any(answers).catch(() => {
+    throw new RingloadError('not_found', 'no reachable member holds the segment');
+  });
+}

@@ -1,0 +1,347 @@
+/**
+ * The engine in a serving thread. It plans the response to a request of any door without the main
+ * thread, from what the threads share in memory.
+ *
+ * - This peer is a home of the file: its record and the places of its segments are in that memory. A
+ *   segment that is not in this cache is requested from the owner that `source-choice.ts` picks.
+ * - Otherwise the first home of the file is asked for the record and the bytes at once. If it sends only
+ *   the record, the response is planned as at a home.
+ * - If that home is in another zone, the home in this zone is asked before it. Only the record tells how
+ *   many homes a file has, so the thread goes by the last file of the same directory.
+ *
+ * Rights are checked here for all doors. Every error, and every file that is not found like this, is left
+ * to the main thread, which knows more sources and may ask the under store.
+ */
+import { staysWithin } from '../rights/link-rights.ts';
+import { mayUse, type Principal } from '../rights/principal.ts';
+import { BoundedMap } from '../../base/bounded-map.ts';
+import { ReadTally } from '../../base/read-tally.ts';
+import type { FileSegment } from '../../base/placement.ts';
+import { decodeRecord } from '../../cache/index/record-text.ts';
+import type { OpenReads } from '../../cache/index/open-reads.ts';
+import type { DescribedFile, FileRecord } from '../../cache/file-catalog.ts';
+import type { HeldSegment, SegmentKey } from '../../cache/segment-store.ts';
+import { formatFileRequest, RECORD_HEADER } from '../../load/fill/file-request.ts';
+import { formatSegmentRequest } from '../../load/fill/segment-request.ts';
+import {
+  heldRange,
+  REMOTE_MAX_BYTES,
+  type ChosenPeer,
+  type RemotePlan,
+  type RemoteReads,
+  type PlannedHead,
+  type LocalPart,
+  type CountedReads,
+  type PeerFailure,
+  type RemotePart,
+  type ReadPlan,
+} from '../read-plan.ts';
+import type { WantedPlace } from '../../base/net/places.ts';
+import type { FileRequest } from './door.ts';
+import { keyOf, slicesOf } from './segment-slice.ts';
+import type { SourceChoice } from './source-choice.ts';
+
+/** The data endpoints of other peers. */
+interface OtherPeers {
+  readonly endpoints: readonly string[];
+  readonly token: string | undefined;
+  /** What this peer knows of the cluster: see `SharedRecords`. */
+  readonly view: string;
+  /** Zones over which owners are spread. Absent: they are not. */
+  readonly zoneCount?: number | undefined;
+}
+
+export interface ThreadFilesOptions {
+  /** Finds the record with which every read of the file is served. */
+  readonly findRecord: (path: string) => DescribedFile | undefined;
+  /** Finds a segment in this peer's cache. */
+  readonly openSegment: (key: SegmentKey) => HeldSegment | undefined;
+  /** Those of the first `count` owners that can be reached; undefined: only the main thread may ask. */
+  readonly ownersOf: (segment: FileSegment, count: number) => OtherPeers | undefined;
+  readonly reads?: Pick<OpenReads, 'begin'>;
+  readonly choice: SourceChoice<string>;
+  readonly nowMs: () => number;
+}
+
+/** The reads of one segment since the last report to the main thread. */
+interface Counted extends RemoteReads {
+  count: number;
+  bytes: number;
+}
+
+/** A range of bytes that begins in that segment. */
+interface Within {
+  readonly index: number;
+  readonly from: number;
+  readonly length: number;
+}
+
+/** A peer that responded to another request within this time is busy and not silent. */
+const BUSY_MS = 300;
+/** A peer that did not have the bytes is not asked for them again for this time. */
+const MISSED_MS = 500;
+const MISSED_MAX_COUNT = 10_000;
+const DIRECTORY_MAX_COUNT = 10_000;
+/** Ranges of a file that begin in the same piece of this size are missed together. */
+const MISSED_BYTES = 1024 * 1024;
+
+export class ThreadFiles {
+  /** Whoever sends bytes of a file in this thread without a plan counts them here. */
+  readonly tally = new ReadTally();
+  readonly #options: ThreadFilesOptions;
+  #entries: number[] = [];
+  #entryBytes = 0;
+  #reads = new Map<string, Counted>();
+  /** Bytes that the peer did not have, and the time until which it is not asked for them. */
+  readonly #missed = new BoundedMap<string, number>(MISSED_MAX_COUNT);
+  /** By directory, the replicas of the last file whose first home was in another zone. */
+  readonly #replicaCounts = new BoundedMap<string, number>(DIRECTORY_MAX_COUNT);
+  #crossZoneBytes = 0;
+
+  constructor(options: ThreadFilesOptions) {
+    this.#options = options;
+  }
+
+  /** Undefined: the main thread has to respond. */
+  plan(request: FileRequest): ReadPlan | undefined {
+    const { path, principal } = request;
+    if (!mayUse(principal, path)) return undefined;
+    const record = this.#options.findRecord(path);
+    try {
+      return record ? this.#fromRecord(record, request) : this.#fromHome(request);
+    } catch {
+      return undefined;
+    }
+  }
+
+  /**
+   * Where this cache has a range of one version; undefined: it lacks a part, or the principal may not read it.
+   * @param find asks the main thread for a record that this thread lacks
+   */
+  async partsOf(
+    principal: Principal,
+    [path, version, offset, length]: WantedPlace,
+    find: (path: string) => Promise<FileRecord | undefined>,
+  ): Promise<LocalPart[] | undefined> {
+    if (!mayUse(principal, path)) return undefined;
+    const record = this.#options.findRecord(path) ?? (await find(path));
+    if (!record || !staysWithin(principal, record)) return undefined;
+    if (record.version !== version || offset + length > record.sizeBytes) return undefined;
+    const parts: LocalPart[] = [];
+    for (const slice of slicesOf(record, offset, length)) {
+      const part = this.#localPart(record, { ...slice, from: slice.offset }, principal.name);
+      if (!part) {
+        for (const { close } of parts) close();
+        return undefined;
+      }
+      parts.push(part);
+    }
+    return parts;
+  }
+
+  /** The reads since the last call. */
+  takeReads(): CountedReads {
+    const entries = Uint32Array.from(this.#entries);
+    const entryBytes = this.#entryBytes;
+    const crossZoneBytes = this.#crossZoneBytes;
+    const distant = [...this.#reads.values()];
+    this.#entries = [];
+    this.#entryBytes = this.#crossZoneBytes = 0;
+    this.#reads = new Map();
+    return { entries, entryBytes, distant, crossZoneBytes, tallied: this.tally.take() };
+  }
+
+  #fromRecord(record: DescribedFile, request: FileRequest): ReadPlan | undefined {
+    const { head, within } = headOf(record, request);
+    if (!within) return head;
+    const { from, length } = within;
+    const reader = request.principal.name;
+    const here = this.#localPart(record, within, reader);
+    const isShort = length <= REMOTE_MAX_BYTES && from + length <= record.segmentSizeBytes;
+    if (!here && isShort) return this.#fromOwner(record, within, head, reader);
+    const first = here ?? this.#remotePart(record, within, reader);
+    if (!first) return undefined;
+    const begin = within.index * record.segmentSizeBytes + from;
+    const next = (sentBytes: number): LocalPart | RemotePart | undefined => {
+      const rest = withinOf(record, begin + sentBytes, length - sentBytes);
+      return this.#localPart(record, rest, reader) ?? this.#remotePart(record, rest, reader);
+    };
+    const { status, headers } = head;
+    const { version } = record;
+    if (from + length <= record.segmentSizeBytes)
+      return { status, headers, body: { length, version, first, next } };
+    const keep = () => this.#options.reads?.begin(record, { offset: begin, length });
+    return { status, headers, body: { length, version, first, next, keep } };
+  }
+
+  /** The part of the range that is in its first segment; undefined: it is not in this cache. */
+  #localPart(record: FileRecord, within: Within, reader: string): LocalPart | undefined {
+    const { index, from } = within;
+    const length = Math.min(within.length, record.segmentSizeBytes - from);
+    const held = this.#options.openSegment(keyOf({ record, index }));
+    const range = held && heldRange(held, from, length);
+    if (!range) return undefined;
+    return {
+      range,
+      close: held.close,
+      onSent: () => {
+        this.#entries.push(held.id);
+        this.#entryBytes += length;
+        this.tally.count(reader, record.path, 'hit', length);
+      },
+    };
+  }
+
+  #fromOwner(
+    record: DescribedFile,
+    within: Within,
+    head: PlannedHead,
+    reader: string,
+  ): RemotePlan | undefined {
+    const part = this.#remotePart(record, within, reader);
+    return (
+      part && {
+        target: formatSegmentRequest(part.request),
+        headOf: (_headers, bodyBytes) => (bodyBytes === within.length ? head : undefined),
+        ...part,
+      }
+    );
+  }
+
+  /** The part of the range that is in its first segment, from an owner of that segment. */
+  #remotePart(record: DescribedFile, within: Within, reader: string): RemotePart | undefined {
+    const { path, segmented } = record;
+    const { index, from } = within;
+    const length = Math.min(within.length, record.segmentSizeBytes - from);
+    const owners = this.#options.ownersOf({ path, index, segmented }, record.replicaCount);
+    const peer = owners && this.#choose(owners, `${path}\0segment ${index}`);
+    if (!peer) return undefined;
+    return {
+      peer,
+      request: { key: keyOf({ record, index }), offset: from, length },
+      onSent: () => {
+        this.#count(peer.endpoint, record, { index, from, length }, reader);
+      },
+    };
+  }
+
+  #fromHome(request: FileRequest): RemotePlan | undefined {
+    const { ownersOf, choice } = this.#options;
+    const { path } = request;
+    const file = { path, index: 0, segmented: true };
+    const first = ownersOf(file, 1);
+    if (!first) return undefined;
+    const [endpoint] = first.endpoints;
+    const isDirect = endpoint === undefined ? !first.zoneCount : !choice.isFar(endpoint);
+    if (isDirect) return this.#fromPeers(request, first);
+    const directory = path.slice(0, path.lastIndexOf('/'));
+    const learn = (replicaCount: number): void => {
+      this.#replicaCounts.set(directory, replicaCount);
+    };
+    const fromFirst = (): RemotePlan | undefined => this.#fromPeers(request, first, learn);
+    const homes = ownersOf(file, this.#replicaCounts.get(directory) ?? first.zoneCount ?? 1);
+    const endpoints = homes?.endpoints.filter((each) => !choice.isFar(each)) ?? [];
+    return this.#fromPeers(request, { ...first, endpoints }, learn, fromFirst) ?? fromFirst();
+  }
+
+  /**
+   * @param learn gets the number of replicas of the file
+   * @param orElse plans the response if the peer does not know the file
+   */
+  #fromPeers(
+    request: FileRequest,
+    homes: OtherPeers,
+    learn?: (replicaCount: number) => void,
+    orElse?: () => RemotePlan | undefined,
+  ): RemotePlan | undefined {
+    const { path, range, isHead } = request;
+    const position = range?.kind === 'from' ? Math.floor(range.first / MISSED_BYTES) : range?.kind;
+    const peer = this.#choose(homes, `${path}\0${position ?? ''}`);
+    if (!peer) return undefined;
+    const { endpoint } = peer;
+    let sent: { readonly record: DescribedFile; readonly within: Within } | undefined;
+    return {
+      peer,
+      target: formatFileRequest({ path, view: homes.view, range, isHead }),
+      headOf: ({ [RECORD_HEADER]: text = '' }, bodyBytes) => {
+        const record = recordIn(path, text);
+        if (!record) return undefined;
+        learn?.(record.replicaCount);
+        const { head, within } = headOf(record, request);
+        if ((within?.length ?? 0) !== bodyBytes) return undefined;
+        if (within) sent = { record, within };
+        return head;
+      },
+      insteadOf: ({ [RECORD_HEADER]: text }) => {
+        this.#options.choice.noteAlive(endpoint);
+        const record = text === undefined ? undefined : recordIn(path, text);
+        if (!record) return orElse?.();
+        learn?.(record.replicaCount);
+        return this.#fromRecord(record, request);
+      },
+      onSent: () => {
+        if (sent) this.#count(endpoint, sent.record, sent.within, request.principal.name);
+        else this.#options.choice.noteAlive(endpoint);
+      },
+    };
+  }
+
+  /** @param name of the wanted bytes */
+  #choose({ endpoints, token }: OtherPeers, name: string): ChosenPeer | undefined {
+    const { choice, nowMs } = this.#options;
+    if (nowMs() < (this.#missed.get(name) ?? 0)) return undefined;
+    const [endpoint] = choice.among(endpoints);
+    if (endpoint === undefined) return undefined;
+    const onFailed = (why: PeerFailure): void => {
+      if (why === 'refused') {
+        choice.noteAlive(endpoint);
+        this.#missed.set(name, nowMs() + MISSED_MS);
+      } else if (why === 'broken' || choice.isMute(endpoint, nowMs() - BUSY_MS)) {
+        choice.noteSilence(endpoint);
+      }
+    };
+    return { endpoint, token, begin: () => choice.begin(endpoint), onFailed };
+  }
+
+  #count(endpoint: string, record: DescribedFile, { index, length }: Within, reader: string): void {
+    this.tally.count(reader, record.path, 'peer', length);
+    this.#options.choice.noteAlive(endpoint);
+    const name = `${record.path}\0${index}`;
+    let read = this.#reads.get(name);
+    if (!read) this.#reads.set(name, (read = { record, index, count: 0, bytes: 0 }));
+    if (this.#options.choice.isFar(endpoint)) this.#crossZoneBytes += length;
+    read.count++;
+    read.bytes += length;
+  }
+}
+
+/**
+ * `within` is absent if the response has no body.
+ * @throws as `respond` does, and if a link may lead the file outside the paths of the principal
+ */
+function headOf(
+  record: DescribedFile,
+  { principal, respond }: FileRequest,
+): { readonly head: PlannedHead; readonly within?: Within } {
+  if (!staysWithin(principal, record)) throw new Error('the main thread decides about links');
+  const { status, headers, range, bytes } = respond(record);
+  const fields: string[] = [];
+  for (const field of headers) fields.push(field[0], field[1]);
+  const head = { status, headers: fields, bytes };
+  if (!range || range.length === 0) return { head };
+  return { head, within: withinOf(record, range.offset, range.length) };
+}
+
+function withinOf({ segmentSizeBytes }: DescribedFile, offset: number, length: number): Within {
+  const index = Math.floor(offset / segmentSizeBytes);
+  return { index, from: offset - index * segmentSizeBytes, length };
+}
+
+/** @param text as a home sends it */
+function recordIn(path: string, text: string): DescribedFile | undefined {
+  try {
+    return decodeRecord(path, Buffer.from(text, 'base64url').toString());
+  } catch {
+    return undefined;
+  }
+}

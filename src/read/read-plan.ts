@@ -1,0 +1,321 @@
+/**
+ * What the engine and the server of a serving thread say to each other. The engine plans a response: its
+ * head, and where its bytes are. The server reads, checks and sends them, and gives the request to the
+ * main thread where a plan fails.
+ */
+import type { RingloadError } from '../base/errors.ts';
+import type { Field } from '../base/http/header-map.ts';
+import type { TalliedReads } from '../base/read-tally.ts';
+import type { FileRecord } from '../cache/file-catalog.ts';
+import {
+  blocksFrom,
+  CHECKSUM_BLOCK_BYTES,
+  type HeldSegment,
+  type PlacedSegment,
+} from '../cache/segment-store.ts';
+import type { HeldReads, PieceFlow, Resumed } from '../load/fill/pieces.ts';
+import type { SegmentRequest } from '../load/fill/segment-request.ts';
+
+export interface PlannedHead {
+  readonly status: number;
+  /** Names and values in turn. */
+  readonly headers: readonly string[];
+  /** The whole body, of a response that has no bytes of the file. */
+  readonly bytes?: Uint8Array | undefined;
+}
+
+/** A part of a response that lies in one segment of this peer's cache. */
+export interface LocalPart {
+  readonly range: ServedRange;
+  /** The part was sent, or is not wanted any more: the segment may leave its place. */
+  readonly close: () => void;
+  readonly onSent: () => void;
+}
+
+/** `refused`: the peer does not have the bytes. `slow`: it said nothing for too long. */
+export type PeerFailure = 'refused' | 'broken' | 'slow';
+
+/** The peer that the engine has chosen for one request. */
+export interface ChosenPeer {
+  readonly endpoint: string;
+  readonly token: string | undefined;
+  /** To be called when the request is sent, and `ended` when the peer has no more work with it. */
+  readonly begin: () => { ended(): void };
+  readonly onFailed: (why: PeerFailure) => void;
+}
+
+/** A part of a response that lies in one segment of another peer. It is sent on as it arrives. */
+export interface RemotePart {
+  readonly peer: ChosenPeer;
+  readonly request: SegmentRequest;
+  readonly onSent: () => void;
+}
+
+/** A response that is sent part by part, or has no body. */
+export interface StreamedPlan extends PlannedHead {
+  readonly body?: {
+    readonly length: number;
+    /** Of the object. The main thread continues the response with this version if a part is missing. */
+    readonly version: string;
+    readonly first: LocalPart | RemotePart;
+    /** Keeps the version until the returned function is called. Absent or undefined: no need. */
+    readonly keep?: () => (() => void) | undefined;
+    /** The part that begins after so many bytes; undefined: the main thread has to find it. */
+    readonly next: (sentBytes: number) => LocalPart | RemotePart | undefined;
+  };
+}
+
+/** A short response with bytes of another peer, which has them at hand. */
+export interface RemotePlan {
+  readonly peer: ChosenPeer;
+  /** What the peer is asked: path and query. */
+  readonly target: string;
+  /**
+   * The head of the response, when all bytes are here.
+   * @param headers of the peer's response
+   * @returns undefined: this is no response to the request
+   * @throws if the client is to get an error, which the main thread makes
+   */
+  readonly headOf: (
+    headers: Readonly<Record<string, string>>,
+    bodyBytes: number,
+  ) => PlannedHead | undefined;
+  readonly onSent: () => void;
+  /**
+   * Another plan, which the headers of the peer's refusal show.
+   * @throws as `headOf` does
+   */
+  readonly insteadOf?: (
+    headers: Readonly<Record<string, string>>,
+  ) => StreamedPlan | RemotePlan | undefined;
+}
+
+/** Longer responses of other peers are sent on piece by piece. */
+export const REMOTE_MAX_BYTES = 256 * 1024;
+
+/** Reads that the main thread does not know of. */
+export interface CountedReads {
+  /** Of segments in this peer's cache: the number of the index entry, once for each read. */
+  readonly entries: Uint32Array;
+  /** The bytes of all these reads. */
+  readonly entryBytes: number;
+  readonly distant: readonly RemoteReads[];
+  /** Those bytes of `distant` that came from other zones. */
+  readonly crossZoneBytes: number;
+  /** All these reads, by principal and path. */
+  readonly tallied: readonly TalliedReads[];
+}
+
+/** Reads of one segment of another peer. */
+export interface RemoteReads {
+  readonly record: FileRecord;
+  /** Of the segment. */
+  readonly index: number;
+  readonly count: number;
+  readonly bytes: number;
+}
+
+/** A whole response that the engine makes in this thread, with calls to the main thread. */
+export interface ListingPlan {
+  /** Never rejects. */
+  readonly list: () => Promise<PlannedHead>;
+}
+
+/** How a serving thread responds without the main thread. */
+export type ReadPlan = StreamedPlan | RemotePlan;
+
+/** The head of a request, from either parser. Plain values. */
+export interface RequestHead {
+  readonly method: string;
+  readonly target: string;
+  /** Names and values in turn, as received. */
+  readonly headers: readonly string[];
+}
+
+/** A connection that the main thread has accepted at one of its ports. Plain values. */
+export interface GuestClient {
+  /** The name of that port. */
+  readonly port: string;
+  readonly remoteAddress: string;
+  readonly localAddress: string;
+}
+
+/** How the requests of one port are read. Responses are raw HTTP; the connection closes after them. */
+export interface PortRules {
+  readonly headMaxBytes: number;
+  readonly headTooLarge: string;
+  readonly timedOut: string;
+  readonly badTarget: string;
+  readonly notHttp: string;
+  /** Beginnings of the targets that ask for the bytes of files. Default: all targets do. */
+  readonly fileTargets?: readonly string[];
+  /** The beginning of the request that opens a link. Absent: the port takes no links. */
+  readonly linkStart?: string;
+}
+
+/** A response that stays in the thread, as a part of a body that the thread produces. */
+export interface InnerResponse extends PlannedHead {
+  /** Each chunk belongs to the reader. An error means that the response was cut. */
+  readonly chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
+}
+
+/** @param target for the main thread, which responds if there is no plan or the plan fails */
+export type InnerRequest = (
+  plan: () => ReadPlan | undefined,
+  target: () => string,
+) => Promise<InnerResponse>;
+
+/** A body of unknown length. */
+export interface ProducedBody extends AsyncIterable<Uint8Array> {
+  /** The chunk was sent: its memory may be used again. */
+  recycle(chunk: Uint8Array): void;
+}
+
+/** A request whose body says what a thread is to produce. */
+export interface PostedOrder {
+  readonly bodyBytes: number;
+  /** Undefined: the main thread has to refuse the body. */
+  readonly parse: (body: Buffer) => (PlannedHead & { readonly order: unknown }) | undefined;
+  /** The response has ended without the main thread. */
+  readonly onDone: () => void;
+}
+
+/** The engine and its doors, as the server in a serving thread uses them. */
+export interface ThreadEngine {
+  /**
+   * Undefined: the main thread has to respond.
+   * @param guest absent at the thread's own port
+   */
+  plan(
+    head: RequestHead,
+    guest: GuestClient | undefined,
+  ):
+    | { readonly plan: ReadPlan | ListingPlan; readonly onDone?: (() => void) | undefined }
+    | undefined;
+  /** For a request with a body. Undefined: the main thread has to respond. */
+  posted(head: RequestHead, guest: GuestClient): PostedOrder | undefined;
+  /** Makes the body that {@link ThreadSender.produce} or a {@link PostedOrder} has ordered. `recycle` takes used inner chunks. */
+  produce(
+    order: unknown,
+    request: InnerRequest,
+    recycle: (chunk: Uint8Array) => void,
+  ): ProducedBody;
+  /** What holds for all threads from now on: see `ClientServer.tell`. */
+  onNews(news: unknown): void;
+  /** See {@link ThreadSender.advise}. */
+  onAdvice(advice: unknown): void;
+  /** What was served since the last call; undefined: nothing. */
+  takeReport(): ThreadReport | undefined;
+}
+
+export interface ThreadReport extends CountedReads {
+  /** Requests of guests that the main thread has not seen, for its metrics. */
+  readonly requests: readonly CountedRequests[];
+  /** Reads of a warm-up that has ended. They are in no other count. */
+  readonly warmUpCount?: number;
+}
+
+export interface CountedRequests {
+  readonly route: string;
+  readonly method: string;
+  readonly status: number;
+  /** How long each of them took. */
+  readonly seconds: number[];
+}
+
+/** A request as far as reading files depends on it. */
+export interface ThreadRead {
+  /** As received. */
+  readonly target: string;
+  /** Other peers are read by the thread that serves the client. */
+  readonly via: HeldReads;
+  /** A part of the response was sent: the body of this one is the rest. Its head is not sent. */
+  readonly resumed?: Resumed;
+}
+
+export interface ThreadResponse {
+  readonly status: number;
+  /** With `content-length` where there is a body. */
+  readonly headers: readonly Field[];
+  readonly body?: Uint8Array | { readonly length: number; readonly pieces: PieceFlow };
+  /**
+   * Present if `body` is only the beginning, of an unknown length: blanks follow, so that the client
+   * waits on, and then these bytes. Never rejects.
+   */
+  readonly rest?: Promise<Uint8Array>;
+}
+
+/** How the main thread responds to the inner requests of a produced body. */
+export interface InnerResponder {
+  /** Never rejects. */
+  readonly answer: (request: ThreadRead) => Promise<ThreadResponse>;
+  /** In place of a response whose body failed before its first byte. */
+  readonly failed: (error: RingloadError, request: ThreadRead) => ThreadResponse;
+}
+
+/** What a handler of `node:http` gets besides, if a serving thread has the connection. */
+export interface ThreadSender extends ThreadRead {
+  /** Of a PUT, for another thread to read. The request of the main thread has none of it. */
+  readonly body?: AsyncIterable<Uint8Array>;
+  /**
+   * Lets the thread send the head and these pieces as the body.
+   * @throws the error of a source that fails before any byte has left: another response may follow
+   */
+  send(body: { readonly length: number; readonly pieces: PieceFlow }): Promise<void>;
+  /**
+   * Lets the thread send the head and a body that it makes itself. Resolves when that has ended.
+   * @param order plain values for {@link ThreadEngine.produce}
+   */
+  produce(order: unknown): Promise<void>;
+  /** Gives the thread plain values that let it serve further requests by itself. */
+  advise(advice: unknown): void;
+}
+
+/** Header fields that are given as names and values in turn. */
+export function pairsOf(flat: readonly string[]): Field[] {
+  const pairs: Field[] = [];
+  for (let at = 0; at + 1 < flat.length; at += 2) pairs.push([flat[at] ?? '', flat[at + 1] ?? '']);
+  return pairs;
+}
+
+/** Blocks of a resident segment that cover a range, and where they lie. Plain values. */
+export interface ServedRange {
+  readonly path: string;
+  /** Generation of the region, see {@link SegmentPlace}. */
+  readonly generation: number;
+  /** Where the segment begins in the file. */
+  readonly offset: number;
+  readonly segmentBytes: number;
+  /** CRC32C of the whole segment. */
+  readonly crc32c: number;
+  /** The range, relative to the segment. */
+  readonly from: number;
+  readonly length: number;
+  /** CRC32C of the blocks from the one that `from` lies in. */
+  readonly blocks: Uint32Array;
+}
+
+/** `[from, from + length)` lies inside of the segment. */
+export function servedRange(segment: PlacedSegment, from: number, length: number): ServedRange {
+  const { lengthBytes: segmentBytes, crc32c } = segment;
+  const { path, generation, offset, blockCrc32c } = segment.place();
+  const first = Math.floor(from / CHECKSUM_BLOCK_BYTES);
+  const last = Math.ceil((from + length) / CHECKSUM_BLOCK_BYTES);
+  const blocks = blockCrc32c.slice(first, last);
+  return { path, generation, offset, segmentBytes, crc32c, from, length, blocks };
+}
+
+/** The same for a segment that a serving thread holds. Closes it if the range is outside. */
+export function heldRange(
+  held: HeldSegment,
+  from: number,
+  length: number,
+): ServedRange | undefined {
+  const { path, generation, offset, lengthBytes: segmentBytes, crc32c, blockCrc32c } = held;
+  if (length < 0 || from + length > segmentBytes) {
+    held.close();
+    return undefined;
+  }
+  const blocks = blocksFrom(blockCrc32c, from);
+  return { path, generation, offset, segmentBytes, crc32c, from, length, blocks };
+}

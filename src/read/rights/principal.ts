@@ -1,0 +1,103 @@
+/** A person or program that uses the cluster: its role, and the paths that it may use and see. */
+import { RingloadError } from '../../base/errors.ts';
+import type { PrincipalLimits } from '../../base/principal-limits.ts';
+import { comparePaths, isAtOrBelow } from '../../stores/path.ts';
+import { asSeenFrom, livePathOf } from '../../base/snapshot-path.ts';
+
+/** What a principal may do. Each role includes the roles before it. */
+export const ROLES = ['read', 'load', 'admin'] as const;
+export type Role = (typeof ROLES)[number];
+
+export function includesRole(held: Role, wanted: Role): boolean {
+  return ROLES.indexOf(held) >= ROLES.indexOf(wanted);
+}
+
+export interface Principal {
+  readonly name: string;
+  readonly role: Role;
+  /**
+   * Canonical paths, none below another. The principal may name them and what lies below them. Absent:
+   * every path.
+   */
+  readonly paths?: readonly string[];
+  /** Absent: it has none. */
+  readonly limits?: PrincipalLimits;
+}
+
+/** Everybody, as long as nobody has to present a token. */
+export const ANYONE: Principal = { name: 'anyone', role: 'admin' };
+
+/** A caller without a valid token, where one is wanted. */
+export const NOBODY: Principal = { name: 'nobody', role: 'read', paths: [] };
+
+/** Some stores take keys for file paths. There, `a/../b` is `b`. */
+const DOTS = /(?:^|\/)\.\.?(?:\/|$)/;
+
+/** A file in a snapshot has the rights of its live path. */
+export function mayUse({ paths }: Principal, path: string): boolean {
+  if (paths === undefined) return true;
+  const live = livePathOf(path);
+  return paths.some((root) => isAtOrBelow(root, live)) && !DOTS.test(path);
+}
+
+/** @throws forbidden for a path that the principal may not use */
+export function requireUse(principal: Principal, path: string): void {
+  if (mayUse(principal, path)) return;
+  const own = principal.paths?.join(', ') ?? '';
+  const message = `${principal.name} may not use '${path.slice(0, 200)}': its paths are ${own}`;
+  throw new RingloadError('forbidden', message);
+}
+
+/**
+ * What a principal sees of a directory: all of it, or its own paths below it, in the order of the files
+ * that they contain. Empty if the principal may use nothing there.
+ */
+export function partsOf(principal: Principal, root: string): readonly string[] {
+  if (mayUse(principal, root)) return [root];
+  const below = (principal.paths ?? [])
+    .filter((path) => isAtOrBelow(livePathOf(root), path))
+    .map((path) => asSeenFrom(root, path));
+  return below.sort((left, right) => comparePaths(`${left}/`, `${right}/`));
+}
+
+// Keeps the paths of others out of the texts that a principal with paths gets.
+//
+// Messages are written by all parts, and by peers of other versions, for readers who may see everything: a
+// full cache names the pins, a conflict the other job, a failed store its last file. So texts are checked
+// where they leave the peer. A path may contain any character and has no end that could be found, so a
+// text is cut where the first foreign path begins.
+
+/** The beginning of a path, up to where prose usually goes on. Endpoints of stores are no paths. */
+const PATH = /\b(?!https?:)[a-z][a-z0-9]*:\/\/[^\s,;:'")]*/g;
+/** What follows a path in prose, or leads to one below it. */
+const END = /^(?:$|[/\s,;:'")]|\.(?:\s|$))/;
+const CUT = '… [other paths are not shown]';
+
+/** The text up to its first path that is neither the principal's nor a directory above these. */
+export function textFor({ paths }: Principal, text: string): string {
+  if (paths === undefined) return text;
+  for (const { 0: named, index } of text.matchAll(PATH)) {
+    const isShown = (own: string): boolean =>
+      isAtOrBelow(named, own) ||
+      (text.startsWith(own, index) && END.test(text.slice(index + own.length)));
+    if (!paths.some(isShown)) return text.slice(0, index) + CUT;
+  }
+  return text;
+}
+
+/** A copy of a failure or an incident with {@link textFor} of its message. */
+export function messageFor<T extends { readonly message: string }>(
+  principal: Principal,
+  told: T,
+): T {
+  return { ...told, message: textFor(principal, told.message) };
+}
+
+/** The error as the principal may see it. Refusals of a request only repeat what it has sent. */
+export function errorFor<T>(principal: Principal, thrown: T): T | RingloadError {
+  if (!(thrown instanceof RingloadError)) return thrown;
+  const { code, message, details } = thrown;
+  if (code === 'forbidden' || code === 'invalid_argument') return thrown;
+  const shown = textFor(principal, message);
+  return shown === message ? thrown : new RingloadError(code, shown, { details, cause: thrown });
+}

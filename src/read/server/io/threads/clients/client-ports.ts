@@ -1,0 +1,333 @@
+/**
+ * The connections of one serving thread, and the requests that arrive on them. The thread listens on one
+ * port itself. Connections to the ports of the main thread, its guests, are handed to it. Where
+ * connections cannot move, it accepts those too, and relays the links among them to the main thread.
+ *
+ * The thread takes its share of the clients, and passes on what is too much for it: `thread-loads.ts`.
+ *
+ * Plain requests are read by `plain-connection.ts`, all others by `node:http`.
+ */
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import { Socket, type AddressInfo } from 'node:net';
+import type { Duplex } from 'node:stream';
+import { DescriptorGate, descriptorOf } from '../../../../../base/descriptors.ts';
+import {
+  sendLastAnswer,
+  SilentClients,
+  SocketProgress,
+  type UnreadClient,
+} from '../../../../../base/http/closing.ts';
+import { ConnectionForms, LinkHandshakes } from '../../../../../base/tls/connection-forms.ts';
+import type { GuestClient, PortRules } from '../../../../read-plan.ts';
+import { ThreadLoads } from '../../../thread-loads.ts';
+import { httpReaderOf, isLink } from '../../handover.ts';
+import { relay, RelayedSocket } from '../../relayed-socket.ts';
+import {
+  tellMainThread as tell,
+  type ClientThreadOptions,
+  type HandedConnection,
+} from '../thread-messages.ts';
+import { KEEP_ALIVE_S, type ClientResponse } from '../http/plain-response.ts';
+import { PlainConnection } from '../http/plain-connection.ts';
+import { listenBeside } from './own-listener.ts';
+import type { ForwardedRequest } from './forwarded-exchange.ts';
+
+/** Longest time between two checks for requests that take too long. */
+const CHECK_MAX_MS = 1000;
+/** Not 0, which would mean that the thread has never been ready. */
+const NO_PORT = -1;
+
+export interface ClientRequest extends ForwardedRequest {
+  readonly response: ClientResponse & { readonly isOver?: boolean; readonly closed?: boolean };
+  readonly rules: PortRules;
+}
+
+interface PortUses {
+  readonly nowMs: () => number;
+  readonly onConnection: () => void;
+  readonly onRequest: (request: ClientRequest) => void;
+}
+
+interface Port {
+  readonly name: string;
+  readonly server: Server;
+  readonly forms: ConnectionForms;
+  /** Reads a connection whose bytes are not enciphered. */
+  readonly use: (socket: Socket, isRefused: boolean) => void;
+}
+
+export class ClientPorts {
+  readonly loads: ThreadLoads;
+  readonly #options: ClientThreadOptions;
+  readonly #uses: PortUses;
+  readonly #gate: DescriptorGate;
+  readonly #silent: SilentClients<Socket>;
+  /** By name. That of the thread's own port is empty. */
+  readonly #ports = new Map<string, Port>();
+  /** By the socket that was handed over; TLS has another socket on top of it. */
+  readonly #guests = new WeakMap<object, GuestClient>();
+  readonly #plain = new Set<PlainConnection>();
+  readonly #sockets = new Set<Socket>();
+  readonly #progress = new SocketProgress();
+  readonly #links = new LinkHandshakes();
+  #lastUse = performance.eventLoopUtilization();
+  #isClosing = false;
+
+  constructor(options: ClientThreadOptions, uses: PortUses) {
+    this.#options = options;
+    this.#uses = uses;
+    const { number, loads } = options.place;
+    this.loads = new ThreadLoads(loads);
+    this.#gate = new DescriptorGate(options.bounds, () => this.loads.sumOf('open', number));
+    this.#silent = new SilentClients(options.bounds.maxCount ?? Infinity, uses.nowMs, (socket) => {
+      socket.destroy();
+    });
+  }
+
+  get isIdle(): boolean {
+    return this.#plain.size === 0;
+  }
+
+  /** The main thread is told the port. */
+  listen(): void {
+    const { host, port, listenerFd, place, rules } = this.#options;
+    const { server } = this.#portOf('', rules);
+    const onListening = (): void => {
+      this.loads.add(place.number, 'listening', 1);
+      const address = server.address() as AddressInfo | null;
+      tell({ kind: 'listening', port: address?.port ?? NO_PORT, fd: descriptorOf(server) });
+    };
+    server.once('listening', onListening);
+    server.on('error', ({ code = '', message }: NodeJS.ErrnoException) => {
+      if (!server.listening) tell({ kind: 'deaf', systemCode: code, message });
+    });
+    if (port === undefined) onListening();
+    else if (listenerFd === undefined) server.listen(port, host);
+    else listenBeside(server, listenerFd);
+  }
+
+  /** Accepts the connections of a port of the main thread. @param fd of the socket that listens there */
+  accept(name: string, rules: PortRules, fd: number): void {
+    const { server } = this.#portOf(name, rules);
+    const report = (): void => {
+      if (this.#isClosing) server.close();
+      tell({ kind: 'accepts', name, accepts: server.listening });
+    };
+    listenBeside(server.once('listening', report).on('error', report), fd);
+  }
+
+  /** The gate of the main thread has admitted the connection, and goes on counting it. */
+  adopt({ via, guest, rules }: HandedConnection): void {
+    const socket =
+      'fd' in via
+        ? new Socket({ fd: via.fd, readable: true, writable: true, allowHalfOpen: true })
+        : RelayedSocket.of(via, guest);
+    if ('fd' in via) socket.unshift(via.bytes);
+    this.#guests.set(socket, guest);
+    socket.once('close', () => this.loads.add(this.#options.place.number, 'guests', -1));
+    this.#uses.onConnection();
+    const { forms, use } = this.#portOf(guest.port, rules);
+    if ('fd' in via) forms.enter(socket);
+    else use(socket, false);
+  }
+
+  /** To be called several times a second. */
+  check(): void {
+    const nowMs = this.#uses.nowMs();
+    for (const connection of this.#plain) connection.check(nowMs);
+    const use = performance.eventLoopUtilization();
+    const { utilization } = performance.eventLoopUtilization(use, this.#lastUse);
+    this.#lastUse = use;
+    const active = [...this.#plain].filter((connection) => connection.takeActive());
+    const needs = this.loads.check(this.#options.place, active.length, utilization);
+    for (const connection of active.slice(0, needs.surplusCount)) connection.dismiss();
+    if (needs.needsHelp) tell({ kind: 'busy' });
+  }
+
+  /** Whether a connection has sent or received bytes since the last call. */
+  hasProgressed(): boolean {
+    return this.#progress.check(this.#sockets);
+  }
+
+  /** Accepts no connection, and ends each open one after its response. */
+  close(): void {
+    this.#isClosing = true;
+    for (const { name, server } of this.#ports.values()) {
+      if (!server.listening) continue;
+      server.close();
+      if (name !== '') tell({ kind: 'accepts', name, accepts: false });
+    }
+    this.closeIdle();
+  }
+
+  #portOf(name: string, rules: PortRules): Port {
+    const known = this.#ports.get(name);
+    if (known) return known;
+    const { headersTimeoutMs, tls } = this.#options;
+    const server = createServer({
+      headersTimeout: headersTimeoutMs,
+      // How long a body takes is up to its client, as long as it comes: see `bodyStallMs`.
+      requestTimeout: 0,
+      // Node checks every 30 s, and until then a timeout has no effect.
+      connectionsCheckingInterval: Math.min(CHECK_MAX_MS, Math.ceil(headersTimeoutMs / 4)),
+      keepAliveTimeout: 1000 * KEEP_ALIVE_S,
+      maxHeaderSize: rules.headMaxBytes,
+      noDelay: true,
+    });
+    const readAsHttp = httpReaderOf(server);
+    server.on('request', (request, response) => {
+      this.#takeOther(request, response, rules, false);
+    });
+    server.on('checkContinue', (request, response) => {
+      this.#takeOther(request, response, rules, true);
+    });
+    server.on('clientError', (error, socket) => {
+      refuseUnread(error, socket as Duplex & UnreadClient, rules);
+    });
+    // Node keeps track of connections, for its timeouts, from this event on.
+    if (name !== '') server.emit('listening');
+    const use = (socket: Socket, isRefused: boolean): void => {
+      if (isRefused) {
+        this.#gate.refuse(socket);
+        readAsHttp(socket);
+      } else this.#readPlain(socket, rules, readAsHttp);
+    };
+    const forms = new ConnectionForms(tls, use);
+    forms.takeHandshake = (socket, bytes) => {
+      if (rules.linkStart === undefined || !this.#links.isLink(socket, bytes)) return false;
+      socket.pause().unshift(bytes);
+      this.#relay(socket);
+      return true;
+    };
+    const port = { name, server, forms, use };
+    server.on('connection', (socket) => {
+      this.#enter(socket, port);
+    });
+    this.#ports.set(name, port);
+    return port;
+  }
+
+  #enter(socket: Socket, { name, forms }: Port): void {
+    const { remoteAddress = '', localAddress = '' } = name === '' ? {} : socket;
+    if (name !== '') this.#guests.set(socket, { port: name, remoteAddress, localAddress });
+    this.#uses.onConnection();
+    this.#silent.enter(socket);
+    const verdict = this.#gate.enter(socket);
+    if (verdict === 'use') {
+      const { number } = this.#options.place;
+      this.loads.add(number, 'open', 1);
+      socket.once('close', () => this.loads.add(number, 'open', -1));
+      forms.enter(socket);
+      return;
+    }
+    if (name === '') tell({ kind: 'turned-away' });
+    this.closeIdle();
+    this.#silent.makeRoom();
+    if (verdict === 'drop') socket.destroy();
+    else if (name === '') forms.enter(socket, true);
+    // Links and probes are served above the limit too, and the main thread knows how.
+    else this.#relay(socket, true);
+  }
+
+  /** Leaves a guest to the main thread. */
+  #relay(socket: Socket, isRefused = false): void {
+    const guest = this.#guestOf(socket);
+    this.#sockets.delete(socket);
+    if (guest) tell({ kind: 'relay', port: relay(socket), guest, isRefused });
+  }
+
+  #guestOf(socket: Socket): GuestClient | undefined {
+    return this.#guests.get((socket as { _parent?: object | null })._parent ?? socket);
+  }
+
+  #readPlain(socket: Socket, rules: PortRules, readAsHttp: (socket: Socket) => void): void {
+    const { nowMs, onRequest } = this.#uses;
+    const guest = this.#guestOf(socket);
+    this.#sockets.add(socket);
+    socket.once('close', () => this.#sockets.delete(socket));
+    const connection: PlainConnection = new PlainConnection(socket, {
+      headersTimeoutMs: this.#options.headersTimeoutMs,
+      timedOut: rules.timedOut,
+      nowMs,
+      keepsAlive: () => !this.#isClosing,
+      onRequest: (head, response) => {
+        onRequest({ head, response, guest, rules });
+      },
+      onOther: (bytes) => {
+        this.#plain.delete(connection);
+        const isForMain = isLink(bytes, rules);
+        if (isForMain && !('encrypted' in socket)) {
+          this.#relay(socket);
+          return;
+        }
+        if (isForMain && guest) this.#links.noteLinkFrom(guest.remoteAddress);
+        readAsHttp(socket);
+      },
+      onClose: () => {
+        this.#plain.delete(connection);
+      },
+    });
+    this.#plain.add(connection);
+  }
+
+  /** Takes a request that `node:http` has read. */
+  #takeOther(
+    request: IncomingMessage,
+    response: ServerResponse,
+    rules: PortRules,
+    isAsked: boolean,
+  ): void {
+    const { method = '', url = '', rawHeaders, socket } = request;
+    if (!this.#gate.admits(socket)) {
+      const { tooMany } = this.#options;
+      request.resume();
+      socket.end(method === 'HEAD' ? tooMany.slice(0, tooMany.indexOf('\r\n\r\n') + 4) : tooMany);
+      socket.destroySoon();
+      return;
+    }
+    if (this.#isClosing) response.shouldKeepAlive = false;
+    // An error closes the connection, and whoever writes the response listens for that.
+    response.on('error', () => undefined);
+    if (!response.socket) closeWithSocket(response, socket);
+    const head = { method, target: url, headers: rawHeaders };
+    const body = hasBody(request) ? request : undefined;
+    this.#uses.onRequest({ head, body, response, isAsked, guest: this.#guestOf(socket), rules });
+  }
+
+  closeIdle(): void {
+    for (const { server } of this.#ports.values()) server.closeIdleConnections();
+    for (const connection of this.#plain) connection.closeIfIdle();
+  }
+}
+
+/** Responds to a request that cannot be read. */
+function refuseUnread(
+  { code }: NodeJS.ErrnoException,
+  socket: UnreadClient,
+  rules: PortRules,
+): void {
+  if (code === 'ECONNRESET') socket.destroy();
+  else if (code === 'ERR_HTTP_REQUEST_TIMEOUT') sendLastAnswer(socket, rules.timedOut);
+  else if (code === 'HPE_INVALID_URL') sendLastAnswer(socket, rules.badTarget);
+  else sendLastAnswer(socket, code === 'HPE_HEADER_OVERFLOW' ? rules.headTooLarge : rules.notHttp);
+}
+
+const queuedResponses = new WeakMap<Socket, Set<ServerResponse>>();
+
+/** Node does not close a response that still waits behind another one when its connection ends. */
+function closeWithSocket(response: ServerResponse, socket: Socket): void {
+  const queued = queuedResponses.get(socket) ?? new Set();
+  if (!queuedResponses.has(socket)) {
+    queuedResponses.set(socket, queued);
+    socket.once('close', () => {
+      for (const each of queued) each.emit('close');
+    });
+  }
+  queued.add(response);
+  response.once('socket', () => queued.delete(response));
+}
+
+function hasBody({ headers }: IncomingMessage): boolean {
+  const length = headers['content-length'];
+  return headers['transfer-encoding'] !== undefined || (length !== undefined && length !== '0');
+}

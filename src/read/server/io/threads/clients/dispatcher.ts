@@ -1,0 +1,340 @@
+/**
+ * The server in a serving thread. It gives each request to the engine, and sends what the engine plans
+ * (`plan-runner.ts`). Every other request, and the rest of a response whose plan fails, goes to the main
+ * thread, which says what to send (`forwarded-exchange.ts`, `thread-messages.ts`).
+ */
+import { parentPort } from 'node:worker_threads';
+import { toRingloadError, toWireError } from '../../../../../base/errors.ts';
+import { ReadBudget } from '../../../../../cache/read-budget.ts';
+import { SHORT_RANGE_TIMEOUT_MS } from '../../../../../load/fill/io/data-endpoint.ts';
+import { PeerConnections } from '../../../../../load/fill/io/peer-connections.ts';
+import type { PeerRead } from '../../../../../load/fill/io/peer-read.ts';
+import { NICENESS, lowerPriority } from '../../../../../load/fill/io/thread-priority.ts';
+import type {
+  GuestClient,
+  InnerRequest,
+  ProducedBody,
+  ReadPlan,
+  RequestHead,
+  ThreadEngine,
+} from '../../../../read-plan.ts';
+import { HotBlocks, HOT_AGE_MS } from '../sending/hot-blocks.ts';
+import { RelayPipe } from '../sending/relay-pipe.ts';
+import type { ClientResponse } from '../http/plain-response.ts';
+import { warmUp } from './warm-up.ts';
+import { SendBuffers } from '../sending/send-buffers.ts';
+import type { SourceFiles } from '../sending/source-files.ts';
+import {
+  mainThreadCalls,
+  portOf,
+  type ClientThreadOptions,
+  tellMainThread as tell,
+  type ToThread,
+} from '../thread-messages.ts';
+import { ClientPorts, type ClientRequest } from './client-ports.ts';
+import {
+  ForwardedExchange,
+  type ExchangeParts,
+  type ForwardedRequest,
+} from './forwarded-exchange.ts';
+import { InnerWriter, recycleInner } from './inner-response.ts';
+import type { ReadEnds } from './streamed-read.ts';
+import { PostedOrders } from './posted-orders.ts';
+import { PlanRunner } from './plan-runner.ts';
+
+const CHECK_MS = 250;
+/** The main thread gets a report after so many checks. */
+const CHECKS_PER_REPORT = 4;
+/** Inner requests of one body that wait for other peers at a time: each needs a connection. */
+const INNER_MAX_COUNT = 16;
+
+const nowMs = (): number => performance.now();
+
+export class Dispatcher {
+  readonly #engine: ThreadEngine;
+  readonly #ports: ClientPorts;
+  readonly #exchanges = new Map<number, ForwardedExchange>();
+  /** Ids of exchanges that carry no file. They may last, so a thread that closes does not wait for them. */
+  readonly #controls = new Set<number>();
+  readonly #plans: PlanRunner;
+  readonly #posted: PostedOrders;
+  /** Responses of peers, opened or being opened. */
+  readonly #held = new Map<number, PeerRead>();
+  readonly #opening = new Map<number, AbortController>();
+  readonly #peers: PeerConnections;
+  readonly #parts: ExchangeParts;
+  /** Requests that arrived in this turn of the event loop. */
+  #taken: ClientRequest[] = [];
+  #lastId = 0;
+  #checking: NodeJS.Timeout | undefined;
+  #isClosing = false;
+  /** Set during a warm-up. The first read of a client aborts it: real reads do the same. */
+  #warmUp: AbortController | undefined;
+
+  constructor(
+    options: ClientThreadOptions,
+    given: { readonly engine: ThreadEngine; readonly files: SourceFiles },
+  ) {
+    this.#engine = given.engine;
+    if (options.news !== undefined) given.engine.onNews(options.news);
+    this.#ports = new ClientPorts(options, {
+      nowMs,
+      onConnection: () => {
+        this.#watch();
+      },
+      onRequest: (request) => {
+        // A body has to be taken before its first bytes arrive.
+        if (request.body) this.#take(request);
+        else if (this.#taken.push(request) === 1) setImmediate(this.#takeAll);
+      },
+    });
+    const { number } = options.place;
+    const { loads } = this.#ports;
+    const hot = new HotBlocks(options.hot, { number, threadCount: () => loads.sumOf('listening') });
+    const common = { buffers: new SendBuffers(), room: new ReadBudget(), hot, nowMs };
+    this.#peers = new PeerConnections(options.peers, { ...common, splicer: new RelayPipe() });
+    this.#parts = {
+      ...common,
+      files: given.files,
+      writeStallMs: options.writeStallMs,
+      bodyStallMs: options.requestTimeoutMs,
+      heldOf: (heldId: number) => this.#held.get(heldId),
+      produce: (order, guest) => this.#produce(order, guest),
+      onOver: ({ id }: ForwardedExchange) => {
+        this.#exchanges.delete(id);
+        this.#controls.delete(id);
+        this.#endIfDone();
+      },
+    };
+    const { shortMaxMs = SHORT_RANGE_TIMEOUT_MS } = options.peers;
+    const parts = { ...this.#parts, nowMs, peers: this.#peers, shortMaxMs };
+    const onOver = (): void => {
+      this.#endIfDone();
+    };
+    this.#plans = new PlanRunner(parts, onOver);
+    this.#posted = new PostedOrders(parts, onOver);
+  }
+
+  /** Begins to serve; the main thread is told the port. */
+  listen(): void {
+    lowerPriority(NICENESS.readers);
+    this.#ports.listen();
+    setInterval(() => {
+      this.#parts.hot.age();
+    }, HOT_AGE_MS).unref();
+    parentPort?.on('message', (received: readonly ToThread[]) => {
+      for (const message of received) this.#receive(message);
+    });
+  }
+
+  /**
+   * Reads these targets from this cache again and again, unless a client has come; see `warm-up.ts`.
+   * The reads count for no metric and no eviction.
+   * @returns false if the targets could not be read
+   */
+  async warmUp(
+    targets: readonly string[],
+    planOf: (head: RequestHead) => ReadPlan | undefined,
+  ): Promise<boolean> {
+    if (this.#underWay > 0 || this.#isClosing) return true;
+    if (targets.length === 0) return false;
+    this.#report();
+    const running = (this.#warmUp = new AbortController());
+    const { signal } = running;
+    const { hot } = this.#parts;
+    hot.isPaused = true;
+    signal.addEventListener('abort', () => {
+      this.#warmUp = undefined;
+      hot.isPaused = false;
+      this.#engine.takeReport();
+    });
+    let isRead = true;
+    const respond = (head: RequestHead, response: ClientResponse): void => {
+      const plan = planOf(head);
+      const onForward = (): void => {
+        isRead = false;
+        response.destroy();
+      };
+      if (plan) this.#plans.run(response, plan, { onForward });
+      else onForward();
+    };
+    const warmUpCount = await warmUp({ targets, respond, signal });
+    running.abort();
+    const none = {
+      entries: new Uint32Array(),
+      entryBytes: 0,
+      crossZoneBytes: 0,
+      distant: [],
+      tallied: [],
+      requests: [],
+    };
+    tell({ kind: 'report', report: { ...none, warmUpCount } });
+    return isRead;
+  }
+
+  /** A client reads without a request: what it reads has to be reported. */
+  noteClient(): void {
+    this.#warmUp?.abort();
+    this.#watch();
+  }
+
+  /** Runs only while there are connections or requests, so that an idle thread sleeps. */
+  #watch(): void {
+    if (this.#checking) return;
+    let checkCount = 0;
+    const check = (): void => {
+      this.#ports.check();
+      const isIdle = this.#ports.isIdle && this.#underWay === 0;
+      const isDue = isIdle || ++checkCount % CHECKS_PER_REPORT === 0;
+      if (isDue) this.#report();
+      if ((isDue || this.#isClosing) && this.#ports.hasProgressed()) {
+        tell({ kind: 'progress' });
+      }
+      if (!isIdle) return;
+      clearInterval(this.#checking);
+      this.#checking = undefined;
+    };
+    this.#checking = setInterval(check, CHECK_MS).unref();
+  }
+
+  /** Requests for files that are being served. */
+  get #underWay(): number {
+    const forwardedCount = this.#exchanges.size - this.#controls.size;
+    return this.#taken.length + forwardedCount + this.#plans.count + this.#posted.count;
+  }
+
+  /** Together, so that a client that sleeps between responses is woken once for several. */
+  readonly #takeAll = (): void => {
+    const taken = this.#taken;
+    this.#taken = [];
+    for (const request of taken) {
+      const { isOver, closed } = request.response;
+      if (!(isOver ?? closed)) this.#take(request);
+    }
+    this.#endIfDone();
+  };
+
+  #take(request: ClientRequest): void {
+    this.#watch();
+    const { head, body, response, guest, rules } = request;
+    const planned = body ? undefined : this.#engine.plan(head, guest);
+    if (planned) {
+      this.#warmUp?.abort();
+      this.#plans.run(response, planned.plan, {
+        onForward: (resumed) => this.#forward({ ...request, resumed }),
+        onDone: planned.onDone,
+      });
+      return;
+    }
+    const posted = body && guest && this.#engine.posted(head, guest);
+    if (posted && this.#posted.take(request, posted, () => this.#forward(request))) return;
+    const id = this.#forward(request);
+    const isFile = rules.fileTargets?.some((start) => head.target.startsWith(start)) ?? true;
+    if (!isFile) this.#controls.add(id);
+  }
+
+  #forward(request: ForwardedRequest): number {
+    const id = ++this.#lastId;
+    this.#exchanges.set(id, new ForwardedExchange(id, request, this.#parts));
+    return id;
+  }
+
+  #produce(order: unknown, guest: GuestClient | undefined): ProducedBody {
+    this.#warmUp?.abort();
+    const waiting: (() => void)[] = [];
+    let runningCount = 0;
+    const request: InnerRequest = async (planOf, target) => {
+      if (++runningCount > INNER_MAX_COUNT) await new Promise<void>((go) => waiting.push(go));
+      const response = new InnerWriter();
+      await new Promise<unknown>((leave) => {
+        const onForward: ReadEnds['onForward'] = (resumed) => {
+          const head = { method: 'GET', target: target(), headers: [] };
+          leave(this.#forward({ head, response, resumed, guest, isInner: true }));
+        };
+        const plan = planOf();
+        if (plan) this.#plans.run(response, plan, { onForward });
+        else onForward();
+        void response.response.then(leave);
+      });
+      runningCount--;
+      waiting.shift()?.();
+      return response.response;
+    };
+    return this.#engine.produce(order, request, recycleInner);
+  }
+
+  #receive(message: ToThread): void {
+    switch (message.kind) {
+      case 'connection':
+        this.#ports.adopt(message.connection);
+        break;
+      case 'accept':
+        this.#ports.accept(message.name, message.rules, message.fd);
+        break;
+      case 'close-idle':
+        this.#ports.closeIdle();
+        break;
+      case 'open':
+        void this.#open(message);
+        break;
+      case 'drop':
+        this.#opening.get(message.heldId)?.abort();
+        this.#held.get(message.heldId)?.drop();
+        this.#held.delete(message.heldId);
+        break;
+      case 'news':
+        this.#engine.onNews(message.news);
+        break;
+      case 'call':
+        mainThreadCalls.receive(message.call);
+        break;
+      case 'advice':
+        this.#engine.onAdvice(message.advice);
+        break;
+      case 'close':
+        this.#isClosing = true;
+        this.#warmUp?.abort();
+        this.#ports.close();
+        this.#endIfDone();
+        break;
+      default:
+        if (!this.#exchanges.has(message.id)) portOf(message)?.close();
+        this.#exchanges.get(message.id)?.hear(message);
+    }
+  }
+
+  async #open(order: Extract<ToThread, { kind: 'open' }>): Promise<void> {
+    const { heldId } = order;
+    this.#watch();
+    const gone = new AbortController();
+    this.#opening.set(heldId, gone);
+    try {
+      const read = await this.#peers.open(order, gone.signal, () => {
+        tell({ kind: 'asked', heldId });
+      });
+      if (gone.signal.aborted) {
+        read.drop();
+        return;
+      }
+      this.#held.set(heldId, read);
+      tell({ kind: 'opened', heldId, lengthBytes: read.lengthBytes });
+    } catch (thrown) {
+      if (gone.signal.aborted) return;
+      tell({ kind: 'refused', heldId, error: toWireError(toRingloadError(thrown)) });
+    } finally {
+      this.#opening.delete(heldId);
+    }
+  }
+
+  #endIfDone(): void {
+    if (!this.#isClosing || this.#underWay > 0) return;
+    this.#report();
+    tell({ kind: 'closed' });
+  }
+
+  #report(): void {
+    if (this.#warmUp) return;
+    const report = this.#engine.takeReport();
+    if (report) tell({ kind: 'report', report });
+  }
+}

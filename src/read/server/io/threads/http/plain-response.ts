@@ -1,0 +1,268 @@
+/**
+ * A response to a plain request: head and first bytes leave in one piece. It has the length that its
+ * head promises, or its connection ends. One that begins without a length is sent in chunks.
+ */
+import { STATUS_CODES } from 'node:http';
+import type { PlannedHead } from '../../../../read-plan.ts';
+import { FileBytes } from '../sending/memory-file.ts';
+
+/** What responses are written to: a response of `node:http`, or one of our own. */
+export interface ClientResponse {
+  readonly headersSent: boolean;
+  /** Whether `write` and `end` take {@link FileBytes}. */
+  readonly takesFiles?: boolean;
+  /** Time without progress after which the client is cut off; 0: it may take all the time. */
+  readonly socket: { setTimeout(ms: number): unknown } | null;
+  /** @param headers names and values in turn */
+  writeHead(status: number, headers: string[]): unknown;
+  /** `done` is called when the system has taken them; or never, or with an error. */
+  write(bytes: Uint8Array | FileBytes, done: (error?: Error | null) => void): unknown;
+  /** The last bytes, if any. */
+  end(bytes?: Uint8Array | FileBytes, done?: () => void): unknown;
+  /** The next bytes follow on `room` in memory: the head may be put at its end. */
+  useRoom?(room: Buffer): void;
+  writeContinue(): void;
+  destroy(): unknown;
+  /** The response was sent, or the client is gone. */
+  once(event: 'close', listener: () => void): unknown;
+}
+
+/** Sends a body. Its head waits for the first bytes, so that until then an error can be the response. */
+export class BodyWriter {
+  sentBytes = 0;
+  protected readonly response: ClientResponse;
+  readonly #head: PlannedHead;
+  readonly #length: number;
+  readonly #stallMs: number;
+
+  /** @param stallMs a client that takes no bytes for this time is cut off */
+  constructor(response: ClientResponse, head: PlannedHead, length: number, stallMs: number) {
+    this.response = response;
+    this.#head = head;
+    this.#length = length;
+    this.#stallMs = stallMs;
+  }
+
+  get takesFiles(): boolean | undefined {
+    return this.response.takesFiles;
+  }
+
+  get isComplete(): boolean {
+    return this.sentBytes === this.#length;
+  }
+
+  write(bytes: Buffer | FileBytes, done: (error?: Error | null) => void, room?: Buffer): void {
+    const { response } = this;
+    if (!response.headersSent) {
+      response.socket?.setTimeout(this.#stallMs);
+      response.writeHead(this.#head.status, this.#head.headers as string[]);
+      if (room) response.useRoom?.(room);
+    }
+    this.sentBytes += bytes.length;
+    if (this.isComplete) response.end(bytes, done);
+    else response.write(bytes, done);
+  }
+}
+
+/** What is needed of a connection. */
+export interface ResponseOutlet {
+  write(pieces: readonly Uint8Array[], done: (error?: Error | null) => void): void;
+  readonly takesFiles: boolean;
+  sendFile(head: string, bytes: FileBytes, done: (error?: Error | null) => void): void;
+  setTimeout(ms: number): void;
+  destroy(): void;
+  /** Whether the connection takes another request. */
+  keepsAlive(): boolean;
+  /** All of it was given to the system. */
+  onResponded(): void;
+}
+
+/** Told to clients. */
+export const KEEP_ALIVE_S = 65;
+/** Characters that may stand in a head. A client could take others for the end of a line. */
+const SAFE = /^[\t -~\x80-\xff]*$/;
+const KEEP_ALIVE_LINES = `Connection: keep-alive\r\nKeep-Alive: timeout=${KEEP_ALIVE_S}\r\n`;
+const DATE_MS = 1000;
+
+export class PlainResponse implements ClientResponse {
+  readonly socket: ResponseOutlet;
+  readonly #isHead: boolean;
+  #head: { readonly status: number; readonly headers: readonly string[] } | undefined;
+  #isHeadSent = false;
+  #room: Buffer | undefined;
+  #unsentBytes = 0;
+  #isChunked = false;
+  #onClose: (() => void)[] = [];
+  #isOver = false;
+
+  constructor(outlet: ResponseOutlet, isHead: boolean) {
+    this.socket = outlet;
+    this.#isHead = isHead;
+  }
+
+  /** The response was sent, or the client is gone. */
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
+  get headersSent(): boolean {
+    return this.#head !== undefined;
+  }
+
+  get takesFiles(): boolean {
+    return this.socket.takesFiles;
+  }
+
+  writeHead(status: number, headers: readonly string[]): void {
+    this.#head ??= { status, headers };
+  }
+
+  write(bytes: Uint8Array | FileBytes, done: (error?: Error | null) => void): void {
+    this.#send(bytes, false, done);
+  }
+
+  end(bytes?: Uint8Array | FileBytes, done?: () => void): void {
+    this.#send(bytes, true, (error) => {
+      if (error) return;
+      done?.();
+      if (this.#isOver) return;
+      this.over();
+      this.socket.onResponded();
+    });
+  }
+
+  useRoom(room: Buffer): void {
+    this.#room = room;
+  }
+
+  writeContinue(): void {
+    // A plain request has no `Expect` field.
+  }
+
+  destroy(): void {
+    this.socket.destroy();
+  }
+
+  once(_event: 'close', listener: () => void): void {
+    this.#onClose.push(listener);
+  }
+
+  /** It is complete, or the connection is gone. */
+  over(): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    for (const listener of this.#onClose) listener();
+    this.#onClose = [];
+  }
+
+  #send(
+    bytes: Uint8Array | FileBytes | undefined,
+    isLast: boolean,
+    done: (error?: Error | null) => void,
+  ): void {
+    if (this.#isOver) return;
+    const hasBody = this.#hasBody;
+    const body = hasBody && bytes && bytes.length > 0 ? bytes : undefined;
+    const head = this.#isHeadSent ? '' : this.#begin(isLast ? (body?.length ?? 0) : undefined);
+    if (this.#isChunked && head !== undefined && !(body instanceof FileBytes)) {
+      this.socket.write(chunkOf(head, body, isLast), done);
+      return;
+    }
+    this.#unsentBytes -= body?.length ?? 0;
+    // Why: a client that waits for promised bytes would take the next response for them.
+    const hasOtherLength = this.#unsentBytes < 0 || (isLast && hasBody && this.#unsentBytes > 0);
+    if (head === undefined || hasOtherLength) this.destroy();
+    else if (body instanceof FileBytes) this.socket.sendFile(head, body, done);
+    else this.socket.write(this.#withHead(head, body), done);
+  }
+
+  /** In one piece where there is room for that. */
+  #withHead(head: string, body: Uint8Array | undefined): Uint8Array[] {
+    if (head === '') return body ? [body] : [];
+    const room = this.#room;
+    if (!body || !room || room.length < head.length) {
+      const bytes = Buffer.from(head, 'latin1');
+      return body ? [bytes, body] : [bytes];
+    }
+    const begin = room.length - head.length;
+    room.write(head, begin, 'latin1');
+    return [Buffer.from(room.buffer, room.byteOffset + begin, head.length + body.length)];
+  }
+
+  get #hasBody(): boolean {
+    const status = this.#head?.status ?? 0;
+    return !this.#isHead && status >= 200 && status !== 204 && status !== 304;
+  }
+
+  /** Undefined: it cannot be sent. @param bodyBytes undefined: more may follow */
+  #begin(bodyBytes: number | undefined): string | undefined {
+    const { status, headers } = this.#head ?? { status: 200, headers: [] };
+    let text = statusLine(status);
+    let lengthBytes: number | undefined;
+    let isClosed = false;
+    for (let at = 0; at + 1 < headers.length; at += 2) {
+      const name = headers[at] ?? '';
+      const value = headers[at + 1] ?? '';
+      const line = lineOf(name, value, at / 2);
+      if (line === undefined) return undefined;
+      if (isNamed(name, 'content-length')) lengthBytes = Number(value);
+      else if (isNamed(name, 'connection')) isClosed = true;
+      text += line;
+    }
+    if (lengthBytes === undefined && this.#hasBody) {
+      lengthBytes = bodyBytes;
+      this.#isChunked = bodyBytes === undefined;
+      text += this.#isChunked
+        ? 'transfer-encoding: chunked\r\n'
+        : `content-length: ${bodyBytes}\r\n`;
+    }
+    this.#unsentBytes = this.#hasBody ? (lengthBytes ?? 0) : 0;
+    this.#isHeadSent = true;
+    const rest = isClosed
+      ? ''
+      : this.socket.keepsAlive()
+        ? KEEP_ALIVE_LINES
+        : 'Connection: close\r\n';
+    return `${text}Date: ${dateLine()}\r\n${rest}\r\n`;
+  }
+}
+
+function chunkOf(head: string, body: Uint8Array | undefined, isLast: boolean): Uint8Array[] {
+  const end = isLast ? '0\r\n\r\n' : '';
+  if (!body) return [Buffer.from(head + end, 'latin1')];
+  const start = Buffer.from(`${head}${body.length.toString(16)}\r\n`, 'latin1');
+  return [start, body, Buffer.from(`\r\n${end}`)];
+}
+
+export function statusLine(status: number): string {
+  return `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? 'unknown'}\r\n`;
+}
+
+/** By their places in the head: most lines of a response are those of the response before. */
+const recentLines: { readonly name: string; readonly value: string; readonly line: string }[] = [];
+
+/** With its end. Undefined: it cannot be sent. */
+function lineOf(name: string, value: string, place: number): string | undefined {
+  const recent = recentLines[place];
+  if (recent?.name === name && recent.value === value) return recent.line;
+  if (!SAFE.test(name) || !SAFE.test(value)) return undefined;
+  const line = `${name}: ${value}\r\n`;
+  recentLines[place] = { name, value, line };
+  return line;
+}
+
+function isNamed(name: string, known: string): boolean {
+  return name.length === known.length && name.toLowerCase() === known;
+}
+
+let date = { atMs: 0, text: '' };
+
+/** The same text for a second. */
+function dateLine(): string {
+  const nowMs = Date.now();
+  if (Math.abs(nowMs - date.atMs) >= DATE_MS) {
+    const atMs = nowMs - (nowMs % DATE_MS);
+    date = { atMs, text: new Date(atMs).toUTCString() };
+  }
+  return date.text;
+}

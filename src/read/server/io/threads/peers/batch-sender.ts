@@ -1,0 +1,84 @@
+/**
+ * Sends many small segments (`batch-request.ts`), each in a frame.
+ *
+ * A segment that is damaged or cannot be read is sent as absent. The other peer then requests it
+ * alone, and the main thread deals with the damage.
+ */
+import { FRAME_HEAD_BYTES, writeFrameHead } from '../../../../../base/http/frames.ts';
+import type { HeldSegment } from '../../../../../cache/segment-store.ts';
+import { crc32cOf } from '../../../../../cache/io/checksums/folding-memory.ts';
+import { HEAD_ROOM_BYTES } from '../sending/send-buffers.ts';
+import { type SendEnd, Sender, type SenderParts, type SendOutlet } from '../sending/sender.ts';
+import type { Turns } from '../sending/serving-turns.ts';
+
+/** Undefined: absent. The caller closes them. */
+type Segments = readonly (HeldSegment | undefined)[];
+
+const ABSENT = { lengthBytes: 0, crc32c: 0, isAbsent: true };
+
+export class BatchSender extends Sender {
+  #unsent: Segments;
+
+  constructor(
+    outlet: SendOutlet,
+    batch: { readonly segments: Segments; readonly turns: Turns },
+    parts: SenderParts,
+    onEnd: (end: SendEnd) => void,
+  ) {
+    super(outlet, batch.turns, parts, onEnd);
+    this.#unsent = batch.segments;
+  }
+
+  protected get isComplete(): boolean {
+    return this.#unsent.length === 0;
+  }
+
+  protected async next(): Promise<void> {
+    const segments = this.#takeSegments();
+    const piece = this.take(framesBytes(segments));
+    await this.inTurn(async () => {
+      let at = 0;
+      const frameOf = (each?: HeldSegment): Buffer => piece.subarray(at, (at += frameBytes(each)));
+      await Promise.all(segments.map((segment) => this.#fill(frameOf(segment), segment)));
+      return true;
+    });
+    this.send(piece);
+  }
+
+  /** The segments of the next piece, at least one. Their frames may use the room for a head. */
+  #takeSegments(): Segments {
+    const unsent = this.#unsent;
+    let leftBytes = this.pieceBytes + HEAD_ROOM_BYTES;
+    const end = unsent.findIndex((each, index) => (leftBytes -= frameBytes(each)) < 0 && index > 0);
+    this.#unsent = end < 0 ? [] : unsent.slice(end);
+    return end < 0 ? unsent : unsent.slice(0, end);
+  }
+
+  async #fill(frame: Buffer, segment: HeldSegment | undefined): Promise<void> {
+    if (!segment) {
+      writeFrameHead(frame, 0, ABSENT);
+      return;
+    }
+    const { path, offset, lengthBytes, crc32c } = segment;
+    const bytes = frame.subarray(FRAME_HEAD_BYTES);
+    let isRead = false;
+    try {
+      isRead = await this.parts.files.read(path, bytes, offset);
+    } catch {
+      // The main thread meets the error again when the segment is requested alone.
+    }
+    const isAbsent = !isRead || crc32cOf(bytes) !== crc32c;
+    // Whatever the buffer held before is not for the other peer.
+    if (isAbsent) bytes.fill(0);
+    writeFrameHead(frame, 0, { lengthBytes, crc32c, isAbsent });
+  }
+}
+
+/** Length of the body with these segments. */
+export function framesBytes(segments: Segments): number {
+  return segments.reduce((sum, each) => sum + frameBytes(each), 0);
+}
+
+function frameBytes(segment: HeldSegment | undefined): number {
+  return FRAME_HEAD_BYTES + (segment?.lengthBytes ?? 0);
+}

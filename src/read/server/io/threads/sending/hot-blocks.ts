@@ -1,0 +1,330 @@
+/**
+ * What readers ask for again and again, in the memory of the thread that sends it. It was checked
+ * when it was read, so that to send it again takes neither a read nor a checksum. The blocks are in a
+ * {@link MemoryFile} where the kernel can send them, and in buffers elsewhere.
+ *
+ * A block can come in from its second read on: a data set that is read through once leaves
+ * nothing behind. What goes is chosen by the clock algorithm (Corbató, 1968), and a block that was not
+ * read for a while goes, too.
+ *
+ * Invariant: bytes are found only under the generation of their region, and with the checksum that
+ * they are asked for with. So this memory need not be told when a segment leaves its place.
+ */
+import { hashOfText } from '../../../../../base/change-marks.ts';
+import { CHECKSUM_BLOCK_BYTES } from '../../../../../cache/segment-store.ts';
+import { HotFigures, type HotMemory } from '../../../hot-memory.ts';
+import type { ServedRange } from '../../../../read-plan.ts';
+import { kernel } from '../../kernel.ts';
+import { FileBytes, MemoryFile, SLOT_BYTES, SlotBytes } from './memory-file.ts';
+
+/** How often {@link HotBlocks.age} is to be called. */
+export const HOT_AGE_MS = 60_000;
+/** Kept in one piece of memory; relative to the segment. */
+export const HOT_CHUNK_BYTES = SLOT_BYTES;
+/** A file in memory takes whole pages. */
+const PAGE_BYTES = 4096;
+/** What a chunk costs besides its bytes, roughly. */
+const CHUNK_COST_BYTES = 1024;
+/** Chunks that are looked at to make room for one: more would let a reader wait. */
+const LOOK_MAX_COUNT = 64;
+/**
+ * One of so many repeated reads brings its blocks into the memory. That costs as much as several hits
+ * save, so it pays only for blocks that are read often, and those come in soon. Epochs over a large data
+ * set pay an eighth of it, and have as many hits with any blocks in a full memory.
+ */
+export const READS_PER_ADMISSION = 8;
+/** Calls of {@link HotBlocks.age} that a chunk lives through without being asked for. */
+const IDLE_MAX_AGES = 5;
+
+interface Chunk {
+  readonly file: HotFile;
+  readonly position: number;
+  /** A buffer, or the position of a slot in the file. */
+  readonly place: Buffer | number;
+  readonly costBytes: number;
+  /** Of each block; those that are not there have none. */
+  readonly checksums: (number | undefined)[];
+  /** Among all chunks; -1: it was dropped. */
+  index: number;
+  /** Sends under way. */
+  pinCount: number;
+  /** A send broke off, so the system may still read the bytes. */
+  isTorn: boolean;
+  wasUsed: boolean;
+  usedAtAge: number;
+}
+
+interface HotFile {
+  readonly path: string;
+  readonly generation: number;
+  /** By where they begin in the file. */
+  readonly chunks: Map<number, Chunk>;
+}
+
+/** Bytes to be sent; exactly one of both is called afterwards. */
+export interface HotPiece {
+  readonly bytes: Buffer | FileBytes;
+  readonly sent: () => void;
+  /** The client is gone. */
+  readonly lost: () => void;
+}
+
+export class HotBlocks {
+  /** While it is set, no block comes in. */
+  isPaused = false;
+  readonly #maxBytes: () => number;
+  readonly #keepsAny: boolean;
+  readonly #files = new Map<string, HotFile>();
+  readonly #chunks: Chunk[] = [];
+  readonly #seen: SeenOnce;
+  /** Read by other threads. */
+  readonly #figures: HotFigures;
+  /** Opened for the first chunk. False: there is none. */
+  #memoryFile: MemoryFile | false | undefined;
+  #hand = 0;
+  #usedBytes = 0;
+  #age = 0;
+  #repeatedCount = 0;
+
+  /** @param place of this thread among those that share the memory; absent: it is alone */
+  constructor(
+    memory: HotMemory,
+    place?: { readonly number: number; readonly threadCount: () => number },
+  ) {
+    const { maxBytes } = memory;
+    this.#maxBytes = place ? () => maxBytes / Math.max(1, place.threadCount()) : () => maxBytes;
+    this.#keepsAny = maxBytes > 0;
+    this.#seen = new SeenOnce(memory.maxBytes / CHECKSUM_BLOCK_BYTES);
+    this.#figures = new HotFigures(memory, place?.number);
+    this.#figures.usedBytes = 0;
+    if (!memory.mayLend) this.#memoryFile = false;
+  }
+
+  /**
+   * The bytes from `from` on, up to `end` or to the end of a chunk; relative to the segment.
+   * Undefined: they are to be read.
+   */
+  find(range: ServedRange, from: number, end: number): HotPiece | undefined {
+    const start = from - (from % HOT_CHUNK_BYTES);
+    const chunk = this.#fileOf(range)?.chunks.get(range.offset + start);
+    if (!chunk) return undefined;
+    const to = Math.min(end - start, HOT_CHUNK_BYTES);
+    const firstBlock = Math.floor(range.from / CHECKSUM_BLOCK_BYTES);
+    for (let at = from - start; at < to; at = nextBlock(at)) {
+      const block = Math.floor((start + at) / CHECKSUM_BLOCK_BYTES);
+      const checksum = chunk.checksums[Math.floor(at / CHECKSUM_BLOCK_BYTES)];
+      if (checksum === undefined || checksum !== range.blocks[block - firstBlock]) return undefined;
+    }
+    chunk.wasUsed = true;
+    chunk.usedAtAge = this.#age;
+    chunk.pinCount++;
+    this.#figures.sentBytes += to - (from - start);
+    const { place } = chunk;
+    const bytes =
+      typeof place === 'number'
+        ? new SlotBytes(this.#memoryFile as MemoryFile, place + from - start, start + to - from)
+        : place.subarray(from - start, to);
+    return {
+      bytes,
+      sent: () => {
+        chunk.pinCount--;
+        this.#freeIfUnused(chunk);
+      },
+      lost: () => {
+        chunk.pinCount--;
+        chunk.isTorn = true;
+        if (bytes instanceof FileBytes) bytes.isAbandoned = true;
+        this.#freeIfUnused(chunk);
+      },
+    };
+  }
+
+  /**
+   * Blocks that were read and checked, which the reader goes on using: they are copied, if at all.
+   * @param start of the blocks, relative to the segment.
+   */
+  offer(range: ServedRange, start: number, blocks: Buffer): void {
+    if (!this.#keepsAny || this.isPaused) return;
+    if (!this.#seen.isAgain(range.path, range.offset + start, range.generation)) return;
+    if (++this.#repeatedCount % READS_PER_ADMISSION !== 0) return;
+    for (let at = 0; at < blocks.length; at += CHECKSUM_BLOCK_BYTES) {
+      this.#take(range, start + at, blocks.subarray(at, at + CHECKSUM_BLOCK_BYTES));
+    }
+  }
+
+  /** To be called from time to time: what was not asked for during five of them is let go of. */
+  age(): void {
+    this.#age++;
+    for (const chunk of [...this.#chunks]) {
+      if (this.#age - chunk.usedAtAge > IDLE_MAX_AGES) this.#drop(chunk);
+    }
+  }
+
+  #take(range: ServedRange, start: number, block: Buffer): void {
+    const chunk = this.#chunkFor(range, start - (start % HOT_CHUNK_BYTES));
+    if (!chunk) return;
+    const at = start % HOT_CHUNK_BYTES;
+    const index = at / CHECKSUM_BLOCK_BYTES;
+    // Why not again: it may be on its way to a client.
+    if (chunk.checksums[index] !== undefined) return;
+    const first = Math.floor(range.from / CHECKSUM_BLOCK_BYTES);
+    if (typeof chunk.place !== 'number') block.copy(chunk.place, at);
+    else if (!(this.#memoryFile as MemoryFile).write(block, chunk.place + at)) return;
+    chunk.checksums[index] = range.blocks[start / CHECKSUM_BLOCK_BYTES - first];
+  }
+
+  /** @param start of the chunk, relative to the segment. Undefined: there is no room. */
+  #chunkFor(range: ServedRange, start: number): Chunk | undefined {
+    const file = this.#fileOf(range) ?? this.#newFile(range);
+    const position = range.offset + start;
+    const known = file?.chunks.get(position);
+    if (!file || known) return known;
+    const byteCount = Math.min(HOT_CHUNK_BYTES, range.segmentBytes - start);
+    const place = this.#makeRoom(byteCount);
+    if (place === undefined) return undefined;
+    const pageBytes = typeof place === 'number' ? PAGE_BYTES : 1;
+    const chunk: Chunk = {
+      file,
+      position,
+      place,
+      costBytes: Math.ceil(byteCount / pageBytes) * pageBytes + CHUNK_COST_BYTES,
+      checksums: [],
+      index: this.#chunks.length,
+      pinCount: 0,
+      isTorn: false,
+      wasUsed: false,
+      usedAtAge: this.#age,
+    };
+    // Room is made of other chunks: the file may have lost its last one.
+    this.#files.set(file.path, file);
+    file.chunks.set(position, chunk);
+    this.#chunks.push(chunk);
+    this.#use(chunk.costBytes);
+    return chunk;
+  }
+
+  #fileOf({ path, generation }: ServedRange): HotFile | undefined {
+    const file = this.#files.get(path);
+    return file?.generation === generation ? file : undefined;
+  }
+
+  /** Undefined: what is kept of the file is newer. */
+  #newFile({ path, generation }: ServedRange): HotFile | undefined {
+    const old = this.#files.get(path);
+    if (old && old.generation > generation) return undefined;
+    for (const chunk of [...(old?.chunks.values() ?? [])]) this.#drop(chunk);
+    return { path, generation, chunks: new Map() };
+  }
+
+  #makeRoom(byteCount: number): Buffer | number | undefined {
+    let spare: Buffer | undefined;
+    const maxBytes =
+      this.#maxBytes() - Math.ceil(byteCount / PAGE_BYTES) * PAGE_BYTES - CHUNK_COST_BYTES;
+    for (let looks = 0; this.#usedBytes > maxBytes; looks++) {
+      if (looks === LOOK_MAX_COUNT || this.#chunks.length === 0) return undefined;
+      if (this.#hand >= this.#chunks.length) this.#hand = 0;
+      const chunk = this.#chunks[this.#hand] as Chunk;
+      if (chunk.wasUsed || chunk.pinCount > 0) {
+        chunk.wasUsed = false;
+        this.#hand++;
+        continue;
+      }
+      this.#drop(chunk);
+      const { place, isTorn } = chunk;
+      if (!isTorn && typeof place !== 'number' && place.length === byteCount) spare = place;
+    }
+    const slot = this.#allocateSlot();
+    if (slot !== undefined) return slot;
+    // Why shared: V8 collects garbage after every few dozen megabytes of other buffers.
+    return spare ?? Buffer.from(new SharedArrayBuffer(byteCount));
+  }
+
+  #allocateSlot(): number | undefined {
+    if (this.#memoryFile === undefined) {
+      const calls = kernel();
+      this.#memoryFile = (calls && MemoryFile.open(calls, this.#figures)) ?? false;
+    }
+    return this.#memoryFile ? this.#memoryFile.allocate() : undefined;
+  }
+
+  #freeIfUnused({ place, index, pinCount }: Chunk): void {
+    if (typeof place !== 'number' || index >= 0 || pinCount > 0) return;
+    (this.#memoryFile as MemoryFile).free(place);
+  }
+
+  #drop(chunk: Chunk): void {
+    const { file } = chunk;
+    file.chunks.delete(chunk.position);
+    if (file.chunks.size === 0) this.#files.delete(file.path);
+    const last = this.#chunks.pop();
+    if (last && last !== chunk) {
+      last.index = chunk.index;
+      this.#chunks[chunk.index] = last;
+    }
+    chunk.index = -1;
+    this.#use(-chunk.costBytes);
+    this.#freeIfUnused(chunk);
+  }
+
+  #use(bytes: number): void {
+    this.#usedBytes += bytes;
+    this.#figures.usedBytes = this.#usedBytes;
+  }
+}
+
+function nextBlock(at: number): number {
+  return at - (at % CHECKSUM_BLOCK_BYTES) + CHECKSUM_BLOCK_BYTES;
+}
+
+/** Marks for each block that fits into the memory. A block that returns later would not have stayed. */
+const SEEN_PER_ROOM = 4;
+const SEEN_MAX_COUNT = 2 ** 22;
+/**
+ * Marks in a set, half a cache line. With a single one, two blocks that are read in turns would push
+ * each other out for ever, and neither would come into memory.
+ */
+const SET_SIZE = 8;
+
+/**
+ * Which blocks were read a short while ago: a table of marks in small sets. The hash of a block chooses
+ * the set, and a new mark pushes the oldest one out of it. Two blocks may pass for one another about
+ * once in four billion times, and then one of them is kept in memory a read too early.
+ */
+class SeenOnce {
+  readonly #count: number;
+  readonly #hashes = new Map<string, number>();
+  #marks: Uint32Array | undefined;
+
+  /** @param roomCount blocks that there is room for. */
+  constructor(roomCount: number) {
+    const wanted = Math.min(SEEN_MAX_COUNT, SEEN_PER_ROOM * roomCount);
+    this.#count = 2 ** Math.ceil(Math.log2(Math.max(SET_SIZE, wanted)));
+  }
+
+  /** Whether the block that begins there was asked about a while ago. It is remembered. */
+  isAgain(path: string, position: number, generation: number): boolean {
+    const marks = (this.#marks ??= new Uint32Array(this.#count));
+    const where = Math.imul(position, 0x9e3779b1) ^ Math.imul(generation, 0x85ebca6b);
+    const hash = mixed(this.#hashOf(path) ^ where);
+    const first = hash & (this.#count - SET_SIZE);
+    const mark = (mixed(hash ^ 0x5bd1e995) | 1) >>> 0;
+    for (let at = first; at < first + SET_SIZE; at++) if (marks[at] === mark) return true;
+    // A loop, because `copyWithin` costs more than all the rest.
+    for (let at = first + SET_SIZE - 1; at > first; at--) marks[at] = marks[at - 1] ?? 0;
+    marks[first] = mark;
+    return false;
+  }
+
+  #hashOf(path: string): number {
+    let hash = this.#hashes.get(path);
+    if (hash === undefined) this.#hashes.set(path, (hash = hashOfText(path)));
+    return hash;
+  }
+}
+
+/** MurmurHash3's finalizer. */
+function mixed(hash: number): number {
+  let bits = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
+  bits = Math.imul(bits ^ (bits >>> 13), 0xc2b2ae35);
+  return bits ^ (bits >>> 16);
+}

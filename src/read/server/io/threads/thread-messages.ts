@@ -1,0 +1,217 @@
+/**
+ * What the main thread and a thread that serves clients or other peers say to each other. Plain values:
+ * they are cloned.
+ *
+ * The thread speaks HTTP, reads, checks and sends; the main thread decides what is sent. A body is
+ * given in pieces, one after another, and the thread reports how each ended. Heads wait in the thread
+ * for the first bytes, so that until then another response may take their place.
+ */
+import { parentPort, type MessagePort } from 'node:worker_threads';
+import type { GateBounds } from '../../../../base/descriptors.ts';
+import type { WireError } from '../../../../base/errors.ts';
+import { inGroups } from '../../../../base/in-groups.ts';
+import type { TlsPort } from '../../../../base/tls-files.ts';
+import type { SegmentKey } from '../../../../cache/segment-store.ts';
+import {
+  MessageCalls,
+  type CallMessage,
+} from '../../../../load/fill/io/store-thread/thread-calls.ts';
+import type { Resumed } from '../../../../load/fill/pieces.ts';
+import type { HotMemory } from '../../hot-memory.ts';
+import type {
+  PeerConnectionsOptions,
+  PeerOrder,
+} from '../../../../load/fill/io/peer-connections.ts';
+import type { GuestClient, ThreadReport, PortRules, ServedRange } from '../../../read-plan.ts';
+import type { ThreadPlace } from '../../thread-loads.ts';
+import type { SendEnd } from './sending/sender.ts';
+
+/** What every thread that serves is started with. */
+export interface ThreadOptions {
+  readonly host: string;
+  /** Undefined: the thread listens nowhere. */
+  readonly port: number | undefined;
+  readonly bounds: GateBounds;
+  /** Most files that stay open while they are not read. */
+  readonly openFileMaxCount: number;
+  /** Memory for blocks that are read again and again; see `hot-blocks.ts`. */
+  readonly hot: HotMemory;
+  /** A client that takes no bytes for this time is cut off. */
+  readonly writeStallMs: number;
+  /** Absent: connections without TLS only. */
+  readonly tls?: TlsPort | undefined;
+}
+
+export interface PeerThreadOptions extends ThreadOptions {
+  /** A fill that stands still for this time is not followed any longer. */
+  readonly followStallMs: number;
+}
+
+export interface ClientThreadOptions extends ThreadOptions {
+  readonly place: ThreadPlace;
+  /** Of another thread that listens on the port; absent: there is none. */
+  readonly listenerFd?: number | undefined;
+  readonly rules: PortRules;
+  /** The raw response to connections beyond the bounds. */
+  readonly tooMany: string;
+  readonly headersTimeoutMs: number;
+  readonly requestTimeoutMs: number;
+  readonly peers: PeerReadBounds;
+  /** The last news; absent: there was none. */
+  readonly news?: unknown;
+}
+
+/** A connection that the main thread has accepted. */
+export interface HandedConnection {
+  /** A descriptor that the thread owns, with what the main thread has read of it; or a relay, without TLS. */
+  readonly via: { readonly fd: number; readonly bytes: Uint8Array } | MessagePort;
+  readonly guest: GuestClient;
+  readonly rules: PortRules;
+}
+
+/** How this thread reads from other peers. */
+export interface PeerReadBounds extends PeerConnectionsOptions {
+  /** A short range that takes longer is left to the main thread. Default 300 ms. */
+  readonly shortMaxMs?: number;
+}
+
+export interface WholeResponse {
+  readonly status: number;
+  /** Names and values in turn. */
+  readonly headers: readonly string[];
+  readonly body?: Uint8Array;
+}
+
+/** Part of a body. */
+export type SentPiece =
+  /** Of a resident segment: to be read from its file and checked. */
+  | { readonly kind: 'place'; readonly range: ServedRange }
+  /** Another peer's response to `open` with this id. */
+  | { readonly kind: 'held'; readonly heldId: number }
+  /** Of another thread, see `chunk-port.ts`. */
+  | { readonly kind: 'remote'; readonly port: MessagePort }
+  | { readonly kind: 'chunk'; readonly bytes: Uint8Array };
+
+export type ToThread =
+  /** The thread is to accept no further requests. */
+  | { readonly kind: 'close' }
+  | { readonly kind: 'connection'; readonly connection: HandedConnection }
+  /** The thread is to accept the connections of a port of the main thread. */
+  | {
+      readonly kind: 'accept';
+      readonly name: string;
+      readonly rules: PortRules;
+      readonly fd: number;
+    }
+  | { readonly kind: 'answer'; readonly id: number; readonly answer: WholeResponse }
+  /** The beginning of a response. Blanks follow it until `finish` brings the rest. */
+  | { readonly kind: 'begin'; readonly id: number; readonly answer: WholeResponse }
+  | { readonly kind: 'finish'; readonly id: number; readonly bytes: Uint8Array }
+  /** `head`: comes with the first piece, and says how long the body is. Infinity: until `finish`. */
+  | {
+      readonly kind: 'piece';
+      readonly id: number;
+      readonly piece: SentPiece;
+      readonly head?: WholeResponse & { readonly length: number };
+    }
+  /** The thread makes the body, and sends `ended` for all of it. */
+  | {
+      readonly kind: 'produce';
+      readonly id: number;
+      readonly head: WholeResponse;
+      readonly order: unknown;
+    }
+  /** What was sent cannot be completed. */
+  | { readonly kind: 'cut'; readonly id: number }
+  /** The request's body goes into this port, see `chunk-port.ts`. */
+  | { readonly kind: 'body'; readonly id: number; readonly port: MessagePort }
+  | ({ readonly kind: 'open'; readonly heldId: number } & PeerOrder)
+  /** For the engine of the thread, see `ClientServer.tell`. */
+  | { readonly kind: 'news'; readonly news: unknown }
+  /** A port needs room for new connections. */
+  | { readonly kind: 'close-idle' }
+  | { readonly kind: 'call'; readonly call: CallMessage }
+  | { readonly kind: 'advice'; readonly advice: unknown }
+  /** The response of the peer is not needed any more. */
+  | { readonly kind: 'drop'; readonly heldId: number };
+
+export type FromThread =
+  | { readonly kind: 'listening'; readonly port: number; readonly fd?: number }
+  | { readonly kind: 'deaf'; readonly systemCode: string; readonly message: string }
+  /** A response has sent or received bytes. Sent up to four times a second. */
+  | { readonly kind: 'progress' }
+  /** After `close`: the last response has ended. */
+  | { readonly kind: 'closed' }
+  /** Whether the thread accepts the connections of that port of the main thread. */
+  | { readonly kind: 'accepts'; readonly name: string; readonly accepts: boolean }
+  /** The main thread is to serve a connection that this thread has accepted, see `relayed-socket.ts`. */
+  | {
+      readonly kind: 'relay';
+      readonly port: MessagePort;
+      readonly guest: GuestClient;
+      readonly isRefused: boolean;
+    }
+  /** One more thread would help. */
+  | { readonly kind: 'busy' }
+  | { readonly kind: 'call'; readonly call: CallMessage }
+  | { readonly kind: 'turned-away' }
+  | {
+      readonly kind: 'request';
+      readonly id: number;
+      readonly method: string;
+      readonly target: string;
+      /** Names and values in turn, as received. */
+      readonly headers: readonly string[];
+      readonly hasBody: boolean;
+      /** The response was begun by the thread: only the rest is wanted. */
+      readonly resumed?: Resumed | undefined;
+      /** Absent at the thread's own port. */
+      readonly guest?: GuestClient | undefined;
+      /** It asks for a part of a body that the thread produces. */
+      readonly isInner?: boolean | undefined;
+    }
+  /** A piece has ended. */
+  | { readonly kind: 'ended'; readonly id: number; readonly end: PieceEnd }
+  /** The response was sent, or the client is gone. The last message about this request. */
+  | { readonly kind: 'over'; readonly id: number }
+  /** The request goes out: until then it waited for a connection. */
+  | { readonly kind: 'asked'; readonly heldId: number }
+  | { readonly kind: 'opened'; readonly heldId: number; readonly lengthBytes: number }
+  | { readonly kind: 'refused'; readonly heldId: number; readonly error: WireError }
+  /** Reads of other peers that the thread has served by itself: one entry of the index for each. */
+  | { readonly kind: 'read'; readonly entries: Uint32Array }
+  /** A block of a segment that the thread found by itself does not match its checksum. */
+  | { readonly kind: 'spoilt'; readonly key: SegmentKey }
+  /** A fill was followed to its end: bytes that came from the ring, and those from the disk. */
+  | { readonly kind: 'followed'; readonly ringBytes: number; readonly diskBytes: number }
+  /** What the thread has served to clients by itself. */
+  | { readonly kind: 'report'; readonly report: ThreadReport };
+
+export interface PieceEnd {
+  readonly sentBytes: number;
+  /** Absent: all of it was sent. */
+  readonly fault?:
+    Exclude<SendEnd, { kind: 'sent' }> | { readonly kind: 'broken'; readonly error: WireError };
+}
+
+/** The port that a message takes along. Whoever drops the message has to close it. */
+export function portOf(message: ToThread | FromThread): MessagePort | undefined {
+  if (message.kind === 'body' || message.kind === 'relay') return message.port;
+  if (message.kind === 'connection' && !('fd' in message.connection.via))
+    return message.connection.via;
+  return message.kind === 'piece' && message.piece.kind === 'remote'
+    ? message.piece.port
+    : undefined;
+}
+
+export const tellMainThread = inGroups<FromThread>(setImmediate, (messages) =>
+  parentPort?.postMessage(
+    messages,
+    messages.flatMap((message) => portOf(message) ?? []),
+  ),
+);
+
+/** The calls of this thread's engine. */
+export const mainThreadCalls = new MessageCalls((call) => {
+  tellMainThread({ kind: 'call', call });
+});

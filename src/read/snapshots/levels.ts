@@ -1,0 +1,82 @@
+/** One level of names, with its objects and groups in one order, so that several can be merged. */
+import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
+import type { NameLevel } from '../engine/door.ts';
+import { cursorOf } from '../engine/permitted-files.ts';
+import { browseByList, isWithinLimit } from '../../stores/browse.ts';
+import { comparePaths, isAmong } from '../../stores/path.ts';
+import type { BrowseRequest } from '../../stores/under-store.ts';
+import { filledRun, type Named, type Run } from './runs.ts';
+import { RingloadError } from '../../base/errors.ts';
+
+/** A group has nothing but its path. */
+export type LevelRun = Run<NameLevel['objects'][number] | Named>;
+
+function runOf(page: NameLevel): LevelRun {
+  const items = [...page.objects, ...page.groups.map((path) => ({ path }))];
+  return { items, end: page.done ? undefined : cursorOf(page) };
+}
+
+export function levelOf({ items, end }: LevelRun): NameLevel {
+  return {
+    objects: items.filter((item) => 'version' in item),
+    groups: items.flatMap((item) => ('version' in item ? [] : item.path)),
+    done: end === undefined,
+  };
+}
+
+/** The level of the files that `scan` lists. */
+export async function levelRunOf(
+  scan: (request: ScanRequest) => Promise<Run<FileRecord>>,
+  request: BrowseRequest,
+): Promise<LevelRun> {
+  const page = await browseByList(async ({ root, after, limit }) => {
+    const { items, end } = await filledRun(async (from) => {
+      // One more than is wanted tells whether the page is the last one.
+      const run = await scan({ root, after: from, limit: Math.min(limit, request.limit + 1) });
+      return { ...run, items: run.items.filter((file) => isWithinLimit(file, request)) };
+    }, after);
+    return { objects: items, done: end === undefined };
+  }, request);
+  return runOf(page);
+}
+
+/** The page of a store without what it has at and below the roots. */
+export function storeRunOf(page: NameLevel, roots: readonly string[]): LevelRun {
+  const { items, end } = runOf(page);
+  const last = page.objects.at(-1)?.path;
+  // The next page begins behind the root, however many files the store has there.
+  const skipped = roots.find(
+    (root) => end !== undefined && end === last && end.startsWith(`${root}/`),
+  );
+  return {
+    items: items.filter(({ path }) => !isAmong(roots, path)),
+    end: skipped === undefined ? end : `${skipped}/\u{10ffff}`,
+  };
+}
+
+/** False if the page shows that its store lists in an order of its own. */
+export function isInOrder(
+  { objects, groups, cursor }: NameLevel,
+  { after = '' }: BrowseRequest,
+): boolean {
+  const ascends = (paths: readonly string[]): boolean =>
+    paths.every((path, at) => comparePaths(paths[at - 1] ?? '', path) <= 0);
+  const end = cursor === undefined ? [] : [cursor];
+  return (
+    ascends([after, ...objects.map(({ path }) => path), ...end]) && ascends([...groups, ...end])
+  );
+}
+
+/**
+ * Names of a snapshot have no place in such an order. One level has none of them, only the group of a root.
+ * @throws conflict for any other listing
+ */
+export function withOwnOrder(
+  page: NameLevel,
+  { delimiter }: BrowseRequest,
+  roots: readonly string[],
+): NameLevel {
+  if (delimiter === '/') return page;
+  const message = `this store lists in an order of its own, so ${roots[0] ?? ''}, which has snapshots, cannot be listed from above it: list it by itself`;
+  throw new RingloadError('conflict', message);
+}

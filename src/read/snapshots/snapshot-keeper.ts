@@ -1,0 +1,167 @@
+/**
+ * Keeps the segments of snapshots on this peer, and lets go of them when a snapshot is gone.
+ *
+ * A segment stays while the space of a snapshot leases it: eviction, expiry, quotas, frees and reloads all
+ * spare leased segments. The index logs hold leases only as far as they have room, so after a start the
+ * leases are taken again from the catalogue, and the cache drops nothing until then. No other peer is
+ * asked, so nothing is lost because a peer was away or a record was on its way.
+ */
+import { errorFields } from '../../base/errors.ts';
+import type { JobId } from '../../base/ids.ts';
+import type { Logger } from '../../base/logger.ts';
+import {
+  nameOf,
+  partsSpaceOf,
+  type FileCatalog,
+  type FileRecord,
+} from '../../cache/file-catalog.ts';
+import {
+  segmentKeyOf,
+  segmentKeysOf,
+  type SegmentKey,
+  type SegmentStore,
+} from '../../cache/segment-store.ts';
+import {
+  currentOf,
+  isDeadSpace,
+  snapshotJobs,
+  snapshotSetAt,
+  type SnapshotState,
+} from '../../cluster/state/snapshot-record.ts';
+import { isSpace, passSpaceOf, recordsBelow, spacesIn } from './spaces.ts';
+
+export interface SnapshotKeeperOptions {
+  readonly state: { readonly current: SnapshotState; onChange(listener: () => void): () => void };
+  readonly catalog: FileCatalog;
+  readonly store: Pick<SegmentStore, 'lookup' | 'lease' | 'releaseLease'> & {
+    leaseHolders(): ReadonlySet<JobId>;
+    leasesOf(key: SegmentKey): JobId[];
+    awaitLeases(leasing: Promise<unknown>): void;
+  };
+  /** No snapshot keeps these versions any more: the judge of versions may drop them. */
+  readonly onGivenUp: (records: readonly FileRecord[]) => Promise<unknown>;
+  readonly logger: Logger;
+}
+
+export class SnapshotKeeper {
+  readonly #options: SnapshotKeeperOptions;
+  readonly #unsubscribe: () => void;
+  /** The work on the catalogue, one step after the other. */
+  #work: Promise<void> = Promise.resolve();
+  #isSweepQueued = false;
+  #seen = '';
+  #isClosed = false;
+
+  constructor(options: SnapshotKeeperOptions) {
+    this.#options = options;
+    options.store.awaitLeases(this.#queue(() => this.#leaseAll()));
+    this.#unsubscribe = options.state.onChange(() => {
+      this.#follow();
+    });
+    this.#follow();
+  }
+
+  /**
+   * Keeps the segments that this peer has of these files of snapshots.
+   * @param indexes default: all
+   * @returns the indexes that are kept, for each record
+   */
+  async keep(records: readonly FileRecord[], indexes?: readonly number[]): Promise<number[][]> {
+    const { catalog, state } = this.#options;
+    const live = records.filter(({ space }) => space && !isDeadSpace(state.current, space));
+    const parts = live.map((record) => ({ ...record, space: partsSpaceOf(record.space ?? '') }));
+    const known = await catalog.getAll([...live, ...parts].map(nameOf));
+    await catalog.putAll(
+      parts.filter(({ version }, at) => !known[at] && known[live.length + at]?.version !== version),
+    );
+    const kept = new Map<FileRecord, number[]>();
+    for (const record of live) kept.set(record, await this.#lease(record, indexes));
+    return records.map((record) => kept.get(record) ?? []);
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#unsubscribe();
+    await this.#work;
+  }
+
+  #follow(): void {
+    const { current } = this.#options.state;
+    if (current.lastSnapshot === 0) return;
+    // At once, so that a free which has removed a snapshot finds its segments without a lease.
+    this.#release();
+    const kept = [...current.snapshots.values()].flatMap(({ snapshots }) => snapshots);
+    const living = [...kept, ...snapshotJobs(current)].map(({ id }) => id);
+    const seen = [current.lastSnapshot, ...living].join();
+    if (seen === this.#seen) return;
+    this.#seen = seen;
+    if (this.#isSweepQueued) return;
+    this.#isSweepQueued = true;
+    void this.#queue(() => this.#sweep());
+  }
+
+  #release(): void {
+    const { store, state } = this.#options;
+    for (const holder of store.leaseHolders()) {
+      if (isSpace(holder) && isDeadSpace(state.current, holder)) store.releaseLease(holder);
+    }
+  }
+
+  #queue(step: () => Promise<void>): Promise<void> {
+    return (this.#work = this.#work.then(step).catch((thrown: unknown) => {
+      this.#options.logger.warn('the records of snapshots could not be read', errorFields(thrown));
+    }));
+  }
+
+  async #leaseAll(): Promise<void> {
+    for await (const space of spacesIn(this.#options.catalog)) {
+      for await (const page of this.#pagesOf(space)) {
+        for (const record of page) await this.#lease(record);
+      }
+    }
+  }
+
+  async #lease(record: FileRecord, indexes?: readonly number[]): Promise<number[]> {
+    const { store } = this.#options;
+    const holder = passSpaceOf(record.space ?? '') as JobId;
+    const leased: number[] = [];
+    for (const key of indexes?.map((index) => segmentKeyOf(record, index)) ??
+      segmentKeysOf(record)) {
+      // After a start a look-up brings the segment into the index.
+      if (store.lease(key, holder) || ((await store.lookup(key)) && store.lease(key, holder)))
+        leased.push(key.index);
+    }
+    return leased;
+  }
+
+  /** Deletes the records of dead spaces. */
+  async #sweep(): Promise<void> {
+    const { catalog, state, onGivenUp } = this.#options;
+    this.#isSweepQueued = false;
+    for await (const space of spacesIn(catalog)) {
+      if (!isDeadSpace(state.current, passSpaceOf(space))) continue;
+      this.#release();
+      for await (const page of this.#pagesOf(space)) {
+        const givenUp = page.filter((record) => this.#isGivenUp(record));
+        if (givenUp.length > 0) await onGivenUp(givenUp);
+        await catalog.deleteAll(page.map(nameOf));
+      }
+    }
+  }
+
+  /** What a load has brought since the current snapshot stays cached, for its next attempt. */
+  #isGivenUp(record: FileRecord): boolean {
+    const { state, store } = this.#options;
+    const set = snapshotSetAt(state.current, record.path);
+    const number = Number.parseInt(record.space?.slice(1) ?? '', 10);
+    if (set && number > currentOf(set).number) return false;
+    return ![...segmentKeysOf(record)].some((key) => store.leasesOf(key).some(isSpace));
+  }
+
+  async *#pagesOf(space: string): AsyncGenerator<readonly FileRecord[]> {
+    for await (const page of recordsBelow((scan) => this.#options.catalog.scan(scan), space)) {
+      if (this.#isClosed) return;
+      yield page;
+    }
+  }
+}

@@ -1,0 +1,195 @@
+/**
+ * The files of a snapshot, from the catalogues of all peers.
+ *
+ * A listing is whole or fails, and a file is missing only if the snapshot never had it. The certificate
+ * proves that while every member responds and none has come, gone or started again. Otherwise the records
+ * are counted, once for each set of members.
+ */
+import { BoundedMap } from '../../base/bounded-map.ts';
+import type { Clock } from '../../base/clock.ts';
+import { RingloadError } from '../../base/errors.ts';
+import type { PeerId } from '../../base/ids.ts';
+import {
+  nameOf,
+  type FileCatalog,
+  type FileRecord,
+  type ScanRequest,
+} from '../../cache/file-catalog.ts';
+import { segmentKeysOf, type SegmentKey } from '../../cache/segment-store.ts';
+import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import { startsDigestOf, type SnapshotRecord } from '../../cluster/state/snapshot-record.ts';
+import type { FilePage } from '../engine/door.ts';
+import { listFiles, type LeftOut } from '../engine/names.ts';
+import { recordAtHomes, type ReadNetwork, type ReadPlacement } from '../engine/read-network.ts';
+import { pagesOf } from '../../stores/browse.ts';
+import type { Run } from './runs.ts';
+import { scanIn } from './spaces.ts';
+
+export interface SnapshotNamesOptions {
+  readonly state: () => ClusterState;
+  readonly catalog: Pick<FileCatalog, 'get' | 'scan'>;
+  readonly network: ReadNetwork;
+  readonly placement: () => ReadPlacement;
+  readonly clock: Clock;
+}
+
+/** The files of a snapshot of which no reachable peer has the name, or some segment. */
+export interface MissingFiles {
+  readonly count: number;
+  /** Some of those whose names are known. */
+  readonly examples: readonly string[];
+}
+
+const PAGE_MAX_COUNT = 1000;
+const EXAMPLE_MAX_COUNT = 10;
+const PROOF_MAX_COUNT = 1000;
+/** A member that has failed to list is left out for this time. */
+const LEFT_OUT_MS = 5000;
+const ATTEMPT_MAX_COUNT = 3;
+
+export class SnapshotNames {
+  readonly #options: SnapshotNamesOptions;
+  /** By space and members: the number of the proof that these have all records. */
+  readonly #proofs = new BoundedMap<string, Promise<number | undefined>>(PROOF_MAX_COUNT);
+  #proofCount = 0;
+  readonly #silentUntilMs = new Map<PeerId, number>();
+  readonly #leftOut: LeftOut = {
+    has: (peer) => this.#options.clock.nowMs() < (this.#silentUntilMs.get(peer) ?? -Infinity),
+    add: (peer) => this.#silentUntilMs.set(peer, this.#options.clock.nowMs() + LEFT_OUT_MS),
+  };
+
+  constructor(options: SnapshotNamesOptions) {
+    this.#options = options;
+  }
+
+  /** A link to the member has opened. */
+  noteAlive(peer: PeerId): void {
+    this.#silentUntilMs.delete(peer);
+  }
+
+  /** Undefined: the snapshot has no such file. @throws snapshot_lost, peer_unreachable */
+  async get(snapshot: SnapshotRecord, path: string): Promise<FileRecord | undefined> {
+    const { catalog, network, placement } = this.#options;
+    const name = nameOf({ path, space: snapshot.space });
+    const search = { network, placement: placement(), isFreed: () => false };
+    const found = (await catalog.get(name)) ?? (await recordAtHomes(search, path, name));
+    if (found) return found;
+    const hasFile = ({ files }: FilePage): boolean => files[0]?.path === path;
+    const page = await this.#wholePage(snapshot, { root: path, limit: 1 }, hasFile);
+    return hasFile(page) ? page.files[0] : undefined;
+  }
+
+  /** @throws snapshot_lost, peer_unreachable */
+  async list(snapshot: SnapshotRecord, request: ScanRequest): Promise<Run<FileRecord>> {
+    const page = await this.#wholePage(snapshot, request);
+    return { items: page.files, end: page.next };
+  }
+
+  async missing(root: string, snapshot: SnapshotRecord): Promise<MissingFiles> {
+    const examples: string[] = [];
+    let count = snapshot.fileCount;
+    for await (const { files } of this.#pagesOf(snapshot, root)) {
+      const keys = await this.#unheld(files.flatMap((record) => [...segmentKeysOf(record)]));
+      const paths = [...new Set(keys.map(({ path }) => path))];
+      count -= files.length - paths.length;
+      examples.push(...paths.slice(0, EXAMPLE_MAX_COUNT - examples.length));
+    }
+    return { count, examples };
+  }
+
+  async #unheld(all: readonly SegmentKey[]): Promise<readonly SegmentKey[]> {
+    const { network, placement } = this.#options;
+    const { members, self, isReachable } = placement();
+    let keys = all;
+    for (const peer of members) {
+      if (peer !== self && (!isReachable(peer) || this.#leftOut.has(peer))) continue;
+      const held = await network.holds(peer, keys).catch(() => []);
+      keys = keys.filter((_, at) => held[at] !== true);
+    }
+    return keys;
+  }
+
+  /**
+   * A page from members that are known to have had all records when it began.
+   * @param suffices whether a page will do without that proof
+   */
+  async #wholePage(
+    snapshot: SnapshotRecord,
+    request: ScanRequest,
+    suffices?: (page: FilePage) => boolean,
+  ): Promise<FilePage> {
+    let failed: string | undefined;
+    for (let attempt = 1; ; attempt++) {
+      const proofCount = this.#proofCount;
+      const page = await this.#scan(snapshot, request);
+      const { unanswered = [] } = page;
+      const starts = startsDigestOf(this.#options.state());
+      if (suffices?.(page) || (unanswered.length === 0 && starts === snapshot.starts)) return page;
+      const name = [snapshot.space, starts, ...unanswered].join(' ');
+      if (name === failed || attempt > ATTEMPT_MAX_COUNT)
+        throw this.#notWhole(snapshot, unanswered, request.root);
+      const counted = this.#proofs.get(name) ?? this.#prove(snapshot, request.root, unanswered);
+      this.#proofs.set(name, counted);
+      const proof = await counted.catch(() => undefined);
+      if (proof !== undefined && proof <= proofCount) return page;
+      if (proof !== undefined) continue;
+      // Records may have been on their way between peers, so only a whole count is kept.
+      this.#proofs.delete(name);
+      failed = name;
+    }
+  }
+
+  #notWhole({ id }: SnapshotRecord, unanswered: readonly PeerId[], path: string): RingloadError {
+    const what = `snapshot ${id} cannot tell the names at ${path}`;
+    if (unanswered.length === 0) {
+      return new RingloadError(
+        'snapshot_lost',
+        `${what}: some of them were on a peer that is gone`,
+      );
+    }
+    const { members } = this.#options.state();
+    const away = unanswered.map((peer) => members.get(peer)?.address ?? peer).join(', ');
+    return new RingloadError('peer_unreachable', `${what}: some of them are only on ${away}`);
+  }
+
+  /** Counts the records without these members. Resolves with the number of the proof, if all are there. */
+  async #prove(
+    snapshot: SnapshotRecord,
+    path: string,
+    without: readonly PeerId[],
+  ): Promise<number | undefined> {
+    let count = 0;
+    const scheme = path.slice(0, path.indexOf('://') + 3);
+    for await (const { files } of this.#pagesOf(snapshot, scheme, without)) count += files.length;
+    return count === snapshot.fileCount ? ++this.#proofCount : undefined;
+  }
+
+  #pagesOf(
+    snapshot: SnapshotRecord,
+    root: string,
+    without?: readonly PeerId[],
+  ): AsyncGenerator<FilePage> {
+    return pagesOf((after) =>
+      this.#scan(snapshot, { root, after, limit: PAGE_MAX_COUNT }, without),
+    );
+  }
+
+  /** A member that has just fallen silent still counts as reachable: the next attempt is without it. */
+  async #scan(
+    { space }: SnapshotRecord,
+    request: ScanRequest,
+    without: readonly PeerId[] = [],
+  ): Promise<FilePage> {
+    const leftOut: LeftOut = {
+      ...this.#leftOut,
+      has: (peer) => without.includes(peer) || this.#leftOut.has(peer),
+    };
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await listFiles(this.#options, scanIn(space, request), leftOut);
+      } catch (thrown) {
+        if (attempt === ATTEMPT_MAX_COUNT) throw thrown;
+      }
+    }
+  }
+}

@@ -1,0 +1,350 @@
+/**
+ * The engine with snapshots. This is the only place that maps a path to a snapshot, for all doors.
+ *
+ * - The own path of a snapshot shows exactly its files.
+ * - A root shows its current snapshot, but for files that were written through a peer since. These are
+ *   found as any other file.
+ * - A listing from above a root has the names of the store, with those of the root in their place.
+ * - A peer that may have missed a write, and does not reach the leader, asks the store as for any path.
+ *
+ * What is found has the path that was asked for. Its bytes are the segments of the live path in exactly
+ * that version, from a cache or from the store.
+ */
+import { hashOfText } from '../../base/change-marks.ts';
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import type { ByteRange } from '../../base/http/byte-range.ts';
+import type { ObjectAttributes } from '../../base/object-attributes.ts';
+import {
+  asSeenFrom,
+  livePathOf,
+  SNAPSHOT_DIRECTORY,
+  snapshotPathOf,
+  snapshotPlaceOf,
+  type SnapshotPlace,
+} from '../../base/snapshot-path.ts';
+import { forEachAtOnce } from '../../base/work-limit.ts';
+import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
+import {
+  currentOf,
+  setsAround,
+  snapshotSetAt,
+  type SnapshotRecord,
+  type SnapshotSet,
+  type SnapshotState,
+} from '../../cluster/state/snapshot-record.ts';
+import type { HeldReads } from '../../load/fill/pieces.ts';
+import type { FilePage, LevelRequest, NameLevel, OpenRange } from '../engine/door.ts';
+import type { MarkedFile } from '../engine/file-finder.ts';
+import { FileReader, type FileReaderOptions } from '../engine/file-reader.ts';
+import { comparePaths, isAmong, isAtOrBelow } from '../../stores/path.ts';
+import type { LaterWrites } from './later-writes.ts';
+import {
+  isInOrder,
+  withOwnOrder,
+  levelOf,
+  levelRunOf,
+  storeRunOf,
+  type LevelRun,
+} from './levels.ts';
+import { filledRun, mergeRuns, type Run } from './runs.ts';
+import type { SnapshotNames } from './snapshot-names.ts';
+import type { StepLease } from './snapshot-steps.ts';
+
+export interface SnapshotParts {
+  readonly state: () => SnapshotState;
+  readonly names: Pick<SnapshotNames, 'get' | 'list'>;
+  readonly writes: Pick<LaterWrites, 'has' | 'list'>;
+  readonly lease: Pick<StepLease, 'ensure' | 'renew'>;
+}
+
+/** Written files that a page of a listing looks up, and how many of them at a time. */
+const WRITTEN_MAX_COUNT = 128;
+const PARALLEL_COUNT = 16;
+const NOTHING: NameLevel = { objects: [], groups: [], done: true };
+
+export class SnapshotReader extends FileReader {
+  readonly #options: FileReaderOptions;
+  readonly #parts: SnapshotParts;
+
+  constructor(options: FileReaderOptions, parts: SnapshotParts) {
+    super({
+      ...options,
+      // Serving threads would go on with a plain record below a root after a step.
+      onFound: (found, learned) => {
+        if (!snapshotSetAt(parts.state(), found.path)) options.onFound?.(found, learned);
+      },
+    });
+    this.#options = options;
+    this.#parts = parts;
+  }
+
+  override find(path: string): Promise<MarkedFile> {
+    const isPlain = !snapshotPlaceOf(path) && !snapshotSetAt(this.#parts.state(), path);
+    return isPlain ? super.find(path) : this.#steadily(path, (isSure) => this.#find(path, isSure));
+  }
+
+  override isServed(record: FileRecord): boolean {
+    const isPlain = !record.space && !snapshotSetAt(this.#parts.state(), record.path);
+    return isPlain && super.isServed(record);
+  }
+
+  override async open(
+    found: MarkedFile,
+    range: ByteRange,
+    via?: HeldReads,
+    reader?: string,
+  ): Promise<OpenRange> {
+    const { path, snapshot } = found;
+    if (snapshot === undefined) return super.open(found, range, via, reader);
+    try {
+      const opened = await super.open({ ...found, path: livePathOf(path) }, range, via, reader);
+      return { ...opened, record: { ...opened.record, path } };
+    } catch (cause) {
+      const { code } = toRingloadError(cause);
+      if (code !== 'ufs_changed' && code !== 'ufs_not_found') throw cause;
+      // After a step the door finds the file again, in the snapshot that is current then.
+      if ((await this.find(path)).snapshot !== snapshot) {
+        throw new RingloadError('ufs_changed', `${path} has another version`, { cause });
+      }
+      const message = `no reachable peer has all bytes of ${livePathOf(path)} in snapshot ${snapshot}, and the store does not have that version any more`;
+      throw new RingloadError('snapshot_lost', message, { cause });
+    }
+  }
+
+  override async attributesAtStore(found: MarkedFile): Promise<ObjectAttributes | undefined> {
+    if (found.snapshot === undefined) return super.attributesAtStore(found);
+    const { mark: _, ...file } = found;
+    const attributes = await super.attributesAtStore({ ...file, path: livePathOf(file.path) });
+    if (attributes) this.#options.onFound?.(found, attributes);
+    return attributes;
+  }
+
+  override list(request: ScanRequest): Promise<FilePage> {
+    const { root } = request;
+    const isPlain = !snapshotPlaceOf(root) && setsAround(this.#parts.state(), root).length === 0;
+    return isPlain ? super.list(request) : this.#steadily(root, () => this.#list(request));
+  }
+
+  override browse(request: LevelRequest): Promise<NameLevel | string> {
+    const { prefix } = request;
+    const directory = prefix.slice(0, prefix.lastIndexOf('/'));
+    if (!snapshotPlaceOf(directory) && this.#setsOf(prefix).length === 0)
+      return super.browse(request);
+    return this.#steadily(directory, async (isSure) => {
+      const inStore = isSure
+        ? undefined
+        : await this.#options.currency?.fromStore(directory, () => super.browse(request));
+      return inStore ?? this.#browse(request, directory);
+    });
+  }
+
+  /**
+   * Reads when the state is current, and again if a snapshot has gone meanwhile: peers may have deleted
+   * its records under the read.
+   * @param read gets false if this peer may have missed a write to the path
+   */
+  async #steadily<T>(path: string, read: (isSure: boolean) => Promise<T>): Promise<T> {
+    const { state, lease } = this.#parts;
+    const place = snapshotPlaceOf(path);
+    const spaces = (): string =>
+      setsAround(state(), livePathOf(path))
+        .flatMap(({ snapshots, current }) => [current, ...snapshots.map(({ space }) => space)])
+        .join();
+    for (;;) {
+      // The files of a snapshot never change, so they need no leader once the snapshot is known.
+      let isSure = true;
+      if (place) await (this.#known(place) ?? lease.renew());
+      else if (this.#options.currency?.isCurrent(path) === false) isSure = await lease.renew();
+      else await lease.ensure();
+      const before = spaces();
+      try {
+        const result = await read(isSure);
+        if (spaces() === before) return result;
+      } catch (thrown) {
+        if (spaces() === before) throw thrown;
+      }
+    }
+  }
+
+  #known({ root, id }: SnapshotPlace): SnapshotRecord | undefined {
+    return this.#parts
+      .state()
+      .snapshots.get(root)
+      ?.snapshots.find((each) => each.id === id);
+  }
+
+  /** Another peer may know sooner that the snapshot is gone, and have deleted its records. */
+  async #listNames(snapshot: SnapshotRecord, request: ScanRequest): Promise<Run<FileRecord>> {
+    const run = await this.#parts.names.list(snapshot, request);
+    await this.#parts.lease.ensure();
+    return { ...run, items: run.items.map((record) => shown(record, snapshot)) };
+  }
+
+  #snapshotAt(place: SnapshotPlace): SnapshotRecord {
+    const snapshot = this.#known(place);
+    if (snapshot) return snapshot;
+    throw new RingloadError('snapshot_lost', `snapshot ${place.id} of ${place.root} was removed`);
+  }
+
+  async #find(path: string, isSure: boolean): Promise<MarkedFile> {
+    const { state, names, writes, lease } = this.#parts;
+    const { stores, shared, currency, onFound } = this.#options;
+    stores.storeOf(path);
+    const mark = shared?.marks.now(hashOfText(path));
+    const place = snapshotPlaceOf(path);
+    const set = snapshotSetAt(state(), path);
+    const snapshot = place ? this.#snapshotAt(place) : set && currentOf(set);
+    if (!snapshot || (!place && set && (await writes.has(set.root, snapshot, path)))) {
+      return super.find(path);
+    }
+    const record = await names.get(snapshot, place?.livePath ?? path);
+    const kept = record && shown(record, snapshot);
+    const inStore = isSure
+      ? undefined
+      : await currency?.fromStore(path, () => this.confirmed(path, kept));
+    if (inStore) return inStore;
+    if (!kept) {
+      await lease.ensure();
+      throw new RingloadError('ufs_not_found', `snapshot ${snapshot.id} has no file ${path}`);
+    }
+    const found: MarkedFile = {
+      ...kept,
+      path,
+      source: 'catalog',
+      ...(mark && { mark }),
+    };
+    onFound?.(found);
+    return found;
+  }
+
+  /** The files of a snapshot at and below one of its own paths, under such paths. */
+  async #ownRun(
+    place: SnapshotPlace,
+    { root, after, limit }: ScanRequest,
+  ): Promise<Run<FileRecord>> {
+    const snapshot = this.#snapshotAt(place);
+    const own = snapshotPathOf(place.root, place.id);
+    const isInside = after !== undefined && after.startsWith(own);
+    if (after !== undefined && !isInside && comparePaths(after, own) > 0) return { items: [] };
+    const from = isInside ? place.root + after.slice(own.length) : undefined;
+    const { items, end } = await this.#listNames(snapshot, {
+      root: livePathOf(root),
+      after: from,
+      limit,
+    });
+    return {
+      items: items.map((record) => ({ ...record, path: asSeenFrom(own, record.path) })),
+      end: end && asSeenFrom(own, end),
+    };
+  }
+
+  /**
+   * The files that the root of the set shows at and below a path.
+   * @param findWritten undefined: the file is left out
+   */
+  async #liveRun(
+    set: SnapshotSet,
+    asked: ScanRequest,
+    findWritten: (path: string) => Promise<FileRecord | undefined>,
+  ): Promise<Run<FileRecord>> {
+    const snapshot = currentOf(set);
+    const request = isAtOrBelow(set.root, asked.root) ? asked : { ...asked, root: set.root };
+    const marks = await this.#parts.writes.list(set.root, snapshot, {
+      ...request,
+      limit: WRITTEN_MAX_COUNT,
+    });
+    const { items, end } = mergeRuns(
+      [await this.#listNames(snapshot, request), marks],
+      request.limit,
+    );
+    const written = new Map<FileRecord, FileRecord | undefined>();
+    await forEachAtOnce(
+      items.filter(({ space }) => space),
+      PARALLEL_COUNT,
+      async (mark) => {
+        written.set(mark, await findWritten(mark.path));
+      },
+    );
+    return { items: items.flatMap((item) => (item.space ? (written.get(item) ?? []) : item)), end };
+  }
+
+  async #list(request: ScanRequest): Promise<FilePage> {
+    const { root, limit } = request;
+    const place = snapshotPlaceOf(root);
+    const sets = setsAround(this.#parts.state(), root);
+    const roots = sets.map((set) => set.root);
+    let unanswered: FilePage['unanswered'];
+    const cached = async (path: string): Promise<FileRecord | undefined> =>
+      (await this.listRecords({ root: path, limit: 1 })).files.find((file) => file.path === path);
+    const { items, end } = await filledRun(async (after) => {
+      if (place) return this.#ownRun(place, { root, after, limit });
+      const runs = await Promise.all(
+        sets.map((set) => this.#liveRun(set, { root, after, limit }, cached)),
+      );
+      if (isAmong(roots, root)) return mergeRuns(runs, limit);
+      const page = await this.listRecords({ root, after, limit });
+      unanswered ??= page.unanswered;
+      const others = page.files.filter(({ path }) => !isAmong(roots, path));
+      return mergeRuns([{ items: others, end: page.next }, ...runs], limit);
+    }, request.after);
+    return {
+      files: items,
+      ...(end !== undefined && { next: end }),
+      ...(unanswered && { unanswered }),
+    };
+  }
+
+  /** The sets that have names with this prefix. */
+  #setsOf(prefix: string): SnapshotSet[] {
+    const { snapshots } = this.#parts.state();
+    return [...snapshots.values()].filter(
+      ({ root }) => prefix.startsWith(`${root}/`) || root.startsWith(prefix),
+    );
+  }
+
+  async #browse(request: LevelRequest, directory: string): Promise<NameLevel> {
+    const { prefix, limit, mount } = request;
+    this.#options.stores.storeOf(mount ?? directory);
+    const place = snapshotPlaceOf(directory);
+    if (place) return levelOf(await levelRunOf((scan) => this.#ownRun(place, scan), request));
+    const sets = this.#setsOf(prefix);
+    const roots = sets.map(({ root }) => root);
+    const inStore = (path: string): Promise<FileRecord | undefined> =>
+      super.find(path).catch((thrown: unknown) => {
+        if (toRingloadError(thrown).code === 'ufs_not_found') return undefined;
+        throw thrown;
+      });
+    for (let next = request; ;) {
+      const page = isAmong(roots, directory) ? NOTHING : parsed(await super.browse(next));
+      if (!isInOrder(page, next)) return withOwnOrder(page, next, roots);
+      const runs = sets.map((set) => levelRunOf((scan) => this.#liveRun(set, scan, inStore), next));
+      const ids = sets.map((set) => idsOf(set, next));
+      const run = mergeRuns([storeRunOf(page, roots), ...(await Promise.all(runs)), ...ids], limit);
+      if (run.items.length > 0 || run.end === undefined) return levelOf(run);
+      next = { ...request, after: run.end };
+    }
+  }
+}
+
+function parsed(page: NameLevel | string): NameLevel {
+  return typeof page === 'string' ? (JSON.parse(page) as NameLevel) : page;
+}
+
+/** The record as readers get it. */
+function shown(
+  { space: _, afterChange: _change, ...record }: FileRecord,
+  { id }: SnapshotRecord,
+): FileRecord {
+  return { ...record, snapshot: id };
+}
+
+/** Only who lists the directory `.snapshot` of the root, one level deep, sees the own paths. */
+function idsOf(
+  { root, snapshots }: SnapshotSet,
+  { prefix, delimiter, after = '' }: LevelRequest,
+): LevelRun {
+  if (delimiter !== '/' || !prefix.startsWith(root + SNAPSHOT_DIRECTORY)) return { items: [] };
+  const paths = snapshots.map(({ id }) => `${snapshotPathOf(root, id)}/`);
+  const wanted = paths.filter((path) => path.startsWith(prefix) && comparePaths(path, after) > 0);
+  return { items: wanted.map((path) => ({ path })) };
+}

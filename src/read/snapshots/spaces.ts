@@ -1,0 +1,74 @@
+/**
+ * What snapshots keep in the catalogue of a peer, beside the plain records. All of it names the live
+ * path of its file, so owners and segments are those of a plain load, and equal versions share them.
+ *
+ * | space    | records                                         | on                                 |
+ * |----------|-------------------------------------------------|------------------------------------|
+ * | `@PASS`  | the files of a snapshot, which never change     | their homes; repair hands them on  |
+ * | `@PASS+` | the same, where only their segments are         | the other owners of their segments |
+ * | `!`      | files that were written through a peer          | every peer                         |
+ *
+ * `@PASS` is also the holder of the leases that keep the segments of the snapshot.
+ */
+import {
+  nameOf,
+  type FileCatalog,
+  type FileRecord,
+  type ScanRequest,
+} from '../../cache/file-catalog.ts';
+import {
+  isDeadSpace,
+  snapshotSetAt,
+  type SnapshotState,
+} from '../../cluster/state/snapshot-record.ts';
+
+export const WRITTEN_SPACE = '!';
+
+const PAGE_MAX_COUNT = 500;
+
+export function isSpace(holder: string): boolean {
+  return holder.startsWith('@');
+}
+
+/** `@PASS` for both spaces of a pass. */
+export function passSpaceOf(space: string): string {
+  return space.replace(/\+$/, '');
+}
+
+export function isRepaired(state: SnapshotState, space: string): boolean {
+  return isSpace(space) && space === passSpaceOf(space) && !isDeadSpace(state, space);
+}
+
+/** The names under which the snapshots would have the file. */
+export function namesInSnapshots(state: SnapshotState, path: string): string[] {
+  return snapshotSetAt(state, path)?.snapshots.map(({ space }) => nameOf({ path, space })) ?? [];
+}
+
+/** The spaces of passes that have a record here. It costs one look-up for each. */
+export async function* spacesIn(catalog: Pick<FileCatalog, 'scan'>): AsyncGenerator<string> {
+  for (let after = '@'; ;) {
+    const [{ space } = {}] = await catalog.scan({ root: '', after, limit: 1 });
+    if (space === undefined) return;
+    yield space;
+    after = `${space}/\u{10ffff}`;
+  }
+}
+
+/** All records at and below a name, page by page. */
+export async function* recordsBelow(
+  scan: FileCatalog['scan'],
+  root: string,
+): AsyncGenerator<readonly FileRecord[]> {
+  for (let after: string | undefined; ;) {
+    const page = await scan({ root, after, limit: PAGE_MAX_COUNT });
+    if (page.length > 0) yield page;
+    if (page.length < PAGE_MAX_COUNT) return;
+    after = page.map(nameOf).at(-1);
+  }
+}
+
+/** The same request for the records of a space. */
+export function scanIn(space: string, { root, after, limit }: ScanRequest): ScanRequest {
+  const from = after === undefined ? undefined : nameOf({ path: after, space });
+  return { root: nameOf({ path: root, space }), after: from, limit };
+}

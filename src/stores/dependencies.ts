@@ -1,0 +1,77 @@
+/**
+ * What an under store needs from its surroundings, and the scope of its calls. `src/node` provides the
+ * real dependencies.
+ */
+import { setMaxListeners } from 'node:events';
+import type { LookupFunction } from 'node:net';
+import type { Clock } from '../base/clock.ts';
+import type { Logger } from '../base/logger.ts';
+import type { Random } from '../base/random.ts';
+import { Scope, throwIfCancelled } from './cancel.ts';
+
+/** What one peer asks the others about a `file://` mount. */
+export interface InodeQuestion {
+  readonly mount: string;
+  /** The response is the version that the file has on that host. */
+  readonly path: string;
+  /** True if the sender has found that hosts number the inodes differently. */
+  readonly differs: boolean;
+}
+
+/** The other peers, whose hosts may number the inodes of a file system differently. */
+export interface OtherHosts {
+  /** Names the processes that this peer has links to now. */
+  names(): readonly string[];
+  /** The responses that arrive in time. Never rejects. */
+  ask(question: InodeQuestion): Promise<readonly string[]>;
+  respond(mount: string, response: (question: InodeQuestion) => Promise<string>): void;
+}
+
+export type StoreFunction<Input, Result> = (input: Input, signal?: AbortSignal) => Promise<Result>;
+
+export interface UnderStoreDependencies {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  /** Called each time a store asks to slow down. */
+  readonly onThrottled?: () => void;
+  /**
+   * Environment variables: those that mounts name for their credentials, AWS_ENDPOINT_URL(_S3),
+   * AWS_REGION, AWS_DEFAULT_REGION, and those for proxies and certificate authorities. The AWS SDK reads
+   * its other variables from the process.
+   */
+  readonly env: Readonly<Record<string, string | undefined>>;
+  /** Absent: there are no other peers. */
+  readonly hosts?: OtherHosts;
+  /** Whether the caches have a file at or below the path. Absent: they have none. */
+  readonly isCached?: (path: string) => Promise<boolean>;
+  /**
+   * A peer opens each store twice: on the main thread, and in the thread that moves the bytes. A store
+   * marks with this each function whose state must exist only once. The returned function always runs
+   * in the instance of the main thread; its input and result are cloned. Absent: there is one instance.
+   */
+  readonly onMainThread?: <Input, Result>(
+    name: string,
+    work: StoreFunction<Input, Result>,
+  ) => StoreFunction<Input, Result>;
+  /** Resolves host names for the agents of the store. Default, and for lanes: the system. */
+  readonly lookup?: LookupFunction;
+}
+
+/** See {@link UnderStoreDependencies.onMainThread}. */
+export function onMainThread<Input, Result>(
+  dependencies: Pick<UnderStoreDependencies, 'onMainThread'>,
+  name: string,
+  work: StoreFunction<Input, Result>,
+): StoreFunction<Input, Result> {
+  return dependencies.onMainThread?.(name, work) ?? work;
+}
+
+/** The scope of a call that has not begun yet. @throws cancelled if the store is closed or the caller gave up */
+export function openScope(action: string, signal: AbortSignal, closing: AbortSignal): Scope {
+  throwIfCancelled(closing);
+  throwIfCancelled(signal);
+  // Hundreds of calls may share one signal. Node would warn about a listener leak.
+  setMaxListeners(0, signal, closing);
+  return new Scope(action, [signal, closing]);
+}

@@ -1,0 +1,411 @@
+/**
+ * The interface of an under store, as the rest of Ringload uses it.
+ *
+ * A path is a canonical URI, `scheme://authority/key`. Its key is exactly the key in the store, never
+ * percent-encoded and never normalised. Paths are ordered by their UTF-8 bytes.
+ */
+import type { CombinableSum, HashAlgorithm, SumAlgorithm } from '../base/checksums/crc-combine.ts';
+import type { WireError } from '../base/errors.ts';
+import { invariant } from '../base/invariant.ts';
+import type { ObjectAttributes } from '../base/object-attributes.ts';
+import type { StopSignal } from '../base/stop-signal.ts';
+import type { Endpoint } from '../base/net/endpoint.ts';
+import type { ResponseHead } from '../base/net/http-head.ts';
+import type { StoreWriter } from './store-writer.ts';
+
+/** One version of one object in an under store. */
+export interface UfsObject {
+  readonly path: string;
+  readonly sizeBytes: number;
+  /** Identifies the content: the ETag, or size and mtime if the store has no ETags. */
+  readonly version: string;
+  /** Milliseconds since 1970; 0 if unknown. */
+  readonly mtimeMs: number;
+  /**
+   * True if it is worth calling {@link UnderStore.checksum}: the store may have a checksum. A `stat` has
+   * to tell it like a listing, because a load knows a changed file only from that.
+   */
+  readonly mayHaveChecksum?: boolean;
+  /** The store's hash of the whole object. A `stat` may leave it out if all files have one. */
+  readonly hash?: ObjectSum & { readonly algorithm: HashAlgorithm };
+  /** Content type, user metadata and so on. Absent if unknown. */
+  readonly attributes?: ObjectAttributes;
+  /**
+   * Only in stores with symbolic links: the path that links lead this one to. Empty if there is no link
+   * on the way.
+   */
+  readonly linkTarget?: string;
+  /** True if the store tells neither a tag nor a time, so that only another size is another version. */
+  readonly isUnversioned?: boolean;
+  /** Why the object must not be loaded. Only in listings. */
+  readonly refusal?: WireError;
+  /** True if the caches told it, because the store did not answer: it may be another one by now. */
+  readonly isRemembered?: boolean;
+}
+
+/** A checksum or hash of a whole object. */
+export interface ObjectSum {
+  readonly algorithm: SumAlgorithm;
+  /** Lower-case hex digits. */
+  readonly value: string;
+}
+
+/** A sum that can be computed from the checksums of the object's ranges. */
+export interface ObjectChecksum extends ObjectSum {
+  readonly algorithm: CombinableSum;
+}
+
+/** Limits the symbolic links that a listing follows. Stores without links ignore it. */
+export interface LinkLimit {
+  /** Links that lead outside these paths are left out. Absent: no limit. */
+  readonly linksWithin?: readonly string[] | undefined;
+}
+
+export interface ListRequest extends LinkLimit {
+  /** A file or a directory: lists the object `root` itself, if it exists, and all below `root/`. */
+  readonly root: string;
+  /** Only objects whose path is greater than this (UTF-8 bytes). Absent: from the start. */
+  readonly after?: string;
+  /** Most objects in the page, 1 to 1,000. */
+  readonly limit: number;
+  /**
+   * True if `after` is not the cursor of a page but a guessed path. If the store has its own order, the
+   * page has no objects: a guess has no place in that order.
+   */
+  readonly isGuess?: boolean;
+  /**
+   * True: the page names what the store cannot list ({@link ListPage.unlisted}), and the listing goes
+   * on behind it. Absent: the call fails there.
+   */
+  readonly namesUnlisted?: boolean;
+  /**
+   * True: an empty page is taken as proof that the root was deleted. A store that has reason to doubt
+   * this names the root as unlisted.
+   */
+  readonly provesAbsence?: boolean;
+  /**
+   * Saves a store of keys a round trip at the start, where it looks for the object `root` and then below it.
+   * `any`: the caller only asks whether the root has something, and does not list on. `many`: the root is
+   * probably a directory, so both requests are sent at once.
+   */
+  readonly expects?: 'any' | 'many';
+  /**
+   * The same object in all requests of one listing of a load. A store that keeps what it has listed asks
+   * anew for each, and gives it one state of the files.
+   */
+  readonly listing?: object;
+}
+
+/** A path that a listing covers but cannot list, with the reason. */
+export interface UnlistedPath {
+  readonly path: string;
+  readonly error: WireError;
+  /** True if a rule of the store excludes the path, such as a link that leads outside the mount. */
+  readonly isExcluded?: boolean;
+  /** True if the store names it as a file, so that a load's filters of names apply to it. */
+  readonly isFile?: boolean;
+}
+
+export interface ListPage {
+  /**
+   * In order, without duplicates, unless `hasOwnOrder` is set. May be empty although more pages follow.
+   */
+  readonly objects: readonly UfsObject[];
+  /** True if this is the last page. */
+  readonly done: boolean;
+  /**
+   * Pass it as `after` to get the next page. Everything up to the cursor has been listed. Absent if
+   * there is nothing below the root.
+   */
+  readonly cursor?: string;
+  /** In order; each has its place between the objects by its path. */
+  readonly unlisted?: readonly UnlistedPath[];
+  /**
+   * True if the store does not list in the order of paths. Then `after` means the place of that path in
+   * the store's order. If the object with that path is gone, objects may be listed twice. A listing may
+   * begin in order of paths and go on with such pages.
+   */
+  readonly hasOwnOrder?: boolean;
+}
+
+/** Asks for one level of the objects whose paths begin with a prefix. */
+export interface BrowseRequest extends LinkLimit {
+  /** May end within a name: `s3://bucket/phot`, `file:///data/`. */
+  readonly prefix: string;
+  /**
+   * Paths with this text after the prefix form groups: a group is the path up to and including the
+   * first delimiter after the prefix. Empty: no groups.
+   */
+  readonly delimiter: string;
+  /** Only objects and groups that are greater than this (UTF-8 bytes). */
+  readonly after?: string | undefined;
+  /** Most objects and groups together, 1 to 1,000. */
+  readonly limit: number;
+  readonly withOwner?: boolean;
+}
+
+export interface BrowsedObject extends UfsObject {
+  readonly storageClass?: string;
+  readonly owner?: { readonly id: string; readonly displayName?: string | undefined };
+  readonly checksums?: { readonly algorithm: string; readonly type: string };
+}
+
+export interface BrowsePage {
+  /** In order. */
+  readonly objects: readonly BrowsedObject[];
+  /** In order. Each ends with the delimiter. */
+  readonly groups: readonly string[];
+  /** True if this is the last page. */
+  readonly done: boolean;
+  /**
+   * Pass it as `after` to get the next page: the last object or group in the order of the store.
+   * Absent: the greatest object or group.
+   */
+  readonly cursor?: string;
+}
+
+export interface RangeRequest {
+  readonly path: string;
+  readonly version: string;
+  /** Size of the whole object as listed. An answer with another size is refused. */
+  readonly sizeBytes: number;
+  readonly offset: number;
+  /** 1 or more; `offset + length` never exceeds `sizeBytes`. */
+  readonly length: number;
+  /** Called if the range is the whole object and its bytes match the checksum in the answer. */
+  readonly onChecked?: () => void;
+  /** Called with the attributes in the answer, if they are small enough to be stored. */
+  readonly onAttributes?: (attributes: ObjectAttributes) => void;
+  /**
+   * Called by `readRange` with the bytes that the store has sent besides those of the range. Negative
+   * if bytes of the range were counted for an earlier one.
+   */
+  readonly onTraffic?: (bytes: number) => void;
+}
+
+export interface ObjectPart {
+  readonly offset: number;
+  readonly length: number;
+  readonly partCount: number;
+}
+
+/** A response of a store's own API. */
+export interface ApiResponse {
+  readonly text: string;
+  readonly headers: Readonly<Record<string, string>>;
+}
+
+export interface UnderStore {
+  /**
+   * True if a listing can begin at any key at the same cost: then several pages are requested at the
+   * same time. Absent: pages are requested one after another, each from the end of the previous one.
+   */
+  readonly listsByKey?: boolean;
+  /** True if objects have attributes, such as a content type. Absent: files are only bytes. */
+  readonly hasAttributes?: boolean;
+  /** True if `list` and `stat` may answer from memory, so that their success shows no health. */
+  readonly answersFromMemory?: boolean;
+  /** Absent if the mount refuses writes. */
+  readonly writer?: StoreWriter;
+  /** Returns one empty page with `done` if the root does not exist. @throws ufs_* */
+  list(request: ListRequest, signal: AbortSignal): Promise<ListPage>;
+  /**
+   * Absent: `browse.ts` does the same with `list`. Returns an empty page if no path has the prefix.
+   * @throws ufs_*
+   */
+  browse?(request: BrowseRequest, signal: AbortSignal): Promise<BrowsePage>;
+  /**
+   * Where one part of a multipart object is, counted from 1, and how many parts there are. Undefined
+   * if the store does not say. Absent if the store has no multipart objects.
+   * @throws as `stat`, and range_not_satisfiable
+   */
+  part?(
+    request: { readonly path: string; readonly version: string; readonly partNumber: number },
+    signal: AbortSignal,
+  ): Promise<ObjectPart | undefined>;
+  /**
+   * The path that symbolic links lead this one to now, whether something exists there or not. Absent
+   * if the store has no links. @throws ufs_forbidden for a link that leaves the mount, ufs_unavailable
+   */
+  resolve?(path: string, signal: AbortSignal): Promise<string>;
+  /**
+   * A cheap request that shows whether the store responds and accepts the credentials. Absent: listing
+   * one object of the mount shows it. @throws as `list`
+   */
+  probe?(signal: AbortSignal): Promise<void>;
+  /** Asks the store's own API about a path, for the door that speaks its protocol. @throws ufs_* */
+  askApi?(path: string, question: string, signal: AbortSignal): Promise<ApiResponse>;
+  /** @throws ufs_not_found, ufs_forbidden, ufs_unavailable, … */
+  stat(path: string, signal: AbortSignal): Promise<UfsObject>;
+  /**
+   * Yields exactly `length` bytes of exactly that version. If the body breaks off, the store resumes
+   * it, within the limits of its retries. If the consumer stops early, the connection is closed.
+   * @throws ufs_changed if the object has another version now, ufs_not_found, ufs_throttled,
+   * ufs_bad_response, ufs_unavailable, …
+   */
+  readRange(request: RangeRequest, signal: AbortSignal): AsyncIterable<Uint8Array>;
+  /**
+   * Does the same as {@link readRange}, but `mover` receives the bytes. Returns false if this range
+   * needs `readRange` instead. Absent if the store supports only `readRange`.
+   */
+  moveRange?(request: RangeRequest, mover: RangeMover, signal: StopSignal): Promise<boolean>;
+  /**
+   * Prepares what the requests for many objects of the bucket of this path share. Undefined if they
+   * need {@link readRange}. Absent together with {@link moveRange}.
+   */
+  directReads?(path: string): Promise<DirectReads | undefined>;
+  /**
+   * The store's checksum of that version of the whole object; undefined if the store has none, or
+   * none of a kind that can be compared. @throws as `stat`, and ufs_changed
+   */
+  checksum(
+    object: Pick<UfsObject, 'path' | 'version'>,
+    signal: AbortSignal,
+  ): Promise<ObjectChecksum | undefined>;
+  close(): Promise<void>;
+}
+
+/** What a response has told of an object besides its bytes. */
+export interface ObjectFacts {
+  /** The bytes match the checksum in the response. */
+  readonly isChecked: boolean;
+  readonly attributes: ObjectAttributes | undefined;
+}
+
+/** The requests of a group at one endpoint. */
+export interface DirectHop {
+  readonly endpoint: DirectEndpoint;
+  /** The head of the next request for the range. Undefined: the range needs `moveRange`. */
+  headOf(range: RangeRequest): string | undefined;
+}
+
+/** The steps of {@link UnderStore.moveRange} one by one, for requests that are sent at once. */
+export interface DirectReads extends DirectHop {
+  readonly watch: AnswerWatch;
+  /** See {@link DirectRequest.sum}. */
+  sumFor?(range: RangeRequest): SumAlgorithm | undefined;
+  /**
+   * Judges the result of that request. Undefined: it is not a success, and has to go to `resume`.
+   * @param crc32c of the body
+   */
+  accept(range: RangeRequest, outcome: MoveOutcome, crc32c: number): ObjectFacts | undefined;
+  /**
+   * Where the range goes on, if that result is a redirect that may be followed. Ranges that go to the
+   * same origin get the same promise.
+   */
+  follow?(range: RangeRequest, outcome: MoveOutcome): Promise<DirectHop> | undefined;
+  /** As `moveRange`, with a `mover` whose first call returns the result that was not accepted. */
+  resume(range: RangeRequest, mover: RangeMover, signal: StopSignal): Promise<boolean>;
+}
+
+/** The HTTP request for a range, ready to be sent by a {@link RangeMover}. */
+export interface DirectRequest {
+  readonly endpoint: DirectEndpoint;
+  /** Request line and headers, including the empty line at the end; one byte per character. */
+  readonly head: string;
+  /** The answer header that gives the number of extra bytes that follow the range in the body. */
+  readonly tailHeader?: string;
+  /** What to compute of a whole object besides CRC32C. */
+  readonly sum?: SumAlgorithm;
+  /**
+   * Whether a slow connection may be given up, and the rest requested on another one. Absent: if the
+   * response shows that its server has ranges.
+   */
+  readonly isReplaceable?: boolean;
+}
+
+export interface DirectEndpoint extends Endpoint {
+  /** It is the data endpoint of another peer, and no store. */
+  readonly isPeer?: boolean;
+  /** What to compute of a whole object besides CRC32C, by the first of these headers that it has. */
+  readonly sumHeaders?: Readonly<Record<string, SumAlgorithm>>;
+}
+
+/** Deadlines for one answer, in milliseconds. */
+export interface AnswerWatch {
+  readonly connectTimeoutMs: number;
+  /** From sending the request to the end of the answer's headers. */
+  readonly headTimeoutMs: number;
+  /** A body is given up if fewer than `minBytesPerWindow` bytes arrive in one window. */
+  readonly windowMs: number;
+  readonly minBytesPerWindow: number;
+  /** For the whole body. Only time spent waiting for the store counts. */
+  readonly bodyTimeoutMs: number;
+}
+
+/**
+ * The `systemCode` of a request that a lane has given up without a fault: it has fallen behind its
+ * neighbours, or was not sent because the store has announced a wait. Its rest is requested anew.
+ */
+export const SLOW_CONNECTION = 'ESLOW';
+
+/** The result of one request for a range. */
+export type MoveOutcome =
+  /**
+   * The body was stored. `sum` is its checksum, of the algorithm that the answer's headers use; absent
+   * if they have none. `tail` has the extra bytes that followed the range.
+   */
+  | {
+      readonly kind: 'moved';
+      readonly head: ResponseHead;
+      readonly sum?: ObjectSum;
+      readonly tail?: string;
+    }
+  /** The answer does not contain the range: it is an error, or its length is wrong. */
+  | { readonly kind: 'answered'; readonly head: ResponseHead; readonly body: string }
+  /**
+   * The connection failed, or was given up. The first `keptBytes` of the whole range were received and
+   * are kept. `head` is present if a body had begun.
+   */
+  | {
+      readonly kind: 'broken';
+      readonly systemCode: string;
+      readonly keptBytes: number;
+      readonly head?: ResponseHead;
+    }
+  /** The data plane cannot read the answer: it is chunked, compressed or not HTTP/1.1. */
+  | { readonly kind: 'unfit'; readonly why: string };
+
+/** Receives the bytes of a range, so that they do not pass through the under store or the core. */
+export interface RangeMover {
+  /**
+   * Requests `[start, length)` of the range and stores the body.
+   * @throws cache_io, cancelled
+   */
+  move(
+    request: DirectRequest,
+    start: number,
+    watch: AnswerWatch,
+    signal: StopSignal,
+  ): Promise<MoveOutcome>;
+  /** CRC32C of the whole range. Call it only after all of the range was moved. */
+  crc32c(): number;
+  /** The last response has asked for fewer requests. */
+  refused(): void;
+}
+
+/** A mount at the S3 port. The path of a key is `base` and the key. */
+export type NamedMount = { readonly path: string; readonly base: string } & (
+  | { readonly bucket: string; readonly whyNoBucket?: never }
+  | { readonly bucket?: never; readonly whyNoBucket: string }
+);
+
+/** Finds the store of the mount that contains a path. */
+export interface UnderStores {
+  /** @throws path_not_mounted naming the path and the configured mounts. */
+  storeOf(path: string): UnderStore;
+  /**
+   * Prefixes of the mounts, canonical, without trailing slash: the same array until a mount is added or
+   * removed.
+   */
+  readonly mounts: readonly string[];
+  /** Their places at the S3 port: the same array until a mount changes. Absent: their paths give them. */
+  readonly named?: readonly NamedMount[] | undefined;
+}
+
+/** @throws InvariantError for a range that is empty or not inside the object: a bug of the caller. */
+export function checkRange({ path, sizeBytes, offset, length }: RangeRequest): void {
+  const isInside = offset >= 0 && length >= 1 && offset + length <= sizeBytes;
+  if (isInside && Number.isSafeInteger(offset) && Number.isSafeInteger(length)) return;
+  invariant(false, `range ${offset}+${length} lies inside the ${sizeBytes} bytes of ${path}`);
+}

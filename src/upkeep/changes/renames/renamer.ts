@@ -1,0 +1,241 @@
+/**
+ * Renames directories for clients, and finishes the renames of peers that have died.
+ *
+ * The peer that is asked checks both names, and opens the rename in the log with itself as its runner.
+ * All else follows from the state: a peer runs the open renames that are its own, and claims those whose
+ * runner is down, has left or has started again. A client asks again, at any peer, until it has the outcome.
+ */
+import { BoundedMap } from '../../../base/bounded-map.ts';
+import { type Clock, sleep, within } from '../../../base/clock.ts';
+import {
+  errorFields,
+  fromWireError,
+  invalidArgument,
+  RingloadError,
+} from '../../../base/errors.ts';
+import { toWireError } from '../../../base/errors.ts';
+import type { Logger } from '../../../base/logger.ts';
+import { mayUseFormat } from '../../../cluster/state/cluster-format.ts';
+import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
+import { isOnRing } from '../../../cluster/state/member.ts';
+import { isOvertaken, openRename, overlapping, recordOf } from '../../../cluster/state/renames.ts';
+import {
+  type Rename,
+  type RenameCommand,
+  type RenameRecord,
+} from '../../../cluster/state/renames.ts';
+import { RENAMES_FORMAT, type Runner } from '../../../cluster/state/renames.ts';
+import type { StoredWrite } from '../../../load/fill/kept-writes.ts';
+import { isAtOrBelow, mountOf } from '../../../stores/path.ts';
+import type { UnderStores } from '../../../stores/under-store.ts';
+import { checkRename, DirectoryMove, type MoveParts, type NewVersion } from './directory-move.ts';
+import type { WritableStore } from './directory-move.ts';
+
+export interface RenamerOptions extends Pick<MoveParts, 'writes'> {
+  readonly runner: Runner;
+  readonly state: { readonly current: ClusterState; onChange(listener: () => void): () => void };
+  readonly commit: (command: RenameCommand) => Promise<unknown>;
+  /** Whether this peer has applied all that was committed at the call. False without a quorum. */
+  readonly catchUp: () => Promise<boolean>;
+  /** Called before the client is told. Never rejects. */
+  readonly onMoved?: (files: readonly StoredWrite[]) => Promise<void>;
+  readonly stores: UnderStores;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export interface RenameProgress {
+  readonly isDone: boolean;
+  /** Only the runner knows them, and only of the files that it has copied. */
+  readonly versions: readonly NewVersion[];
+}
+
+/** How long a request waits for the end. */
+const RESPONSE_MS = 1000;
+const POLL_MS = 10;
+const RETRY_MS = 250;
+/** Members claim one after the other, so that the first one mostly is the only one. */
+const CLAIM_STEP_MS = 500;
+const REMEMBERED_MAX_COUNT = 64;
+
+export class Renamer {
+  readonly #options: RenamerOptions;
+  readonly #closed = new AbortController();
+  readonly #unsubscribe: () => void;
+  /** Renames that this peer is checking, or has refused without having told the client. */
+  readonly #opening = new BoundedMap<string, Promise<true>>(REMEMBERED_MAX_COUNT);
+  /** By number and attempt: what this peer runs, or is about to claim. */
+  readonly #busy = new Map<string, AbortController>();
+  /** By number. */
+  readonly #versions = new BoundedMap<number, readonly NewVersion[]>(REMEMBERED_MAX_COUNT);
+
+  constructor(options: RenamerOptions) {
+    this.#options = options;
+    this.#unsubscribe = options.state.onChange(() => this.#follow());
+    this.#follow();
+  }
+
+  /** @throws no_leader, method_not_allowed unless a rename can begin now */
+  async ready(): Promise<void> {
+    if (!mayUseFormat(this.#options.state.current, RENAMES_FORMAT)) {
+      throw unable('some member has an older version of Ringload');
+    }
+    await this.#catchUp();
+  }
+
+  /** Begins the rename unless it has begun, and waits for a short time. @throws why it has failed */
+  async rename(rename: Rename): Promise<RenameProgress> {
+    const { clock } = this.#options;
+    const untilMs = clock.nowMs() + RESPONSE_MS;
+    const key = JSON.stringify([rename.id, rename.source, rename.target]);
+    const opening = this.#opening.get(key) ?? this.#open(rename);
+    this.#opening.set(key, opening);
+    const told = opening.finally(() => {
+      if (clock.nowMs() < untilMs) this.#opening.delete(key);
+    });
+    await within(clock, RESPONSE_MS, told);
+    for (;;) {
+      const record = recordOf(this.#log, rename);
+      if (record?.end?.failure) throw fromWireError(record.end.failure);
+      if (record?.end) return { isDone: true, versions: this.#versions.get(record.number) ?? [] };
+      if (clock.nowMs() >= untilMs) return { isDone: false, versions: [] };
+      await sleep(clock, POLL_MS);
+    }
+  }
+
+  close(): void {
+    this.#unsubscribe();
+    for (const each of [this.#closed, ...this.#busy.values()]) each.abort(superseded());
+  }
+
+  get #log(): ClusterState['renames'] {
+    return this.#options.state.current.renames;
+  }
+
+  /** Resolves when the state has the rename. */
+  async #open(rename: Rename): Promise<true> {
+    const { commit, runner, clock } = this.#options;
+    const { signal } = this.#closed;
+    const touches = overlapping(rename.source, rename.target);
+    let refusal: { readonly thrown: unknown; readonly after: number } | undefined;
+    await this.ready();
+    while (!recordOf(this.#log, rename)) {
+      // What the store has shown counts only if no rename has come between, also not this one.
+      if (refusal && !isOvertaken(this.#log, refusal.after, touches)) throw refusal.thrown;
+      while (openRename(this.#log, touches)) await sleep(clock, RETRY_MS, signal);
+      const after = this.#log.last;
+      refusal = await checkRename(this.#storeOf(rename), rename, signal).then(
+        () => undefined,
+        (thrown: unknown) => ({ thrown, after }),
+      );
+      if (!refusal) await commit({ kind: 'rename.begin', ...rename, runner, after });
+      await this.#catchUp();
+    }
+    return true;
+  }
+
+  #follow(): void {
+    const { runner: self, state } = this.#options;
+    const wanted = new Set<string>();
+    for (const record of this.#log.records) {
+      if (record.end) continue;
+      const { runner } = record;
+      const isOwn = runner.peer === self.peer && runner.generation === self.generation;
+      if (!isOwn && !isLost(state.current, runner)) continue;
+      const key = `${record.number} ${record.attempt}`;
+      wanted.add(key);
+      if (this.#busy.has(key)) continue;
+      const end = new AbortController();
+      this.#busy.set(key, end);
+      // They reject only when they are aborted.
+      (isOwn ? this.#run(record, end.signal) : this.#claim(record, end.signal)).catch(() => null);
+    }
+    for (const [key, end] of this.#busy) {
+      if (!wanted.has(key) && this.#busy.delete(key)) end.abort(superseded());
+    }
+  }
+
+  async #claim(record: RenameRecord, signal: AbortSignal): Promise<void> {
+    const { runner, state, clock } = this.#options;
+    const members = [...state.current.members.values()].filter(isOnRing);
+    const rank = members.findIndex(({ id }) => id === runner.peer);
+    await sleep(clock, (rank < 0 ? members.length : rank) * CLAIM_STEP_MS, signal);
+    // If no member takes writes there any more, one has to end the rename all the same.
+    if (!this.#takesWrites(record)) await sleep(clock, 60_000, signal);
+    const { number, attempt } = record;
+    await this.#commit({ kind: 'rename.claim', number, attempt, runner }, signal);
+  }
+
+  async #run(record: RenameRecord, signal: AbortSignal): Promise<void> {
+    const { writes, catchUp, clock, logger } = this.#options;
+    const { id, source, target, number, attempt } = record;
+    // A newer attempt in the state aborts the signal.
+    const confirm = async (): Promise<void> => {
+      while (!(await catchUp())) await sleep(clock, RETRY_MS, signal);
+      signal.throwIfAborted();
+    };
+    const store = () => this.#storeOf(record);
+    const parts = { store, writes, confirm, signal, clock, logger };
+    const move = new DirectoryMove({ id, source, target }, parts);
+    if (attempt > 1) logger.info('finishing the rename of a directory', { source, target });
+    const failure = await move.run(attempt === 1).then(() => undefined, toWireError);
+    signal.throwIfAborted();
+    if (failure) {
+      const fields = { source, target, ...errorFields(fromWireError(failure)) };
+      logger.error('the rename of a directory has failed', fields);
+    }
+    await this.#options.onMoved?.(move.files);
+    this.#versions.set(number, move.versions);
+    await this.#commit(
+      { kind: 'rename.end', number, attempt, ...(failure && { failure }) },
+      signal,
+    );
+  }
+
+  /** However long the quorum is away. */
+  async #commit(command: RenameCommand, signal: AbortSignal): Promise<void> {
+    const { commit, clock } = this.#options;
+    const isTaken = () => commit(command).then(Boolean, () => false);
+    while (!(await isTaken())) await sleep(clock, RETRY_MS, signal);
+  }
+
+  async #catchUp(): Promise<void> {
+    if (await this.#options.catchUp()) return;
+    throw new RingloadError('no_leader', 'the rename of a directory needs a quorum');
+  }
+
+  #takesWrites(rename: Rename): boolean {
+    try {
+      return Boolean(this.#storeOf(rename));
+    } catch {
+      return false;
+    }
+  }
+
+  #storeOf({ source, target }: Rename): WritableStore {
+    const { stores } = this.#options;
+    if (isAtOrBelow(source, target) || isAtOrBelow(target, source)) {
+      throw invalidArgument(`of ${source} and ${target}, neither may be at or below the other`);
+    }
+    const hasMount = stores.mounts.some((it) => isAtOrBelow(source, it) || isAtOrBelow(target, it));
+    if (hasMount || mountOf(source, stores.mounts) !== mountOf(target, stores.mounts)) {
+      throw unable(`${source} and ${target} are not inside one mount`);
+    }
+    const store = stores.storeOf(source);
+    if (store.writer) return store as WritableStore;
+    throw unable(`the mount of ${source} refuses writes`);
+  }
+}
+
+function isLost({ members }: ClusterState, { peer, generation }: Runner): boolean {
+  const member = members.get(peer);
+  return !member || ['down', 'left'].includes(member.state) || member.generation > generation;
+}
+
+function unable(reason: string): RingloadError {
+  return new RingloadError('method_not_allowed', `cannot rename a directory: ${reason}`);
+}
+
+function superseded(): RingloadError {
+  return new RingloadError('cancelled', 'the rename is no longer up to this peer');
+}

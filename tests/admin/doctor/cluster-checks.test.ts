@@ -1,0 +1,113 @@
+import test from 'ava';
+import { clusterId, epoch, peerId, term } from '../../../src/base/ids.ts';
+import type { ClusterView, MemberView } from '../../../src/http/contract/services.ts';
+import { checkCluster, leastOffset } from '../../../src/admin/doctor/cluster-checks.ts';
+
+const idOf = (name: string) => peerId(`${name.repeat(8)}-0000-4000-8000-000000000000`);
+
+function member(name: string, change: Partial<MemberView> = {}): MemberView {
+  return {
+    ...{ id: idOf(name), address: `${name}:19999`, dataEndpoint: `http://${name}:1`, zone: '' },
+    ...{ state: 'up', role: 'voter', weight: 1, share: 0.3, self: false, version: '1.0.0' },
+    ...change,
+  };
+}
+
+function view(change: Partial<ClusterView> = {}): ClusterView {
+  return {
+    ...{ clusterId: clusterId('c'), term: term(1), epoch: epoch(1), leaderId: idOf('a') },
+    ...{ commitIndex: 1, appliedIndex: 1, repair: [], differences: [], stale: false },
+    members: [member('a', { role: 'leader' }), member('b'), member('c')],
+    ...change,
+  };
+}
+
+const clocks = (offsets: Readonly<Record<string, number>>) => new Map(Object.entries(offsets));
+
+test('cluster checks: a sound cluster has nothing but good news', (t) => {
+  const checks = checkCluster(view(), clocks({ 'a:19999': 0, 'b:19999': 900, 'c:19999': -1500 }));
+  t.deepEqual(new Set(checks.map(({ level }) => level)), new Set(['ok']));
+  t.deepEqual(
+    checks.map(({ subject }) => subject),
+    ['cluster', 'clock', 'version', 'config'],
+  );
+});
+
+test('cluster checks: each trouble names the peers and what mends it', (t) => {
+  const lost = member('c', { state: 'down', reachable: false, version: '1.1.0' });
+  const checks = checkCluster(
+    view({
+      members: [member('a', { role: 'leader' }), member('b', { reachable: false }), lost],
+      stale: true,
+      differences: [
+        { setting: 'load.segmentSizeBytes', values: [{ value: '1MiB', peers: [idOf('a')] }] },
+        { setting: 'mount s3://b', values: [{ value: 'not mounted', peers: [idOf('b')] }] },
+      ],
+    }),
+    clocks({ 'a:19999': 0, 'b:19999': 70_000, 'c:19999': -3000 }),
+  );
+  const told = checks.map(({ level, text, remedy = '' }) => `${level}: ${text} -> ${remedy}`);
+  const expected = [
+    /^wrong: no quorum: 1 of 3 voters are reachable.*start peers b:19999, c:19999.*ringload cluster recover/,
+    /^wrong: peer c:19999 is down -> start it$/,
+    /^wrong: the clock of peer b:19999 is 70\.0 s ahead/,
+    /^note: the clock of peer c:19999 is 3\.0 s behind/,
+    /^note: the versions differ: 1\.0\.0 on a:19999, b:19999; 1\.1\.0 on c:19999/,
+    /^note: load\.segmentSizeBytes differs: 1MiB on a:19999 -> give load\.segmentSizeBytes one/,
+    /^note: mount s3:\/\/b differs: not mounted on b:19999 -> ringload mount add s3:\/\/b/,
+  ];
+  t.is(told.length, expected.length, told.join('\n'));
+  for (const [index, pattern] of expected.entries()) t.regex(told[index] ?? '', pattern);
+  t.is(checks.at(-1)?.path, 's3://b', 'so that callers with paths see only theirs');
+});
+
+const UNREACHABLE = { reachable: false };
+const leader = member('a', { role: 'leader', reachable: true });
+const differs = (setting: string) => ({ differences: [{ setting, values: [] }] });
+const withThird = (change: Partial<MemberView>) => ({
+  members: [leader, member('b'), member('c', change)],
+});
+const ADVICE: Readonly<Record<string, readonly [Partial<ClusterView>, RegExp]>> = {
+  'a slow leader': [{ stale: true }, /leads, but did not respond in time: 3 of 3 .*load of its/],
+  'an election': [
+    { stale: true, members: [member('a', UNREACHABLE), member('b'), member('c')] },
+    /^no leader is known: 2 of 3 .*election/,
+  ],
+  'a peer that is down': [withThird({ state: 'down', ...UNREACHABLE }), /remove c:19999 --force/],
+  'a suspect peer': [withThird({ state: 'suspect', ...UNREACHABLE }), /-> if this lasts[^;]*$/],
+  'a peer that is back': [withThird({ state: 'down', reachable: true }), /-> it runs/],
+  'learners beside one voter': [
+    { members: [leader, member('b', { role: 'learner' }), member('c', { role: 'learner' })] },
+    /raft\.maxVoters/,
+  ],
+  'a directory that differs': [differs('mount file:///d'), /-> give it the same entry in ufs/],
+  'endpoints that differ': [differs('endpoint of s3://b'), /one endpoint/],
+  'access files that differ': [differs('access.file'), /copy of the same access file/],
+};
+for (const [name, [change, pattern]] of Object.entries(ADVICE)) {
+  test(`cluster checks: the advice fits ${name}`, (t) => {
+    const found = checkCluster(view(change), clocks({})).filter(({ level }) => level !== 'ok');
+    t.is(found.length, 1);
+    t.regex(`${found[0]?.text ?? ''} -> ${found[0]?.remedy ?? ''}`, pattern);
+  });
+}
+
+test('cluster checks: a slow response is not taken for a clock that is behind', (t) => {
+  t.is(leastOffset(-5000, 5200), 0);
+  t.is(leastOffset(-70_000, 200), -69_800);
+  t.is(leastOffset(3000, 5200), 3000);
+});
+
+test('cluster checks: zones without effect, peers without a zone and a small zone are noted', (t) => {
+  const found = (placement: 'ring' | 'zones', ...zones: string[]): string => {
+    const members = zones.map((zone, at) => member('abcdef'.charAt(at), { zone }));
+    const checks = checkCluster(view({ placement, members }), clocks({}));
+    const ofZones = checks.filter(({ subject }) => subject === 'zones');
+    return ofZones.map(({ level, text, remedy = '' }) => `${level} ${text} ${remedy}`).join();
+  };
+  t.is(found('ring', 'x', 'x'), '');
+  t.regex(found('ring', 'x', 'y'), /^note .*no effect.*ringload cluster placement zones$/);
+  t.regex(found('zones', 'x', 'y', 'y'), /^ok /);
+  t.regex(found('zones', 'x', 'y', ''), /^note peers c:19999 have no zone/);
+  t.regex(found('zones', 'x', 'x', 'x', 'y'), /^note .*3\.0 times.*add peers to zone y$/);
+});

@@ -1,0 +1,63 @@
+import test from 'ava';
+import { RingloadError, type ErrorCode } from '../../../src/base/errors.ts';
+import { peerId } from '../../../src/base/ids.ts';
+import type { Member } from '../../../src/cluster/state/member.ts';
+import { checkOpenFileLimit } from '../../../src/admin/config/system-limits.ts';
+import { checkLimits, checkReach } from '../../../src/admin/doctor/peer-checks.ts';
+import { checkMounts } from '../../../src/admin/doctor/mount-checks.ts';
+import { refusingStore } from '../../../src/admin/mounts/live-mounts.ts';
+import { systemClock } from '../../../src/node/system.ts';
+import { freePort } from '../../support/free-port.ts';
+
+test('limit checks: a running peer makes no report, which would look up each socket in DNS', (t) => {
+  checkOpenFileLimit();
+  process.report.getReport = () => t.fail('a report was made');
+  t.regex(checkLimits().at(-1)?.text ?? '', /open files/);
+});
+
+const ADVICE: readonly (readonly [string, 'cluster' | 'configuration', ErrorCode, RegExp])[] = [
+  ['s3://b', 'cluster', 'ufs_credentials', /^ringload mount set s3:\/\/b credentials=env:ID:/],
+  [
+    's3://b',
+    'configuration',
+    'ufs_credentials',
+    /^restart the peer with credentials=.*ufs\.mounts/,
+  ],
+  ['s3://b', 'configuration', 'ufs_not_found', /remove it from ufs\.mounts$/],
+  ['s3://b', 'cluster', 'config_invalid', /^ringload mount set s3:\/\/b region=/],
+  ['s3://b', 'cluster', 'ufs_throttled', /limits requests/],
+  ['hf://o/n', 'cluster', 'ufs_credentials', /credentials=env:TOKEN,/],
+  ['file:///d', 'configuration', 'ufs_forbidden', /^let the user of the peer read/],
+  ['file:///d', 'configuration', 'ufs_unavailable', /^check that its file system is mounted/],
+];
+for (const [path, source, code, pattern] of ADVICE) {
+  test(`mount checks: the advice fits ${code} of ${path} in the ${source}`, async (t) => {
+    const store = refusingStore(() => new RingloadError(code, 'it is in another region'));
+    const [check] = await checkMounts({
+      stores: { mounts: [path], storeOf: () => store },
+      knownReason: () => undefined,
+      isOfCluster: () => source === 'cluster',
+      clock: systemClock,
+    });
+    t.regex(check?.remedy ?? '', pattern);
+  });
+}
+
+test('reach checks: a stopped peer is to be removed only while there is a leader', async (t) => {
+  const [self, id] = ['a', 'b'].map((c) => peerId(`${c.repeat(8)}-0000-4000-8000-000000000000`));
+  const members = [{ id, address: `127.0.0.1:${await freePort()}` } as Member];
+  const remedy = async (hasLeader: boolean) =>
+    (await checkReach(members, self!, { linkTo: () => undefined }, hasLeader))[0]?.remedy;
+  t.regex((await remedy(true)) ?? '', /^start it; .* ringload cluster remove /);
+  t.is(await remedy(false), 'start it');
+});
+
+test('peer checks: among many members a peer checks the 16 that follow it', async (t) => {
+  const address = `127.0.0.1:${await freePort()}`;
+  const ids = Array.from({ length: 40 }, (_, at) => peerId(`p${at}`));
+  const members = ids.map((id) => ({ id, address, dataEndpoint: '' }) as Member);
+  const checked: string[] = [];
+  const linkTo = (id: string) => void checked.push(id);
+  t.is((await checkReach(members, ids[30]!, { linkTo }, true)).length, 16);
+  t.deepEqual(checked.sort(), [...ids.slice(31), ...ids.slice(0, 7)].sort());
+});

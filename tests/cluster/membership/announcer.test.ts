@@ -1,0 +1,199 @@
+import test from 'ava';
+import { peerCalls } from '../../../src/cluster/membership/peer-calls.ts';
+import { ManualClock } from '../../support/memory/manual-clock.ts';
+import { RingloadError } from '../../../src/base/errors.ts';
+import type { Command } from '../../../src/cluster/state/commands.ts';
+import type { Announcement, Member } from '../../../src/cluster/state/member.ts';
+import { serializeState } from '../../../src/cluster/state/cluster-state.ts';
+import { Announcer } from '../../../src/cluster/membership/announcer.ts';
+import type { Proposer } from '../../../src/cluster/membership/proposer.ts';
+import { ReplicatedState } from '../../../src/cluster/membership/replicated-state.ts';
+import {
+  announcementOf,
+  FakeNetwork,
+  idOf,
+  memberOf,
+  pass,
+  RecordingLogger,
+  stateOf,
+} from '../../node/support/fakes.ts';
+
+function world(known?: Partial<Member>, own: Partial<Announcement> = {}) {
+  const clock = new ManualClock();
+  const state = new ReplicatedState();
+  const logger = new RecordingLogger();
+  const proposed: Command[] = [];
+  const result: { error: RingloadError | undefined } = { error: undefined };
+  const announcement = announcementOf('a', { generation: 3, address: 'a:9', ...own });
+  const know = (member: Partial<Member>): void => {
+    state.restore(serializeState(stateOf([memberOf('a', member)])));
+  };
+  if (known) know(known);
+  const proposer: Pick<Proposer, 'commit'> = {
+    commit: (command) => {
+      proposed.push(command);
+      if (result.error) return Promise.reject(result.error);
+      know({ ...announcement, state: 'up' });
+      return Promise.resolve(null);
+    },
+  };
+  const network = new FakeNetwork();
+  const announcer = new Announcer({
+    network,
+    calls: peerCalls(announcement.id, network),
+    announcement,
+    proposer: proposer as Proposer,
+    state,
+    clock,
+    logger,
+  });
+  return { clock, announcer, proposed, result, know, logger, announcement, network, state };
+}
+
+const current = { generation: 3, address: 'a:9' };
+
+for (const [what, known] of Object.entries({
+  'it only joins': { ...current, state: 'joining' },
+  'an earlier start is known': { ...current, generation: 2 },
+  'another address is known': { ...current, address: 'a:8' },
+} satisfies Record<string, Partial<Member>>)) {
+  test(`announce: once, when ${what}`, async (t) => {
+    const { clock, announcer, proposed, announcement } = world(known);
+    announcer.start();
+    await pass(clock, 5000);
+    t.is(proposed.length, 1);
+    t.like(proposed[0], { kind: 'member.announce', member: announcement });
+    announcer.close();
+  });
+}
+
+for (const [what, known] of Object.entries({
+  'all is known': current,
+  'it is suspect': { ...current, state: 'suspect' },
+  'it is down: that is the leader’s to take back': { ...current, state: 'down' },
+  'it drains': { ...current, state: 'draining' },
+  'it has left': { state: 'left' },
+} satisfies Record<string, Partial<Member>>)) {
+  test(`announce: nothing, when ${what}`, async (t) => {
+    const { clock, announcer, proposed } = world(known);
+    announcer.start();
+    await pass(clock, 5000);
+    t.deepEqual(proposed, []);
+    announcer.close();
+  });
+}
+
+test('announce: not before the cluster knows this peer, then soon', async (t) => {
+  const { clock, announcer, proposed, know } = world();
+  announcer.start();
+  await pass(clock, 3000);
+  t.deepEqual(proposed, []);
+  know({ ...current, state: 'joining' });
+  await pass(clock, 300);
+  t.is(proposed.length, 1);
+  announcer.close();
+});
+
+test('announce: again after a refusal, but not at every turn', async (t) => {
+  const { clock, announcer, proposed, result } = world({ ...current, state: 'joining' });
+  result.error = new RingloadError('invalid_argument', 'a weight of 0');
+  announcer.start();
+  await pass(clock, 10_000);
+  t.true(proposed.length >= 3 && proposed.length <= 6, `${proposed.length} attempts`);
+  result.error = undefined;
+  await pass(clock, 3000);
+  const { length } = proposed;
+  await pass(clock, 5000);
+  t.is(proposed.length, length);
+  announcer.close();
+});
+
+test('announce: a wrong verdict is put right for as long as the peer runs', async (t) => {
+  const { clock, announcer, proposed, know } = world(current);
+  announcer.start();
+  await pass(clock, 1000);
+  know({ ...current, address: 'elsewhere:1' });
+  await pass(clock, 1000);
+  t.is(proposed.length, 1);
+  announcer.close();
+});
+
+test('announce: a later start of the same id ends this process', async (t) => {
+  const { clock, announcer, proposed, know } = world(current);
+  const ended: RingloadError[] = [];
+  void announcer.overtaken.then((error) => ended.push(error));
+  announcer.start();
+  await pass(clock, 1000);
+  t.deepEqual(ended, []);
+  know({ ...current, generation: 4 });
+  await pass(clock, 1000);
+  t.deepEqual(
+    ended.map(({ code }) => code),
+    ['data_dir_foreign'],
+  );
+  t.deepEqual(proposed, []);
+  announcer.close();
+});
+
+test('announce: closed, it says nothing any more', async (t) => {
+  const { clock, announcer, proposed } = world({ ...current, state: 'joining' });
+  announcer.start();
+  announcer.close();
+  await pass(clock, 5000);
+  t.deepEqual(proposed, []);
+});
+
+const reads = { format: 2, generation: 3 };
+
+test('announce: again, when a snapshot of an older version left out the format', async (t) => {
+  const { clock, announcer, proposed, know } = world({ ...current, reads }, { reads });
+  announcer.start();
+  await pass(clock, 1000);
+  t.is(proposed.length, 0);
+  know(current);
+  await pass(clock, 5000);
+  t.is(proposed.length, 1);
+  t.like(proposed[0], { kind: 'member.announce', member: { reads } });
+  announcer.close();
+});
+
+test('announce: again, when another peer asks, but not while this peer is down', async (t) => {
+  const { clock, announcer, proposed, network, know } = world(
+    { ...current, reads, state: 'down' },
+    { reads },
+  );
+  announcer.start();
+  await Promise.all(['b', 'c'].map((name) => network.ask(name, 'cluster.announceAgain', null)));
+  await pass(clock, 5000);
+  t.is(proposed.length, 0);
+  know({ ...current, reads });
+  await pass(clock, 5000);
+  t.is(proposed.length, 1, 'one for both');
+  announcer.close();
+});
+
+test('announce: members are asked for the format that this peer does not know of', async (t) => {
+  const { clock, announcer, network, state } = world({ ...current, reads }, { reads });
+  const others = [
+    memberOf('b', { reads: { format: 1, generation: 1 } }),
+    memberOf('c'),
+    // Went back to an older version, and a snapshot kept what it had announced before.
+    memberOf('d', { generation: 2, reads: { format: 2, generation: 1 } }),
+    memberOf('e'),
+    memberOf('f', { state: 'left' }),
+  ];
+  const asked = (): string[] => network.requests.splice(0).map(({ to }) => to);
+  network.answer = (to) => {
+    if (to === idOf('c')) return null;
+    const code = to === idOf('d') ? 'method_not_allowed' : 'peer_unreachable';
+    throw new RingloadError(code, 'no');
+  };
+  announcer.start();
+  state.restore(serializeState(stateOf([memberOf('a', { ...current, reads }), ...others])));
+  await pass(clock, 5000);
+  t.deepEqual(asked(), ['c', 'd', 'e'].map(idOf));
+  network.hear('e', 0);
+  await pass(clock, 5000);
+  t.deepEqual(asked(), ['c', 'e'].map(idOf), 'an older version is asked once');
+  announcer.close();
+});

@@ -1,0 +1,117 @@
+import test from 'ava';
+import { RingloadError } from '../../../src/base/errors.ts';
+import { bindCalls, call, ifUnknown, message } from '../../../src/base/peer-call.ts';
+import { PEER_CALLS, peerCalls } from '../../../src/cluster/membership/peer-calls.ts';
+import { isFrameType } from '../../../src/cluster/links/frames/frame.ts';
+import { errorOf, FakeNetwork } from '../../node/support/fakes.ts';
+import { allLinked, idOf, MemoryWorld, mesh } from '../links/support/world.ts';
+
+/** What the builds 07978d1, 2cd6583 and 7894ce9 send. */
+const RELEASED_CALLS = `audit.entries bandwidth.lease cache.freeStatus cache.freed catalog.get
+  catalog.scan cluster.alive cluster.announceAgain cluster.belong cluster.forceOut cluster.hello
+  cluster.join cluster.meet cluster.places cluster.propose cluster.proposeInFormat cluster.readIndex
+  cluster.transfer doctor.checks history.view job.list job.status mounts.inForce mounts.page
+  mounts.version object.told peer.facts plan.end plan.order plan.tasks raft.snapshot
+  raft.snapshotPiece repair.copy repair.handOver repair.look repair.status segments.held
+  segments.loading support.report task.batch task.discard task.inventory task.results verify.check
+  verify.record verify.restore write.begin write.end cluster.logReport cluster.recover task.hash
+  task.record deleted.candidates deleted.remove write.notes repair.moves
+  mounts.inodes`;
+const RELEASED_MESSAGES =
+  'mounts.endpoints mounts.otherEndpoints plan.drop raft read.waits task.cancel task.recall';
+/** Released peers still send it, and this version ignores it. */
+const RETIRED_MESSAGE = 'ufs.slow-down';
+
+test('peer calls: each name is used once, and fits into a frame', (t) => {
+  const names = Object.values(PEER_CALLS).map(({ name }) => name);
+  t.deepEqual(names, [...new Set(names)]);
+  t.deepEqual(names, names.filter(isFrameType));
+});
+
+test('peer calls: the released names are there, as calls and messages as they were', (t) => {
+  const calls = peerCalls(idOf('a'), new FakeNetwork());
+  const kinds = new Map(
+    Object.entries(PEER_CALLS).map(([key, { name }]) => [
+      name,
+      'ask' in calls[key as keyof typeof calls] ? 'call' : 'message',
+    ]),
+  );
+  for (const name of RELEASED_CALLS.split(/\s+/)) t.is(kinds.get(name), 'call', name);
+  for (const name of RELEASED_MESSAGES.split(' ')) t.is(kinds.get(name), 'message', name);
+  t.false(kinds.has(RETIRED_MESSAGE), 'a released name gets no other meaning');
+});
+
+const TABLE = {
+  find: call<{ key: string }, object | undefined>('test.find', 1000),
+  note: message<string>('test.note'),
+};
+
+async function linkedPeers(...names: string[]) {
+  const world = new MemoryWorld();
+  const started = await Promise.all(names.map((name) => world.start({ name })));
+  mesh(started);
+  await world.until('the links', () => allLinked(started));
+  const peers = started.map(({ id, network }) => ({
+    id,
+    network,
+    ...bindCalls(TABLE, id, network),
+  }));
+  return { world, peers };
+}
+
+test('peer calls: a peer asks itself without a copy, and others over the link', async (t) => {
+  const { world, peers } = await linkedPeers('a', 'b');
+  const [a, b] = [peers[0]!, peers[1]!];
+  const request = { key: 'k' };
+  t.is((await errorOf(a.find.ask(a.id, request))).code, 'peer_unreachable', 'no handler yet');
+  for (const { find } of peers) {
+    find.handle((sent, from) => {
+      if (sent.key === 'bad') throw new RingloadError('conflict', `not for ${from}`);
+      return sent.key === 'none' ? undefined : sent;
+    });
+  }
+  t.is(await a.find.ask(a.id, request), request);
+  t.deepEqual(await world.settle(a.find.ask(b.id, request)), request);
+  for (const { id } of peers) {
+    t.is(await world.settle(a.find.ask(id, { key: 'none' })), undefined);
+    const error = await errorOf(world.settle(a.find.ask(id, { key: 'bad' })));
+    t.like(error, { code: 'conflict', message: 'not for peer-a' });
+  }
+  const onWire = a.network.request(b.id, 'test.find', { key: 'none' }, 1000);
+  t.is(await world.settle(onWire), null);
+  await world.close();
+});
+
+test('peer calls: asking all names the late, the old and the unreachable peers', async (t) => {
+  const { world, peers } = await linkedPeers('a', 'b', 'late', 'old');
+  const [a, b, late, old] = [peers[0]!, peers[1]!, peers[2]!, peers[3]!];
+  for (const { id, find } of [a, b]) find.handle(() => ({ id }));
+  late.find.handle(() => new Promise(() => undefined));
+  const asked = [b.id, late.id, a.id, old.id, idOf('gone')];
+  const { responses, failed } = await world.settle(a.find.askAll(asked, { key: 'k' }));
+  t.deepEqual(
+    [...responses],
+    [b, a].map(({ id }) => [id, { id }]),
+  );
+  t.deepEqual(failed, [late.id, old.id, idOf('gone')]);
+
+  const orElse = ({ id }: typeof a) =>
+    world.settle(a.find.ask(id, { key: 'k' }).catch(ifUnknown(() => Promise.resolve('else'))));
+  t.is(await orElse(old), 'else');
+  t.is((await errorOf(orElse(late))).code, 'deadline_exceeded');
+  await world.close();
+});
+
+test('peer calls: a broadcast reaches the linked peers, a message also the sender', async (t) => {
+  const { world, peers } = await linkedPeers('a', 'b', 'c');
+  const a = peers[0]!;
+  const received: string[] = [];
+  t.false(a.note.send(a.id, 'early'));
+  for (const { id, note } of peers) note.handle((text) => received.push(`${id} ${text}`));
+  t.true(a.note.send(a.id, 'own'));
+  t.false(a.note.send(idOf('gone'), 'lost'));
+  a.note.broadcast('all');
+  await world.until('the messages', () => received.length === 3);
+  t.deepEqual(received.sort(), ['peer-a own', 'peer-b all', 'peer-c all']);
+  await world.close();
+});

@@ -1,0 +1,26 @@
+/** The hub's repositories of a peer that has no mount of a hub. */
+import { HubRepositories } from '../../../src/http/hub/repositories.ts';
+import { MountTable } from '../../../src/stores/mounts.ts';
+import { systemClock } from '../../support/ufs-dependencies.ts';
+
+/** @param prefix of the directories that are served as repositories */
+export function fakeRepositories(prefix = ''): HubRepositories {
+  return new HubRepositories(prefix, {
+    clock: systemClock,
+    stores: new MountTable([]),
+    revisions: {
+      lastFree: 0,
+      rootsOf: () => Promise.resolve([]),
+      recordOf: () => Promise.resolve(undefined),
+      keep: () => Promise.resolve(true),
+      isWhole: () => Promise.resolve(false),
+      unloaded: (file) => ({
+        ...file,
+        mtimeMs: 0,
+        segmentSizeBytes: 1,
+        segmented: true,
+        replicaCount: 1,
+      }),
+    },
+  });
+}

@@ -1,0 +1,39 @@
+/** For the tests of routes: schedules that are kept and never run, and an empty setup. */
+import { randomUUID } from 'node:crypto';
+import { jobId } from '../../../src/base/ids.ts';
+import type {
+  ScheduleService,
+  ScheduleStatus,
+  SetupService,
+} from '../../../src/http/contract/setup-services.ts';
+import type { SnapshotService } from '../../../src/http/contract/snapshot-services.ts';
+
+export function fakeSchedules(): ScheduleService {
+  const known = new Map<string, ScheduleStatus>();
+  return {
+    set: ({ spec, everyMs }) => {
+      const id = randomUUID();
+      const schedule = { id, spec, everyMs, sinceMs: 1, running: true, behind: false };
+      known.set(id, schedule);
+      return Promise.resolve({ schedule, jobId: jobId(randomUUID()), outcome: 'created' });
+    },
+    list: () => Promise.resolve({ schedules: [...known.values()], stale: false }),
+    remove: (id) => Promise.resolve(known.delete(id)),
+  };
+}
+
+export const FAKE_SETUP: SetupService = {
+  export: () => Promise.resolve({ setup: { mounts: [], rules: [], schedules: [] }, stale: false }),
+  apply: () => Promise.resolve([]),
+};
+
+/** Of a cluster without snapshots. */
+export const NO_SNAPSHOTS: SnapshotService = {
+  list: () => Promise.resolve({ snapshots: [], stale: false }),
+  known: () => [],
+  missing: () => Promise.resolve({ count: 0, examples: [] }),
+  rollBack: () => Promise.resolve(),
+  remove: () => Promise.resolve(),
+  hold: () => Promise.resolve(),
+  release: () => Promise.resolve(),
+};
