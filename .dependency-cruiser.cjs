@@ -1,105 +1,101 @@
-/** Rules of dependency-cruiser, generated from the table in `scripts/layers.cjs`. */
+/** Rules of dependency-cruiser, generated from the tables in `scripts/layers.cjs`. */
 'use strict';
 
 const {
-  GROUPS,
-  DYNAMIC_ONLY,
-  SINGLE_IMPORTER,
-  CORE_GROUPS,
+  IMPORTS,
+  EXCEPTIONS,
+  WINGS,
+  CORE,
+  BESIDE_CORE,
+  IO,
+  WIRING,
+  IO_OF,
   STORE_KINDS,
+  DYNAMIC_IN_CLI,
+  PACKAGES,
 } = require('./scripts/layers.cjs');
 
-const escape = (text) => text.replace(/[.*+?^${}()|[\]\\/]/g, '\\$&');
-const anyOf = (names) => `(${names.map(escape).join('|')})`;
+const escape = (text) => text.replace(/[.+?^${}()|[\]\\]/g, '\\$&');
+/** The pattern of a file below `src/`, or of all in a folder. */
+const at = (place) =>
+  `^src/${escape(place).replace('**', '.+').replace('*', '[^/]+')}${place.endsWith('.ts') ? '$' : '/'}`;
 /** The package as it lies in node_modules, and its separate type declarations. */
 const packagePath = (name) => `node_modules/(@types/)?${escape(name)}/`;
 const PACKAGE = '(^|/)node_modules/';
-const isTypesEntry = (entry) => entry.startsWith('types:');
-const isFileEntry = (entry) => entry.endsWith('.ts');
+const NAMED_PACKAGES = Object.keys(PACKAGES).map(packagePath);
+const FOLDERS = Object.keys(IMPORTS);
+const NOT_CORE = [...IO, ...BESIDE_CORE].map(at);
 
 const error = (name, comment, from, to) => ({ name, comment, severity: 'error', from, to });
+const nameOf = (text) => text.replace(/\W+/g, '-').replace(/^-/, '');
+const folderOf = (place) => place.split('/')[0];
 
-/** A group imports itself and what its row names; nothing else of ours. */
-function importRules(group, { imports }) {
-  const files = imports.filter(isFileEntry);
-  const typeGroups = imports.filter(isTypesEntry).map((entry) => entry.slice('types:'.length));
-  const groups = imports.filter((entry) => !isTypesEntry(entry) && !isFileEntry(entry));
-  const dynamicGroups = DYNAMIC_ONLY.filter(({ from }) => from === group).map(({ to }) => to);
-  const seen = [group, ...groups, ...typeGroups, ...dynamicGroups];
-  const allowed = [`^src/${anyOf(seen)}/`, ...files.map((file) => `^src/${escape(file)}$`)];
-  if (group !== 'base') allowed.push(STORE_KINDS);
-  const rules = [
+/** A place imports its folder, `base` and what its row names; nothing else of ours. */
+function importRules(place, imports) {
+  const types = imports.flatMap((entry) => /^types:(.*)/.exec(entry)?.[1] ?? []);
+  const values = imports.filter((entry) => !entry.startsWith('types:'));
+  const allowed = ['base', folderOf(place), ...values].map(at);
+  const apart = Object.keys(EXCEPTIONS).filter((other) => other !== place);
+  const from = { path: at(place), pathNot: apart.map(at) };
+  const rule = error(
+    `layer-${nameOf(place)}`,
+    `src/${place} may import of ours only: ${['base', ...imports].join(', ')}`,
+    from,
+    { path: '^src/', pathNot: [...allowed, ...types.map(at)] },
+  );
+  if (types.length === 0) return [rule];
+  return [
+    rule,
     error(
-      `layer-${group}`,
-      `src/${group} may import of ours only: ${imports.join(', ') || 'nothing'}`,
-      { path: `^src/${group}/` },
-      { path: '^src/', pathNot: allowed },
+      `layer-${nameOf(place)}-types-only`,
+      `src/${place} may import only types of: ${types.join(', ')}`,
+      from,
+      { path: types.map(at), pathNot: allowed, dependencyTypesNot: ['type-only'] },
     ),
   ];
-  if (typeGroups.length > 0) {
-    rules.push(
+}
+
+function wingRules(folder, wings) {
+  const named = wings.filter((wing) => wing !== '*');
+  const pathOf = (wing) =>
+    wing === '*' ? `^src/${folder}/(?!(${named.join('|')})/)` : at(`${folder}/${wing}`);
+  return wings
+    .slice(0, -1)
+    .map((wing, index) =>
       error(
-        `layer-${group}-types-only`,
-        `src/${group} may import only types of: ${typeGroups.join(', ')}`,
-        { path: `^src/${group}/` },
-        {
-          path: `^src/${anyOf(typeGroups)}/`,
-          pathNot: [STORE_KINDS, ...files.map((file) => `^src/${escape(file)}$`)],
-          dependencyTypesNot: ['type-only'],
-        },
+        `wings-${folder}`,
+        `a wing of src/${folder} imports no later one: ${wings.join(', ')}`,
+        { path: pathOf(wing) },
+        { path: wings.slice(index + 1).map(pathOf) },
       ),
     );
-  }
-  return rules;
 }
 
-/** What a group may import from outside; `io/` files are free. */
-function outsideRule(group, { core, packages = [] }) {
-  const allowed = packages.map(packagePath);
-  const from = { path: `^src/${group}/`, pathNot: '/io/' };
-  if (!core) {
-    return error(
-      `packages-${group}`,
-      `src/${group} may use of the packages only: ${packages.join(', ') || 'none'}`,
-      from,
-      { path: PACKAGE, pathNot: allowed },
-    );
-  }
+function ioRule(folder) {
+  const places = [folder, 'base', ...(IO_OF[folder] ?? [])];
   return error(
-    `pure-${group}`,
-    `src/${group} outside io/ may use only: assert, crypto ${packages.join(' ')}`,
-    from,
-    { pathNot: ['^src/', '^(node:)?(assert|assert/strict|crypto)$', ...allowed] },
+    `io-of-${folder}`,
+    `src/${folder} may import io only of: ${places.join(', ')}`,
+    { path: at(folder) },
+    { path: IO.map(at), pathNot: [STORE_KINDS, ...places.map(at)] },
   );
 }
 
-/** An `io/` file sees the `io/` files of its own group, and of the groups that its row names. */
-const ioRule = (group, { ioOf = [] }) =>
+const dynamicRule = (place) =>
   error(
-    `io-own-group-${group}`,
-    `io files of src/${group} may import io files only of: ${[group, ...ioOf].join(', ')}`,
-    { path: [`^src/${group}/io/`, `^src/${group}/.+/io/`] },
-    { path: '^src/.+/io/', pathNot: `^src/${anyOf([group, ...ioOf])}/` },
+    `dynamic-${nameOf(place)}`,
+    `src/cli reaches src/${place} by dynamic import only`,
+    { path: at('cli'), pathNot: at(place) },
+    { path: at(place), dynamic: false, dependencyTypesNot: ['type-only'] },
   );
 
-/** `import()` of a group keeps it out of the start-up of commands that do not need it. */
-const dynamicRule = ({ from, to }) =>
+const packageRule = ([name, places]) =>
   error(
-    `dynamic-${from}-${to}`,
-    `src/${from} reaches src/${to} by dynamic import only`,
-    { path: `^src/${from}/` },
-    { path: `^src/${to}/`, dynamic: false, dependencyTypesNot: ['type-only'] },
+    `package-${nameOf(name)}`,
+    `${name} is imported only from: ${places.join(', ')}`,
+    { path: '^src/', pathNot: places.map(at) },
+    { path: packagePath(name) },
   );
-
-const singleImporterRule = (single) =>
-  error(
-    `one-importer-${single.package.replace(/\W+/g, '-').replace(/^-/, '')}`,
-    `${single.package} is imported from ${single.from} alone`,
-    { path: '^src/', pathNot: single.from },
-    { path: packagePath(single.package) },
-  );
-
-const BUNDLED_PACKAGES = Object.values(GROUPS).flatMap(({ packages = [] }) => packages);
 
 module.exports = {
   forbidden: [
@@ -115,7 +111,7 @@ module.exports = {
       'a kind of store imports types, src/base and other kinds; the rest by dynamic import',
       { path: STORE_KINDS },
       {
-        pathNot: [STORE_KINDS, '^src/base/(?!io/)'],
+        pathNot: [STORE_KINDS, '^src/base/(?!(io|net|tls)/)'],
         dynamic: false,
         dependencyTypesNot: ['type-only'],
       },
@@ -134,7 +130,7 @@ module.exports = {
       {
         dependencyTypes: ['npm-dev'],
         dependencyTypesNot: ['type-only'],
-        pathNot: ['/@types/', ...BUNDLED_PACKAGES.map(packagePath)],
+        pathNot: ['/@types/', ...NAMED_PACKAGES],
       },
     ),
     error(
@@ -144,31 +140,43 @@ module.exports = {
       { pathNot: ['^src/', PACKAGE], dependencyTypes: ['local'] },
     ),
     error(
-      'known-group',
-      'every file of src belongs to a group of scripts/layers.cjs',
-      { path: '^src/', pathNot: [`^src/${anyOf(Object.keys(GROUPS))}/`, '^src/index\\.ts$'] },
+      'known-folder',
+      'every file of src belongs to a folder of scripts/layers.cjs',
+      { path: '^src/', pathNot: [...FOLDERS.map(at), at('index.ts')] },
       {},
+    ),
+    error(
+      'pure-core',
+      'of Node the core uses only assert and crypto',
+      { path: CORE.map(at), pathNot: NOT_CORE },
+      { pathNot: ['^src/', '^(node:)?(assert|assert/strict|crypto)$', ...NAMED_PACKAGES] },
     ),
     error(
       'core-never-io',
       'the core gets its io injected',
-      { path: `^src/${anyOf(CORE_GROUPS)}/`, pathNot: '/io/' },
-      { path: '^src/.+/io/' },
+      { path: CORE.map(at), pathNot: [...NOT_CORE, STORE_KINDS] },
+      { path: NOT_CORE, pathNot: STORE_KINDS },
     ),
     error(
-      'io-only-from-node',
-      'only src/node wires io files together',
-      {
-        path: '^src/',
-        pathNot: ['^src/(node|stores|fuse)/', '^src/cli/client/peers\\.ts$', '^src/.+/io/'],
-      },
-      { path: '^src/.+/io/' },
+      'io-only-from-wiring',
+      `io is imported only by io, and by: ${WIRING.join(', ')}`,
+      { path: '^src/', pathNot: [...WIRING, ...IO].map(at) },
+      { path: IO.map(at), pathNot: STORE_KINDS },
     ),
-    ...Object.entries(GROUPS).map(([group, row]) => ioRule(group, row)),
-    ...Object.entries(GROUPS).flatMap(([group, row]) => importRules(group, row)),
-    ...Object.entries(GROUPS).map(([group, row]) => outsideRule(group, row)),
-    ...DYNAMIC_ONLY.map(dynamicRule),
-    ...SINGLE_IMPORTER.map(singleImporterRule),
+    error(
+      'named-packages',
+      'outside io/ folders src uses only the packages of scripts/layers.cjs',
+      { path: '^src/', pathNot: '/io/' },
+      { path: PACKAGE, pathNot: NAMED_PACKAGES },
+    ),
+    ...FOLDERS.flatMap((folder) => importRules(folder, IMPORTS[folder])),
+    ...Object.entries(EXCEPTIONS).flatMap(([place, more]) =>
+      importRules(place, [...IMPORTS[folderOf(place)], ...more]),
+    ),
+    ...Object.entries(WINGS).flatMap(([folder, wings]) => wingRules(folder, wings)),
+    ...FOLDERS.map(ioRule),
+    ...DYNAMIC_IN_CLI.map(dynamicRule),
+    ...Object.entries(PACKAGES).map(packageRule),
   ],
   options: {
     doNotFollow: { path: 'node_modules' },

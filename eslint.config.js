@@ -7,7 +7,9 @@ import ava from 'eslint-plugin-ava';
 import { defineConfig } from 'eslint/config';
 import tseslint from 'typescript-eslint';
 
-const { CORE_GROUPS } = createRequire(import.meta.url)('./scripts/layers.cjs');
+const { CORE, BESIDE_CORE, IO } = createRequire(import.meta.url)('./scripts/layers.cjs');
+
+const globOf = (place) => (place.endsWith('.ts') ? `src/${place}` : `src/${place}/**/*.ts`);
 
 const inject = (what) => `inject it: the core reaches ${what} through an interface of src/base`;
 
@@ -72,7 +74,7 @@ export default defineConfig(
   },
   {
     files: ['src/**/*.ts'],
-    ignores: ['src/cli/**'],
+    ignores: ['src/cli/**', '!src/cli/sample/**'],
     rules: { 'no-console': 'error' },
   },
   {
@@ -89,8 +91,8 @@ export default defineConfig(
     },
   },
   {
-    files: [`src/{${CORE_GROUPS.join(',')}}/**/*.ts`],
-    ignores: ['**/io/**'],
+    files: CORE.map(globOf),
+    ignores: [...IO, ...BESIDE_CORE].map(globOf),
     rules: {
       'no-restricted-globals': ['error', { globals: CORE_GLOBALS, checkGlobalObject: true }],
       'no-restricted-properties': [

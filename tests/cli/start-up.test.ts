@@ -44,9 +44,9 @@ test.serial('help: every command has a summary, examples and help with exit 0', 
 });
 
 test.serial('cli: nothing calls process.exit', (t) => {
-  const folder = new URL('../../src/cli/', import.meta.resolve('./start-up.test.js'));
+  const folder = new URL('../../src/', import.meta.resolve('./start-up.test.js'));
   const files = readdirSync(folder, { recursive: true, encoding: 'utf8' });
-  const sources = files.filter((file) => file.endsWith('.js'));
+  const sources = files.filter((file) => /^(cli|client)\/.*\.js$/.test(file));
   t.true(sources.length > 20);
   for (const file of sources) {
     t.notRegex(readFileSync(new URL(file, folder), 'utf8'), /process\.exit\(/, file);

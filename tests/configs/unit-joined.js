@@ -2,10 +2,11 @@
  * The tests of `unit.js`, as `npm cit` runs them. Loading ava and the modules costs a file most of a
  * second of processor time, more than the tests of most files take. So files are joined: a file that
  * imports them runs in their place. One has all tests on virtual time, which compute without a pause.
- * That would disturb the tests on real time, which are joined folder by folder.
+ * That would disturb the tests on real time, which are joined folder by folder, and wing by wing.
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { matchesGlob, relative } from 'node:path';
+import layers from '../../scripts/layers.cjs';
 import { longestFirst } from '../../scripts/longest-first.mjs';
 import { builtOf, SOURCES, withImporters } from './importers.js';
 import unit from './unit.js';
@@ -36,9 +37,14 @@ const joined = [...SOURCES.keys()].filter(
     !leftOut.some((glob) => matchesGlob(builtOf(path), glob)),
 );
 
+function wingOf(path) {
+  const [, folder, wing] = path.split('/');
+  return layers.WINGS[folder]?.includes(wing) ? `${folder}-${wing}` : folder;
+}
+
 const groups = new Map();
 for (const path of joined) {
-  const name = onRealTime.has(path) ? path.split('/')[1] : 'on-virtual-time';
+  const name = onRealTime.has(path) ? wingOf(path) : 'on-virtual-time';
   if (!groups.has(name)) groups.set(name, ['tests/support/few-at-once.ts']);
   groups.get(name).push(path);
 }

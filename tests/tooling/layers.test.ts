@@ -1,6 +1,7 @@
 import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
 import { projectCopy } from './project-copy.ts';
@@ -18,182 +19,119 @@ interface Cruise {
   }[];
 }
 
-/**
- * One planted file each: what it says, and the rule that has to object. Files named `target`, and
- * `spec.ts`, are there to be imported.
- */
-const PLANTED: Readonly<Record<string, { text: string; rule?: string }>> = {
-  'src/node/planted-target.ts': { text: 'export const inNode = 1;' },
-  'src/sample/planted-target.ts': { text: 'export const inSample = 1;' },
-  'src/ufs/planted-target.ts': { text: 'export const inUfs = 1; export type UfsType = 1;' },
-  'src/raft/planted-target.ts': { text: 'export const inRaft = 1; export type RaftType = 1;' },
-  'src/cluster/planted-target.ts': {
-    text: 'export const inCluster = 1; export type ClusterType = 1;',
-  },
-  'src/job/planted-target.ts': { text: 'export const inJob = 1;' },
-  'src/job/spec/spec.ts': { text: 'export const JOB_DEFAULTS = 1;' },
-  'src/cache/io/planted-target.ts': { text: 'export const inCacheIo = 1;' },
-  'src/data/io/planted-target.ts': { text: 'export const inDataIo = 1;' },
-  'src/ufs/io/planted-target.ts': { text: 'export const inUfsIo = 1;' },
-  'tests/planted-target.ts': { text: 'export const inTests = 1;' },
+/** The folder of a file below `src/`, what it imports, and the rule that has to object; none if it may. */
+type Planted = readonly [from: string, statement: string, rule?: string];
 
-  // Groups.
-  'src/base/planted-outward.ts': {
-    text: "import { inRaft } from '../raft/planted-target.ts'; export const x = inRaft;",
-    rule: 'layer-base',
-  },
-  'src/ring/planted-sideways.ts': {
-    text: "import { inRaft } from '../raft/planted-target.ts'; export const x = inRaft;",
-    rule: 'layer-ring',
-  },
-  'src/ring/planted-sideways-type.ts': {
-    text: "import type { RaftType } from '../raft/planted-target.ts'; export type X = RaftType;",
-    rule: 'layer-ring',
-  },
-  'src/cache/planted-outward.ts': {
-    text: "import { inJob } from '../job/planted-target.ts'; export const x = inJob;",
-    rule: 'layer-cache',
-  },
-  'src/cluster/planted-reverse.ts': {
-    text: "import { inJob } from '../job/planted-target.ts'; export const x = inJob;",
-    rule: 'layer-cluster',
-  },
-  'src/cluster/planted-value.ts': {
-    text: "import { inUfs } from '../ufs/planted-target.ts'; export const x = inUfs;",
-    rule: 'layer-cluster-types-only',
-  },
-  'src/cluster/planted-allowed-type.ts': {
-    text: "import type { UfsType } from '../ufs/planted-target.ts'; export type X = UfsType;",
-  },
-  'src/peer/planted-inner.ts': {
-    text: "import { inJob } from '../job/planted-target.ts'; export const x = inJob;",
-    rule: 'layer-peer',
-  },
-  'src/http/planted-interface.ts': {
-    text: "import { JOB_DEFAULTS } from '../job/spec/spec.ts'; export const x = JOB_DEFAULTS;",
-  },
-  'src/http/planted-inner.ts': {
-    text: "import { inCluster } from '../cluster/planted-target.ts'; export const x = inCluster;",
-    rule: 'layer-http-types-only',
-  },
-  'src/data/planted-inner.ts': {
-    text: "import { inJob } from '../job/planted-target.ts'; export const x = inJob;",
-    rule: 'layer-data',
-  },
-  'src/data/io/planted-inner.ts': {
-    text: "import { inRaft } from '../../raft/planted-target.ts'; export const x = inRaft;",
-    rule: 'layer-data',
-  },
-  'src/planted-group-less.ts': {
-    text: "import { inRaft } from './raft/planted-target.ts'; export const x = inRaft;",
-    rule: 'known-group',
-  },
+/** `value`, `type` and `dynamic` import a file that is planted in that folder below `src/`. */
+const PLANTED: readonly Planted[] = [
+  // Folders.
+  ['base', 'value raft', 'layer-base'],
+  ['ring', 'value raft', 'layer-ring'],
+  ['ring', 'type raft', 'layer-ring'],
+  ['cache', 'value load/job', 'layer-cache'],
+  ['stores', 'value cluster/state', 'layer-stores'],
+  ['cluster/state', 'type load/job', 'layer-cluster'],
+  ['cluster/links', 'value load/job', 'layer-cluster'],
+  ['cluster/membership', 'type load/job'],
+  ['cluster/membership', 'value load/job', 'layer-cluster-membership-types-only'],
+  ['cluster/membership', 'type http/rest', 'layer-cluster-membership'],
+  ['load/fill/io', 'value raft', 'layer-load'],
+  ['upkeep/verify', 'type load/job'],
+  ['upkeep/verify', 'value load/job', 'layer-upkeep-types-only'],
+  ['http/rest', 'value load/job/spec'],
+  ['http/rest', 'value load/job', 'layer-http'],
+  ['client', 'value http/contract'],
+  ['client', 'value http/rest', 'layer-client-types-only'],
+  ['client', 'value cli', 'layer-client'],
+  ['fuse', 'value cli', 'layer-fuse'],
+  ['csi', 'value cli', 'layer-csi'],
+  ['node', 'value cli/sample', 'layer-node'],
+  ['.', 'value raft', 'known-folder'],
+
+  // Wings.
+  ['load/job', 'value load/fill'],
+  ['load/fill', 'type load/job', 'wings-load'],
+  ['cluster/state', 'value cluster/membership', 'wings-cluster'],
+  ['base', 'value base/net', 'wings-base'],
+  ['http/contract', 'value http/rest', 'wings-http'],
+  ['cli/sample', 'value cli', 'wings-cli'],
 
   // io.
-  'src/cache/planted-io.ts': {
-    text: "import { inCacheIo } from './io/planted-target.ts'; export const x = inCacheIo;",
-    rule: 'core-never-io',
-  },
-  'src/http/planted-io.ts': {
-    text: "import { inCacheIo } from '../cache/io/planted-target.ts'; export const x = inCacheIo;",
-    rule: 'io-only-from-node',
-  },
-  'src/job/io/planted-foreign-io.ts': {
-    text: "import { inCacheIo } from '../../cache/io/planted-target.ts'; export const x = inCacheIo;",
-    rule: 'io-own-group-job',
-  },
-  'src/job/leader/io/planted-foreign-io.ts': {
-    text: "import { inCacheIo } from '../../../cache/io/planted-target.ts'; export const x = inCacheIo;",
-    rule: 'io-own-group-job',
-  },
-  'src/serve/io/planted-allowed.ts': {
-    text: "import { inDataIo } from '../../data/io/planted-target.ts'; export const x = inDataIo;",
-  },
-  'src/cache/io/planted-allowed.ts': {
-    text: "import fs from 'node:fs'; import { inCacheIo } from './planted-target.ts'; export const x = [fs, inCacheIo];",
-  },
-  'src/node/planted-allowed.ts': {
-    text: "import { inUfsIo } from '../ufs/io/planted-target.ts'; export const x = inUfsIo;",
-  },
+  ['cache', 'value cache/io', 'core-never-io'],
+  ['stores', 'type stores/kit', 'core-never-io'],
+  ['cluster/membership', 'value cluster/links', 'core-never-io'],
+  ['read/engine', 'value base/tls', 'core-never-io'],
+  ['http/rest', 'value cache/io', 'io-only-from-wiring'],
+  ['admin/mounts', 'value stores/s3', 'io-only-from-wiring'],
+  ['load/job/leader/io', 'value cache/io', 'io-of-load'],
+  ['fuse', 'value cache/io', 'io-of-fuse'],
+  ['read/server/io', 'value load/fill/io'],
+  ['cache/io', 'value cache/io'],
+  ['node', 'value stores/kit'],
 
   // Purity.
-  'src/job/planted-fs.ts': {
-    text: "import fs from 'node:fs'; export const x = fs;",
-    rule: 'pure-job',
-  },
-  'src/raft/planted-timers.ts': {
-    text: "import { setTimeout } from 'node:timers/promises'; export const x = setTimeout;",
-    rule: 'pure-raft',
-  },
-  'src/ufs/planted-package.ts': {
-    text: "import { request } from 'undici'; export const x = request;",
-    rule: 'pure-ufs',
-  },
-  'src/cache/planted-type-of-package.ts': {
-    text: "import type { Dispatcher } from 'undici'; export type X = Dispatcher;",
-    rule: 'pure-cache',
-  },
-  'src/cluster/planted-undeclared.ts': {
-    text: "import { x } from 'no-such-package'; export { x };",
-    rule: 'no-unresolvable',
-  },
-  'src/base/planted-allowed.ts': {
-    text: "import assert from 'node:assert'; import { createHash } from 'node:crypto'; export const x = [assert, createHash];",
-  },
+  ['load/job', "import 'node:fs';", 'pure-core'],
+  ['raft', "import 'node:timers/promises';", 'pure-core'],
+  ['http/auth', "import 'node:fs';", 'pure-core'],
+  ['stores', "import 'undici';", 'pure-core'],
+  ['cache', "import type { Dispatcher } from 'undici'; export type X = Dispatcher;", 'pure-core'],
+  ['cluster/state', "import 'no-such-package';", 'no-unresolvable'],
+  ['base', "import 'node:assert'; import 'node:crypto';"],
+  ['cache/io', "import 'node:fs';"],
+  ['stores/kit', "import 'node:fs';"],
 
   // Packages.
-  'src/cache/planted-hashring.ts': {
-    text: "import HashRing from 'hashring'; export const x = HashRing;",
-    rule: 'one-importer-hashring',
-  },
-  'src/node/planted-raft-library.ts': {
-    text: "import * as library from '@coaty/consensus.raft'; export const x = library;",
-    rule: 'one-importer-coaty-consensus-raft',
-  },
-  'src/job/planted-re2.ts': {
-    text: "import { RE2JS } from 're2js'; export const x = RE2JS;",
-    rule: 'one-importer-re2js',
-  },
-  'src/peer/planted-koa.ts': {
-    text: "import Koa from 'koa'; export const x = Koa;",
-    rule: 'packages-peer',
-  },
-  'src/node/planted-dev-package.ts': {
-    text: "import fc from 'fast-check'; export const x = fc;",
-    rule: 'no-dev-package-in-src',
-  },
+  ['cache', "import 'hashring';", 'package-hashring'],
+  ['node', "import '@coaty/consensus.raft';", 'package-coaty-consensus-raft'],
+  ['load/job', "import 're2js';", 'package-re2js'],
+  ['cluster/links', "import 'koa';", 'package-koa'],
+  ['admin/doctor', "import 'classic-level';", 'named-packages'],
+  ['node', "import 'fast-check';", 'no-dev-package-in-src'],
 
   // The command line.
-  'src/cli/planted-static.ts': {
-    text: "import { inNode } from '../node/planted-target.ts'; export const x = inNode;",
-    rule: 'dynamic-cli-node',
-  },
-  'src/cli/planted-static-sample.ts': {
-    text: "import { inSample } from '../sample/planted-target.ts'; export const x = inSample;",
-    rule: 'dynamic-cli-sample',
-  },
-  'src/node/planted-sample.ts': {
-    text: "import { inSample } from '../sample/planted-target.ts'; export const x = inSample;",
-    rule: 'layer-node',
-  },
-  'src/cli/planted-dynamic.ts': {
-    text: "export const load = () => import('../node/planted-target.ts');",
-  },
+  ['cli', 'value node', 'dynamic-node'],
+  ['cli', 'value cli/sample', 'dynamic-cli-sample'],
+  ['cli', 'dynamic node'],
 
-  // Shape.
-  'src/ring/planted-circle-a.ts': {
-    text: "import { b } from './planted-circle-b.ts'; export const a = (): unknown => b;",
-    rule: 'no-cycles',
-  },
+  ['node', 'value ../tests', 'src-stays-in-src'],
+];
+
+/** Text by path, and what is expected of each file. */
+function plant(): { texts: Record<string, string>; expected: Map<string, string | undefined> } {
   // A circle is reported once, at its first file.
-  'src/ring/planted-circle-b.ts': {
-    text: "import { a } from './planted-circle-a.ts'; export const b = (): unknown => a;",
-  },
-  'src/node/planted-tests.ts': {
-    text: "import { inTests } from '../../tests/planted-target.ts'; export const x = inTests;",
-    rule: 'src-stays-in-src',
-  },
-};
+  const texts: Record<string, string> = {
+    'src/ring/circle-a.ts': "import './circle-b.ts';",
+    'src/ring/circle-b.ts': "import './circle-a.ts';",
+  };
+  const expected = new Map<string, string | undefined>([['src/ring/circle-a.ts', 'no-cycles']]);
+  for (const [index, [from, statement, rule]] of PLANTED.entries()) {
+    const path = join('src', from, `planted-${index}.ts`);
+    const [, way, to] = /^(value|type|dynamic) (.*)/.exec(statement) ?? [];
+    expected.set(path, rule);
+    texts[path] = statement;
+    if (to === undefined) continue;
+    const target = join('src', to, 'target.ts');
+    const name = `'./${relative(dirname(path), target)}'`;
+    texts[target] = 'export const value = 1; export type Type = 1;';
+    expected.set(target, undefined);
+    texts[path] = {
+      value: `import { value } from ${name}; export const x = value;`,
+      type: `import type { Type } from ${name}; export type X = Type;`,
+      dynamic: `export const load = () => import(${name});`,
+    }[way!]!;
+  }
+  return { texts, expected };
+}
+
+type Table = Readonly<Record<string, readonly string[]>>;
+
+const LAYERS = createRequire(import.meta.url)(join(process.cwd(), 'scripts/layers.cjs')) as Record<
+  'IMPORTS' | 'EXCEPTIONS' | 'WINGS' | 'IO_OF' | 'PACKAGES',
+  Table
+> &
+  Record<'CORE' | 'BESIDE_CORE' | 'IO' | 'WIRING' | 'DYNAMIC_IN_CLI', readonly string[]>;
+
+const placeOf = (entry: string): string => entry.replace(/^types:/, '');
 
 /** What dependency-cruiser says of `src` in a folder. */
 async function cruise(cwd: string): Promise<Cruise> {
@@ -208,14 +146,14 @@ async function cruise(cwd: string): Promise<Cruise> {
 
 test('layers: a planted violation of every kind is reported, and nothing else', async (t) => {
   t.timeout(60_000);
-  const texts = Object.entries(PLANTED).map(([path, { text }]) => [path, text]);
-  await using folder = await projectCopy(Object.fromEntries(texts));
+  const { texts, expected } = plant();
+  await using folder = await projectCopy(texts);
   const { violations } = (await cruise(folder.path)).summary;
   const reported = new Map<string, string[]>();
   for (const { from, rule } of violations) {
     reported.set(from, [...(reported.get(from) ?? []), rule.name]);
   }
-  for (const [path, { rule }] of Object.entries(PLANTED)) {
+  for (const [path, rule] of expected) {
     const rules = reported.get(path) ?? [];
     if (rule === undefined) t.deepEqual(rules, [], `${path} is allowed`);
     else t.true(rules.includes(rule), `${path}: ${rule} expected, reported: ${rules.join(', ')}`);
@@ -224,20 +162,45 @@ test('layers: a planted violation of every kind is reported, and nothing else', 
 
 test('layers: every permission of the table is needed by an import', async (t) => {
   t.timeout(60_000);
-  const table = createRequire(import.meta.url)(join(process.cwd(), 'scripts/layers.cjs')) as {
-    readonly GROUPS: Readonly<Record<string, { readonly imports: readonly string[] }>>;
-  };
   const { modules } = await cruise(process.cwd());
-  const unused = Object.entries(table.GROUPS).flatMap(([group, { imports }]) => {
+  const { IMPORTS, EXCEPTIONS, IO_OF } = LAYERS;
+  const rows = [IMPORTS, EXCEPTIONS, IO_OF].flatMap((table) => Object.entries(table));
+  const unused = rows.flatMap(([folder, imports]) => {
     const used = modules
-      .filter(({ source }) => source.startsWith(`src/${group}/`))
+      .filter(({ source }) => source.startsWith(`src/${folder}/`))
       .flatMap(({ dependencies }) => dependencies.map(({ resolved }) => resolved));
     return imports
-      .filter((entry) => {
-        const place = `src/${entry.replace(/^types:/, '')}`;
-        return !used.some((path) => path === place || path.startsWith(`${place}/`));
-      })
-      .map((entry) => `${group}: ${entry}`);
+      .filter((entry) => !used.some((path) => path.startsWith(`src/${placeOf(entry)}/`)))
+      .map((entry) => `${folder}: ${entry}`);
   });
   t.deepEqual(unused, []);
+});
+
+test('layers: a folder imports only earlier ones, and every place that is named exists', (t) => {
+  const { IMPORTS, WINGS, PACKAGES, CORE, BESIDE_CORE, IO, WIRING, DYNAMIC_IN_CLI } = LAYERS;
+  const folders = Object.keys(IMPORTS);
+  for (const [index, folder] of folders.entries()) {
+    const earlier = folders.slice(0, index);
+    const outward = IMPORTS[folder]!.filter(
+      (entry) => !earlier.includes(placeOf(entry).split('/')[0]!),
+    );
+    t.deepEqual(outward, [], folder);
+  }
+  const wings = Object.entries(WINGS).flatMap(([folder, names]) =>
+    names.map((name) => `${folder}/${name}`),
+  );
+  const places = [
+    folders,
+    wings,
+    ...Object.values(PACKAGES),
+    CORE,
+    BESIDE_CORE,
+    IO,
+    WIRING,
+    DYNAMIC_IN_CLI,
+  ].flat();
+  t.deepEqual(
+    places.filter((place) => !place.includes('*') && !existsSync(`src/${place}`)),
+    [],
+  );
 });
