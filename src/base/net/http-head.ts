@@ -15,6 +15,7 @@ export const FIELD_NAME = /[!#$%&'*+\-.^_`|~0-9A-Za-z]+/.source;
 /** A token, a colon, and text without control characters except tab. */
 const FIELD = new RegExp(String.raw`^${FIELD_NAME}:[\t -~\x80-\xff]*$`);
 const KEPT_LINE_COUNT = 32;
+const BLANK = 0x20;
 
 interface HeadField {
   readonly line: string;
@@ -43,9 +44,18 @@ function parseField(line: string, place: number): HeadField | undefined {
   if (!FIELD.test(line)) return undefined;
   const colon = line.indexOf(':');
   const name = line.slice(0, colon).toLowerCase();
-  const field = { line, name, value: line.slice(colon + 1).trim() };
+  const field = { line, name, value: withoutBlanks(line, colon + 1) };
   if (place < KEPT_LINE_COUNT) recentFields[place] = field;
   return field;
+}
+
+/** `trim` would also take the byte A0, in which many characters of UTF-8 end. */
+function withoutBlanks(line: string, from: number): string {
+  let begin = from;
+  let end = line.length;
+  while (begin < end && line.charCodeAt(begin) <= BLANK) begin++;
+  while (begin < end && line.charCodeAt(end - 1) <= BLANK) end--;
+  return line.slice(begin, end);
 }
 
 export const HEAD_MAX_BYTES = 16 * 1024;

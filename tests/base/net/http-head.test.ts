@@ -96,3 +96,10 @@ test('response head: its end is found wherever the pieces are cut', (t) => {
     if (first < 0) t.is(headLength(bytes, cut), length, `cut at ${cut}`);
   }
 });
+
+test('response head: only blanks and tabs are taken from the ends of a value', (t) => {
+  const value = Buffer.from('voilà').toString('latin1');
+  const parsed = parseHead(head('content-length: 1', `x-amz-meta-a: \t${value}\t `));
+  t.like(parsed, { head: { headers: { 'x-amz-meta-a': value } } });
+  t.is(parseHead(head('content-length: 1\xa0')).kind, 'unfit');
+});
