@@ -16,7 +16,8 @@ export interface IndexEntry {
 
 const LINK = /<a\s(?:[^<>]*?\s)?href\s*=\s*(?:"([^"]*)"|'([^']*)'|([^\s"'<>]+))/gi;
 const TITLE = /<(?:title|h1)>\s*(?:Index of|Directory listing for) /i;
-const NEXT = /<(?:a|link)\s(?:[^<>]*?\s)?rel\s*=\s*["']?next\b[^<>]*>/i;
+/** It looks for the end of the tag first. Otherwise each `rel` in a tag without one would search anew. */
+const NEXT = /<(?:a|link)\s(?=[^<>]*>)(?:[^<>]*?\s)?rel\s*=\s*["']?next\b[^<>]*>/i;
 const PASSWORD = /<input\s(?:[^<>]*?\s)?type\s*=\s*["']?password\b/i;
 const JSON_LIST = /^\s*\[/;
 /** One name, which is no address with a scheme. */
@@ -96,8 +97,11 @@ function inJson(page: string, directory: string): IndexEntry[] | undefined {
     const { name, type, size, mtime } = item ?? {};
     if (typeof name !== 'string' || typeof type !== 'string') return undefined;
     const path = directory + plainKey(name.replaceAll('%', '%25').replaceAll('?', '%3F'));
-    const facts = { sizeBytes: Number(size), mtimeMs: Date.parse(String(mtime)) };
-    const isExact = Number.isSafeInteger(facts.sizeBytes) && facts.mtimeMs >= 0;
+    const facts = {
+      sizeBytes: typeof size === 'number' ? size : -1,
+      mtimeMs: typeof mtime === 'string' ? Date.parse(mtime) : -1,
+    };
+    const isExact = Number.isSafeInteger(size) && facts.sizeBytes >= 0 && facts.mtimeMs >= 0;
     if (type === 'directory') entries.push({ path: `${path}/` });
     else entries.push(type === 'file' && isExact ? { path, facts } : { path });
   }
