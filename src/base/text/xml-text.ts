@@ -38,19 +38,20 @@ export interface XmlElement {
 }
 
 const DEPTH_MAX = 8;
-/** An element that has only text, a tag with its attributes, or text. */
+/** An element that has only text, a tag with its attributes, text, or a section of literal text. */
 const TOKEN =
-  /<([A-Za-z_][\w-]*)>([^<]*)<\/\1>|<(\/?)([A-Za-z_][\w.:-]*)((?:\s+[\w.:-]+\s*=\s*(?:"[^"<]*"|'[^'<]*'))*)\s*(\/?)>|([^<]+)/y;
+  /<([A-Za-z_][\w-]*)>([^<]*)<\/\1>|<(\/?)([A-Za-z_][\w.:-]*)((?:\s+[\w.:-]+\s*=\s*(?:"[^"<]*"|'[^'<]*'))*)\s*(\/?)>|([^<]+)|<!\[CDATA\[([^]*?)\]\]>/y;
 const DECLARATION = /^(?:\uFEFF)?<\?xml\s[^?<>]*\?>/;
 
 /**
  * The root element; undefined if the document is malformed. Comments, document types, processing
  * instructions and entities (except the five of XML) are refused, and the depth and the number of elements
- * are limited, so that a small document cannot need much memory or time.
+ * are limited, so that a small document cannot need much memory or time. A section of literal text is
+ * refused without `takesSections`.
  */
 export function parseXml(
   document: string,
-  limits: { readonly elementMaxCount: number },
+  limits: { readonly elementMaxCount: number; readonly takesSections?: true },
 ): XmlElement | undefined {
   const source = document.replace(DECLARATION, '').trim();
   const outside: XmlElement = { name: '', text: '', attributes: undefined, children: [] };
@@ -60,8 +61,9 @@ export function parseXml(
     const token = TOKEN.exec(source);
     const within = open.at(-1);
     if (!token || !within || (within === outside && count > 0)) return undefined;
-    const [, leaf, leafText, slash, tag = leaf, attributes, selfClosing, content] = token;
-    const text = decodeXmlText(leafText ?? content ?? '');
+    const [, leaf, leafText, slash, tag = leaf, attributes, selfClosing, content, literal] = token;
+    if (literal !== undefined && !limits.takesSections) return undefined;
+    const text = literal ?? decodeXmlText(leafText ?? content ?? '');
     if (text === undefined) return undefined;
     if (tag === undefined) {
       within.text += text;

@@ -2,13 +2,13 @@
 import { parseXml, type XmlElement } from '../../base/text/xml-text.ts';
 
 /** A comment, or a section of literal text. One without its end reaches to the end of the document. */
-const UNPARSED = /<!--.*?(?:-->|$)|<!\[CDATA\[(.*?)(?:\]\]>|$)/gs;
+const UNPARSED = /<!--.*?(?:-->|$)|<!\[CDATA\[.*?(?:\]\]>|$)/gs;
 
 /** The root element. @throws SyntaxError, which `HttpStore.document` reports as a malformed response */
 export function xmlOf({ text }: { readonly text: string }): XmlElement {
-  const plain = text.replace(UNPARSED, (_all, literal?: string) => escapeXml(literal ?? ''));
+  const plain = text.replace(UNPARSED, (found) => (found.startsWith('<!--') ? '' : found));
   // A store that works for long sends white space meanwhile.
-  const root = parseXml(plain.trimStart(), { elementMaxCount: Infinity });
+  const root = parseXml(plain.trimStart(), { elementMaxCount: Infinity, takesSections: true });
   if (root) return root;
   throw new SyntaxError('malformed XML');
 }
