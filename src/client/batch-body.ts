@@ -2,7 +2,8 @@
  * Reads the body of a batch as it arrives, and copies each file into its memory: the frames of `FRAMES`,
  * inside the chunks of HTTP/1.1 if the body has no length. No I/O.
  */
-import { FRAME_LENGTHS_BYTES } from '../http/contract/batch-formats.ts';
+import { invalidArgument } from '../../base/errors.ts';
+import { FRAME_LENGTHS_BYTES } from '../../http/doors/batch-formats.ts';
 
 /** A whole file, and the memory for it. */
 export interface WantedFile {
@@ -53,10 +54,10 @@ export class BatchBody {
     return this.#files.slice(this.#doneCount);
   }
 
-  /** @throws if the bytes are no batch */
+  /** @throws invalid_argument if the bytes are no batch */
   take(bytes: Buffer): void {
     for (let at = 0, end; at < bytes.length; at = end) {
-      if (this.isComplete) throw new Error('bytes follow the end of the batch');
+      if (this.isComplete) throw invalidArgument('bytes follow the end of the batch');
       if (this.#chunkBytes > 0) {
         end = Math.min(bytes.length, at + this.#chunkBytes);
         this.#chunkBytes -= end - at;
@@ -67,7 +68,7 @@ export class BatchBody {
       const feed = bytes.indexOf(LINE_FEED, at);
       end = feed < 0 ? bytes.length : feed + 1;
       this.#line += bytes.toString('latin1', at, end);
-      if (this.#line.length > LINE_MAX_BYTES) throw new Error('a chunk has no size');
+      if (this.#line.length > LINE_MAX_BYTES) throw invalidArgument('a chunk has no size');
       if (feed >= 0) this.#takeLine();
     }
   }
@@ -78,7 +79,7 @@ export class BatchBody {
     this.#line = '';
     if (line === '\r\n') this.isComplete = this.#hasLastChunk;
     if (line === '\r\n' || this.#hasLastChunk) return;
-    if (!/^[\da-f]{1,12}[;\r]/i.test(line)) throw new Error('a chunk has no size');
+    if (!/^[\da-f]{1,12}[;\r]/i.test(line)) throw invalidArgument('a chunk has no size');
     this.#chunkBytes = parseInt(line, 16);
     this.#hasLastChunk = this.#chunkBytes === 0;
   }
@@ -98,10 +99,10 @@ export class BatchBody {
     const lengths = this.#lengths;
     if (this.#part === 'lengths') {
       const headBytes = lengths.readUInt32BE(0);
-      if (headBytes > HEAD_MAX_BYTES) throw new Error('the head of a frame is too long');
+      if (headBytes > HEAD_MAX_BYTES) throw invalidArgument('the head of a frame is too long');
       this.#expect('head', headBytes, Buffer.allocUnsafe(headBytes));
     } else if (this.#part === 'head') {
-      const { version } = JSON.parse(String(this.#target)) as { version?: string };
+      const version = versionIn(String(this.#target));
       const length = lengths.readUInt32BE(4) * 2 ** 32 + lengths.readUInt32BE(8);
       const fits = version === node.version && length === bytes.length;
       this.#expect('file', length, fits ? bytes : undefined);
@@ -119,5 +120,13 @@ export class BatchBody {
     this.#partBytes = length;
     this.#target = target;
     this.#filledBytes = 0;
+  }
+}
+
+function versionIn(head: string): unknown {
+  try {
+    return (JSON.parse(head) as { version?: unknown }).version;
+  } catch (cause) {
+    throw invalidArgument('the head of a frame is no JSON object', { cause });
   }
 }

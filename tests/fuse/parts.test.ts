@@ -151,6 +151,11 @@ test('a batch fills only files of the wanted version, however its bytes are cut'
   t.like(read(frames.subarray(0, -13), frames.length, 9), { isComplete: false, leftCount: 1 });
   t.throws(() => read(frames, Infinity, 9), { message: 'a chunk has no size' });
   t.throws(() => read(frames, frames.length - 1, 9), { message: /follow the end/ });
+  for (const head of ['', 'null', '{']) {
+    const frame = Buffer.concat([FRAMES.end, Buffer.from(head)]);
+    frame.writeUInt32BE(head.length);
+    t.throws(() => read(frame, frame.length, 9), { code: 'invalid_argument', message: /head/ });
+  }
 });
 
 test('one spooled byte is a used block, whatever the size of the spool', (t) => {
