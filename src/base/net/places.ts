@@ -3,6 +3,7 @@
  * one message under way at a time. The client begins with the challenge of an offer, and the peer responds
  * with its proof. Then each request gets places, with descriptors of the regions that they are in.
  */
+import { invalidArgument } from '../base/errors.ts';
 
 /** From the REST port. Anybody could have made a socket of that name: only the peer knows the proof. */
 export interface PlaceOffer {
@@ -49,6 +50,101 @@ export const PLACE_LIMITS = {
   wantedBytes: 64 * 1024 * 1024,
   regionCount: 32,
 } as const;
+
+const LINE_FEED = 10;
+
+/** Joins the pieces in which a message arrives. */
+export class LineJoiner {
+  readonly #maxBytes: number;
+  #pieces: Buffer[] = [];
+  #heldBytes = 0;
+
+  constructor(maxBytes: number) {
+    this.#maxBytes = maxBytes;
+  }
+
+  /** @returns the line, if the piece ends it @throws invalid_argument */
+  add(piece: Buffer): string | undefined {
+    this.#heldBytes += piece.length;
+    if (this.#heldBytes > this.#maxBytes) {
+      throw invalidArgument(`a message has more than ${this.#maxBytes} bytes`);
+    }
+    this.#pieces.push(Buffer.from(piece));
+    if (piece.at(-1) !== LINE_FEED) return undefined;
+    this.#heldBytes = 0;
+    return Buffer.concat(this.#pieces.splice(0)).toString();
+  }
+}
+
+/** @throws invalid_argument if it is no request within the limits */
+export function readPlaceRequest(line: string): PlaceRequest {
+  const request = jsonIn(line);
+  const { token = '', wanted } = fieldsOf(request);
+  const isSound =
+    typeof token === 'string' &&
+    isListOf(wanted, isWantedPlace) &&
+    wanted.length <= PLACE_LIMITS.rangeCount &&
+    wanted.reduce((sum, [, , , length]) => sum + length, 0) <= PLACE_LIMITS.wantedBytes;
+  if (!isSound) throw invalidArgument('the request for places is not valid');
+  return request as PlaceRequest;
+}
+
+/** @throws invalid_argument if it is no response within the limits */
+export function readPlaceResponse(line: string): PlaceResponse {
+  const response = jsonIn(line);
+  const { places, stamps } = fieldsOf(response);
+  const isSound =
+    isListOf(stamps, isStamp) &&
+    stamps.length <= PLACE_LIMITS.regionCount &&
+    Array.isArray(places) &&
+    places.every(
+      (place) =>
+        place === null ||
+        (isListOf(place, isExtent) && place.every(({ region }) => region < stamps.length)),
+    );
+  if (!isSound) throw invalidArgument('the response with places is not valid');
+  return response as PlaceResponse;
+}
+
+function isWantedPlace(value: unknown): value is WantedPlace {
+  const [path, version, offset, length] = Array.isArray(value) ? (value as unknown[]) : [];
+  const isNamed = typeof path === 'string' && typeof version === 'string';
+  return isNamed && isCount(offset) && isCount(length) && length > 0;
+}
+
+function isExtent(value: unknown): value is Extent {
+  const { region, position, lengthBytes, skipBytes, wantedBytes, checksums } = fieldsOf(value);
+  if (!isCount(lengthBytes) || !isCount(skipBytes) || !isCount(wantedBytes)) return false;
+  // Whole blocks have some more bytes than are wanted.
+  const fits =
+    skipBytes + wantedBytes <= lengthBytes && lengthBytes <= 2 * PLACE_LIMITS.wantedBytes;
+  return fits && isCount(region) && isCount(position) && isListOf(checksums, isCount);
+}
+
+/** An empty one would match any log. */
+function isStamp(value: unknown): value is string {
+  return typeof value === 'string' && value !== '';
+}
+
+function isCount(value: unknown): value is number {
+  return Number.isSafeInteger(value) && (value as number) >= 0;
+}
+
+function isListOf<T>(value: unknown, isItem: (item: unknown) => item is T): value is T[] {
+  return Array.isArray(value) && value.every(isItem);
+}
+
+function fieldsOf(value: unknown): Partial<Record<string, unknown>> {
+  return value ?? {};
+}
+
+function jsonIn(line: string): unknown {
+  try {
+    return JSON.parse(line);
+  } catch (cause) {
+    throw invalidArgument('a message is no JSON', { cause });
+  }
+}
 
 /** The `sun_path` of a socket. An abstract name fills it, because versions of Node differ on a shorter one. */
 export function socketPathOf(socket: string): string {

@@ -1,7 +1,13 @@
 /** One connection to the local socket of a peer: see `base/net/places.ts`. */
 import { closeSync } from 'node:fs';
-import { type LocalSockets, localSockets } from '../../base/net/io/local-socket.ts';
-import type { PlaceOffer, PlaceRequest, PlaceResponse } from '../../base/net/places.ts';
+import { type LocalSockets, localSockets } from '../../wire/io/local-socket.ts';
+import {
+  LineJoiner,
+  type PlaceOffer,
+  type PlaceRequest,
+  type PlaceResponse,
+  readPlaceResponse,
+} from '../../wire/places.ts';
 
 /** Whoever gets it closes the descriptors. */
 export interface Received<Message> {
@@ -9,7 +15,7 @@ export interface Received<Message> {
   readonly fds: readonly number[];
 }
 
-const LINE_FEED = 10;
+const RESPONSE_MAX_BYTES = 16 * 1024 * 1024;
 const received = Buffer.allocUnsafeSlow(256 * 1024);
 
 export class PlaceLink {
@@ -18,10 +24,11 @@ export class PlaceLink {
   readonly #calls: LocalSockets;
   readonly #silenceMs: number;
   readonly #poll: { close(): void };
+  readonly #joiner = new LineJoiner(RESPONSE_MAX_BYTES);
+  readonly #fds: number[] = [];
   #fd: number | undefined;
-  #chunks: Buffer[] = [];
-  #fds: number[] = [];
-  #waiting: ((received: Received<unknown> | undefined) => void) | undefined;
+  /** Undefined: the link is closed. @throws if the line is not the response */
+  #waiting: ((line: string | undefined) => void) | undefined;
 
   private constructor(calls: LocalSockets, fd: number, silenceMs: number) {
     this.#calls = calls;
@@ -36,7 +43,8 @@ export class PlaceLink {
     const fd = calls?.connect(offer.socket);
     if (!calls || fd === undefined) return undefined;
     const link = new PlaceLink(calls, fd, silenceMs);
-    const { message, fds = [] } = (await link.#exchange(offer.challenge)) ?? {};
+    const { message, fds = [] } =
+      (await link.#exchange<unknown>(offer.challenge, JSON.parse)) ?? {};
     closeAll(fds);
     if (message === offer.proof) return link;
     link.close();
@@ -54,7 +62,7 @@ export class PlaceLink {
 
   /** One at a time. Undefined: the link is closed. */
   ask(request: PlaceRequest): Promise<Received<PlaceResponse> | undefined> {
-    return this.#exchange(request) as Promise<Received<PlaceResponse> | undefined>;
+    return this.#exchange(request, readPlaceResponse);
   }
 
   close(): void {
@@ -65,12 +73,17 @@ export class PlaceLink {
     this.#waiting?.(undefined);
   }
 
-  #exchange(message: unknown): Promise<Received<unknown> | undefined> {
+  #exchange<Message>(
+    message: unknown,
+    read: (line: string) => Message,
+  ): Promise<Received<Message> | undefined> {
     const bytes = Buffer.from(`${JSON.stringify(message)}\n`);
     if (this.#fd !== undefined && !this.#calls.send(this.#fd, bytes)) this.close();
     if (this.#fd === undefined) return Promise.resolve(undefined);
     return new Promise((resolve) => {
-      const waiting = (result: Received<unknown> | undefined): void => {
+      const waiting = (line: string | undefined): void => {
+        const result =
+          line === undefined ? undefined : { message: read(line), fds: this.#fds.splice(0) };
         clearTimeout(timer);
         this.#waiting = undefined;
         resolve(result);
@@ -90,25 +103,16 @@ export class PlaceLink {
     if (this.#fd === undefined) return;
     const count = this.#calls.receive(this.#fd, received, this.#fds);
     if (count === 0) return;
-    if (count === undefined || !this.#waiting || this.#chunks.length > 64) {
+    if (count === undefined || !this.#waiting) {
       this.close();
       return;
     }
-    this.#chunks.push(Buffer.from(received.subarray(0, count)));
-    if (received[count - 1] !== LINE_FEED) return;
     try {
-      const result = { message: JSON.parse(this.#text()) as unknown, fds: this.#fds };
-      this.#fds = [];
-      this.#waiting(result);
+      const line = this.#joiner.add(received.subarray(0, count));
+      if (line !== undefined) this.#waiting(line);
     } catch {
       this.close();
     }
-  }
-
-  #text(): string {
-    const text = Buffer.concat(this.#chunks).toString();
-    this.#chunks = [];
-    return text;
   }
 }
 

@@ -12,13 +12,14 @@ import { CHECKSUM_BLOCK_BYTES } from '../../../../../cache/segment-store.ts';
 import { localSockets } from '../../../../../base/net/io/local-socket.ts';
 import {
   type Extent,
+  LineJoiner,
   PLACE_LIMITS,
   type PlaceRequest,
   type PlaceResponse,
+  readPlaceRequest,
   socketPathOf,
-  type WantedPlace,
-} from '../../../../../base/net/places.ts';
-import type { LocalPart, ServedRange } from '../../../../read-plan.ts';
+} from '../../../../wire/places.ts';
+import type { LocalPart, ServedRange } from '../../../read-plan.ts';
 import { type LocalSocket, proofOf } from '../../place-offer.ts';
 import type { SourceFiles } from '../sending/source-files.ts';
 
@@ -64,35 +65,17 @@ function serve(socket: Socket, parts: PlaceSocketParts): void {
     if (socket.destroyed || !calls.send(descriptorOf(socket), bytes, fds)) socket.destroy();
   };
   let isGreeted = false;
-  let text = '';
-  const take = async (line: string): Promise<void> => {
+  const joiner = new LineJoiner(PLACE_LIMITS.messageBytes);
+  const take = async (piece: Buffer): Promise<void> => {
+    const line = joiner.add(piece);
+    if (line === undefined) return;
     socket.pause();
-    if (isGreeted) await respond(requestOf(line), parts, send);
+    if (isGreeted) await respond(readPlaceRequest(line), parts, send);
     else send(proofOf(parts.local, String(JSON.parse(line))));
     isGreeted = true;
     socket.resume();
   };
-  socket.setEncoding('utf8').on('data', (more: string) => {
-    text += more;
-    if (text.length > PLACE_LIMITS.messageBytes) socket.destroy();
-    if (socket.destroyed || !text.endsWith('\n')) return;
-    take(text).catch(() => socket.destroy());
-    text = '';
-  });
-}
-
-/** @throws if it is no request within the limits */
-function requestOf(line: string): PlaceRequest {
-  const request = JSON.parse(line) as PlaceRequest;
-  const isSound = ([path, version, offset, length]: WantedPlace): boolean =>
-    [path, version, request.token ?? ''].every((each) => typeof each === 'string') &&
-    [offset, length - 1].every((each) => Number.isSafeInteger(each) && each >= 0);
-  const { wanted } = request;
-  const isBounded =
-    wanted.length <= PLACE_LIMITS.rangeCount &&
-    wanted.reduce((sum, [, , , length]) => sum + length, 0) <= PLACE_LIMITS.wantedBytes;
-  if (!isBounded || !wanted.every(isSound)) throw new Error('the request is not valid');
-  return request;
+  socket.on('data', (piece: Buffer) => void take(piece).catch(() => socket.destroy()));
 }
 
 /** The segments keep their places until the stamps have been read, so each stamp is of their generation. */

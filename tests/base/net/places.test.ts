@@ -1,0 +1,42 @@
+import test from 'ava';
+import { LineJoiner, readPlaceRequest, readPlaceResponse } from '../../src/wire/places.ts';
+
+const REFUSED = { code: 'invalid_argument' };
+
+test('places: the limit of a message counts bytes, and begins anew with each', (t) => {
+  const joiner = new LineJoiner(5);
+  for (let count = 0; count < 2; count++) t.is(joiner.add(Buffer.from('àà\n')), 'àà\n');
+  t.throws(() => joiner.add(Buffer.from('ààà')), REFUSED);
+});
+
+test('places: a request with a length that is no number is refused', (t) => {
+  const read = (length: unknown): unknown =>
+    readPlaceRequest(JSON.stringify({ wanted: [['p', 'v', 0, length]] }));
+  t.notThrows(() => read(7));
+  for (const length of ['7', true, [7], 0]) t.throws(() => read(length), REFUSED);
+});
+
+test('places: a response that the folder could not follow is refused', (t) => {
+  const extent = {
+    region: 0,
+    position: 0,
+    lengthBytes: 9,
+    skipBytes: 2,
+    wantedBytes: 7,
+    checksums: [1],
+  };
+  const read = (changed: object, stamp = 'ff'): unknown =>
+    readPlaceResponse(JSON.stringify({ places: [[{ ...extent, ...changed }]], stamps: [stamp] }));
+  t.notThrows(() => read({}));
+  for (const changed of [
+    { region: 1 },
+    { position: -1 },
+    { skipBytes: 3 },
+    { lengthBytes: 2 ** 40 },
+    { checksums: null },
+  ]) {
+    t.throws(() => read(changed), REFUSED);
+  }
+  t.throws(() => read({}, ''), REFUSED);
+  t.throws(() => readPlaceResponse('null'), REFUSED);
+});
