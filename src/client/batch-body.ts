@@ -2,8 +2,8 @@
  * Reads the body of a batch as it arrives, and copies each file into its memory: the frames of `FRAMES`,
  * inside the chunks of HTTP/1.1 if the body has no length. No I/O.
  */
-import { invalidArgument } from '../../base/errors.ts';
-import { FRAME_LENGTHS_BYTES } from '../../http/doors/batch-formats.ts';
+import { invalidArgument } from '../base/errors.ts';
+import { FRAME_LENGTHS_BYTES } from '../http/contract/batch-formats.ts';
 
 /** A whole file, and the memory for it. */
 export interface WantedFile {

@@ -11,6 +11,7 @@ export const CI_ONLY = [
   'conformance/under-store',
   'http/rest/fuzz-openapi',
   'node/{free-away,many-paths,missing-paths,reload}',
+  'parsers/parsers',
   'ring/balance',
   'http/s3/distant',
   'http/s3/sigv4',

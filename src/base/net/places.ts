@@ -3,7 +3,7 @@
  * one message under way at a time. The client begins with the challenge of an offer, and the peer responds
  * with its proof. Then each request gets places, with descriptors of the regions that they are in.
  */
-import { invalidArgument } from '../base/errors.ts';
+import { invalidArgument } from '../errors.ts';
 
 /** From the REST port. Anybody could have made a socket of that name: only the peer knows the proof. */
 export interface PlaceOffer {

@@ -1,13 +1,13 @@
 /** One connection to the local socket of a peer: see `base/net/places.ts`. */
 import { closeSync } from 'node:fs';
-import { type LocalSockets, localSockets } from '../../wire/io/local-socket.ts';
+import { type LocalSockets, localSockets } from '../../base/net/io/local-socket.ts';
 import {
   LineJoiner,
   type PlaceOffer,
   type PlaceRequest,
   type PlaceResponse,
   readPlaceResponse,
-} from '../../wire/places.ts';
+} from '../../base/net/places.ts';
 
 /** Whoever gets it closes the descriptors. */
 export interface Received<Message> {

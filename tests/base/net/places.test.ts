@@ -1,5 +1,5 @@
 import test from 'ava';
-import { LineJoiner, readPlaceRequest, readPlaceResponse } from '../../src/wire/places.ts';
+import { LineJoiner, readPlaceRequest, readPlaceResponse } from '../../../src/base/net/places.ts';
 
 const REFUSED = { code: 'invalid_argument' };
 

@@ -22,6 +22,7 @@ import type { ClientSocket, SocketReader } from '../../../../../src/base/net/io/
 import { HttpConnection } from '../../../../../src/base/net/io/http-connection.ts';
 import { tempFolder } from '../../../../support/temp-folder.ts';
 import { sampleOf } from '../../../../support/depth.ts';
+import { mutated } from '../../../../support/mutations.ts';
 import { SEED } from '../../../../support/seed.ts';
 
 const BLOCK_BYTES = 64 * 1024;
@@ -367,36 +368,15 @@ test('exchange: what cannot be written is said so, with the reason of the system
   t.is((await reportOf(t, exchange, 'unwritten')).systemCode, 'ENOTDIR');
 });
 
-/** One thing that a hostile or broken server may do to an answer. */
-function spoil(bytes: Buffer, random: SeededRandom): Buffer {
-  const at = Math.floor(random.next() * bytes.length);
-  const near = Math.floor(random.next() * Math.min(bytes.length, 120));
-  const pieces = [
-    '\r\n',
-    '\r\n\r\n',
-    '\0',
-    ': ',
-    'Content-Length: 7\r\n',
-    ' 999',
-    'Transfer-Encoding: chunked\r\n',
-  ];
-  const piece = Buffer.from(pieces[Math.floor(random.next() * pieces.length)] ?? '');
-  switch (Math.floor(random.next() * 5)) {
-    case 0:
-      return bytes.subarray(0, at);
-    case 1:
-      return Buffer.concat([bytes.subarray(0, near), piece, bytes.subarray(near)]);
-    case 2:
-      return Buffer.concat([bytes.subarray(0, near), bytes.subarray(near + 1)]);
-    case 3:
-      return Buffer.concat([bytes, bytes.subarray(at)]);
-    default: {
-      const flipped = Buffer.from(bytes);
-      flipped[near] = (flipped[near] ?? 0) ^ (1 << Math.floor(random.next() * 8));
-      return flipped;
-    }
-  }
-}
+const SPOILING = [
+  '\r\n',
+  '\r\n\r\n',
+  '\0',
+  ': ',
+  'Content-Length: 7\r\n',
+  ' 999',
+  'Transfer-Encoding: chunked\r\n',
+];
 
 test(`exchange: whatever a server sends, what counts as moved is what came (seed ${SEED})`, async (t) => {
   await using stage = await Stage.open();
@@ -407,7 +387,7 @@ test(`exchange: whatever a server sends, what counts as moved is what came (seed
     const status = random.next() < 0.1 ? '503 Slow Down' : '206 Partial Content';
     let bytes = answer(body, status, 'ETag: "v1"', 'Connection: keep-alive');
     for (let count = Math.floor(random.next() * 4); count > 0; count--)
-      bytes = spoil(bytes, random);
+      bytes = mutated(bytes, random, SPOILING);
     const exchange = stage.exchange(body.length);
     await feed(exchange, bytes, (left) => Math.ceil(random.next() * left));
     exchange.connection.close('the test cuts it');

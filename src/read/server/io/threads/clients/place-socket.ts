@@ -18,8 +18,8 @@ import {
   type PlaceResponse,
   readPlaceRequest,
   socketPathOf,
-} from '../../../../wire/places.ts';
-import type { LocalPart, ServedRange } from '../../../read-plan.ts';
+} from '../../../../../base/net/places.ts';
+import type { LocalPart, ServedRange } from '../../../../read-plan.ts';
 import { type LocalSocket, proofOf } from '../../place-offer.ts';
 import type { SourceFiles } from '../sending/source-files.ts';
 

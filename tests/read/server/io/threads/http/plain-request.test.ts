@@ -11,6 +11,7 @@ import {
   PLAIN_HEAD_MAX_BYTES,
   readPlainRequest,
 } from '../../../../../../src/read/server/io/threads/http/plain-request.ts';
+import { mutated } from '../../../../../support/mutations.ts';
 import { seedOf } from '../../../../../support/seed.ts';
 
 const PLAIN = 'GET /a/../b?x=%20&y HTTP/1.1\r\nHost: h\r\nRange:  bytes=0-1 \r\nX-Empty:\r\n\r\n';
@@ -127,15 +128,11 @@ const PIECES = [
   ...['h', 'bytes=0-1', 'close', 'keep-alive', 'Keep-Alive', '0', '4', 'chunked', 'abcd', '(', '['],
 ];
 
-/** A plain one with a few pieces put in, taken out, or put twice. */
-function mutated(random: Random): string {
-  const tokens = PLAIN.split(/(?<=[ :\r\n])|(?=[ :\r\n])/);
-  for (let count = randomInt(random, 4); count > 0; count--) {
-    const at = randomInt(random, tokens.length);
-    const piece = PIECES[randomInt(random, PIECES.length)] ?? '';
-    tokens.splice(at, randomInt(random, 2), ...(randomInt(random, 3) === 0 ? [] : [piece]));
-  }
-  return tokens.join('');
+/** A plain one with up to two changes. */
+function drawnRequest(random: Random): string {
+  let bytes: Buffer = Buffer.from(PLAIN);
+  for (let count = randomInt(random, 3); count > 0; count--) bytes = mutated(bytes, random, PIECES);
+  return bytes.toString('latin1');
 }
 
 async function compare(t: ExecutionContext, text: string): Promise<'plain' | 'other'> {
@@ -151,7 +148,7 @@ test('plain requests: whatever is taken for one Node reads in the same way', asy
   const random = new SeededRandom(seedOf(t));
   let plainCount = 0;
   for (let round = 0; round < 1500; round++) {
-    if ((await compare(t, mutated(random))) === 'plain') plainCount++;
+    if ((await compare(t, drawnRequest(random))) === 'plain') plainCount++;
   }
   t.true(plainCount > 50 && plainCount < 1450, `${plainCount} of 1,500 were plain`);
 });

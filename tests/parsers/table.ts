@@ -1,0 +1,28 @@
+/** The parsers that read the bytes of a store, a peer or a client. */
+import { BATCH_FOR_FOLDER, BATCH_FOR_PEER } from './batches.ts';
+import { CLIENT_XML, INDEX_PAGE, S3_LISTING } from './documents.ts';
+import { AWS_CHUNKS, REQUEST_HEAD, RESPONSE } from './http.ts';
+import {
+  LINK_FRAME,
+  PLACE_REQUEST,
+  PLACE_RESPONSE,
+  RAFT_MESSAGE,
+  SEGMENT_TARGET,
+} from './messages.ts';
+import type { Parser } from './parser.ts';
+
+export const PARSERS: Readonly<Record<string, Parser>> = {
+  'the head of a request': REQUEST_HEAD,
+  'a response': RESPONSE,
+  'a body in aws-chunked': AWS_CHUNKS,
+  'the XML of a client': CLIENT_XML,
+  'the XML of a listing': S3_LISTING,
+  'the index of a web server': INDEX_PAGE,
+  'a batch for a folder': BATCH_FOR_FOLDER,
+  'a batch for a peer': BATCH_FOR_PEER,
+  'a request for segments': SEGMENT_TARGET,
+  'a frame of a link in parts': LINK_FRAME,
+  'a message of Raft': RAFT_MESSAGE,
+  'a request for places': PLACE_REQUEST,
+  'a response with places': PLACE_RESPONSE,
+};
