@@ -1,6 +1,6 @@
 /**
  * DLIO with the parameters of MLPerf Storage's retinanet, on a mounted folder and on a local directory.
- * It is no MLPerf result. docs/DLIO.md has the method.
+ * It is no MLPerf result. bench/README.md has the method.
  */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';

@@ -1,6 +1,6 @@
 /**
  * Training code reads a folder: Ringload's mount beside those of JuiceFS and rclone, and a local
- * directory. docs/FUSE_READING.md has the method and the flags.
+ * directory. bench/README.md has the method and the flags.
  */
 import { spawnSync } from 'node:child_process';
 import { join, resolve } from 'node:path';

@@ -1,4 +1,4 @@
-/** `ringload get -r` beside s5cmd at the S3 port of the same cluster. docs/GET.md has the method. */
+/** `ringload get -r` beside s5cmd at the S3 port of the same cluster. bench/README.md has the method. */
 import { randomBytes } from 'node:crypto';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';

@@ -33,7 +33,7 @@ const INTRODUCTION = `# Command line
 
 <!-- Generated from the source; \`npm run docs\` writes it anew. -->
 
-\`ringload COMMAND --help\` prints the same for one command. Results go to stdout, progress and errors to stderr. The exit code tells why a command failed: [ERRORS.md](ERRORS.md).`;
+\`ringload COMMAND --help\` prints the same for one command. Results go to stdout, progress and errors to stderr. The exit code tells why a command failed: [errors.md](errors.md).`;
 
 interface Leaf {
   readonly name: string;
@@ -69,7 +69,7 @@ function commandSection(name: string, command: CommandSpec): string[] {
         ]),
     ...(shown.length === 0 ? [] : [optionTable(shown)]),
     ...(typeof options === 'function'
-      ? ['Its options are the settings of a peer: [CONFIGURATION.md](CONFIGURATION.md).']
+      ? ['Its options are the settings of a peer: [configuration.md](configuration.md).']
       : []),
     ...(commonOptions(command).some(({ flags }) => flags === '--json')
       ? []

@@ -23,7 +23,7 @@ const NOTICE = '<!-- Generated from the source; `npm run docs` writes it again. 
 const SECTION_TITLES: Readonly<Record<keyof typeof configSchema.shape, string>> = {
   peer: 'This peer: its directory, addresses and weight on the ring.',
   cluster: 'Trust between peers.',
-  tls: 'Certificates of this peer. [SECURITY.md](SECURITY.md#tls) tells how a cluster takes them on.',
+  tls: 'Certificates of this peer. [security.md](../operate/security.md#tls) tells how a cluster takes them on.',
   raft: 'Consensus.',
   liveness: 'How long a peer may be silent before it is suspect or down.',
   cache: 'Storage of cached segments.',

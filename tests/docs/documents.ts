@@ -16,11 +16,11 @@ const ROOT = new URL('../../../', import.meta.url);
 
 export function generatedDocuments(): GeneratedDocument[] {
   const pages = {
-    'docs/COMMANDS.md': commandPage(),
-    'docs/CONFIGURATION.md': configurationPage(),
-    'docs/ERRORS.md': errorsPage(),
-    'docs/METRICS.md': metricsPage(),
-    'docs/REST.md': restPage(),
+    'docs/reference/commands.md': commandPage(),
+    'docs/reference/configuration.md': configurationPage(),
+    'docs/reference/errors.md': errorsPage(),
+    'docs/reference/metrics.md': metricsPage(),
+    'docs/reference/rest.md': restPage(),
     'tests/PLANTED_DEFECTS.md': plantedDefectsPage(),
   };
   return Object.entries(pages).map(([name, content]) => ({

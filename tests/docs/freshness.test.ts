@@ -14,13 +14,11 @@ for (const { name, url, content } of generatedDocuments()) {
 test('docs: every option, variable, error code and metric is on its page', (t) => {
   const pages = new Map(generatedDocuments().map(({ name, content }) => [name, content]));
   const expected = {
-    'docs/CONFIGURATION.md': CONFIG_OPTIONS.flatMap(({ key, envName, flagName, secret }) => [
-      key,
-      envName,
-      ...(secret ? [] : [flagName!]),
-    ]),
-    'docs/ERRORS.md': Object.keys(ERROR_TABLE),
-    'docs/METRICS.md': Object.keys(METRIC_TABLE).map((name) => `ringload_${name}`),
+    'docs/reference/configuration.md': CONFIG_OPTIONS.flatMap(
+      ({ key, envName, flagName, secret }) => [key, envName, ...(secret ? [] : [flagName!])],
+    ),
+    'docs/reference/errors.md': Object.keys(ERROR_TABLE),
+    'docs/reference/metrics.md': Object.keys(METRIC_TABLE).map((name) => `ringload_${name}`),
   };
   for (const [name, words] of Object.entries(expected)) {
     for (const word of words) t.true(pages.get(name)!.includes(`\`${word}`), `${word} in ${name}`);

@@ -93,7 +93,7 @@ test('pages: the tables of folders name every folder of src', async (t) => {
   const folders = await foldersOf('src');
   t.true(folders.length > 10);
   const [overview, recipes] = [
-    await textOf('docs/ARCHITECTURE.md'),
+    await textOf('docs/design/architecture.md'),
     await textOf('CONTRIBUTING.md'),
   ];
   t.deepEqual(

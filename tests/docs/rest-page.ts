@@ -58,14 +58,14 @@ const INTRODUCTION = `# REST API
 
 <!-- Generated from the source; \`npm run docs\` writes it anew. -->
 
-Every peer answers every request on its REST port (19999 unless \`peer.restPort\` says otherwise); a peer that does not lead asks the leader. \`GET /openapi.json\` gives the same description to programs. The routes that clients of Alluxio use are in [ALLUXIO.md](ALLUXIO.md), S3 in [COMPATIBILITY.md](COMPATIBILITY.md).
+Every peer answers every request on its REST port (19999 unless \`peer.restPort\` says otherwise); a peer that does not lead asks the leader. \`GET /openapi.json\` gives the same description to programs. The routes that clients of Alluxio use are in [alluxio.md](alluxio.md), S3 in [compatibility.md](compatibility.md).
 
 - Query parameters are URL-encoded once: \`curl -G URL --data-urlencode path=s3://bucket/key\`.
 - Bodies of requests are JSON objects.
-- A refused or failed request is answered with a \`Problem\` (\`application/problem+json\`). [ERRORS.md](ERRORS.md) lists its codes and statuses.
+- A refused or failed request is answered with a \`Problem\` (\`application/problem+json\`). [errors.md](errors.md) lists its codes and statuses.
 - A request may carry \`X-Request-Id\`; the answer repeats it, and the peer's log names it.
 - A peer works on a few large requests at once: listings, statuses of jobs, streams. Others wait up to 5 s for their turn, and are then answered with 503 and \`Retry-After\`.
-- Once there is an access file, a request needs \`Authorization: Bearer TOKEN\` of a principal with the role of the route, or a greater one: [SECURITY.md](SECURITY.md).`;
+- Once there is an access file, a request needs \`Authorization: Bearer TOKEN\` of a principal with the role of the route, or a greater one: [security.md](../operate/security.md).`;
 
 /** The least role that the operation wants. */
 function roleOf({ security }: Operation): string {
@@ -157,7 +157,7 @@ function typeOf(schema: Schema): string {
     return `[${name}](#${anchorOf(name)})`;
   }
   if (schema.oneOf && !schema.properties) return schema.oneOf.map(typeOf).join(' or ');
-  if (schema.enum && schema.enum.length > 20) return 'one of the [error codes](ERRORS.md)';
+  if (schema.enum && schema.enum.length > 20) return 'one of the [error codes](errors.md)';
   if (schema.enum) return schema.enum.map((value) => `\`${value}\``).join(', ');
   if (schema.items) return `list of ${typeOf(schema.items)}`;
   const example = schema.examples?.[0];

@@ -33,14 +33,15 @@ export async function foldersOf(path: string): Promise<string[]> {
   return entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
 }
 
-async function pagesIn(folder: string): Promise<string[]> {
-  const names = (await readdir(new URL(folder, ROOT))).filter((name) => name.endsWith('.md'));
-  return names.sort().map((name) => `${folder}/${name}`);
+async function pagesIn(folder: string, recursive = false): Promise<string[]> {
+  const names = await readdir(new URL(folder, ROOT), { recursive });
+  const pages = names.filter((name) => name.endsWith('.md'));
+  return pages.sort().map((name) => `${folder}/${name}`);
 }
 
 /** All pages, generated ones included. */
 export async function allPages(): Promise<Page[]> {
-  const [docs, tests] = [await pagesIn('docs'), await pagesIn('tests')];
+  const [docs, tests] = [await pagesIn('docs', true), await pagesIn('tests')];
   const top = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md'];
   const names = [...top, ...docs, ...tests, ...(await pagesIn('bench'))];
   return Promise.all(names.map(async (name) => ({ name, text: await textOf(name) })));

@@ -177,7 +177,7 @@ npm() { :; }
 `;
 
 requires(missing)('page: the commands for Docker and Kubernetes fit image and chart', async (t) => {
-  const blocks = pageBlocks(await readFile('docs/OPERATIONS.md', 'utf8'));
+  const blocks = pageBlocks(await readFile('docs/operate/install.md', 'utf8'));
   const commands = blocks
     .filter(({ place }) => place.startsWith('with '))
     .map((block) => block.commands);

@@ -54,7 +54,7 @@ async function expectFatal(
   t.is(lines.length, 1, peer.logs());
   t.regex(lines[0] ?? '', file);
   t.regex(lines[0] ?? '', /data_dir_io/);
-  t.is(peer.exit?.code, 74, 'as docs/ERRORS.md has it');
+  t.is(peer.exit?.code, 74, 'as docs/reference/errors.md has it');
 }
 
 for (const [calls, code, who] of [

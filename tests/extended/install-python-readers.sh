@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs the Python libraries that docs/PYTHON.md shows beside the package ringload, into
+# Installs the Python libraries that docs/guide/python.md shows beside the package ringload, into
 # .cache/python-package. Prints SKIPPED with the reason, and still exits 0, where that is impossible:
 # the tests that need them are then declared skipped.
 set -euo pipefail

@@ -81,7 +81,7 @@ needs(join(KUBERNETES_BIN, 'kube-apiserver'))(
     t.timeout(400_000);
     await using folder = await tempFolder('kubernetes');
     await using plane = await ControlPlane.start(folder.path);
-    const page = await readFile('docs/CSI.md', 'utf8');
+    const page = await readFile('docs/guide/volume.md', 'utf8');
     const blocks = (kind: string): string[] =>
       [...page.matchAll(new RegExp(`^\`\`\`${kind}\n([^]*?)^\`\`\`$`, 'gm'))].map(
         ([, body]) => body!,

@@ -1,7 +1,7 @@
 /**
- * Every command of docs/OPERATIONS.md, run as it stands there on hosts of its own, in the order of the
- * page: a cluster is installed, used, changed and upgraded, and hosts come and go. Commands for Docker
- * and Kubernetes are in `containers.test.ts`.
+ * Every command of three pages of docs/operate, run as it stands there on hosts of its own: a cluster is
+ * installed, used, upgraded and changed, and hosts come and go. Commands for Docker and Kubernetes are in
+ * `containers.test.ts`, and the wheel has a test of its own.
  */
 import { readFile } from 'node:fs/promises';
 import { KIB } from '../../src/base/units.ts';
@@ -11,7 +11,7 @@ import { requires } from '../support/requires.ts';
 import { type PageBlock, pageBlocks } from './support/page-commands.ts';
 import { TestHosts } from './support/test-hosts.ts';
 
-const PAGE = 'docs/OPERATIONS.md';
+const PAGES = ['install', 'upgrade', 'cluster'].map((name) => `docs/operate/${name}.md`);
 const NODES = ['node1', 'node2', 'node3'] as const;
 const CHECKOUT = process.cwd();
 const FILE_COUNT = 40;
@@ -38,7 +38,8 @@ requires(await TestHosts.missing())('operations page: every command works', asyn
   ]);
   await hosts.run('workstation', `cat >train.py <<'END'${TRAIN}END`, { cwd: CHECKOUT });
 
-  const blocks = pageBlocks(await readFile(PAGE, 'utf8'));
+  const pages = await Promise.all(PAGES.map((page) => readFile(page, 'utf8')));
+  const blocks = pages.flatMap((page) => pageBlocks(page));
   const install = blocks.find(({ place }) => place === 'on each host, as root')!;
   const run = async (name: string, { commands }: PageBlock): Promise<void> => {
     await hosts.run(name, commands, name === 'workstation' ? { cwd: CHECKOUT } : {});
@@ -58,7 +59,7 @@ requires(await TestHosts.missing())('operations page: every command works', asyn
       await run('workstation', block);
       // What the page says in words: a new host is installed like the others.
       if (commands.includes('root@node4:')) await run('node4', install);
-    } else if (!place.startsWith('with ')) {
+    } else if (!place.startsWith('with ') && !place.startsWith('for the wheel')) {
       t.fail(`${heading}: nothing runs commands ${place}`);
     }
     t.log(`${((performance.now() - startMs) / 1000).toFixed(1)} s: ${heading}, ${place}`);

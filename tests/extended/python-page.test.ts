@@ -1,5 +1,5 @@
 /**
- * Every Python example of docs/PYTHON.md, run as it is on the objects of `ringload sample-store`.
+ * Every Python example of docs/guide/python.md, run as it is on the objects of `ringload sample-store`.
  * `install-python-readers.sh` installs the libraries.
  */
 import { execFile } from 'node:child_process';
@@ -37,18 +37,13 @@ requires(missing)('python page: every example runs', async (t) => {
     objects: demoObjects(),
     contentOf: readableBytes,
   });
-  const checkpoints = join(folder.path, 'checkpoints');
-  await mkdir(checkpoints);
   await using cluster = await Cluster.start({
-    mounts: [
-      `s3://demo,endpoint=${store.endpoint},credentials=anonymous`,
-      `file://${checkpoints},writes=through`,
-    ],
+    mounts: [`s3://demo,endpoint=${store.endpoint},credentials=anonymous`],
   });
   const [first] = cluster.peers;
   const endpoint = first?.s3Url ?? '';
   const script = resolve('tests/extended/support/python-page.py');
-  const words = [script, resolve('docs/PYTHON.md'), endpoint.replace('http://', '')];
+  const words = [script, resolve('docs/guide/python.md'), endpoint.replace('http://', '')];
   const { stdout } = await run(PYTHON, words, {
     cwd: folder.path,
     env: cleanEnvironment({

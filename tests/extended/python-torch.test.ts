@@ -1,5 +1,6 @@
 /**
- * Data sets of the Python package in PyTorch's own loaders, and the checkpoints of docs/PYTHON.md.
+ * Data sets of the Python package in PyTorch's own loaders, and the examples of
+ * docs/guide/checkpoints.md.
  * `install-torch.sh` installs the package and PyTorch.
  */
 import { existsSync, readdirSync } from 'node:fs';
@@ -50,7 +51,7 @@ requires(missing ?? readersMissing ?? seaweedFsMissing())(
     });
     for (const bucket of ['files', store.bucket]) {
       t.is(await writeCheckpoints(cluster, bucket), 'right');
-      t.is(await writeCheckpoints(cluster, bucket, resolve('docs/PYTHON.md')), 'right');
+      t.is(await writeCheckpoints(cluster, bucket, resolve('docs/guide/checkpoints.md')), 'right');
     }
   },
 );

@@ -10,7 +10,7 @@ import json
 import sys
 from pathlib import Path
 
-#: The modules that docs/PYTHON.md tells users to import from.
+#: The modules that docs/guide/python.md tells users to import from.
 PUBLIC_MODULES = ["__init__", "errors", "fs", "torch"]
 #: Names in these modules that only the package itself calls.
 INTERNAL = {"RingloadFile", "error_of"}

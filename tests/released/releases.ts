@@ -1,6 +1,6 @@
 /**
  * The builds that clusters upgrade from. Every test of this folder takes them from `RELEASES`;
- * docs/UPGRADES.md tells how to add one.
+ * CONTRIBUTING.md tells how to add one.
  *
  * A release is built from this repository's history. The build lies in `.cache`, which git ignores, and
  * is made once.

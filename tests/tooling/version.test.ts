@@ -10,7 +10,7 @@ import { tempFolder } from '../support/temp-folder.ts';
 
 const CHART = 'deploy/kubernetes/ringload/Chart.yaml';
 const PYTHON = 'python/src/ringload/__init__.py';
-const TABLE_PAGE = 'docs/UPGRADES.md';
+const TABLE_PAGE = 'docs/operate/upgrade.md';
 
 const { version } = JSON.parse(await readFile('package.json', 'utf8')) as { version: string };
 

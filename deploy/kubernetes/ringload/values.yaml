@@ -10,12 +10,12 @@ image:
 # Three or more, so that the loss of one peer stops nothing.
 replicas: 3
 
-# Labels by which `load --on` selects peers: docs/PLACEMENT.md. `peers` are the numbers in the names of the
+# Labels by which `load --on` selects peers: docs/guide/models.md. `peers` are the numbers in the names of the
 # pods; without them all peers get the label. A change restarts the peers one by one.
 peerLabels: []
 #  - { label: team=vision, peers: [0, 1] }
 
-# Keeps copies in different zones: docs/PLACEMENT.md.
+# Keeps copies in different zones: docs/operate/cluster.md.
 zones:
   # Spreads the pods over the values of the label, and gives each peer its pod's value as its zone.
   enabled: false
@@ -42,7 +42,7 @@ storage:
   # Empty: the default class. Local disks are the fastest.
   className: ''
 
-# Further settings of the peers, as in a configuration file: docs/CONFIGURATION.md.
+# Further settings of the peers, as in a configuration file: docs/reference/configuration.md.
 settings: {}
 #  ufs:
 #    mounts: [{ path: s3://datasets, region: eu-central-1 }]
@@ -51,7 +51,7 @@ secrets:
   # Secret with the key `secret`, which all peers share. Empty: the chart makes one. Name one where
   # the manifests are made by `helm template`, which would draw a new secret each time.
   cluster: ''
-  # Secret with the key `access.yaml`: who may do what (docs/SECURITY.md). Without it REST answers
+  # Secret with the key `access.yaml`: who may do what (docs/operate/security.md). Without it REST answers
   # everybody who reaches it, and the S3 port is closed.
   access: ''
   # Secret of the type kubernetes.io/tls, with the authority in `ca.crt`.
@@ -67,7 +67,7 @@ resources:
   limits: { memory: 4Gi }
 
 # Mounts, rules and schedules, as `ringload cluster export` writes them: `--set-file setup=cluster.yaml`,
-# or the sections of that file here. The chart adds and changes them, and removes none: docs/EXPORT.md.
+# or the sections of that file here. The chart adds and changes them, and removes none: docs/operate/upgrade.md.
 setup:
 
 # Secret with the key `token`, of an admin; needed for `setup` with `secrets.access`.
@@ -80,7 +80,7 @@ loads: []
 # Secret with the key `token`, for the jobs of `loads`; needed with `secrets.access`.
 loadToken: ''
 
-# Volumes that show a path as a folder in any pod: docs/CSI.md.
+# Volumes that show a path as a folder in any pod: docs/guide/volume.md.
 csi:
   # Runs a driver and a privileged mounter on every node.
   enabled: false

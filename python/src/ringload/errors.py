@@ -7,7 +7,7 @@ from typing import Any
 
 
 class RingloadError(OSError):
-    """``code`` is one of docs/ERRORS.md and stable; the text is for people.
+    """``code`` is one of docs/reference/errors.md and stable; the text is for people.
 
     The text alone is enough to make one: PyTorch raises the error of a worker again in that way.
     """

@@ -26,7 +26,7 @@ class Job:
         self._peers = peers
 
     def status(self, wait_ms: int = 0) -> dict[str, Any]:
-        """State and counters: JobStatus in docs/REST.md."""
+        """State and counters: JobStatus in docs/reference/rest.md."""
         query = {"wait": f"{wait_ms}ms"} if wait_ms > 0 else None
         status: dict[str, Any] = self._peers.call("GET", f"/v1/jobs/{self.id}", query)
         return status
@@ -88,7 +88,7 @@ def load(
     :param snapshot: readers see the whole directory change in one step, when the load has succeeded
     :param keep_snapshots: with ``snapshot``: how many are kept; default: 2
     :param when: with ``snapshot``: a file below the path to wait for, such as ``_SUCCESS``
-    :param options: more fields of JobRequest in docs/REST.md, also as ``skip_if_exists``
+    :param options: more fields of JobRequest in docs/reference/rest.md, also as ``skip_if_exists``
     """
     peers = Peers.of(peer, token, ca_file)
     request: dict[str, object] = {"replicas": replicas}
@@ -121,7 +121,7 @@ class Schedule:
     """A load that the cluster repeats, as it was when :func:`schedules` returned it."""
 
     def __init__(self, peers: Peers, status: dict[str, Any]) -> None:
-        #: Schedule in docs/REST.md.
+        #: Schedule in docs/reference/rest.md.
         self.status = status
         self.id: str = status["id"]
         self.path: str = status["spec"]["path"]

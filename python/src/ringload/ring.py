@@ -1,6 +1,7 @@
 """The consistent-hash ring, as peers compute it: it tells which peer owns a file.
 
-docs/PLACEMENT.md describes it. The tests compare it with the tables of the peers' own tests.
+docs/design/architecture.md describes it.
+The tests compare it with the tables of the peers' own tests.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Snapshots of a directory: what ``load(path, snapshot=True)`` has made. See docs/SNAPSHOTS.md."""
+"""Snapshots of a directory: what ``load(path, snapshot=True)`` has made.
+
+See docs/guide/keep-current.md.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ class Snapshot:
     """One version of a directory, as it was when it was returned."""
 
     def __init__(self, status: dict[str, Any]) -> None:
-        #: Snapshot in docs/REST.md.
+        #: Snapshot in docs/reference/rest.md.
         self.status = status
         self.id: str = status["id"]
         #: The path that was loaded.

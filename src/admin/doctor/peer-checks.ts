@@ -44,7 +44,7 @@ const REFUSAL_REMEDIES: Partial<Record<RefusalReason, string>> = {
   not_a_peer: ADDRESS_REMEDY,
   wrong_target: ADDRESS_REMEDY,
   other_cluster: ADDRESS_REMEDY,
-  protocol_version: 'finish the upgrade, see docs/UPGRADES.md',
+  protocol_version: 'finish the upgrade, see docs/operate/upgrade.md',
 };
 
 /**

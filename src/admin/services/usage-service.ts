@@ -1,4 +1,4 @@
-/** Who uses the caches: what all peers hold and have served, by path and by owner. See docs/TEAMS.md. */
+/** Who uses the caches: what all peers hold and have served, by path and by owner. See docs/guide/cache.md. */
 import { mayUse, type Principal } from '../../read/rights/principal.ts';
 import { groupBy } from '../../base/group-by.ts';
 import type { LimitsOf } from '../../base/principal-limits.ts';

@@ -253,7 +253,7 @@ const FAILURE_EXIT_CODE = 1;
 
 /**
  * 0 after SUCCEEDED. After FAILED the exit code of the one cause that the job or all its failed
- * files have, see `docs/ERRORS.md`. Else 1.
+ * files have, see `docs/reference/errors.md`. Else 1.
  */
 function jobExitCode(status: JobStatus): number {
   if (status.state === 'SUCCEEDED') return 0;

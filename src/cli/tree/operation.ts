@@ -128,7 +128,7 @@ const PATH_ARGUMENT: ArgumentSpec = {
 };
 const SETTINGS_ARGUMENT: ArgumentSpec = {
   name: '[settings...]',
-  description: `name=value: ${inOrder(REMOTE_KINDS.flatMap(settingNamesOf)).join(', ')}; see "Settings of mounts" in docs/CONFIGURATION.md`,
+  description: `name=value: ${inOrder(REMOTE_KINDS.flatMap(settingNamesOf)).join(', ')}; see "Settings of mounts" in docs/reference/configuration.md`,
 };
 
 /** Commands for the mounts of the cluster. */

@@ -1,7 +1,7 @@
 /**
  * Everything that peers ask and send each other over their links: name on the wire, payloads, and
  * deadline. Peers of released versions use the same names and payloads, so a row never changes its
- * meaning; docs/UPGRADES.md tells what those peers do with a new row or field.
+ * meaning; CONTRIBUTING.md tells what those peers do with a new row or field.
  */
 import type { AuditEntry } from '../../base/audit.ts';
 import type { DiskShortage } from '../../base/disk-shortage.ts';

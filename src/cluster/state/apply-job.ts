@@ -1,4 +1,4 @@
-/** Commands about load jobs. The table of states is in docs/LOAD.md. */
+/** Commands about load jobs. Their states are in docs/guide/load.md. */
 import { unmatchedText } from '../../base/copies.ts';
 import { term } from '../../base/ids.ts';
 import {

@@ -11,7 +11,7 @@
  * reads what the others write or it cannot be a member. A list would allow combinations of features
  * that no test covers.
  *
- * docs/UPGRADES.md tells how to add a command, a state field or a message.
+ * CONTRIBUTING.md tells how to add a command, a state field or a message.
  */
 import { RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';

@@ -1,6 +1,6 @@
 /**
  * Commands of the replicated log. A kind never changes its meaning. A peer stops at a kind that it does
- * not know, because its state would differ from the others if it skipped the entry: docs/UPGRADES.md
+ * not know, because its state would differ from the others if it skipped the entry: CONTRIBUTING.md
  * tells how to add a kind.
  */
 import type { WireError } from '../../base/errors.ts';

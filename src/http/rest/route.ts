@@ -4,7 +4,7 @@
  * `route()` makes an entry of Ringload's API. These follow from it:
  * - the router's entry and the check of the caller's role (`app.ts`);
  * - the refusal of unknown, missing and bad parameters, and the types of what `run` gets;
- * - the operation in the OpenAPI document (`api/openapi.ts`), and with it `docs/REST.md`;
+ * - the operation in the OpenAPI document (`api/openapi.ts`), and with it `docs/reference/rest.md`;
  * - the types of the client's request and response (`client/route-calls.ts`).
  *
  * The type checker compares what `run` returns with the schema of the output, so a response cannot have

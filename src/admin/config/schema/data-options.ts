@@ -118,7 +118,7 @@ export const lanes = z.strictObject({
 export const ufs = z.strictObject({
   mounts: list({
     description:
-      'Prefixes of under stores that this peer may load and read, besides the mounts of the cluster (docs/MOUNTS.md); peers contact no other under store. A mount has a `path`, and optionally the settings of its kind of store: see "Settings of mounts" in docs/CONFIGURATION.md.',
+      'Prefixes of under stores that this peer may load and read, besides the mounts of the cluster (docs/operate/stores.md); peers contact no other under store. A mount has a `path`, and optionally the settings of its kind of store: see "Settings of mounts" in docs/reference/configuration.md.',
     flag: 'mount',
     item: mount,
     maxCount: 1_000,

@@ -62,7 +62,7 @@ export const http = z.strictObject({
 export const access = z.strictObject({
   file: text({
     description:
-      'File with the principals of the cluster: names, roles, paths, hashes of tokens, key pairs of S3 clients. Only its owner may have access. With it, REST and S3 answer only to principals. It is read again when it changes. SECURITY.md describes it.',
+      'File with the principals of the cluster: names, roles, paths, hashes of tokens, key pairs of S3 clients. Only its owner may have access. With it, REST and S3 answer only to principals. It is read again when it changes. docs/operate/security.md describes it.',
     default: '',
     defaultText: 'none: REST answers everybody',
     placeholder: 'path',

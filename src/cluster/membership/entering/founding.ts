@@ -1,6 +1,6 @@
 /**
  * Rules by which peers without a cluster found one together. Pure functions; `entrance.ts` asks the other
- * peers and acts. docs/CONSENSUS.md shows the protocol and why it cannot make two clusters.
+ * peers and acts. docs/design/consensus.md shows the protocol and why it cannot make two clusters.
  */
 import type { RingloadError } from '../../../base/errors.ts';
 import type { ClusterId, PeerId } from '../../../base/ids.ts';

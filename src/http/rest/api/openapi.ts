@@ -1,5 +1,5 @@
 /**
- * The table of Ringload's API, and the OpenAPI 3.1 document that follows from it. `docs/REST.md` is
+ * The table of Ringload's API, and the OpenAPI 3.1 document that follows from it. `docs/reference/rest.md` is
  * generated from the document.
  */
 import { PROBLEM_TYPE } from '../problem.ts';

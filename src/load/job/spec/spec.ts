@@ -38,11 +38,11 @@ export interface JobSpec extends Copies {
   /** Deleted files are removed even where an admin has pinned them. */
   readonly evenPinned?: true;
   /**
-   * Loads the part that has room: see docs/FIT.md. A number: the most bytes that all copies of the part
+   * Loads the part that has room: see docs/guide/load.md. A number: the most bytes that all copies of the part
    * may take.
    */
   readonly fit?: true | number;
-  /** The load makes a snapshot of its path: see docs/SNAPSHOTS.md. */
+  /** The load makes a snapshot of its path: see docs/guide/keep-current.md. */
   readonly snapshot?: true;
   /** So many of the newest snapshots are kept. */
   readonly keepSnapshots?: number;
