@@ -30,8 +30,8 @@ const KIND_SEGMENT = 1;
 const KIND_DROP = 2;
 const KIND_LEASE = 3;
 /**
- * Stands where a record has the job, for loaded data that no job has brought to this peer. Version 0.3.0
- * and earlier take it for a job that has ended.
+ * Stands where a record has the job, for loaded data that no job has brought to this peer. Older versions
+ * take it for a job that has ended.
  */
 const LOADED_ELSEWHERE = '+';
 /** Largest number of offsets in one lease record. */
