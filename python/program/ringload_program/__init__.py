@@ -13,4 +13,4 @@ def main() -> None:
     tree = Path(__file__).resolve().parent
     node = tree / "libexec" / "node"
     program = tree / "lib" / "node_modules" / "ringload" / "dist" / "cli" / "main.js"
-    os.execv(node, [node, program, *sys.argv[1:]])
+    os.execv(node, [str(node), str(program), *sys.argv[1:]])
