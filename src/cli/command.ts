@@ -47,6 +47,8 @@ export interface OptionSpec {
   readonly description: string;
   /** Accepted, but not shown in help and completion; used for alternative names. */
   readonly hidden?: boolean;
+  /** Shown only by `--help --all`. */
+  readonly advanced?: boolean;
   /** May be given more than once; the value is then a list. */
   readonly repeatable?: boolean;
   /** Values that shell completion suggests. */

@@ -18,9 +18,11 @@ export interface HelpRequest {
   readonly command: CommandSpec;
   readonly options: readonly OptionSpec[];
   readonly columns: number;
+  /** Whether advanced options are listed; otherwise one line tells how to see them. */
+  readonly all: boolean;
 }
 
-export function helpText({ names, command, options, columns }: HelpRequest): string {
+export function helpText({ names, command, options, columns, all }: HelpRequest): string {
   const width = Math.max(WIDTH_MIN, Math.min(WIDTH_MAX, columns));
   const line = names.join(' ');
   const isGroup = command.subcommands !== undefined;
@@ -30,6 +32,8 @@ export function helpText({ names, command, options, columns }: HelpRequest): str
     '[options]',
     ...(command.arguments ?? []).map((argument) => argument.name),
   ].join(' ');
+  const everyday = options.filter((option) => option.advanced !== true);
+  const advanced = options.filter((option) => option.advanced === true);
   const sections = [
     `${command.summary}\n`,
     section(
@@ -40,8 +44,11 @@ export function helpText({ names, command, options, columns }: HelpRequest): str
     `Usage: ${usage}\n`,
     section('Commands:', commandTerms(command), { width }),
     section('Arguments:', argumentTerms(command.arguments ?? []), { width }),
-    section('Options:', optionTerms([...options, ...(isGroup ? [HELP_OPTION] : [])]), { width }),
+    section('Options:', optionTerms([...everyday, ...(isGroup ? [HELP_OPTION] : [])]), { width }),
     section('Common options:', isGroup ? [] : optionTerms(commonOptions(command)), { width }),
+    all || advanced.length === 0
+      ? section('Advanced options:', optionTerms(advanced), { width })
+      : `${advanced.length} advanced options: ${line} --help --all\n`,
   ];
   return sections.filter((text) => text !== '').join('\n');
 }

@@ -59,6 +59,7 @@ class Run {
   ): Promise<Command> {
     const command = new Command(spec.name);
     const options = await optionsOf(spec, names, words);
+    const all = words.includes('--all');
     const keep = (text: string): void => {
       this.#parserText = text;
     };
@@ -70,7 +71,7 @@ class Run {
       // Why kept: `fail` chooses the stream for a text, and prints errors on one line.
       .configureOutput({ writeOut: keep, writeErr: keep, outputError: () => undefined })
       .configureHelp({
-        formatHelp: () => helpText({ names, command: spec, options, columns: this.#columns }),
+        formatHelp: () => helpText({ names, command: spec, options, columns: this.#columns, all }),
       })
       .helpCommand(false)
       // Why: commander's own message does not name the unexpected argument.

@@ -2,6 +2,7 @@ import test from 'ava';
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { CONFIG_OPTIONS } from '../../src/admin/config/schema/schema.ts';
 import { ROOT } from '../../src/cli/tree.ts';
 import type { CommandSpec } from '../../src/cli/command.ts';
 import { CertificateFiles } from '../support/certificate-files.ts';
@@ -41,6 +42,30 @@ test.serial('help: every command has a summary, examples and help with exit 0', 
     for (const child of spec.subcommands ?? []) await check(child, [...names, child.name]);
   };
   await check(ROOT, []);
+});
+
+test.serial('help: serve shows advanced settings only with --all, and takes them', async (t) => {
+  const flagsIn = (text: string): string[] =>
+    CONFIG_OPTIONS.flatMap(({ flagName }) =>
+      flagName !== undefined && text.includes(`\n  ${flagName} `) ? [flagName] : [],
+    );
+  const flags = (advanced: boolean): string[] =>
+    CONFIG_OPTIONS.flatMap((option) =>
+      option.advanced === advanced ? (option.flagName ?? []) : [],
+    );
+  t.true(flags(false).includes('--mount') && flags(true).includes('--raft-tick-ms'));
+
+  const short = await runInside(['serve', '--help']);
+  t.deepEqual(flagsIn(short.stdout), flags(false));
+  t.true(short.stdout.endsWith(' advanced options: ringload serve --help --all\n'));
+
+  const long = await runInside(['serve', '--help', '--all']);
+  t.is(long.exitCode, 0);
+  const parts = long.stdout.split('Advanced options:');
+  t.deepEqual(parts.map(flagsIn), [flags(false), flags(true)]);
+
+  const shown = await runInside(['config', 'show', '--raft-tick-ms', '70ms']);
+  t.regex(shown.stdout, /^raft\.tickMs +70ms$/m);
 });
 
 test.serial('cli: nothing calls process.exit', (t) => {

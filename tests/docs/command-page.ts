@@ -11,6 +11,9 @@ import { table } from './markdown.ts';
 
 export function commandPage(): string {
   const commands = leavesOf([ROOT.name], ROOT);
+  const local = commands
+    .filter(({ command }) => command.local === true)
+    .map(({ name }) => `\`${name.slice(ROOT.name.length + 1)}\``);
   return [
     INTRODUCTION,
     table(
@@ -21,7 +24,7 @@ export function commandPage(): string {
       ]),
     ),
     '## Common options',
-    'Every command but `serve`, `config`, `sample-store`, `completion` and `version`, which ask no peer, takes the first three.',
+    `The first ${PEER_OPTIONS.length} options choose a peer. These commands ask none, and lack them: ${local.join(', ')}.`,
     optionTable([...PEER_OPTIONS, ...OUTPUT_OPTIONS]),
     ...commands.flatMap(({ name, command }) => commandSection(name, command)),
   ]

@@ -28,9 +28,9 @@ const SECTION_TITLES: Readonly<Record<keyof typeof configSchema.shape, string>> 
   liveness: 'How long a peer may be silent before it is suspect or down.',
   cache: 'Storage of cached segments.',
   lanes: 'Threads that receive file contents.',
-  ufs: 'Under file systems: mounts, time limits and retries.',
+  ufs: 'Under stores, and requests to them.',
   load: 'Load jobs: defaults of a request, and limits of the scheduler.',
-  http: 'Limits of the REST API.',
+  http: 'The REST API.',
   access: 'Who may use the cluster.',
   s3: 'The endpoint for S3 clients.',
   worker: "The port for Alluxio's Python clients.",
@@ -39,16 +39,35 @@ const SECTION_TITLES: Readonly<Record<keyof typeof configSchema.shape, string>> 
 };
 
 export function configurationPage(): string {
-  const sections = Object.entries(SECTION_TITLES).map(
-    ([section, title]) =>
-      `## ${section}\n\n${title}\n\n${CONFIG_OPTIONS.filter((option) => option.section === section)
-        .map(optionEntry)
-        .join('\n')}`,
-  );
-  return `# Configuration\n\n${NOTICE}\n\n${INTRODUCTION}\n\n${presetTable()}\n\n${OTHER_VARIABLES}\n\n${mountSettings()}\n\n${sections.join('\n\n')}\n`;
+  return [
+    '# Configuration',
+    NOTICE,
+    INTRODUCTION,
+    presetTable(),
+    OTHER_VARIABLES,
+    mountSettings(),
+    ...optionSections(false, '##'),
+    ADVANCED,
+    ...optionSections(true, '### Advanced:'),
+  ]
+    .join('\n\n')
+    .concat('\n');
 }
 
-const INTRODUCTION = `Every option can be given as a flag of \`ringload serve\`, as an environment variable, or in a YAML file. Flags win over the environment, the environment over the file, the file over the preset, the preset over the default. A list from a stronger source replaces the whole list.
+function optionSections(advanced: boolean, heading: string): string[] {
+  return Object.entries(SECTION_TITLES).flatMap(([section, title]) => {
+    const entries = CONFIG_OPTIONS.filter(
+      (option) => option.section === section && option.advanced === advanced,
+    ).map(optionEntry);
+    return entries.length === 0 ? [] : [`${heading} ${section}`, title, entries.join('\n')];
+  });
+}
+
+const ADVANCED = `## Advanced settings
+
+A cluster should need none of these: the defaults and the [presets](#presets) cover the usual networks, and a peer finds its own number of requests and threads. \`ringload serve --help --all\` lists their flags.`;
+
+const INTRODUCTION = `Every option can be given as a flag of \`ringload serve\`, as an environment variable, or in a YAML file. Flags win over the environment, the environment over the file, the file over the preset, the preset over the default. A list from a stronger source replaces the whole list. [Advanced settings](#advanced-settings), which nobody should need, are listed apart at the end.
 
 \`--config\` or \`RINGLOAD_CONFIG\` names the file. Without them, the first existing one of these files is used: \`$XDG_CONFIG_HOME/ringload/ringload.yaml\` (\`~/.config\` when the variable is not set), \`/etc/ringload/ringload.yaml\`. The file has sections with keys:
 

@@ -24,3 +24,13 @@ test('docs: every option, variable, error code and metric is on its page', (t) =
     for (const word of words) t.true(pages.get(name)!.includes(`\`${word}`), `${word} in ${name}`);
   }
 });
+
+test('docs: advanced settings are listed apart, behind all others', (t) => {
+  const page = generatedDocuments().find(({ name }) => name.endsWith('/configuration.md'))!;
+  const listed = page.content
+    .split('\n## Advanced settings\n')
+    .map((part) => [...part.matchAll(/^- \*\*`(.+?)`/gm)].map(([, key]) => key));
+  const keys = (advanced: boolean): string[] =>
+    CONFIG_OPTIONS.filter((option) => option.advanced === advanced).map(({ key }) => key);
+  t.deepEqual(listed, [keys(false), keys(true)]);
+});

@@ -52,6 +52,7 @@ function optionSpec(option: ConfigOption): OptionSpec[] {
     {
       flags: `${flagName}${value}`,
       description: facts === '' ? description : `${description} (${facts})`,
+      advanced: option.advanced,
       ...(repeatable ? { repeatable } : {}),
       ...(kind === 'choice' ? { choices: placeholder.split('|') } : {}),
     },

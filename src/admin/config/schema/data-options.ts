@@ -56,6 +56,7 @@ export const cache = z.strictObject({
     default: 256 * MIB,
     min: 64 * KIB,
     max: GIB,
+    advanced: true,
   }),
   memoryBytes: bytes({
     description:
@@ -69,6 +70,7 @@ export const cache = z.strictObject({
       'Whether the peer uses `sendfile` and other system calls that Node lacks to send cached bytes: auto (on Linux, if the optional package `koffi` loads), off (every byte is copied to its socket). A peer with a TLS certificate always copies.',
     values: ['auto', 'off'],
     default: 'auto',
+    advanced: true,
   }),
   idleMs: durationMs({
     description:
@@ -106,12 +108,14 @@ export const lanes = z.strictObject({
     default: 1,
     min: 0,
     max: 64,
+    advanced: true,
   }),
   directIo: choice({
     description:
       'Whether large segments are written with direct I/O, without the page cache: auto (where this is not slower; measured in each cache directory at the start), off.',
     values: ['auto', 'off'],
     default: 'auto',
+    advanced: true,
   }),
 });
 
@@ -135,31 +139,36 @@ export const ufs = z.strictObject({
     default: SECOND_MS,
     min: 0,
     max: HOUR_MS,
+    advanced: true,
   }),
   connectTimeoutMs: durationMs({
     description: 'Time to open a TCP connection.',
     default: 3 * SECOND_MS,
     min: 10,
     max: 5 * MINUTE_MS,
+    advanced: true,
   }),
   requestTimeoutMs: durationMs({
     description:
-      'Time from sending a request until all headers of the answer have arrived, including TLS handshake and queueing.',
+      'Time from sending a request until all headers of the response have arrived, including TLS handshake and queueing.',
     default: 20 * SECOND_MS,
     min: 10,
     max: 10 * MINUTE_MS,
+    advanced: true,
   }),
   listTimeoutMs: durationMs({
     description: 'Time for a whole listing page or stat.',
     default: MINUTE_MS,
     min: 10,
     max: HOUR_MS,
+    advanced: true,
   }),
   readTimeoutMs: durationMs({
     description: 'Total time that one ranged read may wait for the store, including retries.',
     default: 10 * MINUTE_MS,
     min: 10,
     max: DAY_MS,
+    advanced: true,
   }),
   throughputWindowMs: durationMs({
     description:
@@ -167,6 +176,7 @@ export const ufs = z.strictObject({
     default: 10 * SECOND_MS,
     min: 100,
     max: 10 * MINUTE_MS,
+    advanced: true,
   }),
   throughputMinBytes: bytes({
     description:
@@ -174,12 +184,14 @@ export const ufs = z.strictObject({
     default: 64 * KIB,
     min: 0,
     max: GIB,
+    advanced: true,
   }),
   retryMaxCount: integer({
     description: 'Most retries of one request; a ranged read gets one more for every 16MiB.',
     default: 4,
     min: 0,
     max: 100,
+    advanced: true,
   }),
   retryDelayMs: durationMs({
     description:
@@ -187,12 +199,14 @@ export const ufs = z.strictObject({
     default: 100,
     min: 1,
     max: MINUTE_MS,
+    advanced: true,
   }),
   retryDelayMaxMs: durationMs({
     description: 'Longest delay before a retry.',
     default: 5 * SECOND_MS,
     min: 1,
     max: 10 * MINUTE_MS,
+    advanced: true,
   }),
   connectionMaxCount: integer({
     description:
@@ -200,6 +214,7 @@ export const ufs = z.strictObject({
     default: 128,
     min: 1,
     max: 10_000,
+    advanced: true,
   }),
   bandwidthBps: bytes({
     description:
@@ -229,6 +244,7 @@ export const load = z.strictObject({
     default: 200,
     min: 1,
     max: 10_000,
+    advanced: true,
   }),
   concurrency: integer({
     description:
@@ -236,6 +252,7 @@ export const load = z.strictObject({
     default: 16,
     min: 1,
     max: 1_024,
+    advanced: true,
   }),
   checkpointIntervalMs: durationMs({
     description:
@@ -243,12 +260,14 @@ export const load = z.strictObject({
     default: 2 * SECOND_MS,
     min: 100,
     max: 5 * MINUTE_MS,
+    advanced: true,
   }),
   taskRetryMaxCount: integer({
     description: 'How often a failed task is retried before its file counts as failed.',
     default: 3,
     min: 0,
     max: 100,
+    advanced: true,
   }),
   throttlePatienceMs: durationMs({
     description:
@@ -263,12 +282,14 @@ export const load = z.strictObject({
     default: 500,
     min: 1,
     max: 10 * MINUTE_MS,
+    advanced: true,
   }),
   retryDelayMaxMs: durationMs({
     description: 'Longest delay before a task is retried.',
     default: 30 * SECOND_MS,
     min: 1,
     max: HOUR_MS,
+    advanced: true,
   }),
   slowAfterMs: durationMs({
     description:
@@ -276,6 +297,7 @@ export const load = z.strictObject({
     default: 5 * SECOND_MS,
     min: 100,
     max: HOUR_MS,
+    advanced: true,
   }),
   windowTasks: integer({
     description:
@@ -283,6 +305,7 @@ export const load = z.strictObject({
     default: 512,
     min: 1,
     max: 100_000,
+    advanced: true,
   }),
   windowBytes: bytes({
     description:
@@ -290,6 +313,7 @@ export const load = z.strictObject({
     default: 256 * MIB,
     min: 64 * KIB,
     max: TIB,
+    advanced: true,
   }),
   maxRunningJobs: integer({
     description:
@@ -304,6 +328,7 @@ export const load = z.strictObject({
     default: 1_000,
     min: 1,
     max: 10_000,
+    advanced: true,
   }),
   jobRetentionMs: durationMs({
     description:

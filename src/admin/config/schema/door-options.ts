@@ -25,12 +25,14 @@ export const http = z.strictObject({
     default: MIB,
     min: KIB,
     max: 64 * MIB,
+    advanced: true,
   }),
   queryMaxBytes: bytes({
     description: 'Longest query string.',
     default: 8 * KIB,
     min: 256,
     max: 16 * KIB,
+    advanced: true,
   }),
   hosts: list({
     description:
@@ -49,6 +51,7 @@ export const http = z.strictObject({
     default: 10 * SECOND_MS,
     min: 100,
     max: 10 * MINUTE_MS,
+    advanced: true,
   }),
   requestTimeoutMs: durationMs({
     description:
@@ -56,15 +59,16 @@ export const http = z.strictObject({
     default: 30 * SECOND_MS,
     min: 100,
     max: HOUR_MS,
+    advanced: true,
   }),
 });
 
 export const access = z.strictObject({
   file: text({
     description:
-      'File with the principals of the cluster: names, roles, paths, hashes of tokens, key pairs of S3 clients. Only its owner may have access. With it, REST and S3 answer only to principals. It is read again when it changes. docs/operate/security.md describes it.',
+      'File with the principals of the cluster: names, roles, paths, hashes of tokens, key pairs of S3 clients. Only its owner may have access. With it, REST and S3 serve only principals. It is read again when it changes. docs/operate/security.md describes it.',
     default: '',
-    defaultText: 'none: REST answers everybody',
+    defaultText: 'none: REST serves everybody',
     placeholder: 'path',
   }),
   metrics: choice({

@@ -222,12 +222,14 @@ export const raft = z.strictObject({
     default: 100,
     min: 10,
     max: 10 * SECOND_MS,
+    advanced: true,
   }),
   heartbeatTicks: integer({
     description: 'Ticks between heartbeats of the leader.',
     default: 3,
     min: 1,
     max: 100,
+    advanced: true,
   }),
   electionTicks: integer({
     description:
@@ -235,6 +237,7 @@ export const raft = z.strictObject({
     default: 10,
     min: 2,
     max: 1_000,
+    advanced: true,
   }),
   snapshotEveryEntries: integer({
     description:
@@ -242,6 +245,7 @@ export const raft = z.strictObject({
     default: 10_000,
     min: 5,
     max: 1_000_000,
+    advanced: true,
   }),
   maxUncommittedBytes: bytes({
     description:
@@ -249,18 +253,21 @@ export const raft = z.strictObject({
     default: 64 * MIB,
     min: 2 * MIB,
     max: GIB,
+    advanced: true,
   }),
   maxVoters: integer({
     description: 'Most members with a vote; the others are learners. Must be odd.',
     default: 5,
     min: 1,
     max: 9,
+    advanced: true,
   }),
   replaceVoterAfterMs: durationMs({
     description: 'How long a voter may be unreachable before a learner replaces it as voter.',
     default: MINUTE_MS,
     min: SECOND_MS,
     max: DAY_MS,
+    advanced: true,
   }),
 });
 
@@ -270,12 +277,14 @@ export const liveness = z.strictObject({
     default: 500,
     min: 50,
     max: MINUTE_MS,
+    advanced: true,
   }),
   linkTimeoutMs: durationMs({
     description: 'Time without any frame after which a link is closed and opened again.',
     default: 2_500,
     min: 100,
     max: 10 * MINUTE_MS,
+    advanced: true,
   }),
   suspectAfterMs: durationMs({
     description:
@@ -283,6 +292,7 @@ export const liveness = z.strictObject({
     default: 3 * SECOND_MS,
     min: 100,
     max: 10 * MINUTE_MS,
+    advanced: true,
   }),
   downAfterMs: durationMs({
     description:
@@ -297,12 +307,14 @@ export const liveness = z.strictObject({
     default: 8,
     min: 1,
     max: 10_000,
+    advanced: true,
   }),
   linkIdleMs: durationMs({
     description: 'Time without use after which a link that was opened on demand is closed.',
     default: 15 * SECOND_MS,
     min: 100,
     max: DAY_MS,
+    advanced: true,
   }),
   removeAfterMs: durationMs({
     description:
@@ -317,6 +329,7 @@ export const liveness = z.strictObject({
     default: DAY_MS,
     min: SECOND_MS,
     max: 366 * DAY_MS,
+    advanced: true,
   }),
 });
 

@@ -30,6 +30,8 @@ export interface OptionFacts {
   readonly flag?: string | undefined;
   readonly sources: readonly OptionSource[];
   readonly secret: boolean;
+  /** Tuning that nobody should need. The reference page and the help list it apart. */
+  readonly advanced: boolean;
   /** Parses one item of a list. */
   readonly parseItem?: (text: string) => unknown;
   /** Parses the texts within an item that the file has as a map. */
@@ -56,6 +58,7 @@ interface Described {
   readonly description: string;
   readonly flag?: string;
   readonly defaultText?: string;
+  readonly advanced?: boolean;
 }
 
 interface Bounded extends Described {
@@ -197,9 +200,9 @@ function facts(
   placeholder: string,
   range: string,
 ): OptionFacts {
-  const { description, flag, defaultText } = option;
+  const { description, flag, defaultText, advanced = false } = option;
   const access = { sources: EVERYWHERE, secret: false };
-  return { description, flag, defaultText, kind, placeholder, range, ...access };
+  return { description, flag, defaultText, advanced, kind, placeholder, range, ...access };
 }
 
 /** Converts text with a unit to a number. Other values go unchanged to the check of the number. */
