@@ -24,7 +24,7 @@ export function commandPage(): string {
       ]),
     ),
     '## Common options',
-    `The first ${PEER_OPTIONS.length} options choose a peer. These commands ask none, and lack them: ${local.join(', ')}.`,
+    `The options before \`--json\` are for reaching a peer. These commands ask none, and lack them: ${local.join(', ')}.`,
     optionTable([...PEER_OPTIONS, ...OUTPUT_OPTIONS]),
     ...commands.flatMap(({ name, command }) => commandSection(name, command)),
   ]

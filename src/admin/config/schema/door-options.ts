@@ -92,7 +92,7 @@ export const s3 = z.strictObject({
   }),
   host: text({
     description:
-      'Address of the S3 endpoint. An address other than loopback needs key pairs or `cluster.insecure`. Without them, an endpoint that takes its address from `peer.host` stays closed.',
+      'Address of the S3 endpoint. An address other than loopback needs key pairs, an access file or `cluster.insecure`. Without them, an endpoint that takes its address from `peer.host` stays closed.',
     default: '',
     defaultText: 'the value of peer.host',
     placeholder: 'host',
@@ -123,7 +123,7 @@ export const s3 = z.strictObject({
   }),
   anonymous: choice({
     description:
-      'Whether requests without a signature are accepted: auto (only when there are no key pairs, and the endpoint is on loopback or `cluster.insecure` is set), allow, refuse.',
+      'Whether requests without a signature are accepted: auto (only when there are no key pairs and no access file, and the endpoint is on loopback or `cluster.insecure` is set), allow, refuse.',
     values: ['auto', 'allow', 'refuse'],
     default: 'auto',
   }),
