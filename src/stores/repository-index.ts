@@ -93,6 +93,9 @@ function encodeInfo(value: unknown): string {
   );
 }
 
+/** The members of the hub's response to `/refs`. */
+export const REF_LISTS = ['branches', 'tags', 'converts', 'pullRequests'] as const;
+
 /** The address of the next page in a response of the hub's API. */
 export function nextLinkIn(headers: Readonly<Record<string, string>>): string | undefined {
   return /<([^>]+)>;\s*rel="?next/.exec(headers['link'] ?? '')?.[1];

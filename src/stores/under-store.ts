@@ -191,7 +191,8 @@ export interface ObjectPart {
 
 /** A response of a store's own API. */
 export interface ApiResponse {
-  readonly text: string;
+  /** Its JSON, which has the form that the question calls for. */
+  readonly value: unknown;
   readonly headers: Readonly<Record<string, string>>;
 }
 

@@ -9,7 +9,7 @@ import { pageIn } from '../../src/stores/s3/listing.ts';
 import { oneOf, someOf } from '../support/mutations.ts';
 import { drawnName, escaped, isCount, JSON_WORDS, type Parser, textOf } from './parser.ts';
 
-const XML_WORDS = [
+export const XML_WORDS = [
   ...[
     '<',
     '>',
@@ -28,13 +28,13 @@ const XML_WORDS = [
   ],
   ...['<!--', '-->', '<![CDATA[', ']]>', '<?xml ', '<!DOCTYPE a>', '-1', '1e3', '%', '\xff'],
 ];
-const MTIME = new Date('2024-05-06T07:08:09Z');
+export const MTIME = new Date('2024-05-06T07:08:09Z');
 
-function tag(name: string, ...content: (string | number)[]): string {
+export function tag(name: string, ...content: (string | number)[]): string {
   return `<${name}>${content.join('')}</${name}>`;
 }
 
-function documentOf(random: Random, root: string, children: readonly string[]): Buffer {
+export function documentOf(random: Random, root: string, children: readonly string[]): Buffer {
   const declaration = oneOf(random, ['', '<?xml version="1.0" encoding="UTF-8"?>\n']);
   const content = children.join(oneOf(random, ['', '\n  ']));
   return Buffer.from(`${declaration}<${root} xmlns="urn:s3">${content}</${root}>`);

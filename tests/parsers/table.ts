@@ -10,6 +10,7 @@ import {
   SEGMENT_TARGET,
 } from './messages.ts';
 import type { Parser } from './parser.ts';
+import * as stores from './stores.ts';
 
 export const PARSERS: Readonly<Record<string, Parser>> = {
   'the head of a request': REQUEST_HEAD,
@@ -17,6 +18,13 @@ export const PARSERS: Readonly<Record<string, Parser>> = {
   'a body in aws-chunked': AWS_CHUNKS,
   'the XML of a client': CLIENT_XML,
   'the XML of a listing': S3_LISTING,
+  'a listing of Azure': stores.AZURE_LISTING,
+  'an upload in Azure': stores.AZURE_UPLOAD,
+  'a listing of Google': stores.GOOGLE_LISTING,
+  'an object of Google': stores.GOOGLE_OBJECT,
+  'the statuses of HDFS': stores.HDFS_STATUSES,
+  'a commit of the hub': stores.HUB_COMMIT,
+  "a response of the hub's API": stores.HUB_API,
   'the index of a web server': INDEX_PAGE,
   'a batch for a folder': BATCH_FOR_FOLDER,
   'a batch for a peer': BATCH_FOR_PEER,

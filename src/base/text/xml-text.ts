@@ -9,9 +9,16 @@ const NAMED: Readonly<Record<string, string>> = {
   apos: "'",
 };
 
-/** Decodes the five entities of XML and references to characters. Undefined for any other `&`. */
+/** Far above any name or field. Each reference takes many times its length in memory. */
+const ESCAPED_MAX_LENGTH = 1024 * 1024;
+
+/**
+ * Decodes the five entities of XML and references to characters. Undefined for any other `&`, and for a
+ * huge text with one.
+ */
 export function decodeXmlText(given: string): string | undefined {
   if (!given.includes('&')) return given;
+  if (given.length > ESCAPED_MAX_LENGTH) return undefined;
   // Most references are the quotes of ETags. Replacing them first is safe: a quote starts no reference.
   const text = given.replaceAll('&quot;', '"').replaceAll('&#34;', '"');
   if (!text.includes('&')) return text;
@@ -51,7 +58,12 @@ const DECLARATION = /^(?:\uFEFF)?<\?xml\s[^?<>]*\?>/;
  */
 export function parseXml(
   document: string,
-  limits: { readonly elementMaxCount: number; readonly takesSections?: true },
+  limits: {
+    readonly elementMaxCount: number;
+    readonly takesSections?: true;
+    /** Called before a document is refused for the number of its elements. */
+    readonly onTooMany?: () => void;
+  },
 ): XmlElement | undefined {
   const source = document.replace(DECLARATION, '').trim();
   const outside: XmlElement = { name: '', text: '', attributes: undefined, children: [] };
@@ -74,7 +86,8 @@ export function parseXml(
       if (within === outside || within.name !== name || selfClosing === '/') return undefined;
       open.pop();
     } else {
-      if (++count > limits.elementMaxCount || open.length > DEPTH_MAX) return undefined;
+      if (++count > limits.elementMaxCount) limits.onTooMany?.();
+      if (count > limits.elementMaxCount || open.length > DEPTH_MAX) return undefined;
       const element = { name, text, attributes, children: [] };
       within.children.push(element);
       if (selfClosing === '') open.push(element);

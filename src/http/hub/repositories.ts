@@ -303,7 +303,7 @@ export class HubRepositories {
           elsewhere,
         );
         if (response instanceof Error) continue;
-        const { id } = JSON.parse(response.text) as HubInfo;
+        const { id } = response.value as HubInfo;
         if (typeof id !== 'string' || !isRepositoryId(id) || id === name.id) return undefined;
         if (!isAmong(stores.mounts, `hf://${folderOf({ ...name, id })}`)) return undefined;
         await this.#note(plain, id, infoAttributes({ id }));

@@ -11,6 +11,7 @@ import {
   fileIn,
   firstAfter,
   nextLinkIn,
+  REF_LISTS,
   versionOf,
   type HubFile,
   type HubInfo,
@@ -32,7 +33,6 @@ const POINTER_BYTES = 134;
 const TREE_PAGE_FILES = 10_000;
 /** The advice for a serving thread has the version of every file. */
 const ADVISED_MAX_FILES = 20_000;
-const REF_LISTS = ['branches', 'tags', 'converts', 'pullRequests'] as const;
 
 /** The hub's names of errors, by which its clients tell what is missing. */
 type HubCode = 'RepoNotFound' | 'RevisionNotFound' | 'EntryNotFound';
@@ -116,7 +116,7 @@ async function open(
 async function describe({ ctx, repositories, repository }: Asked): Promise<object> {
   const { id, commit, files, hub } = repository;
   const told = hub?.info ? undefined : await repositories.ask(repository, `/revision/${commit}`);
-  const info = hub?.info ?? (told && essentialsOf(JSON.parse(told.text) as HubInfo));
+  const info = hub?.info ?? (told && essentialsOf(told.value as HubInfo));
   const hasSizes = isTrue(ctx.state.query.get('blobs'));
   const siblings = files.map(({ path: rfilename, size, oid: blobId, sha256 }) => {
     const lfs = sha256 === undefined ? undefined : { sha256, size, pointerSize: POINTER_BYTES };
@@ -191,7 +191,7 @@ async function listCommits({ ctx, repositories, repository }: Asked): Promise<ob
   }
   const next = /\?.*/.exec(nextLinkIn(told.headers) ?? '')?.[0];
   if (next !== undefined) linkNext(ctx, next);
-  return JSON.parse(told.text) as object;
+  return told.value as object;
 }
 
 /** The hub's branches and tags, each at the commit that this cluster serves for it. */
@@ -206,7 +206,7 @@ async function listRefs({ ctx, reader, repositories, repository }: Asked): Promi
     if (isCommit(version) && (loadedBy !== undefined || !told)) served.set(name, version);
   }
   type Ref = Readonly<Record<'name' | 'ref' | 'targetCommit', string>>;
-  const ofHub = JSON.parse(told?.text ?? '{}') as Partial<Record<string, readonly Ref[]>>;
+  const ofHub = (told?.value ?? {}) as Partial<Record<string, readonly Ref[]>>;
   const lists = REF_LISTS.map((list) =>
     (ofHub[list] ?? []).map((ref) => {
       const name = served.has(ref.ref) ? ref.ref : ref.name;

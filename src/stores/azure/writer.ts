@@ -12,11 +12,13 @@ import type { CompleteRequest, CopiedRange, CopyRequest } from '../store-writer.
 import type { PartCopyRequest, PartPage, PartRequest, PutRequest } from '../store-writer.ts';
 import type { StoreWriter, UploadTarget, UploadWriter } from '../store-writer.ts';
 import type { WriteAnswer, WriteField } from '../store-writer.ts';
+import { MalformedDocument } from '../kit/failures.ts';
 import type { HttpStore, StoreDocument, Upload } from '../kit/http-store.ts';
+import { isText, jsonOf, listOf, membersOf } from '../kit/json.ts';
 import { mtimeMsIn, queryOf, type Headers } from '../kit/protocol.ts';
 import { checkJoinedSize, contentOf, keepsAttributes, refusedWrite } from '../kit/writes.ts';
 import { withContent, writtenAs, type Content } from '../kit/writes.ts';
-import { childOf, childrenOf, textIn, xmlOf } from '../kit/xml.ts';
+import { childOf, childrenOf, countIn, textIn, xmlOf } from '../kit/xml.ts';
 import { isDirectory, renameDirectory } from './directories.ts';
 import { etagOf, metadataName, nameOf, STORAGE_CLASSES } from './protocol.ts';
 import { UNFINISHED, versionOf, type BlobProtocol } from './protocol.ts';
@@ -25,6 +27,8 @@ const BLOCK_BLOB = { 'x-ms-blob-type': 'BlockBlob' };
 const PROPERTY = /^(?:cache-control|content-(?:disposition|encoding|language|type))$/;
 /** Azure refuses a block without bytes, so such a part is only this ETag. */
 const EMPTY_PART = '"0-1"';
+
+type Block = PartPage['parts'][number] & { readonly id: string };
 
 /** Whether the account has a hierarchical namespace. */
 type AsksKind = (signal: AbortSignal) => Promise<boolean>;
@@ -165,13 +169,11 @@ export class BlobWriter implements StoreWriter, UploadWriter {
   }
 
   /** @throws NoSuchUpload */
-  async #attributesOf(target: UploadTarget, signal: AbortSignal): Promise<WriteField[]> {
+  async #attributesOf(target: UploadTarget, signal: AbortSignal): Promise<readonly WriteField[]> {
     const request = this.#protocol.to(this.#noteOf(target), 'GET');
     const action = `find the upload of ${target.path}`;
-    const note = await this.#store
-      .document(action, request, signal, ({ text }) => JSON.parse(text) as { fields: WriteField[] })
-      .catch(unlessMissing);
-    if (note) return note.fields;
+    const note = await this.#store.document(action, request, signal, fieldsIn).catch(unlessMissing);
+    if (note) return note;
     throw refusedWrite('NoSuchUpload', `${target.path} has no such upload`);
   }
 
@@ -187,21 +189,11 @@ export class BlobWriter implements StoreWriter, UploadWriter {
   }
 
   /** The uncommitted blocks of the upload. */
-  async #blocks(
-    { path, uploadId }: UploadTarget,
-    signal: AbortSignal,
-  ): Promise<(PartPage['parts'][number] & { readonly id: string })[]> {
+  async #blocks({ path, uploadId }: UploadTarget, signal: AbortSignal): Promise<Block[]> {
     const request = this.#protocol.to(path, 'GET', {}, '?comp=blocklist&blocklisttype=uncommitted');
     const action = `list parts of ${path}`;
-    const list = await this.#store.document(action, request, signal, xmlOf).catch(unlessMissing);
-    return childrenOf(childOf(list, 'UncommittedBlocks'), 'Block').flatMap((block) => {
-      const id = textIn(block, 'Name') ?? '';
-      const [upload, number, tag = ''] = Buffer.from(id, 'base64').toString().split('.');
-      if (upload !== uploadId) return [];
-      const sizeBytes = Number(textIn(block, 'Size'));
-      const mtimeMs = Number.parseInt(tag.slice(0, 12), 16);
-      return { id, partNumber: Number(number), etag: `"${tag}-1"`, sizeBytes, mtimeMs };
-    });
+    const read = (list: StoreDocument): Block[] => blocksIn(list, uploadId);
+    return (await this.#store.document(action, request, signal, read).catch(unlessMissing)) ?? [];
   }
 
   /** Where Azure cannot read the source, as behind a firewall, the status 501 makes the peer copy. */
@@ -258,6 +250,28 @@ function headersOf(fields: readonly WriteField[]): Headers {
 function blockId(uploadId: string, partNumber: number, tag: string): string {
   const id = `${uploadId}.${String(partNumber).padStart(10, '0')}.${tag}`;
   return Buffer.from(id).toString('base64');
+}
+
+/** The blocks of this upload in a list. Other clients may have blocks of the same blob. */
+function blocksIn(list: StoreDocument, uploadId: string): Block[] {
+  return childrenOf(childOf(xmlOf(list), 'UncommittedBlocks'), 'Block').flatMap((block) => {
+    const id = textIn(block, 'Name') ?? '';
+    const name = Buffer.from(id, 'base64').toString();
+    const [, upload, number, tag] = /^([^.]*)\.(\d{10})\.([0-9a-f]{20})$/.exec(name) ?? [];
+    if (upload !== uploadId || tag === undefined) return [];
+    const sizeBytes = countIn(block, 'Size');
+    const mtimeMs = Number.parseInt(tag.slice(0, 12), 16);
+    return { id, partNumber: Number(number), etag: `"${tag}-1"`, sizeBytes, mtimeMs };
+  });
+}
+
+/** The attributes in the note of an upload. */
+function fieldsIn(note: StoreDocument): readonly WriteField[] {
+  const { fields } = membersOf(jsonOf(note));
+  const isField = (field: unknown): field is WriteField =>
+    listOf(isText)(field) && field.length === 2;
+  if (listOf(isField)(fields)) return fields;
+  throw new MalformedDocument('it has no list of fields');
 }
 
 function written(path: string, { headers }: StoreDocument): WriteAnswer {

@@ -3,25 +3,24 @@ import { RingloadError } from '../../base/errors.ts';
 import { comparePaths, parsePath } from '../path.ts';
 import type { ObjectChecksum, UfsObject } from '../under-store.ts';
 import type { UnderStoreDependencies } from '../dependencies.ts';
-import { jsonOf } from '../kit/http-store.ts';
+import { isObject, isText, jsonOf, listOf, memberOf, membersOf } from '../kit/json.ts';
 import { KeyStore, type KeyEntry, type KeyQuery } from '../kit/key-store.ts';
 import { badListing, type StorePage } from '../kit/listing-order.ts';
 import { sumOf } from '../kit/protocol.ts';
 import type { GcsMount } from './kind.ts';
-import { attributesOfResource, objectOf, type Resource } from './objects.ts';
+import {
+  attributesOfResource,
+  listedResource,
+  objectOf,
+  resourceIn,
+  type Resource,
+} from './objects.ts';
 import { GcsProtocol, resourceAt } from './protocol.ts';
 import { GcsWriter } from './writer.ts';
 
 const PAGE_MAX_COUNT = 1_000;
 /** A whole description is eight times as long. `kind` tells an empty listing from other JSON. */
 const LISTED = 'kind,nextPageToken,prefixes,items(name,size,generation,timeCreated,crc32c)';
-
-interface Listing {
-  readonly kind?: string;
-  readonly nextPageToken?: string;
-  readonly prefixes?: readonly string[];
-  readonly items?: readonly Resource[];
-}
 
 export class GcsStore extends KeyStore {
   readonly writer?: GcsWriter;
@@ -52,7 +51,8 @@ export class GcsStore extends KeyStore {
   }
 
   describe(path: string, signal: AbortSignal): Promise<Resource> {
-    return this.document(`stat ${path}`, this.protocol.json(resourceAt(path), {}), signal, jsonOf);
+    const request = this.protocol.json(resourceAt(path), {});
+    return this.document(`stat ${path}`, request, signal, resourceIn);
   }
 
   protected page(query: KeyQuery, signal: AbortSignal): Promise<StorePage<KeyEntry>> {
@@ -72,9 +72,13 @@ export class GcsStore extends KeyStore {
       throw badListing(prefix, 'a key is missing');
     };
     return this.document(`list ${prefix}`, request, signal, (document) => {
-      const { kind, nextPageToken, items = [], prefixes = [] } = jsonOf(document) as Listing;
-      if (kind !== 'storage#objects') throw badListing(prefix, 'the response is not a listing');
-      const objects = items.map((item) => objectOf(pathOf(item.name), item));
+      const listing = membersOf(jsonOf(document));
+      if (listing['kind'] !== 'storage#objects')
+        throw badListing(prefix, 'the response is not a listing');
+      const nextPageToken = memberOf(listing, 'nextPageToken', isText);
+      const prefixes = memberOf(listing, 'prefixes', listOf(isText)) ?? [];
+      const items = memberOf(listing, 'items', listOf(isObject)) ?? [];
+      const objects = items.map(listedResource).map((item) => objectOf(pathOf(item.name), item));
       // An emulator sends the groups of later pages, too.
       const last = nextPageToken ? objects[maxResults - 1]?.path : undefined;
       const groups = prefixes.map(pathOf).filter((path) => !last || comparePaths(path, last) < 0);

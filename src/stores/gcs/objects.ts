@@ -2,7 +2,8 @@
 import { attributesAmong, type ObjectAttributes } from '../../base/object-attributes.ts';
 import type { WriteField } from '../store-writer.ts';
 import type { UfsObject } from '../under-store.ts';
-import { badResponse } from '../kit/failures.ts';
+import { MalformedDocument } from '../kit/failures.ts';
+import { isObject, isText, jsonOf, memberOf, membersOf } from '../kit/json.ts';
 import type { Headers } from '../kit/protocol.ts';
 
 const PROPERTIES = [
@@ -17,15 +18,50 @@ const META = 'x-goog-meta-';
 /** What a download says of an object that has no `Cache-Control`. */
 const DEFAULT_CACHING = /^(?:private, max-age=0|public, max-age=3600)$/;
 
-/** An object of the JSON API. Numbers of 64 bits are strings. */
-export type Resource = { readonly [Name in (typeof PROPERTIES)[number][1]]?: string } & {
-  readonly name?: string;
-  readonly size?: string;
-  readonly generation?: string;
-  readonly timeCreated?: string;
-  readonly crc32c?: string;
-  readonly metadata?: Readonly<Record<string, string>>;
+/** An object of the JSON API, with a checked form. */
+export type Resource = {
+  readonly [Name in (typeof PROPERTIES)[number][1] | 'name' | 'crc32c']?: string | undefined;
+} & {
+  readonly sizeBytes: number;
+  readonly generation: string;
+  readonly mtimeMs: number;
+  readonly metadata?: Readonly<Record<string, string>> | undefined;
 };
+
+/** What a listing tells of an object. Numbers of 64 bits are strings. @throws SyntaxError */
+export function listedResource(value: unknown): Resource {
+  const members = membersOf(value);
+  const size = digitsOf(members['size'], 15);
+  const generation = digitsOf(members['generation'], 20);
+  if (size === undefined || generation === undefined)
+    throw new MalformedDocument('an object has no valid size or generation');
+  return {
+    name: memberOf(members, 'name', isText),
+    crc32c: memberOf(members, 'crc32c', isText),
+    sizeBytes: Number(size),
+    generation,
+    mtimeMs: Date.parse(memberOf(members, 'timeCreated', isText) ?? '') || 0,
+  };
+}
+
+/** A whole description. @throws SyntaxError */
+export function resourceIn(response: { readonly text: string }): Resource {
+  const members = membersOf(jsonOf(response));
+  const properties = PROPERTIES.map(([, name]) => [name, memberOf(members, name, isText)] as const);
+  const metadata = memberOf(members, 'metadata', isMetadata);
+  return { ...Object.fromEntries(properties), ...listedResource(members), metadata };
+}
+
+function isMetadata(value: unknown): value is Readonly<Record<string, string>> {
+  return isObject(value) && Object.values(value).every((each) => each === null || isText(each));
+}
+
+function digitsOf(value: unknown, maxLength: number): string | undefined {
+  const text = typeof value === 'number' ? String(value) : value;
+  return typeof text === 'string' && text.length <= maxLength && /^\d+$/.test(text)
+    ? text
+    : undefined;
+}
 
 /**
  * A version is the generation with a suffix. It is the ETag at the S3 port, and clients take an ETag
@@ -40,14 +76,8 @@ export function generationOf(version: string): string | undefined {
   return /^([1-9]\d{0,18})-1$/.exec(version)?.[1];
 }
 
-/** @throws ufs_bad_response */
 export function objectOf(path: string, resource: Resource): UfsObject {
-  const { size, generation, timeCreated = '', crc32c } = resource;
-  const sizeBytes = Number(size);
-  if (!Number.isSafeInteger(sizeBytes) || sizeBytes < 0 || generation === undefined) {
-    throw badResponse(`use the description of ${path}`, 'it has no valid size or generation');
-  }
-  const mtimeMs = Date.parse(timeCreated) || 0;
+  const { sizeBytes, generation, mtimeMs, crc32c } = resource;
   return { path, sizeBytes, version: versionOf(generation), mtimeMs, mayHaveChecksum: !!crc32c };
 }
 
@@ -77,14 +107,14 @@ export function attributesOfHeaders(headers: Headers): ObjectAttributes {
 }
 
 /** The attributes among the fields of a write, for the JSON API. @param kept gives the missing ones */
-export function resourceOf(fields: readonly WriteField[], kept: Resource = {}): object {
+export function resourceOf(fields: readonly WriteField[], kept?: Resource): object {
   const given = new Map(fields);
   const metadata = fields.flatMap(([name, value]) =>
     name.startsWith(S3_META) ? [[name.slice(S3_META.length), value] as const] : [],
   );
   return {
-    ...Object.fromEntries(PROPERTIES.map(([name, own]) => [own, given.get(name) ?? kept[own]])),
-    metadata: metadata.length > 0 ? Object.fromEntries(metadata) : kept.metadata,
+    ...Object.fromEntries(PROPERTIES.map(([name, own]) => [own, given.get(name) ?? kept?.[own]])),
+    metadata: metadata.length > 0 ? Object.fromEntries(metadata) : kept?.metadata,
     storageClass: given.get('x-amz-storage-class'),
     md5Hash: given.get('content-md5'),
     crc32c: given.get('x-amz-checksum-crc32c'),

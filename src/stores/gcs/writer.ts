@@ -8,23 +8,19 @@ import type { CompleteRequest, CopyRequest, PutRequest } from '../store-writer.t
 import type { StoreWriter, WriteAnswer, WriteField } from '../store-writer.ts';
 import { inDoubt } from '../write-outcome.ts';
 import { badResponse, unlessMissing } from '../kit/failures.ts';
-import { jsonOf, type HttpStore } from '../kit/http-store.ts';
+import type { HttpStore, StoreDocument } from '../kit/http-store.ts';
+import { isText, jsonOf, memberOf, membersOf } from '../kit/json.ts';
 import { namesOf } from '../kit/key-store.ts';
 import type { Query, StoreRequest } from '../kit/protocol.ts';
 import { checkJoinedSize, keepsAttributes, refusedWrite, writtenAs } from '../kit/writes.ts';
 import { XmlUploads } from '../kit/xml-uploads.ts';
 import { generationOf, headersOf, objectOf, resourceOf, versionOf } from './objects.ts';
-import type { Resource } from './objects.ts';
+import { listedResource, type Resource } from './objects.ts';
 import { resourceAt, type GcsProtocol } from './protocol.ts';
 
 interface Store extends HttpStore {
   readonly protocol: GcsProtocol;
   describe(path: string, signal: AbortSignal): Promise<Resource>;
-}
-
-interface Rewrite {
-  readonly resource?: Resource;
-  readonly rewriteToken?: string;
 }
 
 export class GcsWriter extends XmlUploads<Store> implements StoreWriter {
@@ -58,14 +54,14 @@ export class GcsWriter extends XmlUploads<Store> implements StoreWriter {
       isRepeatable: Object.keys(condition).length === 0,
     };
     return this.store.upload(`write ${path}`, upload, signal, (document) =>
-      writtenAs(objectOf(path, jsonOf(document))),
+      writtenAs(objectOf(path, listedResource(jsonOf(document)))),
     );
   }
 
   /** A large copy between locations or storage classes takes several requests. */
   async copy({ path, source, fields }: CopyRequest, signal: AbortSignal): Promise<WriteAnswer> {
     const { store } = this;
-    const kept = keepsAttributes(fields) ? await store.describe(source.path, signal) : {};
+    const kept = keepsAttributes(fields) ? await store.describe(source.path, signal) : undefined;
     const ifSourceGenerationMatch = generationOf(source.version);
     if (ifSourceGenerationMatch === undefined) throw unmet(source.path);
     const query = { ifSourceGenerationMatch, ...conditionOf(path, fields) };
@@ -76,7 +72,7 @@ export class GcsWriter extends XmlUploads<Store> implements StoreWriter {
       const headers = { 'content-type': 'application/json' };
       const request = store.protocol.json(address, { ...query, rewriteToken });
       const post = { ...request, method: 'POST', headers, body };
-      const step: Rewrite = await store.upload(action, post, signal, jsonOf);
+      const step = await store.upload(action, post, signal, rewriteIn);
       if (step.resource) return writtenAs(objectOf(path, step.resource));
       rewriteToken = step.rewriteToken;
       if (!rewriteToken) throw badResponse(action, 'the response has no result');
@@ -117,6 +113,16 @@ export class GcsWriter extends XmlUploads<Store> implements StoreWriter {
   protected to(path: string, query: string, fields: readonly WriteField[]): StoreRequest {
     return this.store.protocol.xml(path, query, headersOf(fields));
   }
+}
+
+/** One step of a copy: the copy itself, or the token for the next step. */
+function rewriteIn(response: StoreDocument): {
+  resource?: Resource;
+  rewriteToken?: string | undefined;
+} {
+  const step = membersOf(jsonOf(response));
+  if (step['resource']) return { resource: listedResource(step['resource']) };
+  return { rewriteToken: memberOf(step, 'rewriteToken', isText) };
 }
 
 /** The generation 0 stands for a missing object. @throws ufs_changed for an ETag that no object has */

@@ -34,6 +34,7 @@ import { bodyOf, isRedirectHead } from '../kit/store-client.ts';
 import { TreeStore } from '../kit/tree-lister.ts';
 import type { TreeBatch, TreeEntry } from '../kit/tree-walk.ts';
 import { hasPageType } from '../kit/web-pages.ts';
+import { documentIn, type Documents, type FileStatus } from './documents.ts';
 import { hdfsProtocol } from './hdfs-protocol.ts';
 import type { HdfsSettings } from './kind.ts';
 
@@ -42,36 +43,6 @@ const REDIRECT_MAX_BYTES = MIB;
 const DOCUMENT_MAX_BYTES = 384 * MIB;
 const EXCLUDED_MS = 60_000;
 const EXCLUDED_MAX_COUNT = 32;
-
-interface FileStatus {
-  readonly type: string;
-  readonly pathSuffix: string;
-  readonly length: number;
-  readonly modificationTime: number;
-  readonly fileId?: number;
-  readonly childrenNum?: number;
-}
-
-interface DataNode {
-  readonly hostName: string;
-  readonly ipAddr: string;
-  readonly xferPort: number;
-  readonly infoPort: number;
-  readonly infoSecurePort: number;
-}
-
-/** The responses that are used, by their only member. */
-interface Documents {
-  readonly FileStatus: FileStatus;
-  readonly FileStatuses: { readonly FileStatus: readonly FileStatus[] };
-  readonly DirectoryListing: {
-    readonly partialListing: Pick<Documents, 'FileStatuses'>;
-    readonly remainingEntries: number;
-  };
-  readonly LocatedBlocks: {
-    readonly locatedBlocks: readonly { readonly locations: readonly DataNode[] }[];
-  };
-}
 
 export class HdfsStore extends TreeStore {
   readonly #basePath: string;
@@ -248,10 +219,8 @@ export class HdfsStore extends TreeStore {
   ): Promise<Documents[Name] | undefined> {
     try {
       return await this.#atNameNode(key, query, outer, async (request, scope) => {
-        const { text } = await this.attempt({ ...request, maxBytes: DOCUMENT_MAX_BYTES }, scope);
-        const document = text.startsWith('{')
-          ? (JSON.parse(text) as Partial<Documents>)[name]
-          : undefined;
+        const limited = { ...request, maxBytes: DOCUMENT_MAX_BYTES };
+        const document = await this.attempt(limited, scope, ({ text }) => documentIn(text, name));
         if (document) return document;
         throw badResponse(
           scope.action,

@@ -4,6 +4,7 @@
  * out of it.
  */
 import { decodeXmlText } from '../../base/text/xml-text.ts';
+import { jsonOf } from '../kit/json.ts';
 import { splitPath } from '../path.ts';
 import { pathFault, plainKey } from './kind.ts';
 
@@ -93,7 +94,7 @@ function inHtml(page: string, directory: string, url: URL): IndexEntry[] {
 
 function inJson(page: string, directory: string): IndexEntry[] | undefined {
   const entries: IndexEntry[] = [];
-  for (const item of JSON.parse(page) as (Record<string, unknown> | null)[]) {
+  for (const item of jsonOf({ text: page }) as (Record<string, unknown> | null)[]) {
     const { name, type, size, mtime } = item ?? {};
     if (typeof name !== 'string' || typeof type !== 'string') return undefined;
     const path = directory + plainKey(name.replaceAll('%', '%25').replaceAll('?', '%3F'));

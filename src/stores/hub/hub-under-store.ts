@@ -20,6 +20,7 @@ import { HttpStore } from '../kit/http-store.ts';
 import { encodeKey, type StoreRequest } from '../kit/protocol.ts';
 import { isRedirectHead } from '../kit/store-client.ts';
 import { isOwnFile } from '../table.ts';
+import { apiValueIn } from './documents.ts';
 import { hashOf, HubProtocol, type FileVersion, type Wanted } from './hub-protocol.ts';
 import { HUB_INDEX_FILE, isRepositoryId, placeOf, type HubPlace } from './kind.ts';
 import { BRANCH_KEPT_MS, readIndex, Snapshots, type Head, type Snapshot } from './snapshots.ts';
@@ -132,7 +133,10 @@ export class HubUnderStore extends HttpStore {
 
   askApi(path: string, question: string, signal: AbortSignal): Promise<ApiResponse> {
     const request = this.#protocol.api(path.slice(path.indexOf('://') + 3), question);
-    return this.document(`look up ${path}`, request, signal, (read) => read);
+    return this.document(`look up ${path}`, request, signal, (read) => ({
+      value: apiValueIn(read, question),
+      headers: read.headers,
+    }));
   }
 
   override async *readRange(range: RangeRequest, signal: AbortSignal): AsyncGenerator<Uint8Array> {

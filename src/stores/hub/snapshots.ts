@@ -5,7 +5,6 @@
  * A listing goes on when its callers have left, and one that fails keeps its pages for the next attempt:
  * a large data set needs more requests than the hub allows in one window.
  */
-import * as z from 'zod';
 import { BoundedMap } from '../../base/bounded-map.ts';
 import type { Clock } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
@@ -13,10 +12,10 @@ import { SharedResults } from '../../base/shared-results.ts';
 import { comparePaths } from '../path.ts';
 import { essentialsOf, nextLinkIn } from '../repository-index.ts';
 import type { HubFile, HubIndex, HubInfo } from '../repository-index.ts';
-import { badResponse } from '../kit/failures.ts';
 import type { HttpStore } from '../kit/http-store.ts';
 import { TokenChain } from '../kit/listing-order.ts';
 import type { StoreRequest } from '../kit/protocol.ts';
+import { entriesIn, revisionIn, type Entry } from './documents.ts';
 import type { HubProtocol } from './hub-protocol.ts';
 import { HUB_INDEX_FILE, HUB_NOTE_FILE, type HubPlace } from './kind.ts';
 
@@ -27,18 +26,6 @@ const NAME_MAX_COUNT = 10_000;
 const FILE_MAX_COUNT = 1_000_000;
 const PARTIAL_MAX_COUNT = 4;
 const INDEX_PART_FILES = 1_000;
-
-const GitId = z.string().regex(/^[0-9a-f]{40,64}$/);
-const Revision = z.looseObject({ sha: GitId });
-const Entry = z.object({
-  type: z.string(),
-  path: z.string().min(1),
-  size: z.int().min(0),
-  oid: GitId,
-  lfs: z.object({ oid: z.string().regex(/^[0-9a-f*]{64}$/), size: z.int().min(0) }).optional(),
-  isUnhashed: z.boolean().optional(),
-});
-const Entries = z.array(Entry);
 
 /** Where a branch, tag or commit is. */
 export interface Head {
@@ -94,9 +81,7 @@ export class Snapshots {
     return this.#heads.get(root, isPinned ? Infinity : maxAgeMs, async () => {
       const action = `look up ${root}`;
       const request = this.#protocol.api(name, `/revision/${encodeURIComponent(revision)}`);
-      const told = await this.#store.document(action, request, this.#store.closing, ({ text }) =>
-        parsed(Revision, text, action),
-      );
+      const told = await this.#store.document(action, request, this.#store.closing, revisionIn);
       // The token may have got access since.
       this.#kept.dropIf(`${name} ${told.sha}`, ({ isMasked }) => isMasked);
       return { commit: told.sha, info: essentialsOf(told) };
@@ -106,8 +91,9 @@ export class Snapshots {
   at({ root, name, id }: HubPlace, commit: string): Promise<Snapshot> {
     return this.#kept.get(`${name} ${commit}`, Infinity, async () => {
       const first = this.#protocol.api(name, `/tree/${commit}?recursive=true`);
-      const { files, isMasked } = await this.#list(root, first);
-      files.sort((a, b) => comparePaths(a.path, b.path));
+      const { files: listed, isMasked } = await this.#list(root, first);
+      listed.sort((a, b) => comparePaths(a.path, b.path));
+      const files = listed.filter(({ path }, at) => path !== listed[at + 1]?.path);
       const length = Math.max(1, Math.ceil(files.length / INDEX_PART_FILES));
       const partBytes = Array.from(
         { length },
@@ -127,7 +113,7 @@ export class Snapshots {
     try {
       for (let chain = new TokenChain(), ends = new Set<string | undefined>(); listing.next;) {
         const page = await store.document(action, listing.next, store.closing, (read) => ({
-          entries: parsed(Entries, read.text, action),
+          entries: entriesIn(read),
           link: nextLinkIn(read.headers),
         }));
         // A page that comes again, under whatever cursor, has nothing new.
@@ -178,7 +164,7 @@ function indexPart({ id, commit, files }: HubIndex, part: number): Buffer {
   return Buffer.from(part === 0 ? body : body.slice(body.indexOf('[\n') + 1));
 }
 
-function addFile(listing: Listing, entry: z.infer<typeof Entry>): void {
+function addFile(listing: Listing, entry: Entry): void {
   const { type, path, oid, lfs } = entry;
   if (type !== 'file' || path === HUB_INDEX_FILE || path === HUB_NOTE_FILE) return;
   const isMasked = lfs?.oid.includes('*') === true;
@@ -188,12 +174,4 @@ function addFile(listing: Listing, entry: z.infer<typeof Entry>): void {
   if (isMasked || entry.isUnhashed === true || (!lfs && oid.length !== 40)) {
     listing.files.push({ path, size, oid, isUnhashed: true });
   } else listing.files.push(lfs ? { path, size, oid, sha256: lfs.oid } : { path, size, oid });
-}
-
-/** @throws SyntaxError, ufs_bad_response */
-function parsed<T>(schema: z.ZodType<T>, text: string, action: string): T {
-  const result = schema.safeParse(JSON.parse(text));
-  if (result.success) return result.data;
-  const place = result.error.issues[0]?.path.join('.') ?? '';
-  throw badResponse(action, `the response of the hub is malformed at '${place}'`);
 }

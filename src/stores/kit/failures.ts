@@ -38,6 +38,9 @@ export class WrongScheme extends Error {
   readonly code = 'EPROTO';
 }
 
+/** A document has a wrong form. Unlike the message of `JSON.parse`, this one has no text of the store. */
+export class MalformedDocument extends SyntaxError {}
+
 export const CREDENTIALS: Verdict = { code: 'ufs_credentials', again: 'never' };
 export const UNAVAILABLE: Verdict = { code: 'ufs_unavailable', again: 'soon' };
 export const THROTTLED: Verdict = { code: 'ufs_throttled', again: 'later' };

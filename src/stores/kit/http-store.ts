@@ -20,7 +20,7 @@ import {
   type UnderStore,
 } from '../under-store.ts';
 import { openScope, type UnderStoreDependencies } from '../dependencies.ts';
-import { badResponse } from './failures.ts';
+import { badResponse, MalformedDocument } from './failures.ts';
 import { LaneReads } from './lane-reads.ts';
 import { checkEncoding, encodingIn } from './protocol.ts';
 import { isWhole, type Headers, type StoreProtocol, type StoreRequest } from './protocol.ts';
@@ -41,11 +41,6 @@ const UNRANGED = new RingloadError('ufs_bad_response', 'the server ignores Range
 /** A response with its whole body. */
 export interface StoreDocument extends Omit<StoreResponse, 'body'> {
   readonly text: string;
-}
-
-/** For `read` of {@link HttpStore.document}. A document that is no object has no members. */
-export function jsonOf({ text }: StoreDocument): object {
-  return { ...(JSON.parse(text) as object) };
 }
 
 export interface DocumentRequest extends StoreRequest, SendOptions {
@@ -267,9 +262,9 @@ export abstract class HttpStore implements UnderStore {
     try {
       return read({ ...response, text });
     } catch (thrown) {
-      if (thrown instanceof SyntaxError)
-        throw badResponse(scope.action, 'the response is malformed');
-      throw thrown;
+      if (!(thrown instanceof SyntaxError)) throw thrown;
+      const why = thrown instanceof MalformedDocument ? `: ${thrown.message}` : '';
+      throw badResponse(scope.action, `the response is malformed${why}`);
     }
   }
 }

@@ -9,7 +9,7 @@ import { badResponse } from './failures.ts';
 import type { HttpStore } from './http-store.ts';
 import { queryOf, type Headers, type Query, type StoreRequest } from './protocol.ts';
 import { contentOf, passedOn, withContent } from './writes.ts';
-import { childrenOf, escapeXml, textIn, xmlOf } from './xml.ts';
+import { childrenOf, countIn, escapeXml, textIn, xmlOf } from './xml.ts';
 
 /** A store joins parts and makes copies before it responds. For a large object that takes minutes. */
 export const SLOW = { isRepeatable: false, timeoutMs: 600_000 } as const;
@@ -86,10 +86,12 @@ export abstract class XmlUploads<Store extends HttpStore> implements UploadWrite
   ): Promise<PartPage> {
     const query = { 'part-number-marker': upload.after || undefined, 'max-parts': upload.limit };
     const request = this.at(upload, 'GET', query);
-    const page = await this.store.document(`list parts of ${upload.path}`, request, signal, xmlOf);
-    const parts = childrenOf(page, 'Part').map(partIn);
-    const next = textIn(page, 'IsTruncated') === 'true' ? parts.at(-1)?.partNumber : undefined;
-    return { parts, ...(next !== undefined && { next }) };
+    return this.store.document(`list parts of ${upload.path}`, request, signal, (document) => {
+      const page = xmlOf(document);
+      const parts = childrenOf(page, 'Part').map(partIn);
+      const next = textIn(page, 'IsTruncated') === 'true' ? parts.at(-1)?.partNumber : undefined;
+      return { parts, ...(next !== undefined && { next }) };
+    });
   }
 
   protected at(
@@ -107,9 +109,9 @@ function partIn(part: XmlElement): PartPage['parts'][number] {
     (name) => [name.toLowerCase(), textIn(part, `Checksum${name}`)] as const,
   );
   return {
-    partNumber: Number(textIn(part, 'PartNumber') ?? 0),
+    partNumber: countIn(part, 'PartNumber'),
     etag: textIn(part, 'ETag') ?? '',
-    sizeBytes: Number(textIn(part, 'Size') ?? 0),
+    sizeBytes: countIn(part, 'Size'),
     mtimeMs: Date.parse(textIn(part, 'LastModified') ?? '') || 0,
     checksums: Object.fromEntries(sums),
   };
