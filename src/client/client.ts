@@ -85,8 +85,9 @@ export class RingloadClient implements AsyncDisposable {
       this.#value(call('POST /v1/cluster/recovery', cluster.recoveryPlan, {}, { lost })),
   };
   readonly renames = {
-    ready: () => this.#value(call('GET /v1/writes/rename', files.written, {})),
-    ask: (input: { id: string; source: string; path: string }) =>
+    ready: (input: { once?: 'true' } = {}) =>
+      this.#value(call('GET /v1/writes/rename', files.written, input)),
+    ask: (input: { id: string; source: string; path: string; version?: string }) =>
       this.#value(call('POST /v1/writes/rename', files.renamed, input)),
   };
   readonly mounts = {

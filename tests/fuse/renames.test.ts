@@ -1,10 +1,11 @@
-/** Renames of directories through a mount. S3 is SeaweedFS, behind a proxy that can hold requests. */
+/** Renames of files and directories through a mount. S3 is SeaweedFS, behind a proxy that can hold requests. */
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import { createServer, type IncomingMessage, request, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
 import { S3 } from '@aws-sdk/client-s3';
 import ava from 'ava';
 import { hashOf } from '../../src/http/auth/access-list.ts';
@@ -277,6 +278,48 @@ test('a source that changes after the listing is copied as it is then', async (t
   t.is(await Body?.transformToString(), 'newer');
 });
 
+/** Two hosts rename, the second one while the first has copied `x` and not deleted it. */
+async function renameAtOnce(name: string, first: string, second: string): Promise<void> {
+  await Promise.all(['x', 'y'].map((key) => put(`${name}/${key}`, 'equal')));
+  const [one, other] = cluster.peers as [Peer, Peer];
+  await using a = await mount(`${roots.S3}/${name}`, [], [one]);
+  await using b = await mount(`${roots.S3}/${name}`, [], [other]);
+  const held = hold('DELETE', `${name}/x`);
+  const renames = [python(a, first)];
+  const release = await held;
+  renames.push(python(b, second));
+  // The second one has this long to overtake.
+  await Promise.race([renames[1], delay(1500)]).finally(release);
+  await Promise.all(renames);
+}
+
+for (const [name, first, second, left] of [
+  ['swapped', `os.rename('x', 'y')`, `os.rename('y', 'x')`, ['x']],
+  ['open', `os.rename('x', 'y')`, `f = open('y', 'r+b'); os.rename('y', 'x')`, ['x']],
+  ['claimed', `os.rename('x', 'a')`, `fails(errno.ENOENT, os.rename, 'x', 'b')`, ['a', 'y']],
+] as const) {
+  test(`renames of files on two hosts have one order: ${name}`, async (t) => {
+    await renameAtOnce(name, first, second);
+    t.deepEqual(await keysBelow(name), [...left]);
+  });
+}
+
+test('a file that is replaced after its copy moves too, and another version does not', async (t) => {
+  await put('replaced/from', 'old');
+  await using folder = await mount(`${roots.S3}/replaced`);
+  const { ETag = '' } = await s3.headObject({ Bucket: 'demo', Key: 'replaced/from' });
+  const seen: (string | undefined)[] = [];
+  intercept = async ({ method }) => {
+    if (seen.push(method) - 2 === seen.indexOf('PUT') && seen.length > 1)
+      await put('replaced/from', 'newer');
+    return undefined;
+  };
+  await python(folder, `os.rename('from', 'to'); same(tree('.'), {'.': {'to': b'newer'}})`);
+  const outdated = `s3://demo/replaced/last&version=${ETag.replaceAll('"', '')}`;
+  t.is(await rename('s3://demo/replaced/to', outdated), 409);
+  t.deepEqual(await keysBelow('replaced'), ['to']);
+});
+
 test('a rename outlives its daemon, shows no part, and keeps a source that was replaced', async (t) => {
   await fill('first');
   await using folder = await mount(roots.S3);
@@ -347,11 +390,15 @@ test('on file:// a rename outlives a restart of its peer', async (t) => {
   t.false((await readdir(directory)).includes('before'));
 });
 
-test('others finish the rename of a dead leader, and without a quorum there is none', async (t) => {
+test('others finish the rename of a dead leader, and without a quorum only files are renamed', async (t) => {
   await fill('third');
   const leader = await cluster.waitForLeader();
   await using folder = await mount(roots.S3, ['--timeout', '2m'], [leader]);
   await using brief = await mount(roots.S3, ['--timeout', '5s']);
+  await Promise.all(['a', 'twin'].map((key) => put(`files/${key}`, 'equal')));
+  const ofFile = hold('DELETE', 'files/a');
+  const moving = python(folder, `os.rename('files/a', 'files/b')`);
+  const releaseFile = await ofFile;
   const held = hold('DELETE', 'third/b/29');
   const renaming = python(
     folder,
@@ -359,12 +406,22 @@ test('others finish the rename of a dead leader, and without a quorum there is n
   );
   const release = await held;
   await leader.kill();
-  release();
-  await renaming;
+  for (const each of [release, releaseFile]) each();
+  await Promise.all([renaming, moving]);
+  t.deepEqual(await keysBelow('files'), ['b', 'twin']);
   t.deepEqual([await keysBelow('third'), await keysBelow('fourth')], [[], NAMES]);
   t.regex(cluster.runningPeers.map((peer) => peer.logs()).join(''), /finishing the rename/);
   await brief.until('test -d "$M/fourth"');
   await cluster.runningPeers[0]!.kill();
   await python(brief, `fails(errno.EXDEV, os.rename, 'fourth', 'fifth')`);
   t.deepEqual(await keysBelow('fourth'), NAMES);
+  // A file needs no quorum, unless its copy would look like the file that it replaces.
+  await using alone = await mount(
+    `${roots.S3}/files`,
+    ['--timeout', '15s'],
+    [...cluster.runningPeers],
+  );
+  await python(alone, `os.rename('b', 'c')`);
+  await python(brief, `fails(errno.EIO, os.rename, 'files/c', 'files/twin')`);
+  t.deepEqual(await keysBelow('files'), ['c', 'twin']);
 });

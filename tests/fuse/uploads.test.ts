@@ -43,11 +43,17 @@ async function kept<T extends AsyncDisposable>(opening: Promise<T>): Promise<T> 
 
 /**
  * Notes the file of each part in `$T/sent`. While `$T/lose` exists, the next response to a change is lost;
- * the script that it holds runs before the connection breaks. That of `$T/delay` runs before the next delete.
+ * the script that it holds runs before the connection breaks. That of `$T/delay` runs before the next delete,
+ * and until then the peer seems to be of a version that renames nothing.
  */
 function startRelay(target: string): Server {
   return createServer((incoming, outgoing) => {
     const { method, headers, url = '' } = incoming;
+    if (url.startsWith('/v1/writes/rename') && existsSync(join(folder.scratch, 'delay'))) {
+      outgoing.writeHead(404, { 'content-type': 'application/problem+json' });
+      outgoing.end(JSON.stringify({ code: 'not_found', detail: 'no such route' }));
+      return;
+    }
     const query = new URL(url, target).searchParams;
     const name = query.get('path')?.split('/').at(-1) ?? '';
     if (query.has('part')) writeFileSync(join(folder.scratch, 'sent'), `${name} `, { flag: 'a' });
@@ -166,10 +172,10 @@ until(lambda: not uploads()); same((sorted(os.listdir('.')), stored('d/a')), (['
 );
 
 story(
-  'a rename deletes only the version that it has copied',
+  'a mount that renames by itself deletes only the version that it has copied',
   `
 def before_delete(name): write(T + '/delay', f'printf 2 >> "{N}/{name}"'.encode())
-write(S + '/a', b'1'); before_delete('a'); os.rename('a', 'b'); same((stored('a'), stored('b')), (None, b'12'))
+write(S + '/a', b'1'); before_delete('a'); os.rename('a', 'b'); same((stored('a'), stored('b')), (b'12', b'1'))
 fd = create('c'); os.write(fd, b'1'); os.fsync(fd); before_delete('c'); os.rename('c', 'd'); os.close(fd)
 same((stored('c'), stored('d')), (b'12', b'1'))
 `,

@@ -1,9 +1,9 @@
 /**
- * Renames of directories in the cluster state. A rename is open from before its first change of the store
- * until after its last one, so another peer can finish it. Open renames share no path.
+ * Renames of files and directories in the cluster state. A rename is open from before its first change of
+ * the store until after its last one, so another peer can finish it. Open renames share no path.
  *
- * The newest ended ones stay. They give a repeated request its outcome, and tell who has looked at the
- * store whether a rename may have changed what it saw.
+ * The newest ended ones of each kind stay, and give a repeated request its outcome. Those of directories
+ * also tell who has looked at the store whether a rename may have changed what it saw.
  */
 import type { WireError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
@@ -18,6 +18,8 @@ export interface Rename {
   readonly id: string;
   readonly source: string;
   readonly target: string;
+  /** The source is a file, which must have this version. Absent: it is a directory. */
+  readonly version?: string | undefined;
 }
 
 /** One process of a peer. */
@@ -38,7 +40,7 @@ export interface RenameRecord extends Rename {
 export interface RenameLog {
   /** Number of the newest rename; 0 before the first. */
   readonly last: number;
-  /** The highest number whose record was dropped. */
+  /** The highest number of a rename of a directory whose record was dropped. */
   readonly forgotten: number;
   /** The ended ones are in the order of their ends. */
   readonly records: readonly RenameRecord[];
@@ -73,18 +75,25 @@ export function openRename({ records }: RenameLog, touches: Touches): RenameReco
   return records.find((record) => !record.end && touches(record));
 }
 
-/** Whether such a rename is open, or may have begun after the one with that number. */
+export function isOfDirectory({ version }: Rename): boolean {
+  return version === undefined;
+}
+
+/** Whether such a rename is open, or one of a directory may have begun after the one with that number. */
 export function isOvertaken(log: RenameLog, after: number, touches: Touches): boolean {
   if (log.forgotten > after) return true;
-  return log.records.some((record) => (!record.end || record.number > after) && touches(record));
+  return log.records.some(
+    (it) => (!it.end || (it.number > after && isOfDirectory(it))) && touches(it),
+  );
 }
 
 /** Undefined: the command changes nothing. */
 export function renamesAfter(log: RenameLog, command: RenameCommand): RenameLog | undefined {
   if (command.kind === 'rename.begin') {
-    const { id, source, target, runner, after } = command;
+    const { id, source, target, version, runner, after } = command;
     if (recordOf(log, command) || isOvertaken(log, after, overlapping(source, target))) return;
-    const record = { id, source, target, number: log.last + 1, runner, attempt: 1 };
+    const rename = { id, source, target, ...(version !== undefined && { version }) };
+    const record = { ...rename, number: log.last + 1, runner, attempt: 1 };
     return { ...log, last: record.number, records: [...log.records, record] };
   }
   const record = log.records.find(({ number }) => number === command.number);
@@ -94,12 +103,12 @@ export function renamesAfter(log: RenameLog, command: RenameCommand): RenameLog 
     const claimed = { ...record, runner: command.runner, attempt: record.attempt + 1 };
     return { ...log, records: [...others, claimed] };
   }
-  const ended = others.filter(({ end }) => end);
+  const ended = others.filter((it) => it.end && isOfDirectory(it) === isOfDirectory(record));
   const dropped = ended.length < ENDED_MAX_COUNT ? undefined : ended[0];
   const end = command.failure ? { failure: command.failure } : {};
   return {
     ...log,
-    forgotten: Math.max(log.forgotten, dropped?.number ?? 0),
+    forgotten: Math.max(log.forgotten, dropped && isOfDirectory(dropped) ? dropped.number : 0),
     records: [...others.filter((each) => each !== dropped), { ...record, end }],
   };
 }

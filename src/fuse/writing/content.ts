@@ -26,16 +26,16 @@ import type { Expected, Source, Uploads } from './uploads.ts';
 
 export interface ContentParts {
   readonly spool: Spool;
-  readonly uploads: Pick<
-    Uploads,
-    'put' | 'copy' | 'delete' | 'load' | 'beginAhead' | 'sendAhead' | 'drop'
-  >;
+  readonly uploads: Pick<Uploads, 'put' | 'load' | 'beginAhead' | 'sendAhead' | 'drop'>;
   readonly peers: Pick<Peers, 'read'>;
   readonly settings: MountSettings;
 }
 
 /** The version of the file that the store has now. */
 export type FindStored = () => Promise<Node | undefined>;
+
+/** Gives that version the new name, and returns its ETag there. */
+export type RenameStored = (stored: Node) => Promise<string>;
 
 /** An upload of a range of the spool, which would be at `at` in the object. */
 interface Attempt {
@@ -157,31 +157,27 @@ export class Content {
     return storing;
   }
 
-  /** Stores it under another name, and then deletes the old one. No other call may run meanwhile. */
-  async move(from: string, to: string, findStored: FindStored, mayFollow: boolean): Promise<void> {
-    const { uploads } = this.#parts;
+  /** Stores it under another name, and leaves nothing under the old one. No other call may run meanwhile. */
+  async move(
+    from: string,
+    to: string,
+    { findStored, rename }: { readonly findStored: FindStored; readonly rename: RenameStored },
+    mayFollow: boolean,
+  ): Promise<void> {
     const file = await this.#spooled();
-    this.dropParts();
-    const stored = typeof this.#expected === 'object' ? await findStored() : undefined;
-    const mayHaveAny = this.#expected === 'anything' || this.#doubted.length > 0;
-    let moved = stored;
-    if (this.#isBehind || (stored && !this.continues(stored))) {
-      // Another host's bytes move too.
-      if (this.isDirty) await this.store(from, findStored, mayFollow);
-      const joined = await findStored();
-      if (!joined) throw replaced();
-      await uploads.copy(joined, to);
-      this.#isBehind = true;
-      moved = joined;
-    } else {
-      this.#expected = await uploads.put(to, file, 'anything');
+    if (this.#expected === 'nothing' && this.#doubted.length === 0 && !this.#isBehind) {
+      this.dropParts();
+      this.#expected = await this.#parts.uploads.put(to, file, 'anything');
       this.#storedBytes = file.sizeBytes;
       this.#changedFrom = Infinity;
-      this.#doubted = [];
+      return;
     }
-    // What another host has stored meanwhile stays. A file that was emptied replaces any version.
-    if (moved) await uploads.delete(from, entityTagOf(moved));
-    else if (mayHaveAny) await uploads.delete(from);
+    if (this.isDirty) await this.store(from, findStored, mayFollow);
+    const stored = await findStored();
+    if (!stored) throw replaced();
+    // Another host's bytes move too.
+    this.#isBehind ||= typeof this.#expected === 'object' && !this.continues(stored);
+    this.#expected = { etag: await rename(stored) };
   }
 
   /** Removes the parts that have gone ahead from the store. */

@@ -17,7 +17,8 @@ import { retried } from '../../client/retried.ts';
 import { DRAFT_FIRST_ID, type Drafts, type NewEtag, type Place } from './drafts.ts';
 import type { WritingParts } from './parts.ts';
 
-type Versions = Awaited<ReturnType<WritingParts['client']['renames']['ask']>>['versions'];
+type Ask = WritingParts['client']['renames']['ask'];
+type Versions = Awaited<ReturnType<Ask>>['versions'];
 
 /** The kernel sets it in the number of a request that an earlier daemon has taken. */
 const RESENT = 1n << 63n;
@@ -32,6 +33,18 @@ const ERRNO_OF: Partial<Record<ErrorCode, number>> = {
 
 export function isResent({ unique }: FuseRequest): boolean {
   return (unique & RESENT) !== 0n;
+}
+
+/** Asks until the cluster has ended the rename. @throws why it has failed */
+export async function untilRenamed(
+  { client, settings, logger }: WritingParts,
+  ask: Parameters<Ask>[0],
+): Promise<Versions> {
+  for (;;) {
+    const deadlineMs = performance.now() + settings.timeoutMs;
+    const progress = await retried(deadlineMs, logger, () => client.renames.ask(ask));
+    if (progress.isDone) return progress.versions;
+  }
 }
 
 export class DirectoryRenames {
@@ -98,7 +111,7 @@ export class DirectoryRenames {
   }
 
   async #inStore(request: FuseRequest, source: string, path: string, isOwn: boolean) {
-    const { client, uploads, settings, logger } = this.#parts;
+    const { client, uploads, logger } = this.#parts;
     const ask = { id: this.#idOf(request), source, path };
     const refusal = (thrown: unknown, errno: number | undefined): unknown => {
       if (errno === ERRNO.EXDEV) {
@@ -112,11 +125,7 @@ export class DirectoryRenames {
       throw refusal(thrown, retryable ? ERRNO.EXDEV : ERRNO_OF[code]);
     });
     try {
-      for (;;) {
-        const deadlineMs = performance.now() + settings.timeoutMs;
-        const progress = await retried(deadlineMs, logger, () => client.renames.ask(ask));
-        if (progress.isDone) return progress.versions;
-      }
+      return await untilRenamed(this.#parts, ask);
     } catch (thrown) {
       const { code } = toRingloadError(thrown);
       if (code !== 'ufs_not_found' || !isOwn) throw refusal(thrown, ERRNO_OF[code]);

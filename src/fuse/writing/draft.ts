@@ -24,7 +24,7 @@ import { type ErrorCode, errorFields, RingloadError, toRingloadError } from '../
 import type { Logger } from '../../base/logger.ts';
 import type { Node } from '../node-table.ts';
 import type { Attributes } from '../protocol.ts';
-import { Content, type ContentParts } from './content.ts';
+import { Content, type ContentParts, type RenameStored } from './content.ts';
 import {
   type Fate,
   fateOf,
@@ -242,11 +242,11 @@ export class Draft implements Attributes {
     });
   }
 
-  move(parentId: number, path: string): Promise<void> {
+  move(parentId: number, path: string, rename: RenameStored): Promise<void> {
     const findStored = () => this.#owner.findStored(this);
     return this.alone(async () => {
       if (this.#failure) throw this.#failure;
-      await this.content.move(this.path, path, findStored, this.#isOutput);
+      await this.content.move(this.path, path, { findStored, rename }, this.#isOutput);
       this.parentId = parentId;
       this.path = path;
       this.#authors.clear();

@@ -17,6 +17,7 @@ import { ERRNO, type FuseRequest, Refusal } from '../channel.ts';
 import type { Node } from '../node-table.ts';
 import type { ReadingParts } from '../operations.ts';
 import type { Entry } from '../tree.ts';
+import type { RenameStored } from './content.ts';
 import { type Caller, Draft, type DraftOwner, type DraftParts } from './draft.ts';
 import { processOf } from './processes.ts';
 
@@ -150,11 +151,11 @@ export class Drafts implements DraftOwner {
     if (late?.isIdle === true) this.#named.delete(path);
   }
 
-  async move(draft: Draft, { parentId, path }: Place): Promise<void> {
+  async move(draft: Draft, { parentId, path }: Place, rename: RenameStored): Promise<void> {
     const from = draft.path;
     this.#hold(draft, 1);
     try {
-      await this.remove(path, () => draft.move(parentId, path));
+      await this.remove(path, () => draft.move(parentId, path, rename));
       this.#named.delete(from);
       this.#uploads.delete(from);
       this.#named.set(path, draft);

@@ -121,23 +121,27 @@ export class Uploads {
     await this.#run(() => ({ method: 'PUT', route: '', query, bytes: Buffer.alloc(0) }));
   }
 
-  /** @returns false if the store has another version than `etag`, which stays */
-  async delete(path: string, etag?: string): Promise<boolean> {
+  /** Another version than `etag` stays. */
+  async delete(path: string, etag?: string): Promise<void> {
     const headers = etag === undefined ? {} : { 'if-match': etag };
     try {
       await this.#run(() => ({ method: 'DELETE', route: '', query: { path }, headers }));
     } catch (thrown) {
-      if (etag !== undefined && toRingloadError(thrown).code === 'ufs_changed') return false;
+      if (etag !== undefined && toRingloadError(thrown).code === 'ufs_changed') return;
       throw thrown;
     }
-    this.#unloaded.delete(path);
-    return true;
+    this.takeLoad(path);
   }
 
   /** Submits a load of the path soon. */
   load(path: string): void {
     this.#unloaded.add(path);
     this.#loading ??= this.#load();
+  }
+
+  /** Takes back the load of a path. @returns whether it was yet to be submitted */
+  takeLoad(path: string): boolean {
+    return this.#unloaded.delete(path);
   }
 
   /** Takes back the loads below a directory that are not submitted yet, and returns their paths. */

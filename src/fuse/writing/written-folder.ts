@@ -19,18 +19,18 @@ import { entryResponse, OPEN_FLAG, openResponse, readName, readU64, ROOT_ID } fr
 import { type DirectoryRenames, isResent } from './directory-renames.ts';
 import { Draft } from './draft.ts';
 import { DRAFT_END_ID, type Drafts, type Place, writes } from './drafts.ts';
+import { FileRenames } from './file-renames.ts';
 import type { LockKey, Locks } from './locks.ts';
 import type { WritingParts } from './parts.ts';
 
 const REMEMBERED_MAX_COUNT = 65_536;
 const PAGE_COUNT = 100;
-/** Versions of a file that one rename copies. A further one stays under the old name. */
-const COPY_MAX_COUNT = 3;
 
 export class WrittenFolder implements Overlay {
   readonly #parts: WritingParts;
   readonly #drafts: Drafts;
   readonly #renames: DirectoryRenames;
+  readonly #files: FileRenames;
   /** By path. */
   readonly #directories = new BoundedMap<string, Node>(REMEMBERED_MAX_COUNT);
   /** Some stores list a directory for a while after its removal. */
@@ -42,6 +42,7 @@ export class WrittenFolder implements Overlay {
   constructor(parts: WritingParts, drafts: Drafts, renames: DirectoryRenames, locks?: Locks) {
     this.#locks = locks;
     this.#renames = renames;
+    this.#files = new FileRenames(parts, drafts);
     this.#parts = parts;
     this.#drafts = drafts;
     for (const node of parts.table.kept) this.#directories.set(node.path, node);
@@ -193,40 +194,22 @@ export class WrittenFolder implements Overlay {
     await this.#change(request, [from.path, path], async () => {
       const replaced = this.#drafts.at(path);
       await (source instanceof Draft
-        ? this.#drafts.move(source, to)
+        ? this.#drafts.move(source, to, (stored) => this.#files.rename(stored, to))
         : this.#moveStored(source, to));
       this.#moveLocks(to, () => replaced?.id);
       this.#moveLocks(from, () => this.#keyAt(to));
     });
   }
 
-  /** The source is deleted only in the version that was copied. If another host writes it, that moves. */
-  async #moveStored(first: Node, to: Place): Promise<void> {
-    const { uploads } = this.#parts;
-    let source: Node | undefined = first;
-    for (let round = 1; source && round <= COPY_MAX_COUNT; round++) {
-      const copied: Node = source;
-      const made = { etag: undefined as string | undefined, isAlone: false };
-      await this.#drafts.remove(to.path, async () => {
-        made.etag = await uploads.copy(copied, to.path).catch((thrown: unknown) => {
-          // The target has an earlier version, so the rename has happened.
-          if (round === 1 || toRingloadError(thrown).code !== 'ufs_changed') throw thrown;
-          return undefined;
-        });
-      });
-      if (round > 1 && made.etag === undefined) return;
-      const copy = await this.#drafts.findStored(to);
-      // Readers of the source go on in the copy, unless another host has replaced it already.
-      this.#renamed.set(copied.id, copy && entityTagOf(copy) === made.etag ? copy.id : copied.id);
-      if (copy) this.#renamed.delete(copy.id);
-      // A peer of an older version ignores the condition of a delete.
-      source = await this.#drafts.findStored(copied);
-      if (source?.version !== copied.version) continue;
-      await this.#drafts.remove(copied.path, async () => {
-        made.isAlone = await uploads.delete(copied.path, entityTagOf(copied));
-      });
-      source = made.isAlone ? undefined : await this.#drafts.findStored(copied);
-    }
+  async #moveStored(source: Node, to: Place): Promise<void> {
+    let etag = '';
+    await this.#drafts.remove(to.path, () =>
+      this.#drafts.remove(source.path, async () => (etag = await this.#files.rename(source, to))),
+    );
+    // Readers of the source go on in the copy, unless another host has replaced it already.
+    const copy = await this.#drafts.findStored(to);
+    this.#renamed.set(source.id, copy && entityTagOf(copy) === etag ? copy.id : source.id);
+    if (copy) this.#renamed.delete(copy.id);
   }
 
   #keyAt(place: Place): LockKey {

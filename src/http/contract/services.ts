@@ -348,7 +348,7 @@ export interface WriteOutcome {
 /** The route checks the caller's rights. */
 export interface RenameService {
   /** @throws unless the cluster can begin a rename now */
-  ready(): Promise<void>;
+  ready(mayWait: boolean): Promise<void>;
   rename(rename: Rename): Promise<ValueOf<typeof renamed>>;
 }
 

@@ -1,4 +1,4 @@
-/** Opens the renames of directories on this peer, and makes loads and writes wait for them. */
+/** Opens the renames of files and directories on this peer, and makes loads and writes wait for them. */
 import { RenameGate } from '../../upkeep/changes/renames/rename-gate.ts';
 import { Renamer } from '../../upkeep/changes/renames/renamer.ts';
 import type { WriteOrder } from '../../upkeep/changes/writes/write-order.ts';

@@ -54,3 +54,17 @@ test('old outcomes of renames are dropped, and a check from before them counts f
   t.is(renames.records.length, ENDED_MAX_COUNT + 1);
   t.like(renames.records[0], { number: 1, end: undefined });
 });
+
+test('renames of files wait for each other, and outdate no check of a directory', (t) => {
+  const file = (source: string, target: string) => ({ ...begin(source, target, 0), version: 'v' });
+  t.is(after(file('x', 'y'), file('y', 'x')).renames.last, 1);
+  t.is(after(file('d/x', 'd/y'), begin('d', 'e', 1)).renames.last, 1);
+  const many = Array.from({ length: ENDED_MAX_COUNT + 5 }, (_, at) => [
+    file(`d/${at}`, 'd/last'),
+    end(at + 2),
+  ]);
+  const { renames } = after(begin('a', 'b', 0), end(1), ...many.flat(), begin('d', 'e', 0));
+  t.like(renames, { last: ENDED_MAX_COUNT + 7, forgotten: 0 });
+  t.is(renames.records.length, ENDED_MAX_COUNT + 2);
+  t.like(renames.records[0], { number: 1 });
+});

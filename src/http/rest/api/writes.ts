@@ -8,7 +8,7 @@ import { canonicalRoot, checkFilePath } from '../../../load/job/spec/canonical-p
 import { requirePath } from '../access/use.ts';
 import type { HttpContext, HttpDeps } from '../context.ts';
 import { senderOf } from '../doors/send.ts';
-import { fields, json, route, whole, type Route } from '../route.ts';
+import { boolean, fields, json, route, whole, type Route } from '../route.ts';
 import { renamed, written } from '../../contract/schemas/files.ts';
 import { listOf, named, text } from '../../contract/schemas/json-schema.ts';
 import type { WriteOutcome, WriteStep } from '../../contract/services.ts';
@@ -17,7 +17,6 @@ const PART_MAX_NUMBER = 10_000;
 
 const file = z.string().transform((typed) => checkFilePath(typed));
 const path = file.describe('a file on a mount with `writes=through`');
-const directory = file.transform((typed) => canonicalRoot(typed));
 const upload = z.string().min(1, 'must not be empty').describe('the id of an upload in parts');
 const part = whole(`must be between 1 and ${PART_MAX_NUMBER}`, 1, PART_MAX_NUMBER);
 const ofPart = {
@@ -91,31 +90,42 @@ export const WRITE_ROUTES = [
 
   route('GET /v1/writes/rename', {
     role: 'load',
-    summary: 'Check that the cluster has the quorum and the version to rename a directory',
+    summary: 'Check that the cluster has the quorum and the version to rename',
+    input: {
+      once: boolean(false).describe('`true`: a missing quorum is 405, which no client repeats'),
+    },
     output: { 200: json(written, 'it has') },
-    run: (_, { deps }) => deps.services.renames.ready().then(() => ({})),
+    run: ({ once }, { deps }) => deps.services.renames.ready(!once).then(() => ({})),
   }),
 
   route('POST /v1/writes/rename', {
     role: 'load',
-    summary: 'Rename a directory within its mount. Repeat the request until it is done',
+    summary: 'Rename a file or a directory within its mount. Repeat the request until it is done',
     input: {
-      path: directory.describe('the new name: missing, or an empty directory'),
-      source: directory.describe('the directory'),
+      path: file.describe('the new name; for a directory a missing or empty one'),
+      source: file.describe('the file or the directory'),
+      version: z
+        .string()
+        .min(1, 'must not be empty')
+        .max(1024, 'must have at most 1024 characters')
+        .optional()
+        .describe('the source is a file, which must have this version'),
       id: z
         .string()
         .regex(/^[!-~]{1,64}$/, 'must be 1 to 64 visible characters of ASCII')
         .describe('new for each rename, and the same in its repetitions'),
     },
     output: { 200: json(renamed, 'the rename has not failed') },
-    run: async ({ path: target, source, id }, call) => {
+    run: async ({ id, version, ...typed }, call) => {
+      const named = (path: string) => (version === undefined ? canonicalRoot(path) : path);
+      const [source, target] = [named(typed.source), named(typed.path)];
       const { services } = call.deps;
       const links = new LinkRights(callerOf(call.ctx), services.resolveLinks);
       for (const path of [source, target]) {
         await write(call, { kind: 'check', path });
         await links.require({ path });
       }
-      return services.renames.rename({ id, source, target });
+      return services.renames.rename({ id, source, target, version });
     },
   }),
 

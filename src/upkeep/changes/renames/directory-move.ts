@@ -5,23 +5,19 @@
  * version that was copied. An attempt needs to know nothing of an earlier one: it moves what the source
  * still has.
  */
-import { backoff, type Clock, sleep } from '../../../base/clock.ts';
 import {
   errorFields,
   invalidArgument,
   RingloadError,
   toRingloadError,
 } from '../../../base/errors.ts';
-import type { Logger } from '../../../base/logger.ts';
 import { forEachAtOnce } from '../../../base/work-limit.ts';
 import type { Rename } from '../../../cluster/state/renames.ts';
-import type { StoredWrite } from '../../../load/fill/kept-writes.ts';
 import { browseStore } from '../../../stores/browse.ts';
-import { copyObject, deleteVersion, NO_BYTES } from '../../../stores/copy-object.ts';
+import { deleteVersion, NO_BYTES } from '../../../stores/copy-object.ts';
 import { comparePaths, lastOf, PATH_MAX_BYTES, utf8Length } from '../../../stores/path.ts';
-import type { StoreWriter } from '../../../stores/store-writer.ts';
 import type { UfsObject, UnderStore } from '../../../stores/under-store.ts';
-import type { WriteOrder } from '../writes/write-order.ts';
+import { COPY_MAX_COUNT, isOutdated, Move, type WritableStore } from './move.ts';
 
 /** Files and directories of one rename. Each is two changes in the log. */
 export const RENAME_MAX_COUNT = 10_000;
@@ -29,32 +25,6 @@ const PAGE_COUNT = 1000;
 /** Files that share one intent. */
 const BATCH_COUNT = 256;
 const RUNNING_MAX_COUNT = 16;
-/** Versions of one file whose copy is tried. */
-const COPY_MAX_COUNT = 3;
-/** How long one request is repeated while the store is away. */
-const PATIENCE_MS = 3_600_000;
-
-export type WritableStore = UnderStore & { readonly writer: StoreWriter };
-
-export interface MoveParts {
-  /** Asked for each request, because the settings of a mount may change. */
-  readonly store: () => WritableStore;
-  readonly writes: Pick<WriteOrder, 'begin'>;
-  /** Resolves if the rename is still this attempt's at some time after the call. */
-  readonly confirm: () => Promise<void>;
-  readonly signal: AbortSignal;
-  readonly clock: Clock;
-  readonly logger: Logger;
-}
-
-/** A file whose copy has another version. */
-export interface NewVersion {
-  /** Below the target. */
-  readonly path: string;
-  readonly version: string;
-  /** The ETag of the copy. */
-  readonly etag: string;
-}
 
 interface Tree {
   readonly files: UfsObject[];
@@ -67,7 +37,7 @@ interface Tree {
 type Asks = <T>(request: (store: UnderStore) => Promise<T>) => Promise<T>;
 
 /** @throws conflict, payload_too_large, invalid_argument, ufs_* unless the rename can begin */
-export async function checkRename(store: UnderStore, rename: Rename, signal: AbortSignal) {
+export async function checkDirectory(store: UnderStore, rename: Rename, signal: AbortSignal) {
   const { source, target } = rename;
   const prefix = `${target}/`;
   const [tree, page, isFile] = await Promise.all([
@@ -96,30 +66,19 @@ export async function checkRename(store: UnderStore, rename: Rename, signal: Abo
   throw new RingloadError('ufs_not_found', `the directory ${source} does not exist`);
 }
 
-export class DirectoryMove {
-  readonly versions: NewVersion[] = [];
-  /** Those that have arrived under their new names. */
-  readonly files: StoredWrite[] = [];
-  readonly #rename: Rename;
-  readonly #parts: MoveParts;
-
-  constructor(rename: Rename, parts: MoveParts) {
-    this.#rename = rename;
-    this.#parts = parts;
-  }
-
+export class DirectoryMove extends Move {
   /** @param isFirst no earlier attempt has deleted a file, so a failed copy can be taken back */
   async run(isFirst: boolean): Promise<void> {
-    const { source, target } = this.#rename;
-    const list = () => treeOf(source, (request) => this.#ask(request), Infinity);
+    const { source, target } = this.rename;
+    const list = () => treeOf(source, (request) => this.ask(request), Infinity);
     let tree = await list();
-    if (this.#parts.store().writer.renameDirectory) {
-      const paths = tree.files.flatMap(({ path }) => [path, this.#moved(path)]);
+    if (this.parts.store().writer.renameDirectory) {
+      const paths = tree.files.flatMap(({ path }) => [path, this.moved(path)]);
       const rename = ({ writer }: WritableStore) =>
-        Promise.resolve(writer.renameDirectory?.(source, target, this.#parts.signal));
+        Promise.resolve(writer.renameDirectory?.(source, target, this.parts.signal));
       try {
-        if (await this.#noticed([source, target, ...paths], () => this.#ask(rename))) {
-          for (const file of tree.files) this.#arrived(file, `"${file.version}"`);
+        if (await this.noticed([source, target, ...paths], () => this.ask(rename))) {
+          for (const file of tree.files) this.arrived(file, `"${file.version}"`);
           return;
         }
       } catch (thrown) {
@@ -129,65 +88,61 @@ export class DirectoryMove {
       }
       tree = await list();
     }
-    const copies = await this.#copy(tree, isFirst);
+    const copies = await this.#copyAll(tree, isFirst);
     await this.#delete([...copies.keys()], tree.directories);
   }
 
   /** @returns the ETag of each copy, by its source */
-  async #copy({ files, directories, marked }: Tree, isFirst: boolean) {
-    const { signal, logger } = this.#parts;
+  async #copyAll({ files, directories, marked }: Tree, isFirst: boolean) {
+    const { signal, logger } = this.parts;
     const copies = new Map<UfsObject, string>();
     const copy = async (file: UfsObject, round = 1): Promise<void> => {
-      const path = this.#moved(file.path);
       try {
-        const etag = await this.#ask((store) => copyObject(store, file, path, signal));
-        copies.set(file, etag);
-        this.#arrived(file, etag);
-        if (etag !== `"${file.version}"`) this.versions.push({ path, version: file.version, etag });
+        copies.set(file, await this.copy(file));
       } catch (thrown) {
         // The source has changed since the listing, as by a late delete of an earlier attempt.
         if (!isOutdated(thrown) || round >= COPY_MAX_COUNT) throw thrown;
-        const now = await this.#ask((store) => store.stat(file.path, signal)).catch(unlessOutdated);
+        const now = await this.stat(file.path);
         if (now) await copy(now, round + 1);
       }
     };
     const mark = async (path: string): Promise<void> => {
-      await this.#ask(({ writer }) => writer.put({ path, ...NO_BYTES, fields: [] }, signal));
+      await this.ask(({ writer }) => writer.put({ path, ...NO_BYTES, fields: [] }, signal));
     };
     try {
-      await this.#each(files, ({ path }) => this.#moved(path), copy);
+      await this.#each(files, ({ path }) => this.moved(path), copy);
       const isBare = files.length + marked.length === 0 && isFirst;
-      const kept = (isBare ? directories : marked).map((path) => this.#moved(path));
+      const kept = (isBare ? directories : marked).map((path) => this.moved(path));
       await this.#each(kept, (path) => path, mark);
       return copies;
     } catch (thrown) {
       if (!isFirst || signal.aborted) throw thrown;
       const made = [...copies].map(([{ path }, etag]) => {
-        return { path: this.#moved(path), version: etag.replace(/^"(.*)"$/, '$1') };
+        return { path: this.moved(path), version: etag.replace(/^"(.*)"$/, '$1') };
       });
-      const places = directories.map((path) => this.#moved(path));
+      const places = directories.map((path) => this.moved(path));
       await this.#delete(made, places).catch((cause: unknown) => {
-        logger.warn('copies of a failed rename stay', { ...this.#rename, ...errorFields(cause) });
+        logger.warn('copies of a failed rename stay', { ...this.rename, ...errorFields(cause) });
       });
       throw thrown;
     }
   }
 
   async #delete(files: readonly Pick<UfsObject, 'path' | 'version'>[], directories: string[]) {
-    const { signal, logger } = this.#parts;
+    const { signal, logger } = this.parts;
     const remove = async (file: (typeof files)[number]): Promise<void> => {
-      if (await this.#ask((store) => deleteVersion(store, file, signal))) return;
+      if (await this.ask((store) => deleteVersion(store, file, signal))) return;
       logger.warn('a file was replaced in the store during a rename, and stays', {
         path: file.path,
       });
     };
     await this.#each(files, ({ path }) => path, remove);
-    await this.#noticed(directories, async () => {
+    await this.noticed(directories, async () => {
       // Some stores keep a directory that is not empty, so the deepest ones go first.
       const depthOf = (path: string): number => path.split('/').length;
       for (const depth of new Set(directories.map(depthOf).reverse())) {
         const level = directories.filter((path) => depthOf(path) === depth);
-        await allOf(level, (path) => this.#ask(({ writer }) => writer.delete(path, signal)));
+        await allOf(level, (path) => this.ask(({ writer }) => writer.delete(path, signal)));
       }
     });
   }
@@ -199,45 +154,8 @@ export class DirectoryMove {
   ): Promise<void> {
     for (let at = 0; at < items.length; at += BATCH_COUNT) {
       const batch = items.slice(at, at + BATCH_COUNT);
-      await this.#noticed(batch.map(pathOf), () => allOf(batch, change));
+      await this.noticed(batch.map(pathOf), () => allOf(batch, change));
     }
-  }
-
-  async #noticed<T>(paths: readonly string[], change: () => Promise<T>): Promise<T> {
-    const notice = await this.#parts.writes.begin(paths);
-    try {
-      await this.#parts.confirm();
-      return await change();
-    } finally {
-      await notice.end(true);
-    }
-  }
-
-  /** Repeats a request while the store is away, or refuses credentials that may be renewed. */
-  async #ask<T>(request: (store: WritableStore) => Promise<T>): Promise<T> {
-    const { store, confirm, signal, clock, logger } = this.#parts;
-    const untilMs = clock.nowMs() + PATIENCE_MS;
-    for (let round = 1; ; round++) {
-      signal.throwIfAborted();
-      try {
-        return await request(store());
-      } catch (thrown) {
-        const { retryable, code } = toRingloadError(thrown);
-        const mayPass = retryable || code === 'ufs_credentials' || code === 'cancelled';
-        if (!mayPass || signal.aborted || clock.nowMs() > untilMs) throw thrown;
-        logger.warn('a rename waits for its store', { ...this.#rename, ...errorFields(thrown) });
-      }
-      await sleep(clock, backoff(round, 200, 10_000), signal);
-      await confirm();
-    }
-  }
-
-  #arrived({ path, version }: UfsObject, etag: string): void {
-    this.files.push({ path: this.#moved(path), etag, content: { kind: 'copy', path, version } });
-  }
-
-  #moved(path: string): string {
-    return this.#rename.target + path.slice(this.#rename.source.length);
   }
 }
 
@@ -272,15 +190,6 @@ async function treeOf(root: string, ask: Asks, maxCount: number): Promise<Tree> 
   }
   files.sort((a, b) => comparePaths(a.path, b.path));
   return tree;
-}
-
-function isOutdated(thrown: unknown): boolean {
-  return ['ufs_changed', 'ufs_not_found'].includes(toRingloadError(thrown).code);
-}
-
-function unlessOutdated(thrown: unknown): undefined {
-  if (isOutdated(thrown)) return undefined;
-  throw thrown;
 }
 
 /** After a failure it begins no more work, and throws when none is under way. */

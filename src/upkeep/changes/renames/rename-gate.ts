@@ -1,13 +1,19 @@
 /**
  * Keeps clients and loads from seeing half a rename of a directory, and from writing into one. They wait
- * until it has ended. A client that has waited for some seconds is told to try again.
+ * until it has ended. A client that has waited for some seconds is told to try again. The rename of a
+ * file holds up only writes to its two names.
  *
  * A runner orders its first intent before it touches the store, and every current peer has applied that
  * entry and so the one that has opened the rename.
  */
 import { type Clock, sleep } from '../../../base/clock.ts';
 import { RingloadError } from '../../../base/errors.ts';
-import { isOvertaken, openRename, overlapping } from '../../../cluster/state/renames.ts';
+import {
+  isOfDirectory,
+  isOvertaken,
+  openRename,
+  overlapping,
+} from '../../../cluster/state/renames.ts';
 import type { RenameLog, Touches } from '../../../cluster/state/renames.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import type { BrowseRequest } from '../../../stores/under-store.ts';
@@ -33,8 +39,8 @@ export class RenameGate {
 
   /** A file that says "complete" must not show before the others. @throws overloaded */
   find<T>(path: string, work: () => Promise<T>): Promise<T> {
-    if (this.#log().records.every(({ end }) => end)) return work();
-    return this.#untilEnded(({ target }) => isAtOrBelow(target, path)).then(work);
+    const touches: Touches = (it) => isOfDirectory(it) && isAtOrBelow(it.target, path);
+    return openRename(this.#log(), touches) ? this.#untilEnded(touches).then(work) : work();
   }
 
   /** One level of a directory above both names shows nothing of their files. @throws overloaded */
@@ -50,7 +56,8 @@ export class RenameGate {
   }
 
   /** Works again if a rename has begun meanwhile. */
-  async #between<T>(touches: Touches, work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+  async #between<T>(shows: Touches, work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+    const touches: Touches = (rename) => isOfDirectory(rename) && shows(rename);
     for (;;) {
       while (openRename(this.#log(), touches)) await this.#untilEnded(touches, signal);
       const { last } = this.#log();
@@ -64,7 +71,7 @@ export class RenameGate {
     const untilMs = signal ? Infinity : this.#clock.nowMs() + CLIENT_WAIT_MS;
     while (openRename(this.#log(), touches)) {
       if (this.#clock.nowMs() > untilMs) {
-        throw new RingloadError('overloaded', 'the directory is being renamed: try again');
+        throw new RingloadError('overloaded', 'the path is being renamed: try again');
       }
       await sleep(this.#clock, POLL_MS, signal);
     }

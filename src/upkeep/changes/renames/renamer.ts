@@ -1,5 +1,5 @@
 /**
- * Renames directories for clients, and finishes the renames of peers that have died.
+ * Renames files and directories for clients, and finishes the renames of peers that have died.
  *
  * The peer that is asked checks both names, and opens the rename in the log with itself as its runner.
  * All else follows from the state: a peer runs the open renames that are its own, and claims those whose
@@ -12,24 +12,30 @@ import {
   fromWireError,
   invalidArgument,
   RingloadError,
+  toWireError,
 } from '../../../base/errors.ts';
-import { toWireError } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { mayUseFormat } from '../../../cluster/state/cluster-format.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import { isOnRing } from '../../../cluster/state/member.ts';
-import { isOvertaken, openRename, overlapping, recordOf } from '../../../cluster/state/renames.ts';
 import {
+  isOfDirectory,
+  isOvertaken,
+  openRename,
+  overlapping,
+  recordOf,
+  RENAMES_FORMAT,
+  type Runner,
   type Rename,
   type RenameCommand,
   type RenameRecord,
 } from '../../../cluster/state/renames.ts';
-import { RENAMES_FORMAT, type Runner } from '../../../cluster/state/renames.ts';
 import type { StoredWrite } from '../../../load/fill/kept-writes.ts';
 import { isAtOrBelow, mountOf } from '../../../stores/path.ts';
 import type { UnderStores } from '../../../stores/under-store.ts';
-import { checkRename, DirectoryMove, type MoveParts, type NewVersion } from './directory-move.ts';
-import type { WritableStore } from './directory-move.ts';
+import { checkDirectory, DirectoryMove } from './directory-move.ts';
+import { checkFile, FileMove } from './file-move.ts';
+import type { MoveParts, NewVersion, WritableStore } from './move.ts';
 
 export interface RenamerOptions extends Pick<MoveParts, 'writes'> {
   readonly runner: Runner;
@@ -52,7 +58,6 @@ export interface RenameProgress {
 
 /** How long a request waits for the end. */
 const RESPONSE_MS = 1000;
-const POLL_MS = 10;
 const RETRY_MS = 250;
 /** Members claim one after the other, so that the first one mostly is the only one. */
 const CLAIM_STEP_MS = 500;
@@ -75,12 +80,16 @@ export class Renamer {
     this.#follow();
   }
 
-  /** @throws no_leader, method_not_allowed unless a rename can begin now */
-  async ready(): Promise<void> {
+  /**
+   * @param mayWait whether a missing quorum is a reason to ask again
+   * @throws no_leader, method_not_allowed unless a rename can begin now
+   */
+  async ready(mayWait = true): Promise<void> {
     if (!mayUseFormat(this.#options.state.current, RENAMES_FORMAT)) {
       throw unable('some member has an older version of Ringload');
     }
-    await this.#catchUp();
+    if (mayWait) await this.#catchUp();
+    else if (!(await this.#options.catchUp())) throw unable('this peer has no quorum');
   }
 
   /** Begins the rename unless it has begun, and waits for a short time. @throws why it has failed */
@@ -99,7 +108,7 @@ export class Renamer {
       if (record?.end?.failure) throw fromWireError(record.end.failure);
       if (record?.end) return { isDone: true, versions: this.#versions.get(record.number) ?? [] };
       if (clock.nowMs() >= untilMs) return { isDone: false, versions: [] };
-      await sleep(clock, POLL_MS);
+      await this.#nextState(untilMs - clock.nowMs());
     }
   }
 
@@ -114,24 +123,35 @@ export class Renamer {
 
   /** Resolves when the state has the rename. */
   async #open(rename: Rename): Promise<true> {
-    const { commit, runner, clock } = this.#options;
+    const { commit, runner } = this.#options;
     const { signal } = this.#closed;
+    const check = isOfDirectory(rename) ? checkDirectory : checkFile;
     const touches = overlapping(rename.source, rename.target);
     let refusal: { readonly thrown: unknown; readonly after: number } | undefined;
     await this.ready();
     while (!recordOf(this.#log, rename)) {
       // What the store has shown counts only if no rename has come between, also not this one.
       if (refusal && !isOvertaken(this.#log, refusal.after, touches)) throw refusal.thrown;
-      while (openRename(this.#log, touches)) await sleep(clock, RETRY_MS, signal);
+      while (openRename(this.#log, touches)) await this.#nextState(RETRY_MS);
       const after = this.#log.last;
-      refusal = await checkRename(this.#storeOf(rename), rename, signal).then(
+      refusal = await check(this.#storeOf(rename), rename, signal).then(
         () => undefined,
         (thrown: unknown) => ({ thrown, after }),
       );
       if (!refusal) await commit({ kind: 'rename.begin', ...rename, runner, after });
-      await this.#catchUp();
+      if (!recordOf(this.#log, rename)) await this.#catchUp();
     }
     return true;
+  }
+
+  /** Resolves at the next change of the state, or after that time. */
+  async #nextState(waitMs: number): Promise<void> {
+    const { state, clock } = this.#options;
+    this.#closed.signal.throwIfAborted();
+    let unsubscribe = (): void => undefined;
+    const changed = new Promise<void>((resolve) => (unsubscribe = state.onChange(resolve)));
+    await within(clock, waitMs, changed);
+    unsubscribe();
   }
 
   #follow(): void {
@@ -168,7 +188,7 @@ export class Renamer {
 
   async #run(record: RenameRecord, signal: AbortSignal): Promise<void> {
     const { writes, catchUp, clock, logger } = this.#options;
-    const { id, source, target, number, attempt } = record;
+    const { id, source, target, version, number, attempt } = record;
     // A newer attempt in the state aborts the signal.
     const confirm = async (): Promise<void> => {
       while (!(await catchUp())) await sleep(clock, RETRY_MS, signal);
@@ -176,13 +196,14 @@ export class Renamer {
     };
     const store = () => this.#storeOf(record);
     const parts = { store, writes, confirm, signal, clock, logger };
-    const move = new DirectoryMove({ id, source, target }, parts);
-    if (attempt > 1) logger.info('finishing the rename of a directory', { source, target });
+    const [kind, Move] = isOfDirectory(record) ? ['directory', DirectoryMove] : ['file', FileMove];
+    const move = new Move({ id, source, target, version }, parts);
+    if (attempt > 1) logger.info(`finishing the rename of a ${kind}`, { source, target });
     const failure = await move.run(attempt === 1).then(() => undefined, toWireError);
     signal.throwIfAborted();
     if (failure) {
       const fields = { source, target, ...errorFields(fromWireError(failure)) };
-      logger.error('the rename of a directory has failed', fields);
+      logger.error(`the rename of a ${kind} has failed`, fields);
     }
     await this.#options.onMoved?.(move.files);
     this.#versions.set(number, move.versions);
@@ -201,7 +222,7 @@ export class Renamer {
 
   async #catchUp(): Promise<void> {
     if (await this.#options.catchUp()) return;
-    throw new RingloadError('no_leader', 'the rename of a directory needs a quorum');
+    throw new RingloadError('no_leader', 'a rename needs a quorum');
   }
 
   #takesWrites(rename: Rename): boolean {
@@ -233,7 +254,7 @@ function isLost({ members }: ClusterState, { peer, generation }: Runner): boolea
 }
 
 function unable(reason: string): RingloadError {
-  return new RingloadError('method_not_allowed', `cannot rename a directory: ${reason}`);
+  return new RingloadError('method_not_allowed', `cannot rename: ${reason}`);
 }
 
 function superseded(): RingloadError {

@@ -1,0 +1,75 @@
+/**
+ * Renames a stored file. The cluster does it, so that the renames of all hosts have one order.
+ *
+ * Where it cannot, this mount copies the file, and deletes the version that it has copied: without a
+ * quorum, beside older members, and between two stores.
+ */
+import { randomUUID } from 'node:crypto';
+import { type ErrorCode, toRingloadError } from '../../base/errors.ts';
+import { entityTagOf } from '../../http/contract/conditions.ts';
+import { ERRNO, Refusal } from '../channel.ts';
+import type { Node } from '../node-table.ts';
+import { untilRenamed } from './directory-renames.ts';
+import type { Drafts, Place } from './drafts.ts';
+import type { WritingParts } from './parts.ts';
+
+/** `not_found`: the peer lacks the route. */
+const UNABLE: readonly ErrorCode[] = ['not_found', 'method_not_allowed'];
+
+export class FileRenames {
+  readonly #parts: WritingParts;
+  readonly #drafts: Pick<Drafts, 'findStored'>;
+
+  constructor(parts: WritingParts, drafts: Pick<Drafts, 'findStored'>) {
+    this.#parts = parts;
+    this.#drafts = drafts;
+  }
+
+  /**
+   * @returns the ETag that this version has under the new name
+   * @throws ufs_changed if the store has another version; ENOENT if it has none
+   */
+  async rename(source: Node, to: Place): Promise<string> {
+    const { uploads, settings } = this.#parts;
+    const wasToLoad = uploads.takeLoad(source.path);
+    try {
+      const etag = (await this.#inOrder(source, to)) ?? (await this.#byCopy(source, to));
+      if (settings.write?.keepsWritten === true) uploads.load(to.path);
+      return etag;
+    } catch (thrown) {
+      if (toRingloadError(thrown).code === 'ufs_not_found') throw new Refusal(ERRNO.ENOENT);
+      if (wasToLoad) uploads.load(source.path);
+      throw thrown;
+    }
+  }
+
+  /** Undefined: the cluster cannot do it. */
+  async #inOrder(source: Node, to: Place): Promise<string | undefined> {
+    const { renames } = this.#parts.client;
+    const { version } = source;
+    const isReady = await renames.ready({ once: 'true' }).catch(unlessUnable);
+    if (!isReady) {
+      // A copy that leaves the version of the target as it is could be deleted by a rename of the target.
+      if ((await this.#drafts.findStored(to))?.version !== version) return undefined;
+      if (!(await renames.ready().catch(unlessUnable))) return undefined;
+    }
+    const ask = { id: randomUUID(), source: source.path, path: to.path, version };
+    const versions = await untilRenamed(this.#parts, ask).catch(unlessUnable);
+    return versions && (versions.find((it) => it.version === version)?.etag ?? entityTagOf(source));
+  }
+
+  async #byCopy(source: Node, to: Place): Promise<string> {
+    const { uploads } = this.#parts;
+    const etag = await uploads.copy(source, to.path);
+    // A peer of an older version ignores the condition of a delete.
+    if ((await this.#drafts.findStored(source))?.version === source.version) {
+      await uploads.delete(source.path, entityTagOf(source));
+    }
+    return etag ?? entityTagOf(source);
+  }
+}
+
+function unlessUnable(thrown: unknown): undefined {
+  if (UNABLE.includes(toRingloadError(thrown).code)) return undefined;
+  throw thrown;
+}
