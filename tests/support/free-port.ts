@@ -10,11 +10,11 @@ import { threadId } from 'node:worker_threads';
 
 /**
  * The range ends below the default ports of a peer, and below the ports that Linux hands out by itself,
- * so that nobody gets one by chance meanwhile.
+ * so that nobody gets one by chance meanwhile. It begins above 10080, which `fetch` refuses.
  */
-const LOWEST = 10_000;
+const LOWEST = 10_100;
 const PART_COUNT = 100;
-const PART_SIZE = 99;
+const PART_SIZE = 98;
 /** Whoever listens on this port plus its number has a part: the system lets go of it at the end. */
 const LOWEST_GUARD = LOWEST - PART_COUNT;
 
