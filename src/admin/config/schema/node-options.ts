@@ -256,7 +256,8 @@ export const raft = z.strictObject({
     advanced: true,
   }),
   maxVoters: integer({
-    description: 'Most members with a vote; the others are learners. Must be odd. No cluster has more than five voters.',
+    description:
+      'Most members with a vote; the others are learners. Must be odd. No cluster has more than five voters.',
     default: 5,
     min: 1,
     max: 9,
