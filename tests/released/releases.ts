@@ -85,14 +85,22 @@ export function folderOf(release: Release): string {
   return folder;
 }
 
-/** The packages of this checkout serve when both lock files name the same ones. */
+type Locked = Record<
+  string,
+  { readonly version?: string; readonly integrity?: string } | undefined
+>;
+
+/** The packages of this checkout serve when it has each one of the release, in the same place. */
 function installPackages(folder: string): void {
   const [own, released] = ['.', folder].map((root) => {
     const lock = readFileSync(join(root, 'package-lock.json'), 'utf8');
-    const { packages } = JSON.parse(lock) as { packages: object };
-    return JSON.stringify({ ...packages, '': undefined });
-  });
-  if (own === released) symlinkSync(resolve('node_modules'), join(folder, 'node_modules'));
+    return (JSON.parse(lock) as { packages: Locked }).packages;
+  }) as [Locked, Locked];
+  const isThere = (place: string): boolean =>
+    own[place]?.version === released[place]?.version &&
+    own[place]?.integrity === released[place]?.integrity;
+  const places = Object.keys(released).filter((place) => place !== '');
+  if (places.every(isThere)) symlinkSync(resolve('node_modules'), join(folder, 'node_modules'));
   else execFileSync('npm', ['ci'], { cwd: folder });
 }
 
