@@ -1,11 +1,12 @@
 /**
- * `npm run campaign -- --minutes N [--seed S]`: what `.ci/run` has no time for, ordered by worth. It
- * stops in time and ends with what it did not reach. The seed decides which random runs are made;
- * without one it is drawn, and printed.
+ * `npm run campaign -- --minutes N [--seed S]`: what `.ci/run` has no time for. Two hours on two
+ * cores reach every part. It stops in time and ends with what it did not reach. The seed decides which
+ * random runs are made; without one it is drawn, and printed.
  */
+import { execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { npm, suite, withPrograms } from './part-commands.mjs';
+import { extended, npm, suite, withInstalls } from './part-commands.mjs';
 import { runParts } from './parts.mjs';
 
 const { values } = parseArgs({
@@ -42,9 +43,9 @@ const OTHER_PROGRAMS = {
     files: ['fake-gcs-server'],
   },
   'models and data sets in their libraries': {
-    seconds: 420,
+    seconds: 300,
     programs: ['hub-libraries', 'seaweedfs', 'fuse'],
-    files: ['fuse-torch', 'hub-libraries'],
+    files: ['hub-libraries'],
   },
   'programs that write through a folder': {
     seconds: 120,
@@ -71,6 +72,7 @@ const OTHER_PROGRAMS = {
   'volumes in Kubernetes': { seconds: 200, programs: ['kubernetes'], files: ['kubernetes'] },
   'disks, memory and clocks that fail': {
     seconds: 150,
+    isAlone: true,
     programs: ['disk-tools', 'faketime'],
     files: ['disk-failures', 'disk-power-cut', 'scarce', 'time'],
   },
@@ -78,6 +80,7 @@ const OTHER_PROGRAMS = {
 const IN_CI = [
   'alluxio-clients',
   'azurite',
+  'fuse-torch',
   'hub-clients',
   'python-package',
   'python-page',
@@ -89,83 +92,82 @@ const others = readdirSync('tests/extended')
   .filter((name) => name.endsWith('.test.ts') && !name.startsWith('netns-'))
   .map((name) => name.slice(0, -'.test.ts'.length))
   .filter((name) => !named.has(name));
-const extended = (names) => suite('extended', ...names.map((name) => `extended/${name}`));
 
-const seedCount = Math.ceil(minutes * 25);
-const soakMinutes = Math.max(1, Math.floor(minutes / 6));
+const seedsOf = (count) => ['--seeds', `${seed}..${seed + count - 1}`];
+const faults = (...settings) => ['env', ...settings, ...npm('test:fault')];
+const clusterCount = Math.ceil(minutes * 10);
 const historyCount = Math.ceil(minutes / 2);
-/** An hour in a campaign of four. */
-const historyMinutes = Math.min(60, Math.max(1, Math.floor(minutes / 4)));
+const consensusCount = Math.ceil(minutes * 25);
+
+// Each keeps both cores busy, or has many real peers that are to be heard in time.
+const ALONE = [
+  // With the seed of `npm cit`, which has to find them.
+  { name: 'planted defects', command: ['env', '-u', 'SEED', ...npm('planted')], seconds: 360 },
+  { name: 'random tests, all cases of this seed', command: suite('deep'), seconds: 400 },
+  { name: 'crash points, every hit', command: npm('failpoints'), seconds: 500 },
+  { name: 'members, crowds and lines that fail', command: extended(...others), seconds: 500 },
+  { name: 'long stories', command: npm('test:long'), seconds: 460 },
+  { name: 'faults without lane threads', command: faults('FAULT_LANES=off'), seconds: 950 },
+  {
+    name: 'faults with tokens and TLS',
+    command: faults('FAULT_TOKENS=on', 'FAULT_TLS=on'),
+    seconds: 1000,
+  },
+].map((part) => ({ ...part, isAlone: true }));
+
+// Two at a time, the longest first.
+const WITH_PROGRAMS = [
+  {
+    name: 'every S3 client reads 5 GiB',
+    programs: ['s3-clients', 'fuse'],
+    command: ['env', 'S3_CLIENTS_HUGE=all', ...extended('s3-clients')],
+    seconds: 400,
+  },
+  ...Object.entries(OTHER_PROGRAMS).map(([name, { files, ...part }]) => ({
+    ...part,
+    name,
+    command: extended(...files),
+  })),
+].sort((a, b) => b.seconds - a.seconds);
+
+// Their seconds are those of a core of their own.
+const SIMULATED = [
+  {
+    name: 'a simulated fleet of 1,000 peers',
+    command: npm('sim:fleet', '--seed', String(seed)),
+    seconds: 360,
+  },
+  {
+    name: `simulated clusters, ${clusterCount} seeds`,
+    command: npm('sim', ...seedsOf(clusterCount), '--workers', '2'),
+    seconds: clusterCount / 2,
+  },
+  {
+    name: `simulated histories, ${historyCount} seeds`,
+    command: npm('sim:history', ...seedsOf(historyCount)),
+    seconds: 5 * historyCount,
+  },
+  {
+    name: `simulated consensus, ${consensusCount} seeds`,
+    command: npm('sim:raft', ...seedsOf(consensusCount)),
+    seconds: consensusCount / 10,
+  },
+].map((part) => ({ ...part, isBackground: true }));
+
+const TIMED = ['soak', 'history'].map((name) => ({
+  name,
+  command: npm(name, '--seed', String(seed)),
+  seconds: Math.max(160, 3 * minutes),
+  takesRest: true,
+}));
 
 process.env.SEED = String(seed);
 console.log(`campaign of ${minutes} minutes, seed ${seed}`);
+// Parts that begin together would build at the same time.
+for (const target of ['build', 'test']) {
+  execFileSync(process.execPath, ['scripts/build.mjs', target], { stdio: 'inherit' });
+}
 await runParts(
-  [
-    // With the seed of `npm cit`, which has to find them.
-    { name: 'planted defects', command: ['env', '-u', 'SEED', ...npm('planted')], seconds: 130 },
-    {
-      name: 'random tests, all cases of this seed',
-      command: suite('deep'),
-      seconds: 220,
-    },
-    { name: 'crash points, every hit', command: npm('failpoints'), seconds: 330 },
-    {
-      name: `simulated clusters, ${seedCount} seeds`,
-      command: npm('sim', '--seeds', `${seed}..${seed + seedCount - 1}`, '--workers', '2'),
-      seconds: seedCount / 4,
-    },
-    {
-      name: `soak of ${soakMinutes} minutes`,
-      command: npm('soak', '--minutes', String(soakMinutes), '--seed', String(seed)),
-      seconds: 60 * soakMinutes + 40,
-      isTimed: true,
-    },
-    {
-      name: `simulated histories, ${historyCount} seeds`,
-      command: npm('sim:history', '--seeds', `${seed}..${seed + historyCount - 1}`),
-      seconds: 8 * historyCount,
-    },
-    {
-      name: `history of ${historyMinutes} minutes`,
-      command: npm('history', '--minutes', String(historyMinutes), '--seed', String(seed)),
-      seconds: 60 * historyMinutes + 40,
-      isTimed: true,
-    },
-    { name: 'members, crowds and lines that fail', command: extended(others), seconds: 330 },
-    ...Object.entries(OTHER_PROGRAMS).map(([name, { seconds, programs, files }]) => ({
-      name,
-      command: withPrograms(programs, extended(files)),
-      seconds,
-    })),
-    {
-      name: 'every S3 client reads 5 GiB',
-      command: withPrograms(
-        ['s3-clients', 'fuse'],
-        ['env', 'S3_CLIENTS_HUGE=all', ...extended(['s3-clients'])],
-      ),
-      seconds: 400,
-    },
-    {
-      name: 'faults without lane threads',
-      command: ['env', 'FAULT_LANES=off', ...npm('test:fault')],
-      seconds: 240,
-    },
-    {
-      name: 'faults with tokens and TLS',
-      command: ['env', 'FAULT_TOKENS=on', 'FAULT_TLS=on', ...npm('test:fault')],
-      seconds: 240,
-    },
-    { name: 'long stories', command: npm('test:long'), seconds: 460 },
-    {
-      name: 'a simulated fleet of 1,000 peers',
-      command: npm('sim:fleet', '--seed', String(seed)),
-      seconds: 360,
-    },
-    {
-      name: 'simulated consensus',
-      command: npm('sim:raft', '--seeds', `${seed}..${seed + 50 * minutes}`),
-      seconds: 5 * minutes,
-    },
-  ],
-  { limitS: minutes * 60 },
+  withInstalls([...ALONE, ...WITH_PROGRAMS, ...SIMULATED, ...TIMED], { seconds: 900 }),
+  { limitS: minutes * 60, elapsedS: process.uptime(), atOnceCount: 2 },
 );

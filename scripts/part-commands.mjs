@@ -1,4 +1,4 @@
-/** Commands of parts (`parts.mjs`): npm scripts, test suites, and suites that need other programs. */
+/** What parts (`parts.mjs`) are made of: npm scripts, test suites, and the other programs that they need. */
 
 /** A script of package.json with arguments. */
 export const npm = (script, ...args) => ['npm', 'run', '--silent', script, '--', ...args];
@@ -9,11 +9,22 @@ export const suite = (config, ...paths) => [
   ...(paths.length > 0 ? ['--', ...paths.map((path) => `build/tests/${path}.test.js`)] : []),
 ];
 
+/** Files of `tests/extended`. */
+export const extended = (...names) => suite('extended', ...names.map((name) => `extended/${name}`));
+
 /**
- * The command after `tests/extended/install-NAME.sh` for each name. An installer that cannot do its
- * work says SKIPPED, and the tests that need it are skipped by name.
+ * The parts, with one more that installs their `programs` in the background, each once. An installer
+ * that cannot do its work says SKIPPED, and the tests that need it are skipped by name.
+ *
+ * @param {readonly (import('./parts.mjs').Part & { programs?: string[] })[]} parts
+ * @param {{ seconds: number, after?: string }} installing
  */
-export function withPrograms(names, command) {
-  const installs = names.map((name) => `tests/extended/install-${name}.sh`);
-  return ['bash', '-c', [...installs, command.join(' ')].join(' && ')];
+export function withInstalls(parts, installing) {
+  const name = 'installing other programs';
+  const names = new Set(parts.flatMap(({ programs = [] }) => programs));
+  const command = ['node', 'scripts/install-programs.mjs', ...names];
+  return [
+    { ...installing, name, command, isBackground: true },
+    ...parts.map((part) => (part.programs ? { ...part, after: name } : part)),
+  ];
 }

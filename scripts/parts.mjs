@@ -6,8 +6,12 @@
  * slower this host is; a part that would not end in time is left out by name. Where all parts are
  * needed, none is left out, and one that skips a test or is cut off has failed. A part that ends badly
  * does not keep the next from running.
+ *
+ * First come the parts that run alone, then the others side by side, then those that take the rest of
+ * the time. Beside all of them, the parts of the background run one after the other.
  */
 import { spawn } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
 import { addTally, close, emptyTally } from './steps.mjs';
 
 /**
@@ -15,8 +19,11 @@ import { addTally, close, emptyTally } from './steps.mjs';
  * @property {string} name
  * @property {string[]} command ends with the plain closing line `N passed, N failed`
  * @property {number} seconds on two quiet cores, beside the parts that run with it
- * @property {boolean} [isTimed] takes that long on every host
- * @property {boolean} [isAlone] runs before the others, with no part beside it
+ * @property {boolean} [isAlone] has no part beside it but those of the background
+ * @property {boolean} [isBackground] has no deadlines, and gets the processor time that others leave
+ * @property {boolean} [takesRest] gets `--minutes`: its share of the time that the others have left.
+ *   They leave it its `seconds` at least.
+ * @property {string} [after] name of a part that has to end before this one begins
  * @property {boolean} [maySkip] where all parts are needed: a later part runs the tests that it skips
  */
 
@@ -27,6 +34,10 @@ const FAILED_TEST = /^ {2}✘ (?!.*: \d+ passed).*$/gm;
 const RESERVE = 1.3;
 /** A part that takes this much longer than expected is stuck, and has failed. */
 const STUCK_FACTOR = 3;
+/** What a part needs beyond its `--minutes`, to begin and to end. */
+const OVERTIME_S = 90;
+/** A tenth of a busy core. With less, a process can hold a lock of the kernel for long. */
+const BACKGROUND_NICENESS = '10';
 
 /**
  * @param {readonly Part[]} parts
@@ -45,39 +56,82 @@ export async function runParts(
   const passedS = () => (performance.now() - startMs) / 1000;
   const tally = emptyTally();
   const lines = [];
+  const ends = new Map(parts.map(({ name }) => [name, newEnd()]));
+  const takingRest = parts.filter(({ takesRest }) => takesRest);
+  const backgroundOutputs = [];
   let statedS = 0;
   let takenS = 0;
-  const runIfItFits = async (part, isShown) => {
-    const slowness = part.isTimed ? 1 : Math.max(1, statedS > 0 ? takenS / statedS : 1);
-    const neededS = part.seconds * slowness * RESERVE;
-    const leftS = Math.max(0, limitS - passedS());
-    if (neededS > leftS && !areAllNeeded) {
+
+  const run = async (part, { deadlineS, neededS, isShown }) => {
+    if (neededS > deadlineS && !areAllNeeded) {
       tally.skipped++;
       tally.skips.push(
-        `${part.name}: takes about ${neededS.toFixed(0)} s here, ${leftS.toFixed(0)} s are left`,
+        `${part.name}: takes about ${neededS.toFixed(0)} s here, ${deadlineS.toFixed(0)} s are left`,
       );
       return;
     }
-    const result = await runPart(part, { deadlineS: leftS, neededS, isShown });
-    if (!part.isTimed) {
+    const result = await runPart(part, { deadlineS, neededS, isShown });
+    if (part.isBackground) backgroundOutputs.push(result.output);
+    else {
+      if (!isShown) console.log(result.output);
       statedS += part.seconds;
       takenS += result.seconds;
     }
     addTally(tally, areAllNeeded && !part.maySkip ? withoutSkips(result.tally) : result.tally);
-    lines.push(`${result.seconds.toFixed(0).padStart(5)} s  ${part.name}`);
+    const where = part.isBackground ? ', in the background' : '';
+    lines.push(`${result.seconds.toFixed(0).padStart(5)} s  ${part.name}${where}`);
   };
+  const runInTurns = (list, laneCount) => {
+    const waiting = list.values();
+    const lane = async () => {
+      for (const part of waiting) {
+        if (part.after !== undefined) await ends.get(part.after).promise;
+        const keptS = part.isBackground ? 0 : sum(takingRest.map(({ seconds }) => seconds));
+        const slowness = Math.max(1, statedS > 0 ? takenS / statedS : 1);
+        await run(part, {
+          deadlineS: Math.max(0, limitS - passedS() - keptS),
+          neededS: part.seconds * slowness * RESERVE,
+          isShown: laneCount === 1 && !part.isBackground,
+        });
+        ends.get(part.name).resolve();
+      }
+    };
+    return Promise.all(Array.from({ length: laneCount }, lane));
+  };
+  const runForeground = async () => {
+    const fixed = parts.filter(({ isBackground, takesRest }) => !isBackground && !takesRest);
+    const alone = fixed.filter(({ isAlone }) => isAlone);
+    const others = fixed.filter(({ isAlone }) => !isAlone);
+    await runInTurns(alone, 1);
+    await runInTurns(others, atOnceCount);
+    for (const [position, part] of takingRest.entries()) {
+      const leftS = Math.max(0, limitS - passedS());
+      const shareS = leftS / (takingRest.length - position);
+      const minutes = Math.max(1, Math.floor((shareS - OVERTIME_S) / 60));
+      const command = [...part.command, '--minutes', String(minutes)];
+      await run(
+        { ...part, name: `${part.name} of ${minutes} minutes`, command },
+        { deadlineS: leftS, neededS: 60 * minutes + OVERTIME_S, isShown: true },
+      );
+    }
+  };
+
   // An exit ends all parts that run.
   for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(130));
-  for (const part of parts.filter(({ isAlone }) => isAlone)) await runIfItFits(part, true);
-  const waiting = parts.filter(({ isAlone }) => !isAlone);
-  await Promise.all(
-    Array.from({ length: atOnceCount }, async () => {
-      while (waiting.length > 0) await runIfItFits(waiting.shift(), atOnceCount === 1);
-    }),
-  );
+  const background = parts.filter(({ isBackground }) => isBackground);
+  await Promise.all([runForeground(), runInTurns(background, 1)]);
+  for (const output of backgroundOutputs) console.log(output);
   console.log(`\nParts, ${(passedS() / 60).toFixed(1)} minutes together:`);
   for (const line of lines) console.log(`  ${line}`);
   close(tally);
+}
+
+const sum = (numbers) => numbers.reduce((total, each) => total + each, 0);
+
+function newEnd() {
+  const end = {};
+  end.promise = new Promise((resolve) => (end.resolve = resolve));
+  return end;
 }
 
 /** The tally of a needed part: what has not run has failed. */
@@ -86,14 +140,17 @@ function withoutSkips({ passed, failed, skipped, failures, skips }) {
   return { ...emptyTally(), passed, failed: failed + skipped, failures: [...failures, ...notRun] };
 }
 
-/** Shows the output of a part while it runs, or, beside another one, when it has ended. */
-async function runPart({ name, command }, { deadlineS, neededS, isShown }) {
+/** @param {{ isShown: boolean }} options whether the output is printed as it comes */
+async function runPart({ name, command, isBackground }, { deadlineS, neededS, isShown }) {
   const startMs = performance.now();
   const title = `\n=== ${name}\n`;
   if (isShown) console.log(title.trimEnd());
-  const [program, ...args] = command;
+  const [program, ...args] = isBackground
+    ? ['nice', '-n', BACKGROUND_NICENESS, ...command]
+    : command;
   // A group of its own, so that nothing of a part that is cut off lives on.
   const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], detached: true });
+  if (isBackground) lowerSession(child.pid);
   let output = '';
   const take = (chunk) => {
     output += chunk;
@@ -120,16 +177,25 @@ async function runPart({ name, command }, { deadlineS, neededS, isShown }) {
   });
   clearTimeout(deadline);
   process.off('exit', endGroup);
-  if (!isShown) console.log(title + output.trimEnd());
   const seconds = (performance.now() - startMs) / 1000;
+  const ran = { seconds, output: title + output.trimEnd() };
   if (isCutOff && seconds < STUCK_FACTOR * neededS) {
     const tally = emptyTally();
     tally.skipped++;
     tally.skips.push(`${name}: the time was over after ${seconds.toFixed(0)} s`);
-    return { seconds, tally };
+    return { ...ran, tally };
   }
   const how = isCutOff ? `did not end within ${deadlineS.toFixed(0)} s` : `ended with ${end}`;
-  return { seconds, tally: tallyOf(name, output, end === 0 ? undefined : how) };
+  return { ...ran, tally: tallyOf(name, output, end === 0 ? undefined : how) };
+}
+
+/** Linux may share the cores among sessions first, and look at `nice` only within each of them. */
+function lowerSession(pid) {
+  try {
+    writeFileSync(`/proc/${pid}/autogroup`, BACKGROUND_NICENESS);
+  } catch {
+    // This system does not.
+  }
 }
 
 /** @param {string | undefined} badEnd how the part ended, unless well */

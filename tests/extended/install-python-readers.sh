@@ -11,7 +11,7 @@ home=.cache/python-package
 libraries=(s3fs==2026.9.0 boto3==1.43.117 pandas pyarrow polars==2.1.0 obstore==0.12.1 smart_open
   duckdb==1.5.5 duckdb-extension-httpfs==1.5.5)
 
-if log=$("$home/bin/pip" install --quiet --disable-pip-version-check --no-input "${libraries[@]}" 2>&1); then
+if log=$("$home/bin/pip" install --quiet --no-compile --disable-pip-version-check --no-input "${libraries[@]}" 2>&1); then
   touch "$home/readers"
   printf 'installed %s\n' "${libraries[*]}"
 else

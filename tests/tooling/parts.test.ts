@@ -10,6 +10,9 @@ interface Part {
   readonly seconds?: number;
   readonly maySkip?: boolean;
   readonly isAlone?: boolean;
+  readonly isBackground?: boolean;
+  readonly takesRest?: boolean;
+  readonly after?: string;
 }
 
 interface Run {
@@ -27,12 +30,10 @@ async function runParts(
     limitS: 1000,
   },
 ): Promise<Run> {
-  const asPart = ({ name, does, seconds = 1, maySkip, isAlone }: Part): object => ({
-    name,
-    command: [process.execPath, '-e', does],
+  const asPart = ({ does, seconds = 1, ...rest }: Part): object => ({
+    ...rest,
+    command: [process.execPath, '-e', does, '--'],
     seconds,
-    maySkip,
-    isAlone,
   });
   const module = JSON.stringify(pathToFileURL('scripts/parts.mjs').href);
   const script = `import { runParts } from ${module};
@@ -74,6 +75,48 @@ test('parts: others run beside a long one, and all closing lines are added up', 
   t.is(run.lastLine, '114 passed, 0 failed, 2 skipped');
   t.is(run.code, 0);
   t.regex(run.stdout, /=== three\n1 passed, 0 failed\n/);
+});
+
+test('parts: the background runs beside one that is alone, yields to it, and is waited for', async (t) => {
+  await using folder = await tempFolder('parts');
+  const [first, begun, last] = ['first', 'begun', 'last'].map((name) =>
+    JSON.stringify(`${folder.path}/${name}`),
+  );
+  const passes = says('1 passed, 0 failed');
+  const run = await runParts([
+    { name: 'first', does: `setTimeout(fs.mkdirSync, 300, ${first}); ${passes}`, isAlone: true },
+    {
+      name: 'alone',
+      does: `while (!fs.existsSync(${begun})); console.log('niceness', os.getPriority()); ${passes}`,
+      isAlone: true,
+    },
+    {
+      name: 'behind',
+      does: `fs.renameSync(${first}, ${begun}); setTimeout(fs.mkdirSync, 500, ${last});
+        console.log('niceness', os.getPriority()); ${passes}`,
+      isBackground: true,
+      after: 'first',
+    },
+    { name: 'other', does: `fs.statSync(${last}); ${passes}`, after: 'behind' },
+  ]);
+  t.is(run.lastLine, '4 passed, 0 failed');
+  const [own = 0, lowered] = [...run.stdout.matchAll(/^niceness (.*)/gm)].map(([, n]) => Number(n));
+  t.is(lowered, Math.min(19, own + 10));
+});
+
+test('parts: those that take the rest share it, and the others leave them their least', async (t) => {
+  const does = `console.log(process.argv.join(' ')); ${says('1 passed, 0 failed')}`;
+  const run = await runParts(
+    [
+      { name: 'soak', does, seconds: 900, takesRest: true },
+      { name: 'history', does, seconds: 900, takesRest: true },
+      { name: 'long', does, seconds: 1500 },
+    ],
+    { limitS: 3625 },
+  );
+  t.is(run.lastLine, '2 passed, 0 failed, 1 skipped');
+  // The first has ended at once, so all is left for the second.
+  t.deepEqual(run.stdout.match(/--minutes \d+/g), ['--minutes 28', '--minutes 58']);
 });
 
 test('parts: a failure does not keep the next part from running, and is named', async (t) => {
