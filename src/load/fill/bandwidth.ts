@@ -28,9 +28,9 @@ export interface FillToLimit {
   readonly isPrefetch: boolean;
   /** Its share beside other fills that wait, by the priority of its job. */
   readonly share?: Share | undefined;
-  readonly group?: string;
+  readonly group?: string | undefined;
   /** Limit of the group, bytes per second. */
-  readonly rateBps?: number;
+  readonly rateBps?: number | undefined;
 }
 
 /** The right of one fill to receive its bytes. */

@@ -33,9 +33,6 @@ export interface FillCommand {
   readonly extent: Extent;
   /** A second checksum to compute while the bytes pass, beside CRC32C. */
   readonly sum?: CombinableSum;
-  /** Upper bound in bytes per second, shared by all fills with the same `bandwidthGroup`. */
-  readonly bandwidthBps?: number;
-  readonly bandwidthGroup?: string;
   /** Whether a reader waits for the fill, or only a job. Absent: a reader does. */
   readonly urgency?: Urgency;
   /** The bandwidth limits of this fill; absent: none. */
@@ -69,7 +66,11 @@ export type OnFilled<Command> = (filled: readonly Filled<Command>[]) => void;
 export interface DataPlane {
   /** @throws ufs_*, peer_unreachable, segment_corrupt, not_found, cache_io, cancelled. */
   fill(command: FillCommand, signal: StopSignal): Promise<FillResult>;
-  /** See {@link fillAll}. Absent: the plane has no cheaper way than `fill` for each. */
+  /**
+   * Fills several small segments from one kind of source. Their commands have a source, an extent and
+   * an urgency, and nothing else. Each goes to `onFilled` once, with those that end at the same time.
+   * Absent: the plane has no cheaper way than `fill` for each.
+   */
   fillAll?<Command extends FillCommand>(
     commands: readonly Command[],
     signal: StopSignal,
@@ -78,21 +79,7 @@ export interface DataPlane {
   close(): Promise<void>;
 }
 
-/**
- * Fills a run: one segment of any kind, or several small ones from one kind of source, whose commands
- * have a source, an extent and an urgency, and nothing else. Each goes to `onFilled` once, with those that end at the same time.
- */
-export function fillAll<Command extends FillCommand>(
-  plane: DataPlane,
-  commands: readonly Command[],
-  signal: StopSignal,
-  onFilled: OnFilled<Command>,
-): void {
-  if (plane.fillAll && commands.length > 1) plane.fillAll(commands, signal, onFilled);
-  else fillEach(commands, (command) => plane.fill(command, signal), onFilled);
-}
-
-/** Does what {@link fillAll} does by one call of `fill` for each command. */
+/** Does what {@link DataPlane.fillAll} does by one call of `fill` for each command. */
 export function fillEach<Command>(
   commands: readonly Command[],
   fill: (command: Command) => Promise<FillResult>,

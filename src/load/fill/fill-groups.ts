@@ -41,22 +41,17 @@ export interface LoadGroup<Request> {
   readonly loadAlone: (request: Request, copyFailure?: RingloadError) => void;
 }
 
-/** The claim of a group to load a segment. */
-interface Claim<Request = LoadRequest> {
-  readonly request: Request;
+/** What other requests know of a segment that a group loads. */
+interface Claim {
+  readonly key: SegmentKey;
   readonly urgency: Urgency;
-  /** Other requests that wait for the segment. */
   waiters: ((outcome: LoadOutcome | undefined) => void)[] | undefined;
 }
 
-interface Fill<Request> extends Attempt {
-  readonly claim: Claim<Request>;
-}
-
 /** A group whose requests get their places in the cache. */
-interface Loading<Request> {
+interface Loading<Request extends LoadRequest> {
   readonly group: LoadGroup<Request>;
-  readonly fills: Fill<Request>[];
+  readonly fills: Attempt<Request>[];
   readonly ended: Loaded<Request>[];
   /** The cache has refused one. The others would wait for space one after another. */
   hasFailed: boolean;
@@ -105,7 +100,7 @@ export class FillGroups {
 
   #claimOf(key: SegmentKey): Claim | undefined {
     const claim = this.#claims.get(key.path);
-    return claim && isSameKey(claim.request.key, key) ? claim : undefined;
+    return claim && isSameKey(claim.key, key) ? claim : undefined;
   }
 
   /** @returns a promise if the cache has no place at once */
@@ -114,8 +109,8 @@ export class FillGroups {
     loading: Loading<Request>,
   ): Promise<void> | undefined {
     const { group, hasFailed } = loading;
-    const claim = hasFailed || group.signal.aborted ? undefined : this.#claim(request);
-    if (!claim) {
+    const urgency = hasFailed || group.signal.aborted ? undefined : this.#claim(request);
+    if (!urgency) {
       group.loadAlone(request);
       return undefined;
     }
@@ -127,55 +122,55 @@ export class FillGroups {
         job,
         admissionOf(request),
       );
-      if (!reservation) return this.#reserve(claim, loading);
-      loading.fills.push(fillOf(claim, reservation));
+      if (!reservation) return this.#reserve(request, urgency, loading);
+      loading.fills.push(attemptOf(request, urgency, reservation));
     } catch (thrown) {
-      this.#refused(claim, loading, thrown);
+      this.#refused(request, loading, thrown);
     }
     return undefined;
   }
 
   async #reserve<Request extends LoadRequest>(
-    claim: Claim<Request>,
+    request: Request,
+ urgency: Urgency,
     loading: Loading<Request>,
   ): Promise<void> {
     const { store } = this.#options;
-    const { key, lengthBytes, job } = claim.request;
+    const { key, lengthBytes, job } = request;
     try {
       const segment = await store.lookup(key);
       if (segment?.lengthBytes === lengthBytes) {
-        loading.ended.push(this.#end(claim, { segment, filled: false, own: false }));
+        loading.ended.push(this.#end(request, { segment, filled: false, own: false }));
         return;
       }
       // The cache may have to wait for the regions that these fills have reserved.
       this.#fill(loading);
-      loading.fills.push(
-        fillOf(claim, await store.reserve(key, lengthBytes, job, admissionOf(claim.request))),
-      );
+      const reservation = await store.reserve(key, lengthBytes, job, admissionOf(request));
+      loading.fills.push(attemptOf(request, urgency, reservation));
     } catch (thrown) {
-      this.#refused(claim, loading, thrown);
+      this.#refused(request, loading, thrown);
     }
   }
 
   #refused<Request extends LoadRequest>(
-    claim: Claim<Request>,
+    request: Request,
     loading: Loading<Request>,
     thrown: unknown,
   ): void {
-    loading.ended.push(this.#end(claim, toRingloadError(thrown)));
+    loading.ended.push(this.#end(request, toRingloadError(thrown)));
     loading.hasFailed = true;
   }
 
   /** Undefined: the request has to be loaded alone. */
-  #claim<Request extends LoadRequest>(request: Request): Claim<Request> | undefined {
+  #claim(request: LoadRequest): Urgency | undefined {
     const { key } = request;
     if (!isUsual(request) || this.#claims.has(key.path) || this.#options.isLoadedAlone(key))
       return undefined;
     const endpoint = request.peerEndpoints[0];
     if (endpoint !== undefined && this.#options.mutes.isSilent(endpoint)) return undefined;
-    const claim = { request, urgency: new Urgency(false, request.share), waiters: undefined };
-    this.#claims.set(key.path, claim);
-    return claim;
+    const urgency = new Urgency(false, request.share);
+    this.#claims.set(key.path, { key, urgency, waiters: undefined });
+    return urgency;
   }
 
   /** Starts the fills that have their places. */
@@ -189,29 +184,30 @@ export class FillGroups {
   }
 
   async #commit<Request extends LoadRequest>(
-    filled: readonly Filled<Fill<Request>>[],
+    filled: readonly Filled<Attempt<Request>>[],
     group: LoadGroup<Request>,
   ): Promise<void> {
     const received = filled.filter(isReceived);
     const outcomes = await this.#options.runs.commit(received);
     const ended: Loaded<Request>[] = [];
     let position = 0;
-    filled.forEach(({ command: { claim, source, reservation }, result }) => {
+    filled.forEach(({ command: { request, source, reservation }, result }) => {
       const outcome = result instanceof RingloadError ? result : outcomes[position++];
       invariant(outcome !== undefined, 'each commit has an outcome');
       const isFailure = outcome instanceof RingloadError;
       if (isFailure) reservation.abort();
-      const loaded = this.#end(claim, outcome);
-      if (isFailure && source.kind === 'peer') group.loadAlone(claim.request, outcome);
+      const loaded = this.#end(request, outcome);
+      if (isFailure && source.kind === 'peer') group.loadAlone(request, outcome);
       else ended.push(loaded);
     });
     if (ended.length > 0) group.onLoaded(ended);
   }
 
   #end<Request extends LoadRequest>(
-    { request, waiters }: Claim<Request>,
+    request: Request,
     outcome: LoadOutcome | RingloadError,
   ): Loaded<Request> {
+    const waiters = this.#claims.get(request.key.path)?.waiters;
     this.#claims.delete(request.key.path);
     if (waiters) {
       for (const resolve of waiters) resolve(outcome instanceof Error ? undefined : outcome);
@@ -238,16 +234,16 @@ function isUsual(request: LoadRequest): boolean {
   );
 }
 
-function fillOf<Request extends LoadRequest>(
-  claim: Claim<Request>,
+function attemptOf<Request extends LoadRequest>(
+  request: Request,
+ urgency: Urgency,
   reservation: Reservation,
-): Fill<Request> {
-  const { request, urgency } = claim;
+): Attempt<Request> {
   const { key, lengthBytes } = request;
   const endpoint = request.peerEndpoints[0];
   const source =
     endpoint === undefined
       ? storeSourceOf(request)
       : ({ kind: 'peer', endpoint, key, lengthBytes } as const);
-  return { source, extent: reservation.extent, urgency, request, reservation, claim };
+  return { source, extent: reservation.extent, urgency, request, reservation };
 }

@@ -1,19 +1,21 @@
 /**
  * The two steps of every fill: its bytes are received into a reserved extent, and the extent is
- * committed. Both take a run of fills, and a fill that runs alone is a run of one. The crash points,
- * the metering and the metrics of fills are here.
+ * committed. Both take a run of fills, and a fill that runs alone is a run of one. The limits of
+ * bandwidth, the crash points, the metering and the metrics of fills are here.
  */
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { failpoint, pausePoint } from '../../base/failpoint.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import type { Reservation } from '../../cache/segment-store.ts';
-import { fillAll, type DataPlane, type FillCommand, type FillResult } from './data-plane.ts';
+import type { Bandwidth } from './bandwidth.ts';
+import { fillEach, type DataPlane, type FillCommand, type FillResult } from './data-plane.ts';
 import type { Filled, OnFilled } from './data-plane.ts';
 import type { FillObserver, LoadOutcome, LoadRequest } from './load-request.ts';
+import { givesWay } from './urgency.ts';
 
 /** One attempt to fill a reservation from one source. */
-export interface Attempt extends FillCommand {
-  readonly request: LoadRequest;
+export interface Attempt<Request extends LoadRequest = LoadRequest> extends FillCommand {
+  readonly request: Request;
   readonly reservation: Reservation;
 }
 
@@ -25,6 +27,8 @@ export interface Received<Kind extends Attempt = Attempt> {
 
 export interface FillRunsOptions {
   readonly plane: DataPlane;
+  /** Absent: no limit applies. */
+  readonly bandwidth: Bandwidth | undefined;
   readonly observe: FillObserver;
   readonly onCopied: (endpoint: string, bytes: number) => void;
 }
@@ -44,7 +48,7 @@ export class FillRuns {
 
   /**
    * Each attempt goes to `onFilled` once, with those that end at the same time. Never rejects.
-   * @param run as {@link fillAll} takes it
+   * @param run one attempt of any kind, or several as {@link DataPlane.fillAll} takes them
    */
   async receive<Kind extends Attempt>(
     run: readonly Kind[],
@@ -65,7 +69,11 @@ export class FillRuns {
       ended(run.map((command) => ({ command, result: toRingloadError(thrown) })));
       return;
     }
-    fillAll(this.#options.plane, run, signal, ended);
+    const { plane, bandwidth } = this.#options;
+    if (bandwidth && isLimited(run[0], bandwidth))
+      fillEach(run, (attempt) => fillAdmitted(attempt, { plane, bandwidth }, signal), ended);
+    else if (plane.fillAll && run.length > 1) plane.fillAll(run, signal, ended);
+    else fillEach(run, (attempt) => plane.fill(attempt, signal), ended);
   }
 
   /**
@@ -109,6 +117,33 @@ export class FillRuns {
     request.meter?.(source.kind, receivedBytes);
     if (error) this.#options.observe({ from: source.kind, receivedBytes, error });
   }
+}
+
+/** Only an attempt that runs alone has a limit of its job, so the first of a run speaks for all. */
+function isLimited(first: Attempt | undefined, { limitsUfs }: Bandwidth): boolean {
+  return first?.request.bandwidthBps !== undefined || (limitsUfs && first?.source.kind === 'ufs');
+}
+
+async function fillAdmitted(
+  attempt: Attempt,
+  { plane, bandwidth }: { readonly plane: DataPlane; readonly bandwidth: Bandwidth },
+  signal: StopSignal,
+): Promise<FillResult> {
+    const { source, request, urgency } = attempt;
+    const fill = {
+      lengthBytes: attempt.extent.lengthBytes,
+      isFromUfs: source.kind === 'ufs',
+      isPrefetch: givesWay(urgency),
+      share: urgency?.share,
+      group: request.bandwidthGroup,
+      rateBps: request.bandwidthBps,
+    };
+    const admission = await bandwidth.admit(fill, signal);
+    try {
+      return await plane.fill(admission ? { ...attempt, admission } : attempt, signal);
+    } finally {
+      admission?.done();
+    }
 }
 
 function commitOf({ command, result }: Received): Promise<void> {

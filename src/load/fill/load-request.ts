@@ -50,6 +50,7 @@ export interface LoadRequest {
   readonly sum?: CombinableSum | undefined;
   /** See `Urgency.share`. */
   readonly share?: Share | undefined;
+  /** Upper bound in bytes per second, shared by all fills with the same `bandwidthGroup`. */
   readonly bandwidthBps?: number | undefined;
   readonly bandwidthGroup?: string | undefined;
   /** Called with the bytes received for this request, also when the fill failed. */

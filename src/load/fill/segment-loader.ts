@@ -18,6 +18,7 @@ import {
   type SegmentStore,
 } from '../../cache/segment-store.ts';
 import { SingleFlight } from '../../cache/single-flight.ts';
+import type { Bandwidth } from './bandwidth.ts';
 import { CopyRoute, isOwnFault, isUnreached, type Receive } from './copy-route.ts';
 import type { DataPlane, FillResult, FillSource } from './data-plane.ts';
 import type { DemandCount } from './demand-count.ts';
@@ -77,6 +78,8 @@ export class SegmentLoader {
   constructor(options: {
     store: SegmentStore;
     plane: DataPlane;
+    /** Absent: no limit of bandwidth applies. */
+    bandwidth?: Bandwidth;
     mutes: SilentPeers;
     logger: Logger;
     observe?: FillObserver;
@@ -89,6 +92,7 @@ export class SegmentLoader {
     this.#demands = options.demands;
     this.#runs = new FillRuns({
       plane: options.plane,
+      bandwidth: options.bandwidth,
       observe: options.observe ?? (() => undefined),
       onCopied: (endpoint, bytes) => this.onCopied(endpoint, bytes),
     });
@@ -290,12 +294,11 @@ export class SegmentLoader {
     { name, request, urgency }: Fill,
     run: (receive: Receive) => Promise<FillResult>,
   ): Promise<LoadOutcome> {
-    const { key, lengthBytes, job, onBegun } = request;
+    const { key, lengthBytes, job, sum, onBegun } = request;
     const reservation = await this.#store.reserve(key, lengthBytes, job, admissionOf(request));
     const isFollowed = onBegun && (from === 'ufs' || request.isChained === true);
     const trail = isFollowed ? new FillTrail(lengthBytes, onBegun) : undefined;
     if (trail) this.#trails.set(name, trail);
-    const { sum, bandwidthBps, bandwidthGroup } = request;
     const { extent } = reservation;
     /** The attempt that has brought all bytes. */
     let received: Received | undefined;
@@ -308,8 +311,6 @@ export class SegmentLoader {
         request,
         reservation,
         ...(sum !== undefined && { sum }),
-        ...(bandwidthBps !== undefined && { bandwidthBps }),
-        ...(bandwidthGroup !== undefined && { bandwidthGroup }),
         ...(trail && { trail }),
         ...(kept && { kept }),
       };

@@ -1,3 +1,15 @@
+/**
+ * Readers before loads. The loader decides once whether a reader waits for a fill, and each part that
+ * hands out something scarce asks {@link givesWay}:
+ *
+ * | scarce | part |
+ * |---|---|
+ * | bandwidth of the stores | `bandwidth.ts` |
+ * | requests to a store | `io/lanes/lane-threads.ts`, `control/stream-gate.ts` |
+ * | the line and the processor | `io/lanes/demand-pause.ts` |
+ * | the disk | `write-turns.ts`, and for syncs `cache/io/regions/group-commit.ts` |
+ * | the peer that sends a copy | `io/data-endpoint.ts` tells it |
+ */
 import type { Share } from '../../base/fair-queue.ts';
 
 /**
@@ -38,4 +50,9 @@ export class Urgency {
       this.#listeners = this.#listeners.filter((each) => each !== listener);
     };
   }
+}
+
+/** Whether a fill may wait for others at the moment. One without an urgency is a reader's. */
+export function givesWay(urgency: Urgency | undefined): boolean {
+  return urgency?.isUrgent === false;
 }

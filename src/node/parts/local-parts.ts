@@ -197,6 +197,7 @@ export async function openLocalParts(
   const loader = new SegmentLoader({
     store,
     plane,
+    bandwidth,
     mutes,
     logger,
     demands,

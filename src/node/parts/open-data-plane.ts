@@ -1,7 +1,4 @@
-/**
- * Opens the data plane, which fills the cache: lane threads, streams, and the limits that apply to
- * both.
- */
+/** Opens the data plane, which fills the cache: lane threads and streams. */
 import { availableParallelism } from 'node:os';
 import type { LoadedConfig } from '../../admin/config/load.ts';
 import type { Bandwidth } from '../../load/fill/bandwidth.ts';
@@ -14,7 +11,6 @@ import type { PeerAccess } from '../../load/fill/io/data-endpoint.ts';
 import type { StoreThread } from '../../load/fill/io/store-thread/store-thread.ts';
 import { ThreadDataPlane } from '../../load/fill/io/store-thread/thread-fills.ts';
 import { StreamDataPlane } from '../../load/fill/io/stream-data-plane.ts';
-import { LimitedDataPlane } from '../../load/fill/limited-data-plane.ts';
 import type { PeerSegments } from '../../load/fill/peer-segments.ts';
 import { RequestControl } from '../../load/fill/control/request-control.ts';
 import { StreamGate } from '../../load/fill/control/stream-gate.ts';
@@ -67,9 +63,7 @@ export function openControl(loaded: LoadedConfig): RequestControl {
   });
 }
 
-/**
- * Creates lanes with streams as their fallback, or streams alone. The same limits apply to both.
- */
+/** Creates lanes with streams as their fallback, or streams alone. */
 export function openDataPlane(options: NodeOptions, parts: DataPlaneParts): OpenedDataPlane {
   const { store, stores, storeThread, peers, descriptors, bandwidth, control, closer } = parts;
   const direct = measureDirectories(options, closer);
@@ -96,7 +90,7 @@ export function openDataPlane(options: NodeOptions, parts: DataPlaneParts): Open
   if (lanes.threadCount === 0) {
     return {
       isDirect,
-      plane: new LimitedDataPlane(streams, bandwidth),
+      plane: streams,
       expectLoad: () => {
         storeThread.prepare();
       },
@@ -142,7 +136,7 @@ export function openDataPlane(options: NodeOptions, parts: DataPlaneParts): Open
   });
   return {
     isDirect,
-    plane: new LimitedDataPlane(plane, bandwidth),
+    plane,
     expectLoad: () => {
       threads.expectLoad();
       store.expectSegments();

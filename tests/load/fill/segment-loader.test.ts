@@ -4,6 +4,8 @@ import { RingloadError, type ErrorCode } from '../../../src/base/errors.ts';
 import { jobId } from '../../../src/base/ids.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
 import { DemandCount } from '../../../src/load/fill/demand-count.ts';
+import { Bandwidth } from '../../../src/load/fill/bandwidth.ts';
+import { fillEach, type DataPlane } from '../../../src/load/fill/data-plane.ts';
 import { SegmentLoader } from '../../../src/load/fill/segment-loader.ts';
 import type { Urgency } from '../../../src/load/fill/urgency.ts';
 import {
@@ -346,4 +348,33 @@ test('segment loader: a reader that joins what a job has begun makes it urgent, 
   t.deepEqual([loader.isLoading(key), demands.value], [false, 0]);
   await loader.load(requestOf({ key: keyOf('s3://b/b') }), fresh());
   t.deepEqual([urgency?.isUrgent, demands.value], [true, 0]);
+});
+
+test('segment loader: small objects share a call of the plane, unless the stores have a limit', async (t) => {
+  const admittedOf = async (ufsBps: number | undefined): Promise<unknown[]> => {
+    const store = newStore();
+    const alone = new TestPlane(store);
+    const calls: unknown[] = [];
+    const plane: DataPlane = {
+      fill(command) {
+        calls.push(command.admission !== undefined);
+        return alone.fill(command, fresh());
+      },
+      fillAll(commands, _signal, onFilled) {
+        calls.push(commands.length);
+        fillEach(commands, (command) => alone.fill(command, fresh()), onFilled);
+      },
+      close: () => alone.close(),
+    };
+    const bandwidth = new Bandwidth(new ManualClock(), ufsBps);
+    const loader = new SegmentLoader({ store, plane, bandwidth, mutes: newMutes(), logger: silentLogger });
+    const requests = ['a', 'b'].map((name) =>
+      requestOf({ key: keyOf(`s3://b/${name}`), job: jobId('00000000-0000-4000-8000-000000000001') }),
+    );
+    loader.loadAll(requests, fresh(), () => undefined);
+    await settle();
+    return calls;
+  };
+  t.deepEqual(await admittedOf(undefined), [2]);
+  t.deepEqual(await admittedOf(1e9), [true, true]);
 });

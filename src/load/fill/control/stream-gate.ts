@@ -9,6 +9,7 @@ import { repeat, type Clock, type Timer } from '../../../base/clock.ts';
 import { FairQueue } from '../../../base/fair-queue.ts';
 import { cancellation, type StopSignal } from '../../../base/stop-signal.ts';
 import type { FillCommand, FillResult } from '../data-plane.ts';
+import { givesWay } from '../urgency.ts';
 import type { RequestControl } from './request-control.ts';
 import { RequestMeter, SAMPLE_MS } from './request-meter.ts';
 
@@ -43,7 +44,7 @@ export class StreamGate {
     const { control, clock, mountOf, fill } = this.#options;
     const { source, urgency, admission, extent } = command;
     const mount = source.kind === 'ufs' ? mountOf(source.range.path) : undefined;
-    if (mount === undefined || urgency?.isUrgent !== false) return fill(command, signal);
+    if (mount === undefined || !givesWay(urgency)) return fill(command, signal);
     const limit = control.limitOf(mount, 'streams');
     const gate = this.#gates.get(mount) ?? this.#open(mount, limit.value);
     const { meter } = gate;

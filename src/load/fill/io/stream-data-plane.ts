@@ -16,6 +16,7 @@ import {
   type FillCommand,
   type FillResult,
 } from '../data-plane.ts';
+import { givesWay } from '../urgency.ts';
 import type { WriteTurns } from '../write-turns.ts';
 import type { PeerSegments } from '../peer-segments.ts';
 import { Checksummer } from '../../../cache/io/checksums/checksummer.ts';
@@ -134,7 +135,7 @@ export class StreamDataPlane implements DataPlane {
       return { body: this.#stores.storeOf(range.path).readRange(range, signal) };
     }
     const { endpoint, key, lengthBytes } = source;
-    const isAhead = urgency?.isUrgent === false;
+    const isAhead = givesWay(urgency);
     const segment = await this.#peers.open(endpoint, { key, offset: 0 }, signal, { isAhead });
     if (segment.lengthBytes !== lengthBytes) {
       throw new RingloadError(
@@ -211,7 +212,7 @@ export class StreamDataPlane implements DataPlane {
 
   #write({ extent, urgency }: FillCommand, position: number, bytes: Uint8Array): Promise<void> {
     const write = (): Promise<void> => this.#writer.write(extent, position, bytes);
-    return this.#turns ? this.#turns.run(write, () => urgency?.isUrgent === false) : write();
+    return this.#turns ? this.#turns.run(write, () => givesWay(urgency)) : write();
   }
 }
 

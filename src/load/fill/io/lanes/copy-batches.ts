@@ -15,7 +15,7 @@ import {
   formatBatchRequest,
 } from '../../batch-request.ts';
 import type { ExtentPlacer, FillCommand, FillResult } from '../../data-plane.ts';
-import { Urgency } from '../../urgency.ts';
+import { givesWay, Urgency } from '../../urgency.ts';
 import { checksumsOf } from '../../../../cache/io/checksums/checksummer.ts';
 import type { PeerAccess } from '../data-endpoint.ts';
 import { PART, type LaneReport, type LaneTarget } from './lane-orders.ts';
@@ -66,7 +66,7 @@ export class CopyBatches {
       source.kind === 'peer' &&
       source.follows !== true &&
       kept === undefined &&
-      urgency?.isUrgent === false &&
+      givesWay(urgency) &&
       !admission &&
       sum === undefined &&
       extent.lengthBytes > 0 &&

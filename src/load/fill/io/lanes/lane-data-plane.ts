@@ -27,6 +27,7 @@ import {
   type FillSource,
   type OnFilled,
 } from '../../data-plane.ts';
+import { givesWay } from '../../urgency.ts';
 import { checksumsOf } from '../../../../cache/io/checksums/checksummer.ts';
 import { ExtentMover } from './extent-mover.ts';
 import { columnsOf, type LaneReport, type LaneTarget } from './lane-orders.ts';
@@ -121,7 +122,7 @@ export class LaneDataPlane implements DataPlane {
         const isFit =
           source.kind === 'ufs' &&
           !signal.aborted &&
-          urgency?.isUrgent === false &&
+          givesWay(urgency) &&
           stores.storeOf(source.range.path) === store;
         const head = isFit ? hop?.headOf(source.range) : undefined;
         if (head !== undefined) {
@@ -170,7 +171,7 @@ export class LaneDataPlane implements DataPlane {
       const command = commandOf(outcome.id);
       if (command?.source.kind !== 'ufs') continue;
       const result = this.#accept(command, reads, outcome);
-      const mayFollow = outcome.kind === 'answered' && command.urgency?.isUrgent === false;
+      const mayFollow = outcome.kind === 'answered' && givesWay(command.urgency);
       const hop = mayFollow ? reads.follow?.(command.source.range, outcome) : undefined;
       if (result) filled.push({ command, result });
       else if (hop) {
@@ -315,7 +316,7 @@ export class LaneDataPlane implements DataPlane {
     if (source.kind === 'peer') {
       const offset = (kept?.blockCount ?? 0) * CHECKSUM_BLOCK_BYTES;
       return copyFromPeer(
-        { isAhead: urgency?.isUrgent === false, offset, ...source },
+        { isAhead: givesWay(urgency), offset, ...source },
         mover,
         peers,
         signal,

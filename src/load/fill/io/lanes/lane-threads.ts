@@ -18,7 +18,7 @@ import { nameOf } from '../../../../base/net/endpoint.ts';
 import type { RequestControl } from '../../control/request-control.ts';
 import type { RequestLimit } from '../../control/request-limit.ts';
 import type { FillTrail } from '../../fill-trail.ts';
-import type { Urgency } from '../../urgency.ts';
+import { givesWay, type Urgency } from '../../urgency.ts';
 import { AHEAD_WRITE_MAX_COUNT } from '../../write-turns.ts';
 import type {
   FromLanes,
@@ -241,7 +241,7 @@ export class LaneThreads {
       // arrives.
       if (signal.aborted) return { kind: 'cancelled', id, receivedBytes: 0 };
       const told = areFailpointsArmed() ? { tellsMiddle: true } : {};
-      const isPrefetch = urgency?.isUrgent === false;
+      const isPrefetch = givesWay(urgency);
       const memory = trail?.memory;
       const numbered = {
         isPrefetch,

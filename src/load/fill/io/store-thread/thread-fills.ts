@@ -14,7 +14,7 @@ import type {
   FillCommand,
   FillResult,
 } from '../../data-plane.ts';
-import { Urgency } from '../../urgency.ts';
+import { givesWay, Urgency } from '../../urgency.ts';
 import type { WriteTurns } from '../../write-turns.ts';
 import type { PeerAccess } from '../data-endpoint.ts';
 import { PAGE_BYTES, PageBuffers } from '../lanes/page-buffers.ts';
@@ -59,7 +59,7 @@ export class ThreadDataPlane implements DataPlane {
       extent,
       ...(sum && { sum }),
       target: { path, offset, isDirect: ownsPages && direct.allows(path) },
-      isUrgent: urgency?.isUrgent ?? true,
+      isUrgent: !givesWay(urgency),
       buckets: admission?.buckets,
       token: source.kind === 'peer' ? peers.token() : undefined,
     };
