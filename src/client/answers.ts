@@ -4,17 +4,13 @@
  * that a newer peer added stay in the JSON output.
  */
 import { toRingloadError } from '../base/errors.ts';
-import type { JobId } from '../base/ids.ts';
 import type { rule, ruleChange } from '../http/contract/schemas/files.ts';
+import type { jobAccepted } from '../http/contract/schemas/jobs.ts';
 import type { Schema, ValueOf } from '../http/contract/schemas/json-schema.ts';
-import type { SubmitOutcome } from '../http/contract/services.ts';
 
 export class MalformedAnswer extends Error {}
 
-export interface SubmitAnswer {
-  readonly jobId: JobId;
-  readonly outcome: SubmitOutcome;
-}
+export type SubmitAnswer = Required<ValueOf<typeof jobAccepted>>;
 
 /** A rule as the API sends it, with freshness as text. */
 export type RuleAnswer = ValueOf<typeof rule>;

@@ -37,8 +37,7 @@ import { type ClientOptions, type CallOptions, PeerCaller, wasRepeated } from '.
 import { call, readReport, send, type Call, type Routes } from './route-calls.ts';
 import { ScheduleCalls, SetupCalls } from './setup-calls.ts';
 import { SnapshotCalls } from './snapshot-calls.ts';
-import { usage } from '../http/contract/schemas/usage.ts';
-import type { Usage } from '../http/contract/usage-services.ts';
+import { usage, type Usage } from '../http/contract/schemas/usage.ts';
 
 /** Time for the peers to tell what would be evicted, after the listing has ended. */
 const PLAN_EXTRA_MS = 60_000;

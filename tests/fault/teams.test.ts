@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import test from 'ava';
 import { KIB, MIB } from '../../src/base/units.ts';
-import type { Usage } from '../../src/http/contract/usage-services.ts';
+import type { Usage } from '../../src/http/contract/schemas/usage.ts';
 import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { runInside } from '../cli/support/run-inside.ts';
 import { PeerAnswerError, PeerApi } from '../support/peer-api.ts';

@@ -2,7 +2,7 @@
 import type { ComponentChildren, JSX } from 'preact';
 import { formatSize } from '../../src/cli/format.ts';
 import { figuresOf, limitsOf, pinnedText } from '../../src/cli/usage-text.ts';
-import type { OwnerUsage, PathUsage, Usage } from '../../src/http/contract/usage-services.ts';
+import type { OwnerUsage, PathUsage, Usage } from '../../src/http/contract/schemas/usage.ts';
 import { Problem } from '../parts/problem.tsx';
 import { ask } from '../state/api.ts';
 import { useCell } from '../state/cell.ts';

@@ -10,12 +10,7 @@ import type { Call } from '../../base/peer-call.ts';
 import { jobOf, type ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { SubmitResult } from '../../cluster/state/commands.ts';
 import { refText, type JobRecord, isActiveState } from '../../cluster/state/job-record.ts';
-import type {
-  JobRef,
-  JobService,
-  SubmitOutcome,
-  JobWaitService,
-} from '../../http/contract/services.ts';
+import type { JobRef, JobService, JobWaitService } from '../../http/contract/services.ts';
 import type { Coordinator } from '../../load/job/leader/coordinator.ts';
 import { viewJob } from '../../load/job/leader/job-view.ts';
 import type { RunTimes } from '../../load/job/leader/run-times.ts';
@@ -63,10 +58,7 @@ export class NodeJobService implements JobService {
     );
   }
 
-  async submit(
-    spec: JobSpec,
-    mayLoad?: (path: string) => void,
-  ): Promise<{ readonly jobId: JobId; readonly outcome: SubmitOutcome }> {
+  async submit(spec: JobSpec, mayLoad?: (path: string) => void): Promise<SubmitResult> {
     this.#options.expectLoad?.();
     const checked = await this.#preflight.check(spec);
     if (mayLoad) await this.#preflight.checkIndex(checked, mayLoad);

@@ -11,12 +11,8 @@ import { presentIds } from '../../cluster/state/member.ts';
 import { activeJobsOf, schedulesOf } from '../../cluster/state/owner-limits.ts';
 import { pathsUpwards, type RuleBook } from '../../cluster/state/rule-book.ts';
 import { currentOf } from '../../cluster/state/snapshot-record.ts';
-import type {
-  OwnerUsage,
-  PathUsage,
-  Usage,
-  UsageService,
-} from '../../http/contract/usage-services.ts';
+import type { OwnerUsage, PathUsage, Usage } from '../../http/contract/schemas/usage.ts';
+import type { UsageService } from '../../http/contract/services.ts';
 import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
 
 export interface UsageServiceOptions extends Pick<ClusterParts, 'calls' | 'state'> {

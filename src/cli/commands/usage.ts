@@ -1,5 +1,5 @@
 /** `cache usage`: who uses the caches, by path and by owner. */
-import type { Usage } from '../../http/contract/usage-services.ts';
+import type { Usage } from '../../http/contract/schemas/usage.ts';
 import type { CliContext } from '../context.ts';
 import { formatSize, formatTime, printable, tableLines } from '../format.ts';
 import { figuresOf, limitsOf, pinnedText } from '../usage-text.ts';

@@ -6,6 +6,7 @@ import type { JobId, LogIndex, PeerId } from '../../base/ids.ts';
 import type { CacheUsage } from '../../cache/segment-store.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { ClusterEvent } from '../../cluster/state/cluster-events.ts';
+import type { SubmitResult } from '../../cluster/state/commands.ts';
 import type { JobRef } from '../../cluster/state/job-record.ts';
 import type { MountRecord } from '../../cluster/state/mount-record.ts';
 import type { Rename } from '../../cluster/state/renames.ts';
@@ -27,12 +28,12 @@ import type { ScheduleService, SetupService } from './setup-services.ts';
 import type * as schemas from './schemas/cluster.ts';
 import type { renamed } from './schemas/files.ts';
 import type { ValueOf } from './schemas/json-schema.ts';
+import type { Usage } from './schemas/usage.ts';
 import type { SnapshotService } from './snapshot-services.ts';
-import type { UsageService } from './usage-services.ts';
 
 export type { JobRef, MountRecord };
 
-export type SubmitOutcome = 'created' | 'already-running' | 'resumed';
+export type SubmitOutcome = SubmitResult['outcome'];
 
 export interface JobService {
   /**
@@ -40,10 +41,7 @@ export interface JobService {
    * @param mayLoad throws for a path that the caller may not load. Called for the lines of an index file.
    * @throws invalid_argument, overloaded, path_not_mounted, no_leader, deadline_exceeded
    */
-  submit(
-    spec: JobSpec,
-    mayLoad?: (path: string) => void,
-  ): Promise<{ readonly jobId: JobId; readonly outcome: SubmitOutcome }>;
+  submit(spec: JobSpec, mayLoad?: (path: string) => void): Promise<SubmitResult>;
   /** Undefined if the job does not exist. */
   status(ref: JobRef): Promise<JobStatus | undefined>;
   list(filter: { readonly states?: readonly JobState[] }): Promise<readonly JobStatus[]>;
@@ -275,6 +273,11 @@ export const HISTORY_MAX_COUNT = 360;
 export interface HistoryService {
   /** @param count the newest steps, 1 to {@link HISTORY_MAX_COUNT} */
   view(count: number): Promise<ClusterHistory>;
+}
+
+export interface UsageService {
+  /** An admin sees all principals, any other principal itself. */
+  view(viewer: Principal): Promise<Usage>;
 }
 
 export type PeerReport = ValueOf<typeof schemas.peerReport>;

@@ -1,5 +1,4 @@
 /** Interfaces of the services for schedules and for the setup. `src/admin/services` implements them. */
-import type { JobId } from '../../base/ids.ts';
 import type { SubmitResult } from '../../cluster/state/commands.ts';
 import type { RunFailure, ScheduleSettings } from '../../cluster/state/schedule-record.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';
@@ -8,21 +7,9 @@ import type * as schemas from './schemas/setup.ts';
 
 export type ScheduleRequest = ScheduleSettings<JobSpec>;
 
-/** `schemas/setup.ts` describes the members. */
-export interface ScheduleStatus {
-  readonly id: string;
+export interface ScheduleStatus extends Omit<ValueOf<typeof schemas.schedule>, 'spec' | 'failure'> {
   readonly spec: JobSpec;
-  readonly everyMs: number;
-  readonly sinceMs: number;
-  readonly running: boolean;
-  readonly behind: boolean;
-  readonly paused?: boolean;
-  readonly warning?: string;
-  readonly jobId?: JobId;
-  readonly lastRunAtMs?: number;
   readonly failure?: RunFailure;
-  readonly lastSuccessAtMs?: number;
-  readonly lastSuccessElapsedMs?: number;
 }
 
 export interface ScheduleService {

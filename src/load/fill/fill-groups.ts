@@ -132,7 +132,7 @@ export class FillGroups {
 
   async #reserve<Request extends LoadRequest>(
     request: Request,
- urgency: Urgency,
+    urgency: Urgency,
     loading: Loading<Request>,
   ): Promise<void> {
     const { store } = this.#options;
@@ -236,7 +236,7 @@ function isUsual(request: LoadRequest): boolean {
 
 function attemptOf<Request extends LoadRequest>(
   request: Request,
- urgency: Urgency,
+  urgency: Urgency,
   reservation: Reservation,
 ): Attempt<Request> {
   const { key, lengthBytes } = request;

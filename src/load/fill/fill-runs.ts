@@ -129,21 +129,21 @@ async function fillAdmitted(
   { plane, bandwidth }: { readonly plane: DataPlane; readonly bandwidth: Bandwidth },
   signal: StopSignal,
 ): Promise<FillResult> {
-    const { source, request, urgency } = attempt;
-    const fill = {
-      lengthBytes: attempt.extent.lengthBytes,
-      isFromUfs: source.kind === 'ufs',
-      isPrefetch: givesWay(urgency),
-      share: urgency?.share,
-      group: request.bandwidthGroup,
-      rateBps: request.bandwidthBps,
-    };
-    const admission = await bandwidth.admit(fill, signal);
-    try {
-      return await plane.fill(admission ? { ...attempt, admission } : attempt, signal);
-    } finally {
-      admission?.done();
-    }
+  const { source, request, urgency } = attempt;
+  const fill = {
+    lengthBytes: attempt.extent.lengthBytes,
+    isFromUfs: source.kind === 'ufs',
+    isPrefetch: givesWay(urgency),
+    share: urgency?.share,
+    group: request.bandwidthGroup,
+    rateBps: request.bandwidthBps,
+  };
+  const admission = await bandwidth.admit(fill, signal);
+  try {
+    return await plane.fill(admission ? { ...attempt, admission } : attempt, signal);
+  } finally {
+    admission?.done();
+  }
 }
 
 function commitOf({ command, result }: Received): Promise<void> {

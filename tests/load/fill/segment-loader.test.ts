@@ -367,9 +367,18 @@ test('segment loader: small objects share a call of the plane, unless the stores
       close: () => alone.close(),
     };
     const bandwidth = new Bandwidth(new ManualClock(), ufsBps);
-    const loader = new SegmentLoader({ store, plane, bandwidth, mutes: newMutes(), logger: silentLogger });
+    const loader = new SegmentLoader({
+      store,
+      plane,
+      bandwidth,
+      mutes: newMutes(),
+      logger: silentLogger,
+    });
     const requests = ['a', 'b'].map((name) =>
-      requestOf({ key: keyOf(`s3://b/${name}`), job: jobId('00000000-0000-4000-8000-000000000001') }),
+      requestOf({
+        key: keyOf(`s3://b/${name}`),
+        job: jobId('00000000-0000-4000-8000-000000000001'),
+      }),
     );
     loader.loadAll(requests, fresh(), () => undefined);
     await settle();

@@ -26,7 +26,7 @@ export const scheduleRequest = named(
   ONE_SOURCE,
 );
 
-const schedule = named('Schedule', {
+export const schedule = named('Schedule', {
   id: uuid(),
   spec: jobSpec,
   everyMs: count,

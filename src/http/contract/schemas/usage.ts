@@ -11,6 +11,7 @@ import {
   optional,
   path,
   text,
+  type ValueOf,
 } from './json-schema.ts';
 
 const figures = {
@@ -23,7 +24,7 @@ const figures = {
   lastReadAtMs: optional(count),
 };
 
-export const pathUsage = named('PathUsage', {
+const pathUsage = named('PathUsage', {
   path: described(path, 'the figures leave out the paths below it that have a row of their own'),
   owner: optional(text),
   ...figures,
@@ -37,7 +38,7 @@ export const pathUsage = named('PathUsage', {
   ),
 });
 
-export const ownerUsage = named('OwnerUsage', {
+const ownerUsage = named('OwnerUsage', {
   name: described(text, 'the bytes are those of the paths that it owns, the reads its own'),
   ...figures,
   ...counts('jobs', 'schedules'),
@@ -57,3 +58,7 @@ export const usage = named('Usage', {
   owners: listOf(ownerUsage, 'the largest first'),
   unanswered: listOf(text, 'members whose bytes and reads are missing'),
 });
+
+export type Usage = ValueOf<typeof usage>;
+export type PathUsage = ValueOf<typeof pathUsage>;
+export type OwnerUsage = ValueOf<typeof ownerUsage>;

@@ -24,7 +24,7 @@ import { CallerCache } from './caller-cache.ts';
 import { CallerJobs, plansFor, schedulesFor } from './caller-jobs.ts';
 import { requirePath, type Use } from './use.ts';
 import { CallerSnapshots } from './caller-snapshots.ts';
-import type { Usage } from '../../contract/usage-services.ts';
+import type { Usage } from '../../contract/schemas/usage.ts';
 
 /** The services that rights apply to. */
 export type GuardedServices = Omit<
@@ -40,7 +40,8 @@ export type GuardedServices = Omit<
   | 'renames'
 >;
 
-export type CallerServices = Omit<GuardedServices, 'snapshots' | 'cache' | 'usage'> & {
+export type CallerServices = Omit<GuardedServices, 'snapshots' | 'cache' | 'usage' | 'audit'> & {
+  readonly audit: Pick<AuditService, 'view'>;
   readonly usage: () => Promise<Usage>;
   readonly cache: CallerCache;
   readonly files: PermittedFiles;
@@ -123,12 +124,9 @@ function eventsFor(events: EventService, { caller }: Use): EventService {
 }
 
 /** A caller with paths of its own sees its own changes, and those of these paths and of members. */
-function auditFor(audit: AuditService, { caller }: Use): AuditService {
+function auditFor(audit: AuditService, { caller }: Use): CallerServices['audit'] {
   if (caller.paths === undefined) return audit;
   return {
-    note: (entry) => {
-      audit.note(entry);
-    },
     view: async () => {
       const view = await audit.view();
       const entries = view.entries.filter(

@@ -7,7 +7,9 @@ import { toRingloadError, RingloadError } from '../../../base/errors.ts';
 import { failpoint } from '../../../base/failpoint.ts';
 import { term as asTerm, type JobId, type PeerId, type Term } from '../../../base/ids.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
+import type { Command } from '../../../cluster/state/commands.ts';
 import { isActiveState, type JobRecord } from '../../../cluster/state/job-record.ts';
+import { copyCountOf, keepsData } from '../../../cluster/state/kept-bytes.ts';
 import { compileFilters } from '../spec/file-filter.ts';
 import { type DriverOptions, JobDriver, type FailureSink } from './job-driver.ts';
 import type { RunLimits } from './run-contract.ts';
@@ -17,7 +19,6 @@ import { queueOf, type JobQueue } from './job-queue.ts';
 import type { RunListings } from './runs/run-listings.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { LimitsOf } from '../../../base/principal-limits.ts';
-import { claimOf } from './kept-claim.ts';
 
 export interface CoordinatorOptions extends Omit<
   DriverOptions,
@@ -264,4 +265,23 @@ export class Coordinator {
     const pass = { jobId, run, term: this.#term ?? asTerm(0), pass: 0 };
     for (const member of state.members.values()) this.#options.owners.cancel(member.id, pass);
   }
+}
+
+/**
+ * A load that keeps its data claims each page of its listing from its owner's limit
+ * (`cluster/state/pin-record.ts`).
+ * @returns undefined if the job need not claim anything; else it is given the bytes of one copy
+ */
+function claimOf(
+  state: ClusterState,
+  { jobId, run }: { readonly jobId: JobId; readonly run: number },
+  limitsOf: LimitsOf,
+): ((listedBytes: number) => Command) | undefined {
+  const job = state.jobs.get(jobId);
+  if (job?.spec.owner === undefined || limitsOf(job.spec.owner)?.maxKept === undefined) {
+    return undefined;
+  }
+  if ((job.spec as JobSpec).metadataOnly || !keepsData(state, job)) return undefined;
+  const copyCount = copyCountOf(state, job.spec);
+  return (listedBytes) => ({ kind: 'job.claim', jobId, run, bytes: listedBytes * copyCount });
 }

@@ -315,12 +315,7 @@ export class LaneDataPlane implements DataPlane {
     const { stores, peers } = this.#options;
     if (source.kind === 'peer') {
       const offset = (kept?.blockCount ?? 0) * CHECKSUM_BLOCK_BYTES;
-      return copyFromPeer(
-        { isAhead: givesWay(urgency), offset, ...source },
-        mover,
-        peers,
-        signal,
-      );
+      return copyFromPeer({ isAhead: givesWay(urgency), offset, ...source }, mover, peers, signal);
     }
     const { range } = source;
     const heard =
