@@ -167,7 +167,8 @@ console.log(`campaign of ${minutes} minutes, seed ${seed}`);
 for (const target of ['build', 'test']) {
   execFileSync(process.execPath, ['scripts/build.mjs', target], { stdio: 'inherit' });
 }
-await runParts(
-  withInstalls([...ALONE, ...WITH_PROGRAMS, ...SIMULATED, ...TIMED], { seconds: 900 }),
-  { limitS: minutes * 60, elapsedS: process.uptime(), atOnceCount: 2 },
-);
+await runParts(withInstalls([...ALONE, ...WITH_PROGRAMS, ...SIMULATED, ...TIMED], 900), {
+  limitS: minutes * 60,
+  elapsedS: process.uptime(),
+  atOnceCount: 2,
+});

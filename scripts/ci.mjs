@@ -19,7 +19,7 @@ const ALONE = [
 ].map((part) => ({ ...part, isAlone: true }));
 
 // They compute, and no process of theirs has to be heard in time.
-const BACKGROUND = [
+const [CHECKS, ...SIMULATED] = [
   { name: 'checks', command: npm('check'), seconds: 400 },
   {
     name: 'simulated clusters',
@@ -106,8 +106,6 @@ const OTHERS = [
   },
 ];
 
-await runParts(withInstalls([...ALONE, ...BACKGROUND, ...OTHERS], { seconds: 500, after: FIRST }), {
-  limitS: LIMIT_S,
-  atOnceCount: 2,
-  areAllNeeded: true,
-});
+// The checks precede the installers, since the formatter walks through every file of `.cache`.
+const PARTS = [...ALONE, CHECKS, ...withInstalls([...SIMULATED, ...OTHERS], 500)];
+await runParts(PARTS, { limitS: LIMIT_S, atOnceCount: 2, areAllNeeded: true });

@@ -17,14 +17,14 @@ export const extended = (...names) => suite('extended', ...names.map((name) => `
  * that cannot do its work says SKIPPED, and the tests that need it are skipped by name.
  *
  * @param {readonly (import('./parts.mjs').Part & { programs?: string[] })[]} parts
- * @param {{ seconds: number, after?: string }} installing
+ * @param {number} seconds that the installers take
  */
-export function withInstalls(parts, installing) {
+export function withInstalls(parts, seconds) {
   const name = 'installing other programs';
   const names = new Set(parts.flatMap(({ programs = [] }) => programs));
   const command = ['node', 'scripts/install-programs.mjs', ...names];
   return [
-    { ...installing, name, command, isBackground: true },
+    { name, command, seconds, isBackground: true },
     ...parts.map((part) => (part.programs ? { ...part, after: name } : part)),
   ];
 }
